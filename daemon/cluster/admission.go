@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // AdmissionOptions holds the dependencies of an Admission.
@@ -52,7 +53,7 @@ func (a *Admission) sign(node id.Node) []byte {
 
 // Invite commits a single-use invite and returns its token.
 func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite, error) {
-	roles := map[string]meta.Role{"": meta.RoleAuto, "auto": meta.RoleAuto, "voter": meta.RoleVoter, "learner": meta.RoleLearner}
+	roles := map[string]command.Role{"": command.RoleAuto, "auto": command.RoleAuto, "voter": command.RoleVoter, "learner": command.RoleLearner}
 	role, ok := roles[r.Role]
 	if !ok {
 		return api.Invite{}, reason.Errorf(reason.InvalidRequest, "invalid role %q: use auto, voter or learner", r.Role)
@@ -68,7 +69,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	}
 	secret := join.NewSecret()
 	expires := a.opts.Quorum.LeaderTime().Add(r.TTL)
-	out, err := a.opts.Proposer.Do(ctx, meta.InviteCmd{Op: meta.InviteAdd, Hash: secret.Hash(), Role: role, Expires: expires})
+	out, err := a.opts.Proposer.Do(ctx, command.InviteCmd{Op: command.InviteAdd, Hash: secret.Hash(), Role: role, Expires: expires})
 	if err != nil {
 		return api.Invite{}, a.opts.Quorum.CommitError(action, err, "no token was issued; try again later")
 	}
@@ -92,7 +93,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
 	v := a.opts.Machine.View()
 	defer v.Close()
-	_, member, err := v.Node(node)
+	_, member, err := v.Members().Get(node)
 	switch {
 	case err != nil:
 		return err
@@ -118,7 +119,7 @@ func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
 
 // checkInvite returns the reason why a secret cannot be used at the time now.
 func checkInvite(v *meta.View, secret join.Secret, now time.Time) error {
-	inv, known, err := v.Invite(secret.Hash())
+	inv, known, err := v.Members().Invite(secret.Hash())
 	switch {
 	case err != nil:
 		return err
@@ -136,7 +137,7 @@ func checkInvite(v *meta.View, secret join.Secret, now time.Time) error {
 
 // checkCopy returns an error unless original is a member and next is a new key.
 func checkCopy(v *meta.View, next, original id.Node) error {
-	_, member, err := v.Node(original)
+	_, member, err := v.Members().Get(original)
 	if err != nil {
 		return err
 	}
@@ -148,7 +149,7 @@ func checkCopy(v *meta.View, next, original id.Node) error {
 
 // checkReplacement returns an error unless old is entitled to rejoin and next is a new key.
 func checkReplacement(v *meta.View, next, old id.Node) error {
-	_, member, err := v.Node(old)
+	_, member, err := v.Members().Get(old)
 	if err != nil {
 		return err
 	}
@@ -164,7 +165,7 @@ func checkReplacement(v *meta.View, next, old id.Node) error {
 
 // checkReturn returns an error unless old has been removed and next is a new key.
 func checkReturn(v *meta.View, next, old id.Node) error {
-	names, err := v.MemberNames()
+	names, err := v.Members().Names()
 	if err != nil {
 		return err
 	}
@@ -176,7 +177,7 @@ func checkReturn(v *meta.View, next, old id.Node) error {
 
 // checkRepeatedReplacement returns an error unless the member has already taken the place of old.
 func checkRepeatedReplacement(v *meta.View, member, old id.Node) error {
-	same, err := v.SameNode(member, old)
+	same, err := v.Members().SameNode(member, old)
 	if err != nil {
 		return err
 	}
@@ -188,7 +189,7 @@ func checkRepeatedReplacement(v *meta.View, member, old id.Node) error {
 
 // checkNewKey refuses a key that the cluster has known. Its owner may have kept a proof from before its removal.
 func checkNewKey(v *meta.View, key id.Node) error {
-	known, err := v.KnowsKey(key)
+	known, err := v.Members().KnowsKey(key)
 	if err != nil {
 		return err
 	}
@@ -200,15 +201,15 @@ func checkNewKey(v *meta.View, key id.Node) error {
 
 // isLost reports whether a recovery has dropped node, which can still replace its key.
 func isLost(v *meta.View, node id.Node) (bool, error) {
-	lost, err := v.LostNodes()
-	return slices.ContainsFunc(lost, func(r meta.NodeRecord) bool { return r.ID == node }), err
+	lost, err := v.Members().Lost()
+	return slices.ContainsFunc(lost, func(r command.NodeRecord) bool { return r.ID == node }), err
 }
 
 // KnowsInvite implements join.StatusReporter.
 func (a *Admission) KnowsInvite(secret join.Secret) (bool, error) {
 	v := a.opts.Machine.View()
 	defer v.Close()
-	_, known, err := v.Invite(secret.Hash())
+	_, known, err := v.Members().Invite(secret.Hash())
 	return known, err
 }
 
@@ -266,15 +267,15 @@ func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest
 }
 
 // admitCommand returns the command that admits a node with an invite, or as a copy.
-func (a *Admission) admitCommand(from id.Node, r join.AdmitRequest) meta.NodeCmd {
-	rec := meta.NodeRecord{ID: from, Name: cmp.Or(r.Name, "node"), Address: r.Advertise}
+func (a *Admission) admitCommand(from id.Node, r join.AdmitRequest) command.NodeCmd {
+	rec := command.NodeRecord{ID: from, Name: cmp.Or(r.Name, "node"), Address: r.Advertise}
 	if !r.CopyOf.IsZero() {
 		rec.AdmittedBy = r.CopyOf
-		return meta.NodeCmd{Op: meta.NodeAdmitCopy, Record: rec, Old: r.CopyOf}
+		return command.NodeCmd{Op: command.NodeAdmitCopy, Record: rec, Old: r.CopyOf}
 	}
 	rec.AdmittedBy = a.opts.Members.Self()
 	rec.Signature = a.sign(from)
-	return meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: r.Secret.Hash(), Old: r.Old}
+	return command.NodeCmd{Op: command.NodeAdmit, Record: rec, Invite: r.Secret.Hash(), Old: r.Old}
 }
 
 // respond describes the cluster to a member.
@@ -306,7 +307,7 @@ func (a *Admission) respond(to id.Node, r join.AdmitRequest) (join.Response, err
 func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 	v := a.opts.Machine.View()
 	defer v.Close()
-	_, st.Member, err = v.Node(from)
+	_, st.Member, err = v.Members().Get(from)
 	if err != nil {
 		return st, err
 	}
@@ -328,7 +329,7 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 
 // formerStanding says how the membership of a node has ended, if it had one.
 func (a *Admission) formerStanding(v *meta.View, from id.Node) (st join.MemberStatus, err error) {
-	former, err := v.FormerNodes()
+	former, err := v.Members().Former()
 	if err != nil {
 		return st, err
 	}
@@ -337,7 +338,7 @@ func (a *Admission) formerStanding(v *meta.View, from id.Node) (st join.MemberSt
 	if err != nil {
 		return st, err
 	}
-	removal, wasRemoved, err := v.Removal(from)
+	removal, wasRemoved, err := v.Members().Removal(from)
 	if err != nil {
 		return st, err
 	}
@@ -345,9 +346,9 @@ func (a *Admission) formerStanding(v *meta.View, from id.Node) (st join.MemberSt
 		st.Former = true
 		st.RemovedBy = a.opts.Members.NameInHistory(removal.By)
 	}
-	all, err := v.Nodes()
+	all, err := v.Members().All()
 	for _, r := range all {
-		same, serr := v.SameNode(r.ID, from)
+		same, serr := v.Members().SameNode(r.ID, from)
 		st.Replaced = st.Replaced || same
 		err = errors.Join(err, serr)
 	}
@@ -378,7 +379,7 @@ func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitReque
 	if err := a.Precheck(from, r); err != nil {
 		return join.Response{}, err
 	}
-	out, err := a.opts.Proposer.Do(wait, meta.NodeCmd{Op: meta.NodeReplace, Old: r.Old, Record: meta.NodeRecord{
+	out, err := a.opts.Proposer.Do(wait, command.NodeCmd{Op: command.NodeReplace, Old: r.Old, Record: command.NodeRecord{
 		ID: from, Address: r.Advertise, AdmittedBy: a.opts.Members.Self(), Signature: a.sign(from),
 	}})
 	switch {

@@ -12,7 +12,7 @@ func (a *Admission) LacksCommit(c join.Commit) (bool, error) {
 	if err != nil || !known {
 		return false, err
 	}
-	own, found, err := v.Commit(c.Folder, c.Revision)
+	own, found, err := v.In(c.Folder).Commit(c.Revision)
 	if err != nil {
 		return false, err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -61,7 +61,7 @@ func (f *LogFollower) Heard() {
 // ServeLog implements peers.LogServer. Provisional members are refused. A recovery drops all other
 // members, so the log never passes from one side of it to the other.
 func (f *LogFollower) ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error {
-	if !slices.ContainsFunc(f.opts.Members.Records(), func(r meta.NodeRecord) bool { return r.ID == from }) {
+	if !slices.ContainsFunc(f.opts.Members.Records(), func(r command.NodeRecord) bool { return r.ID == from }) {
 		return errors.New("the log has not confirmed this member")
 	}
 	if err := f.opts.Lineage.Check(ctx, from); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // inviteID returns the name by which users refer to an invite. It reveals nothing about the secret.
@@ -23,7 +24,7 @@ func inviteID(hash id.Digest) string {
 func (a *Admission) allInvites() ([]meta.Invite, error) {
 	v := a.opts.Machine.View()
 	defer v.Close()
-	all, err := v.Invites()
+	all, err := v.Members().Invites()
 	slices.SortStableFunc(all, func(x, y meta.Invite) int { return x.Added.Compare(y.Added) })
 	return all, err
 }
@@ -103,7 +104,7 @@ func (a *Admission) chooseInvites(r api.InviteRevokeRequest) ([]meta.Invite, err
 func (a *Admission) revoke(ctx context.Context, hash id.Digest) error {
 	ctx, cancel := context.WithTimeout(ctx, CommitTimeout)
 	defer cancel()
-	out, err := a.opts.Proposer.Do(ctx, meta.InviteCmd{Op: meta.InviteRevoke, Hash: hash})
+	out, err := a.opts.Proposer.Do(ctx, command.InviteCmd{Op: command.InviteRevoke, Hash: hash})
 	if err != nil {
 		return a.opts.Quorum.CommitError("revoke invite", err, HintQueued)
 	}
@@ -117,7 +118,7 @@ func (a *Admission) revoke(ctx context.Context, hash id.Digest) error {
 func (a *Admission) checkUnused(hash id.Digest) error {
 	v := a.opts.Machine.View()
 	defer v.Close()
-	inv, _, err := v.Invite(hash)
+	inv, _, err := v.Members().Invite(hash)
 	if err != nil || inv.UsedBy.IsZero() {
 		return err
 	}
@@ -129,7 +130,7 @@ func (a *Admission) checkUnused(hash id.Digest) error {
 func (m *Members) Inviters() (map[string]string, error) {
 	v := m.machine.View()
 	defer v.Close()
-	all, err := v.Admissions()
+	all, err := v.Members().Admissions()
 	names := make(map[string]string)
 	for _, a := range all {
 		if m.IsMember(a.Node) {
@@ -144,11 +145,11 @@ func (m *Members) Inviters() (map[string]string, error) {
 func (m *Members) AdmittedThrough(n id.Node) ([]api.AdmittedNode, error) {
 	v := m.machine.View()
 	defer v.Close()
-	all, err := v.Admissions()
+	all, err := v.Members().Admissions()
 	if err != nil {
 		return nil, err
 	}
-	names, err := v.MemberNames()
+	names, err := v.Members().Names()
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -31,8 +32,8 @@ func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, 
 		if !c.ID.IsZero() {
 			return metaStore.Flush() // otherwise losing the log would create the cluster twice
 		}
-		body, err := meta.EncodeCommand(meta.ClusterCmd{ID: cfg.Cluster, First: meta.NodeRecord{
-			ID: ident.ID(), Name: cfg.Name, Address: cfg.Advertise, Role: meta.RoleAuto,
+		body, err := command.Encode(command.ClusterCmd{ID: cfg.Cluster, First: command.NodeRecord{
+			ID: ident.ID(), Name: cfg.Name, Address: cfg.Advertise, Role: command.RoleAuto,
 			AdmittedBy: ident.ID(), Signature: join.SignAdmission(ident, cfg.Cluster, ident.ID()),
 		}})
 		if err != nil {

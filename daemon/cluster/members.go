@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Members is this node's view of the cluster membership. It follows the state machine and is
@@ -27,7 +28,7 @@ type Members struct {
 	OnChange   func()        // called after the membership changes
 
 	mu    sync.RWMutex // guards the fields below
-	nodes map[id.Node]meta.NodeRecord
+	nodes map[id.Node]command.NodeRecord
 	names map[id.Node]string // see meta.View.NodeNames
 	// index is the log index that nodes reflects, or 0 for the inviter's list. After a crash
 	// the state machine may be behind it, and is ignored until it catches up.
@@ -56,18 +57,18 @@ const maxIntroduced = 64
 
 // SavedMembers is the format of the membership cached in the local store.
 type SavedMembers struct {
-	Index      uint64            `json:"index"`
-	Recoveries uint64            `json:"recoveries,omitempty"`
-	Nodes      []meta.NodeRecord `json:"nodes"`
+	Index      uint64               `json:"index"`
+	Recoveries uint64               `json:"recoveries,omitempty"`
+	Nodes      []command.NodeRecord `json:"nodes"`
 }
 
 // NewMembers returns the membership cached in l, or initial if there is none.
-func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []meta.NodeRecord) (*Members, error) {
+func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []command.NodeRecord) (*Members, error) {
 	ms := &Members{
 		self: self, machine: m, local: l,
 		Disconnect: func(id.Node) {},
 		OnChange:   func() {},
-		nodes:      make(map[id.Node]meta.NodeRecord),
+		nodes:      make(map[id.Node]command.NodeRecord),
 		introduced: make(map[id.Node]introduction),
 	}
 	data, err := l.Members()
@@ -163,15 +164,15 @@ func (m *Members) NameInHistory(n id.Node) string {
 	}
 	v := m.machine.View()
 	defer v.Close()
-	removal, _, _ := v.Removal(n) // failures of the store are reported elsewhere
+	removal, _, _ := v.Members().Removal(n) // failures of the store are reported elsewhere
 	return cmp.Or(removal.Name, n.Short())
 }
 
 // Records returns all members, including this node, in no particular order.
-func (m *Members) Records() []meta.NodeRecord {
+func (m *Members) Records() []command.NodeRecord {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	out := make([]meta.NodeRecord, 0, len(m.nodes))
+	out := make([]command.NodeRecord, 0, len(m.nodes))
 	for _, r := range m.nodes {
 		out = append(out, r)
 	}
@@ -186,7 +187,7 @@ func (m *Members) Refresh() error {
 	if err != nil {
 		return err
 	}
-	records, err := v.Nodes()
+	records, err := v.Members().All()
 	if err != nil {
 		return err
 	}
@@ -201,14 +202,14 @@ func (m *Members) Refresh() error {
 	if err != nil {
 		return err
 	}
-	removal, wasRemoved, err := v.Removal(m.self)
+	removal, wasRemoved, err := v.Members().Removal(m.self)
 	if err != nil {
 		return err
 	}
 	if wasRemoved {
 		names[m.self] = removal.Name
 	}
-	next := make(map[id.Node]meta.NodeRecord, len(records))
+	next := make(map[id.Node]command.NodeRecord, len(records))
 	for _, n := range records {
 		next[n.ID] = n
 	}
@@ -285,7 +286,7 @@ func (m *Members) Introduce(by id.Node, list MemberList) (added []id.Node, err e
 // hold m.mu, so that the answer is no older than the last Refresh.
 func (m *Members) formerNodes() (map[id.Node]bool, error) {
 	v := m.machine.View()
-	former, err := v.FormerNodes()
+	former, err := v.Members().Former()
 	return former, errors.Join(err, v.Close())
 }
 
@@ -343,7 +344,7 @@ func (m *Members) dropIntroduced(hasLapsed func(introduction) bool) (lapsed []id
 	return lapsed
 }
 
-func sameRecord(a, b meta.NodeRecord) bool {
+func sameRecord(a, b command.NodeRecord) bool {
 	return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Role == b.Role
 }
 

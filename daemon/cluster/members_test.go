@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // After a crash the state machine may be empty. The node must still know the members, or it
@@ -30,7 +31,7 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 		return m
 	}
 	m := machine()
-	ms, err := NewMembers(self, m, l, []meta.NodeRecord{{ID: self}, {ID: initial, Address: "told:1"}})
+	ms, err := NewMembers(self, m, l, []command.NodeRecord{{ID: self}, {ID: initial, Address: "told:1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,12 +43,12 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 	}
 	var dropped []id.Node
 	ms.Disconnect = func(n id.Node) { dropped = append(dropped, n) }
-	apply(t, m, 1, meta.Envelope{Node: self}, meta.ClusterCmd{ID: id.Cluster{9}, First: meta.NodeRecord{ID: self, Name: "a", Address: "a:1"}})
+	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a", Address: "a:1"}})
 	session := id.NewSession()
-	apply(t, m, 2, meta.Envelope{Node: self, Session: session}, meta.Session{})
+	apply(t, m, 2, meta.Envelope{Node: self, Session: session}, command.Session{})
 	invite := id.Sum([]byte("secret"))
-	apply(t, m, 3, meta.Envelope{Node: self, Session: session, Sequence: 1}, meta.InviteCmd{Op: meta.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
-	apply(t, m, 4, meta.Envelope{Node: self, Session: session, Sequence: 2}, meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: other, Name: "b", Address: "b:1"}})
+	apply(t, m, 3, meta.Envelope{Node: self, Session: session, Sequence: 1}, command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
+	apply(t, m, 4, meta.Envelope{Node: self, Session: session, Sequence: 2}, command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: other, Name: "b", Address: "b:1"}})
 	if err := ms.Refresh(); err != nil {
 		t.Fatal(err)
 	}
@@ -58,12 +59,12 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 		t.Error("SelfRemoved() = true for a member")
 	}
 	session = id.NewSession()
-	apply(t, m, 5, meta.Envelope{Node: other, Session: session}, meta.Session{})
+	apply(t, m, 5, meta.Envelope{Node: other, Session: session}, command.Session{})
 	saved, err := l.Members()
 	if err != nil {
 		t.Fatal(err)
 	}
-	apply(t, m, 6, meta.Envelope{Node: other, Session: session, Sequence: 1}, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: self}})
+	apply(t, m, 6, meta.Envelope{Node: other, Session: session, Sequence: 1}, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: self}})
 	if err := ms.Refresh(); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +82,7 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 	if ms, err = NewMembers(self, m, l, nil); err != nil {
 		t.Fatal(err)
 	}
-	apply(t, m, 1, meta.Envelope{Node: self}, meta.ClusterCmd{ID: id.Cluster{9}, First: meta.NodeRecord{ID: self, Name: "a", Address: "a:1"}})
+	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a", Address: "a:1"}})
 	if err := ms.Refresh(); err != nil {
 		t.Fatal(err)
 	}
@@ -94,9 +95,9 @@ type oneDB struct{ d *kv.DB }
 
 func (o oneDB) Acquire() (*kv.DB, func()) { return o.d, func() {} }
 
-func apply(t *testing.T, m *meta.Machine, index uint64, env meta.Envelope, c meta.Command) {
+func apply(t *testing.T, m *meta.Machine, index uint64, env meta.Envelope, c command.Command) {
 	t.Helper()
-	body, err := meta.EncodeCommand(c)
+	body, err := command.Encode(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,9 +153,9 @@ func TestIntroductions(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := meta.Envelope{Node: self, Session: id.NewSession()}
-	apply(t, m, 1, meta.Envelope{Node: self}, meta.ClusterCmd{ID: id.Cluster{9}, First: meta.NodeRecord{ID: self, Name: "a"}})
-	apply(t, m, 2, env, meta.Session{})
-	commit := func(c meta.Command) {
+	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a"}})
+	apply(t, m, 2, env, command.Session{})
+	commit := func(c command.Command) {
 		env.Sequence++
 		apply(t, m, m.AppliedIndex()+1, env, c)
 		if err := ms.Refresh(); err != nil {
@@ -162,8 +163,8 @@ func TestIntroductions(t *testing.T) {
 		}
 	}
 	admit := func(n id.Node) {
-		commit(meta.InviteCmd{Op: meta.InviteAdd, Hash: id.Digest(n)})
-		commit(meta.NodeCmd{Op: meta.NodeAdmit, Invite: id.Digest(n), Record: meta.NodeRecord{ID: n, Name: "n"}})
+		commit(command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest(n)})
+		commit(command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest(n), Record: command.NodeRecord{ID: n, Name: "n"}})
 	}
 	introduce := func(by id.Node, index uint64) {
 		list := MemberList{Index: index, Nodes: map[id.Node][]string{by: nil, removed: nil, replaced: nil, newcomer: nil, fake: nil}}
@@ -181,8 +182,8 @@ func TestIntroductions(t *testing.T) {
 	}
 	admit(peer)
 	admit(replaced)
-	commit(meta.NodeCmd{Op: meta.NodeReplace, Old: replaced, Record: meta.NodeRecord{ID: removed}})
-	commit(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: removed}})
+	commit(command.NodeCmd{Op: command.NodeReplace, Old: replaced, Record: command.NodeRecord{ID: removed}})
+	commit(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: removed}})
 
 	introduce(peer, m.AppliedIndex())
 	check("a stale list", peer)
@@ -199,6 +200,6 @@ func TestIntroductions(t *testing.T) {
 	check("the node caught up", peer, newcomer)
 	introduce(peer, math.MaxUint64)
 	introduce(fake, math.MaxUint64)
-	commit(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: peer}})
+	commit(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: peer}})
 	check("the introducer was removed", newcomer)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // PublishName renames this node if its member record differs from name, which comes from
@@ -20,7 +21,7 @@ func PublishName(ctx context.Context, self id.Node, name string, m *meta.Machine
 	defer stop()
 	for {
 		v := m.View()
-		record, ok, err := v.Node(self)
+		record, ok, err := v.Members().Get(self)
 		if err = errors.Join(err, v.Close()); err != nil {
 			return err
 		}
@@ -33,7 +34,7 @@ func PublishName(ctx context.Context, self id.Node, name string, m *meta.Machine
 		case <-changed:
 		}
 	}
-	out, err := p.Do(ctx, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: self, Name: name}})
+	out, err := p.Do(ctx, command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: self, Name: name}})
 	switch {
 	case ctx.Err() != nil:
 		return nil

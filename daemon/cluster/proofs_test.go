@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 var proofCluster = id.Cluster{9}
@@ -34,7 +35,7 @@ type prover struct {
 }
 
 // newProver returns a node that knows the given members from its invite, and has none of the log.
-func newProver(t *testing.T, others ...meta.NodeRecord) *prover {
+func newProver(t *testing.T, others ...command.NodeRecord) *prover {
 	t.Helper()
 	db, err := kv.Open("meta", kv.Options{InMemory: true, NoWAL: true})
 	if err != nil {
@@ -47,7 +48,7 @@ func newProver(t *testing.T, others ...meta.NodeRecord) *prover {
 	}
 	p := &prover{t: t, key: newKey(t)}
 	store := localStore(t)
-	if p.members, err = NewMembers(p.key.ID(), machine, store, append(others, meta.NodeRecord{ID: p.key.ID()})); err != nil {
+	if p.members, err = NewMembers(p.key.ID(), machine, store, append(others, command.NodeRecord{ID: p.key.ID()})); err != nil {
 		t.Fatal(err)
 	}
 	p.Proofs = NewProofs(ProofsOptions{
@@ -61,8 +62,8 @@ func newProver(t *testing.T, others ...meta.NodeRecord) *prover {
 func (p *prover) found(others ...*transport.Identity) *prover {
 	self := p.key.ID()
 	p.env = meta.Envelope{Node: self, Session: id.NewSession()}
-	apply(p.t, p.members.machine, 1, meta.Envelope{Node: self}, meta.ClusterCmd{ID: proofCluster, First: meta.NodeRecord{ID: self, Name: "a"}})
-	apply(p.t, p.members.machine, 2, p.env, meta.Session{})
+	apply(p.t, p.members.machine, 1, meta.Envelope{Node: self}, command.ClusterCmd{ID: proofCluster, First: command.NodeRecord{ID: self, Name: "a"}})
+	apply(p.t, p.members.machine, 2, p.env, command.Session{})
 	for _, other := range others {
 		p.admit(other)
 	}
@@ -71,7 +72,7 @@ func (p *prover) found(others ...*transport.Identity) *prover {
 
 func (p *prover) index() uint64 { return p.members.machine.AppliedIndex() }
 
-func (p *prover) commit(c meta.Command) {
+func (p *prover) commit(c command.Command) {
 	p.env.Sequence++
 	apply(p.t, p.members.machine, p.index()+1, p.env, c)
 	if err := p.members.Refresh(); err != nil {
@@ -80,12 +81,12 @@ func (p *prover) commit(c meta.Command) {
 }
 
 func (p *prover) admit(key *transport.Identity) {
-	p.commit(meta.InviteCmd{Op: meta.InviteAdd, Hash: id.Digest(key.ID())})
-	p.commit(meta.NodeCmd{Op: meta.NodeAdmit, Invite: id.Digest(key.ID()), Record: meta.NodeRecord{ID: key.ID(), Name: "n"}})
+	p.commit(command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest(key.ID())})
+	p.commit(command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest(key.ID()), Record: command.NodeRecord{ID: key.ID(), Name: "n"}})
 }
 
 func (p *prover) remove(key *transport.Identity) {
-	p.commit(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: key.ID()}})
+	p.commit(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: key.ID()}})
 }
 
 // accepts presents a proof, and reports whether the node is a member afterwards.
@@ -102,7 +103,7 @@ func TestProofsThatAreRefused(t *testing.T) {
 	peer, removed, replaced, newcomer, unknown := newKey(t), newKey(t), newKey(t), newKey(t), newKey(t)
 	p := newProver(t).found(peer, removed, replaced)
 	p.remove(removed)
-	p.commit(meta.NodeCmd{Op: meta.NodeReplace, Old: replaced.ID(), Record: meta.NodeRecord{ID: id.Node{7}}})
+	p.commit(command.NodeCmd{Op: command.NodeReplace, Old: replaced.ID(), Record: command.NodeRecord{ID: id.Node{7}}})
 	later := p.index() + 1
 	altered := says(peer, newcomer, p.index())
 	altered.Index = later
@@ -133,7 +134,7 @@ func TestProofsThatAreRefused(t *testing.T) {
 	if p.accepts(newcomer, valid) {
 		t.Error("a node with a leader accepted a proof")
 	}
-	if newProver(t, meta.NodeRecord{ID: peer.ID()}).accepts(newcomer, valid) {
+	if newProver(t, command.NodeRecord{ID: peer.ID()}).accepts(newcomer, valid) {
 		t.Error("a node without a log accepted a proof")
 	}
 	p.hasLeader = false
@@ -147,7 +148,7 @@ func TestProofsThatAreRefused(t *testing.T) {
 func TestRecoveryVoidsStatements(t *testing.T) {
 	restored, thief, newcomer := newKey(t), newKey(t), newKey(t)
 	p := newProver(t).found()
-	apply(t, p.members.machine, p.index()+1, meta.Envelope{Node: p.key.ID()}, meta.RecoverCmd{Recoveries: 1})
+	apply(t, p.members.machine, p.index()+1, meta.Envelope{Node: p.key.ID()}, command.RecoverCmd{Recoveries: 1})
 	p.admit(restored)
 	later := p.index() + 100
 	if p.accepts(thief, says(restored, thief, later)) {

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -246,7 +247,7 @@ func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshnes
 // Barrier waits until this node has applied everything committed before the call. It does so by
 // committing a no-op.
 func (q *Quorum) Barrier(ctx context.Context) error {
-	_, err := q.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: q.opts.Members.Self()}})
+	_, err := q.opts.Proposer.Do(ctx, command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: q.opts.Members.Self()}})
 	return err
 }
 

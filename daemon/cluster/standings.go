@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -179,10 +180,10 @@ func (s *Standings) peersToAsk() (map[id.Node]time.Duration, error) {
 	return intervals, err
 }
 
-func (s *Standings) lostNodes() ([]meta.NodeRecord, error) {
+func (s *Standings) lostNodes() ([]command.NodeRecord, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	return v.LostNodes()
+	return v.Members().Lost()
 }
 
 // inquire asks a peer once, and acts on the answer.

@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/slowclock"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -26,23 +26,23 @@ const (
 // unfinishedJoin is a member that has neither started nor confirmed its admission. It has no data,
 // so removing it loses nothing. A confirmation is recorded by revoking the used invite.
 type unfinishedJoin struct {
-	meta.NodeRecord
+	command.NodeRecord
 	expires time.Time // of its invite
 }
 
 func (a *Admission) unfinished() (out []unfinishedJoin, err error) {
 	v := a.opts.Machine.View()
 	defer v.Close()
-	invites, err := v.Invites()
+	invites, err := v.Members().Invites()
 	for _, inv := range invites {
 		if inv.Revoked || inv.UsedBy.IsZero() || a.opts.Peers.Online(inv.UsedBy) || a.opts.Quorum.IsVoter(inv.UsedBy) {
 			continue
 		}
-		rec, member, err := v.Node(inv.UsedBy)
+		rec, member, err := v.Members().Get(inv.UsedBy)
 		if err != nil {
 			return nil, err
 		}
-		started, err := v.HasStarted(inv.UsedBy)
+		started, err := v.Members().HasStarted(inv.UsedBy)
 		if err != nil {
 			return nil, err
 		}
@@ -76,7 +76,7 @@ func (a *Admission) removeUnfinished(ctx context.Context, match func(unfinishedJ
 		}
 		a.opts.Log.Info("removing a node that never finished joining", "node", j.ID, "name", j.Name)
 		// The limit protects a node that has started and committed a change in the meantime.
-		if _, err := a.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: j.ID}, Limit: 1}); err != nil {
+		if _, err := a.opts.Proposer.Do(ctx, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: j.ID}, Limit: 1}); err != nil {
 			return err
 		}
 	}
@@ -87,7 +87,7 @@ func (a *Admission) removeUnfinished(ctx context.Context, match func(unfinishedJ
 // the unused invite that the member presented, since the user considers that token spent.
 func (a *Admission) closeInvites(ctx context.Context, member id.Node, r join.AdmitRequest) error {
 	v := a.opts.Machine.View()
-	invites, err := v.Invites()
+	invites, err := v.Members().Invites()
 	if err = errors.Join(err, v.Close()); err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (a *Admission) closeInvites(ctx context.Context, member id.Node, r join.Adm
 		presented := inv.UsedBy.IsZero() && inv.Hash == r.Secret.Hash()
 		spent := confirmed || presented
 		if spent && !inv.Revoked {
-			if _, err := a.opts.Proposer.Do(ctx, meta.InviteCmd{Op: meta.InviteRevoke, Hash: inv.Hash}); err != nil {
+			if _, err := a.opts.Proposer.Do(ctx, command.InviteCmd{Op: command.InviteRevoke, Hash: inv.Hash}); err != nil {
 				return err
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // configVersion is the format version of node.json and of the stores next to it.
@@ -38,7 +38,7 @@ type Config struct {
 	First bool `json:"first,omitempty"`
 	// Members is the member list received from the inviter. It is used until the replicated
 	// membership arrives.
-	Members []meta.NodeRecord `json:"members,omitempty"`
+	Members []command.NodeRecord `json:"members,omitempty"`
 	// Follow is true if the user did not choose Advertise, which then tracks the machine's
 	// current address.
 	Follow bool `json:"follow,omitempty"`

@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestConfigIsStrict(t *testing.T) {
@@ -56,9 +56,9 @@ func goldenConfigs() map[string]Config {
 		"node_follow.golden": {Version: 2, Cluster: id.Cluster{0xcc, 15: 1}, Name: "desk", Listen: ":7417", Advertise: "192.0.2.1:7417", First: true, Follow: true},
 		"node_joined.golden": {
 			Version: 2, Cluster: id.Cluster{0xcc, 15: 1}, Name: "laptop-2", Listen: "[::]:7417", Advertise: "[2001:db8::1]:7417",
-			Members: []meta.NodeRecord{
-				{ID: id.Node{1}, Name: "desk", Address: "192.0.2.1:7417", Role: meta.RoleVoter, AdmittedBy: id.Node{1}, Signature: []byte{1, 2, 0xff}, Added: time.Unix(5, 6).UTC()},
-				{ID: id.Node{2}, Name: "laptop-2", Address: "[2001:db8::1]:7417", Role: meta.RoleLearner, AdmittedBy: id.Node{1}, Added: time.Unix(1<<31, 0).UTC()},
+			Members: []command.NodeRecord{
+				{ID: id.Node{1}, Name: "desk", Address: "192.0.2.1:7417", Role: command.RoleVoter, AdmittedBy: id.Node{1}, Signature: []byte{1, 2, 0xff}, Added: time.Unix(5, 6).UTC()},
+				{ID: id.Node{2}, Name: "laptop-2", Address: "[2001:db8::1]:7417", Role: command.RoleLearner, AdmittedBy: id.Node{1}, Added: time.Unix(1<<31, 0).UTC()},
 			},
 		},
 	}

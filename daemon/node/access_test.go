@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // accessFixture is a member whose logins and links are used without HTTP. Its folder has secret, pub/a,
@@ -304,7 +305,7 @@ func TestTransfersStopWhenTheShareEnds(t *testing.T) {
 	for name, end := range map[string]func(*access.Access){
 		"revoked": f.revoke,
 		"expired": func(a *access.Access) {
-			f.propose(meta.ShareCmd{Op: meta.ShareSet, ID: a.Share().ID, Set: meta.SetExpires, Expires: time.Now().Add(-time.Hour)})
+			f.propose(command.ShareCmd{Op: command.ShareSet, ID: a.Share().ID, Set: command.SetExpires, Expires: time.Now().Add(-time.Hour)})
 		},
 	} {
 		a := f.login(api.ShareAddRequest{Name: name, Write: true})
@@ -373,7 +374,7 @@ func TestLoginsAndLinksAreAdministered(t *testing.T) {
 	if err != nil || len(list.Guests) != 2 || list.Guests[0].LastContact.IsZero() {
 		t.Errorf("the list is %+v, %v", list.Guests, err)
 	}
-	f.propose(meta.ShareCmd{Op: meta.ShareSet, ID: a.Share().ID, Set: meta.SetExpires, Expires: time.Now().Add(-meta.LinkGrace - time.Hour)})
+	f.propose(command.ShareCmd{Op: command.ShareSet, ID: a.Share().ID, Set: command.SetExpires, Expires: time.Now().Add(-meta.LinkGrace - time.Hour)})
 	if _, err := f.shares.Link(secret); !errors.Is(err, access.ErrEnded) {
 		t.Errorf("an expired link: %v", err)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestPurgeNeedsAttentionOnOtherMachines(t *testing.T) {
@@ -16,7 +16,7 @@ func TestPurgeNeedsAttentionOnOtherMachines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.proposer.Do(ctx, meta.PurgeCmd{Folder: folder.ID, Path: "secret"}); err != nil {
+	if _, err := a.proposer.Do(ctx, command.PurgeCmd{Folder: folder.ID, Path: "secret"}); err != nil {
 		t.Fatal(err)
 	}
 	check := func(n *node, alerts int, problem bool) {

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -88,13 +89,13 @@ func (x *conflictFixture) makeConflict(name, wins, loses string) {
 	x.must(err)
 	v := x.n.machine.View()
 	defer v.Close()
-	edit := pathedit.New(v.Entries(x.f.ID), name+loses)
+	edit := pathedit.New(v.In(x.f.ID).Entries(), name+loses)
 	edit.Create(id.Path(name), entry.Entry{
 		Kind:       entry.File,
 		Content:    entry.Content{Size: f.Size, Hash: f.Content, Manifest: f.Manifest},
 		Attributes: entry.Attributes{Mode: 0o600, ModTime: filetime.Unix(0, 1)},
 	})
-	out, err := e.Submit(x.ctx, meta.CommitCmd{Folder: x.f.ID, Origin: meta.OriginEdit, Changes: edit.Changes()})
+	out, err := e.Submit(x.ctx, command.CommitCmd{Folder: x.f.ID, Origin: command.OriginEdit, Changes: edit.Changes()})
 	x.must(err)
 	if out.Kind != meta.Accepted {
 		x.Fatalf("%+v", out)
@@ -196,7 +197,7 @@ func TestResolveConflictWithFile(t *testing.T) {
 // chosen.
 func TestConflictsInHistory(t *testing.T) {
 	x := newConflictFixture(t)
-	out, err := x.n.proposer.Do(x.ctx, meta.FolderCmd{Op: meta.FolderSet, ID: x.f.ID, Options: map[string]string{"conflicts": "history"}})
+	out, err := x.n.proposer.Do(x.ctx, command.FolderCmd{Op: command.FolderSet, ID: x.f.ID, Options: map[string]string{"conflicts": "history"}})
 	if err != nil || out.Kind == meta.Refused {
 		t.Fatalf("%+v %v", out, err)
 	}

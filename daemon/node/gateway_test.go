@@ -38,7 +38,7 @@ func (f *accessFixture) isKept() bool {
 	defer v.Close()
 	folder, _, err := v.FolderByName("docs")
 	f.must(err)
-	head, err := v.Head(folder.ID)
+	head, err := v.In(folder.ID).Head()
 	f.must(err)
 	keepers, err := v.Keepers(folder.ID).All()
 	f.must(err)

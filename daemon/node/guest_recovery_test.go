@@ -187,7 +187,7 @@ func (f *hostFixture) wantStored() {
 	f.t.Helper()
 	v := f.n.machine.View()
 	defer v.Close()
-	f.must(v.EachContent(f.docs(), func(c meta.Content) error {
+	f.must(v.In(f.docs()).EachContent(func(c meta.Content) error {
 		if !f.n.chunks.IsStored(f.ctx, workspace.FileOf(c.Content)) {
 			return fmt.Errorf("the owner lacks the %d bytes of revision %d", c.Size, c.Revision)
 		}
@@ -215,7 +215,7 @@ func TestGuestSuppliesLostContentBeforeItIsRolledBack(t *testing.T) {
 	t.Parallel()
 	owner, g := loseContent(t, true)
 	v := owner.n.machine.View()
-	head, err := v.Head(owner.docs())
+	head, err := v.In(owner.docs()).Head()
 	owner.must(errors.Join(err, v.Close()))
 	before := api.Rev{Kind: api.RevNumber, Number: uint64(head.Revision - 1)}
 	rollback := api.RollbackRequest{Target: docs("photo"), Rev: before}
@@ -263,7 +263,7 @@ func TestHostTakesOnlyTheLostContentThatAGuestCanSee(t *testing.T) {
 	f.save(f.root, "past")
 	v := f.n.machine.View()
 	var past protocol.VersionRef
-	f.must(v.History(f.docs(), "past", func(x meta.Version) error {
+	f.must(v.In(f.docs()).History("past", func(x meta.Version) error {
 		past = protocol.VersionRef{Entry: x.ID, Version: x.VersionID}
 		return nil
 	}))

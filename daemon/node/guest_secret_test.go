@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // recognitionOf follows the feed of g until a grant has a secret.
@@ -30,7 +30,7 @@ func (f *hostFixture) recognitionOf(g wireGuest) protocol.Secret {
 func (f *hostFixture) storedRecognition(g wireGuest) protocol.Secret {
 	v := f.n.machine.View()
 	defer v.Close()
-	share, _, err := v.Share(g.share)
+	share, _, err := v.Shares().Get(g.share)
 	f.must(err)
 	return protocol.Secret(share.Recognition())
 }
@@ -46,7 +46,7 @@ func TestMemberCannotSaltForItsOwnRemoval(t *testing.T) {
 	d := &doorstep{t: t, ctx: f.ctx, node: f.n}
 	stolen := d.newKey()
 	d.admit(stolen, "stolen")
-	f.propose(meta.ShareCmd{Op: meta.ShareSalt, ID: g.share, Salt: id.Digest{7}})
+	f.propose(command.ShareCmd{Op: command.ShareSalt, ID: g.share, Salt: id.Digest{7}})
 	known := f.storedRecognition(g)
 	d.remove(stolen)
 	if f.recognitionOf(g) == known {
@@ -102,8 +102,8 @@ func TestSupersededClusterAnswersNoGuest(t *testing.T) {
 	g := f.guest("friend")
 	secret := f.recognitionOf(g)
 	open := protocol.NewSecret()
-	f.propose(meta.ShareCmd{
-		Op: meta.ShareAdd, ID: meta.ShareID{1}, Folder: f.docs(), Name: "x", Invitation: open.Hash(),
+	f.propose(command.ShareCmd{
+		Op: command.ShareAdd, ID: command.ShareID{1}, Folder: f.docs(), Name: "x", Invitation: open.Hash(),
 	})
 	f.n.remotes.ObserveSupersession(peers.Supersession{Version: 1, Name: "bucket", Writer: id.Node{9}})
 

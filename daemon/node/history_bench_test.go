@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -287,17 +288,17 @@ func (x *historyNode) write(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, f := <-created, id.NewFolder()
-	if out, err := n.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: "docs"}); err != nil || out.Kind != meta.Accepted {
+	if out, err := n.proposer.Do(ctx, command.FolderCmd{Op: command.FolderCreate, ID: f, Name: "docs"}); err != nil || out.Kind != meta.Accepted {
 		t.Fatal(out, err)
 	}
-	propose := func(count int, command func(i int, acked id.Sequence) meta.Command) {
+	propose := func(count int, nth func(i int, acked id.Sequence) command.Command) {
 		v := n.machine.View()
 		lane, err := v.Lane(n.self, f)
 		v.Close()
 		if err != nil {
 			t.Fatal(err)
 		}
-		outs, err := n.proposer.Series(ctx, f, count, func(i int, _ id.Sequence) meta.Command { return command(i, lane.Last) })
+		outs, err := n.proposer.Series(ctx, f, count, func(i int, _ id.Sequence) command.Command { return nth(i, lane.Last) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -308,30 +309,30 @@ func (x *historyNode) write(t *testing.T) {
 			x.head = max(x.head, uint64(o.Revision))
 		}
 	}
-	propose(1, func(_ int, acked id.Sequence) meta.Command {
+	propose(1, func(_ int, acked id.Sequence) command.Command {
 		edit, dir := pathedit.New(nil, "directories"), entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}}
 		edit.Put(staticDir, dir)
 		for d := range x.dirs {
 			edit.Put(historyDir(d), dir)
 		}
-		return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: acked, Changes: edit.Changes()}
+		return command.CommitCmd{Folder: f, Origin: command.OriginEdit, Acked: acked, Changes: edit.Changes()}
 	})
 	for version := range historyVersions {
 		for d := 0; d < x.dirs; d += 100 {
-			propose(10, func(i int, acked id.Sequence) meta.Command {
+			propose(10, func(i int, acked id.Sequence) command.Command {
 				v := n.machine.View()
 				defer v.Close()
-				edit := pathedit.New(v.Entries(f), fmt.Sprint(version, d, i))
+				edit := pathedit.New(v.In(f).Entries(), fmt.Sprint(version, d, i))
 				for k := range 1000 {
 					p, e, _ := historyFile(d+10*i+k/100, k%100, version)
 					edit.Put(p, e.At(entry.Location{}))
 				}
-				return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: acked, Changes: edit.Changes()}
+				return command.CommitCmd{Folder: f, Origin: command.OriginEdit, Acked: acked, Changes: edit.Changes()}
 			})
 		}
 	}
-	propose(x.dirs/10, func(i int, _ id.Sequence) meta.Command {
-		return meta.TagCmd{Folder: f, Name: fmt.Sprint("t", i), Revision: id.Revision(i + 2)}
+	propose(x.dirs/10, func(i int, _ id.Sequence) command.Command {
+		return command.TagCmd{Folder: f, Name: fmt.Sprint("t", i), Revision: id.Revision(i + 2)}
 	})
 }
 

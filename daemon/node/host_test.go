@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // hostFixture is a member that syncs the folder docs, for guests that only speak the protocol.
@@ -67,7 +68,7 @@ func (f *hostFixture) save(root, name string) {
 	f.must(err)
 }
 
-func (f *hostFixture) propose(cmd meta.Command) {
+func (f *hostFixture) propose(cmd command.Command) {
 	f.t.Helper()
 	out, err := f.n.proposer.Do(f.ctx, cmd)
 	if err != nil || out.Kind == meta.Refused {
@@ -87,7 +88,7 @@ func (f *hostFixture) docs() id.Folder {
 type wireGuest struct {
 	*protocol.Client
 	key    *transport.Identity
-	share  meta.ShareID
+	share  command.ShareID
 	secret protocol.Secret
 }
 
@@ -111,7 +112,7 @@ func (f *hostFixture) guest(name string) wireGuest {
 	g := f.stranger()
 	g.secret = protocol.NewSecret()
 	_, _ = rand.Read(g.share[:])
-	f.propose(meta.ShareCmd{Op: meta.ShareAdd, ID: g.share, Folder: f.docs(), Name: name, Invitation: g.secret.Hash()})
+	f.propose(command.ShareCmd{Op: command.ShareAdd, ID: g.share, Folder: f.docs(), Name: name, Invitation: g.secret.Hash()})
 	_, err := g.Accept(f.ctx, g.secret)
 	f.must(err)
 	return g
@@ -224,7 +225,7 @@ func TestHostFeedHasOnlyItsFolderAndGrant(t *testing.T) {
 
 	f.save(f.addFolder("private"), "salary")
 	f.guest("other")
-	f.propose(meta.ShareCmd{Op: meta.ShareSet, ID: g.share, Set: meta.SetWrite, Write: true})
+	f.propose(command.ShareCmd{Op: command.ShareSet, ID: g.share, Set: command.SetWrite, Write: true})
 	if item := <-feed.items; item.Grant == nil || !item.Grant.Write {
 		t.Errorf("got %+v before the new rights", item)
 	}
@@ -249,10 +250,10 @@ func TestHostEndsAccessAndSaysWhy(t *testing.T) {
 	f.save(f.root, "plan")
 	bystander := f.guest("bystander")
 	others := f.follow(bystander.Client, protocol.Cursor{})
-	for code, end := range map[protocol.Code]func() meta.ShareCmd{
-		protocol.Revoked: func() meta.ShareCmd { return meta.ShareCmd{Op: meta.ShareRevoke} },
-		protocol.Expired: func() meta.ShareCmd {
-			return meta.ShareCmd{Op: meta.ShareSet, Set: meta.SetExpires, Expires: time.Now().Add(200 * time.Millisecond)}
+	for code, end := range map[protocol.Code]func() command.ShareCmd{
+		protocol.Revoked: func() command.ShareCmd { return command.ShareCmd{Op: command.ShareRevoke} },
+		protocol.Expired: func() command.ShareCmd {
+			return command.ShareCmd{Op: command.ShareSet, Set: command.SetExpires, Expires: time.Now().Add(200 * time.Millisecond)}
 		},
 	} {
 		g := f.guest(string(code))
@@ -271,7 +272,7 @@ func TestHostEndsAccessAndSaysWhy(t *testing.T) {
 	}
 	f.save(f.root, "later")
 	others.file("later")
-	f.propose(meta.FolderCmd{Op: meta.FolderRemove, ID: f.docs()})
+	f.propose(command.FolderCmd{Op: command.FolderRemove, ID: f.docs()})
 	f.wantRefusal(others.end(), protocol.Revoked)
 }
 

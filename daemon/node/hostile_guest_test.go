@@ -127,8 +127,8 @@ func (a *intruder) makeSecrets() {
 	defer v.Close()
 	folder, _, err := v.FolderByName(other)
 	a.must(err)
-	a.hidden = slices.AppendSeq(a.hidden, v.Entries(folder.ID).All())
-	a.hidden = slices.AppendSeq(a.hidden, v.Entries(a.docs()).All())
+	a.hidden = slices.AppendSeq(a.hidden, v.In(folder.ID).Entries().All())
+	a.hidden = slices.AppendSeq(a.hidden, v.In(a.docs()).Entries().All())
 
 	a.must(os.RemoveAll(gone))
 	a.must(os.Rename(filepath.Join(a.root, oldName), filepath.Join(a.root, "renamed")))
@@ -172,7 +172,7 @@ func (a *intruder) connect() {
 func (a *intruder) head() id.Revision {
 	v := a.n.machine.View()
 	defer v.Close()
-	head, err := v.Head(a.docs())
+	head, err := v.In(a.docs()).Head()
 	a.must(err)
 	return head.Revision
 }
@@ -182,7 +182,7 @@ func (a *intruder) at(path string) entry.Version {
 	a.t.Helper()
 	v := a.n.machine.View()
 	defer v.Close()
-	tree := v.Entries(a.docs())
+	tree := v.In(a.docs()).Entries()
 	at := entry.Root
 	for name := range strings.SplitSeq(path, "/") {
 		child, ok := tree.Child(entry.Location{Parent: at, Name: name})
@@ -333,7 +333,7 @@ func (a *intruder) readSecretVersions() {
 func (a *intruder) followFromThePast() {
 	for r := id.Revision(1); r < a.granted; r++ {
 		v := a.n.machine.View()
-		commit, _, err := v.Commit(a.docs(), r)
+		commit, _, err := v.In(a.docs()).Commit(r)
 		a.must(errors.Join(err, v.Close()))
 		cursor := protocol.Cursor{Revision: uint64(r)}
 		copy(cursor.Hash[:], commit.Hash[:])
@@ -439,7 +439,7 @@ func (a *intruder) exceedRights() {
 	a.want(protocol.ReadOnly, deletion(a.at("thesis")))
 
 	v := a.n.machine.View()
-	share, _, err := v.ShareOfGuest(a.key.ID())
+	share, _, err := v.Shares().OfGuest(a.key.ID())
 	a.must(errors.Join(err, v.Close()))
 	const size = 100 << 10
 	a.setShare(api.ShareSetRequest{Write: new(true), Quota: new(share.Used + 5*size/2)})

@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -38,22 +39,22 @@ type hostile struct {
 func newHostile(t *testing.T, ctx context.Context, leader *node) *hostile {
 	h := &hostile{t: t, ctx: ctx, leader: leader, puppet: meta.Envelope{Node: id.Node{0xee}, Session: id.NewSession()}}
 	invite := id.Sum([]byte("invite"))
-	for _, cmd := range []meta.Command{
-		meta.InviteCmd{Op: meta.InviteAdd, Hash: invite, Role: meta.RoleLearner},
-		meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: h.puppet.Node, Name: "puppet"}},
+	for _, cmd := range []command.Command{
+		command.InviteCmd{Op: command.InviteAdd, Hash: invite, Role: command.RoleLearner},
+		command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: h.puppet.Node, Name: "puppet"}},
 	} {
 		if out, err := leader.proposer.Do(ctx, cmd); err != nil || out.Kind == meta.Refused {
 			t.Fatalf("%T: %+v, %v", cmd, out, err)
 		}
 	}
-	h.send(meta.Session{})
+	h.send(command.Session{})
 	return h
 }
 
 // send puts a command in the log.
-func (h *hostile) send(cmd meta.Command) {
+func (h *hostile) send(cmd command.Command) {
 	h.t.Helper()
-	body, err := meta.EncodeCommand(cmd)
+	body, err := command.Encode(cmd)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -181,7 +182,7 @@ func (f *keptFolder) check(_ any, err error) {
 func (f *keptFolder) replication(n *node) meta.Replication {
 	v := n.machine.View()
 	defer v.Close()
-	r, err := v.Replication(f.id)
+	r, err := v.Keepers(f.id).Replication()
 	f.check(nil, err)
 	return r
 }
@@ -277,9 +278,9 @@ func TestHostileMember(t *testing.T) {
 	attacker := newHostile(t, ctx, nodes[0])
 
 	v := wiped.machine.View()
-	plan, err := v.PlanPurge(f.id, "purged")
+	plan, err := v.In(f.id).PlanPurge("purged")
 	f.check(nil, errors.Join(err, v.Close()))
-	attacker.send(meta.PurgeCmd{Folder: f.id, Path: "purged", Versions: plan.Versions})
+	attacker.send(command.PurgeCmd{Folder: f.id, Path: "purged", Versions: plan.Versions})
 	for _, n := range f.keepers {
 		if res := f.collect(n, api.GCRequest{}); res.HeldBack == nil || res.HeldBack.Bytes < int64(len(purged.data))*9/10 {
 			t.Errorf("gc on %s does not report the purged content: %+v", n.cfg.Name, res)
@@ -290,13 +291,13 @@ func TestHostileMember(t *testing.T) {
 
 	// A keeper that does not exist claims to hold everything, so that a real one may evict.
 	evicted := f.saveAndReplace("evicted")
-	attacker.send(meta.KeeperCmd{Op: meta.KeeperOffer, Folder: f.id, Keeper: meta.Keeper{ID: attacker.puppet.Node, Offer: meta.OfferFull}})
+	attacker.send(command.KeeperCmd{Op: command.KeeperOffer, Folder: f.id, Keeper: command.Keeper{ID: attacker.puppet.Node, Offer: command.OfferFull}})
 	r := f.replication(nodes[0])
 	claim := r.Keeper(attacker.puppet.Node)
 	claim.Watermark = r.Head
-	attacker.send(meta.KeeperCmd{Op: meta.KeeperAdvance, Folder: f.id, Keeper: claim})
-	attacker.send(meta.FolderCmd{Op: meta.FolderSet, ID: f.id, Options: map[string]string{meta.OptionCopies: "1"}})
-	attacker.send(meta.KeeperCmd{Op: meta.KeeperResign, Folder: f.id, Keeper: meta.Keeper{ID: resigned.self}})
+	attacker.send(command.KeeperCmd{Op: command.KeeperAdvance, Folder: f.id, Keeper: claim})
+	attacker.send(command.FolderCmd{Op: command.FolderSet, ID: f.id, Options: map[string]string{meta.OptionCopies: "1"}})
+	attacker.send(command.KeeperCmd{Op: command.KeeperResign, Folder: f.id, Keeper: command.Keeper{ID: resigned.self}})
 	for _, elapsed := range []time.Duration{0, 7*day - time.Hour} {
 		passed.Store(int64(elapsed))
 		f.collect(resigned, api.GCRequest{})

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -44,7 +45,7 @@ func benchPropose(b *testing.B, nodes []*node, author *node, puts, ahead, lanes 
 	ws := make([]writer, min(lanes, b.N))
 	for i := range ws {
 		ws[i] = writer{id.NewFolder(), b.N/len(ws) + min(1, max(0, b.N%len(ws)-i))}
-		out, err := author.proposer.Do(b.Context(), meta.FolderCmd{Op: meta.FolderCreate, ID: ws[i].folder, Name: "b" + ws[i].folder.String()})
+		out, err := author.proposer.Do(b.Context(), command.FolderCmd{Op: command.FolderCreate, ID: ws[i].folder, Name: "b" + ws[i].folder.String()})
 		if err != nil || out.Kind != meta.Accepted {
 			b.Fatal(out, err)
 		}
@@ -76,7 +77,7 @@ func benchCheck(b *testing.B, n *node, f id.Folder, commits int) {
 	b.Helper()
 	v := n.machine.View()
 	defer v.Close()
-	if h, err := v.Head(f); err != nil || h.Revision != id.Revision(commits) {
+	if h, err := v.In(f).Head(); err != nil || h.Revision != id.Revision(commits) {
 		b.Errorf("revision %d of %s, want %d (%v)", h.Revision, n.cfg.Name, commits, err)
 	}
 }
@@ -124,7 +125,7 @@ func benchLane(b *testing.B, author *node, f id.Folder, commits, puts, ahead int
 			continue
 		}
 		tx := lane.Begin()
-		cmd := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: done, Changes: make([]entry.Change, 0, puts+puts/1000+1)}
+		cmd := command.CommitCmd{Folder: f, Origin: command.OriginEdit, Acked: done, Changes: make([]entry.Change, 0, puts+puts/1000+1)}
 		for k := range puts {
 			n := i*puts + k
 			if n%1000 == 0 {

@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // doorstep calls the port of a cluster's only running node, as a modified program would.
@@ -68,12 +69,12 @@ func (d *doorstep) admit(key *transport.Identity, name string) (signature string
 	r, err := join.Request(d.ctx, key, d.invite(), name, "127.0.0.1:1")
 	d.must(err)
 	d.must(join.Confirm(d.ctx, key, r))
-	own := slices.IndexFunc(r.Nodes, func(n meta.NodeRecord) bool { return n.ID == key.ID() })
+	own := slices.IndexFunc(r.Nodes, func(n command.NodeRecord) bool { return n.ID == key.ID() })
 	return hex.EncodeToString(r.Nodes[own].Signature)
 }
 
 func (d *doorstep) remove(key *transport.Identity) {
-	out, err := d.node.proposer.Do(d.ctx, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: key.ID()}})
+	out, err := d.node.proposer.Do(d.ctx, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: key.ID()}})
 	if err != nil || out.Kind == meta.Refused {
 		d.t.Fatalf("remove a member: %+v, %v", out, err)
 	}
@@ -83,7 +84,7 @@ func (d *doorstep) remove(key *transport.Identity) {
 func (d *doorstep) isMember(key *transport.Identity) bool {
 	v := d.node.machine.View()
 	defer v.Close()
-	_, member, err := v.Node(key.ID())
+	_, member, err := v.Members().Get(key.ID())
 	d.must(err)
 	return member
 }
@@ -311,7 +312,7 @@ func TestSignaturesOfEarlierReleasesAdmitNobody(t *testing.T) {
 func TestRefusedReplacementIsNotTheProposersRemoval(t *testing.T) {
 	t.Parallel()
 	d := newDoorstep(t)
-	out, err := d.node.proposer.Do(d.ctx, meta.NodeCmd{Op: meta.NodeReplace, Old: id.Node{1}, Record: meta.NodeRecord{ID: id.Node{2}}})
+	out, err := d.node.proposer.Do(d.ctx, command.NodeCmd{Op: command.NodeReplace, Old: id.Node{1}, Record: command.NodeRecord{ID: id.Node{2}}})
 	if err != nil || out.Kind != meta.Refused {
 		t.Fatalf("got %+v, %v; want a refusal", out, err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -147,7 +147,7 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 // longCatchUp is the amount of metadata, in bytes, from which its arrival is worth a notice.
 const longCatchUp = 64 << 10
 
-func (c *ClusterReporter) member(rec meta.NodeRecord) api.ClusterMember {
+func (c *ClusterReporter) member(rec command.NodeRecord) api.ClusterMember {
 	m := api.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}
 	m.Address = c.Addresses.Best(rec.ID)
 	m.Addresses = c.Addresses.Lookup(rec.ID)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // copyNoticePeriod is how long the status mentions a copy of a machine that does not join.
@@ -21,7 +21,7 @@ func (c *ClusterReporter) copyNotices() (out []*reason.Reason) {
 		if !ok || time.Since(seen.Time) > copyNoticePeriod {
 			continue
 		}
-		joined := func(r meta.NodeRecord) bool { return r.AdmittedBy == original.ID && r.Added.After(seen.Time) }
+		joined := func(r command.NodeRecord) bool { return r.AdmittedBy == original.ID && r.Added.After(seen.Time) }
 		if slices.ContainsFunc(members, joined) {
 			continue
 		}

@@ -125,7 +125,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	if err != nil {
 		return doctor.Folder{}, err
 	}
-	totals, err := v.Totals(f)
+	totals, err := v.In(f).Totals()
 	if err != nil {
 		return doctor.Folder{}, err
 	}
@@ -144,7 +144,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 		facts.FS, facts.FSErr = doctor.Probe(info.Root)
 	}
 	facts.Clashes, facts.MoreClashes, err = doctor.Clashes(func(each func(string) error) error {
-		return v.Tree(f, "", info.Head.Revision, func(x meta.Version) error {
+		return v.In(f).Tree("", info.Head.Revision, func(x meta.Version) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}

@@ -219,7 +219,7 @@ func heads(v *meta.View) (map[id.Folder]id.Revision, error) {
 	}
 	out := make(map[id.Folder]id.Revision, len(list))
 	for _, f := range list {
-		c, err := v.Head(f.ID)
+		c, err := v.In(f.ID).Head()
 		if err != nil {
 			return nil, err
 		}
@@ -332,7 +332,7 @@ func (o *Observer) commitEvents(f id.Folder, prev, cur folderSnapshot) (out []ev
 	}
 	v := o.reporter.Machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	err = v.Commits(f, cur.head, oldest, func(c meta.Commit) error {
+	err = v.In(f).Commits(cur.head, oldest, func(c meta.Commit) error {
 		out = append(out, events.Event{
 			Kind: "commit", Folder: cur.name, Revision: uint64(c.Revision), Node: o.cluster.Members.Name(c.Node), Count: int(c.Changes), Detail: c.Origin.String(),
 		})

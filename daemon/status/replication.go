@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // flushInterval is how often a wait repeats its request to the keepers, some of which may be new
@@ -31,7 +32,7 @@ type Keepers interface {
 
 // describeReplication explains how far r is from having r.Copies copies of revision r.Head.
 // obstacle returns the reason why a keeper's writer cannot copy, or "".
-func describeReplication(folder string, r meta.Replication, name func(id.Node) string, obstacle func(meta.Keeper) reason.Code) api.Replication {
+func describeReplication(folder string, r meta.Replication, name func(id.Node) string, obstacle func(command.Keeper) reason.Code) api.Replication {
 	out := api.Replication{Copies: r.Copies, DurableRevision: uint64(r.Durable(r.Copies)), Keepers: []api.Keeper{}}
 	var complete, lacking []string
 	behind := make(map[reason.Code][]string)
@@ -90,7 +91,7 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 
 func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replication) api.Replication {
 	self, failure := c.Members.Self(), c.Keepers.Err(f)
-	out := describeReplication(folder, r, c.Members.Name, func(k meta.Keeper) reason.Code {
+	out := describeReplication(folder, r, c.Members.Name, func(k command.Keeper) reason.Code {
 		switch {
 		case k.Writer != self && !c.connected(k.Writer):
 			return reason.KeepersOffline
@@ -118,7 +119,7 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 	defer stop()
 	for flush := time.NewTimer(0); ; {
 		v := w.reporter.Machine.View()
-		r, err := v.Replication(f)
+		r, err := v.Keepers(f).Replication()
 		if err = errors.Join(err, v.Close()); err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // addGuests names each folder's guests and logins in st, and adds notices about the shares that need the owner.
@@ -24,7 +25,7 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 			}
 			suspended.Count++
 		case meta.ShareActive:
-			if share.Kind != meta.ShareLink {
+			if share.Kind != command.ShareLink {
 				guests[share.FolderName] = append(guests[share.FolderName], share.Name)
 			}
 			if isNearQuota(share.Share) {

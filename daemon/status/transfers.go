@@ -15,7 +15,7 @@ func (c *ClusterReporter) transfers(v *meta.View, f id.Folder, copies meta.Repli
 	if len(running) == 0 {
 		return nil, nil
 	}
-	tree := v.Entries(f)
+	tree := v.In(f).Entries()
 	for _, t := range running {
 		path := tree.Path(t.Entry)
 		if path == "" { // It is not in this node's history yet.

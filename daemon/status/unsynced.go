@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // unsyncedSavedTo returns the folders that this node has saved to, and that have none of the engines.
@@ -56,12 +57,12 @@ func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error
 	if err != nil || rec.Removed {
 		return nil, err
 	}
-	copies, err := v.Replication(f)
+	copies, err := v.Keepers(f).Replication()
 	if err != nil {
 		return nil, err
 	}
 	self := r.Cluster.Members.Self()
-	others := slices.DeleteFunc(slices.Clone(copies.Keepers), func(k meta.Keeper) bool { return k.ID == self || !k.Active })
+	others := slices.DeleteFunc(slices.Clone(copies.Keepers), func(k command.Keeper) bool { return k.ID == self || !k.Active })
 	if len(others) > 0 { // A node that is the only keeper has nobody to wait for.
 		copies.Keepers = others
 	}
@@ -76,7 +77,7 @@ func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error
 func newestUnkept(v *meta.View, f id.Folder, author id.Node, copies meta.Replication) (id.Revision, error) {
 	kept := copies.Durable(1)
 	for rev := copies.Head; rev > kept; rev-- {
-		c, _, err := v.Commit(f, rev)
+		c, _, err := v.In(f).Commit(rev)
 		if err != nil {
 			return 0, err
 		}
@@ -95,7 +96,7 @@ func (w *Waiter) waitUnsynced(ctx context.Context, f id.Folder, nodes []id.Node,
 	}
 	v := w.reporter.Machine.View()
 	rec, found, recErr := v.Folder(f)
-	state, stateErr := v.Replication(f)
+	state, stateErr := v.Keepers(f).Replication()
 	unkept, unkeptErr := newestUnkept(v, f, w.cluster.Members.Self(), state)
 	if err := errors.Join(recErr, stateErr, unkeptErr, v.Close()); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func parse(t testing.TB, text string) Policy {
@@ -68,7 +68,7 @@ func TestPlan(t *testing.T) {
 		name, policy string
 		now          string
 		times        []string
-		dropped      []meta.RevisionRange
+		dropped      []command.RevisionRange
 		pins         []Pin
 		want         []string
 	}{
@@ -113,7 +113,7 @@ func TestPlan(t *testing.T) {
 			// day.
 			name: "already pruned", policy: "daily=all,last=2", now: "11-23 10:00",
 			times:   []string{"11-20 08:00", "11-20 09:00", "11-20 10:00", "11-21 09:00", "11-22 09:00"},
-			dropped: []meta.RevisionRange{{First: 3, Last: 4}},
+			dropped: []command.RevisionRange{{First: 3, Last: 4}},
 			want:    []string{"1 -", "2 daily=all last=2", "5 head daily=all last=2"},
 		},
 		{
@@ -145,9 +145,9 @@ func TestPlan(t *testing.T) {
 
 func TestPlanRanges(t *testing.T) {
 	t.Parallel()
-	h := History{Times: make([]int64, 9), Pins: []Pin{{4, "tag v1"}}, Dropped: []meta.RevisionRange{{First: 2, Last: 2}}}
+	h := History{Times: make([]int64, 9), Pins: []Pin{{4, "tag v1"}}, Dropped: []command.RevisionRange{{First: 2, Last: 2}}}
 	got, err := parse(t, "last=2").Plan(at(t, "11-23 10:00"), h, nil)
-	want := []meta.RevisionRange{{First: 1, Last: 1}, {First: 3, Last: 3}, {First: 5, Last: 7}}
+	want := []command.RevisionRange{{First: 1, Last: 1}, {First: 3, Last: 3}, {First: 5, Last: 7}}
 	if err != nil || !slices.Equal(got.Drop, want) || got.Drops != 5 || got.Keeps != 3 {
 		t.Errorf("got %+v, %v; want %v", got, err, want)
 	}
@@ -164,7 +164,7 @@ func (h *model) commit(t time.Time) {
 	h.remaining[id.Revision(len(h.Times))] = true
 }
 
-func (h *model) apply(drop []meta.RevisionRange) {
+func (h *model) apply(drop []command.RevisionRange) {
 	for _, x := range drop {
 		for r := x.First; r <= x.Last; r++ {
 			delete(h.remaining, r)
@@ -173,7 +173,7 @@ func (h *model) apply(drop []meta.RevisionRange) {
 	h.Dropped = nil
 	for r := id.Revision(1); int(r) <= len(h.Times); r++ {
 		if !h.remaining[r] {
-			h.Dropped = append(h.Dropped, meta.RevisionRange{First: r, Last: r})
+			h.Dropped = append(h.Dropped, command.RevisionRange{First: r, Last: r})
 		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -284,7 +285,7 @@ func (x *exchanger) updateLinks() {
 		ctx, cancel := context.WithCancel(x.ctx)
 		l := &link{
 			service: x.service, folder: x.folder, engine: x.engine, stocker: x.stocker,
-			peer: n, run: run, cancel: cancel, given: map[meta.CommitID]bool{},
+			peer: n, run: run, cancel: cancel, given: map[command.CommitID]bool{},
 		}
 		x.links[n] = l
 		x.workers.Go(func() { l.follow(ctx) })

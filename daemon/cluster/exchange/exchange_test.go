@@ -8,7 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -17,7 +17,7 @@ var (
 	testKey    = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 )
 
-func signed(c meta.CommitCmd) meta.CommitCmd { return c.Signed(testKey) }
+func signed(c command.CommitCmd) command.CommitCmd { return c.Signed(testKey) }
 
 // file returns the file "f" with the given content, or no entry if that is "".
 func file(content string) entry.Entry {
@@ -29,14 +29,14 @@ func file(content string) entry.Entry {
 }
 
 // save returns a commit that changes the file "f", with its new content as the message.
-func save(from, to string) meta.CommitCmd {
+func save(from, to string) command.CommitCmd {
 	change := entry.Change{ID: entry.ID{1}, Version: entry.VersionID{1}, Old: file(from), New: file(to)}
-	return meta.CommitCmd{Folder: testFolder, Origin: meta.OriginEdit, Message: to, Portable: true, Changes: []entry.Change{change}}
+	return command.CommitCmd{Folder: testFolder, Origin: command.OriginEdit, Message: to, Portable: true, Changes: []entry.Change{change}}
 }
 
-func encode(t testing.TB, cmd meta.Command) meta.Body {
+func encode(t testing.TB, cmd command.Command) command.Body {
 	t.Helper()
-	body, err := meta.EncodeCommand(cmd)
+	body, err := command.Encode(cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func encode(t testing.TB, cmd meta.Command) meta.Body {
 }
 
 // offer passes commands to take until it declines one, and returns how many it took.
-func offer(t *testing.T, take func(local.Item) (bool, error), queue ...meta.Command) int {
+func offer(t *testing.T, take func(local.Item) (bool, error), queue ...command.Command) int {
 	t.Helper()
 	for i, cmd := range queue {
 		taken, err := take(local.Item{Sequence: id.Sequence(i + 1), Body: encode(t, cmd).Marshal()})
@@ -60,15 +60,15 @@ func offer(t *testing.T, take func(local.Item) (bool, error), queue ...meta.Comm
 
 func TestBatchHasOnlyWhatThePeerCanUse(t *testing.T) {
 	transaction := save("1", "transaction")
-	transaction.Origin = meta.OriginTransaction
+	transaction.Origin = command.OriginTransaction
 	transaction.Portable = false
 	old := save("2", "old")
 	old.Portable = false
 	theirs := signed(save("1", "theirs"))
 
-	source := &link{run: 5, given: map[meta.CommitID]bool{theirs.ID(): true}}
-	b := batcher{sign: signed, peerHas: func(c meta.CommitCmd) bool { return source.cameFrom(5, c) }}
-	taken := offer(t, b.take, save("", "1"), meta.RollbackCmd{Folder: testFolder}, transaction, theirs, save("theirs", "2"), old, save("old", "3"))
+	source := &link{run: 5, given: map[command.CommitID]bool{theirs.ID(): true}}
+	b := batcher{sign: signed, peerHas: func(c command.CommitCmd) bool { return source.cameFrom(5, c) }}
+	taken := offer(t, b.take, save("", "1"), command.RollbackCmd{Folder: testFolder}, transaction, theirs, save("theirs", "2"), old, save("old", "3"))
 	if taken != 5 || !b.batch.Blocked {
 		t.Errorf("took %d proposals, blocked %v; want to stop at the one of an older version", taken, b.batch.Blocked)
 	}
@@ -89,8 +89,8 @@ func TestBatchHasOnlyWhatThePeerCanUse(t *testing.T) {
 }
 
 func TestBatchIsBounded(t *testing.T) {
-	b := batcher{sign: signed, peerHas: func(meta.CommitCmd) bool { return false }}
-	taken := offer(t, b.take, slices.Repeat([]meta.Command{save("", "1")}, peers.MaxSaves+1)...)
+	b := batcher{sign: signed, peerHas: func(command.CommitCmd) bool { return false }}
+	taken := offer(t, b.take, slices.Repeat([]command.Command{save("", "1")}, peers.MaxSaves+1)...)
 	if taken == 0 || taken > peers.MaxSaves || taken != len(b.batch.Saves) || b.batch.Blocked {
 		t.Errorf("took %d proposals for %d saves, blocked %v", taken, len(b.batch.Saves), b.batch.Blocked)
 	}
@@ -101,10 +101,10 @@ func TestForgedSavesAreRefused(t *testing.T) {
 	altered.Changes[0].New = file("2")
 	elsewhere := save("", "1")
 	elsewhere.Folder = id.Folder{8}
-	for name, cmd := range map[string]meta.Command{
-		"unsigned": save("", "1"), "altered": altered, "another folder": signed(elsewhere), "rollback": meta.RollbackCmd{Folder: testFolder},
+	for name, cmd := range map[string]command.Command{
+		"unsigned": save("", "1"), "altered": altered, "another folder": signed(elsewhere), "rollback": command.RollbackCmd{Folder: testFolder},
 	} {
-		if _, err := verifiedCommits(testFolder, []meta.Body{encode(t, cmd)}); err == nil {
+		if _, err := verifiedCommits(testFolder, []command.Body{encode(t, cmd)}); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}

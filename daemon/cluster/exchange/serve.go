@@ -7,7 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // maxExamined bounds the proposals that one request reads, including those that are not sent.
@@ -29,7 +29,7 @@ func (s *Service) Saves(to id.Node, r peers.SavesRequest) (peers.SaveBatch, erro
 		return peers.SaveBatch{}, peers.ErrPaused
 	}
 	source := s.exchanger(r.Folder).link(to)
-	b := batcher{sign: s.sign, peerHas: func(c meta.CommitCmd) bool { return source.cameFrom(r.Run, c) }}
+	b := batcher{sign: s.sign, peerHas: func(c command.CommitCmd) bool { return source.cameFrom(r.Run, c) }}
 	next, err := s.opts.Proposer.ReadDurable(r.Folder, r.After, b.take)
 	if err != nil {
 		return peers.SaveBatch{}, fmt.Errorf("read the queue: %w", err)
@@ -39,7 +39,7 @@ func (s *Service) Saves(to id.Node, r peers.SavesRequest) (peers.SaveBatch, erro
 	return b.batch, nil
 }
 
-func (s *Service) sign(c meta.CommitCmd) meta.CommitCmd {
+func (s *Service) sign(c command.CommitCmd) command.CommitCmd {
 	c.Acked = 0 // It is about this node's lane.
 	if !c.IsCarried() {
 		c.AuthorName = s.opts.Members.Name(s.opts.Members.Self())
@@ -49,15 +49,15 @@ func (s *Service) sign(c meta.CommitCmd) meta.CommitCmd {
 
 // batcher builds a batch from the proposals of a queue.
 type batcher struct {
-	sign    func(meta.CommitCmd) meta.CommitCmd
-	peerHas func(meta.CommitCmd) bool
+	sign    func(command.CommitCmd) command.CommitCmd
+	peerHas func(command.CommitCmd) bool
 
 	batch                    peers.SaveBatch
 	examined, changes, bytes int
 }
 
 func (b *batcher) isFull() bool {
-	return len(b.batch.Saves) == peers.MaxSaves || b.bytes >= peers.SaveBatchBytes || b.changes >= meta.MaxChanges || b.examined == maxExamined
+	return len(b.batch.Saves) == peers.MaxSaves || b.bytes >= peers.SaveBatchBytes || b.changes >= command.MaxChanges || b.examined == maxExamined
 }
 
 // take adds or skips a proposal. It returns false if the batch must end before it.
@@ -80,7 +80,7 @@ func (b *batcher) take(it local.Item) (bool, error) {
 	if b.peerHas(commit) {
 		return true, nil
 	}
-	save, err := meta.EncodeCommand(b.sign(commit))
+	save, err := command.Encode(b.sign(commit))
 	if err != nil {
 		return false, err
 	}
@@ -91,8 +91,8 @@ func (b *batcher) take(it local.Item) (bool, error) {
 }
 
 // queuedEdit decodes a proposal. isEdit is false for the commands that need a quorum.
-func queuedEdit(it local.Item) (commit meta.CommitCmd, isEdit bool, err error) {
-	body, err := meta.UnmarshalBody(it.Body)
+func queuedEdit(it local.Item) (commit command.CommitCmd, isEdit bool, err error) {
+	body, err := command.UnmarshalBody(it.Body)
 	if err != nil {
 		return commit, false, err
 	}
@@ -100,6 +100,6 @@ func queuedEdit(it local.Item) (commit meta.CommitCmd, isEdit bool, err error) {
 	if err != nil {
 		return commit, false, err
 	}
-	commit, _ = cmd.(meta.CommitCmd)
-	return commit, len(meta.Edits(cmd)) > 0, nil
+	commit, _ = cmd.(command.CommitCmd)
+	return commit, len(command.Edits(cmd)) > 0, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -323,7 +324,7 @@ func (l *versionList) take(it local.Item) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	for _, c := range meta.Edits(commit) {
+	for _, c := range command.Edits(commit) {
 		l.changes++
 		l.add(it.Sequence, commit.IsCarried(), c)
 	}

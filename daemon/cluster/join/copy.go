@@ -73,12 +73,12 @@ func (s Versions) Known(v *meta.View) (int, error) {
 
 // committed is like Known, but looks only at the headers of commits, which are never pruned.
 func (s Versions) committed(v *meta.View) (int, error) {
-	head, err := v.Head(s.Folder)
+	head, err := v.In(s.Folder).Head()
 	if err != nil {
 		return 0, err
 	}
 	for r := head.Revision; r > 0; r-- {
-		c, _, err := v.Commit(s.Folder, r)
+		c, _, err := v.In(s.Folder).Commit(r)
 		if err != nil {
 			return 0, err
 		}
@@ -99,7 +99,7 @@ func (s Versions) committed(v *meta.View) (int, error) {
 
 // retained is like Known, but looks only at the versions that have not been pruned.
 func (s Versions) retained(v *meta.View) (int, error) {
-	tree := v.Entries(s.Folder)
+	tree := v.In(s.Folder).Entries()
 	for i, want := range slices.Backward(s.List) {
 		if _, moved := tree.Alias(want.ID); moved {
 			return i + 1, nil

@@ -23,7 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -93,8 +93,8 @@ func TestJoin(t *testing.T) {
 	}
 	calls := make(chan call, 1)
 	me := identity(t)
-	nodes := []meta.NodeRecord{
-		{ID: id.Node{1}, Name: "a", Address: "192.0.2.1:7417", Role: meta.RoleVoter, Added: time.Unix(5, 6).UTC()},
+	nodes := []command.NodeRecord{
+		{ID: id.Node{1}, Name: "a", Address: "192.0.2.1:7417", Role: command.RoleVoter, Added: time.Unix(5, 6).UTC()},
 		{ID: me.ID(), Name: "new-2", Address: "proxy.example:1"},
 	}
 	inv := start(t, admitFunc(func(ctx context.Context, from id.Node, r AdmitRequest) (Response, error) {
@@ -215,7 +215,7 @@ func TestJoinThroughAnotherMember(t *testing.T) {
 		if !caughtUp.Swap(true) {
 			return Response{}, ErrUnknownToken
 		}
-		return Response{Nodes: []meta.NodeRecord{{ID: inviterID, Name: "a"}}, Addresses: map[id.Node][]string{inviterID: {"a:1", "a:2"}}}, nil
+		return Response{Nodes: []command.NodeRecord{{ID: inviterID, Name: "a"}}, Addresses: map[id.Node][]string{inviterID: {"a:1", "a:2"}}}, nil
 	}))
 	token := Token{
 		Cluster: server.token.Cluster, Inviter: inviterID, Addresses: []string{silent.Addr().String()},

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -131,7 +132,7 @@ type Response struct {
 	// Name is the assigned name. It differs from the requested name if that was taken.
 	Name string
 	// Nodes lists all members, including the new node and the inviter.
-	Nodes []meta.NodeRecord
+	Nodes []command.NodeRecord
 	// Index is the Raft log index that the response reflects, and Recoveries counts the recoveries up to it.
 	Index      uint64
 	Recoveries uint64
@@ -264,16 +265,16 @@ func (w wireRequest) decode() (AdmitRequest, error) {
 
 // wireNode is a member's record on the wire.
 type wireNode struct {
-	ID         id.Node   `json:"id"`
-	Name       string    `json:"name"`
-	Address    string    `json:"address"`
-	Role       meta.Role `json:"role"`
-	AdmittedBy id.Node   `json:"admitted_by"`
-	Signature  []byte    `json:"signature"` // base64
-	Added      time.Time `json:"added"`
+	ID         id.Node      `json:"id"`
+	Name       string       `json:"name"`
+	Address    string       `json:"address"`
+	Role       command.Role `json:"role"`
+	AdmittedBy id.Node      `json:"admitted_by"`
+	Signature  []byte       `json:"signature"` // base64
+	Added      time.Time    `json:"added"`
 }
 
-func encodeNodes(nodes []meta.NodeRecord) []wireNode {
+func encodeNodes(nodes []command.NodeRecord) []wireNode {
 	out := make([]wireNode, len(nodes))
 	for i, n := range nodes {
 		out[i] = wireNode(n)
@@ -283,13 +284,13 @@ func encodeNodes(nodes []meta.NodeRecord) []wireNode {
 
 // decodeNodes validates the inviter's member list. The inviter is trusted, but records that the
 // state machine would reject are rejected here too.
-func decodeNodes(in []wireNode) ([]meta.NodeRecord, error) {
+func decodeNodes(in []wireNode) ([]command.NodeRecord, error) {
 	if len(in) > MaxNodes {
 		return nil, fmt.Errorf("%w: %d machines", ErrBadRequest, len(in))
 	}
-	out := make([]meta.NodeRecord, len(in))
+	out := make([]command.NodeRecord, len(in))
 	for i, n := range in {
-		if n.ID.IsZero() || n.Role > meta.RoleLearner || len(n.Signature) > ed25519.SignatureSize {
+		if n.ID.IsZero() || n.Role > command.RoleLearner || len(n.Signature) > ed25519.SignatureSize {
 			return nil, fmt.Errorf("%w: invalid record for machine %s", ErrBadRequest, n.ID.Short())
 		}
 		if err := id.CheckName(n.Name); err != nil {
@@ -300,7 +301,7 @@ func decodeNodes(in []wireNode) ([]meta.NodeRecord, error) {
 				return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
 			}
 		}
-		out[i] = meta.NodeRecord(n)
+		out[i] = command.NodeRecord(n)
 	}
 	return out, nil
 }

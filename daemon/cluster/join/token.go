@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -70,7 +70,7 @@ type Token struct {
 	Inviter id.Node
 	Secret  Secret
 	// Role is informational. The role in the replicated invite is authoritative.
-	Role meta.Role
+	Role command.Role
 	// Addresses lists the inviter's advertised host:port addresses.
 	Addresses []string
 	// Others lists further members to ask, because the inviter may be offline or behind NAT.
@@ -82,7 +82,7 @@ func (t Token) Check() error {
 	switch {
 	case t.Cluster.IsZero():
 		return fmt.Errorf("%w: no cluster", ErrBadToken)
-	case t.Role > meta.RoleLearner:
+	case t.Role > command.RoleLearner:
 		return fmt.Errorf("%w: unknown role %d", ErrBadToken, t.Role)
 	case len(t.Others) > MaxOthers:
 		return fmt.Errorf("%w: too many members", ErrBadToken)
@@ -190,7 +190,7 @@ func decodeToken(b []byte) (t Token, err error) {
 	copy(t.Cluster[:], take(len(t.Cluster)))
 	copy(t.Inviter[:], take(len(t.Inviter)))
 	copy(t.Secret[:], take(len(t.Secret)))
-	t.Role = meta.Role(take(1)[0])
+	t.Role = command.Role(take(1)[0])
 	t.Addresses = takeAddresses()
 	if len(b) == 0 {
 		return t, err

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func sampleToken() Token {
@@ -18,7 +18,7 @@ func sampleToken() Token {
 		Cluster:   id.Cluster{1, 2, 3},
 		Inviter:   id.Node{4, 5, 6},
 		Secret:    Secret{7, 8, 9},
-		Role:      meta.RoleVoter,
+		Role:      command.RoleVoter,
 		Addresses: []string{"192.0.2.1:7417", "[2001:db8::1]:7417", "host.example:1"},
 	}
 }
@@ -47,7 +47,7 @@ func TestTokenRoundTrip(t *testing.T) {
 			Cluster: id.NewCluster(),
 			Inviter: id.Node(rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "inviter")),
 			Secret:  NewSecret(),
-			Role:    meta.Role(rapid.IntRange(0, 2).Draw(t, "role")),
+			Role:    command.Role(rapid.IntRange(0, 2).Draw(t, "role")),
 			Addresses: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) string {
 				return fmt.Sprintf("%s:%d", rapid.StringMatching(`[a-z0-9.]{1,250}`).Draw(t, "host"),
 					rapid.IntRange(1, 65535).Draw(t, "port"))

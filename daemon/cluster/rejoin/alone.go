@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/store"
@@ -115,7 +116,7 @@ func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.Machine,
 // node: whoever did so must not be able to follow it.
 func (n *stoppedNode) prepareMembers(machine *meta.Machine, removeOthers bool) error {
 	v := machine.View()
-	self, member, err := v.Node(n.self)
+	self, member, err := v.Members().Get(n.self)
 	if err := errors.Join(err, v.Close()); err != nil {
 		return err
 	}
@@ -126,7 +127,7 @@ func (n *stoppedNode) prepareMembers(machine *meta.Machine, removeOthers bool) e
 	if err != nil {
 		return err
 	}
-	return machine.RemoveOthers(meta.NodeRecord{
+	return machine.RemoveOthers(command.NodeRecord{
 		ID: n.self, Name: cmp.Or(self.Name, n.cfg.Name), Address: n.cfg.Advertise, Added: time.Now(),
 		AdmittedBy: n.self, Signature: join.SignAdmission(ident, n.cfg.Cluster, n.self),
 	})

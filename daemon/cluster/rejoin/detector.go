@@ -231,7 +231,7 @@ func (d *Detector) historyDiverged(from id.Node, folders []peers.FolderState) bo
 		if same || f.Revision == 0 {
 			continue
 		}
-		c, ok, err := v.Commit(f.Folder, f.Revision)
+		c, ok, err := v.In(f.Folder).Commit(f.Revision)
 		if err != nil || !ok {
 			continue // this node does not have the revision
 		}

@@ -26,6 +26,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -46,7 +47,7 @@ type Joiner struct {
 
 // clusterState is what a node knows about its current cluster.
 type clusterState struct {
-	nodes       []meta.NodeRecord
+	nodes       []command.NodeRecord
 	folderNames map[id.Folder]string
 	savedTo     []id.Folder // see local.DB.SavedTo
 	invites     []meta.Invite
@@ -66,7 +67,7 @@ func (s *clusterState) read(m *meta.Machine) error {
 	for _, f := range all {
 		s.folderNames[f.ID] = f.Name
 	}
-	if s.invites, err = v.Invites(); err != nil {
+	if s.invites, err = v.Members().Invites(); err != nil {
 		return err
 	}
 	info, err := v.Cluster()
@@ -74,7 +75,7 @@ func (s *clusterState) read(m *meta.Machine) error {
 		return err
 	}
 	s.recoveries = info.Recoveries
-	s.former, err = v.FormerNodes()
+	s.former, err = v.Members().Former()
 	return err
 }
 

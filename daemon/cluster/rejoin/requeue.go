@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/store"
@@ -92,7 +93,7 @@ func (h remoteHistory) known(s join.Versions) (int, error) {
 
 // proposal is a commit of this node, with the values that identify it; see join.Version.
 type proposal struct {
-	meta.CommitCmd
+	command.CommitCmd
 	sequence id.Sequence
 	saved    time.Time
 }
@@ -178,7 +179,7 @@ func editedFolders(db *local.DB) ([]id.Folder, error) {
 func queuedEdits(db *local.DB, lane id.Folder) (out []proposal, err error) {
 	err = db.Queue(lane, 1, func(it local.Item) error {
 		cmd, err := propose.Decode(it.Body)
-		if commit, ok := cmd.(meta.CommitCmd); ok && len(meta.Edits(cmd)) > 0 {
+		if commit, ok := cmd.(command.CommitCmd); ok && len(command.Edits(cmd)) > 0 {
 			out = append(out, proposal{CommitCmd: commit, sequence: it.Sequence, saved: commit.Saved()})
 		}
 		return err
@@ -229,7 +230,7 @@ func countApplied(commits []proposal, author id.Node, known func(join.Versions) 
 
 // ownVersion returns a version that only c can have created, or zero. A change to the time of a
 // directory creates none.
-func ownVersion(c meta.CommitCmd) join.Version {
+func ownVersion(c command.CommitCmd) join.Version {
 	for _, change := range c.Changes {
 		if change.Version != change.Base && !entry.OnlyDirTime(change.Old, change.New) {
 			return join.Version{Entry: change.ID, ID: change.Version}
@@ -252,7 +253,7 @@ func enqueue(db *local.DB, b *local.Batch, commits []proposal, restart bool) err
 		last[c.Folder]++
 		c.Acked = 0
 		c.Portable = true
-		body, err := meta.EncodeCommand(c.CommitCmd)
+		body, err := command.Encode(c.CommitCmd)
 		if err != nil {
 			return err
 		}
@@ -269,7 +270,7 @@ func enqueue(db *local.DB, b *local.Batch, commits []proposal, restart bool) err
 // forkedCommits returns the commits of author in a folder after the last revision that the cluster
 // shares, in order.
 func forkedCommits(v *meta.View, f id.Folder, author id.Node, remote remoteHistory) (out []proposal, err error) {
-	head, err := v.Head(f)
+	head, err := v.In(f).Head()
 	if err != nil {
 		return nil, err
 	}
@@ -277,9 +278,9 @@ func forkedCommits(v *meta.View, f id.Folder, author id.Node, remote remoteHisto
 	if err != nil {
 		return nil, err
 	}
-	tree := v.Entries(f)
+	tree := v.In(f).Entries()
 	for r := shared + 1; r <= head.Revision; r++ {
-		c, _, err := v.Commit(f, r)
+		c, _, err := v.In(f).Commit(r)
 		if err != nil {
 			return nil, err
 		}
@@ -302,7 +303,7 @@ func lastShared(v *meta.View, head meta.Commit, remote remoteHistory) (id.Revisi
 	shared := id.Revision(0)
 	missing := head.Revision + 1
 	for r := head.Revision; r > shared; r = shared + (missing-shared)/2 {
-		c, _, err := v.Commit(head.Folder, r)
+		c, _, err := v.In(head.Folder).Commit(r)
 		if err != nil {
 			return 0, err
 		}
@@ -320,10 +321,10 @@ func lastShared(v *meta.View, head meta.Commit, remote remoteHistory) (id.Revisi
 }
 
 // redo returns commands that repeat the effect of c. There are several if one would be too large.
-func redo(tree *history.Tree, c meta.Commit) (out []meta.CommitCmd) {
-	origin := meta.OriginEdit
-	if c.Origin == meta.OriginForget {
-		origin = meta.OriginForget
+func redo(tree *history.Tree, c meta.Commit) (out []command.CommitCmd) {
+	origin := command.OriginEdit
+	if c.Origin == command.OriginForget {
+		origin = command.OriginForget
 	}
 	size := 0
 	for p := range tree.Between(c.Revision, c.Revision) {
@@ -339,10 +340,10 @@ func redo(tree *history.Tree, c meta.Commit) (out []meta.CommitCmd) {
 		if after.Purged || change.Old == change.New || change.Check() != nil {
 			continue
 		}
-		size += meta.ChangeSize(change)
-		if len(out) == 0 || size > meta.MaxChangeBytes || len(out[len(out)-1].Changes) == meta.MaxChanges {
-			out = append(out, meta.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message})
-			size = meta.ChangeSize(change)
+		size += command.ChangeSize(change)
+		if len(out) == 0 || size > command.MaxChangeBytes || len(out[len(out)-1].Changes) == command.MaxChanges {
+			out = append(out, command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message})
+			size = command.ChangeSize(change)
 		}
 		last := &out[len(out)-1]
 		last.Changes = append(last.Changes, change)

@@ -10,16 +10,16 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // That its author has committed a carried save does not mean that the saves before it have been sent.
 func TestCarriedCommitDoesNotDropOwnSaves(t *testing.T) {
 	fx := historytest.New(t)
-	create := func(name string) meta.CommitCmd {
+	create := func(name string) command.CommitCmd {
 		change := historytest.Put(name, chunks.File{Size: 1, Content: id.Sum([]byte(name))})
-		return meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{change}, Portable: true}
+		return command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{change}, Portable: true}
 	}
 	fx.Do(create("sent"))
 	fx.Do(create("foreign"))
@@ -49,7 +49,7 @@ func TestPrunedCommitIsKnownBehindAGuestsSave(t *testing.T) {
 	fx := historytest.New(t)
 	change := historytest.Put("f", chunks.File{})
 	change.Saved = entry.TimeOf(fx.Now.Add(time.Minute))
-	own := meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{change}}
+	own := command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{change}}
 	fx.Do(own)
 	fx.Commit("put f later")
 	fx.Prune(1, 1)
@@ -88,7 +88,7 @@ func TestAppendedSavesAreRequeuedAsSuch(t *testing.T) {
 			t.Errorf("only %v would be searched for forked commits", folders)
 		}
 
-		save := proposal{CommitCmd: meta.CommitCmd{Folder: mounted, Changes: []entry.Change{historytest.Put("f", chunks.File{})}}}
+		save := proposal{CommitCmd: command.CommitCmd{Folder: mounted, Changes: []entry.Change{historytest.Put("f", chunks.File{})}}}
 		b = fx.Local.NewBatch()
 		b.ClearQueue(restart)
 		must(enqueue(fx.Local, b, []proposal{save, save}, restart))

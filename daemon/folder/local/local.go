@@ -131,7 +131,7 @@ func (d *DB) LateWrite(f id.Folder, p id.Path) (content id.Digest, err error) {
 type Item struct {
 	Lane     id.Folder
 	Sequence id.Sequence
-	// Body is an encoded meta.Body.
+	// Body is an encoded command.Body.
 	Body []byte
 }
 

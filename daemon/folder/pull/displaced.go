@@ -130,7 +130,7 @@ func (s sweeper) change(d materialize.DisplacedFile, value entry.Entry) (entry.C
 	c := entry.Change{Version: newID(), New: value, Saved: entry.TimeOf(time.Now())}
 	view := s.ws.Machine.View()
 	defer view.Close()
-	remote, synced := view.Entries(s.ws.ID), s.ws.Local.Tree(s.ws.ID)
+	remote, synced := view.In(s.ws.ID).Entries(), s.ws.Local.Tree(s.ws.ID)
 	if head := remote.Head(d.WasVersion.ID); head.Kind == value.Kind {
 		c.ID = head.ID
 		c.Base = d.WasVersion.Version

@@ -32,6 +32,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -72,13 +73,13 @@ func (c *cluster) Pull(_ context.Context, _ id.Folder, _ []id.Node, want []fetch
 	return missing, err
 }
 
-func (c *cluster) apply(lane id.Folder, cmd meta.Command) {
+func (c *cluster) apply(lane id.Folder, cmd command.Command) {
 	envelope := meta.Envelope{Node: nodeID, Session: id.Session{1}, Lane: lane}
 	if c.index >= 2 { // The cluster and the session have been created.
 		c.sequences[lane]++
 		envelope.Sequence = c.sequences[lane]
 	}
-	body, err := meta.EncodeCommand(cmd)
+	body, err := command.Encode(cmd)
 	check(c.t, err)
 	entries, err := meta.LogEntries(envelope, body, time.Now())
 	check(c.t, err)
@@ -116,7 +117,7 @@ func (c *cluster) set(tree string) {
 			next[e] = entry.Entry{}
 		}
 	}
-	cmd, newID := meta.CommitCmd{Folder: folderID, Origin: meta.OriginEdit}, workspace.NewIDs()
+	cmd, newID := command.CommitCmd{Folder: folderID, Origin: command.OriginEdit}, workspace.NewIDs()
 	for e, value := range next {
 		if value != c.head[e] {
 			cmd.Changes = append(cmd.Changes, entry.Change{ID: e, Version: newID(), Old: c.head[e], New: value})
@@ -150,9 +151,9 @@ func newLimitedNode(t *testing.T, o memfs.Options, limits *vfs.Capabilities, tre
 	c := &cluster{t: t, limits: limits, db: db, sequences: map[id.Folder]id.Sequence{}, content: map[id.Digest]string{}}
 	c.machine, err = meta.NewMachine(c, nil)
 	check(t, err)
-	c.apply(id.Folder{}, meta.ClusterCmd{ID: id.Cluster{1}, First: meta.NodeRecord{ID: nodeID, Name: "a", Address: "a:1"}})
-	c.apply(id.Folder{}, meta.Session{})
-	c.apply(id.Folder{}, meta.FolderCmd{Op: meta.FolderCreate, ID: folderID, Name: "docs"})
+	c.apply(id.Folder{}, command.ClusterCmd{ID: id.Cluster{1}, First: command.NodeRecord{ID: nodeID, Name: "a", Address: "a:1"}})
+	c.apply(id.Folder{}, command.Session{})
+	c.apply(id.Folder{}, command.FolderCmd{Op: command.FolderCreate, ID: folderID, Name: "docs"})
 	o.EnforceModes, o.ReuseInodes = true, true
 	n := &node{cluster: c, disk: memfs.New(o), packs: memfs.New(memfs.Options{}), home: pebblefs.NewCrashableMem()}
 	n.user = n.disk.Root()
@@ -255,7 +256,7 @@ func (n *node) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 
 func (n *node) state(view *meta.View) reconcile.State {
 	return reconcile.State{
-		Synced: n.ws.Local.Tree(folderID), Remote: view.Entries(folderID), NewID: workspace.NewIDs(), Limit: 1000, Policy: n.policy,
+		Synced: n.ws.Local.Tree(folderID), Remote: view.In(folderID).Entries(), NewID: workspace.NewIDs(), Limit: 1000, Policy: n.policy,
 		Queued: func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing }, Capabilities: n.ws.Capabilities(),
 		Started: math.MaxInt64, // Each scan stands for the first after a restart.
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -29,7 +30,7 @@ type touch struct {
 	tentative, carried bool
 }
 
-func (b *batch) add(c meta.CommitCmd, result meta.Replayed) {
+func (b *batch) add(c command.CommitCmd, result meta.Replayed) {
 	if result.Known {
 		for i := range c.Changes {
 			*b = append(*b, touch{id: c.Changes[i].ID})
@@ -76,7 +77,7 @@ func (h *holds) contest(e entry.ID) {
 }
 
 // afterReplay holds what a commit has left undecided. remote includes the commit.
-func (h *holds) afterReplay(remote *history.Tree, c meta.CommitCmd, result meta.Replayed) error {
+func (h *holds) afterReplay(remote *history.Tree, c command.CommitCmd, result meta.Replayed) error {
 	if result.Refusal != "" {
 		for i := range c.Changes {
 			h.entries[c.Changes[i].ID] = struct{}{}
@@ -106,7 +107,7 @@ func (h *holds) afterReplay(remote *history.Tree, c meta.CommitCmd, result meta.
 
 // contestFormer holds what a commit by a former member changes, other than the times of directories. Its
 // author may be a thief, and no alert is raised until the commit is in history.
-func (h *holds) contestFormer(c meta.CommitCmd) {
+func (h *holds) contestFormer(c command.CommitCmd) {
 	for i := range c.Changes {
 		change := &c.Changes[i]
 		if entry.OnlyDirTime(change.Old, change.New) {
@@ -120,7 +121,7 @@ func (h *holds) contestFormer(c meta.CommitCmd) {
 // contestDiverted holds both ends of a change that has ended up in another file, such as a conflict copy
 // or an identical file that both sides created. The outbox does not name that file, so it would go back
 // to its committed version when the fork is discarded.
-func (h *holds) contestDiverted(remote *history.Tree, c meta.CommitCmd, touched []entry.ID) {
+func (h *holds) contestDiverted(remote *history.Tree, c command.CommitCmd, touched []entry.ID) {
 	named := make(map[entry.ID]bool, len(c.Changes))
 	for i := range c.Changes {
 		named[c.Changes[i].ID] = true

@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -191,8 +192,8 @@ func (t *Tree) hasMetOthers(head *meta.View) (bool, error) {
 	if t.ws.Online == nil {
 		return true, nil
 	}
-	members, err := head.Nodes()
-	isOnlinePeer := func(n meta.NodeRecord) bool { return n.ID != t.ws.Self && t.ws.Online(n.ID) }
+	members, err := head.Members().All()
+	isOnlinePeer := func(n command.NodeRecord) bool { return n.ID != t.ws.Self && t.ws.Online(n.ID) }
 	return slices.ContainsFunc(members, isOnlinePeer), err
 }
 
@@ -300,7 +301,7 @@ func (t *Tree) release(b batch) error {
 // other error the folder must halt. It invalidates the result of Remote.
 //
 // If there can be no fork, as with a leader, the commits are queued without being replayed.
-func (t *Tree) Carry(head *meta.View, commits []meta.CommitCmd) (int, error) {
+func (t *Tree) Carry(head *meta.View, commits []command.CommitCmd) (int, error) {
 	if err := t.prepareToCarry(head); err != nil {
 		return 0, err
 	}
@@ -339,12 +340,12 @@ func (t *Tree) prepareToCarry(head *meta.View) error {
 	return t.advance(head)
 }
 
-func (t *Tree) carry(head *meta.View, b *batch, c meta.CommitCmd) error {
-	if !c.IsCarried() || c.Folder != t.ws.ID || len(meta.Edits(c)) == 0 {
+func (t *Tree) carry(head *meta.View, b *batch, c command.CommitCmd) error {
+	if !c.IsCarried() || c.Folder != t.ws.ID || len(command.Edits(c)) == 0 {
 		return fmt.Errorf("%w: it is not a signed save to this folder", ErrRefused)
 	}
 	commit := c.ID()
-	applied, err := head.HasCommit(t.ws.ID, commit)
+	applied, err := head.In(t.ws.ID).HasCommit(commit)
 	if err != nil || applied || t.outbox.Has(commit) {
 		return err
 	}
@@ -379,7 +380,7 @@ func (t *Tree) carry(head *meta.View, b *batch, c meta.CommitCmd) error {
 
 // enqueue adds a commit to the outbox. The install journal is in the same store and is written durably,
 // so the commit is durable before any of its files is installed.
-func (t *Tree) enqueue(head *meta.View, c meta.CommitCmd) (id.Sequence, error) {
+func (t *Tree) enqueue(head *meta.View, c command.CommitCmd) (id.Sequence, error) {
 	index, err := head.AppliedIndex()
 	if err != nil {
 		return 0, err
@@ -396,7 +397,7 @@ func (t *Tree) Remote() *history.Tree {
 		return nil
 	}
 	if f.entries == nil {
-		f.entries = f.View().Entries(t.ws.ID)
+		f.entries = f.View().In(t.ws.ID).Entries()
 	}
 	return f.entries
 }

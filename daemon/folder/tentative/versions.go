@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -24,7 +24,7 @@ func (s sources) of(v entry.VersionID) entry.VersionID {
 }
 
 // afterReplay adds the versions of a commit. remote includes the commit.
-func (s sources) afterReplay(remote *history.Tree, c meta.CommitCmd) {
+func (s sources) afterReplay(remote *history.Tree, c command.CommitCmd) {
 	for i := range c.Changes {
 		change := &c.Changes[i]
 		now := remote.Head(change.ID)

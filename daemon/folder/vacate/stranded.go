@@ -179,7 +179,7 @@ func (s *search) isCopy(p id.Path, st vfs.Stat) (bool, error) {
 
 // anyVersion reports whether matches accepts one of the retained versions of p.
 func (s *search) anyVersion(p id.Path, matches func(entry.Entry) bool) (bool, error) {
-	err := s.view.History(s.ws.ID, p, func(v meta.Version) error {
+	err := s.view.In(s.ws.ID).History(p, func(v meta.Version) error {
 		if matches(v.Entry) {
 			return errStop
 		}

@@ -103,12 +103,12 @@ func NewPlan(ctx context.Context, ws *workspace.Workspace, o Options) (*Plan, er
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	head, err := view.Head(ws.ID)
+	head, err := view.In(ws.ID).Head()
 	if err != nil {
 		return nil, err
 	}
 	p := planner{Options: o, plan: &Plan{ws: ws}, fs: f, view: view, head: head.Revision, conflicted: map[id.Path]bool{}}
-	err = view.Conflicts(ws.ID, func(c meta.Conflict) error {
+	err = view.In(ws.ID).Conflicts(func(c meta.Conflict) error {
 		if c.State == meta.ConflictOpen {
 			p.conflicted[c.Path] = true
 			p.conflicted[c.CopyPath] = true
@@ -176,7 +176,7 @@ func (p *planner) visit(ctx context.Context, path id.Path) error {
 		p.stay(path, NotSynced)
 		return nil
 	}
-	committed, _, err := p.view.At(p.plan.ws.ID, path, p.head)
+	committed, _, err := p.view.In(p.plan.ws.ID).At(path, p.head)
 	if err != nil {
 		return err
 	}

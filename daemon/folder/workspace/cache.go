@@ -6,6 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -20,11 +21,11 @@ type Coverage struct {
 
 // CoverageOf returns the coverage of folder f for node self. If the view cannot be read, nothing is covered.
 func CoverageOf(v *meta.View, f id.Folder, self id.Node) Coverage {
-	r, err := v.Replication(f)
+	r, err := v.Keepers(f).Replication()
 	if err != nil || r.Keeper(self).Active {
 		return Coverage{}
 	}
-	return Coverage{v.Entries(f), r}
+	return Coverage{v.In(f).Entries(), r}
 }
 
 // IsCache reports whether the node is not a keeper.
@@ -35,7 +36,7 @@ func (c Coverage) IsCache() bool { return c.tree != nil }
 func (c Coverage) Watermark() (reached id.Revision, atHead bool) {
 	r := meta.Replication{Head: c.replication.Head}
 	for _, k := range c.replication.Keepers {
-		r.Keepers = append(r.Keepers, meta.Keeper{Watermark: k.Watermark, Gone: k.Gone})
+		r.Keepers = append(r.Keepers, command.Keeper{Watermark: k.Watermark, Gone: k.Gone})
 	}
 	reached = r.Durable(c.replication.Copies)
 	return reached, reached == r.Head

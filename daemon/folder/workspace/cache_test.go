@@ -7,19 +7,20 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // A former keeper may have a version only in a working file, and the keepers that claim it may be forged.
 func TestNothingIsCoveredWhileHeldBack(t *testing.T) {
 	fx := historytest.New(t)
 	fx.Commit("put f text")
-	do := func(sequence id.Sequence, cmd meta.Command) {
+	do := func(sequence id.Sequence, cmd command.Command) {
 		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: sequence}, cmd)
 	}
-	other := meta.Keeper{ID: id.Node{0xb}, Name: "bucket", Offer: meta.OfferFull, Epoch: fx.Now.UnixNano(), Watermark: 1}
-	do(2, meta.KeeperCmd{Op: meta.KeeperOffer, Folder: fx.Folder, Keeper: other})
-	do(3, meta.KeeperCmd{Op: meta.KeeperAdvance, Folder: fx.Folder, Keeper: other})
-	do(4, meta.FolderCmd{Op: meta.FolderSet, ID: fx.Folder, Options: map[string]string{meta.OptionCopies: "1"}})
+	other := command.Keeper{ID: id.Node{0xb}, Name: "bucket", Offer: command.OfferFull, Epoch: fx.Now.UnixNano(), Watermark: 1}
+	do(2, command.KeeperCmd{Op: command.KeeperOffer, Folder: fx.Folder, Keeper: other})
+	do(3, command.KeeperCmd{Op: command.KeeperAdvance, Folder: fx.Folder, Keeper: other})
+	do(4, command.FolderCmd{Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{meta.OptionCopies: "1"}})
 	for _, held := range []bool{false, true} {
 		w := &workspace.Workspace{
 			ID: fx.Folder, Self: fx.Self, Machine: fx.Machine,

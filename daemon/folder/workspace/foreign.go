@@ -34,7 +34,7 @@ func (w *Workspace) IsForeign(e entry.ID) bool {
 	if err != nil || !found {
 		return err != nil
 	}
-	h := placements{view: v, folder: w.ID, tree: v.Entries(w.ID), first: first}
+	h := placements{view: v, folder: w.ID, tree: v.In(w.ID).Entries(), first: first}
 	synced := w.Local.Tree(w.ID)
 	for depth := 0; e != entry.Root; depth++ {
 		l := h.tree.Head(e).Location
@@ -102,7 +102,7 @@ func (h placements) mayHideReturn(x history.Record) bool {
 // isByMember reports whether a member made all the difference between revision r and what precedes it.
 func (h placements) isByMember(r id.Revision) bool {
 	if r > 1 {
-		if retained, _, _, err := h.view.Retained(h.folder, r-1); err != nil || !retained {
+		if retained, _, _, err := h.view.In(h.folder).Retained(r - 1); err != nil || !retained {
 			return false
 		}
 	}
@@ -110,10 +110,10 @@ func (h placements) isByMember(r id.Revision) bool {
 }
 
 func (h placements) hasMemberAsAuthor(r id.Revision) bool {
-	commit, ok, err := h.view.Commit(h.folder, r)
+	commit, ok, err := h.view.In(h.folder).Commit(r)
 	if err != nil || !ok {
 		return false
 	}
-	isGuest, err := h.view.IsGuest(commit.Node)
+	isGuest, err := h.view.Shares().IsGuest(commit.Node)
 	return err == nil && !isGuest
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Quorum is the part of *cluster.Quorum that the commands use.
@@ -36,7 +37,7 @@ type Author interface {
 	// Store stores content durably. The caller must hold a lease until a command refers to it.
 	Store(ctx context.Context, r io.ReaderAt, size int64) (chunks.File, error)
 	// Submit queues a command after those changes, and returns its outcome on this node.
-	Submit(ctx context.Context, cmd meta.Command) (meta.Outcome, error)
+	Submit(ctx context.Context, cmd command.Command) (meta.Outcome, error)
 	// WaitOnDisk waits briefly for the local files to reflect a revision, and reports whether they do.
 	WaitOnDisk(ctx context.Context, r id.Revision) bool
 }
@@ -98,7 +99,7 @@ func (a laneAuthor) Store(ctx context.Context, r io.ReaderAt, size int64) (chunk
 }
 
 // Submit implements Author.
-func (a laneAuthor) Submit(ctx context.Context, cmd meta.Command) (meta.Outcome, error) {
+func (a laneAuthor) Submit(ctx context.Context, cmd command.Command) (meta.Outcome, error) {
 	return a.proposer.DoIn(ctx, a.folder, cmd)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // forkLifetime limits how long a fork outlasts the state that it is based on, whose files it keeps on disk.
@@ -145,18 +146,18 @@ func (q *queueFork) isCurrent() (bool, error) {
 	if err != nil || lane.Last >= q.replayed {
 		return false, err
 	}
-	head, err := v.Head(q.folder)
+	head, err := v.In(q.folder).Head()
 	if err != nil || head.Revision < q.head {
 		return false, err
 	}
-	expected := q.fork.View().Queued(q.folder)
+	expected := q.fork.View().In(q.folder).Queued()
 	committed := int(head.Revision - q.head)
 	if committed > len(expected) {
 		return false, nil
 	}
 	for ; q.confirmed < committed; q.confirmed++ {
 		want := expected[q.confirmed]
-		got, _, err := v.Commit(q.folder, want.Revision)
+		got, _, err := v.In(q.folder).Commit(want.Revision)
 		if err != nil || !isSameSave(got, want) {
 			return false, err
 		}
@@ -178,8 +179,8 @@ func (q *queueFork) readAfter(after id.Sequence) (saves []meta.QueuedCommit, las
 			return err
 		}
 		last = it.Sequence
-		if len(meta.Edits(cmd)) > 0 {
-			saves = append(saves, meta.QueuedCommit{Sequence: it.Sequence, CommitCmd: cmd.(meta.CommitCmd)})
+		if len(command.Edits(cmd)) > 0 {
+			saves = append(saves, meta.QueuedCommit{Sequence: it.Sequence, CommitCmd: cmd.(command.CommitCmd)})
 		}
 		return nil
 	})
@@ -216,7 +217,7 @@ func (q *queueFork) open() error {
 	if err != nil {
 		return err
 	}
-	head, err := fork.View().Head(q.folder)
+	head, err := fork.View().In(q.folder).Head()
 	q.head = head.Revision
 	return err
 }

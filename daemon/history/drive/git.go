@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -185,7 +186,7 @@ func (w *Writer) mergeRepository(ctx context.Context, r unmergedRepository) erro
 	if now, err := w.opts.Local.Appended(r.Folder); err != nil || now != last {
 		return err
 	}
-	for part := range slices.Chunk(changes, meta.MaxChanges) {
+	for part := range slices.Chunk(changes, command.MaxChanges) {
 		if err := w.opts.Proposer.Append(r.Folder, gitrepo.MergeMessage, part); err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ func (t *Trees) Index(_ context.Context, r api.DriveIndexRequest) (api.DriveInde
 	}
 	v := t.opts.Machine.View()
 	defer v.Close()
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return api.DriveIndex{}, err
 	}
@@ -44,11 +44,11 @@ func (t *Trees) Index(_ context.Context, r api.DriveIndexRequest) (api.DriveInde
 func retainedAfter(v *meta.View, head meta.Commit, after id.Revision, limit int) ([]meta.Commit, error) {
 	var commits []meta.Commit
 	for after < head.Revision && len(commits) < limit {
-		_, _, next, err := v.Retained(head.Folder, after+1)
+		_, _, next, err := v.In(head.Folder).Retained(after + 1)
 		if err != nil {
 			return nil, err
 		}
-		c, _, err := v.Commit(head.Folder, next)
+		c, _, err := v.In(head.Folder).Commit(next)
 		if err != nil {
 			return nil, err
 		}
@@ -68,22 +68,22 @@ func lastOfEachDay(v *meta.View, head meta.Commit, after id.Revision, zoneName s
 	var commits []meta.Commit
 	for last := head; last.Revision > after; {
 		dayStart := startOfDay(last.SavedAt().In(zone))
-		_, retained, _, err := v.Retained(head.Folder, last.Revision)
+		_, retained, _, err := v.In(head.Folder).Retained(last.Revision)
 		if err != nil {
 			return nil, err
 		}
-		c, _, err := v.Commit(head.Folder, retained)
+		c, _, err := v.In(head.Folder).Commit(retained)
 		if err != nil {
 			return nil, err
 		}
 		if retained > after && startOfDay(c.SavedAt().In(zone)).Equal(dayStart) {
 			commits = append(commits, c)
 		}
-		earlier, err := v.NewestSaved(head.Folder, dayStart.Add(-time.Nanosecond))
+		earlier, err := v.In(head.Folder).Times().NewestSaved(dayStart.Add(-time.Nanosecond))
 		if err != nil {
 			return nil, err
 		}
-		last, _, err = v.Commit(head.Folder, min(earlier, last.Revision-1))
+		last, _, err = v.In(head.Folder).Commit(min(earlier, last.Revision-1))
 		if err != nil {
 			return nil, err
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
 )
@@ -47,7 +47,7 @@ func planChange(tree rules.Tree, r changeRequest) (changePlan, error) {
 		return changePlan{}, err
 	}
 	p.hideCopiesInRepository()
-	if len(p.plan.changes) > meta.MaxChanges {
+	if len(p.plan.changes) > command.MaxChanges {
 		return changePlan{}, p.tooMany()
 	}
 	for _, c := range p.plan.changes {
@@ -345,7 +345,7 @@ func (p *changePlanner) remove(x entry.Version) error {
 		if !p.Recursive {
 			return refusedAt(reason.DriveNotEmpty, p.path)
 		}
-		if len(p.plan.changes) >= meta.MaxChanges {
+		if len(p.plan.changes) >= command.MaxChanges {
 			return p.tooMany()
 		}
 		if err := p.remove(p.tree.Head(child)); err != nil {
@@ -356,6 +356,6 @@ func (p *changePlanner) remove(x entry.Version) error {
 }
 
 func (p *changePlanner) tooMany() error {
-	return reason.Errorf(reason.DriveTooMany, "one change can cover at most %d entries", meta.MaxChanges).
-		WithPath(string(p.path)).WithCount(meta.MaxChanges)
+	return reason.Errorf(reason.DriveTooMany, "one change can cover at most %d entries", command.MaxChanges).
+		WithPath(string(p.path)).WithCount(command.MaxChanges)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestTreeLargerThanACommitCanOnlyBeMoved(t *testing.T) {
@@ -16,7 +16,7 @@ func TestTreeLargerThanACommitCanOnlyBeMoved(t *testing.T) {
 	fx.must(api.DriveChange{Action: api.DriveMakeDirectory, Path: "0"})
 	// Each round doubles the tree, until it is too large to copy.
 	const tree = "0"
-	for size := 1; size <= meta.MaxChanges; size *= 2 {
+	for size := 1; size <= command.MaxChanges; size *= 2 {
 		fx.must(api.DriveChange{Action: api.DriveCopy, From: tree, Path: "copy", Recursive: true})
 		fx.must(api.DriveChange{Action: api.DriveRename, From: "copy", Path: api.RawPath(fmt.Sprintf("%s/%d", tree, size))})
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -108,7 +108,7 @@ func (p *changePlanner) copyChildren(source entry.Version, into entry.ID) error 
 		return nil
 	}
 	for child := range p.tree.Children(source.ID) {
-		if len(p.plan.changes) >= meta.MaxChanges {
+		if len(p.plan.changes) >= command.MaxChanges {
 			return p.tooMany()
 		}
 		x := p.tree.Head(child)

@@ -143,7 +143,7 @@ func (r *Reader) contentOf(f id.Folder, file api.DriveEntry, path string) (ondem
 	if folder.Purges == 0 || r.knowsUnpurged(key) {
 		return content, nil
 	}
-	entries := v.Entries(f)
+	entries := v.In(f).Entries()
 	for x := range entries.Records(e, entries.Revision(e)) {
 		if x.Version.Version != version {
 			continue

@@ -111,7 +111,7 @@ func (t *Trees) readTree(which api.DriveTree, fn func(visibleTree) error) error 
 	}
 	if which.Rev.Kind == "" {
 		return t.Current(f.ID, func(v *meta.View) error {
-			head, err := v.Head(f.ID)
+			head, err := v.In(f.ID).Head()
 			if err != nil {
 				return err
 			}

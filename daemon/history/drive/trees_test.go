@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -64,17 +65,17 @@ func newTreesFixture(t testing.TB, guest *guestgate.Policy) *treesFixture {
 }
 
 // queue plans a save on the current tree, and queues it.
-func (fx *treesFixture) queue(edit func(*pathedit.Editor)) meta.CommitCmd {
+func (fx *treesFixture) queue(edit func(*pathedit.Editor)) command.CommitCmd {
 	fx.T.Helper()
 	last, err := fx.Local.LastSequence(fx.Folder)
 	if err != nil {
 		fx.T.Fatal(err)
 	}
-	cmd := meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit}
+	cmd := command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit}
 	err = fx.trees.Current(fx.Folder, func(v *meta.View) error {
 		lane, err := v.Lane(fx.Self, fx.Folder)
 		last = max(last, lane.Last)
-		e := pathedit.New(v.Entries(fx.Folder), fmt.Sprint("queued", last))
+		e := pathedit.New(v.In(fx.Folder).Entries(), fmt.Sprint("queued", last))
 		edit(e)
 		cmd.Changes = e.Changes()
 		return err

@@ -142,7 +142,7 @@ func (w *watcher) position(v *meta.View, queued id.Sequence) (watchPosition, err
 	if f.Removed {
 		return watchPosition{}, reason.Errorf(reason.UnknownFolder, "folder %q has been removed", f.Name)
 	}
-	head, err := v.Head(w.folder)
+	head, err := v.In(w.folder).Head()
 	if err != nil {
 		return watchPosition{}, err
 	}
@@ -155,12 +155,12 @@ func (w *watcher) position(v *meta.View, queued id.Sequence) (watchPosition, err
 
 // addQueued adds the paths that newly queued saves change in the current tree. It reports whether that is all.
 func (w *watcher) addQueued(v *meta.View, paths map[api.RawPath]bool) (complete bool, err error) {
-	head, err := v.Head(w.folder)
+	head, err := v.In(w.folder).Head()
 	if err != nil {
 		return false, err
 	}
 	reported := head.Revision
-	for _, c := range slices.Backward(v.Queued(w.folder)) {
+	for _, c := range slices.Backward(v.In(w.folder).Queued()) {
 		if c.Sequence <= w.seen.queued {
 			break
 		}
@@ -196,11 +196,11 @@ func (w *watcher) continuesTo(v *meta.View, now watchPosition) (bool, error) {
 	if now.applied < seen.applied || now.applied-seen.applied > maxEventChanges {
 		return false, nil
 	}
-	then, _, err := v.Commit(w.folder, seen.head.Revision)
+	then, _, err := v.In(w.folder).Commit(seen.head.Revision)
 	if err != nil || then.Hash != seen.head.Hash {
 		return false, err
 	}
-	retained, _, _, err := v.Retained(w.folder, seen.head.Revision)
+	retained, _, _, err := v.In(w.folder).Retained(seen.head.Revision)
 	if err != nil || !retained {
 		return false, err
 	}

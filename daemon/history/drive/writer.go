@@ -244,12 +244,12 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 		if err != nil {
 			return err
 		}
-		head, err := v.Head(via.folder)
+		head, err := v.In(via.folder).Head()
 		if err != nil {
 			return err
 		}
 		plan.committed = head.Revision
-		if queued := v.Queued(via.folder); len(queued) > 0 {
+		if queued := v.In(via.folder).Queued(); len(queued) > 0 {
 			plan.committed = queued[0].Revision - 1
 			nameOriginals(tree, queued[0].Revision, plan.changes)
 		}
@@ -261,7 +261,7 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 
 func (via route) readTree(fn func(*meta.View, *history.Tree) error) error {
 	return via.read(func(v *meta.View) error {
-		head, err := v.Head(via.folder)
+		head, err := v.In(via.folder).Head()
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -85,7 +86,7 @@ type Finder struct {
 
 // NewFinder returns a Finder for tree, which is the head of a folder in v.
 func NewFinder(v *meta.View, folder id.Folder, tree *history.Tree) *Finder {
-	head, err := v.Head(folder)
+	head, err := v.In(folder).Head()
 	tree.Fail(err)
 	f := &Finder{view: v, tree: tree, folder: folder, head: head.Revision, absorbed: map[id.Revision]bool{}}
 	f.forget()
@@ -181,7 +182,7 @@ func (f *Finder) WasTemporary(x meta.Version, deleted id.Revision) bool {
 
 // OnlyScratch reports whether a commit changes nothing but scratch files, however it was made.
 func (f *Finder) OnlyScratch(c meta.Commit) bool {
-	if c.Changes == 0 || c.Origin != meta.OriginEdit {
+	if c.Changes == 0 || c.Origin != command.OriginEdit {
 		return false
 	}
 	for position := range f.tree.Between(c.Revision, c.Revision) {
@@ -403,7 +404,7 @@ func (f *Finder) readStep(r id.Revision) step {
 	if commit.Changes > 2 || !f.isStepwise(commit) {
 		return step{}
 	}
-	retained, _, _, err := f.view.Retained(f.folder, r)
+	retained, _, _, err := f.view.In(f.folder).Retained(r)
 	f.tree.Fail(err)
 	if !retained {
 		return step{}
@@ -428,7 +429,7 @@ func (f *Finder) readStep(r id.Revision) step {
 
 // isStepwise reports whether a commit is one operation of a program, in a mount or through a login.
 func (f *Finder) isStepwise(c meta.Commit) bool {
-	if c.Origin != meta.OriginEdit {
+	if c.Origin != command.OriginEdit {
 		return false
 	}
 	if c.Message == api.ThroughMount {
@@ -437,9 +438,9 @@ func (f *Finder) isStepwise(c meta.Commit) bool {
 	if c.Sequence != 0 { // Only members have lanes.
 		return false
 	}
-	isGuest, err := f.view.IsGuest(c.Node)
+	isGuest, err := f.view.Shares().IsGuest(c.Node)
 	f.tree.Fail(err)
-	_, syncsDirectory, err := f.view.ShareOfGuest(c.Node)
+	_, syncsDirectory, err := f.view.Shares().OfGuest(c.Node)
 	f.tree.Fail(err)
 	return isGuest && !syncsDirectory
 }
@@ -455,7 +456,7 @@ func (f *Finder) commit(r id.Revision) meta.Commit {
 	c, ok := f.commits[r]
 	if !ok {
 		var err error
-		c, _, err = f.view.Commit(f.folder, r)
+		c, _, err = f.view.In(f.folder).Commit(r)
 		f.tree.Fail(err)
 		f.commits[r] = c
 	}

@@ -80,14 +80,14 @@ func contains(current, old *meta.View) (bool, error) {
 		return false, err
 	}
 	for _, f := range all {
-		head, err := old.Head(f.ID)
+		head, err := old.In(f.ID).Head()
 		if err != nil {
 			return false, err
 		}
 		if head.Revision == 0 {
 			continue
 		}
-		c, ok, err := current.Commit(f.ID, head.Revision)
+		c, ok, err := current.In(f.ID).Commit(head.Revision)
 		if err != nil {
 			return false, err
 		}

@@ -158,7 +158,7 @@ func keptFolders(v *meta.View, self id.Node) (map[id.Folder]Position, error) {
 		if !(meta.Replication{Keepers: keepers}).Keeper(self).Active {
 			continue
 		}
-		head, err := v.Head(f.ID)
+		head, err := v.In(f.ID).Head()
 		if err != nil {
 			return nil, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -39,7 +40,7 @@ func newKeeper(t *testing.T) *keeper {
 	k.Home = h
 	k.checkpoints = k.reopen()
 	k.checkpoints.Protect(k.Machine, k.live, k.Self)
-	k.do(meta.KeeperCmd{Op: meta.KeeperOffer, Folder: k.Folder, Keeper: meta.Keeper{ID: k.Self, Offer: meta.OfferFull}})
+	k.do(command.KeeperCmd{Op: command.KeeperOffer, Folder: k.Folder, Keeper: command.Keeper{ID: k.Self, Offer: command.OfferFull}})
 	k.Commit("put f one")
 	k.Commit("put f two")
 	return k
@@ -60,7 +61,7 @@ func (k *keeper) reopen() *checkpoint.Store {
 }
 
 // do applies a command in the cluster lane.
-func (k *keeper) do(cmd meta.Command) meta.Outcome {
+func (k *keeper) do(cmd command.Command) meta.Outcome {
 	k.t.Helper()
 	k.sequence++
 	return k.Apply(meta.Envelope{Node: k.Self, Session: k.Session, Sequence: k.sequence}, cmd)
@@ -72,18 +73,18 @@ func (k *keeper) view() *meta.View {
 	return v
 }
 
-func (k *keeper) purgeCommand(p id.Path) meta.PurgeCmd {
-	plan, err := k.view().PlanPurge(k.Folder, p)
+func (k *keeper) purgeCommand(p id.Path) command.PurgeCmd {
+	plan, err := k.view().In(k.Folder).PlanPurge(p)
 	k.must(err)
-	return meta.PurgeCmd{Folder: k.Folder, Path: p, Versions: plan.Versions}
+	return command.PurgeCmd{Folder: k.Folder, Path: p, Versions: plan.Versions}
 }
 
 // admit adds a second member.
 func (k *keeper) admit() meta.Envelope {
 	other := meta.Envelope{Node: id.Node{0xb}, Session: id.Session{2}}
-	k.do(meta.InviteCmd{Op: meta.InviteAdd, Hash: id.Digest{1}})
-	k.do(meta.NodeCmd{Op: meta.NodeAdmit, Invite: id.Digest{1}, Record: meta.NodeRecord{ID: other.Node, Name: "b"}})
-	k.Apply(other, meta.Session{})
+	k.do(command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{1}})
+	k.do(command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{1}, Record: command.NodeRecord{ID: other.Node, Name: "b"}})
+	k.Apply(other, command.Session{})
 	other.Sequence = 1
 	return other
 }
@@ -94,7 +95,7 @@ func (k *keeper) holds(text string) (found bool) {
 	k.must(k.checkpoints.EachRoot(func(_ checkpoint.Checkpoint, m *meta.Machine) error {
 		v := m.View()
 		defer v.Close()
-		return v.EachContent(k.Folder, func(c meta.Content) error {
+		return v.In(k.Folder).EachContent(func(c meta.Content) error {
 			found = found || c.Hash == id.Sum([]byte(text))
 			return nil
 		})
@@ -109,26 +110,26 @@ func (k *keeper) expire() {
 }
 
 func TestEveryDestructiveActionIsHeldBack(t *testing.T) {
-	keeperOp := func(op meta.KeeperOp) func(*keeper) {
-		return func(k *keeper) { k.do(meta.KeeperCmd{Op: op, Folder: k.Folder, Keeper: meta.Keeper{ID: k.Self}}) }
+	keeperOp := func(op command.KeeperOp) func(*keeper) {
+		return func(k *keeper) { k.do(command.KeeperCmd{Op: op, Folder: k.Folder, Keeper: command.Keeper{ID: k.Self}}) }
 	}
 	for kind, act := range map[meta.ActionKind]func(*keeper){
 		meta.ActionPurge: func(k *keeper) { k.do(k.purgeCommand("f")) },
 		meta.ActionPrune: func(k *keeper) { k.Prune(1, 1) },
 		meta.ActionFolderDestroy: func(k *keeper) {
-			k.do(meta.FolderCmd{Op: meta.FolderRemove, ID: k.Folder})
-			k.do(meta.FolderCmd{Op: meta.FolderDestroy, ID: k.Folder, RemovedAt: k.Now})
+			k.do(command.FolderCmd{Op: command.FolderRemove, ID: k.Folder})
+			k.do(command.FolderCmd{Op: command.FolderDestroy, ID: k.Folder, RemovedAt: k.Now})
 		},
-		meta.ActionKeeperResign: keeperOp(meta.KeeperResign),
-		meta.ActionKeeperDrop:   keeperOp(meta.KeeperDrop),
+		meta.ActionKeeperResign: keeperOp(command.KeeperResign),
+		meta.ActionKeeperDrop:   keeperOp(command.KeeperDrop),
 		meta.ActionNodeRemove: func(k *keeper) {
-			k.Apply(k.admit(), meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: k.Self}})
+			k.Apply(k.admit(), command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: k.Self}})
 		},
 		meta.ActionNodeReplace: func(k *keeper) {
-			k.Apply(k.admit(), meta.NodeCmd{Op: meta.NodeReplace, Old: k.Self, Record: meta.NodeRecord{ID: id.Node{0xc}}})
+			k.Apply(k.admit(), command.NodeCmd{Op: command.NodeReplace, Old: k.Self, Record: command.NodeRecord{ID: id.Node{0xc}}})
 		},
 		meta.ActionRecover: func(k *keeper) {
-			k.Apply(meta.Envelope{Node: k.admit().Node}, meta.RecoverCmd{Recoveries: 1})
+			k.Apply(meta.Envelope{Node: k.admit().Node}, command.RecoverCmd{Recoveries: 1})
 		},
 		meta.ActionSnapshot: func(k *keeper) { k.must(k.Machine.BeforeSnapshot(100)) },
 	} {
@@ -149,7 +150,7 @@ func TestEveryDestructiveActionIsHeldBack(t *testing.T) {
 // A forged snapshot can make any member the writer of this node's keeper record.
 func TestRemovalOfAnotherMemberIsHeldBack(t *testing.T) {
 	k := newKeeper(t)
-	k.do(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: k.admit().Node}})
+	k.do(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: k.admit().Node}})
 	if !k.holds("one") {
 		t.Error("no checkpoint was taken")
 	}
@@ -158,11 +159,11 @@ func TestRemovalOfAnotherMemberIsHeldBack(t *testing.T) {
 func TestNoCheckpointWithoutDanger(t *testing.T) {
 	k := newKeeper(t)
 	k.Prune(2, 2) // The head is never pruned.
-	k.do(meta.FolderCmd{Op: meta.FolderSet, ID: k.Folder, Options: map[string]string{meta.OptionCopies: "1"}})
+	k.do(command.FolderCmd{Op: command.FolderSet, ID: k.Folder, Options: map[string]string{meta.OptionCopies: "1"}})
 	if all := k.checkpoints.List(); len(all) > 0 {
 		t.Fatalf("checkpoints: %+v", all)
 	}
-	k.do(meta.KeeperCmd{Op: meta.KeeperDrop, Folder: k.Folder, Keeper: meta.Keeper{ID: k.Self}})
+	k.do(command.KeeperCmd{Op: command.KeeperDrop, Folder: k.Folder, Keeper: command.Keeper{ID: k.Self}})
 	k.Commit("put f three")
 	k.do(k.purgeCommand("f"))
 	k.must(k.Machine.BeforeSnapshot(100))
@@ -180,7 +181,7 @@ func TestLimitKeepsTheGuarantee(t *testing.T) {
 		name := fmt.Sprint("file", i)
 		k.Commit("put " + name + " " + name)
 		k.Commit("del " + name)
-		k.do(meta.PurgeCmd{Folder: k.Folder, Path: "nothing"})
+		k.do(command.PurgeCmd{Folder: k.Folder, Path: "nothing"})
 		if i >= age {
 			name = fmt.Sprint("file", i-age)
 			k.do(k.purgeCommand(id.Path(name)))
@@ -240,7 +241,7 @@ func TestOneCheckpointCoversActionsWithoutNewCommits(t *testing.T) {
 func TestActionFailsWithoutCheckpoint(t *testing.T) {
 	k := newKeeper(t)
 	k.must(os.WriteFile(k.Home.CheckpointsDir(), nil, 0o600))
-	body, err := meta.EncodeCommand(k.purgeCommand("f"))
+	body, err := command.Encode(k.purgeCommand("f"))
 	k.must(err)
 	entries, err := meta.LogEntries(meta.Envelope{Node: k.Self, Session: k.Session, Sequence: k.sequence + 1}, body, k.Now)
 	k.must(err)
@@ -281,9 +282,9 @@ func TestReaderOutlastsDrop(t *testing.T) {
 // preview returns the folder's first purge, of p, and what it would erase from the checkpoints.
 func (k *keeper) preview(p id.Path) (meta.Erasure, meta.Selection) {
 	v := k.view()
-	head, err := v.Head(k.Folder)
+	head, err := v.In(k.Folder).Head()
 	k.must(err)
-	plan, err := v.PlanPurge(k.Folder, p)
+	plan, err := v.In(k.Folder).PlanPurge(p)
 	k.must(err)
 	selected, err := v.Select(k.Folder, plan)
 	k.must(err)
@@ -327,8 +328,8 @@ func TestDropSparesUnseenActions(t *testing.T) {
 func TestWaiverCoversOneCommand(t *testing.T) {
 	k := newKeeper(t)
 	k.Commit("put f three")
-	own := meta.PruneCmd{Folder: k.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}}
-	body, err := meta.EncodeCommand(own)
+	own := command.PruneCmd{Folder: k.Folder, Drop: []command.RevisionRange{{First: 1, Last: 1}}}
+	body, err := command.Encode(own)
 	k.must(err)
 	defer k.checkpoints.Waive(body.Hash)()
 	k.Do(own)

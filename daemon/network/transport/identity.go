@@ -95,7 +95,7 @@ func (i *Identity) selfSign() (tls.Certificate, error) {
 // ID returns the node's ID: its public key.
 func (i *Identity) ID() id.Node { return i.node }
 
-// Key returns the private key, for meta.CommitCmd.Signed. The caller must not modify it.
+// Key returns the private key, for command.CommitCmd.Signed. The caller must not modify it.
 func (i *Identity) Key() ed25519.PrivateKey { return i.key }
 
 // SaveIdentity durably writes i's private key to dir, creating dir with mode 0700 if needed. It

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -72,14 +73,14 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 		}
 		// The key was admitted again. The first removal deletes only the record of its loss.
 		if !r.DryRun {
-			err = s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: lost.ID}})
+			err = s.commit(ctx, action, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: lost.ID}})
 		}
 	} else if isLost {
 		res := api.NodeRemoveResult{Name: lost.Name, ID: lost.ID.String(), DryRun: r.DryRun}
 		if r.DryRun {
 			return res, nil
 		}
-		return res, s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: lost.ID}})
+		return res, s.commit(ctx, action, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: lost.ID}})
 	}
 	if err != nil {
 		return none, err
@@ -107,7 +108,7 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 }
 
 // remove hands over a member's history, demotes it and removes it.
-func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) (err error) {
+func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult) (err error) {
 	setLeaving := func(leaving bool) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cluster.CommitTimeout)
 		defer cancel()
@@ -142,7 +143,7 @@ func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveReq
 		return err
 	}
 	res.Voters = s.voterNames()
-	cmd := meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: rec.ID}, Limit: limit}
+	cmd := command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: rec.ID}, Limit: limit}
 	if rec.ID == s.opts.Members.Self() {
 		return s.commitOwnRemoval(ctx, action, cmd)
 	}
@@ -150,7 +151,7 @@ func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveReq
 }
 
 // handOver runs the checks until the member commits nothing during them, and returns NodeCmd.Limit.
-func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) (id.Sequence, error) {
+func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult) (id.Sequence, error) {
 	for range maxRounds {
 		before, err := s.proposals(ctx, rec.ID)
 		if err != nil {
@@ -178,7 +179,7 @@ func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveR
 
 // checkData runs checkHistory and checkFiles, and puts what they find in res. The files are checked last,
 // when the keepers have caught up, but their error takes precedence because they matter more.
-func (s *Service) checkData(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) (err error) {
+func (s *Service) checkData(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult) (err error) {
 	var historyErr error
 	res.HistoryAtRisk, historyErr = s.checkHistory(ctx, action, r, rec)
 	if res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec); err != nil {
@@ -189,7 +190,7 @@ func (s *Service) checkData(ctx context.Context, action string, r api.NodeRemove
 
 // checkFiles returns the folders whose latest files may be only on the member. Finding any is an
 // error, except in a forced removal or a dry run.
-func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
+func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord) ([]string, error) {
 	names, err := s.unreplicatedFolders(ctx, rec.ID)
 	if err != nil {
 		return nil, err
@@ -204,7 +205,7 @@ func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemov
 }
 
 // checkHistory is like checkFiles for the versions in history. It waits for the other keepers first.
-func (s *Service) checkHistory(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
+func (s *Service) checkHistory(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord) ([]string, error) {
 	if r.Force || r.DryRun {
 		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 		defer cancel()
@@ -227,8 +228,8 @@ func (s *Service) checkHistory(ctx context.Context, action string, r api.NodeRem
 }
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.
-func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord) error {
-	if err := s.setRole(ctx, action, rec.ID, meta.RoleLearner); err != nil {
+func (s *Service) demote(ctx context.Context, action string, rec command.NodeRecord) error {
+	if err := s.setRole(ctx, action, rec.ID, command.RoleLearner); err != nil {
 		return err
 	}
 	if !s.opts.Quorum.IsVoter(rec.ID) {
@@ -238,12 +239,12 @@ func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord
 }
 
 // findLost looks up a member that a recovery dropped, by name or ID prefix.
-func (s *Service) findLost(name string) (meta.NodeRecord, bool, error) {
+func (s *Service) findLost(name string) (command.NodeRecord, bool, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	all, err := v.LostNodes()
+	all, err := v.Members().Lost()
 	if err != nil {
-		return meta.NodeRecord{}, false, err
+		return command.NodeRecord{}, false, err
 	}
 	for _, r := range all {
 		matchesID := len(name) >= minIDPrefix && strings.HasPrefix(r.ID.String(), strings.ToLower(name))
@@ -251,7 +252,7 @@ func (s *Service) findLost(name string) (meta.NodeRecord, bool, error) {
 			return r, true, nil
 		}
 	}
-	return meta.NodeRecord{}, false, nil
+	return command.NodeRecord{}, false, nil
 }
 
 // unreplicatedFolders returns the names of the folders in which node may have data that no
@@ -317,7 +318,7 @@ func (s *Service) latestRevisions(ctx context.Context, node id.Node) (map[id.Fol
 		if f.Removed || notSynced {
 			continue
 		}
-		head, err := v.Head(f.ID)
+		head, err := v.In(f.ID).Head()
 		if err != nil {
 			return nil, err
 		}

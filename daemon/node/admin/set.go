@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // NodeSet handles api.OpNodeSet.
@@ -21,8 +21,8 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 	}
 	role := rec.Role
 	if r.Vote != "" {
-		roles := []meta.Role{meta.RoleVoter, meta.RoleAuto, meta.RoleLearner}
-		i := slices.IndexFunc(roles, func(role meta.Role) bool { return role.Vote() == r.Vote })
+		roles := []command.Role{command.RoleVoter, command.RoleAuto, command.RoleLearner}
+		i := slices.IndexFunc(roles, func(role command.Role) bool { return role.Vote() == r.Vote })
 		if i < 0 {
 			return none, reason.Errorf(reason.InvalidRequest, "invalid vote %q: use always, auto or never", r.Vote)
 		}
@@ -49,22 +49,22 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 	return res, nil
 }
 
-func (s *Service) setVote(ctx context.Context, rec meta.NodeRecord, role meta.Role) error {
+func (s *Service) setVote(ctx context.Context, rec command.NodeRecord, role command.Role) error {
 	action := "set vote=" + role.Vote()
 	wait, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	if err := s.opts.Quorum.WaitLeader(wait); err != nil {
 		return s.opts.Quorum.CommitError(action, err, "")
 	}
-	if role == meta.RoleLearner && s.opts.Quorum.IsVoter(rec.ID) && !s.hasSuccessor(rec.ID) {
+	if role == command.RoleLearner && s.opts.Quorum.IsVoter(rec.ID) && !s.hasSuccessor(rec.ID) {
 		return s.noSuccessorError(action, rec.Name)
 	}
 	return s.setRole(ctx, action, rec.ID, role)
 }
 
 // setRole commits a member's role and waits up to voteTimeout for the leader to act on it.
-func (s *Service) setRole(ctx context.Context, action string, node id.Node, role meta.Role) error {
-	if err := s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeSetRole, Record: meta.NodeRecord{ID: node, Role: role}}); err != nil {
+func (s *Service) setRole(ctx context.Context, action string, node id.Node, role command.Role) error {
+	if err := s.commit(ctx, action, command.NodeCmd{Op: command.NodeSetRole, Record: command.NodeRecord{ID: node, Role: role}}); err != nil {
 		return err
 	}
 	wait, cancel := context.WithTimeout(ctx, voteTimeout)
@@ -78,20 +78,20 @@ func (s *Service) setRole(ctx context.Context, action string, node id.Node, role
 }
 
 // changePending reports whether the voters are expected to change soon, given node's new role.
-func (s *Service) changePending(node id.Node, role meta.Role) bool {
+func (s *Service) changePending(node id.Node, role command.Role) bool {
 	voters := s.opts.Quorum.Voters()
 	if len(voters)%2 == 0 {
 		return true
 	}
 	if slices.Contains(voters, node) {
-		return role == meta.RoleLearner
+		return role == command.RoleLearner
 	}
-	if role == meta.RoleLearner || !s.opts.Peers.Online(node) {
+	if role == command.RoleLearner || !s.opts.Peers.Online(node) {
 		return false
 	}
 	candidates := 0
 	for _, r := range s.opts.Members.Records() {
-		if role == meta.RoleVoter && r.Role != meta.RoleVoter && slices.Contains(voters, r.ID) {
+		if role == command.RoleVoter && r.Role != command.RoleVoter && slices.Contains(voters, r.ID) {
 			return true // node outranks this voter
 		}
 		if s.canVote(r) {
@@ -101,13 +101,13 @@ func (s *Service) changePending(node id.Node, role meta.Role) bool {
 	return len(voters) == 1 && candidates >= 3
 }
 
-func (s *Service) canVote(r meta.NodeRecord) bool {
-	return r.Role != meta.RoleLearner && s.opts.Peers.Online(r.ID)
+func (s *Service) canVote(r command.NodeRecord) bool {
+	return r.Role != command.RoleLearner && s.opts.Peers.Online(r.ID)
 }
 
 // hasSuccessor reports whether another online member could vote instead of node.
 func (s *Service) hasSuccessor(node id.Node) bool {
-	return slices.ContainsFunc(s.opts.Members.Records(), func(r meta.NodeRecord) bool { return r.ID != node && s.canVote(r) })
+	return slices.ContainsFunc(s.opts.Members.Records(), func(r command.NodeRecord) bool { return r.ID != node && s.canVote(r) })
 }
 
 func (s *Service) noSuccessorError(action, name string) error {

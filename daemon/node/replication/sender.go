@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -21,7 +22,7 @@ type Sender struct {
 var errNoLeader = errors.New("no leader is known")
 
 // Propose makes one attempt to commit a proposal. The caller retries on error.
-func (s Sender) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (s Sender) Propose(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
 	out, err := s.Raft.Propose(ctx, env, body)
 	var notLeader *raftnode.NotLeaderError
 	if !errors.As(err, &notLeader) {

@@ -11,14 +11,15 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/linkroot"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // linkNameLength is the number of random characters in the generated name of a link.
 const linkNameLength = 6
 
-var kinds = map[meta.ShareKind]api.ShareKind{
-	meta.ShareWithGuest: api.ShareKindGuest, meta.ShareLogin: api.ShareKindLogin, meta.ShareLink: api.ShareKindLink,
+var kinds = map[command.ShareKind]api.ShareKind{
+	command.ShareWithGuest: api.ShareKindGuest, command.ShareLogin: api.ShareKindLogin, command.ShareLink: api.ShareKindLink,
 }
 
 // randomText returns 26 characters of lower-case base32, which have 130 random bits.
@@ -40,8 +41,8 @@ func (s *Service) addLogin(ctx context.Context, r api.ShareAddRequest) (api.Shar
 	if err != nil {
 		return api.ShareInvitation{}, err
 	}
-	login, password, err := s.addWithSecret(ctx, action, r.Folder, meta.ShareCmd{
-		Kind: meta.ShareLogin, Name: r.Name, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly,
+	login, password, err := s.addWithSecret(ctx, action, r.Folder, command.ShareCmd{
+		Kind: command.ShareLogin, Name: r.Name, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly,
 		AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
 	})
 	if err != nil {
@@ -75,8 +76,8 @@ func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLi
 	case r.UploadOnly && root.Entry.Kind != entry.Dir:
 		return none, reason.Errorf(reason.InvalidRequest, "%s: %s is a file; name a directory to receive the uploads", action, r.Target)
 	}
-	cmd := meta.ShareCmd{
-		Kind: meta.ShareLink, Name: r.Name, Root: root.ID, Revision: revision,
+	cmd := command.ShareCmd{
+		Kind: command.ShareLink, Name: r.Name, Root: root.ID, Revision: revision,
 		Write: r.UploadOnly, UploadOnly: r.UploadOnly, Quota: r.Quota, Expires: r.Expires,
 	}
 	if cmd.Name == "" {
@@ -110,7 +111,7 @@ func checkLinkRequest(action string, r api.ShareLinkRequest) error {
 }
 
 // addWithSecret completes and commits the command for a login or a link.
-func (s *Service) addWithSecret(ctx context.Context, action, folderName string, cmd meta.ShareCmd) (_ api.Guest, secret string, _ error) {
+func (s *Service) addWithSecret(ctx context.Context, action, folderName string, cmd command.ShareCmd) (_ api.Guest, secret string, _ error) {
 	if err := id.CheckName(cmd.Name); err != nil {
 		return api.Guest{}, "", reason.Errorf(reason.InvalidRequest, "%s: invalid %w", action, err)
 	}
@@ -125,7 +126,7 @@ func (s *Service) addWithSecret(ctx context.Context, action, folderName string, 
 		return api.Guest{}, "", nameInUse(action, folder.Name, earlier)
 	}
 	secret = randomText()
-	cmd.Op = meta.ShareAdd
+	cmd.Op = command.ShareAdd
 	cmd.Folder = folder.ID
 	cmd.Invitation = id.Sum([]byte(secret))
 	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead

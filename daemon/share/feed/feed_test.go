@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -37,13 +38,13 @@ func TestHistoryBeginsAtTheGrant(t *testing.T) {
 		Versions: []protocol.Version{{Entry: plan.ID, Version: plan.Version, State: entry.Live, Value: value}},
 	})
 	v := s.guest.view()
-	first, _, err := v.At(folder, "plan", 1)
+	first, _, err := v.In(folder).At("plan", 1)
 	must(t, err)
 	equal(t, "attributes", first.Entry.Attributes, entry.Attributes{Mode: 0o644})
 	names, err := v.NodeNames()
 	must(t, err)
 	var authors []string
-	must(t, v.Commits(folder, 9, 1, func(c meta.Commit) error {
+	must(t, v.In(folder).Commits(9, 1, func(c meta.Commit) error {
 		authors = append(authors, names[c.Node])
 		return nil
 	}))
@@ -60,7 +61,7 @@ func TestSmallRevisionsShareALogEntry(t *testing.T) {
 	}
 	s.sync()
 	equal(t, "commands", s.commands, 1)
-	r, err := s.guest.view().NewestUntil(folder, s.owner.head().Time.Add(-10e9))
+	r, err := s.guest.view().In(folder).Times().NewestUntil(s.owner.head().Time.Add(-10e9))
 	must(t, err)
 	equal(t, "revision by time", r, id.Revision(60))
 }
@@ -152,19 +153,19 @@ func TestPurgeReachesEarlierVersions(t *testing.T) {
 func TestConflicts(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"copy", "history"} {
-		for _, keep := range []meta.Keep{meta.KeepWinner, meta.KeepLoser, meta.KeepBoth} {
+		for _, keep := range []command.Keep{command.KeepWinner, command.KeepLoser, command.KeepBoth} {
 			s := grant(newMachine(t, "alice", map[string]string{"conflicts": mode}))
 			s.owner.write("f", "base")
 			s.owner.write("f", "theirs")
 			s.owner.do(s.owner.plan(1, func(e *pathedit.Editor) { e.Put("f", file("mine")) }))
 			s.sync()
 			equal(t, "open", s.guest.conflicts(), s.owner.conflicts())
-			sides, err := s.guest.view().Sides(s.guest.conflicts()[0])
+			sides, err := s.guest.view().In(s.guest.conflicts()[0].Folder).Sides(s.guest.conflicts()[0])
 			must(t, err)
 			got := []id.Digest{sides.Base.Entry.Hash, sides.Current.Entry.Hash, sides.Other.Entry.Hash}
 			equal(t, "sides", got, []id.Digest{file("base").Hash, file("theirs").Hash, file("mine").Hash})
 
-			s.owner.do(meta.ResolveCmd{Folder: folder, Conflict: 1, Keep: keep, Seen: s.owner.head().Base()})
+			s.owner.do(command.ResolveCmd{Folder: folder, Conflict: 1, Keep: keep, Seen: s.owner.head().Base()})
 			s.reconnect()
 			s.sync()
 			equal(t, "resolution in mode "+mode, s.guest.conflicts()[0].Resolution, keep.String())
@@ -184,9 +185,9 @@ func TestSourcePrefersTheHead(t *testing.T) {
 	s.sync()
 	v := s.guest.view()
 	for text, p := range map[string]id.Path{"same": "b", "old": "c", "unknown": "none"} {
-		want, exists, err := v.At(folder, p, 5)
+		want, exists, err := v.In(folder).At(p, 5)
 		must(t, err)
-		e, version, ok, err := v.MirrorSource(folder, file(text).Hash)
+		e, version, ok, err := v.In(folder).MirrorSource(file(text).Hash)
 		must(t, err)
 		equal(t, text, []any{e, version, ok}, []any{want.ID, want.VersionID, exists})
 	}
@@ -209,9 +210,9 @@ func TestOwnSaves(t *testing.T) {
 		v, err := s.guest.ViewWith(s.guest.self, []meta.QueuedCommit{{Sequence: 1, CommitCmd: first}, {Sequence: 2, CommitCmd: second}})
 		must(t, err)
 		defer v.Close()
-		totals, err := v.Totals(folder)
+		totals, err := v.In(folder).Totals()
 		must(t, err)
-		return []int{len(v.Queued(folder)), int(totals.Files)}
+		return []int{len(v.In(folder).Queued()), int(totals.Files)}
 	}
 	equal(t, "before sending", preview(), []int{2, 1})
 	s.owner.do(first)
@@ -224,7 +225,7 @@ func TestOwnSaves(t *testing.T) {
 	out := s.guest.do(first)
 	equal(t, "outcome", []any{out.Kind, out.Revision}, []any{meta.Unchanged, id.Revision(3)})
 	refused := s.guest.plan(4, func(e *pathedit.Editor) { e.Put("g", file("x")) })
-	s.guest.do(meta.MirrorCmd{Folder: folder, Refused: refused.ID()})
+	s.guest.do(command.MirrorCmd{Folder: folder, Refused: refused.ID()})
 	equal(t, "refusal", s.guest.try(refused).Reason, meta.ReasonOwnerRefused)
 	equal(t, "second attempt", s.guest.try(refused).Kind, meta.Unchanged)
 	s.sync()
@@ -235,18 +236,18 @@ func TestOnlyTheFeedWritesAMirror(t *testing.T) {
 	s := grant(newOwner(t))
 	s.owner.write("f", "one")
 	s.sync()
-	for _, c := range []meta.Command{
-		meta.RollbackCmd{Folder: folder},
-		meta.ResolveCmd{Folder: folder, Conflict: 1},
-		meta.TagCmd{Folder: folder, Name: "t", Revision: 1},
-		meta.PurgeCmd{Folder: folder, Path: "f"},
-		meta.FolderCmd{Op: meta.FolderSet, ID: folder, Options: map[string]string{meta.OptionMirror: ""}},
+	for _, c := range []command.Command{
+		command.RollbackCmd{Folder: folder},
+		command.ResolveCmd{Folder: folder, Conflict: 1},
+		command.TagCmd{Folder: folder, Name: "t", Revision: 1},
+		command.PurgeCmd{Folder: folder, Path: "f"},
+		command.FolderCmd{Op: command.FolderSet, ID: folder, Options: map[string]string{meta.OptionMirror: ""}},
 	} {
 		equal(t, fmt.Sprintf("%T", c), s.guest.try(c).Reason, meta.ReasonMirror)
 	}
-	for _, c := range []meta.Command{
-		meta.MirrorCmd{Folder: folder},
-		meta.FolderCmd{Op: meta.FolderSet, ID: folder, Options: map[string]string{meta.OptionMirror: "yes"}},
+	for _, c := range []command.Command{
+		command.MirrorCmd{Folder: folder},
+		command.FolderCmd{Op: command.FolderSet, ID: folder, Options: map[string]string{meta.OptionMirror: "yes"}},
 	} {
 		equal(t, fmt.Sprintf("%T for an ordinary folder", c), s.owner.try(c).Kind, meta.Refused)
 	}
@@ -311,7 +312,7 @@ func TestHostileOwner(t *testing.T) {
 		"redirect chain":     {redirect(9, 5)},
 		"late redirect":      {newFile(0, "x"), redirect(3, 9)},
 		"revived redirect":   {version(5, entry.Live, entry.File, 0, "r")},
-		"too many":           make([]protocol.Version, meta.MaxPageRecords+1),
+		"too many":           make([]protocol.Version, command.MaxPageRecords+1),
 	} {
 		for _, pageSize := range []int{len(versions), 1} {
 			var items []protocol.Item

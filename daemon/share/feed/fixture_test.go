@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -40,9 +41,9 @@ func newMachine(t *testing.T, name string, options map[string]string) *machine {
 	m := &machine{t: t, self: id.Node(id.Sum([]byte(name))), sequences: map[id.Folder]id.Sequence{}}
 	m.Machine, err = meta.NewMachine(singleDB{db}, nil)
 	must(t, err)
-	m.propose(meta.Envelope{}, meta.ClusterCmd{ID: id.Cluster{1}, First: meta.NodeRecord{ID: m.self, Name: name}})
-	m.propose(meta.Envelope{}, meta.Session{})
-	m.do(meta.FolderCmd{Op: meta.FolderCreate, ID: folder, Name: "docs", Options: options})
+	m.propose(meta.Envelope{}, command.ClusterCmd{ID: id.Cluster{1}, First: command.NodeRecord{ID: m.self, Name: name}})
+	m.propose(meta.Envelope{}, command.Session{})
+	m.do(command.FolderCmd{Op: command.FolderCreate, ID: folder, Name: "docs", Options: options})
 	return m
 }
 
@@ -60,11 +61,11 @@ func equal(t *testing.T, what string, got, want any) {
 	}
 }
 
-func (m *machine) propose(env meta.Envelope, c meta.Command) meta.Outcome {
+func (m *machine) propose(env meta.Envelope, c command.Command) meta.Outcome {
 	m.t.Helper()
 	env.Node = m.self
 	env.Session = id.Session{1}
-	body, err := meta.EncodeCommand(c)
+	body, err := command.Encode(c)
 	must(m.t, err)
 	entries, err := meta.LogEntries(env, body, time.Unix(1_800_000_000+int64(m.index), 0))
 	must(m.t, err)
@@ -77,18 +78,18 @@ func (m *machine) propose(env meta.Envelope, c meta.Command) meta.Outcome {
 }
 
 // try proposes c in its lane.
-func (m *machine) try(c meta.Command) meta.Outcome {
+func (m *machine) try(c command.Command) meta.Outcome {
 	m.t.Helper()
 	var lane id.Folder
 	switch c.(type) {
-	case meta.CommitCmd, meta.RollbackCmd, meta.ResolveCmd, meta.PruneCmd, meta.TagCmd:
+	case command.CommitCmd, command.RollbackCmd, command.ResolveCmd, command.PruneCmd, command.TagCmd:
 		lane = folder
 	}
 	m.sequences[lane]++
 	return m.propose(meta.Envelope{Lane: lane, Sequence: m.sequences[lane]}, c)
 }
 
-func (m *machine) do(c meta.Command) meta.Outcome {
+func (m *machine) do(c command.Command) meta.Outcome {
 	m.t.Helper()
 	out := m.try(c)
 	if out.Kind == meta.Refused {
@@ -107,13 +108,13 @@ func (m *machine) view() *meta.View {
 func (m *machine) head() meta.Commit {
 	v := m.View()
 	defer v.Close()
-	c, err := v.Head(folder)
+	c, err := v.In(folder).Head()
 	must(m.t, err)
 	return c
 }
 
 // plan returns the save of an author that has synced revision r.
-func (m *machine) plan(r id.Revision, edit func(*pathedit.Editor)) meta.CommitCmd {
+func (m *machine) plan(r id.Revision, edit func(*pathedit.Editor)) command.CommitCmd {
 	v := m.View()
 	defer v.Close()
 	tree := history.Open(v.Rows(), folder, r)
@@ -121,7 +122,7 @@ func (m *machine) plan(r id.Revision, edit func(*pathedit.Editor)) meta.CommitCm
 	m.plans++
 	e := pathedit.New(tree, fmt.Sprint(m.self, m.plans))
 	edit(e)
-	return meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: e.Changes(), Portable: true}
+	return command.CommitCmd{Folder: folder, Origin: command.OriginEdit, Changes: e.Changes(), Portable: true}
 }
 
 func (m *machine) edit(edit func(*pathedit.Editor)) {
@@ -141,16 +142,16 @@ func (m *machine) remove(p id.Path) {
 
 func (m *machine) prune(first, last id.Revision) {
 	m.t.Helper()
-	m.do(meta.PruneCmd{Folder: folder, Drop: []meta.RevisionRange{{First: first, Last: last}}})
+	m.do(command.PruneCmd{Folder: folder, Drop: []command.RevisionRange{{First: first, Last: last}}})
 }
 
 func (m *machine) purge(p id.Path) meta.PurgePlan {
 	m.t.Helper()
 	v := m.View()
 	defer v.Close()
-	plan, err := v.PlanPurge(folder, p)
+	plan, err := v.In(folder).PlanPurge(p)
 	must(m.t, err)
-	m.do(meta.PurgeCmd{Folder: folder, Path: p, Versions: plan.Versions})
+	m.do(command.PurgeCmd{Folder: folder, Path: p, Versions: plan.Versions})
 	return plan
 }
 
@@ -166,7 +167,7 @@ func file(text string) entry.Entry {
 func (m *machine) tree() (all []meta.Version) {
 	v := m.View()
 	defer v.Close()
-	must(m.t, v.Tree(folder, "", ^id.Revision(0), func(x meta.Version) error {
+	must(m.t, v.In(folder).Tree("", ^id.Revision(0), func(x meta.Version) error {
 		x.Entry.Attributes = entry.Attributes{ModTime: x.Entry.ModTime}
 		all = append(all, meta.Version{ID: x.ID, VersionID: x.VersionID, Path: x.Path, Entry: x.Entry})
 		return nil
@@ -177,7 +178,7 @@ func (m *machine) tree() (all []meta.Version) {
 func (m *machine) conflicts() (all []meta.Conflict) {
 	v := m.View()
 	defer v.Close()
-	must(m.t, v.Conflicts(folder, func(x meta.Conflict) error {
+	must(m.t, v.In(folder).Conflicts(func(x meta.Conflict) error {
 		all = append(all, x)
 		return nil
 	}))
@@ -211,7 +212,7 @@ func (s *sharing) reconnect() {
 	must(s.t, s.guest.Reload())
 	s.importer = feed.NewImporter(feed.ImporterOptions{
 		Machine: s.guest.Machine, Folder: folder,
-		Apply: func(_ context.Context, c meta.Command) (meta.Outcome, error) {
+		Apply: func(_ context.Context, c command.Command) (meta.Outcome, error) {
 			s.commands++
 			return s.guest.try(c), nil
 		},
@@ -258,14 +259,14 @@ func (s *sharing) sync() {
 	equal(s.t, "tree", s.guest.tree(), s.owner.tree())
 	theirs := s.owner.View()
 	defer theirs.Close()
-	want, err := theirs.Totals(folder)
+	want, err := theirs.In(folder).Totals()
 	must(s.t, err)
 	ours := s.guest.View()
 	defer ours.Close()
-	got, err := ours.Totals(folder)
+	got, err := ours.In(folder).Totals()
 	must(s.t, err)
 	equal(s.t, "totals", got, want)
-	must(s.t, ours.CheckChain(folder, s.guest.head().Revision, func(c meta.ChainCheck) error {
+	must(s.t, ours.In(folder).CheckChain(s.guest.head().Revision, func(c meta.ChainCheck) error {
 		equal(s.t, "fault", c.Fault, "")
 		return nil
 	}))

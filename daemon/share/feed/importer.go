@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -30,7 +31,7 @@ type ImporterOptions struct {
 	// Trusted lets the owner make files executable.
 	Trusted bool
 	// Apply proposes a command in the cluster lane, and returns once Machine has applied it.
-	Apply func(context.Context, meta.Command) (meta.Outcome, error)
+	Apply func(context.Context, command.Command) (meta.Outcome, error)
 }
 
 // Importer writes a feed into a mirror. After an error, the feed must be read again from Cursor. Only
@@ -40,7 +41,7 @@ type Importer struct {
 	// owner is the name of the machine that made the share.
 	owner string
 	// pending is the next command, and size is roughly that of its versions in bytes.
-	pending meta.MirrorCmd
+	pending command.MirrorCmd
 	size    int
 }
 
@@ -51,7 +52,7 @@ func NewImporter(o ImporterOptions) *Importer { return &Importer{opts: o, owner:
 func (im *Importer) Cursor() (protocol.Cursor, error) {
 	v := im.opts.Machine.View()
 	defer v.Close()
-	b, err := v.MirrorCursor(im.opts.Folder)
+	b, err := v.In(im.opts.Folder).MirrorCursor()
 	return cursorOf(b), err
 }
 
@@ -78,10 +79,10 @@ func (im *Importer) Import(ctx context.Context, item protocol.Item) error {
 }
 
 func (im *Importer) addBatch(ctx context.Context, b *protocol.Batch) error {
-	if len(b.Versions) > meta.MaxPageRecords {
+	if len(b.Versions) > command.MaxPageRecords {
 		return fmt.Errorf("%w: a page has %d versions", ErrInvalid, len(b.Versions))
 	}
-	page := meta.MirrorPage{
+	page := command.MirrorPage{
 		Number: b.Page, More: b.More, After: baseOf(b.After), Cursor: baseOf(b.Cursor),
 		Author: b.Author, AuthorName: id.MakeName(b.AuthorName, ""), Time: b.Time,
 		Records: make([]history.Record, len(b.Versions)),
@@ -99,7 +100,7 @@ func (im *Importer) addBatch(ctx context.Context, b *protocol.Batch) error {
 		size += 256 + len(v.Value.Name) + len(v.Value.Target)
 	}
 	// A command sets conflicts after its pages, so later pages need another.
-	full := im.size+size > flushBytes || len(im.pending.Pages) == meta.MaxMirrorPages
+	full := im.size+size > flushBytes || len(im.pending.Pages) == command.MaxMirrorPages
 	if full || im.pending.SetConflicts {
 		if err := im.flush(ctx); err != nil {
 			return err
@@ -136,38 +137,38 @@ func (im *Importer) modeOf(v protocol.Value) uint32 {
 }
 
 func (im *Importer) addConflicts(open []protocol.Conflict) error {
-	if len(open) > meta.MaxMirrorConflicts {
+	if len(open) > command.MaxMirrorConflicts {
 		return fmt.Errorf("%w: %d open conflicts", ErrInvalid, len(open))
 	}
 	if len(open) == 0 && !im.pending.SetConflicts {
 		v := im.opts.Machine.View()
 		defer v.Close()
-		if n, err := v.OpenConflicts(im.opts.Folder); err != nil || n == 0 {
+		if n, err := v.In(im.opts.Folder).OpenConflicts(); err != nil || n == 0 {
 			return err
 		}
 	}
 	im.pending.SetConflicts = true
-	im.pending.Conflicts = make([]meta.MirrorConflict, len(open))
+	im.pending.Conflicts = make([]command.MirrorConflict, len(open))
 	for i, x := range open {
-		im.pending.Conflicts[i] = meta.MirrorConflict{ID: x.Entry, CopyID: x.Copy, Kind: conflictKind(x.Kind), Base: x.Base}
+		im.pending.Conflicts[i] = command.MirrorConflict{ID: x.Entry, CopyID: x.Copy, Kind: conflictKind(x.Kind), Base: x.Base}
 	}
 	return nil
 }
 
 // conflictKind takes a word that it does not know for an edit on both sides.
-func conflictKind(word string) meta.ConflictKind {
-	for k := meta.ConflictEditEdit; k <= meta.ConflictKinds; k++ {
+func conflictKind(word string) command.ConflictKind {
+	for k := command.ConflictEditEdit; k <= command.ConflictKinds; k++ {
 		if k.String() == word {
 			return k
 		}
 	}
-	return meta.ConflictEditEdit
+	return command.ConflictEditEdit
 }
 
 // take returns the pending command and begins another.
-func (im *Importer) take() meta.MirrorCmd {
+func (im *Importer) take() command.MirrorCmd {
 	cmd := im.pending
-	im.pending = meta.MirrorCmd{}
+	im.pending = command.MirrorCmd{}
 	im.size = 0
 	return cmd
 }
@@ -180,7 +181,7 @@ func (im *Importer) flush(ctx context.Context) error {
 	return im.apply(ctx, cmd)
 }
 
-func (im *Importer) apply(ctx context.Context, cmd meta.MirrorCmd) error {
+func (im *Importer) apply(ctx context.Context, cmd command.MirrorCmd) error {
 	cmd.Folder = im.opts.Folder
 	out, err := im.opts.Apply(ctx, cmd)
 	switch {

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -21,8 +22,8 @@ func (im *Importer) purge(ctx context.Context, refs []protocol.VersionRef) error
 	if err != nil {
 		return fmt.Errorf("find purged versions: %w", err)
 	}
-	for part := range slices.Chunk(versions, meta.MaxPurge) {
-		if err := im.apply(ctx, meta.MirrorCmd{PurgedPath: path, Purged: part}); err != nil {
+	for part := range slices.Chunk(versions, command.MaxPurge) {
+		if err := im.apply(ctx, command.MirrorCmd{PurgedPath: path, Purged: part}); err != nil {
 			return err
 		}
 	}
@@ -42,7 +43,7 @@ func (im *Importer) planPurge(refs []protocol.VersionRef) (path id.Path, version
 	}
 	v := im.opts.Machine.View()
 	defer v.Close()
-	tree := v.Entries(im.opts.Folder)
+	tree := v.In(im.opts.Folder).Entries()
 	for _, e := range entries {
 		if covered := coveredVersions(tree, e, named[e]); len(covered) > 0 {
 			versions = append(versions, covered...)

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -38,7 +39,7 @@ type pastPurge struct {
 // of another. The owner keeps it there too, but may prune it, which a mirror never does.
 func (p pastPurge) spares(t *testing.T, mirror *meta.View, hash id.Digest) bool {
 	holders := map[entry.ID]bool{}
-	for x := range mirror.Entries(folder).All() {
+	for x := range mirror.In(folder).Entries().All() {
 		hasContent := x.IsLive() || x.State == entry.Hidden
 		if hasContent && x.Hash == hash && !x.Purged {
 			holders[x.ID] = true
@@ -47,10 +48,10 @@ func (p pastPurge) spares(t *testing.T, mirror *meta.View, hash id.Digest) bool 
 	if slices.ContainsFunc(p.Versions, func(x meta.Position) bool { return holders[x.ID] }) {
 		return false
 	}
-	head, err := mirror.Head(folder)
+	head, err := mirror.In(folder).Head()
 	must(t, err)
 	for r := range head.Revision {
-		must(t, mirror.Tree(folder, "", r+1, func(x meta.Version) error {
+		must(t, mirror.In(folder).Tree("", r+1, func(x meta.Version) error {
 			if holders[x.ID] && x.Path.Within(p.path) {
 				clear(holders)
 			}
@@ -72,9 +73,9 @@ func (o *randomOwner) revision() meta.Commit {
 	v := o.View()
 	defer v.Close()
 	head := o.head().Revision
-	_, _, r, err := v.Retained(folder, head-min(id.Revision(o.rand.IntN(6)), head-o.oldest))
+	_, _, r, err := v.In(folder).Retained(head - min(id.Revision(o.rand.IntN(6)), head-o.oldest))
 	must(o.t, err)
-	c, _, err := v.Commit(folder, r)
+	c, _, err := v.In(folder).Commit(r)
 	must(o.t, err)
 	return c
 }
@@ -104,7 +105,7 @@ func (o *randomOwner) step() {
 	switch o.rand.IntN(16) {
 	case 0:
 		c := o.revision()
-		o.try(meta.RollbackCmd{Folder: folder, Target: c.Revision, TargetHash: c.Hash.Prefix(), Reopen: true})
+		o.try(command.RollbackCmd{Folder: folder, Target: c.Revision, TargetHash: c.Hash.Prefix(), Reopen: true})
 	case 1:
 		last := o.revision().Revision
 		o.prune(last-min(last, id.Revision(o.rand.IntN(20))), last)
@@ -113,11 +114,11 @@ func (o *randomOwner) step() {
 		o.purges = append(o.purges, pastPurge{PurgePlan: o.purge(path), path: path})
 	case 3:
 		mode := []string{"copy", "history"}[o.rand.IntN(2)]
-		o.do(meta.FolderCmd{Op: meta.FolderSet, ID: folder, Options: map[string]string{"conflicts": mode}})
+		o.do(command.FolderCmd{Op: command.FolderSet, ID: folder, Options: map[string]string{"conflicts": mode}})
 	case 4, 5:
 		for _, x := range o.conflicts() {
 			if x.State == meta.ConflictOpen && x.Loser > o.oldest && o.rand.IntN(2) == 0 {
-				o.try(meta.ResolveCmd{Folder: folder, Conflict: x.Number, Keep: meta.Keep(1 + o.rand.IntN(3)), Seen: o.head().Base()})
+				o.try(command.ResolveCmd{Folder: folder, Conflict: x.Number, Keep: command.Keep(1 + o.rand.IntN(3)), Seen: o.head().Base()})
 			}
 		}
 	case 6, 7, 8, 9, 10:
@@ -132,7 +133,7 @@ func (m *machine) secrets() map[any]bool {
 	v := m.View()
 	defer v.Close()
 	secrets := map[any]bool{}
-	for x := range v.Entries(folder).All() {
+	for x := range v.In(folder).Entries().All() {
 		secrets[x.ID] = true
 		secrets[x.Version.Version] = true
 		secrets[x.Hash] = true
@@ -169,7 +170,7 @@ func mentions(item protocol.Item) (all []any) {
 func (m *machine) openConflicts(guest *machine) (open []string) {
 	v := guest.View()
 	defer v.Close()
-	known := v.Entries(folder)
+	known := v.In(folder).Entries()
 	for _, x := range m.conflicts() {
 		if x.State == meta.ConflictOpen && known.Revision(x.ID) != 0 && known.Revision(x.CopyID) != 0 {
 			open = append(open, fmt.Sprint(x.ID, x.CopyID))
@@ -230,7 +231,7 @@ func followRandomHistory(t *testing.T, seed uint64) {
 		}
 	}
 	v := s.guest.view()
-	must(t, v.CheckChain(folder, 1, func(c meta.ChainCheck) error {
+	must(t, v.In(folder).CheckChain(1, func(c meta.ChainCheck) error {
 		equal(t, "check", c, meta.ChainCheck{Revision: c.Revision})
 		return nil
 	}))
@@ -242,15 +243,15 @@ func followRandomHistory(t *testing.T, seed uint64) {
 	}))
 	for _, purge := range o.purges {
 		for hash := range purge.Contents {
-			_, _, stored, err := v.MirrorSource(folder, hash)
+			_, _, stored, err := v.In(folder).MirrorSource(hash)
 			must(t, err)
 			if stored && !retained[hash] && !purge.spares(t, v, hash) {
 				t.Errorf("the mirror keeps the purged content %v", hash)
 			}
 		}
 	}
-	for x := range o.view().Entries(folder).All() {
-		for mirrored := range v.Entries(folder).Records(x.ID, ^id.Revision(0)) {
+	for x := range o.view().In(folder).Entries().All() {
+		for mirrored := range v.In(folder).Entries().Records(x.ID, ^id.Revision(0)) {
 			if mirrored.Purged && !x.Purged && x.IsLive() && x.Version == mirrored.Version {
 				t.Errorf("the mirror has purged a version of %q that the owner keeps", x.Name)
 			}

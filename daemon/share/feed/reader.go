@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -67,7 +68,7 @@ func (r *Reader) Cursor() protocol.Cursor { return r.cursor }
 // conflicts. The caller must check that the share is active. Next may be called again after ErrBehind. It
 // returns a *protocol.Refusal if the cursor is not in the history that the guest can see.
 func (r *Reader) Next(v *meta.View, s meta.Share) ([]protocol.Item, error) {
-	head, err := v.Head(s.Folder)
+	head, err := v.In(s.Folder).Head()
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +171,7 @@ func (r *Reader) findPurged(src *source) error {
 		if p.Revision <= delivered || p.Revision < src.share.First {
 			continue
 		}
-		err := src.view.PurgedBy(src.share.Folder, p, func(x history.Record) {
+		err := src.view.In(src.share.Folder).PurgedBy(p, func(x history.Record) {
 			if src.isVisible(x) {
 				r.purged = append(r.purged, protocol.VersionRef{Entry: x.ID, Version: x.Version.Version})
 			}
@@ -183,7 +184,7 @@ func (r *Reader) findPurged(src *source) error {
 }
 
 func (r *Reader) takePurged() protocol.Item {
-	n := min(len(r.purged), meta.MaxPageRecords)
+	n := min(len(r.purged), command.MaxPageRecords)
 	item := protocol.Item{Purged: r.purged[:n:n]}
 	r.purged = r.purged[n:]
 	if len(r.purged) == 0 {
@@ -193,7 +194,7 @@ func (r *Reader) takePurged() protocol.Item {
 }
 
 func (r *Reader) appendConflicts(items []protocol.Item, src *source) ([]protocol.Item, error) {
-	digest, err := src.view.ConflictsDigest(src.share.Folder)
+	digest, err := src.view.In(src.share.Folder).ConflictsDigest()
 	if err != nil {
 		return nil, err
 	}
@@ -208,10 +209,10 @@ func (r *Reader) appendConflicts(items []protocol.Item, src *source) ([]protocol
 	return append(items, protocol.Item{Conflicts: &protocol.Conflicts{Open: open}}), nil
 }
 
-func cursorOf(b meta.Base) protocol.Cursor {
+func cursorOf(b command.Base) protocol.Cursor {
 	return protocol.Cursor{Revision: uint64(b.Revision), Hash: b.Hash}
 }
 
-func baseOf(c protocol.Cursor) meta.Base {
-	return meta.Base{Revision: id.Revision(c.Revision), Hash: c.Hash}
+func baseOf(c protocol.Cursor) command.Base {
+	return command.Base{Revision: id.Revision(c.Revision), Hash: c.Hash}
 }

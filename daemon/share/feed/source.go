@@ -6,6 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -39,7 +40,7 @@ func (s *source) checkCursor(c protocol.Cursor) error {
 	case c.Revision > uint64(s.head):
 		return ErrBehind
 	}
-	commit, ok, err := s.view.Commit(s.share.Folder, id.Revision(c.Revision))
+	commit, ok, err := s.view.In(s.share.Folder).Commit(id.Revision(c.Revision))
 	if err != nil {
 		return err
 	}
@@ -51,7 +52,7 @@ func (s *source) checkCursor(c protocol.Cursor) error {
 
 // retained implements history.Paths.Retained.
 func (s *source) retained(r id.Revision) (before, after id.Revision) {
-	_, before, after, err := s.view.Retained(s.share.Folder, r)
+	_, before, after, err := s.view.In(s.share.Folder).Retained(r)
 	s.tree.Fail(err)
 	return before, after
 }
@@ -59,7 +60,7 @@ func (s *source) retained(r id.Revision) (before, after id.Revision) {
 // following returns the retained revision to send after a cursor that is not at the head.
 func (s *source) following(c protocol.Cursor) (meta.Commit, error) {
 	_, r := s.retained(max(id.Revision(c.Revision)+1, s.share.First))
-	commit, ok, err := s.view.Commit(s.share.Folder, r)
+	commit, ok, err := s.view.In(s.share.Folder).Commit(r)
 	if err == nil && !ok {
 		err = fmt.Errorf("read the feed: revision %s is missing", r)
 	}
@@ -73,7 +74,7 @@ func (s *source) purgesAfter(n uint64) ([]meta.Purge, error) {
 		if err != nil || f.Purges <= n {
 			return nil, err
 		}
-		s.purges, err = s.view.Purges(s.share.Folder)
+		s.purges, err = s.view.In(s.share.Folder).Purges()
 		if err != nil {
 			return nil, err
 		}
@@ -168,7 +169,7 @@ func (s *source) isVisible(x history.Record) bool {
 
 // conflicts returns the open conflicts between visible entries.
 func (s *source) conflicts() ([]protocol.Conflict, error) {
-	records, err := s.view.OpenConflictRecords(s.share.Folder)
+	records, err := s.view.In(s.share.Folder).OpenConflictRecords()
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +183,7 @@ func (s *source) conflicts() ([]protocol.Conflict, error) {
 			conflict.Base = base.Version.Version
 		}
 		open = append(open, conflict)
-		if len(open) == meta.MaxMirrorConflicts {
+		if len(open) == command.MaxMirrorConflicts {
 			break
 		}
 	}

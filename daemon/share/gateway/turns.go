@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // turnTimeout limits a request's wait for others. It waits at all because a browser behind a proxy can ask for
@@ -30,14 +31,14 @@ var maxRunning = map[activity]int{visitorRequests: 48, linkZips: 2, senderUpload
 // queueKey names the requests that count against one limit. The fields that its activity does not need are zero.
 type queueKey struct {
 	activity activity
-	share    meta.ShareID
+	share    command.ShareID
 	from     connlimit.Client
 }
 
 // queuesFor returns the limits for a request with a valid secret. The narrowest is first, so that a request
 // does not take up a wide one while it waits. Package dav limits the requests of a login.
 func queuesFor(r *http.Request, share meta.Share, from connlimit.Client) []queueKey {
-	if share.Kind != meta.ShareLink {
+	if share.Kind != command.ShareLink {
 		return nil
 	}
 	var keys []queueKey

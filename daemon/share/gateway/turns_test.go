@@ -8,12 +8,13 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestSlowRequestsLeaveTurnsForOthers(t *testing.T) {
 	t.Parallel()
 	keys := func(method, target string, link, host byte) []queueKey {
-		share := meta.Share{ID: meta.ShareID{link}, Kind: meta.ShareLink}
+		share := meta.Share{ID: command.ShareID{link}, Kind: command.ShareLink}
 		from := connlimit.ClientAt(netip.AddrFrom4([4]byte{192, 0, 2, host}))
 		return queuesFor(httptest.NewRequest(method, target, nil), share, from)
 	}

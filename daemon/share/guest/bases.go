@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -27,7 +28,7 @@ func SaveBases(h home.Dir, f id.Folder, root string, log *slog.Logger) (err erro
 	var queued []entry.Change
 	err = db.Queue(f, 1, func(it local.Item) error {
 		cmd, err := propose.Decode(it.Body)
-		queued = append(queued, meta.Edits(cmd)...)
+		queued = append(queued, command.Edits(cmd)...)
 		return err
 	})
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // What one guest may ask of a member, per second and at once. Package protocol limits its connections
@@ -68,15 +69,15 @@ func (g *guest) wakeFeeds() {
 
 // folderMark changes whenever a folder's feed has news.
 type folderMark struct {
-	head      meta.Base
+	head      command.Base
 	purges    uint64
 	conflicts id.Digest
 }
 
 func markOf(v *meta.View, f id.Folder) (folderMark, error) {
-	head, headErr := v.Head(f)
+	head, headErr := v.In(f).Head()
 	folder, _, folderErr := v.Folder(f)
-	conflicts, conflictsErr := v.ConflictsDigest(f)
+	conflicts, conflictsErr := v.In(f).ConflictsDigest()
 	mark := folderMark{head: head.Base(), purges: folder.Purges, conflicts: conflicts}
 	return mark, errors.Join(headErr, folderErr, conflictsErr)
 }

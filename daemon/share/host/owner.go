@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // acceptRate and acceptBurst limit the log entries that all holders of unused invitations can cause, per second.
@@ -59,7 +60,7 @@ func (o owner) grantFor(secret protocol.Secret) (protocol.Grant, error) {
 	if err := s.checkServing(v); err != nil {
 		return protocol.Grant{}, err
 	}
-	share, ok, err := v.ShareOfInvitation(secret.Hash())
+	share, ok, err := v.Shares().OfInvitation(secret.Hash())
 	switch {
 	case err != nil:
 		return protocol.Grant{}, err
@@ -75,7 +76,7 @@ func (o owner) grantFor(secret protocol.Secret) (protocol.Grant, error) {
 		s.presence.touch(share.ID)
 		return s.grantOf(v, share)
 	}
-	taken, err := v.KnowsKey(o.key)
+	taken, err := v.Members().KnowsKey(o.key)
 	if err != nil {
 		return protocol.Grant{}, err
 	}
@@ -96,7 +97,7 @@ func (o owner) redeem(ctx context.Context, secret protocol.Secret) (meta.Outcome
 	if err := s.accepts.Wait(ctx); err != nil {
 		return meta.Outcome{}, err
 	}
-	cmd := meta.ShareCmd{Op: meta.ShareAccept, Invitation: secret.Hash(), Guest: o.key, Salt: newSalt()}
+	cmd := command.ShareCmd{Op: command.ShareAccept, Invitation: secret.Hash(), Guest: o.key, Salt: newSalt()}
 	return s.opts.Proposer.Do(ctx, cmd)
 }
 

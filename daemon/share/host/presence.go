@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -24,13 +25,13 @@ const (
 
 // LastContact returns when a share's guest was last in contact with any member, or the zero time, and
 // whether it is connected to one now.
-func (s *Server) LastContact(share meta.ShareID) (last time.Time, online bool) {
+func (s *Server) LastContact(share command.ShareID) (last time.Time, online bool) {
 	c := s.presence.everywhere()[tagOf(share)]
 	return c.last, c.online
 }
 
 // Touch records that a login or a link is in use.
-func (s *Server) Touch(share meta.ShareID) { s.presence.touch(share) }
+func (s *Server) Touch(share command.ShareID) { s.presence.touch(share) }
 
 // Report returns the value of peers.Heartbeat.Guests, which the caller must not modify. It stays the
 // same while no guest connects, disconnects or tells its condition.
@@ -43,7 +44,7 @@ func (s *Server) Report() []byte {
 // shareTag is the start of a share's random ID.
 type shareTag [8]byte
 
-func tagOf(share meta.ShareID) shareTag { return shareTag(share[:]) }
+func tagOf(share command.ShareID) shareTag { return shareTag(share[:]) }
 
 // contact says when a guest was last heard of, and what it last said about itself.
 type contact struct {
@@ -135,10 +136,10 @@ func newPresence(o Options) *presence {
 }
 
 // touch records a contact.
-func (p *presence) touch(share meta.ShareID) { p.update(tagOf(share), 0) }
+func (p *presence) touch(share command.ShareID) { p.update(tagOf(share), 0) }
 
 // connect counts the guest as online until disconnect is called.
-func (p *presence) connect(share meta.ShareID) (disconnect func()) {
+func (p *presence) connect(share command.ShareID) (disconnect func()) {
 	p.update(tagOf(share), 1)
 	return func() { p.update(tagOf(share), -1) }
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // errSuperseded keeps guests from being in sync with a cluster that a recovery has left behind.
@@ -84,14 +85,14 @@ func (s *Server) renewRecognition(ctx context.Context, key id.Node) error {
 	return err
 }
 
-func (s *Server) saltCommand(key id.Node) (meta.ShareCmd, error) {
+func (s *Server) saltCommand(key id.Node) (command.ShareCmd, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	share, err := s.activeShare(v, key)
 	if err != nil {
-		return meta.ShareCmd{}, err
+		return command.ShareCmd{}, err
 	}
-	return meta.ShareCmd{Op: meta.ShareSalt, ID: share.ID, Salt: newSalt()}, nil
+	return command.ShareCmd{Op: command.ShareSalt, ID: share.ID, Salt: newSalt()}, nil
 }
 
 // recall implements protocol.ServeOptions.Recall. A cursor has 64 bits of a hash that depends on random IDs,
@@ -106,7 +107,7 @@ func (s *Server) recall(ctx context.Context, key id.Node, cursor protocol.Cursor
 	}
 	v := s.opts.Machine.View()
 	defer v.Close()
-	commit, ok, err := v.Commit(share.Folder, id.Revision(cursor.Revision))
+	commit, ok, err := v.In(share.Folder).Commit(id.Revision(cursor.Revision))
 	if err != nil {
 		return err
 	}

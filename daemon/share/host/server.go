@@ -128,7 +128,7 @@ var errRemoved = errors.New("this machine is not a member of the cluster")
 
 // CheckMember fails if this machine has been removed, because it would never learn of a revocation.
 func (s *Server) CheckMember(v *meta.View) error {
-	_, isMember, err := v.Node(s.opts.Members.Self())
+	_, isMember, err := v.Members().Get(s.opts.Members.Self())
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (s *Server) activeShare(v *meta.View, key id.Node) (meta.Share, error) {
 	if err := s.checkServing(v); err != nil {
 		return meta.Share{}, err
 	}
-	share, ok, err := v.ShareOfGuest(key)
+	share, ok, err := v.Shares().OfGuest(key)
 	if err != nil {
 		return meta.Share{}, err
 	}

@@ -35,12 +35,12 @@ func (f *openFeed) visibleVersion(p meta.Position) (protocol.VersionRef, bool, e
 	if err != nil {
 		return protocol.VersionRef{}, false, err
 	}
-	entries := v.Entries(share.Folder)
+	entries := v.In(share.Folder).Entries()
 	version := protocol.VersionRef{Entry: p.ID, Version: entries.Get(p).Version.Version}
 	if err := entries.Err(); err != nil {
 		return protocol.VersionRef{}, false, err
 	}
-	x, found, err := v.VisibleVersions(share).Find(version.Entry, version.Version)
+	x, found, err := share.VisibleVersions(v.In(share.Folder).Entries()).Find(version.Entry, version.Version)
 	return version, found && x.ID == p.ID && x.Revision == p.Revision, err
 }
 
@@ -54,7 +54,7 @@ func (s *Server) supply(ctx context.Context, key id.Node, version protocol.Versi
 		return err
 	}
 	v := s.opts.Machine.View()
-	x, found, err := v.VisibleVersions(share).Find(version.Entry, version.Version)
+	x, found, err := share.VisibleVersions(v.In(share.Folder).Entries()).Find(version.Entry, version.Version)
 	_ = v.Close() // read-only
 	if err != nil {
 		return err

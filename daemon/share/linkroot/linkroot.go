@@ -21,7 +21,7 @@ func Open(v *meta.View, s meta.Share) *history.Tree {
 	if s.Revision != 0 {
 		return history.Open(v.Rows(), s.Folder, s.Revision)
 	}
-	head, err := v.Head(s.Folder)
+	head, err := v.In(s.Folder).Head()
 	t := history.Open(v.Rows(), s.Folder, head.Revision)
 	t.Fail(err)
 	return t
@@ -31,7 +31,7 @@ func Open(v *meta.View, s meta.Share) *history.Tree {
 // is gone. The root of a folder is a directory with a zero ID. from is s.Root or, to save work, an earlier result.
 func Find(v *meta.View, t *history.Tree, s meta.Share, from entry.ID) (history.Record, bool) {
 	if s.Revision != 0 {
-		retained, _, _, err := v.Retained(s.Folder, s.Revision)
+		retained, _, _, err := v.In(s.Folder).Retained(s.Revision)
 		t.Fail(err)
 		if !retained {
 			return history.Record{}, false

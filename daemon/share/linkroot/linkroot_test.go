@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestLinkFollowsItsFile(t *testing.T) {
@@ -49,7 +50,7 @@ func TestLinkFollowsItsFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := historytest.New(t)
 			f.Commit("put d/f one")
-			link := meta.Share{Folder: f.Folder, Kind: meta.ShareLink, First: 1, Root: f.Position("d/f", 1).ID}
+			link := meta.Share{Folder: f.Folder, Kind: command.ShareLink, First: 1, Root: f.Position("d/f", 1).ID}
 			remembered := link.Root
 			head := uint64(1)
 			message := ""

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // The work that a guest may cause without paying for it from its quota, in bytes per second and at once.
@@ -41,7 +41,7 @@ func (b budget) wait(ctx context.Context) error { return b.limiter.WaitN(ctx, 0)
 
 // Pace waits while a share's saves have caused too much work that its quota does not account for. Call it
 // before each Commit, while holding nothing that other guests need.
-func (r *Receiver) Pace(ctx context.Context, share meta.ShareID) error {
+func (r *Receiver) Pace(ctx context.Context, share command.ShareID) error {
 	g := r.guest(share)
 	if err := g.waste.wait(ctx); err != nil {
 		return err

@@ -38,7 +38,7 @@ func (p *Puller) locate(ctx context.Context, want []fetch.Want) (_ []protocol.Pa
 	v := p.Machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	l := locator{
-		view: v, folder: p.Folder, entries: v.Entries(p.Folder), trees: fetch.StoredTrees(p.Chunks),
+		view: v, folder: p.Folder, entries: v.In(p.Folder).Entries(), trees: fetch.StoredTrees(p.Chunks),
 		parts: make([]protocol.Part, len(want)), sought: make(map[objectKey][]int),
 	}
 	versions := make(map[chunks.File]protocol.VersionRef)
@@ -88,7 +88,7 @@ func versionWith(v *meta.View, entries *history.Tree, folder id.Folder, e entry.
 
 // mirrorSource returns a recent version with the given whole-file hash, or zero.
 func mirrorSource(v *meta.View, folder id.Folder, hash id.Digest) (protocol.VersionRef, error) {
-	e, version, ok, err := v.MirrorSource(folder, hash)
+	e, version, ok, err := v.In(folder).MirrorSource(hash)
 	if err != nil || !ok {
 		return protocol.VersionRef{}, err
 	}
@@ -96,7 +96,7 @@ func mirrorSource(v *meta.View, folder id.Folder, hash id.Digest) (protocol.Vers
 }
 
 func (l *locator) searchHistory(ctx context.Context) error {
-	err := l.view.EachContent(l.folder, func(c meta.Content) error {
+	err := l.view.In(l.folder).EachContent(func(c meta.Content) error {
 		if len(l.sought) == 0 {
 			return errAllFound
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -18,7 +19,7 @@ const maxSaveBytes = 1 << 56
 // A plan is a save that has passed the checks that need no content.
 type plan struct {
 	// cmd lacks the manifests of the uploads. Its charge is a lower bound until they are verified.
-	cmd     meta.GuestCommitCmd
+	cmd     command.GuestCommitCmd
 	uploads []upload
 	// copies has the content that is taken from visible versions as a whole.
 	copies map[chunks.File]bool
@@ -57,15 +58,15 @@ type planner struct {
 }
 
 func makePlan(ctx context.Context, v *meta.View, share meta.Share, save protocol.Save) (*plan, error) {
-	if len(save.Changes) == 0 || len(save.Changes) > meta.MaxChanges {
+	if len(save.Changes) == 0 || len(save.Changes) > command.MaxChanges {
 		return nil, refuse(protocol.Invalid)
 	}
 	p := planner{
 		plan:  &plan{copies: make(map[chunks.File]bool), room: 2 * maxSaveBytes},
-		paths: share.Paths(), versions: v.VisibleVersions(share), entries: v.Entries(share.Folder),
+		paths: share.Paths(), versions: share.VisibleVersions(v.In(share.Folder).Entries()), entries: v.In(share.Folder).Entries(),
 		dirs: make(map[entry.ID]entry.Location), bases: make(map[entry.ID]bool),
 	}
-	p.cmd = meta.GuestCommitCmd{Share: share.ID, Guest: share.Guest, Save: save.ID}
+	p.cmd = command.GuestCommitCmd{Share: share.ID, Guest: share.Guest, Save: save.ID}
 	if share.Quota > 0 {
 		p.room = share.Quota - share.Used
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // deepFile stores a tree of three levels with tiny chunks, which real content would need gigabytes for.
@@ -121,7 +122,7 @@ func TestGuestCannotReadThePastOrWhatIsPurged(t *testing.T) {
 	w.grant(0)
 	purged := write("purged", "secret 3")
 	write("purged", "other")
-	w.member.do(id.Folder{}, meta.PurgeCmd{Folder: w.member.Folder, Path: "purged", Versions: []meta.Position{{Revision: purged.Revision, ID: purged.ID}}})
+	w.member.do(id.Folder{}, command.PurgeCmd{Folder: w.member.Folder, Path: "purged", Versions: []meta.Position{{Revision: purged.Revision, ID: purged.ID}}})
 
 	parts := []protocol.Part{
 		{Of: visible},

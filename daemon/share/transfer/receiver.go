@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -62,7 +63,7 @@ type Receiver struct {
 	maxUncharged int64
 
 	mu     sync.Mutex
-	guests map[meta.ShareID]*guest // guarded by mu
+	guests map[command.ShareID]*guest // guarded by mu
 }
 
 // guest is what a Receiver remembers of one share.
@@ -86,10 +87,10 @@ type guest struct {
 // NewReceiver returns a Receiver. It does no I/O.
 func NewReceiver(o ReceiverOptions) *Receiver {
 	spools := spool.Dir{Path: o.Dir, Reserve: o.Reserve}
-	return &Receiver{opts: o, spools: spools, maxUncharged: maxUncharged, guests: make(map[meta.ShareID]*guest)}
+	return &Receiver{opts: o, spools: spools, maxUncharged: maxUncharged, guests: make(map[command.ShareID]*guest)}
 }
 
-func (r *Receiver) guest(share meta.ShareID) *guest {
+func (r *Receiver) guest(share command.ShareID) *guest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.guests[share] == nil {
@@ -133,7 +134,7 @@ func (r *Receiver) Commit(ctx context.Context, share meta.Share, save protocol.S
 	}
 	v := r.opts.Machine.View()
 	defer v.Close()
-	head, err := v.Head(share.Folder)
+	head, err := v.In(share.Folder).Head()
 	return protocol.Receipt{Revision: uint64(head.Revision)}, err
 }
 
@@ -199,17 +200,17 @@ func isInterruption(err error) bool {
 }
 
 // plan returns the current share and a plan, which is nil if the save has been applied before.
-func (r *Receiver) plan(ctx context.Context, shareID meta.ShareID, save protocol.Save) (meta.Share, *plan, error) {
+func (r *Receiver) plan(ctx context.Context, shareID command.ShareID, save protocol.Save) (meta.Share, *plan, error) {
 	v := r.opts.Machine.View()
 	defer v.Close()
-	share, exists, err := v.Share(shareID)
+	share, exists, err := v.Shares().Get(shareID)
 	if err != nil {
 		return share, nil, err
 	}
 	if !exists {
 		return share, nil, refuse(protocol.Revoked)
 	}
-	if known, err := v.HasGuestSave(share, save.ID); known || err != nil {
+	if known, err := v.Shares().HasGuestSave(share, save.ID); known || err != nil {
 		return share, nil, err
 	}
 	if state := share.State(r.opts.Now()); state != meta.ShareActive {
@@ -337,14 +338,14 @@ func (r *Receiver) storeAndPropose(ctx context.Context, o *objects, p *plan, g *
 	if err := failpoint.Hit("share/stored"); err != nil {
 		return err
 	}
-	if _, err := meta.EncodeCommand(p.cmd); err != nil { // It is too large.
+	if _, err := command.Encode(p.cmd); err != nil { // It is too large.
 		return refuse(protocol.Invalid)
 	}
 	return r.propose(ctx, g, p.cmd)
 }
 
 // propose queues cmd, and sets g.proposed. The caller must have g.turn.
-func (r *Receiver) propose(ctx context.Context, g *guest, cmd meta.GuestCommitCmd) error {
+func (r *Receiver) propose(ctx context.Context, g *guest, cmd command.GuestCommitCmd) error {
 	if err := r.opts.WaitLeader(ctx); err != nil {
 		return err
 	}
@@ -406,7 +407,7 @@ func (r *Receiver) outcomeError(share meta.Share, outcome meta.Outcome) error {
 	case meta.ReasonShareEnded:
 		v := r.opts.Machine.View()
 		defer v.Close()
-		current, _, err := v.Share(share.ID)
+		current, _, err := v.Shares().Get(share.ID)
 		if err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func (s *Source) read(ctx context.Context, share meta.Share, parts []protocol.Pa
 func (s *Source) visibleFiles(ctx context.Context, share meta.Share, parts []protocol.Part) (map[protocol.VersionRef]chunks.File, error) {
 	v := s.Machine.View()
 	defer v.Close()
-	versions := v.VisibleVersions(share)
+	versions := share.VisibleVersions(v.In(share.Folder).Entries())
 	files := make(map[protocol.VersionRef]chunks.File)
 	for _, p := range parts {
 		if _, done := files[p.Of]; done {

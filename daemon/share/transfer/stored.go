@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -61,13 +62,13 @@ func (s *StoredSave) CleanUp(ctx context.Context) error {
 	return nil
 }
 
-// Propose queues the changes, whose content must be durable and leased. charge is as in meta.GuestCommitCmd.
+// Propose queues the changes, whose content must be durable and leased. charge is as in command.GuestCommitCmd.
 // wait returns once this member has applied them. Both may fail with a *protocol.Refusal.
 func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge int64) (wait func(context.Context) error, err error) {
 	r := s.receiver
-	cmd := meta.GuestCommitCmd{Share: s.share.ID, Guest: s.share.Guest, Changes: changes, Charge: charge}
-	rand.Read(cmd.Save[:])                             // never fails: crypto/rand aborts the process instead
-	if _, err := meta.EncodeCommand(cmd); err != nil { // It is too large.
+	cmd := command.GuestCommitCmd{Share: s.share.ID, Guest: s.share.Guest, Changes: changes, Charge: charge}
+	rand.Read(cmd.Save[:])                         // never fails: crypto/rand aborts the process instead
+	if _, err := command.Encode(cmd); err != nil { // It is too large.
 		return nil, refuse(protocol.Invalid)
 	}
 	if err := s.guest.turn.Acquire(ctx, 1); err != nil {

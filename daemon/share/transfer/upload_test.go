@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -82,7 +83,7 @@ func TestGuestSendsBytesIfTheOwnersVersionIsGone(t *testing.T) {
 	rename := w.guest.Plan(func(e *pathedit.Editor) { e.Move("purged", "mine") })
 	x := w.member.at("purged")
 	w.member.edit(func(e *pathedit.Editor) { e.Remove("purged") })
-	w.member.do(id.Folder{}, meta.PurgeCmd{Folder: w.member.Folder, Path: "purged", Versions: []meta.Position{{Revision: x.Revision, ID: x.ID}}})
+	w.member.do(id.Folder{}, command.PurgeCmd{Folder: w.member.Folder, Path: "purged", Versions: []meta.Position{{Revision: x.Revision, ID: x.ID}}})
 	w.follow()
 	uploaded, _, err := w.send(rename)
 	if err != nil || uploaded == 0 {
@@ -125,7 +126,7 @@ func TestRepeatedSaveIsNotRead(t *testing.T) {
 	cmd := w.planWrite("file", []byte("text"))
 	first, err := w.uploader.Send(t.Context(), w, cmd)
 	check(t, err)
-	w.member.do(id.Folder{}, meta.ShareCmd{Op: meta.ShareRevoke, ID: shareID})
+	w.member.do(id.Folder{}, command.ShareCmd{Op: command.ShareRevoke, ID: shareID})
 	w.wrap = cutAfter(0)
 	if again, err := w.uploader.Send(t.Context(), w, cmd); err != nil || again != first {
 		t.Errorf("got %v and then %v: %v", first, again, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -29,7 +30,7 @@ type Uploader struct {
 // Send has the owner commit a queued commit of the mirror, under its ID. It sends only the content that the owner's
 // history lacks, so the mirror should have caught up with the previous save. A *protocol.Refusal is final. After
 // any other error, such as ErrNoSpace, Send can be repeated, and continues a large upload where it broke off.
-func (u *Uploader) Send(ctx context.Context, owner protocol.Owner, cmd meta.CommitCmd) (protocol.Receipt, error) {
+func (u *Uploader) Send(ctx context.Context, owner protocol.Owner, cmd command.CommitCmd) (protocol.Receipt, error) {
 	s, err := u.prepare(cmd, byReference)
 	if err != nil {
 		return protocol.Receipt{}, err
@@ -80,10 +81,10 @@ func valueOf(e entry.Entry) protocol.Value {
 	return protocol.Value{Kind: e.Kind, Parent: e.Parent, Name: e.Name, Size: e.Size, Hash: e.Hash, Target: e.Target, ModTime: e.ModTime}
 }
 
-func (u *Uploader) prepare(cmd meta.CommitCmd, how method) (_ outgoing, err error) {
+func (u *Uploader) prepare(cmd command.CommitCmd, how method) (_ outgoing, err error) {
 	v := u.Machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	entries := v.Entries(cmd.Folder)
+	entries := v.In(cmd.Folder).Entries()
 	s := outgoing{save: protocol.Save{ID: cmd.ID()}}
 	bases := make(map[entry.ID]bool)
 	for _, c := range cmd.Changes {

@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -56,7 +57,7 @@ type directLog struct {
 	machine *meta.Machine
 }
 
-func (l *directLog) Propose(_ context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (l *directLog) Propose(_ context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	entries, err := meta.LogEntries(env, body, time.Now())
@@ -84,9 +85,9 @@ func newMachine(t *testing.T) machine {
 }
 
 // do applies a command in a lane.
-func (m machine) do(lane id.Folder, cmd meta.Command) {
+func (m machine) do(lane id.Folder, cmd command.Command) {
 	m.T.Helper()
-	out, err := m.proposer.Series(m.T.Context(), lane, 1, func(int, id.Sequence) meta.Command { return cmd })
+	out, err := m.proposer.Series(m.T.Context(), lane, 1, func(int, id.Sequence) command.Command { return cmd })
 	if err != nil || out[0].Kind == meta.Refused {
 		m.T.Fatalf("%T: %v, %+v", cmd, err, out)
 	}
@@ -112,7 +113,7 @@ func (m machine) edit(edit func(*pathedit.Editor)) { m.do(m.Folder, m.Plan(edit)
 func (m machine) at(path id.Path) meta.Version {
 	v := m.Machine.View()
 	defer v.Close()
-	x, _, err := v.At(m.Folder, path, ^id.Revision(0))
+	x, _, err := v.In(m.Folder).At(path, ^id.Revision(0))
 	if err != nil {
 		m.T.Fatal(err)
 	}
@@ -164,7 +165,7 @@ type world struct {
 	tamper func([]byte) []byte
 }
 
-var shareID = meta.ShareID{7}
+var shareID = command.ShareID{7}
 
 // newWorld returns a world whose folder is not shared yet.
 func newWorld(t *testing.T) *world {
@@ -180,7 +181,7 @@ func newWorld(t *testing.T) *world {
 
 	mirror := id.Folder{0xf1}
 	w.guest.Folder = mirror
-	w.guest.do(id.Folder{}, meta.FolderCmd{Op: meta.FolderCreate, ID: mirror, Name: "mirror", Options: map[string]string{meta.OptionMirror: "true"}})
+	w.guest.do(id.Folder{}, command.FolderCmd{Op: command.FolderCreate, ID: mirror, Name: "mirror", Options: map[string]string{meta.OptionMirror: "true"}})
 	w.importer = feed.NewImporter(feed.ImporterOptions{Machine: w.guest.Machine, Folder: mirror, Apply: w.guest.proposer.Do})
 	w.uploader = &Uploader{Machine: w.guest.Machine, Chunks: w.guest.Chunks}
 	w.puller = &Puller{
@@ -195,15 +196,15 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) grant(quota int64) {
 	invitation := id.Digest{1}
-	w.member.do(id.Folder{}, meta.ShareCmd{Op: meta.ShareAdd, ID: shareID, Folder: w.member.Folder, Name: "friend", Invitation: invitation, Write: true, Quota: quota})
-	w.member.do(id.Folder{}, meta.ShareCmd{Op: meta.ShareAccept, Invitation: invitation, Guest: id.Node{0xbb}})
+	w.member.do(id.Folder{}, command.ShareCmd{Op: command.ShareAdd, ID: shareID, Folder: w.member.Folder, Name: "friend", Invitation: invitation, Write: true, Quota: quota})
+	w.member.do(id.Folder{}, command.ShareCmd{Op: command.ShareAccept, Invitation: invitation, Guest: id.Node{0xbb}})
 	w.follow()
 }
 
 func (w *world) share() meta.Share {
 	v := w.member.Machine.View()
 	defer v.Close()
-	s, _, _ := v.Share(shareID)
+	s, _, _ := v.Shares().Get(shareID)
 	return s
 }
 
@@ -265,7 +266,7 @@ func (w *world) download(path id.Path) ([]byte, error) {
 }
 
 // send commits a save of the guest, and returns how much that has uploaded and cost.
-func (w *world) send(cmd meta.CommitCmd) (uploaded, charge int64, err error) {
+func (w *world) send(cmd command.CommitCmd) (uploaded, charge int64, err error) {
 	w.uploaded.Store(0)
 	before := w.share().Used
 	_, err = w.uploader.Send(w.t.Context(), w, cmd)
@@ -273,7 +274,7 @@ func (w *world) send(cmd meta.CommitCmd) (uploaded, charge int64, err error) {
 	return w.uploaded.Load(), w.share().Used - before, err
 }
 
-func (w *world) planWrite(path id.Path, data []byte) meta.CommitCmd {
+func (w *world) planWrite(path id.Path, data []byte) command.CommitCmd {
 	return w.guest.Plan(put(path, ingest(w.t, w.guest.Chunks, data)))
 }
 

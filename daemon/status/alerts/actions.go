@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/retention"
 )
 
@@ -50,12 +51,12 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		}
 		return reason.New(reason.HistoryPruned), nil
 	case meta.ActionTagRemove:
-		tag, _, err := v.Tag(a.Folder, a.Tag)
+		tag, _, err := v.In(a.Folder).Tag(a.Tag)
 		return tagDeleted(tag), err
 	case meta.ActionRetention:
 		return retentionShortened(a.Old, a.New), nil
 	case meta.ActionCopies:
-		before, err := v.Replication(a.Folder)
+		before, err := v.Keepers(a.Folder).Replication()
 		return copiesLowered(before.Copies, a.New), err
 	case meta.ActionFolderRemove:
 		return reason.New(reason.RemovedEverywhere), nil
@@ -71,7 +72,7 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 			return folderShared(a.Share, a.NodeName), nil
 		}
 	case meta.ActionNodeRemove:
-		started, err := v.HasStarted(a.Node)
+		started, err := v.Members().HasStarted(a.Node)
 		if err != nil || !started { // Joins that never finished are removed automatically.
 			return nil, err
 		}
@@ -88,12 +89,12 @@ func tagDeleted(tag meta.Tag) *reason.Reason {
 	return &reason.Reason{Code: reason.TagDeleted, Detail: safeName(tag.Name), Revision: uint64(tag.Revision)}
 }
 
-func folderShared(kind meta.ShareKind, name string) *reason.Reason {
+func folderShared(kind command.ShareKind, name string) *reason.Reason {
 	code := reason.FolderShared
 	switch kind {
-	case meta.ShareLogin:
+	case command.ShareLogin:
 		code = reason.LoginAdded
-	case meta.ShareLink:
+	case command.ShareLink:
 		code = reason.LinkAdded
 	}
 	return &reason.Reason{Code: code, Detail: safeName(name)}
@@ -140,7 +141,7 @@ const maxClockSkew = time.Hour
 
 // prunedEarly reports whether all the policies keep one of the dropped revisions. v may be from before
 // or after the prune. It reads only the commits of those revisions and their successors.
-func prunedEarly(v *meta.View, f id.Folder, dropped []meta.RevisionRange, now time.Time, policies ...retention.Policy) (bool, error) {
+func prunedEarly(v *meta.View, f id.Folder, dropped []command.RevisionRange, now time.Time, policies ...retention.Policy) (bool, error) {
 	if len(dropped) == 0 {
 		return false, nil
 	}
@@ -151,11 +152,11 @@ func prunedEarly(v *meta.View, f id.Folder, dropped []meta.RevisionRange, now ti
 	}
 	errKept := errors.New("kept")
 	for _, run := range slices.Backward(dropped) {
-		next, found, err := v.Commit(f, run.Last+1)
+		next, found, err := v.In(f).Commit(run.Last + 1)
 		if err != nil || !found {
 			return false, err
 		}
-		err = v.Commits(f, run.Last, run.First, func(c meta.Commit) error {
+		err = v.In(f).Commits(run.Last, run.First, func(c meta.Commit) error {
 			x := retention.Superseded{Saved: c.SavedAt(), NextSaved: next.SavedAt(), Age: now.Sub(next.Time) + maxClockSkew, Newer: newer}
 			next = c
 			if slices.ContainsFunc(policies, func(p retention.Policy) bool { return !p.Keeps(x) }) {
@@ -175,11 +176,11 @@ func prunedEarly(v *meta.View, f id.Folder, dropped []meta.RevisionRange, now ti
 
 // retainedAfter counts the revisions after r that are not pruned.
 func retainedAfter(v *meta.View, f id.Folder, r id.Revision) (uint64, error) {
-	head, err := v.Head(f)
+	head, err := v.In(f).Head()
 	if err != nil || head.Revision <= r {
 		return 0, err
 	}
-	pruned, err := v.PrunedRanges(f)
+	pruned, err := v.In(f).PrunedRanges()
 	retained := head.Revision - r
 	for _, run := range pruned {
 		if run.Last > r {

@@ -23,7 +23,7 @@ func pastAdmissions(v *meta.View, self id.Node) (admissionsSeen, error) {
 	if err != nil {
 		return admissionsSeen{}, err
 	}
-	all, err := v.Uninvited()
+	all, err := v.Members().Uninvited()
 	seen := admissionsSeen{Cluster: info.ID, Keys: make(map[id.Node]bool)}
 	for _, a := range all {
 		seen.Keys[a.Key] = true
@@ -37,14 +37,14 @@ func pastAdmissions(v *meta.View, self id.Node) (admissionsSeen, error) {
 // reportAdmissions raises an alert for each admission without an invite that is new to this node.
 func (s *Service) reportAdmissions(v *meta.View) error {
 	// Until the log has reached this node's admission, v is only a part of the past.
-	if _, member, err := v.Node(s.opts.Self); err != nil || !member {
+	if _, member, err := v.Members().Get(s.opts.Self); err != nil || !member {
 		return err
 	}
 	info, err := v.Cluster()
 	if err != nil {
 		return err
 	}
-	all, err := v.Uninvited()
+	all, err := v.Members().Uninvited()
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 // sinceAdmission is like since for an alert about an admission. Its hint would otherwise remove whichever
 // machine has the name now.
 func (a alert) sinceAdmission(v *meta.View) (*reason.Reason, error) {
-	names, err := v.MemberNames()
+	names, err := v.Members().Names()
 	if _, hasAccess := names[a.Author]; err != nil || hasAccess {
 		return nil, err
 	}
@@ -90,9 +90,9 @@ func (a alert) sinceAdmission(v *meta.View) (*reason.Reason, error) {
 
 // describeAdmission returns the cause of the alert for a. Machines have their present names, since the hint uses them.
 func describeAdmission(v *meta.View, a meta.Uninvited) (reason.Reason, error) {
-	names, err := v.MemberNames()
+	names, err := v.Members().Names()
 	name := func(n id.Node) string {
-		removal, _, _ := v.Removal(n) // The alert matters more than the name.
+		removal, _, _ := v.Members().Removal(n) // The alert matters more than the name.
 		return safeName(cmp.Or(names[n], removal.Name, n.Short()))
 	}
 	if a.CopyOf.IsZero() {

@@ -205,7 +205,7 @@ func (s *Service) start(v *meta.View) (started bool, err error) {
 	if s.state.Started {
 		return true, nil
 	}
-	if _, member, err := v.Node(s.opts.Self); err != nil || !member {
+	if _, member, err := v.Members().Get(s.opts.Self); err != nil || !member {
 		return false, err
 	}
 	applied, err := v.AppliedIndex()

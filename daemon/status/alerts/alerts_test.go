@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/retention"
 )
@@ -44,7 +45,7 @@ func newWorld(t *testing.T) *world {
 	w := newWorldWithoutOthers(t)
 	w.admit(nodeB, "b")
 	w.admit(nodeC, "c")
-	w.Apply(meta.Envelope{Node: nodeC, Session: id.Session{3}}, meta.Session{})
+	w.Apply(meta.Envelope{Node: nodeC, Session: id.Session{3}}, command.Session{})
 	w.Commit(append([]string{"dir d"}, each(0, 40, "put d/# original")...)...)
 	return w
 }
@@ -60,38 +61,38 @@ func (w *world) open() {
 }
 
 // command applies c in the cluster lane.
-func (w *world) command(c meta.Command) {
+func (w *world) command(c command.Command) {
 	w.sequence++
 	w.Apply(meta.Envelope{Node: w.Self, Session: w.Session, Sequence: w.sequence}, c)
 }
 
 func (w *world) admit(n id.Node, name string) {
 	invite := id.Sum([]byte(name))
-	w.command(meta.InviteCmd{Op: meta.InviteAdd, Hash: invite, Expires: w.Now.Add(day)})
-	w.command(meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: n, Name: name, Address: name + ":1", AdmittedBy: w.Self}})
+	w.command(command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: w.Now.Add(day)})
+	w.command(command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: n, Name: name, Address: name + ":1", AdmittedBy: w.Self}})
 }
 
 func (w *world) set(option, value string) {
-	w.command(meta.FolderCmd{Op: meta.FolderSet, ID: w.Folder, Options: map[string]string{option: value}})
+	w.command(command.FolderCmd{Op: command.FolderSet, ID: w.Folder, Options: map[string]string{option: value}})
 }
 
-func (w *world) purge(path id.Path) { w.command(meta.PurgeCmd{Folder: w.Folder, Path: path}) }
+func (w *world) purge(path id.Path) { w.command(command.PurgeCmd{Folder: w.Folder, Path: path}) }
 
 func (w *world) remove() time.Time {
-	w.command(meta.FolderCmd{Op: meta.FolderRemove, ID: w.Folder})
+	w.command(command.FolderCmd{Op: command.FolderRemove, ID: w.Folder})
 	return w.Now
 }
 
 func (w *world) destroy(removed time.Time) {
-	w.command(meta.FolderCmd{Op: meta.FolderDestroy, ID: w.Folder, RemovedAt: removed})
+	w.command(command.FolderCmd{Op: command.FolderDestroy, ID: w.Folder, RemovedAt: removed})
 }
 
 func (w *world) rollback(path id.Path, to id.Revision) {
 	v := w.Machine.View()
 	defer v.Close()
-	target, _, err := v.Commit(w.Folder, to)
+	target, _, err := v.In(w.Folder).Commit(to)
 	w.must(err)
-	w.Do(meta.RollbackCmd{Folder: w.Folder, Path: path, Target: to, TargetHash: target.Hash.Prefix()})
+	w.Do(command.RollbackCmd{Folder: w.Folder, Path: path, Target: to, TargetHash: target.Hash.Prefix()})
 }
 
 func (w *world) must(err error) {
@@ -126,7 +127,7 @@ func each(from, to int, lines ...string) (out []string) {
 
 func TestActions(t *testing.T) {
 	var removed time.Time
-	tag := func(w *world) { w.Do(meta.TagCmd{Folder: w.Folder, Name: "safe", Revision: 1}) }
+	tag := func(w *world) { w.Do(command.TagCmd{Folder: w.Folder, Name: "safe", Revision: 1}) }
 	remove := func(w *world) { removed = w.remove() }
 	withPolicy := func(w *world) {
 		w.set(meta.OptionRetention, "all=30d")
@@ -135,7 +136,7 @@ func TestActions(t *testing.T) {
 	pruneAfter := func(d time.Duration) func(*world) {
 		return func(w *world) {
 			w.Now = w.Now.Add(d)
-			w.Do(meta.PruneCmd{Folder: w.Folder, Policy: "all=30d", Drop: []meta.RevisionRange{{First: 1, Last: 1}}})
+			w.Do(command.PruneCmd{Folder: w.Folder, Policy: "all=30d", Drop: []command.RevisionRange{{First: 1, Last: 1}}})
 		}
 	}
 	// Revisions 1 and 2 are from one day, 3 is from the next, and 4 is the head.
@@ -151,17 +152,17 @@ func TestActions(t *testing.T) {
 	}
 	prune := func(policy string, first, last id.Revision) func(*world) {
 		return func(w *world) {
-			w.Do(meta.PruneCmd{Folder: w.Folder, Policy: policy, Drop: []meta.RevisionRange{{First: first, Last: last}}})
+			w.Do(command.PruneCmd{Folder: w.Folder, Policy: policy, Drop: []command.RevisionRange{{First: first, Last: last}}})
 		}
 	}
 	keeper := func(w *world) {
 		b := meta.Envelope{Node: nodeB, Session: id.Session{2}}
-		w.Apply(b, meta.Session{})
+		w.Apply(b, command.Session{})
 		b.Sequence = 1
-		w.Apply(b, meta.KeeperCmd{Op: meta.KeeperOffer, Folder: w.Folder, Keeper: meta.Keeper{ID: nodeB, Offer: meta.OfferFull}})
+		w.Apply(b, command.KeeperCmd{Op: command.KeeperOffer, Folder: w.Folder, Keeper: command.Keeper{ID: nodeB, Offer: command.OfferFull}})
 	}
 	admitCopy := func(w *world) {
-		w.command(meta.NodeCmd{Op: meta.NodeAdmitCopy, Old: nodeC, Record: meta.NodeRecord{ID: id.Node{0xd}, Name: "clone"}})
+		w.command(command.NodeCmd{Op: command.NodeAdmitCopy, Old: nodeC, Record: command.NodeRecord{ID: id.Node{0xd}, Name: "clone"}})
 	}
 	nothing := func(*world) {}
 	for _, tt := range []struct {
@@ -171,7 +172,7 @@ func TestActions(t *testing.T) {
 		urgent       bool
 	}{
 		{"purge", nothing, func(w *world) { w.purge("d") }, `"a" purged "d" from the history of docs`, true},
-		{"tag", tag, func(w *world) { w.Do(meta.TagCmd{Folder: w.Folder, Name: "safe", Remove: true}) }, "`lockstep tag safe docs@1`", false},
+		{"tag", tag, func(w *world) { w.Do(command.TagCmd{Folder: w.Folder, Name: "safe", Remove: true}) }, "`lockstep tag safe docs@1`", false},
 		{"first policy", nothing, withPolicy, "`lockstep folder set docs retention=all`", true},
 		{"shorter", withPolicy, func(w *world) { w.set(meta.OptionRetention, "last=1") }, "retention=all=30d`", true},
 		{"longer", withPolicy, func(w *world) { w.set(meta.OptionRetention, "all=1y") }, "", false},
@@ -183,7 +184,7 @@ func TestActions(t *testing.T) {
 		{"among the last", history("last=2"), prune("last=2", 1, 3), "pruned revisions of docs", true},
 		{"before the last", history("last=2"), prune("last=2", 1, 2), "", false},
 		{"keeper", keeper, func(w *world) {
-			w.command(meta.KeeperCmd{Op: meta.KeeperResign, Folder: w.Folder, Keeper: meta.Keeper{ID: nodeB}})
+			w.command(command.KeeperCmd{Op: command.KeeperResign, Folder: w.Folder, Keeper: command.Keeper{ID: nodeB}})
 		}, "stopped this machine from keeping the history of docs", false},
 		{"fewer copies", nothing, func(w *world) { w.set(meta.OptionCopies, "1") }, "`lockstep folder set docs copies=2`", false},
 		{"more copies", nothing, func(w *world) { w.set(meta.OptionCopies, "3") }, "", false},
@@ -194,20 +195,20 @@ func TestActions(t *testing.T) {
 			w.destroy(removed)
 		}, "", false},
 		{"remove machine", nothing, func(w *world) {
-			w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: nodeC}})
+			w.command(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeC}})
 		}, `removed the machine "c"`, false},
 		{"invited machine", nothing, func(w *world) { w.admit(id.Node{0xd}, "d") }, "", false},
 		{"copy", nothing, admitCopy, `"clone" joined without an invite, as a copy of "c"`, false},
 		{"copy that is gone again", nothing, func(w *world) {
 			admitCopy(w)
-			w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: id.Node{0xd}}})
+			w.command(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: id.Node{0xd}}})
 		}, "that machine has since been removed", false},
 		{"earlier copy", admitCopy, nothing, "", false},
 		{"new key", nothing, func(w *world) {
-			w.command(meta.NodeCmd{Op: meta.NodeReplace, Old: nodeC, Record: meta.NodeRecord{ID: id.Node{0xd}}})
+			w.command(command.NodeCmd{Op: command.NodeReplace, Old: nodeC, Record: command.NodeRecord{ID: id.Node{0xd}}})
 		}, `"c" rejoined with a new key`, false},
 		{"unfinished join", func(w *world) { w.admit(id.Node{0xd}, "d") }, func(w *world) {
-			w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: id.Node{0xd}}})
+			w.command(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: id.Node{0xd}}})
 		}, "", false},
 	} {
 		check := func(w *world) {
@@ -262,7 +263,7 @@ func TestSnapshotWithoutHistory(t *testing.T) {
 func TestReplayReportsNothingTwice(t *testing.T) {
 	attack := func(w *world) {
 		w.purge("d")
-		w.command(meta.FolderCmd{Op: meta.FolderSet, ID: w.Folder, Options: map[string]string{"copies": "1", "retention": "last=1"}})
+		w.command(command.FolderCmd{Op: command.FolderSet, ID: w.Folder, Options: map[string]string{"copies": "1", "retention": "last=1"}})
 		w.Commit(each(0, 40, "put d/# encrypted")...)
 	}
 	w := newWorld(t)
@@ -298,9 +299,9 @@ func TestForgedAuthorIsUrgent(t *testing.T) {
 	w := newWorld(t)
 	w.open()
 	forged := meta.Envelope{Node: nodeB, Session: id.Session{2}}
-	w.Apply(forged, meta.Session{})
+	w.Apply(forged, command.Session{})
 	forged.Sequence = 1
-	w.Apply(forged, meta.PurgeCmd{Folder: w.Folder, Path: "d"})
+	w.Apply(forged, command.PurgeCmd{Folder: w.Folder, Path: "d"})
 	if all := w.service.List(); len(all) != 1 || !all[0].Urgent {
 		t.Errorf("got %+v", all)
 	}
@@ -312,8 +313,8 @@ func TestFloodAndExpiry(t *testing.T) {
 	w.purge("d/0")
 	for i := range 1000 {
 		name := fmt.Sprint("t", i)
-		w.Do(meta.TagCmd{Folder: w.Folder, Name: name, Revision: 1})
-		w.Do(meta.TagCmd{Folder: w.Folder, Name: name, Remove: true})
+		w.Do(command.TagCmd{Folder: w.Folder, Name: name, Revision: 1})
+		w.Do(command.TagCmd{Folder: w.Folder, Name: name, Remove: true})
 	}
 	w.purge("d/1")
 	w.expect(slices.Concat([]string{`purged "d/0" and other paths`}, each(0, 10, `"t#"`), []string{"after 989 similar actions"})...)
@@ -414,8 +415,8 @@ func TestUndoIsNotARewrite(t *testing.T) {
 func (w *world) undo(head id.Revision) {
 	v := w.Machine.View()
 	defer v.Close()
-	tree := v.Entries(w.Folder)
-	cmd := meta.CommitCmd{Folder: w.Folder, Origin: meta.OriginTransaction, Undoes: head}
+	tree := v.In(w.Folder).Entries()
+	cmd := command.CommitCmd{Folder: w.Folder, Origin: command.OriginTransaction, Undoes: head}
 	for p := range tree.Between(head, head) {
 		now := tree.Head(p.ID)
 		version := entry.VersionID{0xff, byte(head), byte(len(cmd.Changes))}
@@ -441,6 +442,6 @@ func TestRewriteNamesRemovedAuthor(t *testing.T) {
 	w := newWorld(t)
 	w.open()
 	w.CommitNow(each(0, 40, "put d/# encrypted")...)
-	w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: w.Self}})
+	w.command(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: w.Self}})
 	w.expect(`the machine "a" left`, `"a" rewrote`)
 }

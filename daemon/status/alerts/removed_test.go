@@ -6,7 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestSavesOfRemovedAuthor(t *testing.T) {
@@ -18,7 +18,7 @@ func TestSavesOfRemovedAuthor(t *testing.T) {
 		w.Do(historytest.SignedBy("laptop", w.Plan(func(e *pathedit.Editor) { e.Remove(p) })))
 	}
 	carry("d/0")
-	w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: laptop}})
+	w.command(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: laptop}})
 	w.expect()
 	carry("d/1")
 	w.expect("`lockstep undo docs@3`")
@@ -32,7 +32,7 @@ func TestSavesUnderReplacedKey(t *testing.T) {
 	_, laptop := historytest.Key("laptop")
 	w.admit(laptop, "laptop")
 	w.open()
-	w.command(meta.NodeCmd{Op: meta.NodeReplace, Old: laptop, Record: meta.NodeRecord{ID: id.Node{0xd}}})
+	w.command(command.NodeCmd{Op: command.NodeReplace, Old: laptop, Record: command.NodeRecord{ID: id.Node{0xd}}})
 	w.expect("rejoined with a new key")
 	w.Do(historytest.SignedBy("laptop", w.Plan(func(e *pathedit.Editor) { e.Remove("d/0") })))
 	w.expect("rejoined with a new key", `a save was added to docs under an earlier identity of "laptop", as revision 2`)
@@ -41,7 +41,7 @@ func TestSavesUnderReplacedKey(t *testing.T) {
 // A machine that rejoins starts again from an empty state, but keeps its alerts' file.
 func TestAdmissionsAreReportedAcrossARejoin(t *testing.T) {
 	replace := func(w *world, old, next id.Node) {
-		w.command(meta.NodeCmd{Op: meta.NodeReplace, Old: old, Record: meta.NodeRecord{ID: next}})
+		w.command(command.NodeCmd{Op: command.NodeReplace, Old: old, Record: command.NodeRecord{ID: next}})
 	}
 	w := newWorld(t)
 	replace(w, nodeC, id.Node{0xd})

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -161,11 +162,11 @@ type cursor struct {
 
 // cursorAtHead returns a cursor that skips all that has happened to a folder so far.
 func cursorAtHead(v *meta.View, f id.Folder) (cursor, error) {
-	head, err := v.Head(f)
+	head, err := v.In(f).Head()
 	if err != nil {
 		return cursor{}, err
 	}
-	totals, err := v.Totals(f)
+	totals, err := v.In(f).Totals()
 	if err != nil {
 		return cursor{}, err
 	}
@@ -183,12 +184,12 @@ func (c *cursor) advance(t *history.Tree, commit meta.Commit, authorOf func(id.R
 	b.fill()
 	before := span{Base: c.Revision, Files: c.Files, Own: b.Created}
 	lacksOwnFiles := b.AfterOwn.Created > b.AfterOwn.harmed()
-	isEdit := !commit.Origin.Restores() && commit.Origin != meta.OriginForget
+	isEdit := !commit.Origin.Restores() && commit.Origin != command.OriginForget
 	isAuthor := func(r id.Revision) bool { return authorOf(r) == commit.Node }
 
 	var changes []change
 	if isEdit {
-		changes = make([]change, 0, min(commit.Changes, meta.MaxChanges))
+		changes = make([]change, 0, min(commit.Changes, command.MaxChanges))
 	}
 	harms := false
 	for p := range t.Between(commit.Revision, commit.Revision) {

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -32,7 +33,7 @@ func (w *world) plan(lines []string) []entry.Change {
 func (w *world) files() int {
 	v := w.Machine.View()
 	defer v.Close()
-	totals, err := v.Totals(w.Folder)
+	totals, err := v.In(w.Folder).Totals()
 	w.must(err)
 	return int(totals.Files)
 }
@@ -91,7 +92,7 @@ func TestFilesThatArriveDuringABurst(t *testing.T) {
 					save.Save[0]++
 				case "c":
 					fromC.Sequence++
-					w.Apply(fromC, meta.CommitCmd{Folder: w.Folder, Origin: meta.OriginEdit, Changes: w.plan(s.lines)})
+					w.Apply(fromC, command.CommitCmd{Folder: w.Folder, Origin: command.OriginEdit, Changes: w.plan(s.lines)})
 				default:
 					w.CommitNow(s.lines...)
 				}
@@ -146,7 +147,7 @@ func TestDeletionThroughAMount(t *testing.T) {
 				w.service.opts.Self = w.Self
 			}
 			for _, line := range each(0, 40, tt.line) {
-				w.Do(meta.CommitCmd{Folder: w.Folder, Origin: meta.OriginEdit, Message: tt.message, Changes: w.plan([]string{line})})
+				w.Do(command.CommitCmd{Folder: w.Folder, Origin: command.OriginEdit, Message: tt.message, Changes: w.plan([]string{line})})
 			}
 			w.expect(tt.want...)
 			w.rollback("", 1)

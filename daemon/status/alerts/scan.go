@@ -42,7 +42,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	if c.Hash == head.Hash {
 		return nil
 	}
-	last, _, err := v.Commit(f.ID, c.Revision)
+	last, _, err := v.In(f.ID).Commit(c.Revision)
 	if err != nil {
 		return err
 	}
@@ -58,13 +58,13 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		return err
 	}
 	c = c.clone()
-	tree := v.Entries(f.ID)
+	tree := v.In(f.ID).Entries()
 	authorOf := authors(v, f.ID, tree)
 	for c.Revision < head.Revision {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		commit, found, err := v.Commit(f.ID, c.Revision+1)
+		commit, found, err := v.In(f.ID).Commit(c.Revision + 1)
 		if err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		if err := tree.Err(); err != nil {
 			return err
 		}
-		if b.ByGuest, err = v.IsGuest(commit.Node); err != nil {
+		if b.ByGuest, err = v.Shares().IsGuest(commit.Node); err != nil {
 			return err
 		}
 		s.noteCommit(f.ID, commit)
@@ -101,7 +101,7 @@ func authors(v *meta.View, f id.Folder, tree *history.Tree) func(id.Revision) id
 	return func(r id.Revision) id.Node {
 		if last.Revision != r {
 			var err error
-			last, _, err = v.Commit(f, r)
+			last, _, err = v.In(f).Commit(r)
 			tree.Fail(err)
 		}
 		return last.Node
@@ -156,7 +156,7 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 	if err != nil {
 		return err
 	}
-	removal, removed, err := v.Removal(author)
+	removal, removed, err := v.Members().Removal(author)
 	if err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (a *alert) update(v *meta.View, last meta.Commit, b burst) error {
 // othersCommitted reports whether anyone but its author made a revision between base and last.
 func othersCommitted(v *meta.View, last meta.Commit, base id.Revision) (bool, error) {
 	others := false
-	err := v.Commits(last.Folder, last.Revision, base+1, func(c meta.Commit) error {
+	err := v.In(last.Folder).Commits(last.Revision, base+1, func(c meta.Commit) error {
 		others = others || c.Node != last.Node
 		return nil
 	})
@@ -209,12 +209,12 @@ func othersCommitted(v *meta.View, last meta.Commit, base id.Revision) (bool, er
 // reportRemovedAuthors reports the revisions after the given one that a member carried for a machine
 // that had been removed, or for a key that had been replaced.
 func (s *Service) reportRemovedAuthors(v *meta.View, f meta.Folder, after id.Revision) error {
-	late, err := v.LateRevisions(f.ID, after)
+	late, err := v.In(f.ID).LateRevisions(after)
 	if err != nil {
 		return err
 	}
 	for _, revision := range late {
-		commit, _, err := v.Commit(f.ID, revision)
+		commit, _, err := v.In(f.ID).Commit(revision)
 		if err != nil {
 			return err
 		}
@@ -234,7 +234,7 @@ func (s *Service) reportRemovedAuthors(v *meta.View, f meta.Folder, after id.Rev
 
 // formerAuthor returns the alert for a late save by a key, and the name of the key's machine if it is known.
 func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
-	_, isMember, err := v.Node(key) // A removed key can be admitted again.
+	_, isMember, err := v.Members().Get(key) // A removed key can be admitted again.
 	if err != nil {
 		return "", "", err
 	}
@@ -245,7 +245,7 @@ func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 	if name, ok := names[key]; ok && !isMember {
 		return reason.FormerIdentity, name, nil
 	}
-	removal, _, err := v.Removal(key)
+	removal, _, err := v.Members().Removal(key)
 	return reason.RemovedAuthor, removal.Name, err
 }
 

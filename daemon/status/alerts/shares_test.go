@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestShareAndRewriteByGuest(t *testing.T) {
@@ -19,7 +19,7 @@ func TestShareAndRewriteByGuest(t *testing.T) {
 		}
 	}).Changes
 	w.DoInCluster(save)
-	w.DoInCluster(meta.ShareCmd{Op: meta.ShareRevoke, ID: save.Share})
+	w.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: save.Share})
 	w.expect("that has since been undone", `"bob" rewrote or renamed 40`)
 }
 
@@ -53,16 +53,16 @@ func TestShareInSnapshot(t *testing.T) {
 func TestLoginsAndLinksShareOneAlert(t *testing.T) {
 	w := newWorld(t)
 	w.open()
-	add := func(kind meta.ShareKind, name string) meta.ShareID {
+	add := func(kind command.ShareKind, name string) command.ShareID {
 		secret := id.Sum([]byte(name))
-		share := meta.ShareID(secret[:])
-		w.DoInCluster(meta.ShareCmd{Op: meta.ShareAdd, ID: share, Kind: kind, Folder: w.Folder, Name: name, Invitation: secret, Guest: id.Node(secret[:])})
+		share := command.ShareID(secret[:])
+		w.DoInCluster(command.ShareCmd{Op: command.ShareAdd, ID: share, Kind: kind, Folder: w.Folder, Name: name, Invitation: secret, Guest: id.Node(secret[:])})
 		return share
 	}
-	w.DoInCluster(meta.ShareCmd{Op: meta.ShareRevoke, ID: add(meta.ShareLink, "first")})
+	w.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: add(command.ShareLink, "first")})
 	w.expect("revoked, but may have been used")
-	add(meta.ShareLogin, "phone")
-	w.DoInCluster(meta.ShareCmd{Op: meta.ShareRevoke, ID: add(meta.ShareLink, "last")})
+	add(command.ShareLogin, "phone")
+	w.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: add(command.ShareLink, "last")})
 	w.expect(`added 3 logins or links to the folder docs, the last of them "last"`)
 	w.expect("`lockstep share ls docs`") // One of them still works.
 }

@@ -69,7 +69,7 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 		if retentionShortened(a.Cause.Detail, f.Options[meta.OptionRetention]) != nil {
 			return "", nil
 		}
-		pruned, err := v.PrunedRanges(f.ID)
+		pruned, err := v.In(f.ID).PrunedRanges()
 		if len(pruned) > 0 { // The shorter policy may have done its harm.
 			return reason.SincePolicyRestored, err
 		}
@@ -80,7 +80,7 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 
 // revisionOutcome is like outcome for an alert whose hint names a revision.
 func (a alert) revisionOutcome(v *meta.View) (reason.Code, error) {
-	retained, _, _, err := v.Retained(a.Folder, a.base())
+	retained, _, _, err := v.In(a.Folder).Retained(a.base())
 	switch {
 	case err != nil:
 		return "", err
@@ -91,7 +91,7 @@ func (a alert) revisionOutcome(v *meta.View) (reason.Code, error) {
 	case a.Cause.Code != reason.TagDeleted:
 		return "", nil
 	}
-	tag, exists, err := v.Tag(a.Folder, a.Cause.Detail)
+	tag, exists, err := v.In(a.Folder).Tag(a.Cause.Detail)
 	switch {
 	case err != nil || !exists:
 		return "", err

@@ -8,29 +8,30 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestHintsFollowTheState(t *testing.T) {
 	type step = func(*world)
 	tag := func(r id.Revision) step {
-		return func(w *world) { w.Do(meta.TagCmd{Folder: w.Folder, Name: "v1", Revision: r}) }
+		return func(w *world) { w.Do(command.TagCmd{Folder: w.Folder, Name: "v1", Revision: r}) }
 	}
 	set := func(option, value string) step { return func(w *world) { w.set(option, value) } }
-	untag := func(w *world) { w.Do(meta.TagCmd{Folder: w.Folder, Name: "v1", Remove: true}) }
+	untag := func(w *world) { w.Do(command.TagCmd{Folder: w.Folder, Name: "v1", Remove: true}) }
 	edit := func(w *world) { w.Commit("put d/0 edit") }
 	rewrite := func(w *world) { w.Commit(each(0, 40, "put d/# encrypted")...) }
 	prune := func(w *world) {
 		w.set(meta.OptionRetention, "last=1")
-		w.Do(meta.PruneCmd{Folder: w.Folder, Policy: "last=1", Drop: []meta.RevisionRange{{First: 1, Last: 1}}})
+		w.Do(command.PruneCmd{Folder: w.Folder, Policy: "last=1", Drop: []command.RevisionRange{{First: 1, Last: 1}}})
 	}
 	remove := func(w *world) { w.remove() }
-	restore := func(w *world) { w.command(meta.FolderCmd{Op: meta.FolderRestore, ID: w.Folder, Name: "docs"}) }
+	restore := func(w *world) { w.command(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"}) }
 	destroy := func(w *world) { w.destroy(w.remove()) }
 	otherCommits := func(w *world) {
 		c := meta.Envelope{Node: nodeC, Session: id.Session{3}, Lane: w.Folder, Sequence: 1}
 		change := historytest.Put("new", w.OpenChunks()("text"))
-		w.Apply(c, meta.CommitCmd{Folder: w.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{change}})
+		w.Apply(c, command.CommitCmd{Folder: w.Folder, Origin: command.OriginEdit, Changes: []entry.Change{change}})
 	}
 	const checkpoints = "`lockstep checkpoints`"
 	for name, tt := range map[string]struct {

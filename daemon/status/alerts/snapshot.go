@@ -7,22 +7,23 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // inventory is the part of the state that a snapshot can take away. A snapshot does not contain the
 // commands that led to it, so their effects are found by comparison.
 type inventory struct {
 	folders []folderInventory
-	members []meta.NodeRecord // those that have finished joining
+	members []command.NodeRecord // those that have finished joining
 	// shares has the IDs of all shares. It is nil in an inventory that was never taken.
-	shares map[meta.ShareID]bool
+	shares map[command.ShareID]bool
 }
 
 type folderInventory struct {
 	record      meta.Folder
 	head        meta.Commit
 	tags        []meta.Tag
-	pruned      []meta.RevisionRange
+	pruned      []command.RevisionRange
 	purges      []meta.Purge
 	replication meta.Replication
 }
@@ -43,12 +44,12 @@ func takeInventory(v *meta.View) (inventory, error) {
 		}
 		out.folders = append(out.folders, contents)
 	}
-	members, err := v.Nodes()
+	members, err := v.Members().All()
 	if err != nil {
 		return out, err
 	}
 	for _, member := range members {
-		started, err := v.HasStarted(member.ID)
+		started, err := v.Members().HasStarted(member.ID)
 		if err != nil {
 			return out, err
 		}
@@ -60,7 +61,7 @@ func takeInventory(v *meta.View) (inventory, error) {
 	if err != nil {
 		return out, err
 	}
-	out.shares = make(map[meta.ShareID]bool, len(shares))
+	out.shares = make(map[command.ShareID]bool, len(shares))
 	for _, share := range shares {
 		out.shares[share.ID] = true
 	}
@@ -69,19 +70,19 @@ func takeInventory(v *meta.View) (inventory, error) {
 
 func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err error) {
 	out.record = f
-	if out.head, err = v.Head(f.ID); err != nil {
+	if out.head, err = v.In(f.ID).Head(); err != nil {
 		return out, err
 	}
-	if out.tags, err = v.Tags(f.ID); err != nil {
+	if out.tags, err = v.In(f.ID).Tags(); err != nil {
 		return out, err
 	}
-	if out.pruned, err = v.PrunedRanges(f.ID); err != nil {
+	if out.pruned, err = v.In(f.ID).PrunedRanges(); err != nil {
 		return out, err
 	}
-	if out.purges, err = v.Purges(f.ID); err != nil {
+	if out.purges, err = v.In(f.ID).Purges(); err != nil {
 		return out, err
 	}
-	out.replication, err = v.Replication(f.ID)
+	out.replication, err = v.Keepers(f.ID).Replication()
 	return out, err
 }
 
@@ -113,7 +114,7 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 	}
 	for _, member := range before.members {
 		if _, known := names[member.ID]; !known { // A member that rejoins is known by its former IDs too.
-			removal, _, err := v.Removal(member.ID)
+			removal, _, err := v.Members().Removal(member.ID)
 			failures = append(failures, err)
 			add(id.Folder{}, machineRemoved(member.Name, removal.By == member.ID))
 		}
@@ -144,7 +145,7 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 	if f.Destroyed() {
 		return []*reason.Reason{destroyed(before.record, now)}, nil
 	}
-	formerHead, _, err := v.Commit(before.record.ID, before.head.Revision)
+	formerHead, _, err := v.In(before.record.ID).Commit(before.head.Revision)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +178,7 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 		}
 	}
 	for _, tag := range before.tags {
-		current, _, err := v.Tag(f.ID, tag.Name)
+		current, _, err := v.In(f.ID).Tag(tag.Name)
 		if err != nil {
 			return nil, err
 		}

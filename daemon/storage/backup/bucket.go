@@ -28,6 +28,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -244,11 +245,11 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 	if err != nil {
 		return nil, err
 	}
-	self := meta.NodeRecord{
+	self := command.NodeRecord{
 		ID: ident.ID(), Name: c.Name, Address: c.Advertise, Added: time.Now(),
 		AdmittedBy: ident.ID(), Signature: join.SignAdmission(ident, r.info.Cluster, ident.ID()),
 	}
-	r.membership = &membership{remedy: cluster.Recover, nodes: []meta.NodeRecord{self}}
+	r.membership = &membership{remedy: cluster.Recover, nodes: []command.NodeRecord{self}}
 	return snapshot.Paths, meta.AddSuccessor(db, self)
 }
 
@@ -263,7 +264,7 @@ func (b *bucketSource) planFolders(v *meta.View, paths map[string]string) error 
 		if err != nil {
 			return reason.Errorf(reason.RecoverNoDirectory, "folder %s: %w", f.Name, err)
 		}
-		t, err := v.Totals(f.ID)
+		t, err := v.In(f.ID).Totals()
 		b.folders = append(b.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: root})
 		res.Folders = append(res.Folders, RestoredFolder{Name: f.Name, Revision: uint64(head.Revision), Files: int64(t.Files), Size: int64(t.Bytes), Path: root})
 		return err
@@ -297,7 +298,7 @@ func (b *bucketSource) createRoot(name, former string) (string, error) {
 
 // checkTakeOver fails if a member of the cluster answers or the bucket cannot be written.
 func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access bucket.Options, owner bucket.Owner, ident *transport.Identity) error {
-	nodes, err := v.Nodes()
+	nodes, err := v.Members().All()
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // membership describes how a restored node returns to its cluster.
@@ -32,13 +33,13 @@ type membership struct {
 	joined join.Response
 	self   id.Node // the key that the token admitted
 	// nodes lists the members according to the backup.
-	nodes []meta.NodeRecord
+	nodes []command.NodeRecord
 }
 
 // loadMembers replaces nodes with the metadata's records, which include the admission
 // signatures.
 func (w *membership) loadMembers(v *meta.View) (err error) {
-	w.nodes, err = v.Nodes()
+	w.nodes, err = v.Members().All()
 	return err
 }
 
@@ -73,7 +74,7 @@ func (r *restoreJob) planMembership(ctx context.Context) error {
 	}
 	for _, m := range r.info.Members {
 		r.result.Members = append(r.result.Members, m.Name)
-		r.membership.nodes = append(r.membership.nodes, meta.NodeRecord{ID: m.ID, Name: m.Name, Address: m.Address})
+		r.membership.nodes = append(r.membership.nodes, command.NodeRecord{ID: m.ID, Name: m.Name, Address: m.Address})
 	}
 	return nil
 }

@@ -175,7 +175,7 @@ func (s *staging) withMetadata(load func(*store.Store) error, fn func(*meta.View
 // checkVersions checks the content of every version.
 func (s *staging) checkVersions(ctx context.Context, v *meta.View) error {
 	return eachFolder(v, func(f meta.Folder, head meta.Commit) error {
-		return v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error { return s.checkVersion(ctx, f, x) })
+		return v.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error { return s.checkVersion(ctx, f, x) })
 	})
 }
 

@@ -23,7 +23,7 @@ type Heads map[id.Folder]Head
 func (h Heads) Check(v *meta.View) error {
 	for folder, head := range h {
 		f, found, folderErr := v.Folder(folder)
-		c, _, err := v.Commit(folder, head.Revision)
+		c, _, err := v.In(folder).Commit(head.Revision)
 		if err := errors.Join(folderErr, err); err != nil {
 			return err
 		}

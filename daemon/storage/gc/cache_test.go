@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -28,7 +28,7 @@ func TestCacheIncludesUploadsOfAnEndedShare(t *testing.T) {
 	save := fx.AddGuest("bob")
 	save.Changes = []entry.Change{historytest.Put("film", fx.OpenChunks()("uploaded in an earlier run"))}
 	fx.DoInCluster(save)
-	fx.DoInCluster(meta.ShareCmd{Op: meta.ShareRevoke, ID: save.Share})
+	fx.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: save.Share})
 	wantAllPacksInCache(t, fx)
 }
 

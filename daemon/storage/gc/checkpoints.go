@@ -166,6 +166,6 @@ func (c *Collector) heldBack(ctx context.Context) (*api.HeldBack, error) {
 func (c *Collector) wouldHold(f id.Folder) bool {
 	v := c.machine.View()
 	defer v.Close()
-	r, err := v.Replication(f)
+	r, err := v.Keepers(f).Replication()
 	return err == nil && r.Keeper(c.self).Active && c.checkpoints.Delay() > 0
 }

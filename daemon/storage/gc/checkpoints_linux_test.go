@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -71,7 +72,7 @@ func TestCollectionMemoryWithCheckpoints(t *testing.T) {
 	must(err)
 	held.Protect(fx.Machine, live, fx.Self)
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2},
-		meta.KeeperCmd{Op: meta.KeeperOffer, Folder: fx.Folder, Keeper: meta.Keeper{ID: fx.Self, Offer: meta.OfferFull}})
+		command.KeeperCmd{Op: command.KeeperOffer, Folder: fx.Folder, Keeper: command.Keeper{ID: fx.Self, Offer: command.OfferFull}})
 
 	put := func(text string) chunks.File {
 		f, err := packs.Ingest(ctx, strings.NewReader(text), int64(len(text)), chunks.Pack)
@@ -86,7 +87,7 @@ func TestCollectionMemoryWithCheckpoints(t *testing.T) {
 			text = strings.Repeat(name, 40_000)
 		}
 		if changes = append(changes, historytest.Put(name, put(text))); len(changes) == perCommit {
-			fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: changes})
+			fx.Do(command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: changes})
 			changes = nil
 		}
 	}

@@ -112,7 +112,7 @@ func (c *Clock) load() error {
 	v := c.machine.View()
 	all, err := v.Folders()
 	for _, f := range all {
-		head, headErr := v.Head(f.ID)
+		head, headErr := v.In(f.ID).Head()
 		err = errors.Join(err, headErr)
 		if head.Revision > 0 && head.Time.After(c.state.Time) {
 			c.state.Time = head.Time

@@ -60,7 +60,7 @@ func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (strin
 // hasPurged matches versions by hash, and also by path, because the current history may have pruned them
 // or never had them. Content that the current history retains does not count.
 func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) (bool, error) {
-	purges, err := current.Purges(f.ID)
+	purges, err := current.In(f.ID).Purges()
 	if err != nil {
 		return false, err
 	}
@@ -106,12 +106,12 @@ func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) 
 
 // purgedHashes returns the hashes of the purged versions of f. In a destroyed folder, that is all of them.
 func purgedHashes(ctx context.Context, v *meta.View, f meta.Folder) (map[id.Digest]bool, error) {
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return nil, err
 	}
 	hashes := map[id.Digest]bool{}
-	err = v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error {
+	err = v.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error {
 		if x.Purged || f.Destroyed() {
 			hashes[storedEntry(x).Hash] = true
 		}

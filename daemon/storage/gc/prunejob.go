@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/retention"
 )
 
@@ -69,12 +70,12 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		return job, policyError(text, err)
 	}
 	job.res = api.RetentionResult{Folder: job.folder.Name, Policy: job.policy.String(), DryRun: true}
-	head, err := v.Head(f)
+	head, err := v.In(f).Head()
 	if err != nil {
 		return job, err
 	}
 	h := retention.History{}
-	if h.Dropped, err = v.PrunedRanges(f); err != nil {
+	if h.Dropped, err = v.In(f).PrunedRanges(); err != nil {
 		return job, err
 	}
 	job.res.Head = uint64(head.Revision)
@@ -88,14 +89,14 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 	}
 	var now time.Time
 	now, job.res.Notice = p.clock.safeNow(p.clock.now())
-	beforeGuests, err := v.RevisionsBeforeGuests(f, now)
+	beforeGuests, err := v.Shares().RevisionsBeforeGuests(f, now)
 	if err != nil {
 		return job, err
 	}
 	for _, rev := range beforeGuests {
 		h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "before a guest's change"})
 	}
-	linked, err := v.LinkedRevisions(f, now)
+	linked, err := v.Shares().LinkedRevisions(f, now)
 	if err != nil {
 		return job, err
 	}
@@ -143,7 +144,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	if len(guests) > 0 {
 		h.Guests = make([]int, head)
 	}
-	err = v.Commits(f, head, 1, func(c meta.Commit) error {
+	err = v.In(f).Commits(head, 1, func(c meta.Commit) error {
 		if number, ok := guests[c.Node]; ok {
 			h.Guests[c.Revision-1] = number
 		}
@@ -154,7 +155,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	if err != nil {
 		return err
 	}
-	tags, err := v.Tags(f)
+	tags, err := v.In(f).Tags()
 	if err != nil {
 		return err
 	}
@@ -172,7 +173,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "newest in remote " + k.Name})
 		}
 	}
-	pinned, err := v.ProtectedRevisions(f)
+	pinned, err := v.In(f).ProtectedRevisions()
 	slices.Sort(pinned)
 	for _, rev := range slices.Compact(pinned) {
 		if rev > 0 && !tagged[rev] {
@@ -228,7 +229,7 @@ func (job *pruneJob) apply(ctx context.Context) (err error) {
 		return err
 	}
 	for remaining := job.plan.Drop; len(remaining) > 0; {
-		var c meta.PruneCmd
+		var c command.PruneCmd
 		if c, remaining, err = job.nextBatch(remaining); err != nil {
 			return err
 		}
@@ -247,11 +248,11 @@ func (job *pruneJob) apply(ctx context.Context) (err error) {
 func (job *pruneJob) sweep(ctx context.Context) error {
 	for {
 		v := job.pruner.machine.View()
-		until, more, err := v.Unswept(job.folder.ID, job.maxChanges)
+		until, more, err := v.In(job.folder.ID).Unswept(job.maxChanges)
 		if err = errors.Join(err, v.Close()); err != nil || !more {
 			return err
 		}
-		if err := job.submit(ctx, meta.PruneCmd{SweepUntil: until}); err != nil {
+		if err := job.submit(ctx, command.PruneCmd{SweepUntil: until}); err != nil {
 			return err
 		}
 	}
@@ -266,7 +267,7 @@ func (job *pruneJob) engine() (*folder.Engine, error) {
 
 // submit commits c. The command names the planned policy, so it is refused if the policy has
 // changed.
-func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
+func (job *pruneJob) submit(ctx context.Context, c command.PruneCmd) error {
 	e, err := job.engine()
 	if err != nil {
 		return err
@@ -279,7 +280,7 @@ func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
 	c.Folder = job.folder.ID
 	c.Policy = job.folder.Options[retention.Option]
 	if job.waive != nil {
-		body, err := meta.EncodeCommand(c)
+		body, err := command.Encode(c)
 		if err != nil {
 			return err
 		}
@@ -295,14 +296,14 @@ func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
 // updateResult counts the revisions pruned since the plan was made.
 func (job *pruneJob) updateResult() error {
 	v := job.pruner.machine.View()
-	pruned, err := v.PrunedRanges(job.folder.ID)
+	pruned, err := v.In(job.folder.ID).PrunedRanges()
 	job.res.Pruned = history.CountRevisions(pruned) - job.res.AlreadyPruned
 	job.res.Kept = job.res.Head - history.CountRevisions(pruned)
 	return errors.Join(err, v.Close())
 }
 
 // nextBatch splits the oldest revisions of drop off into one command.
-func (job *pruneJob) nextBatch(drop []meta.RevisionRange) (c meta.PruneCmd, rest []meta.RevisionRange, err error) {
+func (job *pruneJob) nextBatch(drop []command.RevisionRange) (c command.PruneCmd, rest []command.RevisionRange, err error) {
 	v := job.pruner.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	changes := uint64(0)
@@ -315,7 +316,7 @@ func (job *pruneJob) nextBatch(drop []meta.RevisionRange) (c meta.PruneCmd, rest
 			if changes += more; changes < job.maxChanges && i < pruneRanges {
 				continue
 			}
-			c = meta.PruneCmd{Drop: append(slices.Clone(drop[:i]), meta.RevisionRange{First: x.First, Last: rev}), DeferSweep: more >= job.maxChanges}
+			c = command.PruneCmd{Drop: append(slices.Clone(drop[:i]), command.RevisionRange{First: x.First, Last: rev}), DeferSweep: more >= job.maxChanges}
 			rest = slices.Clone(drop[i:])
 			if rest[0].First = rev + 1; rest[0].First > x.Last {
 				rest = rest[1:]
@@ -323,16 +324,16 @@ func (job *pruneJob) nextBatch(drop []meta.RevisionRange) (c meta.PruneCmd, rest
 			return c, rest, nil
 		}
 	}
-	return meta.PruneCmd{Drop: drop}, nil, nil
+	return command.PruneCmd{Drop: drop}, nil, nil
 }
 
 // cost returns an upper bound on the paths that the state machine examines to prune rev: all
 // changes after it, up to the next retained revision. Counting stops at the batch limit.
 func (job *pruneJob) cost(v *meta.View, rev id.Revision) (changes uint64, err error) {
-	_, _, next, err := v.Retained(job.folder.ID, rev+1)
+	_, _, next, err := v.In(job.folder.ID).Retained(rev + 1)
 	for at := rev + 1; err == nil && at <= next && changes < job.maxChanges; at++ {
 		var c meta.Commit
-		c, _, err = v.Commit(job.folder.ID, at)
+		c, _, err = v.In(job.folder.ID).Commit(at)
 		changes += c.Changes
 	}
 	return changes, err

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/retention"
 )
 
@@ -51,7 +52,7 @@ func TestRetentionReport(t *testing.T) {
 	}
 	fx.Prune(2, 4)
 	fx.Prune(6, 7)
-	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v1", Revision: 1})
+	fx.Do(command.TagCmd{Folder: fx.Folder, Name: "v1", Revision: 1})
 	var each []string
 	r := api.RetentionRequest{Folder: "docs", Policy: "last=1", List: true}
 	res, err := fx.Retention(context.Background(), r, func(x api.RevisionDecision) error {
@@ -79,7 +80,7 @@ func TestPruneBatches(t *testing.T) {
 		fx.Commit(fmt.Sprint("put f ", i), fmt.Sprint("put g ", i))
 	}
 	r := &pruneJob{pruner: fx.Pruner, folder: meta.Folder{ID: fx.Folder}, maxChanges: 5}
-	remaining := []meta.RevisionRange{{First: 1, Last: 4}, {First: 6, Last: 7}}
+	remaining := []command.RevisionRange{{First: 1, Last: 4}, {First: 6, Last: 7}}
 	var got []string
 	for len(remaining) > 0 {
 		batch, rest, err := r.nextBatch(remaining)
@@ -98,14 +99,14 @@ func TestPruneBatches(t *testing.T) {
 func TestPruneCostIncludesPrunedSuccessors(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
-	var remaining []meta.RevisionRange
+	var remaining []command.RevisionRange
 	for i := range id.Revision(3) {
 		fx.Commit(fmt.Sprint("put note ", i))
 		fx.Commit(fmt.Sprint("put f ", i), fmt.Sprint("put g ", i))
 		fx.Commit(fmt.Sprint("put h ", i), fmt.Sprint("put i ", i))
 		fx.Commit(fmt.Sprint("put kept ", i))
 		fx.Prune(uint64(4*i+2), uint64(4*i+3))
-		remaining = append(remaining, meta.RevisionRange{First: 4*i + 1, Last: 4*i + 1})
+		remaining = append(remaining, command.RevisionRange{First: 4*i + 1, Last: 4*i + 1})
 	}
 	r := &pruneJob{pruner: fx.Pruner, folder: meta.Folder{ID: fx.Folder}, maxChanges: 5}
 	if batch, rest, err := r.nextBatch(remaining); err != nil || len(batch.Drop) != 1 || !batch.DeferSweep || len(rest) != 2 {
@@ -120,7 +121,7 @@ func TestPolicyGracePeriod(t *testing.T) {
 	seq := id.Sequence(1)
 	set := func(policy string) {
 		seq++
-		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: seq}, meta.FolderCmd{Op: meta.FolderSet, ID: fx.Folder, Options: map[string]string{retention.Option: policy}})
+		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: seq}, command.FolderCmd{Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{retention.Option: policy}})
 	}
 	due := func(now time.Time) int {
 		t.Helper()
@@ -153,9 +154,9 @@ func TestUnfinishedSweepIsDue(t *testing.T) {
 	fx := newFixture(t)
 	fx.Commit("put f one", "put g one")
 	fx.Commit("put f two", "put g two")
-	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, DeferSweep: true})
+	fx.Do(command.PruneCmd{Folder: fx.Folder, Drop: []command.RevisionRange{{First: 1, Last: 1}}, DeferSweep: true})
 	for i, until := range []meta.Position{{}, fx.Position("g", 2), {Revision: 3}} {
-		fx.Do(meta.PruneCmd{Folder: fx.Folder, SweepUntil: until})
+		fx.Do(command.PruneCmd{Folder: fx.Folder, SweepUntil: until})
 		if due, err := fx.duePolicies(fx.Now); err != nil || len(due) != 1-i/2 {
 			t.Errorf("swept until %v: %d folders are due, %v", until, len(due), err)
 		}

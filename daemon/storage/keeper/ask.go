@@ -46,6 +46,6 @@ func (s *Service) askOnce(ctx context.Context, f id.Folder) (complete bool) {
 func (s *Service) replicationOf(f id.Folder) meta.Replication {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	r, _ := v.Replication(f)
+	r, _ := v.Keepers(f).Replication()
 	return r
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -32,18 +33,18 @@ type health struct {
 // choose returns the keepers to assign, and those that can resign now. Uptime and short outages
 // never displace an active keeper, so the choice is stable.
 func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.Node) {
-	usable := func(k meta.Keeper) bool { return !k.NoRoom && !k.Gone }
-	ranked := slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool {
+	usable := func(k command.Keeper) bool { return !k.NoRoom && !k.Gone }
+	ranked := slices.DeleteFunc(slices.Clone(r.Keepers), func(k command.Keeper) bool {
 		if !k.Willing() {
 			return true
 		}
 		canStart := !k.NoRoom && of(k.Writer).online
 		return !k.Active && !canStart
 	})
-	slices.SortStableFunc(ranked, func(a, b meta.Keeper) int {
+	slices.SortStableFunc(ranked, func(a, b command.Keeper) int {
 		return cmp.Or(
 			prefer(usable(a), usable(b)),
-			prefer(a.Offer == meta.OfferFull, b.Offer == meta.OfferFull),
+			prefer(a.Offer == command.OfferFull, b.Offer == command.OfferFull),
 			prefer(a.Active, b.Active),
 			prefer(!of(a.Writer).suspended, !of(b.Writer).suspended),
 			cmp.Compare(of(b.Writer).uptime, of(a.Writer).uptime),
@@ -51,8 +52,8 @@ func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.No
 		)
 	})
 	for _, k := range r.Keepers {
-		rank := slices.IndexFunc(ranked, func(other meta.Keeper) bool { return other.ID == k.ID })
-		hasPlace := rank < r.Copies || k.Offer == meta.OfferFull
+		rank := slices.IndexFunc(ranked, func(other command.Keeper) bool { return other.ID == k.ID })
+		hasPlace := rank < r.Copies || k.Offer == command.OfferFull
 		chosen := rank >= 0 && hasPlace
 		switch {
 		case chosen && !k.Active:
@@ -88,9 +89,9 @@ func (s *Service) Suspended(member id.Node, f id.Folder) bool {
 }
 
 // reachable returns a function that reports whether a keeper's copies can be read now.
-func (s *Service) reachable() func(meta.Keeper) bool {
+func (s *Service) reachable() func(command.Keeper) bool {
 	down := s.opts.BucketsDown()
-	return func(k meta.Keeper) bool { return s.opts.Peers.Online(k.Writer) && !slices.Contains(down, k.ID) }
+	return func(k command.Keeper) bool { return s.opts.Peers.Online(k.Writer) && !slices.Contains(down, k.ID) }
 }
 
 // outages records since when keepers have been unavailable, by folder and keeper.
@@ -148,15 +149,15 @@ func (s *Service) lead(ctx context.Context) error {
 func (s *Service) reassign(ctx context.Context, f id.Folder, r meta.Replication, gone map[id.Node]bool) error {
 	for _, k := range r.Keepers {
 		if k.Gone != gone[k.ID] {
-			_, err := s.propose(ctx, meta.KeeperGone, f, meta.Keeper{ID: k.ID, Gone: gone[k.ID]})
+			_, err := s.propose(ctx, command.KeeperGone, f, command.Keeper{ID: k.ID, Gone: gone[k.ID]})
 			return err
 		}
 	}
 	assign, resign := choose(r, s.health(f))
 	if len(assign) > 0 {
-		return s.proposeEach(ctx, meta.KeeperAssign, f, assign)
+		return s.proposeEach(ctx, command.KeeperAssign, f, assign)
 	}
-	return s.proposeEach(ctx, meta.KeeperResign, f, resign)
+	return s.proposeEach(ctx, command.KeeperResign, f, resign)
 }
 
 func (s *Service) health(f id.Folder) func(id.Node) health {
@@ -166,9 +167,9 @@ func (s *Service) health(f id.Folder) func(id.Node) health {
 }
 
 // proposeEach ignores refusals. They mean that the state has changed, and the leader then chooses again.
-func (s *Service) proposeEach(ctx context.Context, op meta.KeeperOp, f id.Folder, keepers []id.Node) error {
+func (s *Service) proposeEach(ctx context.Context, op command.KeeperOp, f id.Folder, keepers []id.Node) error {
 	for _, k := range keepers {
-		if _, err := s.propose(ctx, op, f, meta.Keeper{ID: k}); err != nil {
+		if _, err := s.propose(ctx, op, f, command.Keeper{ID: k}); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // CatchUp implements peers.Keeper.
@@ -47,7 +48,7 @@ func (s *Service) CatchUp(ctx context.Context, only id.Folder, index uint64) err
 // which receives cap(results) results, one per member. The requests end with ctx.
 func (s *Service) Flush(ctx context.Context, f id.Folder) (results <-chan error) {
 	index := s.opts.Machine.AppliedIndex()
-	members := slices.DeleteFunc(s.opts.Members.Records(), func(m meta.NodeRecord) bool { return !s.opts.Peers.Online(m.ID) })
+	members := slices.DeleteFunc(s.opts.Members.Records(), func(m command.NodeRecord) bool { return !s.opts.Peers.Online(m.ID) })
 	out := make(chan error, len(members))
 	for _, m := range members {
 		go func() {
@@ -77,7 +78,7 @@ func (s *Service) SetLeaving(ctx context.Context, member id.Node, leaving bool) 
 			if k.Writer != member || k.Leaving == leaving {
 				continue
 			}
-			if _, err := s.propose(ctx, meta.KeeperLeave, f.ID, meta.Keeper{ID: k.ID, Leaving: leaving}); err != nil {
+			if _, err := s.propose(ctx, command.KeeperLeave, f.ID, command.Keeper{ID: k.ID, Leaving: leaving}); err != nil {
 				return err
 			}
 		}
@@ -107,7 +108,7 @@ func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err 
 		err = s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
 			heads[f.ID] = cmp.Or(heads[f.ID], r.Head)
 			r.Head = heads[f.ID]
-			r.Keepers = slices.DeleteFunc(r.Keepers, func(k meta.Keeper) bool {
+			r.Keepers = slices.DeleteFunc(r.Keepers, func(k command.Keeper) bool {
 				dependable := !k.Leaving && reachable(k)
 				return k.Writer != member && !dependable
 			})
@@ -134,7 +135,7 @@ func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err 
 	for range 2 { // The first round may bring new offers, or show that a keeper has no room.
 		risk.Cause = s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
 			assign, _ := choose(r, s.health(f.ID))
-			return s.proposeEach(ctx, meta.KeeperAssign, f.ID, assign)
+			return s.proposeEach(ctx, command.KeeperAssign, f.ID, assign)
 		})
 		results := s.Flush(ctx, id.Folder{})
 		for range cap(results) {
@@ -175,7 +176,7 @@ func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, 
 	v := s.opts.Machine.View()
 	defer v.Close()
 	records := len(r.Keepers)
-	r.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool { return k.Writer == member })
+	r.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), func(k command.Keeper) bool { return k.Writer == member })
 	lane, err := v.Lane(member, f)
 	if err != nil {
 		return false, err
@@ -192,11 +193,11 @@ func (s *Service) HeldByOthers(ctx context.Context, f id.Folder) (bool, error) {
 	reachable := s.reachable()
 	v := s.opts.Machine.View()
 	defer v.Close()
-	r, err := v.Replication(f)
+	r, err := v.Keepers(f).Replication()
 	if err != nil {
 		return false, err
 	}
-	r.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool {
+	r.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), func(k command.Keeper) bool {
 		return k.Writer == s.self || k.Leaving || !reachable(k)
 	})
 	if len(r.Keepers) == 0 {
@@ -208,7 +209,7 @@ func (s *Service) HeldByOthers(ctx context.Context, f id.Folder) (bool, error) {
 
 // hasUnheld reports whether a version up to r.Head is neither held by one of r.Keepers nor lost.
 func (s *Service) hasUnheld(ctx context.Context, v *meta.View, f id.Folder, r meta.Replication) (bool, error) {
-	err := v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
+	err := v.In(f).Contents(r.Durable(1), r.Head, func(c meta.Content) error {
 		if r.Covered(c.Position, 1) || s.isLost(ctx, f, c, false) {
 			return nil
 		}
@@ -228,7 +229,7 @@ func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content, confi
 		return false
 	}
 	v := s.opts.Machine.View()
-	r, err := v.Replication(f)
+	r, err := v.Keepers(f).Replication()
 	if errors.Join(err, v.Close()) != nil || r.Claimed(c.Position) {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -27,7 +28,7 @@ type job struct {
 	due time.Time
 	// want is what the keeper's record should say. Its watermark is durable in the target: it comes
 	// from the record or from finishCommit.
-	want meta.Keeper
+	want command.Keeper
 	// progress may be ahead of want.
 	progress
 	// newest is the last revision that was considered for storing ahead of a backlog.
@@ -56,9 +57,9 @@ type observation struct {
 	folder      meta.Folder
 	replication meta.Replication
 	// record is the keeper's record, or zero if it has none.
-	record meta.Keeper
+	record command.Keeper
 	// offer is the target's current offer.
-	offer meta.Offer
+	offer command.Offer
 	// proposing is true if record may be about to change because of the job's last proposal.
 	proposing bool
 	// request is a new request, or nil.
@@ -128,8 +129,8 @@ func (j *job) checkVoided(o observation) {
 }
 
 // isAssigned reports whether the keeper should store the folder's history and claim it.
-func (j *job) isAssigned(record meta.Keeper) bool {
-	return record.Active && j.want.Offer != meta.OfferNone
+func (j *job) isAssigned(record command.Keeper) bool {
+	return record.Active && j.want.Offer != command.OfferNone
 }
 
 // keep makes the job store history. After a failure, it still waits for the next attempt.
@@ -158,9 +159,9 @@ func (j *job) standBy(r meta.Replication, onNode bool, diskLow func() bool, now 
 }
 
 // isNeeded reports whether the leader would assign a keeper that makes the given offer.
-func isNeeded(offer meta.Offer, r meta.Replication) bool {
-	if offer != meta.OfferAuto {
-		return offer == meta.OfferFull
+func isNeeded(offer command.Offer, r meta.Replication) bool {
+	if offer != command.OfferAuto {
+		return offer == command.OfferFull
 	}
 	active := 0
 	for _, k := range r.Keepers {
@@ -215,15 +216,15 @@ func (j *job) scheduleMissing(now time.Time) {
 }
 
 // recordChange returns the operation that brings record closer to j.want, if they differ.
-func (j *job) recordChange(record meta.Keeper) (op meta.KeeperOp, differs bool) {
+func (j *job) recordChange(record command.Keeper) (op command.KeeperOp, differs bool) {
 	detailsDiffer := record.Name != j.want.Name || record.NoRoom != j.want.NoRoom
 	switch {
 	case record.Offer != j.want.Offer:
-		return meta.KeeperOffer, true
-	case j.want.Offer != meta.OfferNone && detailsDiffer:
-		return meta.KeeperOffer, true
+		return command.KeeperOffer, true
+	case j.want.Offer != command.OfferNone && detailsDiffer:
+		return command.KeeperOffer, true
 	case record.Watermark != j.want.Watermark || !slices.Equal(record.Missing, j.want.Missing):
-		return meta.KeeperAdvance, true
+		return command.KeeperAdvance, true
 	}
 	return 0, false
 }

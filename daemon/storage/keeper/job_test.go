@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const testInterval = time.Minute
@@ -28,8 +29,8 @@ func newBench(t *testing.T) *bench {
 	self := id.Node{1}
 	return &bench{T: t, now: time.Unix(0, 0), seen: observation{
 		replication: meta.Replication{Head: 10, Copies: 2},
-		record:      meta.Keeper{ID: self, Writer: self, Offer: meta.OfferAuto, Active: true, Epoch: 1, Watermark: 3},
-		offer:       meta.OfferAuto,
+		record:      command.Keeper{ID: self, Writer: self, Offer: command.OfferAuto, Active: true, Epoch: 1, Watermark: 3},
+		offer:       command.OfferAuto,
 	}}
 }
 
@@ -54,7 +55,7 @@ func (b *bench) step(packs error) {
 func (b *bench) wait(d time.Duration) { b.now = b.now.Add(d) }
 
 // store pretends that the target has received the revisions up to r, except for those in missing.
-func (b *bench) store(r id.Revision, missing ...meta.Span) {
+func (b *bench) store(r id.Revision, missing ...command.Span) {
 	b.tried(meta.Position{Revision: r + 1}, missing)
 }
 
@@ -124,7 +125,7 @@ func TestProgressIsClaimedOnlyAfterACommit(t *testing.T) {
 	}
 	b.finishCommit()
 	b.expect(copying, 7)
-	if op, _ := b.recordChange(b.seen.record); op != meta.KeeperAdvance {
+	if op, _ := b.recordChange(b.seen.record); op != command.KeeperAdvance {
 		t.Fatalf("the job proposes operation %d", op)
 	}
 }
@@ -181,7 +182,7 @@ func TestAFullTargetChangesTheOffer(t *testing.T) {
 	b := newBench(t)
 	b.step(nil)
 	b.fail(fmt.Errorf("store: %w", ErrNoRoom), b.now)
-	if op, _ := b.recordChange(b.seen.record); op != meta.KeeperOffer || !b.want.NoRoom {
+	if op, _ := b.recordChange(b.seen.record); op != command.KeeperOffer || !b.want.NoRoom {
 		t.Fatalf("the job proposes operation %d with %+v", op, b.want)
 	}
 	b.seen.record.Active = false
@@ -197,7 +198,7 @@ func TestMissingVersionsAreRetried(t *testing.T) {
 	b := newBench(t)
 	b.step(nil)
 	at := meta.Position{Revision: 6}
-	b.store(10, meta.Span{First: at, Last: at})
+	b.store(10, command.Span{First: at, Last: at})
 	b.finishCommit()
 	b.scheduleMissing(b.now)
 	if b.want.Holds(at) || b.hasWork(10) {
@@ -266,20 +267,20 @@ func TestANewEpochDiscardsProgress(t *testing.T) {
 }
 
 func TestAnticipation(t *testing.T) {
-	enough := []meta.Keeper{{Active: true}, {Active: true}}
+	enough := []command.Keeper{{Active: true}, {Active: true}}
 	for name, c := range map[string]struct {
-		offer   meta.Offer
-		keepers []meta.Keeper
+		offer   command.Offer
+		keepers []command.Keeper
 		want    state
 	}{
-		"too few keepers": {meta.OfferAuto, []meta.Keeper{{Active: true}, {}}, anticipating},
-		"enough keepers":  {meta.OfferAuto, enough, standby},
-		"full":            {meta.OfferFull, enough, anticipating},
-		"thin":            {meta.OfferNone, nil, standby},
+		"too few keepers": {command.OfferAuto, []command.Keeper{{Active: true}, {}}, anticipating},
+		"enough keepers":  {command.OfferAuto, enough, standby},
+		"full":            {command.OfferFull, enough, anticipating},
+		"thin":            {command.OfferNone, nil, standby},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
-			b.seen.record = meta.Keeper{}
+			b.seen.record = command.Keeper{}
 			b.seen.offer = c.offer
 			b.seen.replication.Keepers = c.keepers
 			b.step(nil)
@@ -347,7 +348,7 @@ func TestARestartEndsAHandover(t *testing.T) {
 func TestARemovedFolderIsStillKept(t *testing.T) {
 	b := newBench(t)
 	b.seen.folder.Removed = true
-	b.seen.offer = meta.OfferNone
+	b.seen.offer = command.OfferNone
 	b.step(nil)
 	b.expect(copying, 3)
 	if _, differs := b.recordChange(b.seen.record); differs {
@@ -372,7 +373,7 @@ func TestWatermarkNeverExceedsWhatIsDurable(t *testing.T) {
 		case 1:
 			b.seen.proposing = !b.seen.proposing
 		case 2:
-			b.seen.offer = meta.Offer(random.IntN(3))
+			b.seen.offer = command.Offer(random.IntN(3))
 		case 3:
 			packs = errBroken
 			durable, received = 0, 0

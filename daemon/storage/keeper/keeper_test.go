@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -39,8 +40,8 @@ func TestChoose(t *testing.T) {
 			count := func(word string) int { return strings.Count(words, word) }
 			n := id.Node{byte('a' + i)}
 			states[n] = health{online: !is("offline"), suspended: is("paused"), uptime: 99 * count("reliable")}
-			r.Keepers = append(r.Keepers, meta.Keeper{
-				ID: n, Writer: n, Offer: meta.Offer(1 + count("full") - count("thin")), Gone: is("gone"), NoRoom: is("noroom"),
+			r.Keepers = append(r.Keepers, command.Keeper{
+				ID: n, Writer: n, Offer: command.Offer(1 + count("full") - count("thin")), Gone: is("gone"), NoRoom: is("noroom"),
 				Active: is("active"), Watermark: id.Revision(2*count("active") - count("behind")),
 			})
 			if is("bucket") {
@@ -64,15 +65,15 @@ func TestChoose(t *testing.T) {
 func TestWatermarkNeverClaimsMissingVersions(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	p := progress{next: meta.Position{Revision: 900, ID: entry.ID{9}}}
-	var all []meta.Span
+	var all []command.Span
 	for i := range 500 {
 		at := meta.Position{Revision: 1 + id.Revision(random.IntN(900)), ID: entry.ID{byte(i % 9)}}
-		all = append(all, meta.Span{First: at, Last: at, Lost: i%3 > 0})
+		all = append(all, command.Span{First: at, Last: at, Lost: i%3 > 0})
 		if p.missing = compact(p.missing, all[i:]); i%100 == 0 {
 			p.retryMissing()
 		}
-		var k meta.Keeper
-		if k.Watermark, k.Missing = p.watermark(); k.Watermark != 899 || len(k.Missing) > meta.MaxMissing {
+		var k command.Keeper
+		if k.Watermark, k.Missing = p.watermark(); k.Watermark != 899 || len(k.Missing) > command.MaxMissing {
 			t.Fatalf("watermark %d with %d spans", k.Watermark, len(k.Missing))
 		}
 		for _, s := range all {

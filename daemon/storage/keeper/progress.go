@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // progress is how much of a folder's history has been passed to a target.
@@ -15,11 +16,11 @@ type progress struct {
 	next meta.Position
 	// The earlier versions that are not stored are in retry if they are due for another attempt,
 	// and otherwise in missing.
-	retry, missing []meta.Span
+	retry, missing []command.Span
 }
 
 // resume returns the progress that k describes.
-func resume(k meta.Keeper) progress {
+func resume(k command.Keeper) progress {
 	return progress{next: meta.Position{Revision: k.Watermark + 1}, retry: slices.Clone(k.Missing)}
 }
 
@@ -29,14 +30,14 @@ func (p *progress) hasWork(limit id.Revision) bool {
 }
 
 // tried records that the new versions before next are stored, except for those in missing.
-func (p *progress) tried(next meta.Position, missing []meta.Span) {
+func (p *progress) tried(next meta.Position, missing []command.Span) {
 	p.next = next
 	p.missing = compact(p.missing, missing)
 }
 
 // retried records that the first span in p.retry is stored, except for the versions in missing.
 // Unless rest is zero, the versions from there on have not been retried yet.
-func (p *progress) retried(rest meta.Position, missing []meta.Span) {
+func (p *progress) retried(rest meta.Position, missing []command.Span) {
 	p.missing = compact(p.missing, missing)
 	if rest.Revision == 0 {
 		p.retry = p.retry[1:]
@@ -52,11 +53,11 @@ func (p *progress) retryMissing() {
 }
 
 // watermark describes the revisions that have been tried in full.
-func (p *progress) watermark() (r id.Revision, missing []meta.Span) {
+func (p *progress) watermark() (r id.Revision, missing []command.Span) {
 	r = p.next.Revision - 1
 	for _, s := range compact(p.retry, p.missing) {
 		if s.Last.Revision > r {
-			s.Last = meta.SpanOf(0, r).Last
+			s.Last = command.SpanOf(0, r).Last
 		}
 		if s.First.Revision <= r {
 			missing = append(missing, s)
@@ -65,13 +66,13 @@ func (p *progress) watermark() (r id.Revision, missing []meta.Span) {
 	return r, missing
 }
 
-// compact returns at most meta.MaxMissing ordered, disjoint spans that cover a and b. If necessary,
+// compact returns at most command.MaxMissing ordered, disjoint spans that cover a and b. If necessary,
 // it joins the spans that are closest together.
-func compact(a, b []meta.Span) []meta.Span {
+func compact(a, b []command.Span) []command.Span {
 	spans := slices.Concat(a, b)
-	slices.SortFunc(spans, func(x, y meta.Span) int { return x.First.Compare(y.First) })
+	slices.SortFunc(spans, func(x, y command.Span) int { return x.First.Compare(y.First) })
 	for gap := id.Revision(0); ; gap = 2*gap + 1 {
-		var out []meta.Span
+		var out []command.Span
 		for _, s := range spans {
 			last := len(out) - 1
 			if last < 0 || apart(out[last], s, gap) {
@@ -83,14 +84,14 @@ func compact(a, b []meta.Span) []meta.Span {
 				out[last].Last = s.Last
 			}
 		}
-		if len(out) <= meta.MaxMissing {
+		if len(out) <= command.MaxMissing {
 			return out
 		}
 	}
 }
 
 // apart reports whether b starts after the end of a, by at least gap revisions.
-func apart(a, b meta.Span, gap id.Revision) bool {
+func apart(a, b command.Span, gap id.Revision) bool {
 	return b.First.Compare(a.Last) > 0 && b.First.Revision-a.Last.Revision >= gap
 }
 

@@ -2,7 +2,7 @@
 //
 // A member offers to keep the folders that it syncs, and the leader chooses among the offers. A
 // keeper copies every retained version to its [Target] in the background, and commits a watermark:
-// "I hold everything up to this revision, except these versions". See [meta.Keeper].
+// "I hold everything up to this revision, except these versions". See [command.Keeper].
 //
 // Each keeper has a worker, with a job for each folder. A job makes the decisions and does no I/O;
 // state.go lists its states and transitions. The worker reads the metadata, lets its feeder pass
@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // ErrNoRoom is wrapped by the errors of a Target that is full. The leader then looks for another keeper.
@@ -26,7 +27,7 @@ var ErrNoRoom = errors.New("no room for history")
 // stored again, with a growing delay.
 type Target interface {
 	// Offer says whether the target is willing to keep f. It must not block.
-	Offer(f id.Folder) meta.Offer
+	Offer(f id.Folder) command.Offer
 	// Store copies the manifests and chunks of a batch of versions, skipping what it already has.
 	// It returns the ascending indexes of the versions that no source could supply. It may buffer.
 	Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error)

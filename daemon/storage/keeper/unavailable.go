@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // unclaimedBatch is the number of versions that EachUnavailable reads from one view.
@@ -21,7 +22,7 @@ func (s *Service) IsUnavailable(ctx context.Context, f id.Folder, c meta.Content
 // those that another member which can be reached has brought, because they are normally on their way.
 func (s *Service) EachUnavailable(ctx context.Context, f id.Folder, fn func(meta.Content) error) error {
 	v := s.opts.Machine.View()
-	r, err := v.Replication(f)
+	r, err := v.Keepers(f).Replication()
 	if err := errors.Join(err, v.Close()); err != nil {
 		return err
 	}
@@ -48,29 +49,29 @@ func (s *Service) EachUnavailable(ctx context.Context, f id.Folder, fn func(meta
 }
 
 // unclaimedSpans returns spans that include all versions that no keeper holds: what the furthest one lacks.
-func unclaimedSpans(r meta.Replication) []meta.Span {
-	var furthest meta.Keeper
+func unclaimedSpans(r meta.Replication) []command.Span {
+	var furthest command.Keeper
 	for _, k := range r.Keepers {
 		if k.Watermark > furthest.Watermark {
 			furthest = k
 		}
 	}
-	return append(slices.Clone(furthest.Missing), meta.SpanOf(furthest.Watermark, r.Head))
+	return append(slices.Clone(furthest.Missing), command.SpanOf(furthest.Watermark, r.Head))
 }
 
 // readUnattended reads the next versions of span, and removes them from it. It returns those whose proposer is
 // this node or cannot be asked, and whether span has more.
-func (s *Service) readUnattended(f id.Folder, span *meta.Span) (batch []meta.Content, more bool, err error) {
+func (s *Service) readUnattended(f id.Folder, span *command.Span) (batch []meta.Content, more bool, err error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	read := 0
-	err = v.ContentsIn(f, *span, func(c meta.Content) error {
+	err = v.In(f).ContentsIn(*span, func(c meta.Content) error {
 		if read == unclaimedBatch {
 			span.First = c.Position
 			return errStop
 		}
 		read++
-		commit, _, err := v.Commit(f, c.Revision)
+		commit, _, err := v.In(f).Commit(c.Revision)
 		if err != nil {
 			return err
 		}

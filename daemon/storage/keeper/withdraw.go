@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // confirmTimeout is how long other keepers get to catch up before this node gives up its copy.
@@ -26,7 +27,7 @@ type Withdrawal struct {
 	Head id.Revision
 	// Holders has the other keepers that have just confirmed that. At least one is a machine, and
 	// each has a Name.
-	Holders []meta.Keeper
+	Holders []command.Keeper
 	// Copies is how many keepers the folder should have.
 	Copies int
 	// WasKeeper is true if this node was an active keeper at the start.
@@ -45,11 +46,11 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 		owner := r.Keeper(meta.OwnerKeeper)
 		name, err := s.opts.ConfirmOwner(ctx)
 		owner.Name = name
-		w.Holders = []meta.Keeper{owner}
+		w.Holders = []command.Keeper{owner}
 		return w, err
 	}
 	var machines, available []string
-	var asked []meta.Keeper
+	var asked []command.Keeper
 	reachable := s.reachable()
 	for _, k := range r.Keepers {
 		if k.ID == s.self || !k.Willing() {
@@ -96,7 +97,7 @@ func (s *Service) barrier(ctx context.Context) error {
 }
 
 // thoseWhoCatchUp asks keepers to catch up with folder f, and returns those that do so in time.
-func (s *Service) thoseWhoCatchUp(ctx context.Context, f id.Folder, keepers []meta.Keeper) (answered []meta.Keeper) {
+func (s *Service) thoseWhoCatchUp(ctx context.Context, f id.Folder, keepers []command.Keeper) (answered []command.Keeper) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	index := s.opts.Machine.AppliedIndex()
@@ -125,11 +126,11 @@ func (w *Withdrawal) refreshHolders() bool {
 	own := r.Keeper(s.self)
 	own.ID = s.self
 	own.Watermark = min(own.Watermark, w.Head)
-	var holders []meta.Keeper
+	var holders []command.Keeper
 	for _, before := range w.Holders {
 		k := r.Keeper(before.ID)
 		isCurrent := k.Active && k.Willing() && !k.Gone && k.Watermark >= w.Head
-		pair := meta.Replication{Copies: 1, Keepers: []meta.Keeper{own, k}}
+		pair := meta.Replication{Copies: 1, Keepers: []command.Keeper{own, k}}
 		if !isCurrent || !pair.CanResign(s.self) {
 			continue
 		}
@@ -139,16 +140,16 @@ func (w *Withdrawal) refreshHolders() bool {
 		holders = append(holders, k)
 	}
 	w.Holders = holders
-	return slices.ContainsFunc(holders, func(k meta.Keeper) bool { return !k.IsBucket() })
+	return slices.ContainsFunc(holders, func(k command.Keeper) bool { return !k.IsBucket() })
 }
 
 // Held reports whether another machine holds the version at p.
 func (w *Withdrawal) Held(p meta.Position) bool {
-	return slices.ContainsFunc(w.Holders, func(k meta.Keeper) bool { return !k.IsBucket() && k.Holds(p) })
+	return slices.ContainsFunc(w.Holders, func(k command.Keeper) bool { return !k.IsBucket() && k.Holds(p) })
 }
 
 // commit proposes a change to this node's record, and reports whether it was accepted.
-func (w *Withdrawal) commit(ctx context.Context, op meta.KeeperOp, k meta.Keeper) (accepted bool, err error) {
+func (w *Withdrawal) commit(ctx context.Context, op command.KeeperOp, k command.Keeper) (accepted bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	k.ID = w.service.self
@@ -156,7 +157,7 @@ func (w *Withdrawal) commit(ctx context.Context, op meta.KeeperOp, k meta.Keeper
 	return outcome.Kind != meta.Refused, err
 }
 
-func (w *Withdrawal) record() meta.Keeper {
+func (w *Withdrawal) record() command.Keeper {
 	return w.service.replicationOf(w.folder.ID).Keeper(w.service.self)
 }
 
@@ -165,7 +166,7 @@ func (w *Withdrawal) record() meta.Keeper {
 // Call Abort if it fails.
 func (w *Withdrawal) Begin(ctx context.Context) error {
 	// A node without a record is refused, which also brings it up to date.
-	if _, err := w.commit(ctx, meta.KeeperLeave, meta.Keeper{Leaving: true}); err != nil {
+	if _, err := w.commit(ctx, command.KeeperLeave, command.Keeper{Leaving: true}); err != nil {
 		return err
 	}
 	return w.checkHolders()
@@ -181,7 +182,7 @@ func (w *Withdrawal) checkHolders() error {
 
 // Abort takes back Begin, even if ctx is done.
 func (w *Withdrawal) Abort(ctx context.Context) error {
-	_, err := w.commit(context.WithoutCancel(ctx), meta.KeeperLeave, meta.Keeper{Leaving: false})
+	_, err := w.commit(context.WithoutCancel(ctx), command.KeeperLeave, command.Keeper{Leaving: false})
 	return err
 }
 
@@ -190,14 +191,14 @@ func (w *Withdrawal) Finish(ctx context.Context) error {
 	if w.record().ID.IsZero() {
 		return w.service.barrier(ctx)
 	}
-	if _, err := w.commit(ctx, meta.KeeperOffer, meta.Keeper{Offer: meta.OfferNone}); err != nil {
+	if _, err := w.commit(ctx, command.KeeperOffer, command.Keeper{Offer: command.OfferNone}); err != nil {
 		return errors.Join(err, w.Abort(ctx))
 	}
 	defer w.service.WaitBatch()
 	if !w.record().Active {
 		return nil
 	}
-	resigned, err := w.commit(ctx, meta.KeeperResign, meta.Keeper{})
+	resigned, err := w.commit(ctx, command.KeeperResign, command.Keeper{})
 	if err != nil || resigned {
 		return err
 	}
@@ -205,6 +206,6 @@ func (w *Withdrawal) Finish(ctx context.Context) error {
 	if err := w.checkHolders(); err != nil {
 		return err
 	}
-	_, err = w.commit(ctx, meta.KeeperDrop, meta.Keeper{})
+	_, err = w.commit(ctx, command.KeeperDrop, command.Keeper{})
 	return err
 }

@@ -17,13 +17,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // coordinator is the part of the Service that its workers share.
 type coordinator interface {
 	loop(ctx context.Context, wake <-chan struct{}, step func() (time.Duration, error)) error
 	hasLeader() bool
-	propose(ctx context.Context, op meta.KeeperOp, f id.Folder, k meta.Keeper) (meta.Outcome, error)
+	propose(ctx context.Context, op command.KeeperOp, f id.Folder, k command.Keeper) (meta.Outcome, error)
 	void(ctx context.Context, keeper id.Node) error
 	isLost(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool
 }
@@ -177,7 +178,7 @@ func (w *worker) observe(j *job, peerConnected bool) (observation, error) {
 	// The view must not be older than any of the above.
 	view := w.machine.View()
 	folder, _, folderErr := view.Folder(j.folder)
-	replication, replicationErr := view.Replication(j.folder)
+	replication, replicationErr := view.Keepers(j.folder).Replication()
 	if err := errors.Join(folderErr, replicationErr, view.Close()); err != nil {
 		return observation{}, err
 	}
@@ -190,13 +191,13 @@ func (w *worker) observe(j *job, peerConnected bool) (observation, error) {
 // step does a bounded amount of work for j, and returns the delay until there is more.
 func (w *worker) step(ctx context.Context, j *job, o observation) time.Duration {
 	if j.handoverInterrupted(o) { // A restart ends it.
-		w.propose(ctx, j, meta.KeeperLeave, meta.Keeper{ID: w.ID})
+		w.propose(ctx, j, command.KeeperLeave, command.Keeper{ID: w.ID})
 	}
 	j.observe(w.Config, o, time.Now())
 	w.checkPacks(j, o)
 	if j.state == voiding {
 		if !o.proposing {
-			w.propose(ctx, j, meta.KeeperVoid, meta.Keeper{ID: w.ID})
+			w.propose(ctx, j, command.KeeperVoid, command.Keeper{ID: w.ID})
 		}
 		return never // The proposal wakes the loop.
 	}
@@ -310,11 +311,11 @@ func (w *worker) publish(ctx context.Context, j *job, o observation) bool {
 }
 
 // propose commits a command in the background, so that storing continues without a quorum.
-func (w *worker) propose(ctx context.Context, j *job, op meta.KeeperOp, k meta.Keeper) {
+func (w *worker) propose(ctx context.Context, j *job, op command.KeeperOp, k command.Keeper) {
 	j.proposing.Store(true)
 	w.proposals.Go(func() {
 		outcome, err := w.coordinator.propose(ctx, op, j.folder, k)
-		refused := outcome.Kind == meta.Refused && op != meta.KeeperAdvance // A void refuses an advance.
+		refused := outcome.Kind == meta.Refused && op != command.KeeperAdvance // A void refuses an advance.
 		unsuccessful := err != nil || refused
 		if unsuccessful && ctx.Err() == nil {
 			w.log.Warn("cannot update a keeper record", "folder", j.folder, "reason", outcome.Reason, "error", err)

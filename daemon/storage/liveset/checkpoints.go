@@ -55,7 +55,7 @@ func eachNeeded(ctx context.Context, m *meta.Machine, self id.Node, exempt Exemp
 		if !self.IsZero() {
 			coverage = workspace.CoverageOf(v, f.ID, self)
 		}
-		err := v.EachContent(f.ID, func(c meta.Content) error {
+		err := v.In(f.ID).EachContent(func(c meta.Content) error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -23,20 +24,20 @@ type fixture struct {
 	files    map[string]chunks.File
 }
 
-func (fx *fixture) do(c meta.Command) {
+func (fx *fixture) do(c command.Command) {
 	fx.sequence++
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: fx.sequence}, c)
 }
 
 // keep makes n a keeper that holds everything up to a revision.
-func (fx *fixture) keep(n id.Node, upTo id.Revision, missing ...meta.Span) {
-	fx.do(meta.KeeperCmd{Op: meta.KeeperOffer, Folder: fx.Folder, Keeper: meta.Keeper{ID: n, Name: "k" + n.String()[:4], Offer: meta.OfferFull}})
+func (fx *fixture) keep(n id.Node, upTo id.Revision, missing ...command.Span) {
+	fx.do(command.KeeperCmd{Op: command.KeeperOffer, Folder: fx.Folder, Keeper: command.Keeper{ID: n, Name: "k" + n.String()[:4], Offer: command.OfferFull}})
 	v := fx.Machine.View()
 	defer v.Close()
-	r, _ := v.Replication(fx.Folder)
+	r, _ := v.Keepers(fx.Folder).Replication()
 	k := r.Keeper(n)
 	k.Watermark, k.Missing = upTo, missing
-	fx.do(meta.KeeperCmd{Op: meta.KeeperAdvance, Folder: fx.Folder, Keeper: k})
+	fx.do(command.KeeperCmd{Op: command.KeeperAdvance, Folder: fx.Folder, Keeper: k})
 }
 
 // newFixture commits six revisions. "old" and "shared" are overwritten by "indexed", and another
@@ -64,9 +65,9 @@ func newFixture(t *testing.T) *fixture {
 		b.Update(fx.Folder, reconcile.Update{Path: id.Path(name), New: row})
 	}
 	other := id.Folder{0xf1}
-	fx.do(meta.FolderCmd{Op: meta.FolderCreate, ID: other, Name: "other"})
+	fx.do(command.FolderCmd{Op: command.FolderCreate, ID: other, Name: "other"})
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: other, Sequence: 1},
-		meta.CommitCmd{Folder: other, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put("x", fx.files["shared"])}})
+		command.CommitCmd{Folder: other, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put("x", fx.files["shared"])}})
 	if err := errors.Join(b.Commit(true), fx.Chunks.Sync(t.Context())); err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +84,7 @@ func TestEvict(t *testing.T) {
 		"too few keepers": {before: func(*fixture) {}},
 		"covered":         {before: covered, evicted: "indexed newest old"},
 		"one is behind":   {before: func(fx *fixture) { fx.keep(second, 5) }, evicted: "indexed old"},
-		"missing":         {before: func(fx *fixture) { fx.keep(second, 6, meta.SpanOf(0, 1)) }, evicted: "indexed newest"},
+		"missing":         {before: func(fx *fixture) { fx.keep(second, 6, command.SpanOf(0, 1)) }, evicted: "indexed newest"},
 		"is a keeper":     {before: func(fx *fixture) { covered(fx); fx.keep(fx.Self, 0) }},
 		"becomes a keeper": {before: covered, evicted: "indexed newest", afterMark: func(fx *fixture) {
 			files := fx.Chunks.Reader()

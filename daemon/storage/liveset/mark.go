@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -24,7 +25,7 @@ type Exemption struct {
 	// Freed has versions that the user wants off this node. For them, one other keeper is enough.
 	Freed map[meta.VersionKey]bool
 	// Drop lists revisions to treat as already pruned, for a dry run.
-	Drop []meta.RevisionRange
+	Drop []command.RevisionRange
 	// Removed exempts the folder's entire history.
 	Removed bool
 }
@@ -56,7 +57,7 @@ func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine
 func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exempt Exemptions) (err error) {
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	drop := map[id.Folder][]meta.RevisionRange{}
+	drop := map[id.Folder][]command.RevisionRange{}
 	coverage := map[id.Folder]workspace.Coverage{}
 	for f, e := range exempt {
 		coverage[f] = exempt.coverage(v, f)
@@ -120,7 +121,7 @@ func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Ma
 	}
 	for _, lane := range lanes {
 		err := l.Queue(lane, 0, func(it local.Item) error {
-			body, err := meta.UnmarshalBody(it.Body)
+			body, err := command.UnmarshalBody(it.Body)
 			if err != nil {
 				return err
 			}
@@ -141,18 +142,18 @@ func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Ma
 }
 
 // isRepeat reports whether cmd is a commit that history already has, whoever proposed it.
-func isRepeat(v *meta.View, cmd meta.Command) (bool, error) {
+func isRepeat(v *meta.View, cmd command.Command) (bool, error) {
 	switch cmd := cmd.(type) {
-	case meta.CommitCmd:
+	case command.CommitCmd:
 		if cmd.Portable {
-			return v.HasCommit(cmd.Folder, cmd.ID())
+			return v.In(cmd.Folder).HasCommit(cmd.ID())
 		}
-	case meta.GuestCommitCmd:
-		share, _, err := v.Share(cmd.Share)
+	case command.GuestCommitCmd:
+		share, _, err := v.Shares().Get(cmd.Share)
 		if err != nil {
 			return false, err
 		}
-		return v.HasGuestSave(share, cmd.Save)
+		return v.Shares().HasGuestSave(share, cmd.Save)
 	}
 	return false, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -18,14 +19,14 @@ func TestQueuedRepeatDoesNotKeepPurgedContent(t *testing.T) {
 	fx := &fixture{Fixture: historytest.New(t), sequence: 1}
 	put := fx.OpenChunks()
 	secret, pending := put("secret"), put("pending")
-	create := func(name string, f chunks.File) meta.CommitCmd {
-		return meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put(name, f)}, Portable: true}
+	create := func(name string, f chunks.File) command.CommitCmd {
+		return command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put(name, f)}, Portable: true}
 	}
 	fx.Enqueue(50, create("f", secret))
 	fx.Enqueue(51, create("g", pending))
 	fx.Do(create("f", secret))
 	fx.Write("f", put("harmless"))
-	fx.do(meta.PurgeCmd{Folder: fx.Folder, Path: "f", Versions: []meta.Position{fx.Position("f", 1)}})
+	fx.do(command.PurgeCmd{Folder: fx.Folder, Path: "f", Versions: []meta.Position{fx.Position("f", 1)}})
 	if err := fx.Chunks.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -54,8 +55,8 @@ func TestQueuedGuestSave(t *testing.T) {
 	queued.Save = [16]byte{1}
 	queued.Changes = []entry.Change{historytest.Put("g", pending)}
 	b := fx.Local.NewBatch()
-	for i, cmd := range []meta.Command{committed, queued} {
-		body, err := meta.EncodeCommand(cmd)
+	for i, cmd := range []command.Command{committed, queued} {
+		body, err := command.Encode(cmd)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +64,7 @@ func TestQueuedGuestSave(t *testing.T) {
 	}
 	fx.DoInCluster(committed)
 	fx.Write("f", put("harmless"))
-	fx.DoInCluster(meta.PurgeCmd{Folder: fx.Folder, Path: "f", Versions: []meta.Position{fx.Position("f", 1)}})
+	fx.DoInCluster(command.PurgeCmd{Folder: fx.Folder, Path: "f", Versions: []meta.Position{fx.Position("f", 1)}})
 	if err := errors.Join(b.Commit(true), fx.Chunks.Sync(t.Context())); err != nil {
 		t.Fatal(err)
 	}

@@ -7,15 +7,16 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // commitAndRelease commits the commands, and then releases what was selected beforehand from this
 // node's checkpoints. Only the handlers of API requests may call it.
-func (s *Service) commitAndRelease(ctx context.Context, action string, selected meta.Selection, commands ...meta.Command) error {
+func (s *Service) commitAndRelease(ctx context.Context, action string, selected meta.Selection, commands ...command.Command) error {
 	var proposals []id.Digest
 	for _, cmd := range commands {
 		// A hostile leader could put another command's hash in the outcome.
-		body, err := meta.EncodeCommand(cmd)
+		body, err := command.Encode(cmd)
 		if err != nil {
 			return fmt.Errorf("%s: %w", action, err)
 		}
@@ -37,7 +38,7 @@ func (s *Service) selectVersions(v *meta.View, f id.Folder, p id.Path, plan meta
 	if err != nil {
 		return selected, nil, err
 	}
-	head, err := v.Head(f)
+	head, err := v.In(f).Head()
 	if err != nil {
 		return selected, nil, err
 	}
@@ -64,7 +65,7 @@ type holds struct {
 func (s *Service) holdsOn(f meta.Folder, done uint64) (holds, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	records, err := v.Purges(f.ID)
+	records, err := v.In(f.ID).Purges()
 	if err != nil {
 		return holds{}, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -45,7 +46,7 @@ func (s *Service) RemovedFolders(context.Context, api.FoldersRequest) ([]api.Rem
 }
 
 func (s *Service) describeRemoved(v *meta.View, f meta.Folder) (api.RemovedFolder, error) {
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	return api.RemovedFolder{
 		Name: f.Name, ID: f.ID.String(), Path: s.opts.Folders.Removed()[f.ID].Root, HeadRevision: uint64(head.Revision),
 		Removed: f.RemovedAt, Node: s.opts.Members.Name(f.RemovedBy), Expires: f.RemovedAt.Add(GracePeriod),
@@ -95,7 +96,7 @@ func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest)
 	if r.DryRun {
 		return res, nil
 	}
-	return res, s.commit(ctx, action, meta.FolderCmd{Op: meta.FolderRestore, ID: f.ID, Name: res.Name})
+	return res, s.commit(ctx, action, command.FolderCmd{Op: command.FolderRestore, ID: f.ID, Name: res.Name})
 }
 
 // FolderDestroy handles api.OpFolderDestroy.
@@ -110,8 +111,8 @@ func (s *Service) FolderDestroy(ctx context.Context, r api.RemovedFolderRequest)
 	return res, s.destroy(ctx, f)
 }
 
-func destroyCommand(f meta.Folder) meta.Command {
-	return meta.FolderCmd{Op: meta.FolderDestroy, ID: f.ID, RemovedAt: f.RemovedAt}
+func destroyCommand(f meta.Folder) command.Command {
+	return command.FolderCmd{Op: command.FolderDestroy, ID: f.ID, RemovedAt: f.RemovedAt}
 }
 
 // destroy destroys f at the request of this node's user.

@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -201,7 +202,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 		}
 		r.stop()
 		if err = s.awaitMetadata(ctx, action); err == nil { // An offer may still have been queued.
-			err = s.change(ctx, meta.KeeperDrop, meta.Keeper{}, r.owns)
+			err = s.change(ctx, command.KeeperDrop, command.Keeper{}, r.owns)
 		}
 		if err == nil {
 			err = s.replace(run, r)
@@ -222,17 +223,17 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverTime)
 			defer cancel()
-			_ = r.service.change(ctx, meta.KeeperLeave, meta.Keeper{}, r.owns) // A restart also does this.
+			_ = r.service.change(ctx, command.KeeperLeave, command.Keeper{}, r.owns) // A restart also does this.
 		}
 	}()
-	if err := r.service.change(ctx, meta.KeeperLeave, meta.Keeper{Leaving: true}, r.owns); err != nil {
+	if err := r.service.change(ctx, command.KeeperLeave, command.Keeper{Leaving: true}, r.owns); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	before, err := view(r.opts.Machine, foldersOf) // Later commits do not prolong the wait.
 	for _, f := range before {
-		successor := slices.ContainsFunc(f.Keepers, func(k meta.Keeper) bool { return k.ID != r.ID && k.Willing() })
+		successor := slices.ContainsFunc(f.Keepers, func(k command.Keeper) bool { return k.ID != r.ID && k.Willing() })
 		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
 			r.opts.Keepers.Flush(ctx, f.ID)
 			if !successor || ctxutil.Sleep(ctx, time.Second) != nil {
@@ -253,7 +254,7 @@ var errSoleCopy = errors.New("no other keeper holds the version")
 func (r *remote) checkSoleCopy(f folder) error {
 	v := r.opts.Machine.View()
 	defer v.Close()
-	others, err := v.Replication(f.ID)
+	others, err := v.Keepers(f.ID).Replication()
 	if err != nil {
 		return err
 	}
@@ -262,7 +263,7 @@ func (r *remote) checkSoleCopy(f folder) error {
 		return nil
 	}
 	others.Keepers = slices.DeleteFunc(others.Keepers, r.owns)
-	return v.Contents(f.ID, others.Durable(1), f.Head, func(c meta.Content) error {
+	return v.In(f.ID).Contents(others.Durable(1), f.Head, func(c meta.Content) error {
 		root := peers.Want{Kind: chunks.Node, ID: c.Manifest}
 		if c.Manifest.IsZero() {
 			root = peers.Want{Kind: chunks.Chunk, ID: c.Hash}

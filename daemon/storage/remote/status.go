@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // codeOf classifies a failure. It returns "" for nil.
@@ -64,7 +64,7 @@ func (s *Service) statesOf(m id.Node) []peers.RemoteState {
 
 // LacksRecords reports whether k is a bucket that is known to lack a tag, or another change that
 // watermarks do not cover.
-func (s *Service) LacksRecords(k meta.Keeper) bool {
+func (s *Service) LacksRecords(k command.Keeper) bool {
 	for _, st := range s.statesOf(k.Writer) {
 		if st.ID == k.ID {
 			now, err := view(s.opts.Machine, summarize)
@@ -103,7 +103,7 @@ func (s *Service) hasQueued(f folder) bool {
 func (s *Service) List() (out []api.Remote, err error) {
 	all, err := view(s.opts.Machine, foldersOf)
 	listed := map[id.Node]bool{}
-	describe := func(k meta.Keeper) api.Remote {
+	describe := func(k command.Keeper) api.Remote {
 		listed[k.ID] = true
 		r := api.Remote{Name: k.Name, Writer: s.opts.Members.Name(k.Writer), State: api.RemoteOffline}
 		for _, f := range all {
@@ -115,7 +115,7 @@ func (s *Service) List() (out []api.Remote, err error) {
 	}
 	for _, m := range s.opts.Members.Records() {
 		for _, st := range s.statesOf(m.ID) {
-			k := meta.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID}
+			k := command.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID}
 			r := describe(k)
 			r.State = api.RemoteCurrent
 			r.Bytes = st.Bytes

@@ -89,11 +89,11 @@ func (s *Service) everMember(n id.Node) bool {
 		return true
 	}
 	known, err := view(s.opts.Machine, func(v *meta.View) (bool, error) {
-		names, err := v.MemberNames()
+		names, err := v.Members().Names()
 		if err != nil {
 			return false, err
 		}
-		former, err := v.FormerNodes()
+		former, err := v.Members().Former()
 		return names[n] != "" || former[n], err
 	})
 	return err == nil && known

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -56,7 +57,7 @@ func summarize(v *meta.View) (s summary, err error) {
 		}
 	}
 	for _, f := range all {
-		head, err := v.Head(f.ID)
+		head, err := v.In(f.ID).Head()
 		if err != nil {
 			return summary{}, err
 		}
@@ -73,15 +74,15 @@ func summarize(v *meta.View) (s summary, err error) {
 
 // printRecords describes what can change in f without a new revision.
 func printRecords(h *blake3.Hasher, v *meta.View, f meta.Folder) error {
-	pruned, err := v.PrunedRanges(f.ID)
+	pruned, err := v.In(f.ID).PrunedRanges()
 	if err != nil {
 		return err
 	}
-	conflicts, err := v.OpenConflicts(f.ID)
+	conflicts, err := v.In(f.ID).OpenConflicts()
 	if err != nil {
 		return err
 	}
-	tags, err := v.Tags(f.ID)
+	tags, err := v.In(f.ID).Tags()
 	if err != nil {
 		return err
 	}
@@ -133,12 +134,12 @@ func (t *target) exclusive(ctx context.Context, fn func(*meta.View) error) error
 	return t.observe(ctx, fn(v))
 }
 
-func (t *target) Offer(id.Folder) meta.Offer { return meta.OfferFull }
+func (t *target) Offer(id.Folder) command.Offer { return command.OfferFull }
 
 func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error) {
 	err = t.exclusive(ctx, func(v *meta.View) error {
 		// Reading the versions again skips any that were purged and collected while this call waited.
-		span := meta.Span{First: batch[0].Position, Last: batch[len(batch)-1].Position}
+		span := command.Span{First: batch[0].Position, Last: batch[len(batch)-1].Position}
 		failed, err := t.upload(ctx, v, f, span, func(meta.Position) (err error) {
 			if time.Since(t.savedAt) >= saveInterval { // One file can take days.
 				_, err = view(t.opts.Machine, func(now *meta.View) (int, error) { return t.snapshot(ctx, now, false) })
@@ -184,7 +185,7 @@ func (t *target) save(ctx context.Context, recheck bool) (missing int, err error
 // Unless all is set, it may stop with errBacklog, but only after the revision that follows the last pruned
 // one. A snapshot therefore never drops a stored version in favour of one that is still to be uploaded.
 func (t *target) prepare(ctx context.Context, v *meta.View, f folder, after id.Revision, all bool) (missing int, err error) {
-	pruned, err := v.PrunedRanges(f.ID)
+	pruned, err := v.In(f.ID).PrunedRanges()
 	if err != nil {
 		return 0, err
 	}
@@ -193,7 +194,7 @@ func (t *target) prepare(ctx context.Context, v *meta.View, f folder, after id.R
 		required = pruned[len(pruned)-1].Last + 1
 	}
 	windows := 0
-	failed, err := t.upload(ctx, v, f.ID, meta.SpanOf(after, f.Head), func(at meta.Position) error {
+	failed, err := t.upload(ctx, v, f.ID, command.SpanOf(after, f.Head), func(at meta.Position) error {
 		windows++
 		if !all && windows >= snapshotWindows && at.Revision > required {
 			return errBacklog
@@ -234,7 +235,7 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 			return 0, err
 		}
 		missing += failed
-		head, err := v.Head(f.ID)
+		head, err := v.In(f.ID).Head()
 		if err != nil {
 			return 0, err
 		}
@@ -336,7 +337,7 @@ func mark(ctx context.Context, v *meta.View, keep func(chunks.File) error) error
 		return err
 	}
 	for _, f := range all {
-		err := v.Contents(f.ID, 0, f.Head, func(c meta.Content) error {
+		err := v.In(f.ID).Contents(0, f.Head, func(c meta.Content) error {
 			if err := keep(workspace.FileOf(c.Content)); err != nil && !errors.Is(err, chunks.ErrMissing) {
 				return err
 			}

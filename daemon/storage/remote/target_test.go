@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -26,9 +27,9 @@ func TestNewSaltIsWorthASnapshot(t *testing.T) {
 	must(err)
 
 	env := meta.Envelope{Node: id.Node{1}, Session: id.Session{1}}
-	apply := func(sequence id.Sequence, cmd meta.Command) summary {
+	apply := func(sequence id.Sequence, cmd command.Command) summary {
 		t.Helper()
-		body, err := meta.EncodeCommand(cmd)
+		body, err := command.Encode(cmd)
 		must(err)
 		env.Sequence = sequence
 		entries, err := meta.LogEntries(env, body, time.Now())
@@ -44,13 +45,13 @@ func TestNewSaltIsWorthASnapshot(t *testing.T) {
 		must(err)
 		return s
 	}
-	folder, share, invitation := id.Folder{1}, meta.ShareID{1}, id.Digest{1}
-	apply(0, meta.ClusterCmd{ID: id.Cluster{1}, First: meta.NodeRecord{ID: env.Node, Name: "a"}})
-	apply(0, meta.Session{})
-	apply(1, meta.FolderCmd{Op: meta.FolderCreate, ID: folder, Name: "docs"})
-	apply(2, meta.ShareCmd{Op: meta.ShareAdd, ID: share, Folder: folder, Name: "friend", Invitation: invitation})
-	before := apply(3, meta.ShareCmd{Op: meta.ShareAccept, Invitation: invitation, Guest: id.Node{2}})
-	if apply(4, meta.ShareCmd{Op: meta.ShareSalt, ID: share, Salt: id.Digest{7}}) == before {
+	folder, share, invitation := id.Folder{1}, command.ShareID{1}, id.Digest{1}
+	apply(0, command.ClusterCmd{ID: id.Cluster{1}, First: command.NodeRecord{ID: env.Node, Name: "a"}})
+	apply(0, command.Session{})
+	apply(1, command.FolderCmd{Op: command.FolderCreate, ID: folder, Name: "docs"})
+	apply(2, command.ShareCmd{Op: command.ShareAdd, ID: share, Folder: folder, Name: "friend", Invitation: invitation})
+	before := apply(3, command.ShareCmd{Op: command.ShareAccept, Invitation: invitation, Guest: id.Node{2}})
+	if apply(4, command.ShareCmd{Op: command.ShareSalt, ID: share, Salt: id.Digest{7}}) == before {
 		t.Error("the salt does not change the summary")
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -47,9 +48,9 @@ type contentCheck struct {
 	replication    meta.Replication
 	seen           map[id.Digest]bool
 	batch          []missingObject
-	authors        map[id.Node]*meta.NodeRecord // nil for former members
-	remote         map[id.Node]int              // per peer, the versions for which it has the missing chunks
-	offline        map[id.Node]int              // per unreachable peer, the versions that it may have
+	authors        map[id.Node]*command.NodeRecord // nil for former members
+	remote         map[id.Node]int                 // per peer, the versions for which it has the missing chunks
+	offline        map[id.Node]int                 // per unreachable peer, the versions that it may have
 	toRepair       []repairItem
 	unresponsive   map[id.Node]bool // peers that failed to answer and are not asked again
 	fetch          chunks.Fetch     // if nil, missing manifests are not fetched
@@ -84,7 +85,7 @@ type repairItem struct {
 }
 
 func (s *Scrubber) newContentCheck(v *verification, view *meta.View, f meta.Folder) (*contentCheck, error) {
-	replication, err := view.Replication(f.ID)
+	replication, err := view.Keepers(f.ID).Replication()
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +105,7 @@ func (s *Scrubber) newContentCheck(v *verification, view *meta.View, f meta.Fold
 		view:         view,
 		replication:  replication,
 		seen:         make(map[id.Digest]bool),
-		authors:      make(map[id.Node]*meta.NodeRecord),
+		authors:      make(map[id.Node]*command.NodeRecord),
 		remote:       make(map[id.Node]int),
 		offline:      make(map[id.Node]int),
 		unresponsive: make(map[id.Node]bool),
@@ -121,11 +122,11 @@ func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err er
 	if err != nil {
 		return err
 	}
-	head, err := view.Head(f.ID)
+	head, err := view.In(f.ID).Head()
 	if err != nil {
 		return err
 	}
-	err = view.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error {
+	err = view.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -160,12 +161,12 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if err != nil {
 		return err
 	}
-	lacksVersions := func(k meta.Keeper) bool { return len(k.Missing) > 0 }
+	lacksVersions := func(k command.Keeper) bool { return len(k.Missing) > 0 }
 	if !acceptedLoss(f) && !slices.ContainsFunc(c.replication.Keepers, lacksVersions) {
 		return nil
 	}
 	c.fetch = c.pullNodes // a node that discards a version keeps its manifest
-	err = view.Compare(f.ID, p, target, head, func(then, now meta.Version) error {
+	err = view.In(f.ID).Compare(p, target, head, func(then, now meta.Version) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -284,7 +285,7 @@ func (c *contentCheck) firstVisit(d id.Digest) bool {
 // newIncomplete describes version x, or returns nil if its commit is unknown or it is left to a bucket or
 // to the owner of a shared folder.
 func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete, error) {
-	commit, ok, err := c.view.Commit(c.folder.ID, x.Revision)
+	commit, ok, err := c.view.In(c.folder.ID).Commit(x.Revision)
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -293,16 +294,16 @@ func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete
 		return nil, nil
 	}
 	author := commit.Node
-	byGuest, err := c.view.IsGuest(author)
+	byGuest, err := c.view.Shares().IsGuest(author)
 	if err != nil {
 		return nil, err
 	}
 	if byGuest { // The member that took the save answers for it.
 		author = commit.Proposer()
 	}
-	own, err := c.view.SameNode(c.self, author)
+	own, err := c.view.Members().SameNode(c.self, author)
 	// An author needs the content only until a keeper has it, and not for a rename or rollback.
-	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
+	own = own && commit.Origin == command.OriginEdit && x.From == "" && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
 	own = own || c.replication.Keeper(c.self).Holds(at)
 	for _, k := range c.replication.Keepers {
 		if !own && k.IsBucket() && k.Holds(at) { // Its writer verifies it.
@@ -419,12 +420,12 @@ func (c *contentCheck) unansweredKeeper(l *incomplete) (id.Node, bool) {
 }
 
 // author returns the current member record of n, following rejoins, or nil if it was removed.
-func (c *contentCheck) author(n id.Node) (*meta.NodeRecord, error) {
+func (c *contentCheck) author(n id.Node) (*command.NodeRecord, error) {
 	if r, ok := c.authors[n]; ok {
 		return r, nil
 	}
 	for _, m := range c.members.Records() {
-		same, err := c.view.SameNode(m.ID, n)
+		same, err := c.view.Members().SameNode(m.ID, n)
 		if err != nil {
 			return nil, err
 		}

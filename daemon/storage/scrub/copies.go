@@ -16,12 +16,12 @@ const maxListed = 5
 func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err error) {
 	view := v.scrubber.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
-	r, err := view.Replication(f.ID)
+	r, err := view.Keepers(f.ID).Replication()
 	if err != nil || f.Removed {
 		return err
 	}
 	out := api.UnderReplicated{Folder: f.Name, Copies: r.Copies}
-	err = view.Contents(f.ID, r.Durable(r.Copies), r.Head, func(c meta.Content) error {
+	err = view.In(f.ID).Contents(r.Durable(r.Copies), r.Head, func(c meta.Content) error {
 		if r.Covered(c.Position, r.Copies) {
 			return ctx.Err()
 		}
@@ -30,7 +30,7 @@ func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err erro
 		if len(out.Oldest) == maxListed {
 			return ctx.Err()
 		}
-		p, err := view.PathOf(f.ID, c.Position)
+		p, err := view.In(f.ID).PathOf(c.Position)
 		text, _ := api.EncodePath(string(p))
 		out.Oldest = append(out.Oldest, fmt.Sprintf("%s@%d", text, c.Revision))
 		return err

@@ -22,7 +22,7 @@ func (v *verification) checkHistory(ctx context.Context, f meta.Folder) (err err
 	view := v.scrubber.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
 	note := ""
-	return view.CheckChain(f.ID, 1, func(c meta.ChainCheck) error {
+	return view.In(f.ID).CheckChain(1, func(c meta.ChainCheck) error {
 		v.res.Revisions++
 		if c.HeaderOnly {
 			v.res.HeadersOnly++

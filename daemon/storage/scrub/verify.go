@@ -145,7 +145,7 @@ func (v *verification) listFolders() (out []meta.Folder, err error) {
 		if v.scrubber.folders.Engine(f.ID) == nil {
 			continue
 		}
-		t, err := view.Totals(f.ID)
+		t, err := view.In(f.ID).Totals()
 		if err != nil {
 			return nil, err
 		}

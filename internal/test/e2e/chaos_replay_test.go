@@ -55,7 +55,7 @@ func (l *logReplayer) check(ctx context.Context, now api.FolderStatus, listed []
 	v := l.m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	f, _, e1 := v.FolderByName(folderName)
-	head, e2 := v.Head(f.ID)
+	head, e2 := v.In(f.ID).Head()
 	own, e3 := listConflicts(v, f)
 	if err := errors.Join(e1, e2, e3); err != nil {
 		return bad, err
@@ -108,7 +108,7 @@ func diffConflicts(replayed, listed []api.Conflict) (bad []string) {
 
 // listConflicts returns the expected output of `conflicts ls --all`.
 func listConflicts(v *meta.View, f meta.Folder) (out []api.Conflict, err error) {
-	nodes, err := v.Nodes()
+	nodes, err := v.Members().All()
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func listConflicts(v *meta.View, f meta.Folder) (out []api.Conflict, err error) 
 	for _, n := range nodes {
 		names[n.ID] = n.Name
 	}
-	err = v.Conflicts(f.ID, func(c meta.Conflict) error {
+	err = v.In(f.ID).Conflicts(func(c meta.Conflict) error {
 		k := api.Conflict{ID: fmt.Sprintf("%s#%d", f.Name, c.Number), Folder: f.Name, Kind: c.Kind.String(), State: c.State.String(),
 			BaseRevision: uint64(c.Base), WinnerRevision: uint64(c.Winner), LoserRevision: uint64(c.Loser), Time: c.Time.UTC(),
 			WinnerNode: names[c.WinnerNode], LoserNode: names[c.LoserNode], ResolvedBy: names[c.ResolvedBy], Resolution: c.Resolution}

@@ -30,7 +30,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -42,7 +42,7 @@ type attacker struct {
 	t         *testing.T
 	key       *transport.Identity
 	net       *transport.Transport
-	members   map[id.Node]meta.NodeRecord
+	members   map[id.Node]command.NodeRecord
 	session   id.Session
 	folder    id.Folder
 	seq       id.Sequence
@@ -61,7 +61,7 @@ func newAttacker(t *testing.T, ctx context.Context, n *harness.Node) *attacker {
 	must(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	e := &attacker{t: t, members: map[id.Node]meta.NodeRecord{}, session: id.NewSession(), manifests: map[id.Digest][]byte{}}
+	e := &attacker{t: t, members: map[id.Node]command.NodeRecord{}, session: id.NewSession(), manifests: map[id.Digest][]byte{}}
 	e.key, err = transport.NewIdentity()
 	must(t, err)
 	r, err := join.Request(ctx, e.key, token, "evil", l.Addr().String())
@@ -156,12 +156,12 @@ func (e *attacker) envelope(lane id.Folder, s id.Sequence) []byte {
 }
 
 // propose submits a command and checks that it gets an outcome.
-func (e *attacker) propose(c meta.Command) {
+func (e *attacker) propose(c command.Command) {
 	e.t.Helper()
-	body, err := meta.EncodeCommand(c)
+	body, err := command.Encode(c)
 	must(e.t, err)
 	lane, seq := id.Folder{}, id.Sequence(0)
-	if _, ok := c.(meta.Session); !ok {
+	if _, ok := c.(command.Session); !ok {
 		e.seq++
 		lane, seq = e.folder, e.seq
 	}
@@ -180,7 +180,7 @@ func (e *attacker) putIn(dir entry.ID, name string, x entry.Entry) entry.ID {
 	e.t.Helper()
 	x.Mode = 0o644
 	c := createChange(dir, name, x)
-	e.propose(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: []entry.Change{c}})
+	e.propose(command.CommitCmd{Folder: e.folder, Origin: command.OriginEdit, Changes: []entry.Change{c}})
 	return c.ID
 }
 
@@ -258,7 +258,7 @@ func TestHostileMember(t *testing.T) {
 	pids := [2]int{a.PID(), b.PID()}
 
 	e := newAttacker(t, ctx, a)
-	e.propose(meta.Session{})
+	e.propose(command.Session{})
 	outside := filepath.Join(filepath.Dir(a.Tree), "outside")
 	forged := entry.Entry{Kind: entry.File, Content: entry.Content{Size: 14, Hash: id.Sum([]byte("not what it serves"))}}
 	for _, p := range []string{
@@ -351,7 +351,7 @@ func checkSurvived(t *testing.T, n *harness.Node, pid int) {
 // maxChanges creates as many copies of x as fit in one commit. Their names are zero-padded
 // numbers, starting at from.
 func maxChanges(dir entry.ID, length, from int, x entry.Entry) (all []entry.Change) {
-	for i := range meta.MaxChanges {
+	for i := range command.MaxChanges {
 		all = append(all, createChange(dir, fmt.Sprintf("%0*d", length, from+i), x))
 	}
 	return all
@@ -361,13 +361,13 @@ func maxChanges(dir entry.ID, length, from int, x entry.Entry) (all []entry.Chan
 // outcomes.
 func (e *attacker) nextCommit(changes []entry.Change) []byte {
 	e.t.Helper()
-	return e.nextProposal(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: changes})
+	return e.nextProposal(command.CommitCmd{Folder: e.folder, Origin: command.OriginEdit, Changes: changes})
 }
 
 // nextProposal is like nextCommit but takes any folder command.
-func (e *attacker) nextProposal(c meta.Command) []byte {
+func (e *attacker) nextProposal(c command.Command) []byte {
 	e.t.Helper()
-	body, err := meta.EncodeCommand(c)
+	body, err := command.Encode(c)
 	must(e.t, err)
 	e.seq++
 	return append(e.envelope(e.folder, e.seq), body.Marshal()...)
@@ -427,12 +427,12 @@ func TestHostileMaxSizeCommits(t *testing.T) {
 				}
 			}
 			e := newAttacker(t, ctx, a)
-			e.propose(meta.Session{})
+			e.propose(command.Session{})
 			dir := e.mkdirAll(ctx, shape.dir).ID
 			var changes []entry.Change
 			for _, x := range []entry.Entry{file, link} {
 				for i := range shape.commits {
-					changes = maxChanges(dir, shape.length, i*meta.MaxChanges, x)
+					changes = maxChanges(dir, shape.length, i*command.MaxChanges, x)
 					e.commit(ctx, changes...)
 				}
 				check("created each " + x.Kind.String())
@@ -483,7 +483,7 @@ func TestHostileAmplification(t *testing.T) {
 		},
 		"giant names": func(ctx context.Context, e *attacker) {
 			for range 10 {
-				e.proposeUntil(ctx, e.nextProposal(meta.TagCmd{Folder: e.folder, Name: strings.Repeat("\x00", meta.MaxCommand-100)}), rejectedKey)
+				e.proposeUntil(ctx, e.nextProposal(command.TagCmd{Folder: e.folder, Name: strings.Repeat("\x00", command.MaxCommand-100)}), rejectedKey)
 			}
 			e.mkdirAll(ctx, "new")
 		},
@@ -499,7 +499,7 @@ func TestHostileAmplification(t *testing.T) {
 			waitSynced(t, ctx, c, a)
 			pids := [2]int{a.PID(), b.PID()}
 			e := newAttacker(t, ctx, a)
-			e.propose(meta.Session{})
+			e.propose(command.Session{})
 			attack(ctx, e)
 			exchangeFiles(t, ctx, a, b, 10)
 			waitIdle(t, ctx, c)

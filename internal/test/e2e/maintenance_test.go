@@ -54,9 +54,9 @@ type taskRun struct {
 	verify func() error
 }
 
-// command returns a function that runs a lockstep command on n and converts its exit code to an
+// commandOn returns a function that runs a lockstep command on n and converts its exit code to an
 // error.
-func command(n *harness.Node, args ...string) func(context.Context) error {
+func commandOn(n *harness.Node, args ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		res, err := n.Run(ctx, args...)
 		switch {
@@ -165,7 +165,7 @@ func prepareRepair(ctx context.Context, m *maintenanceTest, r *rand.Rand, n *har
 func prepareRestore(ctx context.Context, m *maintenanceTest, r *rand.Rand, n *harness.Node) taskRun {
 	all := m.revisions(ctx, m.other(n), false)
 	rev, to := all[r.IntN(len(all))], filepath.Join(m.dir, "restored")
-	return taskRun{command(n, "restore", fmt.Sprintf("%s@%d", folderName, rev), "--to", to), m.dir, func() error {
+	return taskRun{commandOn(n, "restore", fmt.Sprintf("%s@%d", folderName, rev), "--to", to), m.dir, func() error {
 		got, err := harness.Snapshot(to)
 		for path := range got {
 			if strings.HasPrefix(path, ".lockstep-restore-") {
@@ -181,8 +181,8 @@ func prepareRestore(ctx context.Context, m *maintenanceTest, r *rand.Rand, n *ha
 
 func prepareBackup(ctx context.Context, m *maintenanceTest, _ *rand.Rand, n *harness.Node) taskRun {
 	file := filepath.Join(m.dir, "backup")
-	return taskRun{command(n, "backup", file, "--force"), filepath.Join(n.Home, "backing-up"), func() error {
-		return command(m.spare, "restore-backup", "--dry-run", file)(ctx)
+	return taskRun{commandOn(n, "backup", file, "--force"), filepath.Join(n.Home, "backing-up"), func() error {
+		return commandOn(m.spare, "restore-backup", "--dry-run", file)(ctx)
 	}}
 }
 
@@ -200,7 +200,7 @@ func prepareRestoreBackup(ctx context.Context, m *maintenanceTest, _ *rand.Rand,
 		if _, err := os.Lstat(filepath.Join(s.Home, "node.json")); err == nil {
 			return nil // The killed attempt had already finished.
 		}
-		return command(s, "restore-backup", file, "--i-know-the-others-are-gone", "--listen", "127.0.0.1:0")(ctx)
+		return commandOn(s, "restore-backup", file, "--i-know-the-others-are-gone", "--listen", "127.0.0.1:0")(ctx)
 	}, filepath.Join(s.Home, "restoring"), func() error {
 		defer m.c.Heal()
 		must(m.t, s.Start(ctx))
@@ -289,7 +289,7 @@ func (m *maintenanceTest) checkIsolated(ctx context.Context, n *harness.Node, re
 	err := m.check(ctx, n, revisions)
 	n.Heal()
 	return errors.Join(err, harness.Until(ctx, "the leader to answer "+n.Name+" again", func() error {
-		return command(n, "wait", folderName, "--linearizable")(ctx)
+		return commandOn(n, "wait", folderName, "--linearizable")(ctx)
 	}))
 }
 

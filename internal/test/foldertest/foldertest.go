@@ -26,6 +26,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
 )
@@ -55,7 +56,7 @@ type Folder struct {
 	// BeforePlan, if set, is called once, when the next round of files has been read.
 	BeforePlan func()
 	// Commits lists what the folder has committed, oldest first.
-	Commits []meta.CommitCmd
+	Commits []command.CommitCmd
 
 	t       *testing.T
 	history *historytest.Fixture
@@ -111,7 +112,7 @@ var initCodecs = sync.OnceValue(func() error {
 	if _, err := chunks.Decode(chunks.Chunk, chunks.Sum(chunks.Chunk, text), packed, true, len(text), nil); err != nil {
 		return err
 	}
-	body, err := meta.EncodeCommand(meta.FolderCmd{Op: meta.FolderCreate, Name: string(text)})
+	body, err := command.Encode(command.FolderCmd{Op: command.FolderCreate, Name: string(text)})
 	if err != nil {
 		return err
 	}
@@ -251,7 +252,7 @@ func (f *Folder) planIfDue() error {
 func (f *Folder) State(view *meta.View) (state reconcile.State, treeErr func() error) {
 	ws := f.Workspace
 	synced := ws.Local.Tree(ws.ID)
-	remote := view.Entries(ws.ID)
+	remote := view.In(ws.ID).Entries()
 	state = reconcile.State{
 		Synced:       synced,
 		Remote:       remote,
@@ -259,7 +260,7 @@ func (f *Folder) State(view *meta.View) (state reconcile.State, treeErr func() e
 		NewID:        f.newID,
 		Now:          time.Now().UnixNano(),
 		Started:      f.started.UnixNano(),
-		Limit:        meta.MaxChanges,
+		Limit:        command.MaxChanges,
 		Capabilities: ws.Capabilities(),
 		Policy:       f.policy,
 	}

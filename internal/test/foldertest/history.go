@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -29,14 +30,14 @@ func (f *Folder) CommitQueue() {
 	for _, it := range queue {
 		cmd, err := propose.Decode(it.Body)
 		f.Must(err)
-		f.commit(cmd.(meta.CommitCmd))
+		f.commit(cmd.(command.CommitCmd))
 		b := ws.Local.NewBatch()
 		b.Dequeue(ws.ID, it.Sequence)
 		f.Must(b.Commit(false))
 	}
 }
 
-func (f *Folder) commit(cmd meta.CommitCmd) {
+func (f *Folder) commit(cmd command.CommitCmd) {
 	f.t.Helper()
 	cmd.Acked = 0 // The history numbers the commands itself.
 	before := f.Workspace.Machine.View()
@@ -48,8 +49,8 @@ func (f *Folder) commit(cmd meta.CommitCmd) {
 
 	var changes []string
 	for _, c := range cmd.Changes {
-		from := before.Entries(cmd.Folder).Path(c.ID)
-		to := after.Entries(cmd.Folder).Path(c.ID)
+		from := before.In(cmd.Folder).Entries().Path(c.ID)
+		to := after.In(cmd.Folder).Entries().Path(c.ID)
 		switch {
 		case entry.OnlyDirTime(c.Old, c.New):
 		case !c.New.Exists():
@@ -87,7 +88,7 @@ func (f *Folder) Given(script string) {
 }
 
 // ReplaceHistory gives the stopped folder a new history that consists of the given commits, and returns it.
-func (f *Folder) ReplaceHistory(commits []meta.CommitCmd) *historytest.Fixture {
+func (f *Folder) ReplaceHistory(commits []command.CommitCmd) *historytest.Fixture {
 	f.history = historytest.New(f.t)
 	f.Workspace.Machine = f.history.Machine
 	for _, cmd := range commits {
@@ -101,10 +102,10 @@ func (f *Folder) Head() string {
 	f.t.Helper()
 	view := f.Workspace.Machine.View()
 	defer view.Close()
-	head, err := view.Head(f.Workspace.ID)
+	head, err := view.In(f.Workspace.ID).Head()
 	f.Must(err)
 	var words []string
-	f.Must(view.Tree(f.Workspace.ID, "", head.Revision, func(v meta.Version) error {
+	f.Must(view.In(f.Workspace.ID).Tree("", head.Revision, func(v meta.Version) error {
 		words = append(words, f.word(v.Path, v.Entry))
 		return nil
 	}))

@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Key returns the key and the ID of a made-up machine. The same name gives the same key.
@@ -16,7 +16,7 @@ func Key(name string) (ed25519.PrivateKey, id.Node) {
 }
 
 // SignedBy returns c as the machine with the given name would hand it to a peer; see Key.
-func SignedBy(name string, c meta.CommitCmd) meta.CommitCmd {
+func SignedBy(name string, c command.CommitCmd) command.CommitCmd {
 	key, _ := Key(name)
 	c.Portable = true
 	c.AuthorName = name
@@ -24,9 +24,9 @@ func SignedBy(name string, c meta.CommitCmd) meta.CommitCmd {
 }
 
 // Enqueue adds c to the local queue, under a sequence number that must not have been applied.
-func (f *Fixture) Enqueue(sequence id.Sequence, c meta.CommitCmd) {
+func (f *Fixture) Enqueue(sequence id.Sequence, c command.CommitCmd) {
 	f.T.Helper()
-	body, err := meta.EncodeCommand(c)
+	body, err := command.Encode(c)
 	if err != nil {
 		f.T.Fatal(err)
 	}

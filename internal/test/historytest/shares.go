@@ -3,10 +3,11 @@ package historytest
 import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // DoInCluster applies c as the next command in the cluster lane.
-func (f *Fixture) DoInCluster(c meta.Command) meta.Outcome {
+func (f *Fixture) DoInCluster(c command.Command) meta.Outcome {
 	f.T.Helper()
 	v := f.Machine.View()
 	defer v.Close()
@@ -19,12 +20,12 @@ func (f *Fixture) DoInCluster(c meta.Command) meta.Outcome {
 
 // AddGuest shares the folder with a writer who has the given name, and that name's Key. It returns
 // an empty save by that guest.
-func (f *Fixture) AddGuest(name string) meta.GuestCommitCmd {
+func (f *Fixture) AddGuest(name string) command.GuestCommitCmd {
 	f.T.Helper()
 	invitation := id.Sum([]byte(name))
-	share := meta.ShareID(invitation[:])
+	share := command.ShareID(invitation[:])
 	_, guest := Key(name)
-	f.DoInCluster(meta.ShareCmd{Op: meta.ShareAdd, ID: share, Folder: f.Folder, Name: name, Invitation: invitation, Write: true})
-	f.DoInCluster(meta.ShareCmd{Op: meta.ShareAccept, Invitation: invitation, Guest: guest})
-	return meta.GuestCommitCmd{Share: share, Guest: guest}
+	f.DoInCluster(command.ShareCmd{Op: command.ShareAdd, ID: share, Folder: f.Folder, Name: name, Invitation: invitation, Write: true})
+	f.DoInCluster(command.ShareCmd{Op: command.ShareAccept, Invitation: invitation, Guest: guest})
+	return command.GuestCommitCmd{Share: share, Guest: guest}
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -84,7 +85,7 @@ type node struct {
 	noLeader atomic.Bool
 
 	// refuse, if set, selects commits that the cluster refuses. It is called with cluster.mu held.
-	refuse func(meta.CommitCmd) bool
+	refuse func(command.CommitCmd) bool
 
 	engine  *folder.Engine // nil while the node is stopped
 	drive   nodeDrive
@@ -104,16 +105,16 @@ func (c *cluster) open() {
 
 // found creates the cluster and its folder.
 func (c *cluster) found(options map[string]string) {
-	admin := meta.NodeRecord{ID: id.Node{1}, Name: "admin", Address: "admin:1"}
-	c.administer(meta.ClusterCmd{ID: id.Cluster{1}, First: admin})
-	c.administer(meta.Session{})
-	c.administer(meta.FolderCmd{Op: meta.FolderCreate, ID: folderID, Name: "docs", Options: options})
+	admin := command.NodeRecord{ID: id.Node{1}, Name: "admin", Address: "admin:1"}
+	c.administer(command.ClusterCmd{ID: id.Cluster{1}, First: admin})
+	c.administer(command.Session{})
+	c.administer(command.FolderCmd{Op: command.FolderCreate, ID: folderID, Name: "docs", Options: options})
 }
 
 func (c *cluster) admit(self id.Node, name string) {
 	invite := id.Digest{name[0]}
-	c.administer(meta.InviteCmd{Op: meta.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
-	c.administer(meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: self, Name: name}})
+	c.administer(command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
+	c.administer(command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: self, Name: name}})
 }
 
 func (c *cluster) close() {
@@ -144,27 +145,27 @@ func (c *cluster) newMachine() *meta.Machine {
 	return value(meta.NewMachine(fixedStore{db}, nil))
 }
 
-func (c *cluster) administer(cmd meta.Command) {
+func (c *cluster) administer(cmd command.Command) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	accepted(c.commitAsAdmin(cmd))
 }
 
 // commitAsAdmin is like commit for a command in the cluster lane.
-func (c *cluster) commitAsAdmin(cmd meta.Command) meta.Outcome {
+func (c *cluster) commitAsAdmin(cmd command.Command) meta.Outcome {
 	switch cmd.(type) {
-	case meta.ClusterCmd, meta.Session:
+	case command.ClusterCmd, command.Session:
 	default:
 		c.sequence++
 	}
 	env := meta.Envelope{Node: id.Node{1}, Session: id.Session{1}, Sequence: c.sequence}
-	return c.commit(env, value(meta.EncodeCommand(cmd)))
+	return c.commit(env, value(command.Encode(cmd)))
 }
 
 func accepted(out meta.Outcome) { require(out.Kind != meta.Refused, "refused: %s", out.Reason) }
 
 // commit appends a command to the log. The caller holds mu.
-func (c *cluster) commit(env meta.Envelope, body meta.Body) meta.Outcome {
+func (c *cluster) commit(env meta.Envelope, body command.Body) meta.Outcome {
 	for _, data := range value(meta.LogEntries(env, body, time.Now())) {
 		c.log = append(c.log, meta.IndexedEntry{Index: uint64(len(c.log) + 1), Data: data})
 		must(c.leader.Apply(uint64(len(c.log)), data))
@@ -235,7 +236,7 @@ func (c *cluster) running() []*node {
 func (c *cluster) head() meta.Commit {
 	v := c.leader.View()
 	defer v.Close()
-	return value(v.Head(folderID))
+	return value(v.In(folderID).Head())
 }
 
 // sync starts and reconnects the nodes in order, waits until they are idle, and checks that each disk
@@ -374,7 +375,7 @@ func (n *node) adopt(ctx context.Context, prefer string) {
 }
 
 // Propose implements propose.Sender.
-func (n *node) Propose(_ context.Context, env meta.Envelope, body meta.Body) (out meta.Outcome, err error) {
+func (n *node) Propose(_ context.Context, env meta.Envelope, body command.Body) (out meta.Outcome, err error) {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
 	if n.noLeader.Load() || n.link == unheard {
@@ -385,8 +386,8 @@ func (n *node) Propose(_ context.Context, env meta.Envelope, body meta.Body) (ou
 			out = n.guest.propose(env, body)
 			return
 		}
-		if commit, ok := value(body.Command()).(meta.CommitCmd); ok && n.refuse != nil && n.refuse(commit) {
-			body = value(meta.EncodeCommand(meta.CommitCmd{}))
+		if commit, ok := value(body.Command()).(command.CommitCmd); ok && n.refuse != nil && n.refuse(commit) {
+			body = value(command.Encode(command.CommitCmd{}))
 		}
 		out = n.cluster.commit(env, body)
 	})

@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/lockfile"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // command runs a command that names no node.
@@ -45,7 +46,7 @@ func (c *cluster) command(ctx context.Context, name string, args []string) {
 	case "exchange":
 		c.exchange(ctx, c.node(args[0]), c.node(args[1]))
 	case "option":
-		c.administer(meta.FolderCmd{Op: meta.FolderSet, ID: folderID, Options: map[string]string{args[0]: args[1]}})
+		c.administer(command.FolderCmd{Op: command.FolderSet, ID: folderID, Options: map[string]string{args[0]: args[1]}})
 	case "prune":
 		c.prune()
 	case "mark":
@@ -59,7 +60,7 @@ func (c *cluster) command(ctx context.Context, name string, args []string) {
 
 // prune drops all revisions but the head.
 func (c *cluster) prune() {
-	cmd := meta.PruneCmd{Folder: folderID, Drop: []meta.RevisionRange{{First: 1, Last: c.head().Revision}}}
+	cmd := command.PruneCmd{Folder: folderID, Drop: []command.RevisionRange{{First: 1, Last: c.head().Revision}}}
 	accepted(value(c.node("a").engine.Submit(c.t.Context(), cmd)))
 }
 
@@ -130,13 +131,13 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		must(err)
 	case "rollback":
 		to, scope := n.cluster.marked(args[0]), id.Path(strings.Join(args[1:], ""))
-		cmd := meta.RollbackCmd{Folder: folderID, Path: scope, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true}
+		cmd := command.RollbackCmd{Folder: folderID, Path: scope, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true}
 		accepted(value(n.engine.Submit(ctx, cmd)))
 	case "resolve":
 		open := n.cluster.openConflicts()
 		require(len(open) > 0, "no conflict is open")
-		keep := map[string]meta.Keep{"current": meta.KeepWinner, "other": meta.KeepLoser, "both": meta.KeepBoth}[arg]
-		cmd := meta.ResolveCmd{Folder: folderID, Conflict: open[0].Number, Keep: keep, Seen: n.cluster.head().Base()}
+		keep := map[string]command.Keep{"current": command.KeepWinner, "other": command.KeepLoser, "both": command.KeepBoth}[arg]
+		cmd := command.ResolveCmd{Folder: folderID, Conflict: open[0].Number, Keep: keep, Seen: n.cluster.head().Base()}
 		accepted(value(n.engine.Submit(ctx, cmd)))
 	default:
 		n.check(ctx, name, args)

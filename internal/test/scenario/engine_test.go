@@ -18,7 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/settle"
 )
@@ -27,7 +27,7 @@ import (
 func (n *node) refuseContent(text string, times int) {
 	sum := n.cluster.digest([]byte(text))
 	n.cluster.reconfigure(func() {
-		n.refuse = func(cmd meta.CommitCmd) bool {
+		n.refuse = func(cmd command.CommitCmd) bool {
 			if times == 0 || !slices.ContainsFunc(cmd.Changes, func(c entry.Change) bool { return c.New.Hash == sum }) {
 				return false
 			}
@@ -172,7 +172,7 @@ func TestMappedFile(t *testing.T) {
 func TestDeletionLargerThanOneCommit(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	withCluster(t, func(c *cluster) {
-		const files = meta.MaxChanges + 100
+		const files = command.MaxChanges + 100
 		a, ctx := c.node("a"), t.Context() // These steps can take longer than a line may.
 		c.run(fmt.Sprintf("a: stop; fill d %d; write f=1", files))
 		c.sync(ctx)

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // exchange lets two nodes meet without a leader. Each catches up with the other and takes its saves.
@@ -43,9 +44,9 @@ func (n *node) catchUp(peer *node) {
 }
 
 // saves returns the queued commits as the node hands them to a peer.
-func (n *node) saves() (commits []meta.CommitCmd) {
+func (n *node) saves() (commits []command.CommitCmd) {
 	must(n.options.Local.Queue(folderID, 1, func(it local.Item) error {
-		if commit, ok := value(propose.Decode(it.Body)).(meta.CommitCmd); ok && commit.Portable {
+		if commit, ok := value(propose.Decode(it.Body)).(command.CommitCmd); ok && commit.Portable {
 			commits = append(commits, commit.Signed(n.key))
 		}
 		return nil
@@ -79,7 +80,7 @@ func (c *cluster) nameOf(self id.Node) string {
 // authors returns the author of each revision after a mark, oldest first.
 func (c *cluster) authors(v *meta.View, mark string) (names []string) {
 	for r := c.marked(mark).Revision + 1; r <= c.head().Revision; r++ {
-		commit, _, err := v.Commit(folderID, r)
+		commit, _, err := v.In(folderID).Commit(r)
 		must(err)
 		names = append(names, c.nameOf(commit.Node))
 	}
@@ -148,9 +149,9 @@ func TestRefusedCarriedSaveIsDropped(t *testing.T) {
 				items = append(items, it)
 				return nil
 			}))
-			commit := value(propose.Decode(items[0].Body)).(meta.CommitCmd)
+			commit := value(propose.Decode(items[0].Body)).(command.CommitCmd)
 			commit.Message = "damaged"
-			items[0].Body = value(meta.EncodeCommand(commit)).Marshal()
+			items[0].Body = value(command.Encode(commit)).Marshal()
 			batch := b.options.Local.NewBatch()
 			for _, it := range items {
 				batch.Enqueue(it)
@@ -188,7 +189,7 @@ func TestSavesOfRemovedMachineWait(t *testing.T) {
 		a, b := c.node("a"), c.node("b")
 		saves := a.saves()
 		c.run("a: stop")
-		c.administer(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: a.options.Self}})
+		c.administer(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: a.options.Self}})
 		c.run("b: write g=B", "await head keeps B", "b: leaderless")
 		value(b.engine.Carry(t.Context(), saves))
 		b.awaitInstalled(t.Context())

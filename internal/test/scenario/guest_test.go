@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // guestName is the node that is a guest rather than a member.
@@ -39,8 +40,8 @@ func (c *cluster) invite(self id.Node) *guest {
 	g := &guest{owner: c, home: &cluster{t: c.t, leader: c.newMachine()}, reader: feed.NewReader(protocol.Cursor{})}
 	g.home.found(map[string]string{meta.OptionMirror: "yes"})
 	g.home.admit(self, guestName)
-	c.administer(meta.ShareCmd{Op: meta.ShareAdd, ID: meta.ShareID{1}, Folder: folderID, Name: guestName, Invitation: id.Digest{1}, Write: true})
-	c.administer(meta.ShareCmd{Op: meta.ShareAccept, Invitation: id.Digest{1}, Guest: self})
+	c.administer(command.ShareCmd{Op: command.ShareAdd, ID: command.ShareID{1}, Folder: folderID, Name: guestName, Invitation: id.Digest{1}, Write: true})
+	c.administer(command.ShareCmd{Op: command.ShareAccept, Invitation: id.Digest{1}, Guest: self})
 	g.trust(false)
 	return g
 }
@@ -49,7 +50,7 @@ func (c *cluster) invite(self id.Node) *guest {
 func (g *guest) trust(trusted bool) {
 	g.importer = feed.NewImporter(feed.ImporterOptions{
 		Machine: g.home.leader, Folder: folderID, Trusted: trusted,
-		Apply: func(_ context.Context, cmd meta.Command) (meta.Outcome, error) {
+		Apply: func(_ context.Context, cmd command.Command) (meta.Outcome, error) {
 			g.home.administer(cmd)
 			return meta.Outcome{}, nil
 		},
@@ -70,7 +71,7 @@ func (g *guest) allowsHooks() bool { return g.share.Load().AllowHooks }
 func (g *guest) follow() {
 	v := g.owner.leader.View()
 	defer v.Close()
-	share, _, err := v.Share(meta.ShareID{1})
+	share, _, err := v.Shares().Get(command.ShareID{1})
 	must(err)
 	g.share.Store(&share)
 	for items := value(g.reader.Next(v, share)); len(items) > 0; items = value(g.reader.Next(v, share)) {
@@ -82,13 +83,13 @@ func (g *guest) follow() {
 }
 
 // propose has the owner decide a save, and then adds it to the private log. The caller holds the owner's mu.
-func (g *guest) propose(env meta.Envelope, body meta.Body) meta.Outcome {
+func (g *guest) propose(env meta.Envelope, body command.Body) meta.Outcome {
 	v := g.home.leader.View()
 	defer v.Close()
-	save, _ := value(body.Command()).(meta.CommitCmd)
+	save, _ := value(body.Command()).(command.CommitCmd)
 	isNext := value(v.Lane(env.Node, env.Lane)).Last+1 == env.Sequence
 	if len(save.Changes) > 0 && isNext {
-		cmd := meta.GuestCommitCmd{Share: meta.ShareID{1}, Guest: env.Node, Save: save.ID(), Changes: save.Changes}
+		cmd := command.GuestCommitCmd{Share: command.ShareID{1}, Guest: env.Node, Save: save.ID(), Changes: save.Changes}
 		cmd.CheckNames = true
 		for _, c := range save.Changes {
 			cmd.Charge += meta.GuestChangeOverhead
@@ -98,7 +99,7 @@ func (g *guest) propose(env meta.Envelope, body meta.Body) meta.Outcome {
 		}
 		if g.owner.commitAsAdmin(cmd).Kind == meta.Refused {
 			g.refusals.Add(1)
-			g.home.administer(meta.MirrorCmd{Folder: folderID, Refused: save.ID()})
+			g.home.administer(command.MirrorCmd{Folder: folderID, Refused: save.ID()})
 		}
 	}
 	return g.home.commit(env, body)
@@ -112,12 +113,12 @@ func (n *node) guestCommand(name string, args []string) bool {
 		n.cluster.reconfigure(func() { n.guest.trust(trusted) })
 		n.options.Guest.Trusted = trusted
 	case "reader", "writer":
-		n.setRights(meta.ShareCmd{Set: meta.SetWrite, Write: name == "writer"})
+		n.setRights(command.ShareCmd{Set: command.SetWrite, Write: name == "writer"})
 	case "hooks":
-		n.setRights(meta.ShareCmd{Set: meta.SetAllowHooks, AllowHooks: true})
+		n.setRights(command.ShareCmd{Set: command.SetAllowHooks, AllowHooks: true})
 	case "room":
 		quota := n.guest.share.Load().Used + value(strconv.ParseInt(args[0], 10, 64))
-		n.setRights(meta.ShareCmd{Set: meta.SetQuota, Quota: quota})
+		n.setRights(command.ShareCmd{Set: command.SetQuota, Quota: quota})
 	case "refusals":
 		count := n.guest.refusals.Load()
 		require(slices.Contains(args, strconv.FormatInt(count, 10)), "the owner has refused %d saves", count)
@@ -133,9 +134,9 @@ func (n *node) guestCommand(name string, args []string) bool {
 	return true
 }
 
-func (n *node) setRights(cmd meta.ShareCmd) {
-	cmd.Op = meta.ShareSet
-	cmd.ID = meta.ShareID{1}
+func (n *node) setRights(cmd command.ShareCmd) {
+	cmd.Op = command.ShareSet
+	cmd.ID = command.ShareID{1}
 	n.cluster.administer(cmd)
 	if n.engine != nil {
 		n.engine.RightsChanged()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // churn occasionally starts a membership change, sets the message loss rate or slows chunk
@@ -103,7 +103,7 @@ func (s *scenario) finishMembershipChanges() {
 func (p *process) isMember(m *machine) bool {
 	v := p.machine.View()
 	defer v.Close()
-	_, ok, err := v.Node(m.id)
+	_, ok, err := v.Members().Get(m.id)
 	return ok && err == nil
 }
 
@@ -111,9 +111,9 @@ func (p *process) isMember(m *machine) bool {
 // because removing a node invalidates its invites.
 func (p *process) admit(ctx context.Context, m *machine) error {
 	secret := id.Digest(blake3.Sum256(slices.Concat(m.id[:], p.m.id[:])))
-	for _, c := range []meta.Command{
-		meta.InviteCmd{Op: meta.InviteAdd, Hash: secret, Expires: time.Now().Add(100 * year)},
-		meta.NodeCmd{Op: meta.NodeAdmit, Invite: secret, Record: meta.NodeRecord{ID: m.id, Name: m.name, Address: m.name}},
+	for _, c := range []command.Command{
+		command.InviteCmd{Op: command.InviteAdd, Hash: secret, Expires: time.Now().Add(100 * year)},
+		command.NodeCmd{Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: m.id, Name: m.name, Address: m.name}},
 	} {
 		if p.isMember(m) {
 			return nil
@@ -131,7 +131,7 @@ func (p *process) admit(ctx context.Context, m *machine) error {
 // removeMember demotes and then removes m, as the daemon does. It proposes the change even if
 // this node does not know m, since it may still be catching up after a power loss (seed 38248).
 func (p *process) removeMember(ctx context.Context, m *machine) error {
-	if _, err := p.propose.Do(ctx, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: m.id, Role: meta.RoleLearner}}); err != nil {
+	if _, err := p.propose.Do(ctx, command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: m.id, Role: command.RoleLearner}}); err != nil {
 		return err
 	}
 	for p.isVoter(m) {
@@ -141,7 +141,7 @@ func (p *process) removeMember(ctx context.Context, m *machine) error {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	_, err := p.propose.Do(ctx, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: m.id}})
+	_, err := p.propose.Do(ctx, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: m.id}})
 	if err == nil && p.isMember(m) {
 		err = errors.New("the membership change was refused")
 	}

@@ -82,7 +82,7 @@ func (w *world) failStuck(m *machine, what string, err error) {
 func (w *world) head() (head meta.Commit) {
 	for i, m := range w.machines {
 		v := m.running().machine.View()
-		h, err := v.Head(w.folder)
+		h, err := v.In(w.folder).Head()
 		w.must(errors.Join(err, v.Close()))
 		if i == 0 || h.Revision > head.Revision {
 			head = h
@@ -98,7 +98,7 @@ func (w *world) check(head meta.Commit) {
 	for _, m := range w.machines {
 		p := m.running()
 		v := p.machine.View()
-		h, err := v.Head(w.folder)
+		h, err := v.In(w.folder).Head()
 		w.must(errors.Join(err, v.Close()))
 		if h != head {
 			w.failf("history diverged: %s has head %+v, want %+v", m.name, h, head)
@@ -180,7 +180,7 @@ func (w *world) checkNoConflicts() {
 	w.t.Helper()
 	v := w.machines[0].running().machine.View()
 	defer v.Close()
-	w.must(v.Conflicts(w.folder, func(x meta.Conflict) error {
+	w.must(v.In(w.folder).Conflicts(func(x meta.Conflict) error {
 		w.failf("a single writer caused a conflict: %+v", x)
 		return nil
 	}))
@@ -209,7 +209,7 @@ func (w *world) contents(head meta.Commit) map[id.Digest]id.Revision {
 	v := w.machines[0].running().machine.View()
 	defer v.Close()
 	for r := id.Revision(1); r <= head.Revision; r++ {
-		w.must(v.Changes(w.folder, r, func(x meta.Version) error {
+		w.must(v.In(w.folder).Changes(r, func(x meta.Version) error {
 			for _, c := range []id.Digest{x.Entry.Hash, x.Lost.Hash} {
 				if out[c] == 0 {
 					out[c] = r
@@ -235,7 +235,7 @@ func (w *world) tree(head meta.Commit) map[string]string {
 	out := make(map[string]string)
 	v := w.machines[0].running().machine.View()
 	defer v.Close()
-	w.must(v.Tree(w.folder, "", head.Revision, func(x meta.Version) error {
+	w.must(v.In(w.folder).Tree("", head.Revision, func(x meta.Version) error {
 		e := x.Entry
 		switch e.Kind {
 		case entry.Dir:
@@ -301,20 +301,20 @@ func (w *world) checkHistory(head meta.Commit) {
 	conflicts := make(map[uint64]string) // keyed by log index, since a conflict need not create a revision
 	for _, m := range w.machines {
 		v := m.running().machine.View()
-		err := v.CheckChain(w.folder, 1, func(c meta.ChainCheck) error {
+		err := v.In(w.folder).CheckChain(1, func(c meta.ChainCheck) error {
 			if c.Fault != "" {
 				w.failf("broken hash chain: revision %d on %s: %s", c.Revision, m.name, c.Fault)
 			}
 			return nil
 		})
 		if w.last.Revision > 0 {
-			previous, _, cerr := v.Commit(w.folder, w.last.Revision)
+			previous, _, cerr := v.In(w.folder).Commit(w.last.Revision)
 			if err = errors.Join(err, cerr); previous != w.last {
 				w.failf("revision %d changed from %+v to %+v on %s", w.last.Revision, w.last, previous, m.name)
 			}
 		}
 		all := ""
-		err = errors.Join(err, v.Conflicts(w.folder, func(x meta.Conflict) error {
+		err = errors.Join(err, v.In(w.folder).Conflicts(func(x meta.Conflict) error {
 			all += fmt.Sprintf("%+v\n", x)
 			return nil
 		}))
@@ -363,7 +363,7 @@ func TestConflictAcrossPartition(t *testing.T) {
 		view := w.machines[0].running().machine.View()
 		defer view.Close()
 		var got []meta.Conflict
-		w.must(view.Conflicts(w.folder, func(x meta.Conflict) error {
+		w.must(view.In(w.folder).Conflicts(func(x meta.Conflict) error {
 			got = append(got, x)
 			return nil
 		}))

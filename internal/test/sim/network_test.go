@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -126,7 +127,7 @@ func (w *world) wakeAll() {
 var errNoLeader = errors.New("no leader is known")
 
 // Propose implements propose.Sender by forwarding to the leader.
-func (p *process) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (p *process) Propose(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
 	out, err := p.raft.Propose(ctx, env, body)
 	var notLeader *raftnode.NotLeaderError
 	if !errors.As(err, &notLeader) {

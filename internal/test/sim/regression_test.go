@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -62,7 +63,7 @@ func TestLateMessage(t *testing.T) {
 		w.must(u.write("a", "two"))
 		w.converge() // this commit proves that the new session has started
 		proc := m.running()
-		body, err := meta.EncodeCommand(meta.Session{})
+		body, err := command.Encode(command.Session{})
 		w.must(err)
 		out, err := m.running().Propose(context.Background(), meta.Envelope{Node: m.id, Session: previous.Session}, body)
 		w.must(err)
@@ -96,7 +97,7 @@ func TestLateProposal(t *testing.T) {
 		m.start()
 		w.must(u.write("a", "two"))
 		w.converge() // this commit proves that the new session has started
-		body, err := meta.EncodeCommand(meta.CommitCmd{Folder: w.folder, Origin: meta.OriginEdit, Changes: []entry.Change{
+		body, err := command.Encode(command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: []entry.Change{
 			{ID: entry.ID{1}, Version: entry.VersionID{1}, New: entry.Entry{Kind: entry.Dir, Location: entry.Location{Name: "late"}}},
 		}})
 		w.must(err)

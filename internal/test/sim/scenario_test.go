@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // scenario generates user actions and faults from a seed. Its random choices must not depend on
@@ -215,12 +215,12 @@ func (s *scenario) rollback(m *machine) {
 	}
 	v := p.machine.View()
 	defer v.Close()
-	head, err := v.Head(s.w.folder)
+	head, err := v.In(s.w.folder).Head()
 	s.w.must(err)
 	if int(head.Revision) <= back {
 		return
 	}
-	to, _, err := v.Commit(s.w.folder, head.Revision-id.Revision(back))
+	to, _, err := v.In(s.w.folder).Commit(head.Revision - id.Revision(back))
 	s.w.must(err)
 	s.w.logf("%s rolls back to revision %d", m.name, to.Revision)
 	s.w.hadRollback = true
@@ -229,7 +229,7 @@ func (s *scenario) rollback(m *machine) {
 		defer p.tasks.Done()
 		ctx, cancel := context.WithTimeout(p.ctx, time.Minute)
 		defer cancel()
-		out, err := p.engine.Submit(ctx, meta.RollbackCmd{Folder: s.w.folder, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true})
+		out, err := p.engine.Submit(ctx, command.RollbackCmd{Folder: s.w.folder, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true})
 		if err == nil && out.Revision > 0 {
 			s.w.mu.Lock()
 			s.w.rollbacks = append(s.w.rollbacks, rollbackResult{to.Revision, out.Revision})

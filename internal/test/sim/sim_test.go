@@ -14,7 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // envUint returns the value of an environment variable, or fallback if it is unset.
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	text := []byte(strings.Repeat("a text that shrinks, ", 100))
 	packed, _ := chunks.Compress(text)
 	_, err := chunks.Decode(chunks.Chunk, chunks.Sum(chunks.Chunk, text), packed, true, len(text), nil)
-	body, berr := meta.EncodeCommand(meta.FolderCmd{Op: meta.FolderCreate, Name: string(text)})
+	body, berr := command.Encode(command.FolderCmd{Op: command.FolderCreate, Name: string(text)})
 	_, cerr := body.Command()
 	if err := errors.Join(err, berr, cerr); err != nil {
 		panic(err)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // timeFormat is the layout of timestamps in the trace.
@@ -147,14 +148,14 @@ func (p *process) history() string {
 	var b strings.Builder
 	v := p.machine.View()
 	defer v.Close()
-	head, err := v.Head(p.m.w.folder)
+	head, err := v.In(p.m.w.folder).Head()
 	for r := id.Revision(1); err == nil && r <= head.Revision; r++ {
 		var c meta.Commit
-		if c, _, err = v.Commit(p.m.w.folder, r); err != nil {
+		if c, _, err = v.In(p.m.w.folder).Commit(r); err != nil {
 			break
 		}
 		fmt.Fprintf(&b, "r%d %s by %s, sequence %d:\n", r, c.Time.UTC().Format(timeFormat), p.m.w.name(c.Node), c.Sequence)
-		err = v.Changes(p.m.w.folder, r, func(x meta.Version) error {
+		err = v.In(p.m.w.folder).Changes(r, func(x meta.Version) error {
 			fmt.Fprintf(&b, "  %s: %v %s", x.Path, x.Entry.Kind, x.Entry.Hash.Short())
 			if x.From != "" {
 				fmt.Fprintf(&b, " from %s", x.From)
@@ -177,21 +178,21 @@ func (w *world) bootstrap(n int) {
 	first := w.machines[0]
 	first.start()
 	w.eventually("the cluster is created", func() error {
-		body, err := meta.EncodeCommand(meta.ClusterCmd{ID: id.Cluster{0xcc}, First: meta.NodeRecord{ID: first.id, Name: first.name, Address: first.name}})
+		body, err := command.Encode(command.ClusterCmd{ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: first.id, Name: first.name, Address: first.name}})
 		if err != nil {
 			return err
 		}
 		_, err = first.running().raft.Propose(context.Background(), meta.Envelope{Node: first.id}, body)
 		return err
 	})
-	w.commit(meta.FolderCmd{Op: meta.FolderCreate, ID: w.folder, Name: "docs"})
+	w.commit(command.FolderCmd{Op: command.FolderCreate, ID: w.folder, Name: "docs"})
 	for _, m := range w.machines[1:] {
 		w.join(m)
 	}
 }
 
 // commit commits a cluster command through the first machine.
-func (w *world) commit(cmd meta.Command) {
+func (w *world) commit(cmd command.Command) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	out, err := w.machines[0].running().propose.Do(ctx, cmd)
@@ -203,8 +204,8 @@ func (w *world) commit(cmd meta.Command) {
 
 func (w *world) join(m *machine) {
 	secret := id.Digest(m.id)
-	w.commit(meta.InviteCmd{Op: meta.InviteAdd, Hash: secret, Expires: time.Now().Add(100 * year)})
-	w.commit(meta.NodeCmd{Op: meta.NodeAdmit, Invite: secret, Record: meta.NodeRecord{ID: m.id, Name: m.name, Address: m.name}})
+	w.commit(command.InviteCmd{Op: command.InviteAdd, Hash: secret, Expires: time.Now().Add(100 * year)})
+	w.commit(command.NodeCmd{Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: m.id, Name: m.name, Address: m.name}})
 	m.start()
 }
 
@@ -212,14 +213,14 @@ func (w *world) join(m *machine) {
 func (w *world) remove(m *machine) {
 	w.logf("%s is removed", m.name)
 	w.hadRemoval = true
-	w.commit(meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: m.id, Role: meta.RoleLearner}})
+	w.commit(command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: m.id, Role: command.RoleLearner}})
 	w.eventually("the vote of "+m.name+" has moved", func() error {
 		if w.machines[0].running().isVoter(m) {
 			return errors.New("still a voter")
 		}
 		return nil
 	})
-	w.commit(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: m.id}})
+	w.commit(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: m.id}})
 	m.shutdown()
 	w.forget(m)
 	if len(w.users) == 0 {

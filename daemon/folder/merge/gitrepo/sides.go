@@ -58,7 +58,7 @@ func MergeMounted(m *meta.Machine, self id.Node, f id.Folder, dir entry.ID, base
 	[]entry.Change, error,
 ) {
 	v := m.View()
-	t := v.Entries(f)
+	t := v.In(f).Entries()
 	s, err := readSides(v, t, writer{node: self, folder: f, isMount: true}, repository{ID: dir, Base: base})
 	err = errors.Join(err, t.Err())
 	v.Close() // Reading content may take long.
@@ -72,7 +72,7 @@ func MergeMounted(m *meta.Machine, self id.Node, f id.Folder, dir entry.ID, base
 func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 	v := ws.Machine.View()
 	defer v.Close()
-	t, synced := v.Entries(ws.ID), ws.Local.Tree(ws.ID)
+	t, synced := v.In(ws.ID).Entries(), ws.Local.Tree(ws.ID)
 	defer func() {
 		if err == nil {
 			err = errors.Join(t.Err(), synced.Err())
@@ -100,7 +100,7 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 // readSides returns nil unless w has changed r concurrently with others. t is the folder's tree in v.
 // It leaves the tree of our side empty, unless w is a mount.
 func readSides(v *meta.View, t *history.Tree, w writer, r repository) (*sides, error) {
-	head, err := v.Head(w.folder)
+	head, err := v.In(w.folder).Head()
 	if err != nil || !t.Head(r.ID).IsLive() {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func readSides(v *meta.View, t *history.Tree, w writer, r repository) (*sides, e
 	}
 	authors := map[id.Revision]id.Node{}
 	own := map[id.Revision]bool{}
-	err = v.Commits(w.folder, head.Revision, r.Base+1, func(c meta.Commit) error {
+	err = v.In(w.folder).Commits(head.Revision, r.Base+1, func(c meta.Commit) error {
 		authors[c.Revision] = c.Node
 		if w.made(c) {
 			own[c.Revision] = true

@@ -228,11 +228,11 @@ func (w *storeWait) locate(n uint64, file trackedFile) (id.Path, entry.ID, error
 func (w *storeWait) needsStoring(e entry.ID, content entry.Content) (bool, error) {
 	v := w.ws.Machine.View()
 	defer v.Close()
-	replication, err := v.Replication(w.ws.ID)
+	replication, err := v.Keepers(w.ws.ID).Replication()
 	if err != nil {
 		return false, err
 	}
-	tree := v.Entries(w.ws.ID)
+	tree := v.In(w.ws.ID).Entries()
 	needed := false
 	for x := range tree.Records(e, w.rev) { // Renames and changes of attributes repeat the content.
 		hasContent := x.IsLive() || x.State == entry.Hidden

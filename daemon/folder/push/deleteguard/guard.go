@@ -20,7 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -152,16 +152,16 @@ func (g *Guard) isTemporary(r local.Row, start time.Time) bool {
 func (g *Guard) isOwn(e entry.ID) bool {
 	v := g.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(g.ws.ID)
+	remote := v.In(g.ws.ID).Entries()
 	revision := remote.Revision(e)
 	if revision == 0 { // It is still queued.
 		return remote.Err() == nil
 	}
-	c, _, err := v.Commit(g.ws.ID, revision)
-	if err != nil || c.Origin != meta.OriginEdit {
+	c, _, err := v.In(g.ws.ID).Commit(revision)
+	if err != nil || c.Origin != command.OriginEdit {
 		return false
 	}
-	own, err := v.SameNode(g.ws.Self, c.Node)
+	own, err := v.Members().SameNode(g.ws.Self, c.Node)
 	return err == nil && own
 }
 

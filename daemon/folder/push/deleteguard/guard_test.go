@@ -79,7 +79,7 @@ func (f folder) commit(format string, n int) (paths []id.Path) {
 	}
 	v := f.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(f.ws.ID)
+	remote := v.In(f.ws.ID).Entries()
 	for _, p := range paths {
 		e, _ := remote.Child(entry.Location{Name: p.Base()})
 		f.write(p, p.Base())

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // TrackAppended starts to track the saves that propose.Proposer.Append has added to the lane. They count as
@@ -23,7 +23,7 @@ func (o *Outbox) TrackAppended() error {
 
 // trackRest tracks the stored proposals that follow those which the outbox knows.
 func (o *Outbox) trackRest(queuedAt time.Time) error {
-	return o.stored(o.tracked+1, func(sequence id.Sequence, hash id.Digest, cmd meta.Command) error {
+	return o.stored(o.tracked+1, func(sequence id.Sequence, hash id.Digest, cmd command.Command) error {
 		o.track(&proposal{sequence: sequence, hash: hash, queuedAt: queuedAt}, cmd)
 		return nil
 	})

@@ -10,11 +10,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Backlog counts the queued saves that are not known to be in history. A save is a commit for which
-// meta.Edits is not empty.
+// command.Edits is not empty.
 type Backlog struct {
 	Own, Carried int
 	// Changes is the number of changes in all of them.
@@ -55,7 +56,7 @@ func (o *Outbox) Authors() []id.Node {
 }
 
 // Has reports whether a save is queued.
-func (o *Outbox) Has(c meta.CommitID) bool { return o.commits[c] != nil }
+func (o *Outbox) Has(c command.CommitID) bool { return o.commits[c] != nil }
 
 // Newest returns the sequence number of the last proposal, or 0 if the queue is empty.
 func (o *Outbox) Newest() id.Sequence {
@@ -76,8 +77,8 @@ func (o *Outbox) find(s id.Sequence) *proposal {
 
 // Saves calls fn for each queued save after a sequence number, in order, until fn fails.
 func (o *Outbox) Saves(after id.Sequence, fn func(meta.QueuedCommit) error) error {
-	return o.stored(after+1, func(sequence id.Sequence, _ id.Digest, cmd meta.Command) error {
-		commit, isCommit := cmd.(meta.CommitCmd)
+	return o.stored(after+1, func(sequence id.Sequence, _ id.Digest, cmd command.Command) error {
+		commit, isCommit := cmd.(command.CommitCmd)
 		p := o.find(sequence)
 		if !isCommit || p == nil || len(p.changes) == 0 {
 			return nil
@@ -105,7 +106,7 @@ func (o *Outbox) HasInherited() bool {
 func (o *Outbox) WasOvertaken(v *meta.View) (bool, error) {
 	for _, p := range o.proposals {
 		if !p.commit.IsZero() {
-			return v.HasCommit(o.ws.ID, p.commit)
+			return v.In(o.ws.ID).HasCommit(p.commit)
 		}
 	}
 	return false, nil
@@ -155,7 +156,7 @@ func (o *Outbox) untrackInstalled(b *local.Batch, p *proposal) error {
 	}
 	synced := o.ws.Local.Tree(o.ws.ID)
 	paths := reconcile.SyncedPaths(synced)
-	for i, c := range meta.Edits(cmd) {
+	for i, c := range command.Edits(cmd) {
 		p.changes[i].Refused = true
 		row := synced.Get(c.ID)
 		hasNewContent := c.New.Content != c.Old.Content && row.Content == c.New.Content

@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -37,7 +38,7 @@ type Outbox struct {
 	// dirTimes has the newest proposal that sets only a directory's time. Nothing waits for those.
 	dirTimes map[entry.ID]*proposal
 	// commits has the saves by their IDs.
-	commits map[meta.CommitID]*proposal
+	commits map[command.CommitID]*proposal
 
 	// The totals leave out what is known to be in history. authors counts the carried saves by author.
 	backlog                  Backlog
@@ -62,7 +63,7 @@ type proposal struct {
 	changes  []Change
 	waiters  []chan<- meta.Outcome
 	// commit is zero unless other nodes can carry it, and author is zero unless this node does.
-	commit meta.CommitID
+	commit command.CommitID
 	author id.Node
 	// inHistory is described at MarkInHistory.
 	inHistory bool
@@ -106,17 +107,17 @@ func (c Change) Became(head entry.Version) bool { return c.recorded == fingerpri
 func New(ws *workspace.Workspace, lane *propose.Lane) *Outbox {
 	return &Outbox{
 		ws: ws, lane: lane, entries: map[entry.ID]queued{}, dirTimes: map[entry.ID]*proposal{},
-		commits: map[meta.CommitID]*proposal{}, authors: map[id.Node]int{},
+		commits: map[command.CommitID]*proposal{}, authors: map[id.Node]int{},
 	}
 }
 
 // Load reads the proposals that an earlier run left in the queue.
 func (o *Outbox) Load() error { return o.trackRest(time.Time{}) }
 
-func (o *Outbox) stored(from id.Sequence, fn func(id.Sequence, id.Digest, meta.Command) error) error {
+func (o *Outbox) stored(from id.Sequence, fn func(id.Sequence, id.Digest, command.Command) error) error {
 	return o.ws.Local.Queue(o.ws.ID, from, func(it local.Item) error {
-		var cmd meta.Command
-		body, err := meta.UnmarshalBody(it.Body)
+		var cmd command.Command
+		body, err := command.UnmarshalBody(it.Body)
 		if err == nil {
 			cmd, err = body.Command()
 		}
@@ -128,9 +129,9 @@ func (o *Outbox) stored(from id.Sequence, fn func(id.Sequence, id.Digest, meta.C
 }
 
 // read returns the command of a proposal.
-func (o *Outbox) read(p *proposal) (cmd meta.Command, err error) {
+func (o *Outbox) read(p *proposal) (cmd command.Command, err error) {
 	errFound := errors.New("found")
-	err = o.stored(p.sequence, func(_ id.Sequence, _ id.Digest, first meta.Command) error {
+	err = o.stored(p.sequence, func(_ id.Sequence, _ id.Digest, first command.Command) error {
 		cmd = first
 		return errFound
 	})
@@ -140,13 +141,13 @@ func (o *Outbox) read(p *proposal) (cmd meta.Command, err error) {
 	return nil, err
 }
 
-func (o *Outbox) track(p *proposal, cmd meta.Command) {
-	if commit, ok := cmd.(meta.CommitCmd); ok && commit.Portable {
+func (o *Outbox) track(p *proposal, cmd command.Command) {
+	if commit, ok := cmd.(command.CommitCmd); ok && commit.Portable {
 		p.commit = commit.ID()
 		p.author = commit.Author
 		o.commits[p.commit] = p
 	}
-	edits := meta.Edits(cmd)
+	edits := command.Edits(cmd)
 	p.changes = make([]Change, len(edits))
 	for i, c := range edits {
 		p.changes[i] = Change{ID: c.ID, Carried: p.isCarried()}
@@ -176,15 +177,15 @@ func (o *Outbox) track(p *proposal, cmd meta.Command) {
 }
 
 // Add commits b and queues cmd atomically. Both are durable before cmd is sent.
-func (o *Outbox) Add(b *local.Batch, cmd meta.Command) (id.Sequence, error) {
+func (o *Outbox) Add(b *local.Batch, cmd command.Command) (id.Sequence, error) {
 	tx := o.lane.Begin()
 	defer tx.Abort()
 	if err := o.TrackAppended(); err != nil {
 		b.Discard()
 		return 0, err
 	}
-	if commit, ok := cmd.(meta.CommitCmd); ok {
-		commit.Portable = len(meta.Edits(commit)) > 0
+	if commit, ok := cmd.(command.CommitCmd); ok {
+		commit.Portable = len(command.Edits(commit)) > 0
 		commit.Acked = tx.Sequence() - 1
 		if len(o.proposals) > 0 {
 			commit.Acked = o.proposals[0].sequence - 1
@@ -218,7 +219,7 @@ func (o *Outbox) Record(updates []reconcile.Update, changes []entry.Change, mess
 		b.Discard()
 		return err
 	}
-	cmd := meta.CommitCmd{Folder: o.ws.ID, Origin: meta.OriginEdit, Message: message, Changes: changes, KeepLastEdit: true}
+	cmd := command.CommitCmd{Folder: o.ws.ID, Origin: command.OriginEdit, Message: message, Changes: changes, KeepLastEdit: true}
 	if _, err := o.Add(b, cmd); err != nil {
 		return err
 	}
@@ -349,7 +350,7 @@ func (o *Outbox) retry(refusal string) error {
 	defer o.lane.HoldAppends()()
 	o.lane.InvalidateQueued()
 	refused := o.proposals[0]
-	return o.stored(1, func(sequence id.Sequence, _ id.Digest, cmd meta.Command) error {
+	return o.stored(1, func(sequence id.Sequence, _ id.Digest, cmd command.Command) error {
 		old := o.find(sequence)
 		if old == nil || len(old.changes) == 0 {
 			return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -89,7 +89,7 @@ func (o *Outbox) replacedVersions(f vfs.FS, saves []*proposal) ([]queuedVersion,
 		if err != nil {
 			return nil, err
 		}
-		changes := meta.Edits(cmd)
+		changes := command.Edits(cmd)
 		for _, c := range changes {
 			if row := synced.Get(c.ID); row.Kind == entry.File && isAsRecorded(f, paths.Of(row.Location), row) {
 				safe[row.Hash] = true

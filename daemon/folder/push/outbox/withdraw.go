@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -62,11 +63,11 @@ func (o *Outbox) withdraw() error {
 		if err != nil {
 			return err
 		}
-		if err := o.undo(meta.Edits(cmd)); err != nil {
+		if err := o.undo(command.Edits(cmd)); err != nil {
 			return err
 		}
 	}
-	nothing, err := meta.EncodeCommand(meta.CommitCmd{})
+	nothing, err := command.Encode(command.CommitCmd{})
 	if err != nil {
 		return err
 	}
@@ -76,7 +77,7 @@ func (o *Outbox) withdraw() error {
 		o.count(p, -1)
 		o.disown(p)
 		delete(o.commits, p.commit)
-		p.commit = meta.CommitID{}
+		p.commit = command.CommitID{}
 		p.changes = nil
 		p.cost = 0
 		o.count(p, 1)
@@ -94,7 +95,7 @@ func (o *Outbox) noteRefusals(p *proposal) error {
 	}
 	synced := o.ws.Local.Tree(o.ws.ID)
 	paths := reconcile.SyncedPaths(synced)
-	for _, c := range meta.Edits(cmd) {
+	for _, c := range command.Edits(cmd) {
 		if entry.OnlyDirTime(c.Old, c.New) {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -45,8 +46,8 @@ func (p *Proposer) Append(folder id.Folder, message string, changes []entry.Chan
 	defer l.HoldAppends()()
 	tx := l.Begin()
 	defer tx.Abort()
-	cmd := meta.CommitCmd{
-		Folder: folder, Origin: meta.OriginEdit, Message: message, Changes: changes,
+	cmd := command.CommitCmd{
+		Folder: folder, Origin: command.OriginEdit, Message: message, Changes: changes,
 		KeepLastEdit: true, Portable: true, Acked: l.last,
 	}
 	oldest, found, err := l.firstQueued(l.acked + 1)
@@ -57,7 +58,7 @@ func (p *Proposer) Append(folder id.Folder, message string, changes []entry.Chan
 		cmd.Acked = oldest.Sequence - 1
 	}
 	l.acked = cmd.Acked
-	body, err := meta.EncodeCommand(cmd)
+	body, err := command.Encode(cmd)
 	if err != nil {
 		return err
 	}
@@ -142,7 +143,7 @@ func (l *Lane) checkSave(it local.Item) (refused bool, err error) {
 	}
 	v := l.proposer.opts.Machine.View()
 	defer v.Close()
-	inHistory, err := v.HasCommit(l.folder, save.ID())
+	inHistory, err := v.In(l.folder).HasCommit(save.ID())
 	if err != nil {
 		return false, err
 	}
@@ -168,9 +169,9 @@ func (l *Lane) checkSave(it local.Item) (refused bool, err error) {
 	return true, nil
 }
 
-func portableSave(it local.Item) (save meta.CommitCmd, ok bool) {
+func portableSave(it local.Item) (save command.CommitCmd, ok bool) {
 	cmd, _ := Decode(it.Body) // What cannot be decoded is not a save.
-	save, _ = cmd.(meta.CommitCmd)
+	save, _ = cmd.(command.CommitCmd)
 	return save, save.Portable
 }
 
@@ -208,7 +209,7 @@ func (l *Lane) awaitRetry(ctx context.Context) error {
 // on it. A lane cannot skip a number, so those leave behind commands that are always refused. The caller must
 // have an open Tx.
 func (l *Lane) requeueSaves(refused id.Sequence) error {
-	blank, err := meta.EncodeCommand(meta.CommitCmd{Folder: l.folder})
+	blank, err := command.Encode(command.CommitCmd{Folder: l.folder})
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -29,7 +30,7 @@ func (l *leader) expectPath(e entry.ID, want id.Path) {
 	l.t.Helper()
 	v := l.machine.View()
 	defer v.Close()
-	if got := v.Entries(folder).Path(e); got != want {
+	if got := v.In(folder).Entries().Path(e); got != want {
 		l.t.Errorf("the entry is at %q, want %q", got, want)
 	}
 }
@@ -38,7 +39,7 @@ func TestAppendedSavesOutlastTheRemovalOfTheirFolder(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.start()
-	_, err := r.p.Do(t.Context(), meta.FolderCmd{Op: meta.FolderRemove, ID: folder})
+	_, err := r.p.Do(t.Context(), command.FolderCmd{Op: command.FolderRemove, ID: folder})
 	check(t, err)
 	child := r.appendNested(t)
 	eventually(t, "the refusal", func() bool { return len(r.p.Refusals()) == 1 })
@@ -46,7 +47,7 @@ func TestAppendedSavesOutlastTheRemovalOfTheirFolder(t *testing.T) {
 
 	r = l.start()
 	eventually(t, "the refusal after a restart", func() bool { return len(r.p.Refusals()) == 1 })
-	_, err = r.p.Do(t.Context(), meta.FolderCmd{Op: meta.FolderRestore, ID: folder})
+	_, err = r.p.Do(t.Context(), command.FolderCmd{Op: command.FolderRestore, ID: folder})
 	check(t, err)
 	eventually(t, "an empty queue", func() bool { return r.unsentSaves(t) == 0 })
 	l.expectPath(child, "parent/child")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // WaitAppended waits until the local state machine has applied all that was appended to a folder's lane
@@ -20,12 +21,12 @@ func (p *Proposer) WaitAppended(ctx context.Context, folder id.Folder) error {
 // DoIn is like Do in the lane of a folder that has no owner. The command is appended like a save, so an
 // owner that comes meanwhile finds it, and the node counts as having content of the folder. Unlike a save,
 // it is not proposed again if it is refused.
-func (p *Proposer) DoIn(ctx context.Context, folder id.Folder, cmd meta.Command) (meta.Outcome, error) {
+func (p *Proposer) DoIn(ctx context.Context, folder id.Folder, cmd command.Command) (meta.Outcome, error) {
 	l, err := p.lane(folder)
 	if err != nil {
 		return meta.Outcome{}, err
 	}
-	body, err := meta.EncodeCommand(cmd)
+	body, err := command.Encode(cmd)
 	if err != nil {
 		return meta.Outcome{}, err
 	}
@@ -43,7 +44,7 @@ func (p *Proposer) DoIn(ctx context.Context, folder id.Folder, cmd meta.Command)
 	return out, nil
 }
 
-func (l *Lane) appendCommand(body meta.Body) (id.Sequence, error) {
+func (l *Lane) appendCommand(body command.Body) (id.Sequence, error) {
 	defer l.HoldAppends()()
 	tx := l.Begin()
 	defer tx.Abort()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // reorderer delays proposal 2 of the test folder until proposal 3 has been answered.
@@ -16,7 +17,7 @@ type reorderer struct {
 	once     sync.Once
 }
 
-func (o *reorderer) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (o *reorderer) Propose(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
 	if env.Lane == folder && env.Sequence == 2 {
 		<-o.answered
 	} else if env.Lane == folder && env.Sequence == 3 {

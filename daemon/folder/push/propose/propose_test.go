@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -51,10 +52,10 @@ func newLeader(t *testing.T) *leader {
 	check(t, err)
 	l := &leader{t: t, machine: m, dir: filepath.Join(t.TempDir(), "local")}
 	env := meta.Envelope{Node: self, Session: id.Session{9}}
-	l.must(env, meta.ClusterCmd{ID: id.Cluster{1}, First: meta.NodeRecord{ID: self, Name: "a"}})
-	l.must(env, meta.Session{})
+	l.must(env, command.ClusterCmd{ID: id.Cluster{1}, First: command.NodeRecord{ID: self, Name: "a"}})
+	l.must(env, command.Session{})
 	env.Sequence = 1
-	l.must(env, meta.FolderCmd{Op: meta.FolderCreate, ID: folder, Name: "docs"})
+	l.must(env, command.FolderCmd{Op: command.FolderCreate, ID: folder, Name: "docs"})
 	l.sent, l.hashes = nil, nil
 	return l
 }
@@ -66,9 +67,9 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func (l *leader) must(env meta.Envelope, c meta.Command) {
+func (l *leader) must(env meta.Envelope, c command.Command) {
 	l.t.Helper()
-	b, err := meta.EncodeCommand(c)
+	b, err := command.Encode(c)
 	check(l.t, err)
 	out, err := l.Propose(context.Background(), env, b)
 	if err != nil || out.Kind == meta.Refused {
@@ -77,7 +78,7 @@ func (l *leader) must(env meta.Envelope, c meta.Command) {
 }
 
 // Propose implements Sender.
-func (l *leader) Propose(_ context.Context, env meta.Envelope, body meta.Body) (out meta.Outcome, err error) {
+func (l *leader) Propose(_ context.Context, env meta.Envelope, body command.Body) (out meta.Outcome, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sent, l.hashes = append(l.sent, env), append(l.hashes, body.Hash)
@@ -146,9 +147,9 @@ func (l *leader) start() *run {
 	return r
 }
 
-func change(p string) meta.CommitCmd {
+func change(p string) command.CommitCmd {
 	sum := id.Sum([]byte(p))
-	return meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: []entry.Change{
+	return command.CommitCmd{Folder: folder, Origin: command.OriginEdit, Changes: []entry.Change{
 		{ID: entry.ID(sum[:]), Version: entry.VersionID(sum[16:]), New: entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}}.At(entry.Location{Name: p})},
 	}}
 }
@@ -192,7 +193,7 @@ func TestDurableBeforeSentAndResentAfterRestart(t *testing.T) {
 	}
 	var want []id.Digest
 	check(t, r.l.Queue(folder, 1, func(it local.Item) error {
-		b, err := meta.UnmarshalBody(it.Body)
+		b, err := command.UnmarshalBody(it.Body)
 		want = append(want, b.Hash)
 		return err
 	}))
@@ -225,7 +226,7 @@ func TestRetryAfterUnknownOutcome(t *testing.T) {
 		r.outcome(t, r.enqueue(t, "after"))
 		check(t, r.stop())
 		v := l.machine.View()
-		h, err := v.Head(folder)
+		h, err := v.In(folder).Head()
 		check(t, errors.Join(err, v.Close()))
 		if h.Revision != 3 {
 			t.Errorf("lost %v: head %d, want 3", lost, h.Revision)
@@ -279,7 +280,7 @@ func TestClonedNodeIsFenced(t *testing.T) {
 	l := newLeader(t)
 	r := l.start()
 	r.outcome(t, r.enqueue(t, "a"))
-	l.must(meta.Envelope{Node: self, Session: id.Session{7}}, meta.Session{})
+	l.must(meta.Envelope{Node: self, Session: id.Session{7}}, command.Session{})
 	r.enqueue(t, "b")
 	// Run must return without being cancelled.
 	if err := r.wait(); !errors.Is(err, ErrFenced) {
@@ -292,8 +293,8 @@ func TestFencedBetweenChecks(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.open()
-	l.must(meta.Envelope{Node: self, Session: r.p.session}, meta.Session{})
-	l.must(meta.Envelope{Node: self, Session: id.Session{7}}, meta.Session{})
+	l.must(meta.Envelope{Node: self, Session: r.p.session}, command.Session{})
+	l.must(meta.Envelope{Node: self, Session: id.Session{7}}, command.Session{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := r.p.watchSession(ctx); !errors.Is(err, ErrFenced) {
@@ -313,7 +314,7 @@ func TestDelayedSession(t *testing.T) {
 	check(t, r.stop())
 	r = l.start()
 	r.outcome(t, r.enqueue(t, "a"))
-	l.must(meta.Envelope{Node: self, Session: late}, meta.Session{})
+	l.must(meta.Envelope{Node: self, Session: late}, command.Session{})
 	if err := r.wait(); !errors.Is(err, ErrDelayedSession) {
 		t.Errorf("Run() = %v, want ErrDelayedSession", err)
 	}
@@ -330,10 +331,10 @@ func TestRemovedIsNotFenced(t *testing.T) {
 	r := l.start()
 	r.outcome(t, r.enqueue(t, "a"))
 	secret := id.Digest{1}
-	for _, cmd := range []meta.Command{
-		meta.InviteCmd{Op: meta.InviteAdd, Hash: secret},
-		meta.NodeCmd{Op: meta.NodeAdmit, Invite: secret, Record: meta.NodeRecord{ID: other, Name: "other"}},
-		meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: self}},
+	for _, cmd := range []command.Command{
+		command.InviteCmd{Op: command.InviteAdd, Hash: secret},
+		command.NodeCmd{Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: other, Name: "other"}},
+		command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: self}},
 	} {
 		if _, err := r.p.Do(t.Context(), cmd); err != nil {
 			t.Fatal(err)
@@ -368,7 +369,7 @@ func TestDo(t *testing.T) {
 	l := newLeader(t)
 	r := l.start()
 	for _, name := range []string{"one", "two"} {
-		out, err := r.p.Do(context.Background(), meta.FolderCmd{Op: meta.FolderCreate, ID: id.NewFolder(), Name: name})
+		out, err := r.p.Do(context.Background(), command.FolderCmd{Op: command.FolderCreate, ID: id.NewFolder(), Name: name})
 		if err != nil || out.Kind != meta.Accepted {
 			t.Fatalf("%s: %+v %v", name, out, err)
 		}

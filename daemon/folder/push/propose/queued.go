@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Queued reports whether the command with the given hash is queued in the cluster's lane or in the
@@ -15,7 +15,7 @@ func Queued(db *local.DB, folder id.Folder, hash id.Digest) bool {
 	errFound := errors.New("found")
 	for _, lane := range []id.Folder{{}, folder} {
 		err := db.Queue(lane, 1, func(it local.Item) error {
-			body, err := meta.UnmarshalBody(it.Body)
+			body, err := command.UnmarshalBody(it.Body)
 			if err == nil && body.Hash == hash {
 				return errFound
 			}

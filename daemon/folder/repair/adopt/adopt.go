@@ -147,7 +147,7 @@ func Open(o Options) (*Adopter, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	v := ws.Machine.View()
-	a := &Adopter{o: o, ws: ws, fs: f, view: v, remote: v.Entries(ws.ID), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}
+	a := &Adopter{o: o, ws: ws, fs: f, view: v, remote: v.In(ws.ID).Entries(), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}
 	a.selection = o.Only.Ignoring(localRules).Ignoring(o.Private)
 	return a, nil
 }
@@ -158,7 +158,7 @@ func (a *Adopter) Close() error { return errors.Join(a.view.Close(), a.fs.Close(
 // Compare adopts everything that matches a version in history, and the files that were edited only
 // here. Call it once, before other methods.
 func (a *Adopter) Compare(ctx context.Context) (Report, error) {
-	head, err := a.view.Head(a.ws.ID)
+	head, err := a.view.In(a.ws.ID).Head()
 	if err != nil {
 		return Report{}, err
 	}
@@ -172,7 +172,7 @@ func (a *Adopter) Compare(ctx context.Context) (Report, error) {
 	if err := errors.Join(err, a.flush()); err != nil {
 		return Report{}, err
 	}
-	err = a.view.Tree(a.ws.ID, "", head.Revision, func(v meta.Version) error {
+	err = a.view.In(a.ws.ID).Tree("", head.Revision, func(v meta.Version) error {
 		switch {
 		case v.Entry.Kind == entry.Dir || !a.o.Only.Includes(v.Path, false):
 		case !a.selection.Includes(v.Path, false):
@@ -324,7 +324,7 @@ func (a *Adopter) candidates(it *item) (versions []entry.Version, err error) {
 	if keptAsNew || !it.parent.adopted {
 		return versions, nil
 	}
-	err = a.view.History(a.ws.ID, it.path, func(v meta.Version) error {
+	err = a.view.In(a.ws.ID).History(it.path, func(v meta.Version) error {
 		if !v.Purged { // Otherwise the only copy would be replaced as an old version.
 			add(entry.Version{ID: v.ID, Version: v.VersionID, Entry: v.Entry.At(it.row.Location)})
 		}

@@ -28,7 +28,7 @@ func Attributes(ctx context.Context, ws *workspace.Workspace, sends, receives bo
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	remote := view.Entries(ws.ID)
+	remote := view.In(ws.ID).Entries()
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, old local.Row) error {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -81,15 +81,15 @@ func (a *Adopter) adoptOwnEdits() error {
 			}
 			written = r.Revision
 		}
-		c, _, err := a.view.Commit(a.ws.ID, written)
+		c, _, err := a.view.In(a.ws.ID).Commit(written)
 		if err != nil {
 			return err
 		}
-		own, err := a.view.SameNode(a.ws.Self, c.Node)
+		own, err := a.view.Members().SameNode(a.ws.Self, c.Node)
 		if err != nil {
 			return err
 		}
-		if own && c.Origin == meta.OriginEdit {
+		if own && c.Origin == command.OriginEdit {
 			a.adoptAsEdit(it, it.head)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -25,19 +26,19 @@ import (
 // cursorPrefix begins the key of Bases that is no hash, but has the earlier share's cursor in its other half.
 const cursorPrefix = "\x00owner's cursor\x00"
 
-func cursorKey(cursor meta.Base) id.Digest {
+func cursorKey(cursor command.Base) id.Digest {
 	key := binary.BigEndian.AppendUint64([]byte(cursorPrefix), uint64(cursor.Revision))
 	return id.Digest(append(key, cursor.Hash[:]...))
 }
 
 // Cursor returns the last of the owner's revisions that the earlier share had received, if that is recorded.
-func (b Bases) Cursor() (meta.Base, bool) {
+func (b Bases) Cursor() (command.Base, bool) {
 	for key := range b {
 		if rest, ok := bytes.CutPrefix(key[:], []byte(cursorPrefix)); ok {
-			return meta.Base{Revision: id.Revision(binary.BigEndian.Uint64(rest)), Hash: [8]byte(rest[8:])}, true
+			return command.Base{Revision: id.Revision(binary.BigEndian.Uint64(rest)), Hash: [8]byte(rest[8:])}, true
 		}
 	}
-	return meta.Base{}, false
+	return command.Base{}, false
 }
 
 // confirmedKey is the key of Bases that Confirm adds.
@@ -73,12 +74,12 @@ func SaveShareBases(db *local.DB, mirror *meta.View, f id.Folder, root string, q
 	for _, c := range slices.Backward(queued) {
 		confirmed[c.ID] = c.Old
 	}
-	cursor, err := mirror.MirrorCursor(f)
+	cursor, err := mirror.In(f).MirrorCursor()
 	if err != nil {
 		return err
 	}
 	bases := Bases{cursorKey(cursor): 0}
-	received := mirror.Entries(f)
+	received := mirror.In(f).Entries()
 	unsent := map[entry.ID]bool{} // the entries that the owner lacks, or has at another path
 	err = db.Below(f, "", func(p id.Path, r local.Row) error {
 		base, isQueued := confirmed[r.ID]
@@ -116,11 +117,11 @@ func (a *Adopter) continueShare() error {
 	if err != nil || len(bases) == 0 {
 		return err
 	}
-	head, err := a.view.Head(a.ws.ID)
+	head, err := a.view.In(a.ws.ID).Head()
 	if err != nil {
 		return err
 	}
-	return a.view.Tree(a.ws.ID, "", head.Revision, func(v meta.Version) error {
+	return a.view.In(a.ws.ID).Tree("", head.Revision, func(v meta.Version) error {
 		if _, ok := bases[entryKey(v.ID)]; ok {
 			a.o.Bases = bases
 			_, a.continues = bases[confirmedKey(a.ws.ID)]

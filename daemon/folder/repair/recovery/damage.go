@@ -90,7 +90,7 @@ func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs
 	}
 	view := g.ws.Machine.View()
 	defer view.Close()
-	head := view.Entries(g.ws.ID)
+	head := view.In(g.ws.ID).Entries()
 	modTime := reconcile.AttributesOf(file.Stat).ModTime
 	known := file.Stat.MTime == file.Was.ModTime
 	for v := range head.Versions(file.WasVersion.ID) {

@@ -8,7 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
 )
@@ -16,7 +16,7 @@ import (
 // Outbox is the folder's queue of proposals. See package outbox.
 type Outbox interface {
 	Queued(entry.ID) reconcile.Queued
-	Add(*local.Batch, meta.Command) (id.Sequence, error)
+	Add(*local.Batch, command.Command) (id.Sequence, error)
 }
 
 // AdoptHistory proposes the versions that the history lacks if local.Folder.Diverged is set, and
@@ -33,7 +33,7 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 	}
 	view := ws.Machine.View()
 	defer view.Close()
-	head := view.Entries(ws.ID)
+	head := view.In(ws.ID).Entries()
 	rows := ws.Local.Tree(ws.ID)
 	newID := workspace.NewIDs()
 	b := ws.Local.NewBatch()
@@ -53,7 +53,7 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 			return err
 		}
 		full := b
-		cmd := meta.CommitCmd{Folder: ws.ID, Origin: meta.OriginEdit, Changes: changes}
+		cmd := command.CommitCmd{Folder: ws.ID, Origin: command.OriginEdit, Changes: changes}
 		b = ws.Local.NewBatch()
 		changes = nil
 		if len(cmd.Changes) == 0 {

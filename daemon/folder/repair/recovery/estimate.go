@@ -27,7 +27,7 @@ func EstimateRevision(ctx context.Context, ws *workspace.Workspace) (id.Revision
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	head := view.Entries(ws.ID)
+	head := view.In(ws.ID).Entries()
 	seen := map[id.Revision]bool{}
 	firstMissed := never
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, r local.Row) error {

@@ -43,7 +43,7 @@ func convertRows(ctx context.Context, ws *workspace.Workspace, before, now vfs.C
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	head := view.Entries(ws.ID)
+	head := view.In(ws.ID).Entries()
 	b := ws.Local.NewBatch()
 	count := 0
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, old local.Row) error {

@@ -91,7 +91,7 @@ func (f *folder) pull() {
 	view := f.Workspace.Machine.View()
 	defer view.Close()
 	var entries []entry.ID
-	for record := range view.Entries(f.Workspace.ID).All() {
+	for record := range view.In(f.Workspace.ID).Entries().All() {
 		entries = append(entries, record.ID)
 	}
 	const rounds = 5 // An operation may have to wait for others.

@@ -35,7 +35,7 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	head := view.Entries(ws.ID)
+	head := view.In(ws.ID).Entries()
 	b := ws.Local.NewBatch()
 	var missing, copied int
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, r local.Row) error {

@@ -30,7 +30,7 @@ func NoteOrigins(db *local.DB, m *meta.Machine) error {
 }
 
 func noteOrigins(db *local.DB, view *meta.View, f id.Folder) error {
-	head := view.Entries(f)
+	head := view.In(f).Entries()
 	b := db.NewBatch()
 	count := 0
 	err := db.Below(f, "", func(_ id.Path, r local.Row) error {
@@ -41,7 +41,7 @@ func noteOrigins(db *local.DB, view *meta.View, f id.Folder) error {
 		if revision == 0 {
 			return nil
 		}
-		commit, ok, err := view.Commit(f, revision)
+		commit, ok, err := view.In(f).Commit(revision)
 		if !ok {
 			return err
 		}
@@ -78,6 +78,6 @@ func hasOrigin(db *local.DB, view *meta.View, f id.Folder, r local.Row) (bool, e
 	if origin == (local.Origin{}) {
 		return true, nil
 	}
-	commit, ok, err := view.Commit(f, origin.Revision)
+	commit, ok, err := view.In(f).Commit(origin.Revision)
 	return ok && commit.Hash == origin.Hash, err
 }

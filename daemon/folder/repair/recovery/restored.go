@@ -92,9 +92,9 @@ func (b Backup) compare(ctx context.Context, ws *workspace.Workspace, write func
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	c := &comparison{Backup: b, folder: ws.ID, fs: f, view: view, head: view.Entries(ws.ID), rows: ws.Local.Tree(ws.ID), write: write}
+	c := &comparison{Backup: b, folder: ws.ID, fs: f, view: view, head: view.In(ws.ID).Entries(), rows: ws.Local.Tree(ws.ID), write: write}
 	if b.Generation.Revision != 0 {
-		retained, _, _, err := view.Retained(ws.ID, b.Generation.Revision)
+		retained, _, _, err := view.In(ws.ID).Retained(b.Generation.Revision)
 		if err != nil {
 			return Difference{}, err
 		}
@@ -320,7 +320,7 @@ func (c *comparison) classify(ctx context.Context, p place) (fileState, error) {
 			isOtherVersion = true
 		}
 	}
-	err := c.view.History(c.folder, p.path, func(v meta.Version) error {
+	err := c.view.In(c.folder).History(p.path, func(v meta.Version) error {
 		check(v.Entry)
 		return nil
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -24,7 +25,7 @@ const retractMessage = "undo what was sent while the folder was being restored"
 // Retraction undoes the commits that a restore caused before it was noticed.
 type Retraction struct {
 	// Commits must be queued in order.
-	Commits []meta.CommitCmd
+	Commits []command.CommitCmd
 	// Files counts the files and symlinks that they change.
 	Files int
 }
@@ -44,24 +45,24 @@ func (b Backup) Retraction(ws *workspace.Workspace) (out Retraction, err error) 
 		return out, err
 	}
 	defer view.Close()
-	last, err := view.Head(ws.ID)
+	last, err := view.In(ws.ID).Head()
 	if err != nil {
 		return out, err
 	}
-	head := view.Entries(ws.ID)
+	head := view.In(ws.ID).Entries()
 	next := stored.Interrupted
 	for revision := last.Revision; revision > b.Generation.Revision; revision-- {
-		commit, _, err := view.Commit(ws.ID, revision)
+		commit, _, err := view.In(ws.ID).Commit(revision)
 		if err != nil {
 			return out, err
 		}
 		if commit.Node != ws.Self {
 			continue
 		}
-		if commit.Origin != meta.OriginEdit || commit.Message == retractMessage || next.Sub(commit.Saved) > restorePause {
+		if commit.Origin != command.OriginEdit || commit.Message == retractMessage || next.Sub(commit.Saved) > restorePause {
 			break
 		}
-		retained, _, _, err := view.Retained(ws.ID, revision-1)
+		retained, _, _, err := view.In(ws.ID).Retained(revision - 1)
 		if err != nil {
 			return out, err
 		}
@@ -79,7 +80,7 @@ func (r *Retraction) add(f id.Folder, changes []entry.Change) {
 	if len(changes) == 0 {
 		return
 	}
-	r.Commits = append(r.Commits, meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: retractMessage, Changes: changes})
+	r.Commits = append(r.Commits, command.CommitCmd{Folder: f, Origin: command.OriginEdit, Message: retractMessage, Changes: changes})
 	for _, c := range changes {
 		if c.Old.Kind != entry.Dir && c.New.Kind != entry.Dir {
 			r.Files++
@@ -92,7 +93,7 @@ func viewWithQueue(ws *workspace.Workspace) (*meta.View, error) {
 	var queue []meta.QueuedCommit
 	err := ws.Local.Queue(ws.ID, 1, func(it local.Item) error {
 		cmd, err := propose.Decode(it.Body)
-		if commit, ok := cmd.(meta.CommitCmd); ok {
+		if commit, ok := cmd.(command.CommitCmd); ok {
 			queue = append(queue, meta.QueuedCommit{Sequence: it.Sequence, CommitCmd: commit})
 		}
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/linkroot"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -185,11 +186,11 @@ func (s *sight) sees(x history.Record) bool {
 	switch {
 	case !x.IsLive(), x.Purged, x.Kind == entry.Symlink:
 		return false
-	case s.share.Kind == meta.ShareLink && strings.HasPrefix(x.Name, "."): // Senders overlook .git and .env.
+	case s.share.Kind == command.ShareLink && strings.HasPrefix(x.Name, "."): // Senders overlook .git and .env.
 		return false
 	case !s.share.UploadOnly:
 		return true
-	case s.share.Kind == meta.ShareLink:
+	case s.share.Kind == command.ShareLink:
 		return false
 	case x.Kind == entry.Dir:
 		return s.uploads.shows(s, x.ID)
@@ -202,7 +203,7 @@ func (s *sight) owns(x history.Record) bool {
 	if !x.IsLive() || x.Kind != entry.File {
 		return false
 	}
-	own, err := s.view.Authored(s.share, x)
+	own, err := s.view.Shares().Authored(s.share, x)
 	s.tree.Fail(err)
 	return own
 }
@@ -230,7 +231,7 @@ func (s *sight) list(p id.Path, after string) (page []api.DriveEntry, next strin
 	if dir.Kind != entry.Dir {
 		return nil, "", pathError(reason.DriveNotDirectory, p)
 	}
-	if s.share.UploadOnly && s.share.Kind == meta.ShareLink {
+	if s.share.UploadOnly && s.share.Kind == command.ShareLink {
 		return nil, "", nil
 	}
 	children := s.tree.Children(dir.ID)

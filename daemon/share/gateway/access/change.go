@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -33,7 +34,7 @@ const (
 // Change makes one change for a login, and returns once this machine has applied it. c.Folder is ignored. data is
 // only for api.DriveSave. An upload-only login can make a directory that exists, and then sees it.
 func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) (api.DriveEntry, error) {
-	if a.share.Kind != meta.ShareLogin {
+	if a.share.Kind != command.ShareLogin {
 		return api.DriveEntry{}, errForbidden
 	}
 	var existing *api.DriveEntry
@@ -122,7 +123,7 @@ func (s *sight) checkUpload(c api.DriveChange) (*api.DriveEntry, error) {
 // Add stores a new file in the root of an upload-only link. It never replaces one. If the name is in use, it
 // picks another and does not say so. size is -1 if it is unknown.
 func (a *Access) Add(ctx context.Context, name string, size int64, data io.Reader) error {
-	if a.share.Kind != meta.ShareLink || !a.share.UploadOnly {
+	if a.share.Kind != command.ShareLink || !a.share.UploadOnly {
 		return errForbidden
 	}
 	isOneName := id.Path(name).Check() == nil && !strings.ContainsAny(name, `/\`)

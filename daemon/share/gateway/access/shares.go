@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -51,7 +52,7 @@ type Options struct {
 	// CheckMember fails if this machine has been removed, because it would never learn of a revocation.
 	CheckMember func(*meta.View) error
 	// Touch records that a share is in use.
-	Touch func(meta.ShareID)
+	Touch func(command.ShareID)
 }
 
 // Shares admits logins and links. It is safe for concurrent use.
@@ -59,7 +60,7 @@ type Shares struct {
 	opts Options
 
 	mu       sync.Mutex
-	memories map[meta.ShareID]*memory // guarded by mu
+	memories map[command.ShareID]*memory // guarded by mu
 }
 
 // memory is what this machine remembers of one share between requests.
@@ -79,23 +80,23 @@ type memory struct {
 }
 
 // New returns a Shares. It does no I/O.
-func New(o Options) *Shares { return &Shares{opts: o, memories: make(map[meta.ShareID]*memory)} }
+func New(o Options) *Shares { return &Shares{opts: o, memories: make(map[command.ShareID]*memory)} }
 
 // Login admits a WebDAV login. It fails with ErrDenied, or with ErrEnded if the password was once right.
 func (s *Shares) Login(user, password string) (*Access, error) {
-	return s.admit(meta.ShareLogin, password, func(share meta.Share) bool { return strings.EqualFold(share.Name, user) })
+	return s.admit(command.ShareLogin, password, func(share meta.Share) bool { return strings.EqualFold(share.Name, user) })
 }
 
 // Link admits a link. It fails with ErrDenied, or with ErrEnded if the secret was once right.
 func (s *Shares) Link(secret string) (*Access, error) {
-	return s.admit(meta.ShareLink, secret, func(meta.Share) bool { return true })
+	return s.admit(command.ShareLink, secret, func(meta.Share) bool { return true })
 }
 
 // admit finds a share by the hash of its secret, so the time that it takes says nothing about the secret.
-func (s *Shares) admit(kind meta.ShareKind, secret string, matches func(meta.Share) bool) (*Access, error) {
+func (s *Shares) admit(kind command.ShareKind, secret string, matches func(meta.Share) bool) (*Access, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	share, ok, err := v.ShareOfSecret(kind, id.Sum([]byte(secret)))
+	share, ok, err := v.Shares().OfSecret(kind, id.Sum([]byte(secret)))
 	if err != nil {
 		return nil, err
 	}
@@ -117,8 +118,8 @@ func (s *Shares) admit(kind meta.ShareKind, secret string, matches func(meta.Sha
 }
 
 // active returns a share's record, and an error unless this machine may serve it now.
-func (s *Shares) active(v *meta.View, i meta.ShareID) (meta.Share, error) {
-	share, ok, err := v.Share(i)
+func (s *Shares) active(v *meta.View, i command.ShareID) (meta.Share, error) {
+	share, ok, err := v.Shares().Get(i)
 	if err != nil {
 		return share, err
 	}
@@ -143,7 +144,7 @@ func (s *Shares) memoryOf(share meta.Share) *memory {
 	return s.memories[share.ID]
 }
 
-func (s *Shares) forget(i meta.ShareID) {
+func (s *Shares) forget(i command.ShareID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.memories, i)

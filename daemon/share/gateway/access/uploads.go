@@ -48,7 +48,7 @@ func (u *uploads) claim(dir entry.ID) {
 
 // catchUp brings u up to date. It reads a view of its own, because that of s may be older than u.
 func (u *uploads) catchUp(s *sight) {
-	head, err := s.view.Head(s.share.Folder)
+	head, err := s.view.In(s.share.Folder).Head()
 	s.tree.Fail(err)
 	if u.shown != nil && head.Revision <= u.read {
 		return
@@ -57,7 +57,7 @@ func (u *uploads) catchUp(s *sight) {
 }
 
 func (u *uploads) update(s *sight) error {
-	head, err := s.view.Head(s.share.Folder)
+	head, err := s.view.In(s.share.Folder).Head()
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (u *uploads) update(s *sight) error {
 		u.read = s.share.First
 	}
 	u.shown = nil
-	err = s.view.Commits(s.share.Folder, head.Revision, u.read+1, func(c meta.Commit) error {
+	err = s.view.In(s.share.Folder).Commits(head.Revision, u.read+1, func(c meta.Commit) error {
 		if c.Node == s.share.Guest {
 			u.add(s, c.Revision)
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Prefix is the URL path of every login's root.
@@ -43,7 +43,7 @@ type Handler struct {
 	logLimit  rate.Sometimes
 
 	mu       sync.Mutex
-	sessions map[meta.ShareID]*session
+	sessions map[command.ShareID]*session
 }
 
 // session is what the handler remembers of a login that has requests or locks.
@@ -54,7 +54,7 @@ type session struct {
 
 // NewHandler returns a handler for the origin publicURL, which a proxy may hide from the Host header.
 func NewHandler(publicURL string, log *slog.Logger) *Handler {
-	return &Handler{publicURL: publicURL, log: log, logLimit: rate.Sometimes{Interval: time.Minute}, sessions: make(map[meta.ShareID]*session)}
+	return &Handler{publicURL: publicURL, log: log, logLimit: rate.Sometimes{Interval: time.Minute}, sessions: make(map[command.ShareID]*session)}
 }
 
 // refusal is a failure whose text is meant for the client.
@@ -123,7 +123,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, login *access.Ac
 }
 
 // enter returns the session of a login, or nil if that has too many requests.
-func (h *Handler) enter(share meta.ShareID) *session {
+func (h *Handler) enter(share command.ShareID) *session {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := h.sessions[share]
