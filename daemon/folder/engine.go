@@ -47,6 +47,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -102,6 +103,8 @@ type Options struct {
 	IsKeeper  func() bool
 	HeldBack  func() bool
 	Log       *slog.Logger
+	// CheckDatabase is described at workspace.Workspace.
+	CheckDatabase sqlite.Checker
 
 	Mode Mode
 	// Guest is nil unless the folder is another person's.
@@ -134,6 +137,7 @@ func (o Options) workspace() *workspace.Workspace {
 		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
 		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve, CacheRoom: o.CacheRoom, Online: o.Online,
 		IsKeeper: o.IsKeeper, HeldBack: o.HeldBack, SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
+		CheckDatabase: o.CheckDatabase,
 	}
 	if o.Guest != nil {
 		ws.Guest = true

@@ -26,6 +26,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/retention"
@@ -61,6 +62,8 @@ type Options struct {
 	HeldBack func(id.Folder) bool
 	// AskKeepers is keeper.Service.Ask. It is not called before Run.
 	AskKeepers func(context.Context, id.Folder)
+	// CheckDatabase is SQLite's integrity check.
+	CheckDatabase sqlite.Checker
 	// Changed is called when an engine is added, halted, replaced or removed. It must not block.
 	Changed func()
 }
@@ -265,7 +268,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online, HeldBack: func() bool { return m.heldBack(f) },
-		HasLeader:  m.hasLeader,
+		HasLeader: m.hasLeader, CheckDatabase: m.opts.CheckDatabase,
 		Lacking:    func() { m.opts.Peers.AwaitProgress(f) }, // Not every peer reports unasked that it has got further.
 		Guest:      m.opts.Guest,
 		AskKeepers: func(ctx context.Context) { m.opts.AskKeepers(ctx, f) },

@@ -36,6 +36,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/scrub"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite/dbcheck"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
@@ -211,7 +212,8 @@ func (n *node) wireFolders() error {
 		Peers: n.peers.Presence, Objects: n.peers.Objects, Pauses: n.peers.Pauses,
 		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, Guest: n.role.policy, CacheRoom: func() int64 { return n.collector.CacheRoom() },
 		HeldBack: n.checkpoints.Keeps, Changed: func() { n.changes.Notify(); n.keepers.Wake(); n.exchange.Wake() },
-		AskKeepers: func(ctx context.Context, f id.Folder) { n.keepers.Ask(ctx, f) },
+		AskKeepers:    func(ctx context.Context, f id.Folder) { n.keepers.Ask(ctx, f) },
+		CheckDatabase: dbcheck.Damage,
 	})
 	n.keepers = keeper.New(keeper.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members, Quorum: n.quorum,

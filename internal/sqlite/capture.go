@@ -29,6 +29,9 @@ const (
 	openPatience, unknownPatience = time.Minute, 2 * time.Second
 )
 
+// A Checker returns the first problem in a database of size bytes, or "". Package dbcheck has one.
+type Checker func(ctx context.Context, database io.ReaderAt, size int64) string
+
 // Source describes a database to capture. All fields are required.
 type Source struct {
 	FS   vfs.FS
@@ -39,6 +42,8 @@ type Source struct {
 	TempDir id.Path
 	// Await waits until another write would change the timestamps of a stat.
 	Await func(vfs.Stat)
+	// Check examines the snapshot.
+	Check Checker
 }
 
 // Result describes a snapshot.
@@ -310,7 +315,8 @@ func (c *capture) deliver(ctx context.Context, snapshot vfs.Handle) error {
 	if err != nil {
 		return err
 	}
-	if c.Damage = check(ctx, snapshot, st.Size); c.Damage != "" && c.mayBeUnfinished() {
+	c.Damage = c.Check(ctx, snapshot, st.Size)
+	if c.Damage != "" && c.mayBeUnfinished() {
 		return ErrBusy
 	}
 	if ctx.Err() != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/sqlite/dbcheck"
 	"github.com/lockstep-sync/lockstep/internal/test/sqlitetest"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -70,7 +71,8 @@ func (x *fixture) capture() (sqlite.Result, error) {
 		h = interrupted{h, x.afterBlock}
 	}
 	await := func(st vfs.Stat) { time.Sleep(24*time.Millisecond - time.Since(time.Unix(0, st.CTime))) }
-	return sqlite.Capture(x.Context(), sqlite.Source{FS: x.fs, Path: "x.db", File: h, Await: await}, func(r io.ReaderAt, size int64) error {
+	source := sqlite.Source{FS: x.fs, Path: "x.db", File: h, Await: await, Check: dbcheck.Damage}
+	return sqlite.Capture(x.Context(), source, func(r io.ReaderAt, size int64) error {
 		data, err := io.ReadAll(io.NewSectionReader(r, 0, size))
 		return errors.Join(err, os.WriteFile(x.copy, data, 0o600))
 	})

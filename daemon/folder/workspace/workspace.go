@@ -61,6 +61,8 @@ type Workspace struct {
 	// Guest is true if the folder is another person's. Trusted is true if that person may then install
 	// symlinks, Git directories and executable files.
 	Guest, Trusted bool
+	// CheckDatabase examines each snapshot of a database. It is required if the folder can contain one.
+	CheckDatabase sqlite.Checker
 	// Databases has the databases that were seen in use since the folder started.
 	Databases sqlite.Known
 	damageMu  sync.Mutex

@@ -42,7 +42,10 @@ func (r *reader) readDatabase(ctx context.Context, h vfs.Handle, file *reading) 
 	r.ws.Databases.Add(f, file.Path)
 	r.ws.AwaitTimestamp(file.stat)
 	start := time.Now()
-	source := sqlite.Source{FS: f, Path: file.Path, File: h, TempDir: id.Path(id.ReservedName).Join("tmp"), Await: r.ws.AwaitTimestamp}
+	source := sqlite.Source{
+		FS: f, Path: file.Path, File: h, TempDir: id.Path(id.ReservedName).Join("tmp"),
+		Await: r.ws.AwaitTimestamp, Check: r.ws.CheckDatabase,
+	}
 	result, err := sqlite.Capture(ctx, source, func(snapshot io.ReaderAt, size int64) error {
 		defer r.progress.End(file.Path)
 		stored, err := r.ws.Chunks.Ingest(ctx, r.progress.Begin(file.Path, size).Reader(snapshot), size, chunks.Pack)

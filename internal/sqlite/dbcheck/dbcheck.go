@@ -1,4 +1,8 @@
-package sqlite
+// Package dbcheck runs SQLite's own integrity check.
+//
+// It contains all of SQLite, which is slow to compile and to link. Only daemon/node imports it, and passes
+// [Damage] to the code that needs it.
+package dbcheck
 
 import (
 	"context"
@@ -17,9 +21,10 @@ import (
 // arbitrarily slow expressions.
 const minCheckRate = 1 << 20
 
-// check returns the first problem that SQLite finds in a database, or "". What SQLite cannot examine
-// is not a problem. SQLite runs in its own bounded memory and can read nothing but r.
-func check(ctx context.Context, r io.ReaderAt, size int64) string {
+// Damage returns the first problem that SQLite finds in a database, or "". What SQLite cannot examine
+// is not a problem. SQLite runs in its own bounded memory and can read nothing but r, which has size bytes.
+// It is safe for concurrent use.
+func Damage(ctx context.Context, r io.ReaderAt, size int64) string {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(10+size/minCheckRate)*time.Second)
 	defer cancel()
 	name := rand.Text()
