@@ -17,8 +17,11 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// gatherBatch is the maximum number of objects per request to peers.
-const gatherBatch = 256
+// Objects are gathered in windows of at most this many objects and bytes.
+const (
+	windowObjects = 1024
+	windowBytes   = 32 << 20
+)
 
 // gather writes the referenced objects that were not in the packs, reading them from synced
 // files or from peers.
@@ -34,7 +37,7 @@ func (b *backupJob) gather(ctx context.Context) (err error) {
 		if err := b.v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error { return g.version(ctx, x) }); err != nil {
 			return err
 		}
-		return g.pull(ctx)
+		return g.flush(ctx)
 	})
 }
 
@@ -45,10 +48,9 @@ type gatherer struct {
 	buf    []byte
 	folder meta.Folder
 
-	want     []peers.Want
-	neededBy []string        // name of the version that needs each entry of want
-	current  string          // name of the version being visited
-	counted  map[string]bool // versions in this batch that were already counted as incomplete
+	window  fetch.Window[string] // by the name of the version
+	current string               // name of the version being visited
+	counted map[string]bool      // versions in this window that were already counted as incomplete
 }
 
 func (g *gatherer) version(ctx context.Context, x meta.Version) error {
@@ -93,7 +95,7 @@ const (
 
 func seenKey(w peers.Want) []byte { return append([]byte{byte(w.Kind)}, w.ID[:]...) }
 
-// object writes an object if it is available locally, and otherwise adds it to the batch.
+// object adds an object to the window, unless an earlier window had it.
 func (g *gatherer) object(ctx context.Context, name string, w peers.Want) error {
 	state, ok, err := g.seen.Get(seenKey(w))
 	if err != nil {
@@ -105,20 +107,11 @@ func (g *gatherer) object(ctx context.Context, name string, w peers.Want) error 
 		}
 		return nil
 	}
-	data, err := g.r.Get(ctx, w.ID, w.Kind, g.buf)
-	if err == nil {
-		g.buf = data
-		return g.put(w, data)
-	}
-	if !errors.Is(err, chunks.ErrMissing) {
-		return err
-	}
-	g.want = append(g.want, w)
-	g.neededBy = append(g.neededBy, name)
-	if len(g.want) < gatherBatch {
+	g.window.Add(w, name)
+	if !g.window.IsFull(windowObjects, windowBytes) {
 		return nil
 	}
-	return g.pull(ctx)
+	return g.flush(ctx)
 }
 
 func (g *gatherer) put(w peers.Want, data []byte) error {
@@ -134,30 +127,36 @@ func (g *gatherer) markSeen(w peers.Want, state string) error {
 	return b.Commit(false)
 }
 
-// pull fetches the batch from peers and writes it.
-func (g *gatherer) pull(ctx context.Context) error {
-	want, of := g.want, g.neededBy
-	g.want = nil
-	g.neededBy = nil
-	if len(want) == 0 {
-		return nil
-	}
+// flush writes the window from this node where possible, and pulls the rest.
+func (g *gatherer) flush(ctx context.Context) error {
 	var mu sync.Mutex // serializes writes to the archive
-	missing, err := g.s.puller.Pull(ctx, g.folder.ID, nil, want, func(i int, data []byte) error {
-		mu.Lock()
-		defer mu.Unlock()
-		return g.put(want[i], data)
+	missing, err := g.window.Flush(ctx, g.s.puller, g.folder.ID, fetch.Destination{
+		CopyLocal: func(w fetch.Want) error {
+			data, err := g.r.Get(ctx, w.ID, w.Kind, g.buf)
+			if err != nil {
+				return err
+			}
+			g.buf = data
+			return g.put(w, data)
+		},
+		PutPulled: func(w fetch.Want, data []byte) error {
+			mu.Lock()
+			defer mu.Unlock()
+			return g.put(w, data)
+		},
 	})
 	if err != nil {
 		return err
 	}
-	for _, i := range missing {
-		g.markIncomplete(of[i])
-		if err := g.markSeen(want[i], unavailable); err != nil {
+	for _, object := range missing {
+		for _, name := range object.NeededBy {
+			g.markIncomplete(name)
+		}
+		if err := g.markSeen(object.Want, unavailable); err != nil {
 			return err
 		}
 	}
-	again := g.counted[g.current] // only the current version can span batches
+	again := g.counted[g.current] // only the current version can span windows
 	clear(g.counted)
 	g.counted[g.current] = again
 	return nil

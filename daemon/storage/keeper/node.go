@@ -43,7 +43,7 @@ func (t nodeTarget) Store(ctx context.Context, f id.Folder, batch []meta.Content
 	if err := failpoint.Hit("keeper/store"); err != nil {
 		return nil, err
 	}
-	c := copier{store: t.chunks.For(f), puller: t.puller, folder: f, users: map[id.Digest][]int{}, missing: map[int]bool{}}
+	c := copier{store: t.chunks.For(f), puller: t.puller, folder: f, missing: map[int]bool{}}
 	err := c.copyAll(ctx, batch)
 	if workspace.IsDiskFull(err) {
 		err = fmt.Errorf("%w: %w", ErrNoRoom, err)
@@ -73,9 +73,7 @@ type copier struct {
 	store   *chunks.Store
 	puller  fetch.Puller
 	folder  id.Folder
-	window  []fetch.Want
-	size    int                 // of the window, in bytes
-	users   map[id.Digest][]int // the versions that need each chunk in the window
+	window  fetch.Window[int] // by index in the batch
 	missing map[int]bool
 }
 
@@ -110,12 +108,9 @@ func (c *copier) copyAll(ctx context.Context, batch []meta.Content) error {
 }
 
 func (c *copier) add(ctx context.Context, version int, e entry.ID, file chunks.File, row chunks.Row) error {
-	if c.users[row.ID] == nil {
-		c.window = append(c.window, fetch.Want{Kind: chunks.Chunk, ID: row.ID, Len: row.Len, Entry: e, File: file, Offset: row.Offset})
-	}
-	c.users[row.ID] = append(c.users[row.ID], version)
-	c.size += row.Len
-	if c.size < batchBytes && len(c.window) < batchFiles {
+	chunk := fetch.Want{Kind: chunks.Chunk, ID: row.ID, Len: row.Len, Entry: e, File: file, Offset: row.Offset}
+	c.window.Add(chunk, version)
+	if !c.window.IsFull(batchFiles, batchBytes) {
 		return nil
 	}
 	// A live commit syncs the store too, and must not have to wait for much of this.
@@ -127,24 +122,14 @@ func (c *copier) flush(ctx context.Context) error {
 	defer c.store.Lease()()
 	files := c.store.Reader()
 	defer files.Close()
-	var want []fetch.Want
-	for _, w := range c.window {
-		if err := c.store.EnsureStored(ctx, w.ID, files); errors.Is(err, chunks.ErrMissing) {
-			want = append(want, w)
-		} else if err != nil {
-			return err
-		}
-	}
-	missing, err := c.puller.Pull(ctx, c.folder, nil, want, func(i int, data []byte) error {
-		return c.store.Put(ctx, chunks.Chunk, want[i].ID, data)
+	missing, err := c.window.Flush(ctx, c.puller, c.folder, fetch.Destination{
+		CopyLocal: func(w fetch.Want) error { return c.store.EnsureStored(ctx, w.ID, files) },
+		PutPulled: func(w fetch.Want, data []byte) error { return c.store.Put(ctx, chunks.Chunk, w.ID, data) },
 	})
-	for _, i := range missing {
-		for _, version := range c.users[want[i].ID] {
+	for _, chunk := range missing {
+		for _, version := range chunk.NeededBy {
 			c.missing[version] = true
 		}
 	}
-	c.window = c.window[:0]
-	c.size = 0
-	clear(c.users)
 	return err
 }

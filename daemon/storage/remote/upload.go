@@ -35,9 +35,7 @@ type uploader struct {
 	repo    *bucket.Repository
 	bucket  id.Node
 	folder  id.Folder
-	window  []peers.Want
-	users   map[bucket.Object][]meta.Position // the versions that need each object in the window
-	size    int                               // of the window, in bytes
+	window  fetch.Window[meta.Position]
 	failed  map[meta.Position]bool
 	last    entry.ID // the file of the last object that was put
 	buf     []byte
@@ -54,7 +52,6 @@ func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span met
 		bucket:  t.remote.ID,
 		folder:  f,
 		between: between,
-		users:   map[bucket.Object][]meta.Position{},
 		failed:  map[meta.Position]bool{},
 	}
 	err = v.ContentsIn(f, span, func(c meta.Content) error {
@@ -91,12 +88,8 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 	if err := u.checkNotPaused(); err != nil {
 		return err
 	}
-	if u.users[o] == nil {
-		u.window = append(u.window, peers.Want{Kind: o.Kind, ID: o.ID, Len: length, Entry: version.ID})
-	}
-	u.users[o] = append(u.users[o], version)
-	u.size += length
-	if u.size < windowBytes && len(u.window) < windowObjects {
+	u.window.Add(peers.Want{Kind: o.Kind, ID: o.ID, Len: length, Entry: version.ID}, version)
+	if !u.window.IsFull(windowObjects, windowBytes) {
 		return nil
 	}
 	if e := u.Folders.Engine(u.folder); e != nil {
@@ -134,36 +127,47 @@ func (u *uploader) put(ctx context.Context, w peers.Want, data []byte, zstd bool
 func (u *uploader) flush(ctx context.Context) error {
 	files := u.Chunks.Reader()
 	defer files.Close()
-	var want []peers.Want
-	for _, w := range u.window {
-		data, zstd, err := files.Raw(ctx, w.ID, w.Kind, u.buf)
-		if err == nil {
+	missing, err := u.window.Flush(ctx, bufferedPuller{u.Objects}, u.folder, fetch.Destination{
+		CopyLocal: func(w fetch.Want) error {
+			data, zstd, err := files.Raw(ctx, w.ID, w.Kind, u.buf)
+			if err != nil {
+				return err
+			}
 			u.buf = data
-			err = u.put(ctx, w, data, zstd)
-		}
-		if unusable(err) {
-			want = append(want, w)
-		} else if err != nil {
-			return err
+			return u.put(ctx, w, data, zstd)
+		},
+		PutPulled: func(w fetch.Want, data []byte) error { return u.put(ctx, w, data, false) },
+	})
+	for _, object := range missing {
+		for _, version := range object.NeededBy {
+			u.failed[version] = true
 		}
 	}
-	// A callback that waited for the bucket would hold connections and buffers that live sync needs.
+	return err
+}
+
+// bufferedPuller finishes a pull before it hands over the objects, in order and one at a time. A callback that
+// waited for the bucket would hold connections and buffers that live sync needs.
+type bufferedPuller struct{ from fetch.Puller }
+
+func (b bufferedPuller) Pull(
+	ctx context.Context, folder id.Folder, prefer []id.Node, want []fetch.Want, got func(int, []byte) error,
+) ([]int, error) {
 	pulled := make([][]byte, len(want))
-	_, err := u.Objects.Pull(ctx, u.folder, nil, want, func(i int, data []byte) error {
+	missing, err := b.from.Pull(ctx, folder, prefer, want, func(i int, data []byte) error {
 		pulled[i] = slices.Clone(data)
 		return nil
 	})
-	for i, w := range want {
-		if pulled[i] == nil {
-			for _, version := range u.users[objectOf(w)] {
-				u.failed[version] = true
-			}
-		} else if err == nil {
-			err = u.put(ctx, w, pulled[i], false)
+	if err != nil {
+		return nil, err
+	}
+	for i, data := range pulled {
+		if data == nil {
+			continue
+		}
+		if err := got(i, data); err != nil {
+			return nil, err
 		}
 	}
-	u.window = u.window[:0]
-	u.size = 0
-	clear(u.users)
-	return err
+	return missing, nil
 }
