@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 )
 
 // pin prevents the store from being reopened until release is called, from any goroutine. Pins
@@ -28,8 +29,9 @@ func (h *pin) release() {
 const (
 	// Reopening is retried with exponential backoff, because failures such as running out of
 	// file descriptors may be temporary.
-	openTries   = 6
-	openBackoff = 100 * time.Millisecond
+	openTries      = 6
+	openBackoff    = 100 * time.Millisecond
+	maxOpenBackoff = 5 * time.Second
 )
 
 // ErrBusy is returned by ReleaseMemory during a flush or compaction, when closing the store
@@ -72,13 +74,12 @@ func (d *DB) ReleaseMemory() error {
 
 // reopen opens the store, retrying all errors except corruption.
 func (d *DB) reopen() (err error) {
-	wait := openBackoff
+	pauses := retry.Doubling(openBackoff, maxOpenBackoff)
 	for range openTries {
 		if err = d.open(); err == nil || errors.Is(err, ErrCorrupt) {
 			return err
 		}
-		time.Sleep(wait)
-		wait *= 2
+		time.Sleep(pauses.NextBackOff())
 	}
 	return err
 }

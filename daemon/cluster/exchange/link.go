@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -61,7 +62,7 @@ func (l *link) follow(ctx context.Context) {
 	if l.service.isElectionPossible() && ctxutil.Sleep(ctx, electionGrace) != nil {
 		return
 	}
-	pause := firstPause
+	pauses := retry.Doubling(firstPause, maxPause)
 	for l.awaitSaves(ctx) {
 		before := l.circumstances()
 		obstacle, err := l.pull(ctx)
@@ -70,11 +71,10 @@ func (l *link) follow(ctx context.Context) {
 		}
 		l.setObstacle(obstacle, err)
 		if err == nil {
-			pause = firstPause
+			pauses.Reset()
 			continue
 		}
-		_ = ctxutil.Sleep(ctx, pause) // awaitSaves notices the end of ctx.
-		pause = min(2*pause, maxPause)
+		_ = ctxutil.Sleep(ctx, pauses.NextBackOff()) // awaitSaves notices the end of ctx.
 		if obstacle != peers.NoObstacle {
 			l.awaitChange(ctx, before)
 		}

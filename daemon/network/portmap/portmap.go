@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 )
 
 const (
@@ -120,7 +121,7 @@ func (m *Mapper) Run(ctx context.Context) error {
 		return nil
 	}
 	defer m.release(ctx)
-	retry := minInterval
+	pauses := retry.Doubling(minInterval, maxInterval)
 	done := make(chan struct{})
 	for {
 		err := m.attempt(ctx)
@@ -131,11 +132,10 @@ func (m *Mapper) Run(ctx context.Context) error {
 		close(done)
 		done = make(chan struct{})
 
-		wait := retry
-		retry = min(2*retry, maxInterval)
+		wait := pauses.NextBackOff()
 		if err == nil {
 			wait = min(max(m.lease.lifetime/2, minInterval), maxInterval)
-			retry = minInterval
+			pauses.Reset()
 		}
 		select {
 		case <-ctx.Done():
@@ -143,7 +143,7 @@ func (m *Mapper) Run(ctx context.Context) error {
 		case <-time.After(wait):
 		case done = <-m.refreshes:
 		case <-m.networkChanged:
-			retry = minInterval
+			pauses.Reset()
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 )
 
 // lingerTime and lingerBytes bound how long a refused connection is kept, so that its alert is not
@@ -29,21 +30,21 @@ var errUnexpected = errors.New("unexpected request")
 // accept loops until the listener is closed. It backs off after other errors, such as running
 // out of file descriptors.
 func (t *Transport) accept(ctx context.Context) error {
-	var wait time.Duration
+	pauses := retry.Doubling(5*time.Millisecond, time.Second)
 	for {
 		raw, err := t.listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return err
 		}
 		if err != nil {
-			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
+			wait := pauses.NextBackOff()
 			t.log.Warn("accept failed", "err", err, "retry_in", wait)
 			if ctxutil.Sleep(ctx, wait) != nil {
 				return err
 			}
 			continue
 		}
-		wait = 0
+		pauses.Reset()
 		if tcp, ok := raw.(*net.TCPConn); ok {
 			_ = tcp.SetKeepAlive(false) // sessions have their own keepalive
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/guest"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 )
 
 const (
@@ -146,7 +147,7 @@ func (s *share) stop() {
 func (s *share) supervise(ctx context.Context) {
 	defer close(s.stopped)
 	defer s.enter(down, errors.New("it was stopped"))
-	backoff := minBackoff
+	pauses := retry.Doubling(minBackoff, maxBackoff)
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := s.runOnce(ctx)
@@ -154,8 +155,9 @@ func (s *share) supervise(ctx context.Context) {
 			return
 		}
 		if time.Since(began) >= steadyAfter {
-			backoff = minBackoff
+			pauses.Reset()
 		}
+		backoff := pauses.NextBackOff()
 		s.log.Error("the process of a shared folder has stopped", "error", err, "restart_in", backoff)
 		if backoff == minBackoff { // A single failure needs no attention.
 			s.enter(starting, nil)
@@ -165,7 +167,6 @@ func (s *share) supervise(ctx context.Context) {
 		if ctxutil.Sleep(ctx, backoff) != nil {
 			return
 		}
-		backoff = min(2*backoff, maxBackoff)
 	}
 }
 
@@ -241,10 +242,11 @@ func (s *share) answersAgain(ctx context.Context) bool {
 func (s *share) forwardEvents(ctx context.Context) {
 	limiter := rate.NewLimiter(eventRate, eventBurst)
 	next := api.EventsRequest{Since: new(uint64)}
-	for pause := retryInterval; ; pause = min(2*pause, maxBackoff) {
+	pauses := retry.Doubling(retryInterval, maxBackoff)
+	for {
 		// The stream ends when the node restarts, and is refused while it is halted.
 		_ = api.OpEvents.Call(ctx, s.node, next, func(e api.Event) error {
-			pause = retryInterval
+			pauses.Reset()
 			next = api.EventsRequest{Since: &e.Seq, Epoch: e.Epoch}
 			if e.Folder != s.name && e.Kind != "gap" {
 				return nil
@@ -253,7 +255,7 @@ func (s *share) forwardEvents(ctx context.Context) {
 			s.event(e)
 			return limiter.Wait(ctx)
 		})
-		if ctxutil.Sleep(ctx, pause) != nil {
+		if ctxutil.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -68,16 +68,16 @@ type Link struct {
 	worked bool
 	// serving is the last request for news that the feed in progress will answer.
 	serving                  uint64
-	retry, recheck, patience backoff
+	retry, recheck, patience *retry.Backoff
 }
 
 // NewLink returns a Link. It does nothing until Run is called.
 func NewLink(o LinkOptions) *Link {
 	return &Link{
 		opts: o, share: o.Share,
-		retry:    backoff{least: minRetry, most: maxRetry},
-		recheck:  backoff{least: minRecheck, most: maxRecheck},
-		patience: backoff{least: minPatience, most: maxPatience},
+		retry:    spreadPauses(minRetry, maxRetry),
+		recheck:  spreadPauses(minRecheck, maxRecheck),
+		patience: spreadPauses(minPatience, maxPatience),
 	}
 }
 
@@ -109,14 +109,14 @@ func (l *Link) run(ctx context.Context) error {
 		if err := l.conclude(failure); err != nil {
 			return err
 		}
-		pause := &l.retry
+		pause := l.retry
 		// A suspension is meant to be short, and its owner expects the guest back as soon as it ends.
 		now := l.share.get()
 		if now.isStopped() && now.Refused != protocol.Suspended && !errors.Is(failure, errNoRoom) {
-			pause = &l.recheck
+			pause = l.recheck
 		}
 		select {
-		case <-time.After(pause.next()):
+		case <-time.After(pause.NextBackOff()):
 		case <-l.share.wake:
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -376,9 +376,9 @@ func (l *Link) caughtUp(client *protocol.Client, isCurrent bool) error {
 	if isCurrent {
 		l.worked = true
 		l.tried = []id.Node{client.Member()}
-		l.retry.reset()
-		l.recheck.reset()
-		l.patience.reset()
+		l.retry.Reset()
+		l.recheck.Reset()
+		l.patience.Reset()
 	}
 	return l.record(func(s *state) {
 		s.client = client
@@ -416,7 +416,7 @@ func (s *search) noteStanding(ctx context.Context, now standing) {
 	if now == current {
 		s.stop()
 	} else if s.found == nil {
-		s.start(ctx, s.link.patience.next())
+		s.start(ctx, s.link.patience.NextBackOff())
 	}
 }
 
@@ -433,8 +433,8 @@ func (s *search) start(ctx context.Context, delay time.Duration) {
 	share := s.link.share
 	tried := slices.Clone(s.link.tried)
 	s.done.Go(func() {
-		pause := backoff{least: minPatience, most: maxPatience}
-		for ; ctxutil.Sleep(ctx, delay) == nil; delay = pause.next() {
+		pause := spreadPauses(minPatience, maxPatience)
+		for ; ctxutil.Sleep(ctx, delay) == nil; delay = pause.NextBackOff() {
 			client, err := share.Settings().dialOwner(ctx, identity, tried)
 			if err != nil {
 				tried = []id.Node{s.from}
@@ -459,13 +459,10 @@ func (s *search) stop() {
 	s.found = nil
 }
 
-// backoff yields pauses that double from least to most.
-type backoff struct{ least, most, last time.Duration }
-
-// next adds up to a quarter, so that the guests of a machine that returns do not all call at once.
-func (b *backoff) next() time.Duration {
-	b.last = min(max(2*b.last, b.least), b.most)
-	return b.last + rand.N(b.last/4)
+// spreadPauses returns doubling pauses that vary by an eighth, so that the guests of a machine that returns
+// do not all call at once.
+func spreadPauses(first, limit time.Duration) *retry.Backoff {
+	pauses := retry.Doubling(first, limit)
+	pauses.RandomizationFactor = 0.125
+	return pauses
 }
-
-func (b *backoff) reset() { b.last = 0 }

@@ -193,7 +193,7 @@ func (s *Sender) deliver(ctx context.Context, body meta.Body) error {
 	if len(meta.Edits(save)) == 0 { // A transaction, or paths that are forgotten.
 		return s.refuse(ctx, save, protocol.Forbidden)
 	}
-	pause := backoff{least: minRetry, most: maxRetry}
+	pause := spreadPauses(minRetry, maxRetry)
 	for failures := 1; ; failures++ {
 		if err := s.opts.Pauses.AwaitResumed(ctx, save.Folder); err != nil {
 			return err
@@ -224,7 +224,7 @@ func (s *Sender) deliver(ctx context.Context, body meta.Body) error {
 			s.opts.Log.Warn("cannot send a save to the owner; trying again", "error", err)
 			s.share.avoid(now.client.Member())
 		}
-		s.sleep(ctx, pause.next(), now.client)
+		s.sleep(ctx, pause.NextBackOff(), now.client)
 	}
 }
 

@@ -77,16 +77,16 @@ func (s state) quotaNews(holdups Holdups) quotaNews {
 // then returns nil.
 func (s *Share) TellQuota(ctx context.Context, holdups Holdups) error {
 	var told quotaNews
-	pause := backoff{least: minRetry, most: maxRetry}
+	pause := spreadPauses(minRetry, maxRetry)
 	for {
 		folderChanged := holdups.Changed()
 		now, shareChanged := s.watch()
 		var retry <-chan time.Time
 		if news := now.quotaNews(holdups); news == told || news.send(ctx) {
 			told = news
-			pause.reset()
+			pause.Reset()
 		} else {
-			retry = time.After(pause.next())
+			retry = time.After(pause.NextBackOff())
 			folderChanged = nil
 		}
 		select {

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -173,7 +174,8 @@ func (r *remote) start(ctx context.Context) {
 
 // run runs one session after another, until ctx is done or another node has taken over the bucket.
 func (r *remote) run(ctx context.Context) {
-	for delay := minRetry; ctx.Err() == nil; delay = min(2*delay, maxRetry) {
+	pauses := retry.Doubling(minRetry, maxRetry)
+	for ctx.Err() == nil {
 		err := r.runSession(ctx)
 		r.setTried()
 		if ctx.Err() != nil {
@@ -189,7 +191,7 @@ func (r *remote) run(ctx context.Context) {
 				return
 			}
 		}
-		_ = ctxutil.Sleep(ctx, delay)
+		_ = ctxutil.Sleep(ctx, pauses.NextBackOff())
 	}
 }
 
@@ -301,12 +303,14 @@ func signal(c chan struct{}) {
 func (x *session) loop(wake chan struct{}, step func(context.Context) error) {
 	applied, stop := x.opts.Machine.Watch()
 	defer stop()
+	pauses := retry.Doubling(minRetry, maxRetry)
 	for delay := settleDelay; ctxutil.Sleep(x.ctx, delay) == nil; {
 		if err := step(x.ctx); err != nil {
 			_ = x.observe(x.ctx, err)
-			delay = min(2*delay, maxRetry)
+			delay = pauses.NextBackOff()
 			continue
 		}
+		pauses.Reset()
 		delay = settleDelay
 		select {
 		case <-x.ctx.Done():

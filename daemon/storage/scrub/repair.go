@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -115,21 +116,21 @@ func NewRepairer(o RepairerOptions) *Repairer {
 
 // Run repairs objects as the chunk store reports them lost, until ctx is canceled.
 func (r *Repairer) Run(ctx context.Context) error {
-	for backoff := minBackoff; ; {
+	pauses := retry.Doubling(minBackoff, maxBackoff)
+	for {
 		missing, err := r.RepairNow(ctx)
 		if err != nil && ctx.Err() == nil {
 			r.log.Warn("could not repair corrupt packs", "error", err)
 		}
 		var again <-chan time.Time
 		if missing > 0 || err != nil {
-			again = time.After(backoff)
-			backoff = min(2*backoff, maxBackoff)
+			again = time.After(pauses.NextBackOff())
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.chunks.Verifier().Damaged():
-			backoff = minBackoff
+			pauses.Reset()
 		case <-again: // a peer with a copy may have come online
 		}
 	}

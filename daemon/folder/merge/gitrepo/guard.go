@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -206,25 +207,24 @@ const (
 // Run checks held repositories until ctx is canceled, and then returns nil. Failures are retried.
 func (g *Guard) Run(ctx context.Context) error {
 	wake := g.wake // nil while a retry is pending
-	var retry <-chan time.Time
-	delay := minRetry
+	var again <-chan time.Time
+	pauses := retry.Doubling(minRetry, maxRetry)
 	flushed := map[id.Path]repository{}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-wake:
-		case <-retry:
+		case <-again:
 		}
 		if err := g.checkHeld(ctx, flushed); err != nil {
 			g.opts.Workspace.Log.Debug("Git repositories cannot be checked yet", "error", err)
 			wake = nil
-			retry = time.After(delay)
-			delay = min(2*delay, maxRetry)
+			again = time.After(pauses.NextBackOff())
 		} else {
 			wake = g.wake
-			retry = nil
-			delay = minRetry
+			again = nil
+			pauses.Reset()
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -48,19 +49,19 @@ var (
 func (m *Merger) Run(ctx context.Context) error {
 	applied, stop := m.Workspace.Machine.Watch()
 	defer stop()
-	for delay := minRetry; ; {
-		var retry <-chan time.Time
+	pauses := retry.Doubling(minRetry, maxRetry)
+	for {
+		var again <-chan time.Time
 		if err := m.mergeAll(ctx); err != nil {
 			m.Workspace.Log.Debug("conflicts cannot be merged yet", "error", err)
-			retry = time.After(delay)
+			again = time.After(pauses.NextBackOff())
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-applied:
-			delay = minRetry
-		case <-retry:
-			delay = min(2*delay, maxRetry)
+			pauses.Reset()
+		case <-again:
 		}
 	}
 }

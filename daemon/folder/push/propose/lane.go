@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -265,7 +266,8 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 		return err
 	}
 	env := l.proposer.envelope(l.folder, it.Sequence)
-	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
+	pauses := retry.Doubling(minBackoff, maxBackoff)
+	for isFirstTry := true; ; isFirstTry = false {
 		if l.isInvalid(it.Sequence, body) {
 			// A commit without a folder uses up the sequence number and is always refused.
 			if body, err = meta.EncodeCommand(meta.CommitCmd{}); err != nil {
@@ -276,7 +278,7 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 		if err == nil {
 			err = refusalError(out)
 		}
-		l.flowing.Store(err == nil && out.Kind != meta.Refused && pause == minBackoff)
+		l.flowing.Store(err == nil && out.Kind != meta.Refused && isFirstTry)
 		if err == nil && out.Kind == meta.Refused {
 			l.noteRefusal(it.Sequence, body, out.Reason)
 		}
@@ -286,7 +288,7 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 		l.proposer.log.Debug("failed to send a proposal", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
 		l.proposer.checkMembership(out)
 		await(ctx, earlier, nil)
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, pauses.NextBackOff()) {
 			return ctx.Err()
 		}
 		known, err := l.proposer.hasOutcome(l.folder, it.Sequence)

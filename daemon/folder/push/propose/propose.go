@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -134,7 +135,8 @@ func (p *Proposer) startSession(ctx context.Context) error {
 	}
 	env := meta.Envelope{Node: p.opts.Self, Session: p.session}
 	start, warned := time.Now(), false
-	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
+	pauses := retry.Doubling(minBackoff, maxBackoff)
+	for {
 		out, err := p.attempt(ctx, env, body)
 		if err == nil {
 			err = refusalError(out)
@@ -155,7 +157,7 @@ func (p *Proposer) startSession(ctx context.Context) error {
 			p.log.Warn("local changes have been queued since startup because too few voters are reachable or this node was removed", "error", err)
 		}
 		p.checkMembership(out)
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, pauses.NextBackOff()) {
 			return nil
 		}
 	}
