@@ -60,9 +60,7 @@ func thinLine(t *testing.T, target func() string) (address string) {
 }
 
 func TestJoinWaitsWhileMetadataArrives(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the metadata must take longer than cluster.CommitTimeout")
-	}
+	testutil.SkipUnlessExtended(t) // The metadata must take longer than cluster.CommitTimeout.
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -18,6 +18,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // Bucket is the name of the empty bucket with which every server starts.
@@ -41,10 +43,11 @@ type Server struct {
 	exited chan struct{}
 }
 
-// New starts a server that is killed when the test ends. If weed is not installed, it skips the
-// test, or fails it if LOCKSTEP_REQUIRE_S3 is set.
+// New starts a server that is killed when the test ends. It skips the test outside the extended suite.
+// If weed is not installed, it also skips the test, or fails it if LOCKSTEP_REQUIRE_S3 is set.
 func New(t testing.TB) *Server {
 	t.Helper()
+	testutil.SkipUnlessExtended(t)
 	if _, err := exec.LookPath("weed"); err != nil && os.Getenv("LOCKSTEP_REQUIRE_S3") == "" {
 		t.Skip("needs an S3 server; install SeaweedFS so that weed is on PATH")
 	}
