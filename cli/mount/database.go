@@ -47,26 +47,26 @@ func (d *draft) firstBytes() []byte {
 	return nil
 }
 
-// databaseFor returns the file in the directory n that a sidecar with this name would belong to, if that is
+// databaseFor returns the file in d that a sidecar with this name would belong to, if that is
 // held or open for writing. Otherwise it returns nil.
-func (n *node) databaseFor(sidecar string) *node {
+func (d *directory) databaseFor(sidecar string) *node {
 	name := string(sqlite.DatabaseOf(id.Path(sidecar)))
 	if name == "" {
 		return nil
 	}
-	v := n.volume
+	v := d.node.volume
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if db := v.held[n][name]; db != nil {
+	if db := d.held[name]; db != nil {
 		return db
 	}
 	// The name may show a newer version by now, but the sidecar goes with the one that the program has open.
 	var newest *node
 	for db := range v.writing {
-		if db.parent != n || db.name != name || db.state.isNameless() {
+		if db.parent != d || db.name != name || db.state.isNameless() {
 			continue
 		}
-		if newest == nil || db.StableAttr().Gen > newest.StableAttr().Gen {
+		if newest == nil || db.inode.StableAttr().Gen > newest.inode.StableAttr().Gen {
 			newest = db
 		}
 	}
@@ -76,7 +76,7 @@ func (n *node) databaseFor(sidecar string) *node {
 // database is databaseFor for the name of n.
 func (n *node) database() *node {
 	s := n.snapshot()
-	if s.parent == nil || n.IsDir() {
+	if s.parent == nil || n.inode.IsDir() {
 		return nil
 	}
 	return s.parent.databaseFor(s.name)
@@ -84,7 +84,7 @@ func (n *node) database() *node {
 
 // isSidecarAt reports whether n would be a sidecar at a place, going by a draft of the database. If there is
 // none, the daemon has the database and applies the same rule.
-func (n *node) isSidecarAt(parent *node, name string) bool {
+func (n *node) isSidecarAt(parent *directory, name string) bool {
 	own := n.snapshot().draft
 	db := parent.databaseFor(name)
 	if own == nil || db == nil {
@@ -200,8 +200,8 @@ func (n *node) saveSoon() {
 		return
 	}
 	n.saveTimer = time.AfterFunc(delay, func() {
-		n.lockPatiently()
-		defer n.unlock()
+		n.lock.acquirePatiently()
+		defer n.lock.release()
 		v.mu.Lock()
 		n.saveTimer = nil
 		v.mu.Unlock()
@@ -231,8 +231,8 @@ func (n *node) settleDatabase() {
 	if db == nil || db.snapshot().entry.Kind != api.DriveFile {
 		return
 	}
-	db.lockPatiently()
-	defer db.unlock()
+	db.lock.acquirePatiently()
+	defer db.lock.release()
 	// The log may have been deleted while this waited for the lock.
 	if isLog && n.snapshot().state == ignored && db.snapshot().writers == 0 {
 		if err := db.hold(); err != nil {
@@ -245,7 +245,7 @@ func (n *node) settleDatabase() {
 // saveFile saves the locked file n, whose snapshot is s, under its own name.
 func (n *node) saveFile(s snapshot, base *api.DriveEntry) error {
 	log := n.log()
-	if log == nil || s.parent.snapshot().state == ignored {
+	if log == nil || s.parent.node.snapshot().state == ignored {
 		return n.saveAs(s.parent, s.name, base)
 	}
 	inTransaction := s.writers > 0 && strings.HasSuffix(log.snapshot().name, sqlite.JournalSuffix)
@@ -254,14 +254,14 @@ func (n *node) saveFile(s snapshot, base *api.DriveEntry) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), logPatience)
 	defer cancel()
-	if err := log.lock(ctx); err != nil {
+	if err := log.lock.acquire(ctx); err != nil {
 		return err
 	}
 	if n.log() != log { // It was deleted or emptied meanwhile.
-		log.unlock()
+		log.lock.release()
 		return n.saveFile(s, base)
 	}
-	defer log.unlock()
+	defer log.lock.release()
 	err := n.saveCommitted(log, base)
 	if api.DriveCode(err) == reason.DriveIgnored {
 		return n.saveAs(s.parent, s.name, base)
@@ -339,10 +339,10 @@ func (n *node) keepLog(kept string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), logPatience)
 	defer cancel()
-	if log.lock(ctx) != nil {
+	if log.lock.acquire(ctx) != nil {
 		return
 	}
-	defer log.unlock()
+	defer log.lock.release()
 	l := log.snapshot()
 	if l.draft == nil {
 		return

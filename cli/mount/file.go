@@ -12,9 +12,10 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
-
-	"github.com/lockstep-sync/lockstep/daemon/api"
 )
+
+// file serves the kernel's requests about a regular file or a symlink.
+type file struct{ inode }
 
 // handle is an open file. All handles of a node share its draft.
 type handle struct {
@@ -26,40 +27,49 @@ type handle struct {
 }
 
 var (
-	_ fs.FileReader   = (*handle)(nil)
-	_ fs.FileWriter   = (*handle)(nil)
-	_ fs.FileFlusher  = (*handle)(nil)
-	_ fs.FileReleaser = (*handle)(nil)
+	_ fs.NodeOpener     = (*file)(nil)
+	_ fs.NodeReadlinker = (*file)(nil)
+	_ fs.FileReader     = (*handle)(nil)
+	_ fs.FileWriter     = (*handle)(nil)
+	_ fs.FileFlusher    = (*handle)(nil)
+	_ fs.FileReleaser   = (*handle)(nil)
 )
 
+// Readlink implements fs.NodeReadlinker.
+func (f *file) Readlink(context.Context) ([]byte, syscall.Errno) {
+	return []byte(f.node.snapshot().entry.Target), 0
+}
+
 // Open implements fs.NodeOpener.
-func (n *node) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
+func (f *file) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	n := f.node
 	truncating := flags&syscall.O_TRUNC != 0
 	writable := flags&syscall.O_ACCMODE != syscall.O_RDONLY || truncating
 	if writable {
 		if err := n.volume.checkWritable(ctx); err != nil {
 			return nil, 0, toErrno(err)
 		}
-		if err := n.lock(ctx); err != nil {
+		if err := n.lock.acquire(ctx); err != nil {
 			return nil, 0, toErrno(err)
 		}
-		defer n.unlock()
+		defer n.lock.release()
 	}
 	if n.snapshot().state == abandoned {
 		return nil, 0, syscall.ESTALE // The kernel looks up the name again.
 	}
 	if truncating {
-		if err := n.startAfresh(callerOf(ctx)); err != nil {
+		if err := f.startAfresh(callerOf(ctx)); err != nil {
 			return nil, 0, toErrno(err)
 		}
 	} else if flags&syscall.O_ACCMODE != syscall.O_WRONLY {
-		n.noteReader(ctx)
+		f.noteReader(ctx)
 	}
 	return n.newHandle(writable), fuse.FOPEN_KEEP_CACHE, 0
 }
 
-// noteReader records that the process behind a request has seen n.
-func (n *node) noteReader(request context.Context) {
+// noteReader records that the process behind a request has seen f.
+func (f *file) noteReader(request context.Context) {
+	n := f.node
 	v := n.volume
 	if v.readOnly {
 		return
@@ -70,8 +80,10 @@ func (n *node) noteReader(request context.Context) {
 	v.seen.opened(reader, n.entry)
 }
 
-// startAfresh empties the locked file n. What the writer puts there replaces the version that it has read.
-func (n *node) startAfresh(writer process) error {
+// startAfresh empties f, whose node must be locked. What the writer puts there replaces the version that it
+// has read.
+func (f *file) startAfresh(writer process) error {
+	n := f.node
 	v := n.volume
 	return n.edit(0, func(d *draft) error {
 		if err := d.truncate(0); err != nil {
@@ -84,26 +96,6 @@ func (n *node) startAfresh(writer process) error {
 		}
 		return nil
 	})
-}
-
-// Create implements fs.NodeCreater. The daemon learns of the file when it is first closed or synced.
-func (n *node) Create(ctx context.Context, name string, _, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
-	v := n.volume
-	if err := v.checkWritable(ctx); err != nil {
-		return nil, nil, 0, toErrno(err)
-	}
-	v.mu.Lock()
-	child := n.newChild(name, api.DriveEntry{Kind: api.DriveFile, Mode: mode & permissionBits})
-	v.mu.Unlock()
-	if err := child.holdDatabase(ctx); err != nil {
-		return nil, nil, 0, toErrno(err)
-	}
-	child.lockPatiently()
-	defer child.unlock()
-	if err := child.edit(0, func(*draft) error { return nil }); err != nil {
-		return nil, nil, 0, toErrno(err)
-	}
-	return child.describe(out), child.newHandle(true), fuse.FOPEN_KEEP_CACHE, 0
 }
 
 func (n *node) newHandle(writable bool) *handle {
@@ -174,10 +166,10 @@ func (h *handle) Read(ctx context.Context, dest []byte, offset int64) (fuse.Read
 	n := h.node
 	s := n.snapshot()
 	if s.draft != nil {
-		if err := n.lock(ctx); err != nil {
+		if err := n.lock.acquire(ctx); err != nil {
 			return nil, toErrno(err)
 		}
-		defer n.unlock()
+		defer n.lock.release()
 		s = n.snapshot()
 	}
 	if offset >= s.shown.Size || len(dest) == 0 {
@@ -232,10 +224,10 @@ func (h *handle) write(ctx context.Context, data []byte, offset int64) (int, err
 			return 0, err
 		}
 	}
-	if err := n.lock(ctx); err != nil {
+	if err := n.lock.acquire(ctx); err != nil {
 		return 0, err
 	}
-	defer n.unlock()
+	defer n.lock.release()
 	h.written.Store(true)
 	var count int
 	err := n.edit(wholeFile, func(d *draft) (err error) {
@@ -256,27 +248,10 @@ func (h *handle) Flush(ctx context.Context) syscall.Errno {
 	}
 	// A shell opens a file, duplicates the descriptor and closes the first one, all before anything is
 	// written. Closing the duplicate will save the file.
-	if !h.written.Load() && n.snapshot().state == edited && callerStillWrites(ctx, n.StableAttr().Ino) {
+	if !h.written.Load() && n.snapshot().state == edited && callerStillWrites(ctx, n.inode.StableAttr().Ino) {
 		return 0
 	}
 	return toErrno(n.await(ctx, n.save))
-}
-
-// Fsync implements fs.NodeFsyncer. The entries of a directory are durable as soon as they are saved.
-func (n *node) Fsync(ctx context.Context, _ fs.FileHandle, _ uint32) syscall.Errno {
-	err := n.await(ctx, func() error {
-		if err := n.save(); err != nil {
-			return err
-		}
-		if s := n.snapshot(); s.state != saved && s.draft != nil {
-			return s.draft.sync()
-		}
-		return nil
-	})
-	if err != nil {
-		return toErrno(err)
-	}
-	return toErrno(n.saveDatabase(ctx))
 }
 
 // Release implements fs.FileReleaser. Writes to mapped memory can arrive after the last Flush.
@@ -284,8 +259,8 @@ func (h *handle) Release(context.Context) syscall.Errno {
 	n := h.node
 	h.ahead.reset()
 	defer n.settleDatabase()
-	n.lockPatiently()
-	defer n.unlock()
+	n.lock.acquirePatiently()
+	defer n.lock.release()
 	n.volume.mu.Lock()
 	n.handles--
 	if h.writable {
@@ -296,27 +271,6 @@ func (h *handle) Release(context.Context) syscall.Errno {
 	}
 	n.volume.mu.Unlock()
 	return toErrno(n.settle())
-}
-
-// Setattr implements fs.NodeSetattrer. Access times are not recorded.
-func (n *node) Setattr(ctx context.Context, _ fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
-	if err := n.volume.checkWritable(ctx); err != nil {
-		return toErrno(err)
-	}
-	if uid, ok := in.GetUID(); ok && uid != owner.Uid {
-		return syscall.EPERM
-	}
-	if gid, ok := in.GetGID(); ok && gid != owner.Gid {
-		return syscall.EPERM
-	}
-	request := *in // The work may outlast the request.
-	if err := n.await(ctx, func() error { return n.setAttributes(&request) }); err != nil {
-		return toErrno(err)
-	}
-	if _, truncates := in.GetSize(); truncates {
-		n.sidecarWritten(ctx, 0)
-	}
-	return n.Getattr(ctx, nil, out)
 }
 
 // setAttributes changes the locked n. A file that is being written is saved when it is closed.
@@ -335,7 +289,7 @@ func (n *node) setAttributes(in *fuse.SetAttrIn) error {
 	if modTime, ok := in.GetMTime(); ok {
 		wanted.ModTime = modTime
 	}
-	if s.state == saved && n != v.root {
+	if s.state == saved && n != v.root.node {
 		return n.saveAttributes(s, wanted)
 	}
 	v.mu.Lock()

@@ -110,7 +110,7 @@ func (m *mounted) countCalls(op *api.Operation) *atomic.Int64 {
 }
 
 func (m *mounted) setPatience(patience time.Duration) {
-	c := m.root.volume.client
+	c := m.root.node.volume.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.patience = patience

@@ -276,7 +276,7 @@ func TestOnlyUnsavedChangesAreFiledAsWriting(t *testing.T) {
 
 func TestLostAnswersAreHarmless(t *testing.T) {
 	m := newMounted(t)
-	m.must(m.root.volume.checkWritable(t.Context()))
+	m.must(m.root.node.volume.checkWritable(t.Context()))
 	var lose atomic.Bool
 	m.onCalls(api.OpDriveChange.Operation, func(send func() error) error {
 		err := send()

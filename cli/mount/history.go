@@ -96,7 +96,7 @@ func (c *catalog) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (
 	tree := newReadOnlyTree(c.client, api.DriveTree{Folder: c.client.folder, Rev: numbered(root.Revision)}, salt, root.ModTime)
 	// If the kernel still has a tree with this number, go-fuse keeps that one.
 	c.NewInode(ctx, tree, fs.StableAttr{Mode: syscall.S_IFDIR, Ino: inodeNumber(salt)})
-	return tree.describe(out), 0
+	return tree.node.describe(out), 0
 }
 
 // saltOf returns what the inode numbers of a tree derive from. Two names for one revision get different

@@ -84,13 +84,13 @@ func (n *node) completeLater(d *draft, cause *reason.Reason) {
 	problem := reason.Reason{Code: reason.MountIncomplete, Folder: v.folder, Cause: cause}
 	defer v.unpin(d)
 	for {
-		n.lockPatiently()
+		n.lock.acquirePatiently()
 		if s := n.snapshot(); s.draft == d {
 			problem.Path = s.path
 			problem.Detail = d.spool
 			v.pin(d, problem)
 		}
-		n.unlock()
+		n.lock.release()
 		time.Sleep(completePause)
 		if n.tryToComplete(d) {
 			return
@@ -100,8 +100,8 @@ func (n *node) completeLater(d *draft, cause *reason.Reason) {
 
 // tryToComplete reports whether there is nothing more to do for d.
 func (n *node) tryToComplete(d *draft) bool {
-	n.lockPatiently()
-	defer n.unlock()
+	n.lock.acquirePatiently()
+	defer n.lock.release()
 	s := n.snapshot()
 	if s.draft != d || !d.isIncomplete() {
 		return true

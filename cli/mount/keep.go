@@ -19,7 +19,7 @@ import (
 // unsaved work if the mount is killed. If n is in the trash, it gets its place there.
 func (n *node) setAside() {
 	if place := n.placeInTrash(); place != "" {
-		if err := n.storeAt(place); err != nil {
+		if err := n.snapshot().storeAt(place); err != nil {
 			n.volume.log.Warn("cannot store a part of the trash", "error", err)
 		}
 		return
@@ -68,10 +68,10 @@ func (n *node) stopIgnoring() {
 	}
 	n.drop()
 	go s.parent.invalidate(s.name) // The kernel may hold a lock that this needs.
-	for _, child := range n.heldChildren() {
-		child.lockPatiently()
+	for _, child := range n.dir.heldChildren() {
+		child.lock.acquirePatiently()
 		child.stopIgnoring()
-		child.unlock()
+		child.lock.release()
 	}
 }
 
@@ -129,7 +129,7 @@ func (d *draft) moveInto(dir, path string) (string, error) {
 // Close ends the file system of which r is the root, once that is unmounted. It saves the files that were
 // still open, and leaves those that the folder ignores in Options.SpoolDir.
 func (r *folderRoot) Close() error {
-	v := r.volume
+	v := r.node.volume
 	v.mu.Lock()
 	nodes := slices.Collect(maps.Keys(v.drafts))
 	for _, n := range nodes {
@@ -138,14 +138,14 @@ func (r *folderRoot) Close() error {
 	}
 	v.mu.Unlock()
 	for _, n := range nodes {
-		n.lockPatiently()
+		n.lock.acquirePatiently()
 		n.tidy()
-		n.unlock()
+		n.lock.release()
 	}
 	// Saving a database also ends the draft of its log, so what is left is known only now.
 	var left []*node
 	for _, n := range nodes {
-		n.lockPatiently()
+		n.lock.acquirePatiently()
 		switch d := n.snapshot().draft; {
 		case d == nil:
 		case d.isIncomplete():
@@ -153,7 +153,7 @@ func (r *folderRoot) Close() error {
 		case d.spool != n.placeInTrash():
 			left = append(left, n)
 		}
-		n.unlock()
+		n.lock.release()
 	}
 	if len(left) == 0 {
 		return nil

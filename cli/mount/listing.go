@@ -20,7 +20,7 @@ const pageSize = 1000
 // listing is an open directory. It merges pages from the daemon with the held entries, in the order of
 // their names. go-fuse does not call its methods concurrently.
 type listing struct {
-	dir *node
+	dir *directory
 	// offset counts the entries that have been returned, including "." and "..".
 	offset uint64
 	// held has the names that were held at the start, and have not been returned.
@@ -42,8 +42,8 @@ var (
 )
 
 // OpendirHandle implements fs.NodeOpendirHandler.
-func (n *node) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	return &listing{dir: n}, 0, 0
+func (d *directory) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	return &listing{dir: d}, 0, 0
 }
 
 // Readdirent implements fs.FileReaddirenter.
@@ -59,19 +59,19 @@ func (l *listing) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno
 
 // next returns nil at the end.
 func (l *listing) next(ctx context.Context) (*fuse.DirEntry, error) {
-	v := l.dir.volume
+	v := l.dir.node.volume
 	switch l.offset {
 	case 0:
 		v.mu.Lock()
-		l.held = slices.Sorted(maps.Keys(v.held[l.dir]))
-		l.lastPage = l.dir.state != saved
+		l.held = slices.Sorted(maps.Keys(l.dir.held))
+		l.lastPage = l.dir.node.state != saved
 		v.mu.Unlock()
-		return l.dir.dirEntry("."), nil
+		return dirEntry(".", &l.dir.Inode), nil
 	case 1:
-		if parent := l.dir.snapshot().parent; parent != nil {
-			return parent.dirEntry(".."), nil
+		if parent := l.dir.node.snapshot().parent; parent != nil {
+			return dirEntry("..", &parent.Inode), nil
 		}
-		return l.dir.dirEntry(".."), nil
+		return dirEntry("..", &l.dir.Inode), nil
 	}
 	for len(l.page) == 0 && !l.lastPage {
 		if err := l.fetch(ctx); err != nil {
@@ -90,7 +90,7 @@ func (l *listing) next(ctx context.Context) (*fuse.DirEntry, error) {
 		if len(l.page) > 0 && string(l.page[0].Name) == name {
 			l.page = l.page[1:]
 		}
-		return child.dirEntry(name), nil
+		return dirEntry(name, child.inode), nil
 	}
 	if len(l.page) == 0 {
 		return nil, nil
@@ -100,8 +100,8 @@ func (l *listing) next(ctx context.Context) (*fuse.DirEntry, error) {
 	return &fuse.DirEntry{Name: string(l.current.Name), Mode: fileType(l.current.Kind), Ino: v.numberOf(l.current.ID)}, nil
 }
 
-func (n *node) dirEntry(name string) *fuse.DirEntry {
-	return &fuse.DirEntry{Name: name, Mode: n.Mode(), Ino: n.StableAttr().Ino}
+func dirEntry(name string, of *fs.Inode) *fuse.DirEntry {
+	return &fuse.DirEntry{Name: name, Mode: of.Mode(), Ino: of.StableAttr().Ino}
 }
 
 func (l *listing) heldIsNext() bool {
@@ -113,7 +113,7 @@ func (l *listing) heldIsNext() bool {
 
 // fetch gets the next page.
 func (l *listing) fetch(request context.Context) error {
-	dir := l.dir.snapshot()
+	dir := l.dir.node.snapshot()
 	page, err := l.dir.fetchPage(request, dir, l.after, pageSize)
 	if err != nil {
 		return err
@@ -127,16 +127,18 @@ func (l *listing) fetch(request context.Context) error {
 	return nil
 }
 
-// fetchPage gets a page of the directory n, of which dir is a snapshot, and keeps it for lookups.
-func (n *node) fetchPage(request context.Context, dir snapshot, after api.RawPath, limit int) (page api.DrivePage, err error) {
-	v := n.volume
+// fetchPage gets a page of d, of which dir is a snapshot, and keeps it for lookups.
+func (d *directory) fetchPage(
+	request context.Context, dir snapshot, after api.RawPath, limit int,
+) (page api.DrivePage, err error) {
+	v := d.node.volume
 	ask := api.DriveListRequest{DriveTree: v.tree, Path: api.RawPath(dir.path), After: after, Limit: limit}
 	err = v.call(request, "", func(ctx context.Context) error {
 		page, err = api.OpDriveList.Call(ctx, v.service, ask)
 		return err
 	})
 	if err == nil {
-		v.listed.add(n, dir.changes, page.Entries)
+		v.listed.add(d, dir.changes, page.Entries)
 	}
 	return page, err
 }
@@ -144,7 +146,7 @@ func (n *node) fetchPage(request context.Context, dir snapshot, after api.RawPat
 // Lookup implements fs.FileLookuper from the page. If it fails, the kernel gets only the name, and looks
 // that up when it needs to.
 func (l *listing) Lookup(_ context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	v := l.dir.volume
+	v := l.dir.node.volume
 	v.mu.Lock()
 	if string(l.current.Name) != name || l.changes != l.dir.changes {
 		v.mu.Unlock()

@@ -17,34 +17,60 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 )
 
+// Create implements fs.NodeCreater. The daemon learns of the file when it is first closed or synced.
+func (d *directory) Create(
+	ctx context.Context, name string, _, mode uint32, out *fuse.EntryOut,
+) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
+	v := d.node.volume
+	if err := v.checkWritable(ctx); err != nil {
+		return nil, nil, 0, toErrno(err)
+	}
+	v.mu.Lock()
+	child := d.newChild(name, api.DriveEntry{Kind: api.DriveFile, Mode: mode & permissionBits})
+	v.mu.Unlock()
+	if err := child.holdDatabase(ctx); err != nil {
+		return nil, nil, 0, toErrno(err)
+	}
+	child.lock.acquirePatiently()
+	defer child.lock.release()
+	if err := child.edit(0, func(*draft) error { return nil }); err != nil {
+		return nil, nil, 0, toErrno(err)
+	}
+	return child.describe(out), child.newHandle(true), fuse.FOPEN_KEEP_CACHE, 0
+}
+
 // Mkdir implements fs.NodeMkdirer.
-func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return n.add(ctx, name, api.DriveEntry{Kind: api.DriveDirectory, Mode: mode & permissionBits}, out)
+func (d *directory) Mkdir(
+	ctx context.Context, name string, mode uint32, out *fuse.EntryOut,
+) (*fs.Inode, syscall.Errno) {
+	return d.add(ctx, name, api.DriveEntry{Kind: api.DriveDirectory, Mode: mode & permissionBits}, out)
 }
 
 // Symlink implements fs.NodeSymlinker.
-func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return n.add(ctx, name, api.DriveEntry{Kind: api.DriveSymlink, Target: api.RawPath(target)}, out)
+func (d *directory) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return d.add(ctx, name, api.DriveEntry{Kind: api.DriveSymlink, Target: api.RawPath(target)}, out)
 }
 
 // Link implements fs.NodeLinker. EPERM is what programs expect of a file system without hard links.
-func (n *node) Link(context.Context, fs.InodeEmbedder, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (d *directory) Link(context.Context, fs.InodeEmbedder, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	return nil, syscall.EPERM
 }
 
-// add makes a directory or a symlink in n.
-func (n *node) add(ctx context.Context, name string, entry api.DriveEntry, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	v := n.volume
+// add makes a directory or a symlink in d.
+func (d *directory) add(
+	ctx context.Context, name string, entry api.DriveEntry, out *fuse.EntryOut,
+) (*fs.Inode, syscall.Errno) {
+	v := d.node.volume
 	if v.readOnly {
 		return nil, syscall.EROFS
 	}
 	entry.ModTime = time.Now()
 	v.mu.Lock()
-	child := n.newChild(name, entry)
+	child := d.newChild(name, entry)
 	v.mu.Unlock()
 	err := child.await(ctx, func() error {
 		defer child.setAside()
-		return child.saveAs(n, name, nil)
+		return child.saveAs(d, name, nil)
 	})
 	if err != nil {
 		return nil, toErrno(err)
@@ -52,26 +78,26 @@ func (n *node) add(ctx context.Context, name string, entry api.DriveEntry, out *
 	return child.describe(out), 0
 }
 
-// child returns the node that the kernel means by a name in the directory n.
-func (n *node) child(ctx context.Context, name string) (*node, error) {
-	n.volume.mu.Lock()
-	child := n.knownChild(name)
-	n.volume.mu.Unlock()
+// child returns the node that the kernel means by a name in d.
+func (d *directory) child(ctx context.Context, name string) (*node, error) {
+	d.node.volume.mu.Lock()
+	child := d.knownChild(name)
+	d.node.volume.mu.Unlock()
 	if child != nil {
 		return child, nil
 	}
-	return n.lookup(ctx, name)
+	return d.lookup(ctx, name)
 }
 
 // Rmdir implements fs.NodeRmdirer. The kernel has checked the type.
-func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno { return n.Unlink(ctx, name) }
+func (d *directory) Rmdir(ctx context.Context, name string) syscall.Errno { return d.Unlink(ctx, name) }
 
 // Unlink implements fs.NodeUnlinker.
-func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
-	if n.volume.readOnly {
+func (d *directory) Unlink(ctx context.Context, name string) syscall.Errno {
+	if d.node.volume.readOnly {
 		return syscall.EROFS
 	}
-	child, err := n.child(ctx, name)
+	child, err := d.child(ctx, name)
 	if err != nil {
 		return toErrno(err)
 	}
@@ -86,7 +112,7 @@ func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 
 // remove deletes the locked n.
 func (n *node) remove() error {
-	if len(n.heldChildren()) > 0 {
+	if len(n.dir.heldChildren()) > 0 {
 		return syscall.ENOTEMPTY
 	}
 	if err := n.removeFromFolder(); err != nil {
@@ -118,7 +144,7 @@ func (n *node) drop() {
 	if v.directories[n.entry.ID] == n {
 		delete(v.directories, n.entry.ID)
 	}
-	if v.numbers.get(n.entry.ID) == n.StableAttr().Ino {
+	if v.numbers.get(n.entry.ID) == n.inode.StableAttr().Ino {
 		v.numbers.remove(n.entry.ID)
 	}
 	v.mu.Unlock()
@@ -128,7 +154,7 @@ func (n *node) drop() {
 // renaming is a rename in progress.
 type renaming struct {
 	source *node
-	parent *node
+	parent *directory
 	name   string
 	// target is what the new name has, or nil.
 	target    *node
@@ -138,21 +164,23 @@ type renaming struct {
 }
 
 // Rename implements fs.NodeRenamer.
-func (n *node) Rename(ctx context.Context, name string, newParent fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
-	if n.volume.readOnly {
+func (d *directory) Rename(
+	ctx context.Context, name string, newParent fs.InodeEmbedder, newName string, flags uint32,
+) syscall.Errno {
+	if d.node.volume.readOnly {
 		return syscall.EROFS
 	}
 	if flags&^renameNoReplace != 0 {
 		return syscall.EINVAL
 	}
-	source, err := n.child(ctx, name)
+	source, err := d.child(ctx, name)
 	if err != nil {
 		return toErrno(err)
 	}
-	r := renaming{source: source, parent: asNode(newParent), name: newName, exclusive: flags != 0}
-	n.volume.mu.Lock()
+	r := renaming{source: source, parent: nodeOf(newParent).dir, name: newName, exclusive: flags != 0}
+	d.node.volume.mu.Lock()
 	r.target = r.parent.knownChild(newName)
-	n.volume.mu.Unlock()
+	d.node.volume.mu.Unlock()
 	if r.target == source {
 		return 0
 	}
@@ -172,16 +200,16 @@ func (n *node) Rename(ctx context.Context, name string, newParent fs.InodeEmbedd
 func (r renaming) run() error {
 	// Renames are the only work that locks two unrelated nodes. The order avoids a deadlock between them.
 	first, second := r.source, r.target
-	if second != nil && second.StableAttr().Gen < first.StableAttr().Gen {
+	if second != nil && second.inode.StableAttr().Gen < first.inode.StableAttr().Gen {
 		first, second = second, first
 	}
-	first.lockPatiently()
-	defer first.unlock()
+	first.lock.acquirePatiently()
+	defer first.lock.release()
 	if second != nil {
-		second.lockPatiently()
-		defer second.unlock()
+		second.lock.acquirePatiently()
+		defer second.lock.release()
 	}
-	if r.target != nil && len(r.target.heldChildren()) > 0 {
+	if r.target != nil && len(r.target.dir.heldChildren()) > 0 {
 		return syscall.ENOTEMPTY
 	}
 	move := r.moveSaved
@@ -196,10 +224,12 @@ func (r renaming) run() error {
 		r.target.drop()
 	}
 	r.source.tidy()
-	if r.source.snapshot().state == saved {
-		r.source.saveHeld()
+	if dir := r.source.dir; dir != nil {
+		if r.source.snapshot().state == saved {
+			dir.saveHeld()
+		}
+		dir.setAsideBelow()
 	}
-	r.source.setAsideBelow()
 	clearPlace(oldPlace)
 	return nil
 }
@@ -225,7 +255,7 @@ func (r renaming) moveHeld() error {
 		return syscall.ENOENT
 	}
 	base := r.base()
-	bothFiles := r.source.Mode() == syscall.S_IFREG && base.Kind == api.DriveFile
+	bothFiles := r.source.inode.Mode() == syscall.S_IFREG && base.Kind == api.DriveFile
 	if base.ID != "" && !bothFiles {
 		if err := r.target.removeFromFolder(); err != nil {
 			return err
@@ -249,7 +279,7 @@ func (r renaming) moveSaved() error {
 	if s.state != saved {
 		return syscall.ENOENT
 	}
-	if r.parent.snapshot().state == ignored {
+	if r.parent.node.snapshot().state == ignored {
 		return r.moveOutOfFolder()
 	}
 	to := r.parent.pathOf(r.name)
@@ -295,13 +325,13 @@ func (r renaming) hasArrived(source snapshot, to string) (api.DriveEntry, bool) 
 func (r renaming) moveOutOfFolder() error {
 	n := r.source
 	v := n.volume
-	if dir := r.parent.placeInTrash(); dir != "" {
+	if dir := r.parent.node.placeInTrash(); dir != "" {
 		return r.moveToTrash(filepath.Join(dir, r.name))
 	}
-	if n.IsDir() {
+	if n.inode.IsDir() {
 		return syscall.EXDEV // mv then copies it.
 	}
-	if n.Mode() == syscall.S_IFREG {
+	if n.inode.Mode() == syscall.S_IFREG {
 		if _, err := n.ensureDraft(wholeFile); err != nil {
 			return err
 		}

@@ -54,14 +54,14 @@ type listedPages struct {
 
 // listedPage is a part of a directory, in the order of the names.
 type listedPage struct {
-	dir *node
+	dir *directory
 	// changes is that of the directory before the page was fetched.
 	changes uint32
 	expires time.Time
 	entries []api.DriveEntry
 }
 
-func (l *listedPages) add(dir *node, changes uint32, entries []api.DriveEntry) {
+func (l *listedPages) add(dir *directory, changes uint32, entries []api.DriveEntry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pages[l.next] = listedPage{dir: dir, changes: changes, expires: time.Now().Add(listedLifetime), entries: entries}
@@ -69,7 +69,7 @@ func (l *listedPages) add(dir *node, changes uint32, entries []api.DriveEntry) {
 }
 
 // find returns an entry of dir from the newest page that has it, and that was fetched at the given changes.
-func (l *listedPages) find(dir *node, changes uint32, name string) (api.DriveEntry, bool) {
+func (l *listedPages) find(dir *directory, changes uint32, name string) (api.DriveEntry, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()

@@ -34,11 +34,11 @@ func detach(request context.Context, work func() error) error {
 
 // await is like detach, and locks n for the work.
 func (n *node) await(request context.Context, work func() error) error {
-	if err := n.lock(request); err != nil {
+	if err := n.lock.acquire(request); err != nil {
 		return err
 	}
 	return detach(request, func() error {
-		defer n.unlock()
+		defer n.lock.release()
 		return work()
 	})
 }
@@ -145,28 +145,17 @@ func (p *progressReader) hasAdvanced() bool {
 
 // setState also holds n, or stops holding it. volume.mu must be held.
 func (n *node) setState(state nodeState) {
-	v := n.volume
 	n.state = state
 	n.parent.changes++
-	siblings := v.held[n.parent]
 	if state == saved || state.isNameless() {
-		if siblings[n.name] == n {
-			delete(siblings, n.name)
-		}
-		if len(siblings) == 0 {
-			delete(v.held, n.parent)
-		}
-		return
+		n.parent.stopHolding(n)
+	} else {
+		n.parent.hold(n)
 	}
-	if siblings == nil {
-		siblings = make(map[string]*node)
-		v.held[n.parent] = siblings
-	}
-	siblings[n.name] = n
 }
 
 // moveTo gives n a place and a state. volume.mu must be held.
-func (n *node) moveTo(parent *node, name string, state nodeState) {
+func (n *node) moveTo(parent *directory, name string, state nodeState) {
 	n.setState(removed)
 	n.parent = parent
 	n.name = name
@@ -176,7 +165,7 @@ func (n *node) moveTo(parent *node, name string, state nodeState) {
 // passNumberTo gives the inode number of n to the entry that takes its place. volume.mu must be held.
 func (n *node) passNumberTo(entry api.DriveEntry) {
 	n.volume.numbers.remove(n.entry.ID)
-	n.volume.numbers.put(entry.ID, n.StableAttr().Ino)
+	n.volume.numbers.put(entry.ID, n.inode.StableAttr().Ino)
 }
 
 // adopt records that the daemon has n as entry. volume.mu must be held.
@@ -217,10 +206,10 @@ func (n *node) save() error {
 
 // saveAs gives the daemon the whole of the locked n, and moves n to that place. If the folder ignores the
 // place, n is held there instead. base is as in api.DriveChange.
-func (n *node) saveAs(parent *node, name string, base *api.DriveEntry) error {
+func (n *node) saveAs(parent *directory, name string, base *api.DriveEntry) error {
 	v := n.volume
 	s := n.snapshot()
-	dir := parent.snapshot()
+	dir := parent.node.snapshot()
 	change := api.DriveChange{Path: api.RawPath(path.Join(dir.path, name)), Mode: &s.shown.Mode, ModTime: s.shown.ModTime}
 	var data io.ReaderAt
 	switch s.entry.Kind {
@@ -342,23 +331,23 @@ func (n *node) settle() error {
 	return err
 }
 
-// saveHeld saves what is held below the directory n, as far as the folder's rules allow.
-func (n *node) saveHeld() {
-	for _, child := range n.heldChildren() {
-		child.lockPatiently()
-		if s := child.snapshot(); s.state == ignored && s.parent == n {
+// saveHeld saves what is held below d, as far as the folder's rules allow.
+func (d *directory) saveHeld() {
+	for _, child := range d.heldChildren() {
+		child.lock.acquirePatiently()
+		if s := child.snapshot(); s.state == ignored && s.parent == d {
 			if child.log() != nil { // Its own bytes lack commits, so it is saved like any database with a log.
 				child.stopIgnoring()
-			} else if err := child.saveAs(n, s.name, &api.DriveEntry{}); err != nil {
-				n.volume.report(failureReason(s.path, err))
+			} else if err := child.saveAs(d, s.name, &api.DriveEntry{}); err != nil {
+				d.node.volume.report(failureReason(s.path, err))
 				child.stopIgnoring()
 			}
 		}
 		child.tidy()
 		isSaved := child.snapshot().state == saved
-		child.unlock()
-		if isSaved {
-			child.saveHeld()
+		child.lock.release()
+		if isSaved && child.dir != nil {
+			child.dir.saveHeld()
 		}
 	}
 }
@@ -368,14 +357,4 @@ func (n *node) tidy() {
 	if err := n.settle(); err != nil {
 		n.volume.log.Debug("cannot save a file", "error", err)
 	}
-}
-
-func (n *node) heldChildren() []*node {
-	n.volume.mu.Lock()
-	defer n.volume.mu.Unlock()
-	var children []*node
-	for _, child := range n.volume.held[n] {
-		children = append(children, child)
-	}
-	return children
 }

@@ -116,7 +116,7 @@ func TestForgottenDirectoriesAreFreed(t *testing.T) {
 	m.must(os.MkdirAll(m.at("plain/sub"), 0o755))
 	m.must(os.MkdirAll(m.at("holding/sub"), 0o755))
 	m.write("holding/sub/scratch.tmp", "scratch")
-	v := m.root.volume
+	v := m.root.node.volume
 	m.until("only the directories above the held file are left", func() bool {
 		for name := range m.root.Children() {
 			_ = m.root.NotifyEntry(name) // The kernel may have forgotten it already.

@@ -31,7 +31,7 @@ func (n *node) placeInTrash() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	var place string
-	for at := n; at.parent != nil && at.state == ignored; at = at.parent {
+	for at := n; at.parent != nil && at.state == ignored; at = at.parent.node {
 		place = path.Join(at.name, place)
 		if at.parent == v.root && v.trashDir != "" && trashName.MatchString(at.name) {
 			return filepath.Join(v.trashDir, place)
@@ -40,9 +40,8 @@ func (n *node) placeInTrash() string {
 	return ""
 }
 
-// storeAt makes the disk have the locked n at a place in the trash, without what is below n.
-func (n *node) storeAt(place string) error {
-	s := n.snapshot()
+// storeAt makes the disk have the node at a place in the trash, without what is below it. It must be locked.
+func (s snapshot) storeAt(place string) error {
 	if err := os.MkdirAll(filepath.Dir(place), 0o700); err != nil {
 		return err
 	}
@@ -89,13 +88,15 @@ func clearPlace(place string) {
 	}
 }
 
-// setAsideBelow calls setAside for all that is held below n, after n has moved.
-func (n *node) setAsideBelow() {
-	for _, child := range n.heldChildren() {
-		child.lockPatiently()
+// setAsideBelow calls setAside for all that is held below d, after d has moved.
+func (d *directory) setAsideBelow() {
+	for _, child := range d.heldChildren() {
+		child.lock.acquirePatiently()
 		child.setAside()
-		child.unlock()
-		child.setAsideBelow()
+		child.lock.release()
+		if child.dir != nil {
+			child.dir.setAsideBelow()
+		}
 	}
 }
 
@@ -106,7 +107,7 @@ func (v *volume) loadTrash() {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	directories := map[string]*node{filepath.Clean(v.trashDir): v.root}
+	directories := map[string]*directory{filepath.Clean(v.trashDir): v.root}
 	_ = filepath.WalkDir(v.trashDir, func(place string, e fs.DirEntry, err error) error { // The function never fails.
 		parent := directories[filepath.Dir(place)]
 		if parent == nil {
@@ -119,14 +120,14 @@ func (v *volume) loadTrash() {
 		if err != nil {
 			v.log.Warn("cannot read a part of the trash", "error", err)
 		} else if e.IsDir() {
-			directories[place] = child
+			directories[place] = child.dir
 		}
 		return nil
 	})
 }
 
 // loadChild holds a node for an entry of the trash on the disk. volume.mu must be held.
-func (n *node) loadChild(place string, e fs.DirEntry) (*node, error) {
+func (d *directory) loadChild(place string, e fs.DirEntry) (*node, error) {
 	info, err := e.Info()
 	if err != nil {
 		return nil, err
@@ -148,16 +149,16 @@ func (n *node) loadChild(place string, e fs.DirEntry) (*node, error) {
 	default:
 		return nil, fmt.Errorf("%q is a special file", place)
 	}
-	child := n.newChild(e.Name(), entry)
+	child := d.newChild(e.Name(), entry)
 	if entry.Kind == api.DriveFile {
-		name := "trash" + strconv.FormatUint(child.StableAttr().Gen, 10) + "-" + spoolSuffix(place)
+		name := "trash" + strconv.FormatUint(child.inode.StableAttr().Gen, 10) + "-" + spoolSuffix(place)
 		child.draft = &draft{shown: entry, name: name, spool: place, size: entry.Size}
-		n.volume.drafts[child] = struct{}{}
+		d.node.volume.drafts[child] = struct{}{}
 	}
 	child.setState(ignored)
 	if database := sqlite.DatabaseOf(id.Path(e.Name())); database != "" {
 		// The name of a database sorts before those of its sidecars, so it has been loaded.
-		return child, errors.Join(child.loadStart(), n.volume.held[n][string(database)].loadStart())
+		return child, errors.Join(child.loadStart(), d.held[string(database)].loadStart())
 	}
 	return child, nil
 }

@@ -64,18 +64,24 @@ func (r renaming) moveToTrash(place string) error {
 // list adds item and what the daemon has below it.
 func (t *trashing) list(item trashItem) error {
 	t.items = append(t.items, item)
-	dir := item.node
+	if item.entry.Kind != api.DriveDirectory {
+		return nil
+	}
+	dir := item.node.dir
+	if dir == nil { // A held file hides the daemon's directory, which must not be deleted unseen.
+		return syscall.EBUSY
+	}
 	var after api.RawPath
-	for more := item.entry.Kind == api.DriveDirectory; more; {
-		page, err := dir.fetchPage(context.Background(), dir.snapshot(), after, pageSize)
+	for more := true; more; {
+		page, err := dir.fetchPage(context.Background(), dir.node.snapshot(), after, pageSize)
 		if err != nil {
 			return err
 		}
 		for _, entry := range page.Entries {
 			name := string(entry.Name)
-			dir.volume.mu.Lock()
+			dir.node.volume.mu.Lock()
 			child := dir.childFor(name, entry)
-			dir.volume.mu.Unlock()
+			dir.node.volume.mu.Unlock()
 			if err := t.list(trashItem{node: child, entry: entry, place: filepath.Join(item.place, name)}); err != nil {
 				return err
 			}
@@ -100,11 +106,11 @@ func (t *trashing) each(step func(trashItem) error) error {
 	for _, item := range t.items {
 		isBelow := item.node != t.source
 		if isBelow {
-			item.node.lockPatiently()
+			item.node.lock.acquirePatiently()
 		}
 		err := step(item)
 		if isBelow {
-			item.node.unlock()
+			item.node.lock.release()
 		}
 		if err != nil {
 			return err
@@ -165,7 +171,7 @@ func (t *trashing) syncDirectories() error {
 // download gives a file a complete and durable draft.
 func (i trashItem) download() error {
 	n := i.node
-	if n.Mode() != syscall.S_IFREG {
+	if n.inode.Mode() != syscall.S_IFREG {
 		return nil
 	}
 	d, err := n.ensureDraft(wholeFile)
@@ -182,7 +188,7 @@ func (i trashItem) download() error {
 	return d.close() // A directory can have more files than a process has descriptors.
 }
 
-func (i trashItem) store() error { return i.node.storeAt(i.place) }
+func (i trashItem) store() error { return i.node.snapshot().storeAt(i.place) }
 
 // takeBack undoes store.
 func (i trashItem) takeBack() error {

@@ -38,10 +38,10 @@ func (w *walk) step(name string, isListed bool) int {
 	return ahead
 }
 
-// findEntry returns what the daemon has at a name in the directory n, of which dir is a snapshot.
-func (n *node) findEntry(ctx context.Context, dir snapshot, name string) (api.DriveEntry, error) {
-	v := n.volume
-	entry, isListed := v.listed.find(n, dir.changes, name)
+// findEntry returns what the daemon has at a name in d, of which dir is a snapshot.
+func (d *directory) findEntry(ctx context.Context, dir snapshot, name string) (api.DriveEntry, error) {
+	v := d.node.volume
+	entry, isListed := v.listed.find(d, dir.changes, name)
 	if !isListed {
 		var err error
 		entry, err = v.stat(ctx, v.tree, path.Join(dir.path, name))
@@ -50,13 +50,13 @@ func (n *node) findEntry(ctx context.Context, dir snapshot, name string) (api.Dr
 		}
 	}
 	v.mu.Lock()
-	if n.walk == nil {
-		n.walk = new(walk)
+	if d.walk == nil {
+		d.walk = new(walk)
 	}
-	ahead := n.walk.step(name, isListed)
+	ahead := d.walk.step(name, isListed)
 	v.mu.Unlock()
 	if ahead > 0 {
-		_, _ = n.fetchPage(ctx, dir, api.RawPath(name), ahead) // Without it, the next lookups ask for themselves.
+		_, _ = d.fetchPage(ctx, dir, api.RawPath(name), ahead) // Without it, the next lookups ask for themselves.
 	}
 	return entry, nil
 }

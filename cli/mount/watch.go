@@ -42,52 +42,52 @@ func (v *volume) invalidatePath(changed string) {
 	names := strings.Split(changed, "/")
 	dir := v.root
 	for _, name := range names[:len(names)-1] {
-		inode := dir.GetChild(name)
-		if inode == nil {
+		known := dir.GetChild(name)
+		if known == nil || !known.IsDir() {
 			return
 		}
-		dir = asNode(inode.Operations())
+		dir = nodeOf(known.Operations()).dir
 	}
 	dir.invalidate(names[len(names)-1])
 }
 
-// invalidateAll makes the kernel look up everything below the directory n again.
-func (n *node) invalidateAll() {
-	n.volume.mu.Lock()
-	n.changes++
-	n.volume.mu.Unlock()
-	for name, inode := range n.Children() {
-		n.invalidate(name)
-		if inode.IsDir() {
-			asNode(inode.Operations()).invalidateAll()
+// invalidateAll makes the kernel look up everything below d again.
+func (d *directory) invalidateAll() {
+	d.node.volume.mu.Lock()
+	d.changes++
+	d.node.volume.mu.Unlock()
+	for name, known := range d.Children() {
+		d.invalidate(name)
+		if known.IsDir() {
+			nodeOf(known.Operations()).dir.invalidateAll()
 		}
 	}
 }
 
-// invalidate makes the kernel look up a name in the directory n again. It waits for requests on n, so no
+// invalidate makes the kernel look up a name in d again. It waits for requests on d, so no
 // request may wait for it.
-func (n *node) invalidate(name string) {
-	v := n.volume
+func (d *directory) invalidate(name string) {
+	v := d.node.volume
 	v.mu.Lock()
-	n.changes++
+	d.changes++
 	v.mu.Unlock()
-	inode := n.GetChild(name)
-	if inode == nil {
+	known := d.GetChild(name)
+	if known == nil {
 		return
 	}
 	// Notifications fail if the kernel has nothing to forget.
-	if inode.IsDir() && asNode(inode.Operations()).refresh() {
-		_ = inode.NotifyContent(-1, 0) // Only the attributes.
+	if known.IsDir() && nodeOf(known.Operations()).dir.refresh() {
+		_ = known.NotifyContent(-1, 0) // Only the attributes.
 		return
 	}
-	_ = n.NotifyEntry(name)
+	_ = d.NotifyEntry(name)
 }
 
 // refresh updates the attributes of a directory, and reports whether it is still in its place. Dropping
 // its name would make getcwd fail for the programs that work in it.
-func (n *node) refresh() bool {
-	v := n.volume
-	s := n.snapshot()
+func (d *directory) refresh() bool {
+	v := d.node.volume
+	s := d.node.snapshot()
 	if s.state == ignored {
 		return true
 	}
@@ -97,11 +97,11 @@ func (n *node) refresh() bool {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if !n.canShow(entry) {
+	if !d.node.canShow(entry) {
 		return false
 	}
-	if n.entry.Version == s.entry.Version { // Otherwise the mount has changed it meanwhile.
-		n.entry = entry
+	if d.node.entry.Version == s.entry.Version { // Otherwise the mount has changed it meanwhile.
+		d.node.entry = entry
 	}
 	return true
 }
