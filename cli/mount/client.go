@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/diskfull"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 )
 
 const (
@@ -141,7 +142,8 @@ func (c *client) call(request context.Context, path string, attempt func(context
 	ctx, cancel := withGrace(request)
 	defer cancel()
 	var firstFailure time.Time
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	pauses := retry.Doubling(firstPause, lastPause)
+	for {
 		err := attempt(ctx)
 		if isAnswer(err) {
 			c.answered(path, err)
@@ -157,7 +159,7 @@ func (c *client) call(request context.Context, path string, attempt func(context
 			c.report(failureReason(path, err))
 			return err
 		}
-		if err := ctxutil.Sleep(ctx, pause); err != nil {
+		if err := ctxutil.Sleep(ctx, pauses.NextBackOff()); err != nil {
 			return err
 		}
 	}

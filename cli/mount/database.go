@@ -47,8 +47,8 @@ func (d *draft) firstBytes() []byte {
 	return nil
 }
 
-// databaseFor returns the file in d that a sidecar with this name would belong to, if that is
-// held or open for writing. Otherwise it returns nil.
+// databaseFor returns the file in d that a sidecar with this name would belong to, if that is held or open
+// for writing. Otherwise it returns nil.
 func (d *directory) databaseFor(sidecar string) *node {
 	name := string(sqlite.DatabaseOf(id.Path(sidecar)))
 	if name == "" {

@@ -115,13 +115,17 @@ func (d *directory) knownChild(name string) *node {
 // childFor returns the node for what the daemon has at a name in d. volume.mu must be held.
 func (d *directory) childFor(name string, entry api.DriveEntry) *node {
 	v := d.node.volume
+	// A held node has work that the daemon lacks, so it wins.
 	if child := d.held[name]; child != nil {
 		return child
 	}
 	child := d.knownChild(name)
-	if dir := v.directories[entry.ID]; dir != nil {
-		child = dir
+	// A directory that was moved elsewhere keeps its node, and with that its held entries.
+	if sameDirectory := v.directories[entry.ID]; sameDirectory != nil {
+		child = sameDirectory
 	}
+	// Other content gets a new node, so that open files stay on their version. So does a directory that the
+	// mount still has above d, because moving it here would make a cycle.
 	if child == nil || !child.canShow(entry) || d.isWithin(child) {
 		child = d.newChild(name, entry)
 	}
@@ -133,7 +137,7 @@ func (d *directory) childFor(name string, entry api.DriveEntry) *node {
 	child.name = name
 	child.entry = entry
 	if child.draft != nil {
-		child.draft.shown = entry
+		child.draft.shown = entry // A draft's attributes hide those of the entry.
 	}
 	if entry.Kind == api.DriveDirectory {
 		v.directories[entry.ID] = child

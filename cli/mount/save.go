@@ -210,7 +210,8 @@ func (n *node) saveAs(parent *directory, name string, base *api.DriveEntry) erro
 	v := n.volume
 	s := n.snapshot()
 	dir := parent.node.snapshot()
-	change := api.DriveChange{Path: api.RawPath(path.Join(dir.path, name)), Mode: &s.shown.Mode, ModTime: s.shown.ModTime}
+	target := api.RawPath(path.Join(dir.path, name))
+	change := api.DriveChange{Path: target, Mode: &s.shown.Mode, ModTime: s.shown.ModTime}
 	var data io.ReaderAt
 	switch s.entry.Kind {
 	case api.DriveDirectory:
@@ -220,6 +221,7 @@ func (n *node) saveAs(parent *directory, name string, base *api.DriveEntry) erro
 		change.Target = s.entry.Target
 		change.Mode = nil
 	default:
+		// An incomplete draft has zeros in its gaps, which must never be saved as content.
 		if err := s.draft.complete(v.client, s.path); err != nil {
 			return err
 		}
@@ -231,13 +233,16 @@ func (n *node) saveAs(parent *directory, name string, base *api.DriveEntry) erro
 		change.Size = s.draft.size
 		data = s.draft.file
 	}
+
+	// The daemon applies the ignore rules, except where it lacks the means: it does not have an ignored
+	// directory, and it may not yet have the database that makes n a sidecar.
 	var entry api.DriveEntry
 	var err error
-	staysHere := dir.state == ignored || n.isSidecarAt(parent, name)
-	if !staysHere {
+	knownIgnored := dir.state == ignored || n.isSidecarAt(parent, name)
+	if !knownIgnored {
 		entry, err = v.change(change, data)
 	}
-	isIgnored := staysHere || api.DriveCode(err) == reason.DriveIgnored
+	isIgnored := knownIgnored || api.DriveCode(err) == reason.DriveIgnored
 	if err != nil && !isIgnored {
 		return err
 	}
@@ -246,10 +251,11 @@ func (n *node) saveAs(parent *directory, name string, base *api.DriveEntry) erro
 			return err
 		}
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if isIgnored {
-		n.entry.ID = ""
+		n.entry.ID = "" // The daemon has no entry at the new place.
 		n.moveTo(parent, name, ignored)
 		return nil
 	}
@@ -259,7 +265,7 @@ func (n *node) saveAs(parent *directory, name string, base *api.DriveEntry) erro
 	}
 	n.adopt(entry)
 	v.seen.saved(entry)
-	if string(entry.Name) != name {
+	if string(entry.Name) != name { // It became a conflict copy, so the name must show the other version.
 		go parent.invalidate(name) // The kernel may hold a lock that this needs.
 	}
 	return nil
@@ -293,42 +299,49 @@ func (n *node) saveAttributes(s snapshot, wanted api.DriveEntry) error {
 // settle does what is due once nobody writes to the locked n. It saves the changes, or else keeps them
 // for the user, and frees what is no longer needed.
 func (n *node) settle() error {
-	v := n.volume
 	if s := n.snapshot(); s.draft == nil || s.writers > 0 {
 		n.setAside() // A rename may have changed its state.
 		return nil
 	}
-	err := n.save()
-	if err != nil && n.snapshot().draft.isIncomplete() {
-		return err // completeLater tries again.
+	saveErr := n.save()
+	if saveErr != nil && n.snapshot().draft.isIncomplete() {
+		return saveErr // completeLater tries again.
 	}
-	if err != nil {
-		n.keep(err)
+	if saveErr != nil {
+		// With no writer left, no later close or sync would try again.
+		n.keep(saveErr)
 	}
+	n.freeUnusedDraft()
+	return saveErr
+}
+
+// freeUnusedDraft frees as much of the draft of the locked n as is no longer needed, once n is not open.
+func (n *node) freeUnusedDraft() {
+	v := n.volume
 	v.mu.Lock()
 	d := n.draft
-	inUse := n.handles > 0
-	needed := n.state == ignored || n.state == edited // A database may still wait for its sidecar.
-	if !inUse && !needed {
+	isOpen := n.handles > 0
+	// The daemon lacks the content of an ignored file, and of a database that still waits for its sidecar.
+	isOnlyCopy := n.state == ignored || n.state == edited
+	if !isOpen && !isOnlyCopy {
 		n.draft = nil
 		delete(v.drafts, n)
 	}
 	v.mu.Unlock()
-	if d == nil || inUse {
-		return err
+	if d == nil || isOpen {
+		return
 	}
 	if s := n.snapshot(); s.state == saved && sqlite.HasHeader(d.firstBytes()) {
 		// A database is held even for a reader, and the kernel has not seen what arrived meanwhile.
 		go s.parent.invalidate(s.name)
 	}
 	free := d.discard
-	if needed {
-		free = d.close
+	if isOnlyCopy {
+		free = d.close // A mount can hold more files than a process has descriptors.
 	}
 	if err := free(); err != nil {
 		v.log.Warn("cannot free a spool file", "error", err)
 	}
-	return err
 }
 
 // saveHeld saves what is held below d, as far as the folder's rules allow.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 )
 
 // lastWatchPause is the longest pause between attempts to reach a daemon that has stopped.
@@ -16,10 +17,10 @@ const lastWatchPause = 5 * time.Second
 
 // watch tells the kernel of changes until ctx is done.
 func (v *volume) watch(ctx context.Context) {
-	pause := firstPause
+	pauses := retry.Doubling(firstPause, lastWatchPause)
 	for {
 		err := api.OpDriveWatch.Call(ctx, v.service, api.DriveWatchRequest{Folder: v.folder}, func(event api.DriveEvent) error {
-			pause = firstPause
+			pauses.Reset()
 			if event.All {
 				v.answered("", nil)
 				v.root.invalidateAll()
@@ -30,10 +31,9 @@ func (v *volume) watch(ctx context.Context) {
 			return nil
 		})
 		v.log.Debug("the watch for changes has ended", "error", err)
-		if ctxutil.Sleep(ctx, pause) != nil {
+		if ctxutil.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return
 		}
-		pause = min(2*pause, lastWatchPause)
 	}
 }
 
