@@ -148,9 +148,10 @@ func (l *link) awaitChange(ctx context.Context, before circumstances) {
 func (l *link) pull(ctx context.Context) (peers.Obstacle, error) {
 	s := l.service
 	after := l.position()
-	batch, err := s.opts.Requests.Saves(ctx, l.peer, peers.SavesRequest{Folder: l.folder, Run: s.run, Of: l.run, After: after})
+	request := peers.SavesRequest{Folder: l.folder, Run: s.run, Of: l.run, After: after}
+	batch, err := s.opts.Requests.Saves(ctx, l.peer, request)
 	if err != nil {
-		return peers.NoObstacle, fmt.Errorf("request saves: %w", err)
+		return peers.NoObstacle, err
 	}
 	commits, err := verifiedCommits(l.folder, batch.Saves)
 	if err != nil {

@@ -59,8 +59,11 @@ func post(ctx context.Context, t *http.Transport, node id.Node, path string, bod
 	return t.RoundTrip(req)
 }
 
-// call sends a request and returns the response body, which must not exceed limit bytes.
-func call(ctx context.Context, t *http.Transport, node id.Node, path string, body *bytes.Reader, limit int64) ([]byte, error) {
+// call sends a request and returns the response body, which must not exceed limit bytes. The caller
+// adds to an error what it asked for, and whom.
+func call(
+	ctx context.Context, t *http.Transport, node id.Node, path string, body *bytes.Reader, limit int64,
+) ([]byte, error) {
 	resp, err := post(ctx, t, node, path, body)
 	if err != nil {
 		return nil, err
@@ -75,10 +78,10 @@ func call(ctx context.Context, t *http.Transport, node id.Node, path string, bod
 	}
 	data, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read the response: %w", err)
 	}
 	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("response from machine %s to %s exceeds %d bytes", node.Short(), path, limit)
+		return nil, fmt.Errorf("the response to %s exceeds %d bytes", path, limit)
 	}
 	return data, nil
 }

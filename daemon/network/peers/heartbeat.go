@@ -163,7 +163,7 @@ func (p *Presence) Refresh(ctx context.Context, node id.Node) error {
 	if err != nil {
 		err = cause(ctx, err)
 		p.recordFailure(node, err)
-		return err
+		return fmt.Errorf("exchange heartbeats with machine %s: %w", node.Short(), err)
 	}
 	p.recordReceived(node, response)
 	p.backend.Heartbeat(node, response)

@@ -3,6 +3,7 @@ package peers
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"time"
@@ -32,18 +33,19 @@ func (q *Requests) FetchLog(ctx context.Context, node id.Node, request []byte) (
 	resp, err := post(ctx, q.client, node, logPath, bytes.NewReader(request))
 	if err != nil {
 		defer cancel(nil)
-		return nil, cause(ctx, err)
+		return nil, fmt.Errorf("ask machine %s for its log: %w", node.Short(), cause(ctx, err))
 	}
-	body := &logResponse{body: resp.Body, watchdog: watchdog, cancel: cancel}
+	body := &logResponse{from: node, body: resp.Body, watchdog: watchdog, cancel: cancel}
 	if resp.StatusCode != http.StatusOK {
 		defer body.Close()
-		return nil, statusError(resp)
+		return nil, fmt.Errorf("ask machine %s for its log: %w", node.Short(), statusError(resp))
 	}
 	return body, nil
 }
 
 // logResponse is a response body whose reads time out.
 type logResponse struct {
+	from     id.Node
 	body     io.ReadCloser
 	watchdog *time.Timer
 	cancel   context.CancelCauseFunc
@@ -53,7 +55,11 @@ type logResponse struct {
 func (r *logResponse) Read(b []byte) (int, error) {
 	r.watchdog.Reset(logTimeout)
 	defer r.watchdog.Stop()
-	return r.body.Read(b)
+	n, err := r.body.Read(b)
+	if err != nil && err != io.EOF {
+		return n, fmt.Errorf("receive the log of machine %s: %w", r.from.Short(), err)
+	}
+	return n, err
 }
 
 // Close implements io.Closer.

@@ -14,7 +14,9 @@ type Origin interface {
 // OriginChanged tells the watchers that Options.Origin may have objects that were missing.
 func (o *Objects) OriginChanged() { o.watchers.notify() }
 
-func (o *Objects) pullFromOrigin(ctx context.Context, folder id.Folder, want []Want, got func(int, Object) error) ([]int, error) {
+func (o *Objects) pullFromOrigin(
+	ctx context.Context, folder id.Folder, want []Want, got func(int, Object) error,
+) ([]int, error) {
 	meter := o.traffic.counters(folder)
 	return o.origin.Pull(ctx, folder, nil, want, func(i int, data []byte) error {
 		meter.received.Add(uint64(len(data)))

@@ -76,7 +76,9 @@ var msgpackHandle = func() *codec.MsgpackHandle {
 // leader that responded. The outcome only means that the caller can stop resending; the local
 // state machine is authoritative. After any error, the proposal may or may not have been
 // committed.
-func (q *Requests) Propose(ctx context.Context, to id.Node, env meta.Envelope, body meta.Body) (out meta.Outcome, leader id.Node, err error) {
+func (q *Requests) Propose(
+	ctx context.Context, to id.Node, env meta.Envelope, body meta.Body,
+) (out meta.Outcome, leader id.Node, err error) {
 	if env.Node != q.transport.Self() {
 		return meta.Outcome{}, to, fmt.Errorf("cannot propose on behalf of machine %s", env.Node.Short())
 	}

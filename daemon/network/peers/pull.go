@@ -31,7 +31,9 @@ const (
 // Pull calls got once for each verified object, possibly concurrently. got must not retain
 // data. If got returns an error or ctx is canceled, Pull waits for running calls of got and
 // returns that error.
-func (o *Objects) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, data []byte) error) (missing []int, err error) {
+func (o *Objects) Pull(
+	ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, data []byte) error,
+) (missing []int, err error) {
 	return o.PullObjects(ctx, folder, prefer, want, func(i int, object Object) error { return got(i, object.Data) })
 }
 
@@ -43,7 +45,9 @@ type Object struct {
 }
 
 // PullObjects is like Pull, but also delivers the compressed form of the objects that had one.
-func (o *Objects) PullObjects(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, object Object) error) (missing []int, err error) {
+func (o *Objects) PullObjects(
+	ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, object Object) error,
+) (missing []int, err error) {
 	if len(want) == 0 {
 		return nil, ctx.Err()
 	}
@@ -94,7 +98,9 @@ func (o *Objects) pullFromAny(
 }
 
 // pull reads from the disks of peers or, if remote is set, from their buckets.
-func (o *Objects) pull(ctx context.Context, folder id.Folder, prefer []id.Node, remote bool, want []Want, got func(int, Object) error) (missing []int, err error) {
+func (o *Objects) pull(
+	ctx context.Context, folder id.Folder, prefer []id.Node, remote bool, want []Want, got func(int, Object) error,
+) (missing []int, err error) {
 	var size int64
 	for _, w := range want {
 		size += int64(w.maxLen())
@@ -122,7 +128,7 @@ func (o *Objects) pull(ctx context.Context, folder id.Folder, prefer []id.Node, 
 	l.assign()
 	l.meter.startPull(want)
 	defer l.meter.finishPull(want, l.state)
-	l.run(ctx)
+	l.schedule(ctx)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -206,44 +212,50 @@ type request struct {
 	err                    error // result
 }
 
-func (l *pull) run(ctx context.Context) {
+// schedule starts requests and handles their results, until every object is delivered, nobody is left to
+// ask or ctx is done. No request is running when it returns, so got is not called afterwards.
+func (l *pull) schedule(ctx context.Context) {
 	l.requests = make(map[*request]struct{})
 	l.pending = make([]int, len(l.want))
 	for i := range l.pending {
 		l.pending[i] = i
 	}
-	tick := time.NewTicker(l.objects.hedgeAfter / 2)
-	defer tick.Stop()
-	wake := time.NewTimer(time.Hour)
-	defer wake.Stop()
-	done := ctx.Done()
+	// A stalled request sends no result, so the running ones are also checked regularly.
+	checkRunning := time.NewTicker(l.objects.hedgeAfter / 2)
+	defer checkRunning.Stop()
+	pollDue := time.NewTimer(time.Hour) // reset below whenever there is a poll to wait for
+	defer pollDue.Stop()
+	canceled := ctx.Done()
 	for {
 		if ctx.Err() == nil {
-			l.reclaim(time.Now())
+			l.reclaimFromSlowPeers(time.Now())
 			l.dispatch(ctx)
 		}
-		willRetry := !l.wake.IsZero() && ctx.Err() == nil
-		if len(l.requests) == 0 && !willRetry {
+		// With no request running, only a later poll of a swarm peer can still bring an object.
+		willPoll := !l.wake.IsZero() && ctx.Err() == nil
+		if len(l.requests) == 0 && !willPoll {
 			return
 		}
 		if !l.wake.IsZero() {
-			wake.Reset(time.Until(l.wake))
+			pollDue.Reset(time.Until(l.wake))
 		}
 		select {
-		case <-wake.C:
-		case f := <-l.results:
-			delete(l.requests, f)
-			l.handleResult(f, ctx.Err() != nil)
+		case <-pollDue.C:
+		case finished := <-l.results:
+			delete(l.requests, finished)
+			l.handleResult(finished, ctx.Err() != nil)
 			if l.complete() {
 				l.drain()
 				return
 			}
-		case <-tick.C:
+		case <-checkRunning.C:
 			l.stopPausedRequests()
 			l.hedge()
 			l.noteQueued(ctx)
-		case <-done:
-			done = nil
+		case <-canceled:
+			// The requests end with ctx, but their results must still be received. A closed channel
+			// would make that wait spin.
+			canceled = nil
 			l.wake = time.Time{}
 		}
 	}
@@ -392,38 +404,42 @@ func (l *pull) giveUp(i, m int) {
 // requested. The first copy to arrive is used.
 func (l *pull) hedge() {
 	now := time.Now()
+	// Asking twice wastes bandwidth, so objects that nobody has been asked for go first.
 	for _, i := range l.pending {
 		if l.state[i].Load() == wantOpen && l.pick(i, now, -1) >= 0 {
 			return
 		}
 	}
-	for f := range l.requests {
-		if !l.overdue(f, now) {
+	for running := range l.requests {
+		if !l.overdue(running, now) {
 			continue
 		}
-		c := &l.members[f.member]
-		var keep, moved []int
-		for _, i := range f.owned {
+		var kept, moved []int
+		for _, i := range running.owned {
 			if l.state[i].Load() == wantDone {
 				continue
 			}
-			if int(l.owner[i]) == f.member {
+			// While an object is in a swarm peer's share, pick offers no other peer for it.
+			if int(l.owner[i]) == running.member {
 				l.owner[i] = unassigned
 			}
-			if m := l.pick(i, now, f.member); m >= 0 && !l.members[m].slow {
+			// Moving an object from one slow peer to another would gain nothing.
+			if other := l.pick(i, now, running.member); other >= 0 && !l.members[other].slow {
 				moved = append(moved, i)
 			} else {
-				keep = append(keep, i)
+				kept = append(kept, i)
 			}
 		}
 		if len(moved) == 0 {
 			continue
 		}
-		c.slow = true
-		f.owned = keep
+		// Without this, the moved objects could go straight back to the same peer.
+		l.members[running.member].slow = true
+		// The request no longer owns them, so that its end does not queue them a second time.
+		running.owned = kept
 		l.pending = append(l.pending, moved...)
-		if len(keep) == 0 {
-			f.stop(errSuperseded)
+		if len(kept) == 0 {
+			running.stop(errSuperseded)
 		}
 	}
 }

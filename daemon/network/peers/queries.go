@@ -24,7 +24,7 @@ func (q *Requests) Has(ctx context.Context, node id.Node, want []Want) ([]bool, 
 	defer cancel()
 	data, err := call(ctx, q.client, node, hasPath, bytes.NewReader(encodeWants(want)), int64(len(want)))
 	if err != nil {
-		return nil, cause(ctx, err)
+		return nil, fmt.Errorf("ask machine %s which objects it has: %w", node.Short(), cause(ctx, err))
 	}
 	if len(data) != len(want) {
 		return nil, fmt.Errorf("%w: machine %s returned %d results, expected %d", errFrame, node.Short(), len(data), len(want))
@@ -87,10 +87,13 @@ type HistoryReader interface {
 func (q *Requests) ReadsPruned(ctx context.Context, node id.Node, index uint64) (Read, bool, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, q.stallAfter, errStalled)
 	defer cancel()
-	data, err := call(ctx, q.client, node, readsPath, bytes.NewReader(binary.BigEndian.AppendUint64(nil, index)), int64(readLen))
+	request := binary.BigEndian.AppendUint64(nil, index)
+	data, err := call(ctx, q.client, node, readsPath, bytes.NewReader(request), int64(readLen))
 	switch {
-	case err != nil || len(data) == 0:
-		return Read{}, false, cause(ctx, err)
+	case err != nil:
+		return Read{}, false, fmt.Errorf("ask machine %s which history it reads: %w", node.Short(), cause(ctx, err))
+	case len(data) == 0:
+		return Read{}, false, context.Cause(ctx)
 	case len(data) != readLen:
 		return Read{}, false, fmt.Errorf("%w: machine %s returned a read status of %d bytes", errFrame, node.Short(), len(data))
 	}
@@ -133,7 +136,10 @@ const catchUpLen = len(id.Folder{}) + 8
 // CatchUp calls Keeper.CatchUp on a peer, without a time limit. It returns ErrStatus if that fails.
 func (q *Requests) CatchUp(ctx context.Context, node id.Node, f id.Folder, index uint64) error {
 	_, err := call(ctx, q.client, node, catchUpPath, bytes.NewReader(binary.BigEndian.AppendUint64(f[:], index)), 0)
-	return err
+	if err != nil {
+		return fmt.Errorf("ask machine %s to catch up: %w", node.Short(), err)
+	}
+	return nil
 }
 
 func (q *Requests) serveCatchUp(w http.ResponseWriter, r *http.Request) {

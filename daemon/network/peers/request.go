@@ -42,7 +42,8 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 	for k, i := range f.index {
 		want[k] = l.want[i]
 	}
-	end := l.objects.flows.begin(Transfer{Flow{Folder: l.folder, Node: to.node, Background: l.rank.priority == Background}, want[0].Entry})
+	flow := Flow{Folder: l.folder, Node: to.node, Background: l.rank.priority == Background}
+	end := l.objects.flows.begin(Transfer{flow, want[0].Entry})
 	defer end(0)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -62,7 +63,7 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 	resp, err := post(ctx, client, to.node, objectsPath+l.query(to, want[0].Entry), bytes.NewReader(body))
 	f.waiting.Store(0)
 	if err != nil {
-		return cause(ctx, err)
+		return fmt.Errorf("ask machine %s for objects: %w", to.node.Short(), cause(ctx, err))
 	}
 	defer resp.Body.Close()
 	watchdog.Stop()
@@ -72,11 +73,14 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 		return ErrPaused
 	}
 	if resp.StatusCode != http.StatusOK {
-		return statusError(resp)
+		return fmt.Errorf("ask machine %s for objects: %w", to.node.Short(), statusError(resp))
 	}
-	r := &watchedReader{r: resp.Body, ctx: ctx, f: f, in: &to.in, watchdog: watchdog, timeout: l.objects.stallAfter, count: &l.meter.received, down: l.objects.down}
+	r := &watchedReader{
+		r: resp.Body, ctx: ctx, f: f, in: &to.in, watchdog: watchdog, timeout: l.objects.stallAfter,
+		count: &l.meter.received, down: l.objects.down,
+	}
 	if err := l.receive(ctx, f, newFrameReader(r, want), r); err != nil {
-		return cause(ctx, err)
+		return fmt.Errorf("receive objects from machine %s: %w", to.node.Short(), cause(ctx, err))
 	}
 	return nil
 }

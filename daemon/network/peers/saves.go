@@ -102,12 +102,16 @@ func (q *Requests) Saves(ctx context.Context, node id.Node, r SavesRequest) (Sav
 	defer cancel()
 	data, err := call(ctx, q.client, node, savesPath, bytes.NewReader(encodeSavesRequest(r)), int64(maxSavesReply))
 	if err != nil {
-		return SaveBatch{}, cause(ctx, err)
+		return SaveBatch{}, fmt.Errorf("ask machine %s for its saves: %w", node.Short(), cause(ctx, err))
 	}
 	c := q.traffic.counters(r.Folder)
 	c.sent.Add(uint64(savesRequestLen) + requestOverhead)
 	c.received.Add(uint64(len(data)) + requestOverhead)
-	return decodeSaveBatch(data)
+	batch, err := decodeSaveBatch(data)
+	if err != nil {
+		return SaveBatch{}, fmt.Errorf("decode the saves of machine %s: %w", node.Short(), err)
+	}
+	return batch, nil
 }
 
 func (q *Requests) serveSaves(w http.ResponseWriter, r *http.Request) {

@@ -184,7 +184,7 @@ func (l *pull) handleSwarmResult(f *request, now time.Time) {
 	}
 	for _, i := range f.soon {
 		if l.hasUntriedSeed(i) {
-			l.retryAt[i] = now.Add(c.pause) // reclaim limits the wait
+			l.retryAt[i] = now.Add(c.pause) // reclaimFromSlowPeers limits the wait
 			continue
 		}
 		retryLater(i, maxPendingPolls)
@@ -198,56 +198,64 @@ func (l *pull) handleSwarmResult(f *request, now time.Time) {
 	}
 }
 
-// reclaim takes chunks back from slow swarm peers once the pull has no other work. A peer is
+// reclaimFromSlowPeers takes chunks back from slow swarm peers once the pull has no other work. A peer is
 // slow if it has delivered nothing recently, or if its estimated remaining time is long
 // compared with the pull so far.
-func (l *pull) reclaim(now time.Time) {
-	outstanding := make(map[int][]int)
+func (l *pull) reclaimFromSlowPeers(now time.Time) {
+	// Reclaimed chunks cost a seed a second upload. That saves no time while the seeds have other work
+	// for this pull, whether that is pending or running.
+	awaited := make(map[int][]int) // by the member whose share they are in
 	for _, i := range l.pending {
 		if l.state[i].Load() != wantOpen {
 			continue
 		}
-		if o := int(l.owner[i]); o != unassigned {
-			outstanding[o] = append(outstanding[o], i)
+		if owner := int(l.owner[i]); owner != unassigned {
+			awaited[owner] = append(awaited[owner], i)
 		} else if l.hasUntriedSeed(i) {
 			l.idleSince = time.Time{}
 			return
 		}
 	}
-	for f := range l.requests {
-		if !l.members[f.member].inSwarm {
+	for running := range l.requests {
+		if !l.members[running.member].inSwarm {
 			l.idleSince = time.Time{}
 			return
 		}
 	}
-	if len(outstanding) == 0 {
+	if len(awaited) == 0 {
 		l.idleSince = time.Time{}
 		return
 	}
 	if l.idleSince.IsZero() {
 		l.idleSince = now
 	}
-	for m, wants := range outstanding {
-		c := &l.members[m]
-		silent := now.Sub(l.idleSince)
-		if c.lastDelivery.After(l.idleSince) {
-			silent = now.Sub(c.lastDelivery)
+
+	patience := l.objects.hedgeAfter
+	idle := now.Sub(l.idleSince)
+	elapsed := now.Sub(l.started)
+	for member, share := range awaited {
+		peer := &l.members[member]
+		// Silence counts only from when it began to hold up the pull.
+		silent := idle
+		if peer.lastDelivery.After(l.idleSince) {
+			silent = now.Sub(peer.lastDelivery)
 		}
-		took := now.Sub(l.started)
-		left := time.Duration(float64(took) * float64(len(wants)) / float64(max(c.delivered, 1)))
-		switch {
-		case c.dead || silent > l.objects.hedgeAfter:
-		case now.Sub(l.idleSince) > l.objects.hedgeAfter/3 && left > max(l.objects.hedgeAfter, took/4):
-			wants = wants[len(wants)/2:] // the half that the peer would fetch last
-		default:
+		// This assumes that the peer keeps the pace that it has had since the pull started.
+		remaining := time.Duration(float64(elapsed) * float64(len(share)) / float64(max(peer.delivered, 1)))
+		hasStopped := peer.dead || silent > patience
+		isTooSlow := idle > patience/3 && remaining > max(patience, elapsed/4)
+		if !hasStopped && !isTooSlow {
 			continue
 		}
-		// Compare progress instead of time, since load can slow down every node.
-		c.reclaims++
-		if c.reclaims >= maxReclaims && lagRatio*c.delivered < c.assigned {
-			c.source.laggingUntil.Store(now.Add(lagPenalty).UnixNano())
+		if !hasStopped {
+			share = share[len(share)/2:] // the half that the peer would fetch last
 		}
-		for _, i := range wants {
+		// Compare progress instead of time, since load can slow down every node.
+		peer.reclaims++
+		if peer.reclaims >= maxReclaims && lagRatio*peer.delivered < peer.assigned {
+			peer.source.laggingUntil.Store(now.Add(lagPenalty).UnixNano())
+		}
+		for _, i := range share {
 			l.owner[i] = unassigned
 		}
 	}
