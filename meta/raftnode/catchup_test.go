@@ -3,7 +3,6 @@ package raftnode
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,20 +13,22 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/catchup"
 )
 
 // compacting makes each snapshot compact as much of the log as possible.
 var compacting = Timings{MinTrailing: 1, TrailingBytes: 1}
 
-// sourceOf returns a LogSource that asks h, whatever the state of the network.
-func sourceOf(h *host) LogSource {
+// sourceOf returns a catchup.Source that asks h, whatever the state of the network.
+func sourceOf(h *host) catchup.Source {
 	return func(ctx context.Context, request []byte) (io.ReadCloser, error) {
 		var response bytes.Buffer
 		err := h.node.ServeLog(ctx, request, &response)
 		return io.NopCloser(&response), err
 	}
 }
+
+func (h *host) header() raft.RPCHeader { return requestHeader(h.trans, h.id) }
 
 func (c *cluster) waitLeaderless(h *host) {
 	c.t.Helper()
@@ -146,7 +147,7 @@ func TestCatchUpOverAStaleSuffix(t *testing.T) {
 		c.partition(old, learner)
 		c.disconnect(learner)
 		for range 60 {
-			old.node.appendEmpty()
+			old.node.nudger.appendEmpty()
 		}
 		c.waitLeaderless(old)
 		l := c.proposeAll(a, "new")
@@ -235,7 +236,7 @@ func TestCatchUpRacesWithALeader(t *testing.T) {
 				}
 				return response, err
 			})
-			if leaderStays && (!errors.Is(err, ErrHasLeader) || late.node.Leader() != l.id) {
+			if leaderStays && (!errors.Is(err, catchup.ErrHasLeader) || late.node.Leader() != l.id) {
 				t.Errorf("CatchUp = %v, with the leader %v", err, late.node.Leader())
 			}
 			if !leaderStays && err != nil {
@@ -263,14 +264,15 @@ func TestCatchUpDuringAnElection(t *testing.T) {
 		if snapshot {
 			c.compact(l)
 		}
-		if _, err := late.node.trans.Call(t.Context(), late.node.timeoutNow(), nil); err != nil {
+		campaign := &raft.TimeoutNowRequest{RPCHeader: late.header()}
+		if _, err := late.node.trans.Call(t.Context(), campaign, nil); err != nil {
 			t.Fatal(err)
 		}
 		c.eventually("a later term", func() bool { return late.node.View().Term > l.node.View().Term })
 
 		c.catchUp(late, l)
 		rival := &raft.RequestVoteRequest{
-			RPCHeader: l.node.header(), Term: late.node.View().Term, LastLogIndex: 1000, LastLogTerm: l.node.View().Term,
+			RPCHeader: l.header(), Term: late.node.View().Term, LastLogIndex: 1000, LastLogTerm: l.node.View().Term,
 		}
 		response, err := late.node.trans.Call(t.Context(), rival, nil)
 		if err != nil || response.(*raft.RequestVoteResponse).Granted {
@@ -312,15 +314,15 @@ func TestServeLogRefuses(t *testing.T) {
 		first := c.hosts[0]
 		c.startAll()
 		a := c.author(1)
-		refuses := func(r logRequest, want error) {
+		refuses := func(r catchup.Request, want error) {
 			t.Helper()
 			var out bytes.Buffer
-			if err := first.node.ServeLog(t.Context(), r.encode(), &out); !errors.Is(err, want) || out.Len() > 0 {
+			if err := first.node.ServeLog(t.Context(), r.Encode(), &out); !errors.Is(err, want) || out.Len() > 0 {
 				t.Errorf("ServeLog = %v after %d bytes, want %v", err, out.Len(), want)
 			}
 		}
-		refuses(logRequest{}, errSoleVoter)
-		if err := first.node.CatchUp(t.Context(), sourceOf(c.hosts[1])); !errors.Is(err, errSoleVoter) {
+		refuses(catchup.Request{}, catchup.ErrSoleVoter)
+		if err := first.node.CatchUp(t.Context(), sourceOf(c.hosts[1])); !errors.Is(err, catchup.ErrSoleVoter) {
 			t.Errorf("CatchUp = %v", err)
 		}
 		c.admit(a, c.hosts...)
@@ -328,7 +330,7 @@ func TestServeLogRefuses(t *testing.T) {
 		c.proposeAll(a, "text")
 		other := first.node.Committed()
 		other.Hash[0]++
-		refuses(logRequest{After: other.Index, Committed: other}, errDiverged)
+		refuses(catchup.Request{After: other.Index, Committed: other}, catchup.ErrDiverged)
 	})
 }
 
@@ -342,7 +344,7 @@ func TestLeaderCommitsOnlyWhatItHasSent(t *testing.T) {
 			{Term: 1, Entries: []*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}}},
 			{Term: 2, Entries: []*raft.Log{{Index: 1, Term: 1}}, LeaderCommitIndex: 5},
 		} {
-			req.RPCHeader = leader.node.header()
+			req.RPCHeader = leader.header()
 			if err := leader.trans.AppendEntries(serverID(h.id), serverAddress(h.id), req, new(raft.AppendEntriesResponse)); err != nil {
 				t.Fatal(err)
 			}
@@ -372,40 +374,4 @@ func (c *cluster) followPeers(ctx context.Context, h *host) (progress int) {
 		}
 	}
 	return progress
-}
-
-// FuzzCatchUpMessages checks that what the decoders accept is safe to hand to Raft.
-func FuzzCatchUpMessages(f *testing.F) {
-	var entries, snapshot bytes.Buffer
-	err := errors.Join(
-		binary.Write(&entries, binary.BigEndian, responseHeader{Kind: entriesFollow, Term: 2, Last: 2}),
-		writeEntry(&entries, &raft.Log{Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{})}),
-		writeEntry(&entries, &raft.Log{Term: 2, Data: []byte("x")}),
-		binary.Write(&snapshot, binary.BigEndian, responseHeader{Kind: snapshotFollows, Term: 2, Last: 2}),
-		writeSnapshotHeader(&snapshot, &raft.SnapshotMeta{Term: 1, Size: 1}),
-	)
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(entries.Bytes())
-	f.Add(snapshot.Bytes())
-	f.Add(logRequest{After: 1}.encode())
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if req, err := decodeLogRequest(b); err == nil && !bytes.Equal(req.encode(), b) {
-			t.Errorf("%+v does not round-trip", req)
-		}
-		var h responseHeader
-		n, err := binary.Decode(b, binary.BigEndian, &h)
-		if err != nil {
-			return
-		}
-		if batch, err := readBatch(bytes.NewReader(b[n:]), h, 0); err == nil {
-			if err := raftnet.CheckRequest(&raft.AppendEntriesRequest{Entries: batch}); err != nil || uint64(len(batch)) > h.Last {
-				t.Errorf("accepted %d of %d entries: %v", len(batch), h.Last, err)
-			}
-		}
-		if req, err := decodeSnapshotHeader(bytes.NewReader(b[n:]), h); err == nil {
-			raft.DecodeConfiguration(req.Configuration) // panics if it is malformed
-		}
-	})
 }

@@ -2,6 +2,17 @@
 // in this package. It provides the log, snapshots, proposals and membership changes. A node's ID in
 // hex is both its Raft server ID and its address. See docs/design/consensus.md for an overview.
 //
+// [Node] starts and stops parts that each own their state:
+//
+//	storage            the log, snapshots and state machine, until Raft starts (see raftlog and snapshots)
+//	proposer, nudger   appending proposals, and telling followers of their commit
+//	snapshotter        when to take a snapshot; rulesUpgrade adds one after an upgrade
+//	membership         the leader's changes to the configuration (see voters); transfers moves leadership
+//	quietTransport     the leader's silence while idle; timeoutSuspender is the follower's side
+//	rescuer            an election that the library would not start
+//	requestFilter      incoming requests (see raftnet)
+//	lifetime           failing and stopping
+//
 // The Raft directory contains:
 //
 //	log          a bbolt file with the checksummed entries, term and vote
@@ -11,8 +22,8 @@
 //
 // The metadata store has no write-ahead log, so every applied entry that it has not flushed must
 // remain in the Raft log. The log is compacted only up to a snapshot, and taking or restoring a
-// snapshot makes the store durable first. raftlog.Store.DeleteRange asserts this. At startup the library
-// replays the log from the last snapshot, and entries that the store already has are skipped.
+// snapshot makes the store durable first. [raftlog.Store.DeleteRange] asserts this. At startup the
+// library replays the log from the last snapshot, and entries that the store already has are skipped.
 //
 // Barriers are empty commands. The library's own barrier entries would not advance the state
 // machine's applied index.
@@ -38,7 +49,7 @@
 // # Catching up
 //
 // Without a leader, [Node.CatchUp] gets committed entries or a snapshot from another member's
-// [Node.ServeLog], and hands them to the library in requests that name no leader.
+// [Node.ServeLog], and hands them to the library in requests that name no leader. See package catchup.
 //
 // # Upgrades
 //

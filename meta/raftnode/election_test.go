@@ -23,7 +23,7 @@ func runUnmanaged(t *testing.T, f func(c *cluster, a *author, first *host)) {
 		c.admit(a, c.hosts...)
 		first := c.hosts[0]
 		c.eventually("all nodes to be added", func() bool { return len(first.node.Status().Servers) == len(c.hosts) })
-		first.node.change <- struct{}{}
+		first.node.membership.change <- struct{}{}
 		c.propose(a, textBody("x", 1))
 		c.waitForContent([]string{"x"})
 		f(c, a, first)
@@ -104,11 +104,11 @@ func TestLearnerDoesNotCampaign(t *testing.T) {
 		if err := c.open(learner); err != nil {
 			t.Fatal(err)
 		}
-		at := learner.node.uncommittedDemotion()
+		at := learner.node.rescuer.uncommittedDemotion()
 		if at == 0 {
 			t.Fatal("test setup: the whole log is known to be committed")
 		}
-		if learner.node.wasVoterBefore(at) {
+		if learner.node.rescuer.wasVoterBefore(at) {
 			t.Error("a learner was mistaken for a demoted voter")
 		}
 		if err := errors.Join(learner.node.Close(), learner.store.Close()); err != nil {

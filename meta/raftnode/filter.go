@@ -3,27 +3,38 @@ package raftnode
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
 
-// filterRequest validates an incoming request and returns the request to pass to Raft. It does
+// requestFilter checks and rewrites the requests of peers before the library sees them. It is safe for
+// concurrent use.
+type requestFilter struct {
+	self  id.Node
+	logs  raft.LogStore
+	snaps raft.SnapshotStore
+	raft  atomic.Pointer[raft.Raft] // nil at first, because requests can arrive before Raft has started
+}
+
+// rewrite validates an incoming request and returns the request to pass to Raft. It does
 // not modify command.
-func (n *Node) filterRequest(command any) (any, error) {
+func (f *requestFilter) rewrite(command any) (any, error) {
 	if err := raftnet.CheckRequest(command); err != nil {
 		return nil, err
 	}
 	if req, ok := command.(*raft.AppendEntriesRequest); ok {
-		return skipCompacted(limitCommit(req), n.logs, n.snaps), nil
+		return skipCompacted(limitCommit(req), f.logs, f.snaps), nil
 	}
-	r := n.started.Load()
+	r := f.raft.Load()
 	if r == nil {
 		return command, nil
 	}
-	known := r.GetConfiguration().Configuration()
-	if _, ok := command.(*raft.TimeoutNowRequest); ok && !isVoter(known, serverID(n.self)) {
+	known := configurationOf(r)
+	if _, ok := command.(*raft.TimeoutNowRequest); ok && !isVoter(known, serverID(f.self)) {
 		return nil, errNotVoter
 	}
 	return asVoter(command, known), nil
@@ -31,8 +42,8 @@ func (n *Node) filterRequest(command any) (any, error) {
 
 // alreadyApplied reports whether the node has applied everything in a snapshot. It returns
 // false for a request from an old term, so that Raft rejects it.
-func (n *Node) alreadyApplied(req *raft.InstallSnapshotRequest) bool {
-	r := n.started.Load()
+func (f *requestFilter) alreadyApplied(req *raft.InstallSnapshotRequest) bool {
+	r := f.raft.Load()
 	return r != nil && req.Term >= r.CurrentTerm() && req.LastLogIndex <= r.AppliedIndex()
 }
 
@@ -56,24 +67,28 @@ func limitCommit(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 // A leader resends such entries when responses were lost. The library would reject the request
 // because it cannot find the preceding entry. The leader would then back up to the start of its
 // log, and this node would make no progress until the leader also took a snapshot.
-func skipCompacted(req *raft.AppendEntriesRequest, logs raft.LogStore, snaps raft.SnapshotStore) *raft.AppendEntriesRequest {
+func skipCompacted(req *raft.AppendEntriesRequest, logs raft.LogStore,
+	snaps raft.SnapshotStore,
+) *raft.AppendEntriesRequest {
 	if req.PrevLogEntry == 0 && len(req.Entries) == 0 {
 		return req // a heartbeat
 	}
 	var local raft.Log
 	if req.PrevLogEntry != 0 && logs.GetLog(req.PrevLogEntry, &local) == nil {
-		return req
+		return req // the library can find the preceding entry
 	}
 	list, err := snaps.List()
 	if err != nil || len(list) == 0 || req.PrevLogEntry > list[0].Index {
-		return req
+		return req // a real gap, so the leader has to back up
 	}
+	snapshot := list[0]
+	// Let the request start at the snapshot, and then after each later entry that the log has too.
 	out := *req
-	out.PrevLogEntry = list[0].Index
-	out.PrevLogTerm = list[0].Term
+	out.PrevLogEntry = snapshot.Index
+	out.PrevLogTerm = snapshot.Term
 	for len(out.Entries) > 0 {
 		e := out.Entries[0]
-		if e.Index > list[0].Index {
+		if e.Index > snapshot.Index {
 			if logs.GetLog(e.Index, &local) != nil || local.Term != e.Term {
 				break
 			}
@@ -82,7 +97,7 @@ func skipCompacted(req *raft.AppendEntriesRequest, logs raft.LogStore, snaps raf
 		}
 		out.Entries = out.Entries[1:]
 	}
-	if out.PrevLogEntry == list[0].Index {
+	if out.PrevLogEntry == snapshot.Index {
 		// The preceding entry is committed, so skip the consistency check. The library would
 		// compare against its cached last entry, which the snapshot may have superseded.
 		out.PrevLogEntry = 0

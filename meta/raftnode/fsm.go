@@ -134,6 +134,12 @@ func (f *fsm) Snapshot() (_ raft.FSMSnapshot, err error) {
 	return checkpoint, nil
 }
 
+func (f *fsm) lastSnapshotError() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.snapshotErr
+}
+
 // flushedTo records that the store is durable up to index.
 func (f *fsm) flushedTo(index uint64) {
 	for {

@@ -12,23 +12,32 @@ import (
 // It is longer than any run of the daemon.
 const suspended = 10 * 365 * 24 * time.Hour
 
-// suspendTimeouts keeps the library's heartbeat timeout suspended while this node follows a leader
-// that confirms it, until ctx is done. See View.
-func (n *Node) suspendTimeouts(ctx context.Context) error {
+// timeoutSuspender keeps the library's heartbeat timeout suspended while this node follows a leader
+// that confirms it. It is the follower's counterpart of quietTransport. See View.
+type timeoutSuspender struct {
+	raft      *raft.Raft
+	tuner     *tuner
+	peers     *peers
+	changed   *broadcast // see Node.changed
+	heartbeat time.Duration
+}
+
+// run suspends and restores the timeout until ctx is done.
+func (s *timeoutSuspender) run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		changed := n.changed.next()
-		if n.leaderConfirms() {
-			n.setTimeout(suspended)
-			n.awaitLeaderLoss(ctx)
+		changed := s.changed.next()
+		if s.leaderConfirms() {
+			s.tuner.setTimeout(suspended)
+			s.awaitLeaderLoss(ctx)
 			if ctx.Err() == nil { // a node that is stopping must not start an election
-				n.setTimeout(n.timings.Heartbeat)
+				s.tuner.setTimeout(s.heartbeat)
 			}
 			continue
 		}
 		var recheck <-chan time.Time
-		if !n.IsLeader() && !n.Leader().IsZero() {
+		if !isLeader(s.raft) && !leaderOf(s.raft).IsZero() {
 			// The leader may hear this node again, and go quiet, with no call of PeersChanged here.
-			recheck = time.After(n.timings.Heartbeat / 3)
+			recheck = time.After(s.heartbeat / 3)
 		}
 		select {
 		case <-ctx.Done():
@@ -42,19 +51,19 @@ func (n *Node) suspendTimeouts(ctx context.Context) error {
 // awaitLeaderLoss returns when no leader has confirmed for a randomized timeout like the library's,
 // when this node is no longer a follower, or when ctx is done. Once its timeout is restored, the
 // library starts an election at once unless it has just heard from a leader.
-func (n *Node) awaitLeaderLoss(ctx context.Context) {
+func (s *timeoutSuspender) awaitLeaderLoss(ctx context.Context) {
 	var deadline time.Time // zero while the leader confirms
 	for ctx.Err() == nil {
-		changed := n.changed.next()
-		if n.raft.State() != raft.Follower {
+		changed := s.changed.next()
+		if s.raft.State() != raft.Follower {
 			return
 		}
-		wait := n.untilRecheck()
-		if n.leaderConfirms() {
+		wait := untilRecheck(s.heartbeat)
+		if s.leaderConfirms() {
 			deadline = time.Time{}
 		} else {
 			if deadline.IsZero() {
-				deadline = time.Now().Add(n.timings.Heartbeat + rand.N(n.timings.Heartbeat))
+				deadline = time.Now().Add(s.heartbeat + rand.N(s.heartbeat))
 			}
 			wait = time.Until(deadline)
 			if wait <= 0 {
@@ -70,23 +79,10 @@ func (n *Node) awaitLeaderLoss(ctx context.Context) {
 }
 
 // leaderConfirms reports whether this node follows a leader that is responsive and says that it leads.
-func (n *Node) leaderConfirms() bool {
-	v := n.View()
-	if n.raft.State() != raft.Follower || v.Leader.IsZero() || v.Leader == n.self {
+func (s *timeoutSuspender) leaderConfirms() bool {
+	v := viewOf(s.raft)
+	if s.raft.State() != raft.Follower || v.Leader.IsZero() || v.Leader == s.peers.self {
 		return false
 	}
-	return v.SameLeader(n.opts.PeerView(v.Leader))
-}
-
-// setTimeout sets the heartbeat and election timeouts. Shortening them makes a follower check for
-// a leader immediately.
-func (n *Node) setTimeout(d time.Duration) {
-	n.reloadMu.Lock()
-	defer n.reloadMu.Unlock()
-	rc := n.raft.ReloadableConfig()
-	rc.HeartbeatTimeout = d
-	rc.ElectionTimeout = d
-	if err := n.raft.ReloadConfig(rc); err != nil {
-		n.log.Error("failed to change the heartbeat timeout", "error", err)
-	}
+	return v.SameLeader(s.peers.view(v.Leader))
 }

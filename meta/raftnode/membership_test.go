@@ -99,11 +99,11 @@ func TestMembershipEndsWithItsTerm(t *testing.T) {
 	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
 		formCluster(t, c)
 		l := c.leader()
-		stale := newMembership(l.node, l.node.raft.CurrentTerm())
-		l.node.change <- struct{}{} // block reconcile
+		stale := &tenure{term: l.node.raft.CurrentTerm()}
+		l.node.membership.change <- struct{}{} // block reconcile
 		done := make(chan struct{})
 		go func() {
-			stale.reconcile(t.Context())
+			l.node.membership.reconcile(t.Context(), stale)
 			close(done)
 		}()
 		synctest.Wait()
@@ -115,7 +115,7 @@ func TestMembershipEndsWithItsTerm(t *testing.T) {
 		for at := c.leader(); at != l; at = c.leader() {
 			_ = at.node.raft.LeadershipTransferToServer(serverID(l.id), serverAddress(l.id)).Error()
 		}
-		<-l.node.change
+		<-l.node.membership.change
 		<-done
 		if len(stale.presence) > 0 {
 			t.Error("planned a change on behalf of an earlier term")
@@ -229,8 +229,8 @@ func TestShutdownEndsWithItsContext(t *testing.T) {
 		h := c.hosts[0]
 		c.start(h)
 		c.leader()
-		h.node.change <- struct{}{}
-		time.AfterFunc(stepTimeout, func() { <-h.node.change })
+		h.node.membership.change <- struct{}{}
+		time.AfterFunc(stepTimeout, func() { <-h.node.membership.change })
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		start := time.Now()

@@ -4,336 +4,191 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"path/filepath"
+	"io"
 	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/catchup"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
-	"github.com/lockstep-sync/lockstep/meta/store"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/voters"
 )
 
 // ErrStopped is returned by operations on a node that has been shut down.
 var ErrStopped = raftnet.ErrStopped
 
-// Timings holds a node's intervals and thresholds. Zero fields take their value from
-// DefaultTimings.
-type Timings struct {
-	// Heartbeat is the heartbeat, election and leader lease timeout. The leader sends a
-	// heartbeat every 0.1 to 0.2 times this interval, unless they are redundant; see View.
-	Heartbeat time.Duration
-	// Commit is Raft's CommitTimeout, the interval at which followers are sent the commit
-	// index until they have reported it.
-	Commit time.Duration
-	// Nudge is how long the leader waits for further entries after a commit before it sends
-	// followers the new commit index. A negative value disables nudging.
-	Nudge time.Duration
-	// Stable is how long a node must be continuously online before it can become a voter.
-	Stable time.Duration
-	// Replace is how long a voter must be offline before a learner replaces it.
-	Replace time.Duration
-	// Manage is the interval between the leader's membership checks while a node is becoming
-	// stable. Otherwise it checks when something changes.
-	Manage time.Duration
-	// LogWrite is the timeout for one write to the log.
-	LogWrite time.Duration
-	// A snapshot is taken when the log has grown by SnapshotBytes, or after SnapshotAge if it
-	// has grown at all.
-	SnapshotBytes int64
-	SnapshotAge   time.Duration
-	// After a snapshot the log retains about TrailingBytes, and at least MinTrailing entries,
-	// so that slightly lagging followers can catch up without a snapshot.
-	TrailingBytes int64
-	MinTrailing   uint64
-}
-
-// DefaultTimings returns the timings for real networks.
-func DefaultTimings() Timings {
-	return Timings{
-		Heartbeat:     2 * time.Second,
-		Commit:        time.Second,
-		Nudge:         time.Microsecond, // A longer timer takes at least a millisecond.
-		Stable:        3 * time.Second,
-		Replace:       time.Minute,
-		Manage:        500 * time.Millisecond,
-		LogWrite:      10 * time.Second, // allows failover from a hung disk within 20 s
-		SnapshotBytes: 64 << 20,
-		SnapshotAge:   24 * time.Hour,
-		TrailingBytes: 64 << 20,
-		MinTrailing:   256,
-	}
-}
-
-// Options configures a Node.
-type Options struct {
-	// Dir holds the log and the snapshots. It must be on the filesystem of the
-	// store's directory, else snapshots are copied instead of linked.
-	Dir string
-	// Self is this node's ID, which serves as its Raft server ID and address.
-	Self id.Node
-	// Machine is the state machine. It must be backed by Store.
-	Machine *meta.Machine
-	// Store holds the state machine's data. The caller closes it after closing the node.
-	Store *store.Store
-	// Stream connects the members; its addresses are node IDs in hex. The node
-	// closes it.
-	Stream raft.StreamLayer
-	// Transport replaces Stream, for tests.
-	Transport raftnet.Transport
-	// Bootstrap creates a new cluster with this node as the only voter. It is ignored if any
-	// state exists.
-	Bootstrap bool
-	// Online reports whether a member is believed to be online. It is required. Call
-	// Node.PeersChanged when its result or that of PeerView changes.
-	Online func(id.Node) bool
-	// Ping actively checks that a member responds before ctx is done. Online can remain true
-	// for several seconds after a crash. If Ping is nil, Online is trusted.
-	Ping func(ctx context.Context, node id.Node) bool
-	// PeerView returns the View that a member last reported, or the zero View unless the member is
-	// responsive now. Members must report changes within about a second. If PeerView is nil, which
-	// it must then be on all members, idle nodes keep exchanging Raft heartbeats.
-	PeerView func(id.Node) View
-	// Committed is the highest index that the node knew to be committed before it stopped, or
-	// 0. Open applies the log up to this index without waiting for a leader.
-	Committed uint64
-	// BeforeRecover, if set, is called by Recover once the log is applied. What it writes to the store
-	// becomes part of the recovered state.
-	BeforeRecover func() error
-	// Applied, if set, returns the applied index that a member last reported. A member then
-	// becomes a voter only when it has nearly caught up.
-	Applied func(id.Node) uint64
-	// Uptime, if set, returns the voters.Uptime of this node or another member, in percent.
-	Uptime func(id.Node) int
-	// Name returns a node's name for logs and errors. It defaults to the abbreviated ID.
-	Name    func(id.Node) string
-	Log     *slog.Logger
-	Timings Timings
-	// Now returns the timestamp for entries that this node appends as leader. It defaults to
-	// time.Now.
-	Now func() time.Time
-
-	// FS and Logs, if set, replace the real filesystem and log in simulations.
-	FS   vfs.FS
-	Logs func() (raftlog.Backend, error)
-
-	// machine replaces the real one in tests.
-	machine machine
-}
-
-// Node is this daemon's member of the Raft group. All methods are safe for
-// concurrent use.
+// Node is this daemon's member of the Raft group. It starts and stops the parts that do the work, and
+// reports on the group. All methods are safe for concurrent use.
 type Node struct {
+	life  *lifetime
+	peers *peers
+	raft  *raft.Raft
+
+	m     machine
+	fsm   *fsm
+	disk  raftlog.Backend
+	logs  *raftlog.Store // wraps disk
+	snaps *snapshots.Store
+
+	trans  *raftnet.Interceptor
 	intake raftnet.Intake
 
-	self    id.Node
-	opts    Options
-	timings Timings
-	log     *slog.Logger
-	m       machine
-	fsm     *fsm
-	logs    *raftlog.Store
-	disk    raftlog.Backend
-	snaps   *snapshots.Store
-	trans   *raftnet.Interceptor
-	quiet   *quietTransport // wraps trans
-	raft    *raft.Raft
-	slots   chan struct{} // bounds proposals in flight
-	large   chan struct{} // semaphore for validating large bodies
-	nudges  chan uint64   // from onApplied to nudgeLoop
+	upgrade     *rulesUpgrade
+	proposer    *proposer
+	nudger      *nudger
+	snapshotter *snapshotter
+	membership  *membership
+	transfers   *transfers
+	suspender   *timeoutSuspender
+	rescuer     *rescuer
+	sender      *catchup.Sender
+	receiver    *catchup.Receiver
 
-	// changed announces changes of Raft's roles, of the peers and of reconfiguring.
-	changed       broadcast
-	grew          broadcast
-	peersChanged  chan struct{} // from PeersChanged to manage
-	reconfiguring atomic.Bool   // see setReconfiguring
+	// changed announces changes of Raft's roles, of the peers and of quietTransport.reconfiguring.
+	changed broadcast
+	// advanced announces that the applied index has advanced.
+	advanced broadcast
+	// nudges leads to the nudger. Raft can apply entries before that exists.
+	nudges highestIndex
 
-	renewals  leaseRenewals
-	appending appending // see awaitPredecessor
-
-	// started is set to raft once it exists. Request handlers use it because they can run
-	// earlier.
-	started atomic.Pointer[raft.Raft]
-
-	// oldRulesIndex is the last entry that may have been applied under a different
-	// meta.RulesVersion, or 0 if there is none. If it is set, startupIndex is the last log
-	// index at startup.
-	oldRulesIndex atomic.Uint64
-	startupIndex  uint64
-
-	// fatal is closed after failure has been set.
-	fatal    chan struct{}
-	failure  error
-	failOnce sync.Once
-
-	// stop is closed when shutdown starts, and stopped when it is complete.
-	stop      chan struct{}
-	stopOnce  sync.Once
-	stopped   chan struct{}
+	mu        sync.Mutex    // guards runDone
+	runDone   chan struct{} // set by Run and closed when it returns
 	closeOnce sync.Once
 	closeErr  error
-
-	// change is a semaphore held during a membership change. leaving prevents manage from
-	// starting another.
-	change  chan struct{}
-	leaving atomic.Bool
-
-	// reloadMu serializes updates to Raft's reloadable configuration.
-	reloadMu sync.Mutex
-
-	// mu guards the fields below. The wait groups may be incremented only while draining is
-	// false, so that Add never races with Wait.
-	mu           sync.Mutex
-	runDone      chan struct{} // set by Run and closed when it returns
-	appliedCh    chan struct{} // closed and replaced when the applied index advances
-	draining     bool
-	inflight     sync.WaitGroup
-	nudgePending map[id.Node]bool   // followers with an unanswered nudge
-	transferTerm map[id.Node]uint64 // term of the last leadership transfer to each member
-	snapshotErr  error              // see SnapshotError
-	nudgeWG      sync.WaitGroup     // nudge requests in flight
 }
 
 // Open starts Raft from the state in o.Dir. It returns raftlog.ErrCorrupt if the log is corrupt, and
 // ErrStateBehind or ErrLogGap if the log, snapshots and store are inconsistent. The caller must
 // then call Run.
 func Open(o Options) (*Node, error) {
-	n, err := newNode(o)
+	if o.Online == nil {
+		return nil, fmt.Errorf("open raft %q: Options.Online is required", o.Dir)
+	}
+	o = o.withDefaults()
+	life := newLifetime()
+	s, err := openStorage(o, life.fail)
 	if err != nil {
 		return nil, fmt.Errorf("open raft %q: %w", o.Dir, err)
 	}
-	if err := n.start(); err != nil {
+	n := &Node{
+		life: life, m: s.m, fsm: s.fsm, disk: s.disk, logs: s.logs, snaps: s.snaps,
+		peers: &peers{
+			self: o.Self, online: o.Online, view: o.PeerView, name: o.Name,
+			ping: o.Ping, applied: o.Applied, uptime: o.Uptime,
+		},
+		upgrade: &rulesUpgrade{m: s.m, disk: s.disk, logs: s.logs, snaps: s.snaps, log: o.Log},
+		nudges:  make(highestIndex, 1),
+	}
+	if err := n.start(o, s); err != nil {
 		err = fmt.Errorf("open raft %q: %w", o.Dir, err)
 		return nil, errors.Join(err, n.disk.Close(), n.trans.Close())
 	}
 	return n, nil
 }
 
-func newNode(o Options) (*Node, error) {
-	n := &Node{
-		self: o.Self, opts: o, timings: o.Timings.withDefaults(), log: o.Log, m: o.machine,
-		slots:        make(chan struct{}, maxInFlight),
-		large:        make(chan struct{}, 1),
-		nudges:       make(chan uint64, 1),
-		peersChanged: make(chan struct{}, 1),
-		change:       make(chan struct{}, 1),
-		fatal:        make(chan struct{}),
-		stop:         make(chan struct{}),
-		stopped:      make(chan struct{}),
-		appliedCh:    make(chan struct{}),
-		nudgePending: make(map[id.Node]bool),
-		transferTerm: make(map[id.Node]uint64),
+// start reconciles the state on disk and starts Raft. It sets n.trans even if it fails.
+func (n *Node) start(o Options, s *storage) error {
+	network := o.Transport
+	if network == nil {
+		network = raftnet.NewTransport(o.Stream, &n.intake, newRaftLogger(o.Log))
 	}
-	if n.log == nil {
-		n.log = slog.New(slog.DiscardHandler)
+	filter := &requestFilter{self: o.Self, logs: n.logs, snaps: n.snaps}
+	n.trans = raftnet.NewInterceptor(network, filter.rewrite, filter.alreadyApplied)
+	quiet := &quietTransport{
+		Interceptor: n.trans, logs: n.logs, peers: n.peers,
+		changed: &n.changed, stop: n.life.stop, heartbeat: o.Timings.Heartbeat,
 	}
-	if n.m == nil {
-		n.m = machineAdapter{o.Machine}
-	}
-	if n.opts.Now == nil {
-		n.opts.Now = time.Now
-	}
-	if n.opts.PeerView == nil {
-		n.opts.PeerView = func(id.Node) View { return View{} }
-	}
-	if n.opts.Name == nil {
-		n.opts.Name = id.Node.Short
-	}
-	if n.opts.FS == nil {
-		n.opts.FS = vfs.Default
-	}
-	if n.opts.Online == nil {
-		return nil, errors.New("Options.Online is required")
-	}
-	if err := n.opts.FS.MkdirAll(o.Dir, 0o700); err != nil {
-		return nil, err
-	}
-	var err error
-	n.snaps, err = snapshots.Open(n.opts.FS, filepath.Join(o.Dir, "snapshots"), n.log)
-	if err != nil {
-		return nil, err
-	}
-	open := o.Logs
-	if open == nil {
-		open = func() (raftlog.Backend, error) {
-			return raftlog.Open(filepath.Join(o.Dir, "log"), n.snaps.Newest(), n.log)
-		}
-	}
-	if n.disk, err = open(); err != nil {
-		return nil, fmt.Errorf("open raft log: %w", err)
-	}
-	if err := n.syncDirs(); err != nil {
-		return nil, errors.Join(err, n.disk.Close())
-	}
-	n.logs = raftlog.NewStore(n.disk, n.timings.LogWrite, n.timings.SnapshotBytes)
-	n.logs.OnBroken = n.fail
-	n.logs.OnGrow = n.grew.notify
-	n.fsm = &fsm{
-		m: n.m, store: o.Store, snaps: n.snaps, log: n.log,
-		fail: n.fail, applied: n.onApplied, dropSuperseded: n.logs.DropSuperseded,
-	}
-	n.logs.Durable = n.fsm.durable.Load
-	n.logs.Restored = n.fsm.restored.Load
-	t := o.Transport
-	if t == nil {
-		t = raftnet.NewTransport(o.Stream, &n.intake, newRaftLogger(n.log))
-	}
-	n.trans = raftnet.NewInterceptor(t, n.filterRequest, n.alreadyApplied)
-	n.quiet = &quietTransport{Transport: n.trans, node: n}
-	return n, nil
-}
+	n.logs.OnGrow = quiet.logGrew.notify
+	n.fsm.applied = n.onApplied
 
-// syncDirs makes the directory entries of the Raft directory, the log file and the snapshot
-// directory durable.
-func (n *Node) syncDirs() error {
-	for _, dir := range []string{n.opts.Dir, filepath.Dir(n.opts.Dir)} {
-		if err := snapshots.SyncDir(n.opts.FS, dir); err != nil {
-			return fmt.Errorf("sync %q: %w", dir, err)
-		}
-	}
-	return nil
-}
-
-// start reconciles the state on disk and starts Raft.
-func (n *Node) start() error {
-	if err := n.readRules(); err != nil {
+	if err := n.upgrade.detect(); err != nil {
 		return err
 	}
-	if n.opts.Bootstrap {
-		if err := n.bootstrap(); err != nil {
+	if o.Bootstrap {
+		if err := s.bootstrap(o.Self); err != nil {
 			return err
 		}
 	}
-	if err := n.reconcileState(); err != nil {
+	if err := s.reconcile(o.Committed); err != nil {
 		return err
 	}
 	n.logs.SetCountReads(true)
-	r, err := raft.NewRaft(n.config(), n.fsm, n.logs, n.disk, n.snaps, n.quiet)
+	r, err := raft.NewRaft(libraryConfig(o.Self, o.Timings, o.Log), n.fsm, n.logs, n.disk, n.snaps, quiet)
 	n.logs.SetCountReads(false)
 	if err != nil {
 		return err
 	}
 	n.raft = r
-	n.observeRoles()
-	n.started.Store(r)
-	n.campaignIfSoleVoter()
+	observeRoles(r, &n.changed)
+	filter.raft.Store(r)
+	quiet.raft.Store(r)
+	tuner := &tuner{raft: r, log: o.Log}
+	n.createParts(o, tuner, quiet)
+
+	// A sole voter need not wait for a heartbeat timeout before it starts an election. The library has
+	// no call for this, but shortening the timeout makes it check for a leader immediately.
+	if n.isSoleVoter() {
+		tuner.setTimeout(o.Timings.Heartbeat)
+	}
 	return nil
 }
 
-// fail records the first fatal error and makes Run return it.
-func (n *Node) fail(err error) {
-	n.failOnce.Do(func() {
-		n.failure = err
-		close(n.fatal)
-	})
+// createParts creates the parts that need a running Raft.
+func (n *Node) createParts(o Options, tuner *tuner, quiet *quietTransport) {
+	header := requestHeader(n.trans, o.Self)
+	heartbeat := o.Timings.Heartbeat
+	n.proposer = newProposer(n.raft, n.m, n.life, o.Now)
+	n.nudger = &nudger{
+		raft: n.raft, trans: n.trans, header: header, logs: n.logs, peers: n.peers, life: n.life,
+		delay: o.Timings.Nudge, wanted: n.nudges, pending: make(map[id.Node]bool),
+	}
+	n.snapshotter = &snapshotter{
+		raft: n.raft, tuner: tuner, fsm: n.fsm, logs: n.logs, snaps: n.snaps, upgrade: n.upgrade,
+		life: n.life, timings: o.Timings, log: o.Log,
+	}
+	n.transfers = &transfers{
+		raft: n.raft, trans: n.trans, header: header, peers: n.peers, life: n.life,
+		heartbeat: heartbeat, log: o.Log, lastTerm: make(map[id.Node]uint64),
+	}
+	n.membership = &membership{
+		raft: n.raft, machine: n.m, peers: n.peers, transfers: n.transfers, life: n.life,
+		policy:  voters.Policy{Stable: o.Timings.Stable, Replace: o.Timings.Replace},
+		timings: o.Timings, log: o.Log,
+		barrier: n.proposer.barrier, setReconfiguring: quiet.setReconfiguring,
+		peersChanged: make(chan struct{}, 1), change: make(chan struct{}, 1),
+	}
+	n.suspender = &timeoutSuspender{
+		raft: n.raft, tuner: tuner, peers: n.peers, changed: &n.changed, heartbeat: heartbeat,
+	}
+	n.rescuer = &rescuer{
+		raft: n.raft, trans: n.trans, header: header, logs: n.logs, snaps: n.snaps, peers: n.peers,
+		committed: n.committed, heartbeat: heartbeat, log: o.Log,
+	}
+	n.sender = &catchup.Sender{
+		Raft: n.raft, Requests: n.trans, Logs: n.logs, Snapshots: n.snaps, Progress: n, IsSoleVoter: n.isSoleVoter,
+	}
+	n.receiver = &catchup.Receiver{
+		Raft: n.raft, Requests: n.trans, Logs: n.logs, Snapshots: n.snaps, Progress: n, IsSoleVoter: n.isSoleVoter,
+		HasLeader: func() bool { return !n.Leader().IsZero() }, Stopped: n.life.stopped,
+	}
+}
+
+func (n *Node) isSoleVoter() bool {
+	return isSoleVoter(configurationOf(n.raft), serverID(n.peers.self))
+}
+
+// onApplied is called after each applied batch; see fsm.applied. It can run before createParts.
+func (n *Node) onApplied(wanted uint64) {
+	n.advanced.notify()
+	if n.upgrade.compactionDue() {
+		n.snaps.Request()
+	}
+	n.nudges.offer(wanted)
 }
 
 // Run sends nudges, takes snapshots and manages membership. It blocks until ctx is done, the
@@ -348,30 +203,92 @@ func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.suspendTimeouts(ctx) })
-	g.Go(func() error { return n.nudgeLoop(ctx) })
-	g.Go(func() error { return n.snapshotLoop(ctx) })
-	g.Go(func() error { return n.manage(ctx) })
-	g.Go(func() error { return n.rescueLoop(ctx) })
+	g.Go(func() error { return n.suspender.run(ctx) })
+	g.Go(func() error { return n.nudger.run(ctx) })
+	g.Go(func() error { return n.snapshotter.run(ctx) })
+	g.Go(func() error { return n.membership.run(ctx) })
+	g.Go(func() error { return n.rescuer.run(ctx) })
 	g.Go(func() error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.stop:
+		case <-n.life.stop:
 			cancel()
 			return nil
-		case <-n.fatal:
-			return n.failure
+		case <-n.life.fatal:
+			return n.life.failure
 		}
 	})
 	err := g.Wait()
 	return errors.Join(err, n.close())
 }
 
+// Propose appends a proposal to the log, waits until this node has applied it, and returns its
+// brief outcome. A Refused outcome is not an error. Errors include *NotLeaderError, ErrUnknown
+// and ErrStopped.
+//
+// Concurrent calls share log writes. A proposal that arrives before its predecessor in the lane
+// waits briefly for it.
+func (n *Node) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+	return n.proposer.propose(ctx, env, body)
+}
+
+// Barrier waits until everything committed before the call has been applied, so that a
+// subsequent read is linearizable. It returns *NotLeaderError unless this node is the leader.
+func (n *Node) Barrier(ctx context.Context) error { return n.proposer.barrier(ctx) }
+
+// Snapshot takes a snapshot and compacts the log. It returns nil if there is nothing new to
+// snapshot.
+func (n *Node) Snapshot(ctx context.Context) error { return n.snapshotter.take(ctx) }
+
+// CatchUp fetches and applies what another member has applied and this node has not. It needs no leader;
+// see [catchup.Receiver.CatchUp]. The caller must have checked that the member may talk to Raft.
+func (n *Node) CatchUp(ctx context.Context, source catchup.Source) error {
+	return n.receiver.CatchUp(ctx, source)
+}
+
+// ServeLog answers a request that another member's CatchUp has made; see [catchup.Sender.Serve]. The
+// caller must have checked that the member may talk to Raft.
+func (n *Node) ServeLog(ctx context.Context, request []byte, w io.Writer) error {
+	return n.sender.Serve(ctx, request, w)
+}
+
+// TransferLeadership transfers leadership to node. It returns *NotLeaderError unless this node
+// is the leader.
+func (n *Node) TransferLeadership(ctx context.Context, node id.Node) error {
+	return n.transfers.transferIfLeader(ctx, node)
+}
+
+// PeersChanged tells the node that Options.Online, or the leader or term in Options.PeerView, may
+// have changed for some member. An idle node relies on it to notice failures. It never blocks.
+func (n *Node) PeersChanged() {
+	n.changed.notify()
+	select {
+	case n.membership.peersChanged <- struct{}{}:
+	default:
+	}
+}
+
+// Shutdown stops the node gracefully. A leader transfers leadership to an online voter. The voter
+// set does not change, so any majority of it can resume later.
+//
+// If ctx ends first, Shutdown stops the node anyway, which is always safe, and returns an error
+// for the unfinished step.
+func (n *Node) Shutdown(ctx context.Context) error {
+	err := n.membership.freeze(ctx)
+	if err == nil {
+		err = n.transfers.handOver(ctx)
+	}
+	if err != nil {
+		err = fmt.Errorf("hand over before shutdown: %w", err)
+	}
+	return errors.Join(err, n.Close())
+}
+
 // Close stops the node and waits for Run to return. Unlike Shutdown, it does not transfer
 // leadership, so to peers it looks like a crash.
 func (n *Node) Close() error {
-	n.stopOnce.Do(func() { close(n.stop) })
+	n.life.beginStop()
 	n.mu.Lock()
 	runDone := n.runDone
 	n.mu.Unlock()
@@ -384,15 +301,15 @@ func (n *Node) Close() error {
 // close stops Raft and closes its transport and log.
 func (n *Node) close() error {
 	n.closeOnce.Do(func() {
-		n.stopOnce.Do(func() { close(n.stop) })
-		n.drain()
+		n.life.beginStop()
+		n.life.drain()
 		stopping := n.raft.Shutdown()
 		_ = n.trans.Close() // interrupts requests to unresponsive peers, which Raft waits for
 		err := stopping.Error()
-		n.nudgeWG.Wait()
+		n.nudger.requests.Wait()
 		n.closeErr = errors.Join(err, n.disk.Close())
-		close(n.stopped)
+		close(n.life.stopped)
 	})
-	<-n.stopped
+	<-n.life.stopped
 	return n.closeErr
 }

@@ -268,10 +268,10 @@ func TestNudgeAfterEmptyEntry(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		if _, err := l.node.append(context.Background(), entries[0], false); err != nil {
+		if _, err := l.node.proposer.append(context.Background(), entries[0], false); err != nil {
 			t.Fatal(err)
 		}
-		l.node.appendEmpty()
+		l.node.nudger.appendEmpty()
 		for _, h := range c.hosts {
 			for len(content(h)) == 0 {
 				time.Sleep(100 * time.Microsecond)

@@ -35,36 +35,48 @@ func (n *nudgeState) due(last, applied uint64) bool {
 	return true
 }
 
-// onApplied is called after each applied batch. wanted is the index of the last entry that is
-// not an empty command, or 0. Ignoring empty commands prevents one nudge from triggering
-// another.
-func (n *Node) onApplied(wanted uint64) {
-	n.mu.Lock()
-	close(n.appliedCh)
-	n.appliedCh = make(chan struct{})
-	n.mu.Unlock()
-	if n.rulesCompactionDue() {
-		n.snaps.Request()
-	}
+// highestIndex passes indexes to one reader, which gets only the highest since it last read. Its capacity
+// must be 1.
+type highestIndex chan uint64
+
+// offer never blocks.
+func (h highestIndex) offer(index uint64) {
 	for {
 		select {
-		case n.nudges <- wanted:
+		case h <- index:
 			return
 		default:
 		}
 		select {
-		case older := <-n.nudges:
-			wanted = max(wanted, older)
+		case older := <-h:
+			index = max(index, older)
 		default:
 		}
 	}
 }
 
-// nudgeLoop reduces commit latency on followers. They learn of a commit only from the leader's
-// next message, so the leader sends one when nothing else has followed a commit for
-// Timings.Nudge.
-func (n *Node) nudgeLoop(ctx context.Context) error {
-	if n.timings.Nudge < 0 {
+// nudger reduces commit latency on followers. They learn of a commit only from the leader's next
+// message, so the leader sends one when nothing else has followed a commit for Timings.Nudge.
+type nudger struct {
+	raft   *raft.Raft
+	trans  raft.Transport // not quietTransport, which holds requests back
+	header raft.RPCHeader
+	logs   raft.LogStore
+	peers  *peers
+	life   *lifetime
+	delay  time.Duration
+	// wanted receives the index of each batch's last entry that is not an empty command, or 0. Ignoring
+	// empty commands prevents one nudge from triggering another.
+	wanted highestIndex
+
+	mu       sync.Mutex       // guards pending
+	pending  map[id.Node]bool // followers with an unanswered nudge
+	requests sync.WaitGroup   // nudges in flight
+}
+
+// run sends nudges until ctx is done.
+func (n *nudger) run(ctx context.Context) error {
+	if n.delay < 0 {
 		<-ctx.Done()
 		return nil
 	}
@@ -73,13 +85,13 @@ func (n *Node) nudgeLoop(ctx context.Context) error {
 	var state nudgeState
 	for {
 		select {
-		case wanted := <-n.nudges:
-			if state.applied(wanted) && n.IsLeader() {
-				timer.Reset(n.timings.Nudge)
+		case wanted := <-n.wanted:
+			if state.applied(wanted) && isLeader(n.raft) {
+				timer.Reset(n.delay)
 			}
 		case <-timer.C:
-			if n.IsLeader() && n.hasFollowers() && state.due(n.raft.LastIndex(), n.raft.AppliedIndex()) {
-				n.sendNudge()
+			if isLeader(n.raft) && n.hasFollowers() && state.due(n.raft.LastIndex(), n.raft.AppliedIndex()) {
+				n.send()
 			}
 		case <-ctx.Done():
 			return nil
@@ -87,23 +99,23 @@ func (n *Node) nudgeLoop(ctx context.Context) error {
 	}
 }
 
-// sendNudge sends each follower an AppendEntries request that has no entries and carries the
+// send sends each follower an AppendEntries request that has no entries and carries the
 // commit index. If that is not possible or fails, it appends an empty entry instead, which
 // costs an fsync on every node.
-func (n *Node) sendNudge() {
-	req, peers := n.prepareNudge()
+func (n *nudger) send() {
+	req, followers := n.prepare()
 	if req == nil {
 		n.appendEmpty()
 		return
 	}
-	var once sync.Once
-	for _, p := range peers {
+	var once sync.Once // one empty entry reaches all followers
+	for _, p := range followers {
 		go func() {
-			defer n.nudgeWG.Done()
+			defer n.requests.Done()
 			var resp raft.AppendEntriesResponse
 			err := n.trans.AppendEntries(serverID(p), serverAddress(p), req, &resp)
 			n.mu.Lock()
-			delete(n.nudgePending, p)
+			delete(n.pending, p)
 			n.mu.Unlock()
 			if err != nil || !resp.Success {
 				once.Do(n.appendEmpty)
@@ -112,60 +124,58 @@ func (n *Node) sendNudge() {
 	}
 }
 
-// prepareNudge returns the nudge request and its recipients, which it adds to nudgeWG. It
+// prepare returns the nudge request and its recipients, which it adds to n.requests. It
 // returns nil if a follower is offline or has not answered the previous nudge.
 //
 // For safety, the request must refer to an applied entry from a term in which this node is the
 // leader. The entry is read before leadership and term are checked. Terms never decrease, so if
 // the term still equals the entry's, the node was leader in that term.
-func (n *Node) prepareNudge() (*raft.AppendEntriesRequest, []id.Node) {
+func (n *nudger) prepare() (*raft.AppendEntriesRequest, []id.Node) {
 	var entry raft.Log
 	index := n.raft.AppliedIndex()
-	if err := n.logs.GetLog(index, &entry); err != nil || !n.IsLeader() || n.raft.CurrentTerm() != entry.Term {
+	if err := n.logs.GetLog(index, &entry); err != nil || !isLeader(n.raft) || n.raft.CurrentTerm() != entry.Term {
 		return nil, nil
 	}
-	var peers []id.Node
-	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
-		if p := nodeOf(string(s.ID)); p != n.self {
-			if !n.opts.Online(p) {
+	var followers []id.Node
+	for _, s := range configurationOf(n.raft).Servers {
+		if p := nodeOf(string(s.ID)); p != n.peers.self {
+			if !n.peers.online(p) {
 				return nil, nil
 			}
-			peers = append(peers, p)
+			followers = append(followers, p)
 		}
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.draining { // close may already be waiting on nudgeWG
-		return nil, nil
-	}
-	for _, p := range peers {
-		if n.nudgePending[p] {
+	for _, p := range followers {
+		if n.pending[p] {
 			return nil, nil
 		}
 	}
-	for _, p := range peers {
-		n.nudgePending[p] = true
+	if !n.life.admit(&n.requests, len(followers)) {
+		return nil, nil
 	}
-	n.nudgeWG.Add(len(peers))
-	h := n.header()
+	for _, p := range followers {
+		n.pending[p] = true
+	}
 	return &raft.AppendEntriesRequest{
-		RPCHeader: h, Term: entry.Term, PrevLogEntry: index, PrevLogTerm: entry.Term, LeaderCommitIndex: index,
-	}, peers
+		RPCHeader: n.header, Term: entry.Term, PrevLogEntry: index, PrevLogTerm: entry.Term, LeaderCommitIndex: index,
+	}, followers
 }
 
 // appendEmpty appends an empty entry without waiting for its commit.
-func (n *Node) appendEmpty() {
-	if !n.addInflight() {
+func (n *nudger) appendEmpty() {
+	if !n.life.addInflight() {
 		return
 	}
 	future := n.raft.ApplyLog(raft.Log{}, enqueueTimeout)
 	go func() {
-		defer n.inflight.Done()
+		defer n.life.inflight.Done()
 		// If leadership was lost, no nudge is needed.
 		_ = future.Error()
 	}()
 }
 
-func (n *Node) hasFollowers() bool {
-	return len(n.raft.GetConfiguration().Configuration().Servers) > 1
+func (n *nudger) hasFollowers() bool {
+	return len(configurationOf(n.raft).Servers) > 1
 }

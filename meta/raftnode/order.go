@@ -59,7 +59,7 @@ func (a *appending) find(env meta.Envelope) (since time.Time, added <-chan struc
 }
 
 // awaitPredecessor waits until the previous proposal of a lane is ahead of env, for at most orderPatience.
-func (n *Node) awaitPredecessor(ctx context.Context, env meta.Envelope) error {
+func (p *proposer) awaitPredecessor(ctx context.Context, env meta.Envelope) error {
 	if env.Sequence <= 1 {
 		return nil
 	}
@@ -68,11 +68,11 @@ func (n *Node) awaitPredecessor(ctx context.Context, env meta.Envelope) error {
 	patience := time.NewTimer(orderPatience)
 	defer patience.Stop()
 	for {
-		since, added := n.appending.find(previous) // first, because it is removed after it has been applied
+		since, added := p.appending.find(previous) // first, because it is removed after it has been applied
 		if !since.IsZero() {
 			return ctxutil.Sleep(ctx, orderLead-time.Since(since))
 		}
-		_, applied, err := n.m.Outcome(previous)
+		_, applied, err := p.m.Outcome(previous)
 		if err != nil || applied {
 			return err
 		}
@@ -82,7 +82,7 @@ func (n *Node) awaitPredecessor(ctx context.Context, env meta.Envelope) error {
 			return nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-n.stop:
+		case <-p.life.stop:
 			return ErrStopped
 		}
 	}

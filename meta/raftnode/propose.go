@@ -21,8 +21,6 @@ const (
 	largeBody = 1 << 20
 	// enqueueTimeout bounds how long raft may take to accept an entry.
 	enqueueTimeout = 10 * time.Second
-	// drainTimeout limits how long closing waits for proposals in flight.
-	drainTimeout = time.Second
 )
 
 // ErrUnknown is returned by Propose if the proposal may or may not have been committed, for
@@ -37,6 +35,8 @@ type NotLeaderError struct {
 	Leader id.Node
 }
 
+func notLeader(r *raft.Raft) error { return &NotLeaderError{Leader: leaderOf(r)} }
+
 // Error implements error.
 func (e *NotLeaderError) Error() string {
 	if e.Leader.IsZero() {
@@ -45,77 +45,92 @@ func (e *NotLeaderError) Error() string {
 	return "not the leader (the leader is " + e.Leader.Short() + ")"
 }
 
-// Propose appends a proposal to the log, waits until this node has applied it, and returns its
-// brief outcome. A Refused outcome is not an error. Errors include *NotLeaderError, ErrUnknown
-// and ErrStopped.
-//
-// Concurrent calls share log writes. A proposal that arrives before its predecessor in the lane
-// waits briefly for it.
-func (n *Node) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
-	if !n.IsLeader() {
-		return meta.Outcome{}, n.notLeader()
+// proposer appends proposals and barriers to the leader's log. It is safe for concurrent use.
+type proposer struct {
+	raft *raft.Raft
+	m    machine
+	life *lifetime
+	now  func() time.Time
+
+	slots     chan struct{} // bounds proposals in flight
+	large     chan struct{} // semaphore for validating large bodies
+	appending appending     // see awaitPredecessor
+}
+
+func newProposer(r *raft.Raft, m machine, life *lifetime, now func() time.Time) *proposer {
+	return &proposer{
+		raft: r, m: m, life: life, now: now,
+		slots: make(chan struct{}, maxInFlight), large: make(chan struct{}, 1),
 	}
-	if err := n.awaitPredecessor(ctx, env); err != nil {
+}
+
+// propose implements Node.Propose.
+func (p *proposer) propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+	if !isLeader(p.raft) {
+		return meta.Outcome{}, notLeader(p.raft)
+	}
+	if err := p.awaitPredecessor(ctx, env); err != nil {
 		return meta.Outcome{}, fmt.Errorf("propose: %w", err)
 	}
 	select {
-	case n.slots <- struct{}{}:
-		defer func() { <-n.slots }()
+	case p.slots <- struct{}{}:
+		defer func() { <-p.slots }()
 	case <-ctx.Done():
 		return meta.Outcome{}, fmt.Errorf("propose: %w", context.Cause(ctx))
-	case <-n.stop:
+	case <-p.life.stop:
 		return meta.Outcome{}, ErrStopped
 	}
-	entries, err := n.entries(ctx, env, body)
+	entries, err := p.entries(ctx, env, body)
 	if err != nil {
 		return meta.Outcome{}, fmt.Errorf("propose: %w", err)
 	}
-	defer n.appending.remove(env)
+	defer p.appending.remove(env)
 	var index uint64
 	for i, data := range entries {
 		isLast := i == len(entries)-1
-		if isLast {
-			n.appending.add(env)
+		if isLast { // the next proposal of the lane may now get in line
+			p.appending.add(env)
 		}
+		// Entries are applied in order, so waiting for one waits for all before it.
 		wait := isLast || i%partsInFlight == partsInFlight-1
-		if index, err = n.append(ctx, data, wait); err != nil {
+		if index, err = p.append(ctx, data, wait); err != nil {
 			// Parts that were already appended have no effect without the last one.
 			return meta.Outcome{}, fmt.Errorf("propose: %w", err)
 		}
 	}
-	return n.outcome(env, body, index)
+	return p.outcome(env, body, index)
 }
 
 // entries validates a body and converts it to log entries. Validation takes many times the
 // body's size in memory, so large bodies are processed one at a time.
-func (n *Node) entries(ctx context.Context, env meta.Envelope, body meta.Body) ([][]byte, error) {
+func (p *proposer) entries(ctx context.Context, env meta.Envelope, body meta.Body) ([][]byte, error) {
 	if body.Size() > largeBody {
 		select {
-		case n.large <- struct{}{}:
-			defer func() { <-n.large }()
+		case p.large <- struct{}{}:
+			defer func() { <-p.large }()
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case <-n.stop:
+		case <-p.life.stop:
 			return nil, ErrStopped
 		}
 	}
-	return n.m.LogEntries(env, body, n.opts.Now())
+	return p.m.LogEntries(env, body, p.now())
 }
 
 // append appends one entry. If wait is true, it waits until the entry is applied and returns
 // its index. Otherwise it returns 0 immediately.
-func (n *Node) append(ctx context.Context, data []byte, wait bool) (uint64, error) {
-	if !n.addInflight() {
+func (p *proposer) append(ctx context.Context, data []byte, wait bool) (uint64, error) {
+	if !p.life.addInflight() {
 		return 0, ErrStopped
 	}
 	timeout := enqueueTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, max(time.Until(deadline), time.Millisecond))
 	}
-	future := n.raft.ApplyLog(raft.Log{Data: data}, timeout)
+	future := p.raft.ApplyLog(raft.Log{Data: data}, timeout)
 	done := make(chan error, 1)
 	go func() {
-		defer n.inflight.Done()
+		defer p.life.inflight.Done()
 		err := future.Error()
 		if err == nil {
 			if failed, ok := future.Response().(error); ok {
@@ -130,23 +145,23 @@ func (n *Node) append(ctx context.Context, data []byte, wait bool) (uint64, erro
 	select {
 	case err := <-done:
 		if err != nil {
-			return 0, n.translateError(err)
+			return 0, p.translateError(err)
 		}
 		return future.Index(), nil
 	case <-ctx.Done():
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, context.Cause(ctx))
-	case <-n.stopped:
+	case <-p.life.stopped:
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, ErrStopped)
 	}
 }
 
 // translateError maps the library's errors to this package's.
-func (n *Node) translateError(err error) error {
+func (p *proposer) translateError(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return n.notLeader()
+		return notLeader(p.raft)
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return fmt.Errorf("raft is busy: %w", err)
 	case errors.Is(err, ErrUnknown):
@@ -157,16 +172,14 @@ func (n *Node) translateError(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-func (n *Node) notLeader() error { return &NotLeaderError{Leader: n.Leader()} }
-
 // outcome returns the outcome of an applied proposal whose last entry is at index. It tries
 // Result first, because session and sequence refusals are not stored.
-func (n *Node) outcome(env meta.Envelope, body meta.Body, index uint64) (meta.Outcome, error) {
-	if result, ended := n.m.Result(index); ended {
+func (p *proposer) outcome(env meta.Envelope, body meta.Body, index uint64) (meta.Outcome, error) {
+	if result, ended := p.m.Result(index); ended {
 		return result, nil
 	}
 	if env.Sequence != 0 {
-		out, stored, err := n.m.Outcome(env)
+		out, stored, err := p.m.Outcome(env)
 		if err != nil {
 			return meta.Outcome{}, fmt.Errorf("read outcome: %w", err)
 		}
@@ -177,44 +190,13 @@ func (n *Node) outcome(env meta.Envelope, body meta.Body, index uint64) (meta.Ou
 	return meta.Outcome{}, fmt.Errorf("%w: no result is recorded for log entry %d", ErrUnknown, index)
 }
 
-// Barrier waits until everything committed before the call has been applied, so that a
-// subsequent read is linearizable. It returns *NotLeaderError unless this node is the leader.
-func (n *Node) Barrier(ctx context.Context) error {
-	if !n.IsLeader() {
-		return n.notLeader()
+// barrier implements Node.Barrier.
+func (p *proposer) barrier(ctx context.Context) error {
+	if !isLeader(p.raft) {
+		return notLeader(p.raft)
 	}
-	if _, err := n.append(ctx, nil, true); err != nil {
+	if _, err := p.append(ctx, nil, true); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
 	return nil
-}
-
-// addInflight increments n.inflight. It reports false if the node is closing.
-func (n *Node) addInflight() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.draining {
-		return false
-	}
-	n.inflight.Add(1)
-	return true
-}
-
-// drain rejects new entries and waits briefly for those in flight. Raft never completes the
-// future of an entry that is committed but not yet applied at shutdown.
-func (n *Node) drain() {
-	n.mu.Lock()
-	n.draining = true
-	n.mu.Unlock()
-	done := make(chan struct{})
-	go func() {
-		n.inflight.Wait()
-		close(done)
-	}()
-	timer := time.NewTimer(drainTimeout)
-	defer timer.Stop()
-	select {
-	case <-done:
-	case <-timer.C:
-	}
 }

@@ -3,8 +3,10 @@ package raftnode
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -32,28 +34,32 @@ func (v View) SameLeader(o View) bool {
 	return !v.Leader.IsZero() && v.Leader == o.Leader && v.Term == o.Term
 }
 
-// View returns this node's view. It does not change while the cluster is idle.
-func (n *Node) View() View {
-	return View{Term: n.raft.CurrentTerm(), Leader: n.Leader(), Commit: n.raft.CommitIndex()}
-}
-
 // quietTransport is the transport that the library uses. It omits redundant requests and hides
-// connection failures from replication.
+// connection failures from replication. It is safe for concurrent use.
 type quietTransport struct {
-	raftnet.Transport
-	node *Node
+	*raftnet.Interceptor
+	logs      raft.LogStore
+	peers     *peers
+	changed   *broadcast // see Node.changed
+	stop      <-chan struct{}
+	heartbeat time.Duration
+	raft      atomic.Pointer[raft.Raft] // nil at first, because Raft needs its transport to start
+
+	logGrew       broadcast   // announces that entries have been stored
+	reconfiguring atomic.Bool // see setReconfiguring
+	renewals      leaseRenewals
 }
 
 // SetHeartbeatHandler implements raft.Transport.
 func (t *quietTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	handler := func(rpc raft.RPC) {
 		// Like the library, leave the request unanswered if the node has stopped.
-		_ = t.node.trans.WithoutHeartbeats(func() error {
+		_ = t.WithoutHeartbeats(func() error {
 			handle(rpc)
 			return nil
 		})
 	}
-	t.Transport.SetHeartbeatHandler(handler)
+	t.Interceptor.SetHeartbeatHandler(handler)
 }
 
 // AppendEntriesPipeline implements raft.Transport. Pipelining would bypass AppendEntries, and the
@@ -67,32 +73,36 @@ func (t *quietTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress
 //
 // The library calls it from two goroutines per follower, one for heartbeats and one for entries.
 // Neither sets a timer while its call is waiting here.
-func (t *quietTransport) AppendEntries(to raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	n := t.node
+func (t *quietTransport) AppendEntries(to raft.ServerID, addr raft.ServerAddress,
+	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	follower := nodeOf(string(to))
-	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, n.timings.Heartbeat/4) {
-		if n.holdWhileRedundant(follower, req) {
+	delays := backoff.ExponentialBackOff{
+		InitialInterval: 10 * time.Millisecond, Multiplier: 2, MaxInterval: t.heartbeat / 4,
+	}
+	for {
+		if t.holdWhileRedundant(follower, req) {
 			*resp = raft.AppendEntriesResponse{Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
 			return nil
 		}
-		changed := n.changed.next()
+		changed := t.changed.next()
 		// The library reuses req, and a transport may still be reading a request that timed out.
 		attempt := *req
-		err := t.Transport.AppendEntries(to, addr, &attempt, resp)
-		if err == nil || !n.leads(follower, req.Term) {
+		err := t.Interceptor.AppendEntries(to, addr, &attempt, resp)
+		if err == nil || !t.leads(follower, req.Term) {
 			return err
 		}
-		wait := backoff
-		if !n.opts.Online(follower) {
-			wait = n.untilRecheck()
+		wait := delays.NextBackOff()
+		if !t.peers.online(follower) { // its return is announced
+			wait = untilRecheck(t.heartbeat)
 		}
 		select {
-		case <-n.stop:
+		case <-t.stop:
 			return err
 		case <-changed:
 		case <-time.After(wait):
 		}
-		if !n.leads(follower, req.Term) {
+		if !t.leads(follower, req.Term) {
 			return err
 		}
 	}
@@ -100,31 +110,36 @@ func (t *quietTransport) AppendEntries(to raft.ServerID, addr raft.ServerAddress
 
 // holdWhileRedundant blocks while req would tell the follower nothing new and the library has no
 // use for an answer. It returns true if req should be answered locally, and false if it must be sent.
-func (n *Node) holdWhileRedundant(follower id.Node, req *raft.AppendEntriesRequest) bool {
+func (t *quietTransport) holdWhileRedundant(follower id.Node, req *raft.AppendEntriesRequest) bool {
 	if len(req.Entries) > 0 {
 		return false
 	}
 	isHeartbeat := req.PrevLogEntry == 0
-	renewalInterval := n.timings.Heartbeat / 2
+	// All followers' heartbeats wake at the same ticks, twice per lease, so that they can share out the answers.
+	renewalInterval := t.heartbeat / 2
 	renewal := slowclock.Next(time.Now(), renewalInterval)
 	for {
-		changed := n.changed.next()
-		if !n.isRedundant(follower, req) {
+		changed := t.changed.next()
+		if !t.isRedundant(follower, req) {
 			return false
 		}
-		if !n.leads(follower, req.Term) || n.reconfiguring.Load() {
+		// If this node no longer leads the follower, the library wants its goroutine to end.
+		if !t.leads(follower, req.Term) || t.reconfiguring.Load() {
 			return true
 		}
-		wait := n.untilRecheck()
+		r := t.raft.Load() // not nil, since this node leads
+		wait := untilRecheck(t.heartbeat)
 		var grew <-chan struct{}
 		if !isHeartbeat {
-			grew = n.grew.next()
-			if last, err := n.logs.LastIndex(); err != nil || last > req.PrevLogEntry {
-				return true // the goroutine has entries to send
+			// This call blocks the goroutine that sends entries, so it must return as soon as there are any.
+			grew = t.logGrew.next()
+			if last, err := t.logs.LastIndex(); err != nil || last > req.PrevLogEntry {
+				return true
 			}
-		} else if isVoter(n.raft.GetConfiguration().Configuration(), serverID(follower)) {
+		} else if isVoter(configurationOf(r), serverID(follower)) {
+			// Only voters count towards the lease. Those that are not needed wait for the next tick.
 			if time.Until(renewal) <= 0 {
-				if n.renewals.claim(renewal, n.answersNeeded()) {
+				if t.renewals.claim(renewal, answersNeeded(configurationOf(r))) {
 					return true
 				}
 				renewal = slowclock.Next(time.Now(), renewalInterval)
@@ -132,7 +147,7 @@ func (n *Node) holdWhileRedundant(follower id.Node, req *raft.AppendEntriesReque
 			wait = time.Until(renewal)
 		}
 		select {
-		case <-n.stop:
+		case <-t.stop:
 			return true
 		case <-changed:
 		case <-grew:
@@ -142,9 +157,10 @@ func (n *Node) holdWhileRedundant(follower id.Node, req *raft.AppendEntriesReque
 }
 
 // isRedundant reports whether a follower already knows what a request without entries says.
-func (n *Node) isRedundant(follower id.Node, req *raft.AppendEntriesRequest) bool {
-	v := n.opts.PeerView(follower)
-	return v.SameLeader(View{Term: req.Term, Leader: n.self}) && max(req.PrevLogEntry, req.LeaderCommitIndex) <= v.Commit
+func (t *quietTransport) isRedundant(follower id.Node, req *raft.AppendEntriesRequest) bool {
+	v := t.peers.view(follower)
+	followsThisNode := v.SameLeader(View{Term: req.Term, Leader: t.peers.self})
+	return followsThisNode && max(req.PrevLogEntry, req.LeaderCommitIndex) <= v.Commit
 }
 
 // leaseRenewals counts the heartbeats that are answered locally to renew the leader's lease. The
@@ -169,9 +185,9 @@ func (r *leaseRenewals) claim(tick time.Time, needed int) bool {
 }
 
 // answersNeeded returns how many other voters make a majority with this one.
-func (n *Node) answersNeeded() int {
+func answersNeeded(c raft.Configuration) int {
 	voters := 0
-	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
+	for _, s := range c.Servers {
 		if s.Suffrage == raft.Voter {
 			voters++
 		}
@@ -181,18 +197,18 @@ func (n *Node) answersNeeded() int {
 
 // setReconfiguring sets whether the voters are about to change. No request is held meanwhile, so
 // that the library has recently heard from the new majority, whichever it is.
-func (n *Node) setReconfiguring(on bool) {
-	if n.reconfiguring.Swap(on) != on {
-		n.changed.notify()
+func (t *quietTransport) setReconfiguring(on bool) {
+	if t.reconfiguring.Swap(on) != on {
+		t.changed.notify()
 	}
 }
 
 // leads reports whether this node is the leader in term and follower is in its configuration.
-func (n *Node) leads(follower id.Node, term uint64) bool {
-	r := n.started.Load()
+func (t *quietTransport) leads(follower id.Node, term uint64) bool {
+	r := t.raft.Load()
 	if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term {
 		return false
 	}
 	server := serverID(follower)
-	return slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == server })
+	return slices.ContainsFunc(configurationOf(r).Servers, func(s raft.Server) bool { return s.ID == server })
 }

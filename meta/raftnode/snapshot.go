@@ -3,11 +3,15 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/slowclock"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
 )
 
 // snapshotCheckInterval is how often the log's age is checked. Its size is checked on every
@@ -21,11 +25,26 @@ const (
 	maxSnapshotRetry = 10 * time.Minute
 )
 
-// snapshotLoop takes a snapshot when the log reaches Timings.SnapshotBytes or
-// Timings.SnapshotAge, when the newest snapshot is corrupt, or when the rules version has
-// changed.
-func (n *Node) snapshotLoop(ctx context.Context) error {
-	retry := time.NewTimer(0)
+// snapshotter decides when to take a snapshot, and so when the log is compacted. It is safe for
+// concurrent use.
+type snapshotter struct {
+	raft    *raft.Raft
+	tuner   *tuner
+	fsm     *fsm
+	logs    *raftlog.Store
+	snaps   *snapshots.Store
+	upgrade *rulesUpgrade
+	life    *lifetime
+	timings Timings
+	log     *slog.Logger
+
+	mu  sync.Mutex // guards err
+	err error      // see Node.SnapshotError
+}
+
+// run takes a snapshot whenever one is due, until ctx is done.
+func (s *snapshotter) run(ctx context.Context) error {
+	retry := time.NewTimer(0) // the first check is at once
 	defer retry.Stop()
 	var wait time.Duration
 	var notBefore time.Time
@@ -33,133 +52,97 @@ func (n *Node) snapshotLoop(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.logs.Full():
-		case <-n.snaps.Wanted():
+		case <-s.logs.Full():
+		case <-s.snaps.Wanted():
 		case <-slowclock.After(snapshotCheckInterval):
 		case <-retry.C:
 		}
+		// A full log signals on every write. The retry timer makes up for the signals that are ignored here.
 		if time.Now().Before(notBefore) {
 			continue
 		}
-		if !n.snapshotDue() {
-			n.setSnapshotError(nil) // a snapshot from the leader may have resolved it
+		if !s.due() {
+			s.setError(nil) // a snapshot from the leader may have resolved it
 			continue
 		}
-		err := n.Snapshot(ctx)
-		if err == nil && n.snaps.NewestCorrupt() { // Raft takes no snapshot until it has applied something
+		err := s.take(ctx)
+		if err == nil && s.snaps.NewestCorrupt() { // Raft takes no snapshot until it has applied something
 			err = errReplaying
 		}
 		if err == nil {
-			err = n.compactOldRules()
+			err = s.upgrade.compactOldEntries()
 		}
 		replaying := errors.Is(err, errReplaying)
 		switch {
 		case replaying: // not a fault worth reporting
-			n.setSnapshotError(nil)
-		case ctx.Err() == nil:
-			n.setSnapshotError(err)
+			s.setError(nil)
+		case ctx.Err() == nil: // nor is an attempt that shutdown interrupted
+			s.setError(err)
 		}
 		if err == nil || ctx.Err() != nil {
 			wait = 0
 			continue
 		}
 		wait = min(max(2*wait, minSnapshotRetry), maxSnapshotRetry)
-		if replaying {
+		if replaying { // this ends by itself once there is a leader, so look again sooner
 			wait = min(wait, snapshotCheckInterval)
 		}
 		notBefore = time.Now().Add(wait)
 		retry.Reset(wait)
-		n.log.Warn("failed to take a snapshot", "error", err, "retry_in", wait)
+		s.log.Warn("failed to take a snapshot", "error", err, "retry_in", wait)
 	}
 }
 
-// SnapshotError returns the error from the last automatic snapshot, or nil. The node retries by
-// itself, and the log grows until it succeeds.
-func (n *Node) SnapshotError() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.snapshotErr
+func (s *snapshotter) lastError() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.err
 }
 
-// SnapshotCorruption returns when a corrupt snapshot was last detected, or the zero time if
-// none has been since startup. repaired reports whether a valid snapshot has replaced it, which
-// happens automatically.
-func (n *Node) SnapshotCorruption() (found time.Time, repaired bool) { return n.snaps.LastCorruption() }
-
-func (n *Node) setSnapshotError(err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.snapshotErr = err
+func (s *snapshotter) setError(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.err = err
 }
 
-func (n *Node) snapshotDue() bool {
-	bytes, entries, since := n.logs.SinceSnapshot()
-	tooLarge := bytes >= n.timings.SnapshotBytes
-	tooOld := entries > 0 && time.Since(since) >= n.timings.SnapshotAge
-	return tooLarge || tooOld || n.snaps.NewestCorrupt() || n.rulesCompactionDue()
+// due reports whether the log has reached Timings.SnapshotBytes or Timings.SnapshotAge, the newest
+// snapshot is corrupt, or the rules version has changed.
+func (s *snapshotter) due() bool {
+	bytes, entries, since := s.logs.SinceSnapshot()
+	tooLarge := bytes >= s.timings.SnapshotBytes
+	tooOld := entries > 0 && time.Since(since) >= s.timings.SnapshotAge
+	return tooLarge || tooOld || s.snaps.NewestCorrupt() || s.upgrade.compactionDue()
 }
 
-// Snapshot takes a snapshot and compacts the log. It returns nil if there is nothing new to
-// snapshot.
-func (n *Node) Snapshot(ctx context.Context) error {
-	bytes, entries, _ := n.logs.SinceSnapshot()
+// take implements Node.Snapshot.
+func (s *snapshotter) take(ctx context.Context) error {
+	bytes, entries, _ := s.logs.SinceSnapshot()
 	// Flush first, so that the checkpoint, which blocks applying, has little left to write.
-	if err := n.fsm.flush(); err != nil {
+	if err := s.fsm.flush(); err != nil {
 		return err
 	}
-	n.setTrailing(bytes, entries)
-	err := n.await(ctx, n.raft.Snapshot())
+	s.tuner.setTrailing(trailing(bytes, entries, s.timings))
+	err := s.life.await(ctx, s.raft.Snapshot())
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil
 	}
 	if err == nil {
-		n.logs.SnapshotTaken(bytes, entries)
+		s.logs.SnapshotTaken(bytes, entries)
 		return nil
 	}
-	n.fsm.mu.Lock()
-	defer n.fsm.mu.Unlock()
-	if n.fsm.snapshotErr != nil {
-		return n.fsm.snapshotErr
+	// The library passes on only the text of the state machine's error.
+	if cause := s.fsm.lastSnapshotError(); cause != nil {
+		return cause
 	}
 	return err
 }
 
-// setTrailing converts Timings.TrailingBytes to an entry count, using the mean entry size since
+// trailing converts Timings.TrailingBytes to an entry count, using the mean entry size since
 // the last snapshot.
-func (n *Node) setTrailing(bytes, entries int64) {
-	n.reloadMu.Lock()
-	defer n.reloadMu.Unlock()
-	rc := n.raft.ReloadableConfig()
-	rc.TrailingLogs = trailing(bytes, entries, n.timings)
-	if err := n.raft.ReloadConfig(rc); err != nil {
-		n.log.Error("failed to set the number of trailing log entries", "error", err)
-	}
-}
-
 func trailing(bytes, entries int64, t Timings) uint64 {
 	least := max(t.MinTrailing, 1)
 	if entries <= 0 || bytes <= 0 {
 		return least
 	}
 	return max(uint64(min(t.TrailingBytes/max(bytes/entries, 1), maxTrailing)), least)
-}
-
-// await waits until f completes, ctx is done or the node stops. It does not cancel f.
-func (n *Node) await(ctx context.Context, f raft.Future) error {
-	if !n.addInflight() {
-		return ErrStopped
-	}
-	done := make(chan error, 1)
-	go func() {
-		defer n.inflight.Done()
-		done <- f.Error()
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-n.stopped:
-		return ErrStopped
-	}
 }

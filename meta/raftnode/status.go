@@ -3,7 +3,7 @@ package raftnode
 import (
 	"context"
 	"errors"
-	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -34,14 +34,14 @@ type Status struct {
 }
 
 // Leader returns the leader, zero if none is known.
-func (n *Node) Leader() id.Node {
-	_, server := n.raft.LeaderWithID()
-	return nodeOf(string(server))
-}
+func (n *Node) Leader() id.Node { return leaderOf(n.raft) }
+
+// View returns this node's view. It does not change while the cluster is idle.
+func (n *Node) View() View { return viewOf(n.raft) }
 
 // IsLeader reports whether this node believes that it is the leader. A partitioned leader keeps
 // believing so for up to a heartbeat timeout, but cannot commit.
-func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
+func (n *Node) IsLeader() bool { return isLeader(n.raft) }
 
 // Status returns a snapshot of the group's state.
 func (n *Node) Status() Status {
@@ -58,64 +58,18 @@ func (n *Node) Status() Status {
 		s.State = "follower"
 	}
 	s.HasQuorum = !s.Leader.IsZero()
-	for _, x := range n.raft.GetConfiguration().Configuration().Servers {
-		node := nodeOf(string(x.ID))
-		one := Server{Node: node, Voter: x.Suffrage == raft.Voter, Online: node == n.self || n.opts.Online(node)}
-		s.Servers = append(s.Servers, one)
-		if !s.HasQuorum && one.Voter && !one.Online {
-			s.Missing = append(s.Missing, node)
+	s.Servers = n.peers.servers(configurationOf(n.raft))
+	for _, server := range s.Servers {
+		if !s.HasQuorum && server.Voter && !server.Online {
+			s.Missing = append(s.Missing, server.Node)
 		}
 	}
 	return s
 }
 
-// AppliedIndex returns the last log index that the state machine has applied here.
-func (n *Node) AppliedIndex() uint64 { return n.m.AppliedIndex() }
-
-// Applying reports whether the state machine is executing committed entries or restoring a snapshot. One
-// entry can take a minute if it changes a million paths.
-func (n *Node) Applying() bool { return n.fsm.applying.Load() }
-
-// WaitApplied blocks until the state machine has applied index. The index must come from some
-// node's AppliedIndex, because Raft's internal entries do not reach the state machine.
-func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
-	for {
-		n.mu.Lock()
-		advanced := n.appliedCh
-		n.mu.Unlock()
-		if n.m.AppliedIndex() >= index {
-			return nil
-		}
-		select {
-		case <-advanced:
-		case <-ctx.Done():
-			return fmt.Errorf("wait for applied index %d (at %d): %w", index, n.m.AppliedIndex(), context.Cause(ctx))
-		case <-n.stop:
-			return ErrStopped
-		case <-n.fatal:
-			return n.failure
-		}
-	}
-}
-
 // WatchLeader returns a channel that is signalled when the leader changes or is lost. Signals
 // are coalesced. cancel stops them.
-func (n *Node) WatchLeader() (ch <-chan struct{}, cancel func()) {
-	c := make(chan struct{}, 1)
-	// The filter runs on Raft's goroutines and must not block. It always returns false, so the
-	// observer needs no channel.
-	o := raft.NewObserver(nil, false, func(x *raft.Observation) bool {
-		if _, is := x.Data.(raft.LeaderObservation); is {
-			select {
-			case c <- struct{}{}:
-			default:
-			}
-		}
-		return false
-	})
-	n.raft.RegisterObserver(o)
-	return c, func() { n.raft.DeregisterObserver(o) }
-}
+func (n *Node) WatchLeader() (ch <-chan struct{}, cancel func()) { return watchLeader(n.raft) }
 
 // WhileLeader returns a context that is also canceled once this node no longer regards leader as the
 // leader. The caller must call cancel.
@@ -136,6 +90,11 @@ func (n *Node) WhileLeader(ctx context.Context, leader id.Node) (_ context.Conte
 	return ctx, func() { cancelCause(nil) }
 }
 
-// Arriving returns how many bytes of entries and snapshots the leader has sent since it last sent none
-// for a while. It is zero if nothing but heartbeats has arrived lately.
-func (n *Node) Arriving() int64 { return n.intake.Current() }
+// SnapshotError returns the error from the last automatic snapshot, or nil. The node retries by
+// itself, and the log grows until it succeeds.
+func (n *Node) SnapshotError() error { return n.snapshotter.lastError() }
+
+// SnapshotCorruption returns when a corrupt snapshot was last detected, or the zero time if
+// none has been since startup. repaired reports whether a valid snapshot has replaced it, which
+// happens automatically.
+func (n *Node) SnapshotCorruption() (found time.Time, repaired bool) { return n.snaps.LastCorruption() }

@@ -14,29 +14,19 @@ import (
 // of a missing call of PeersChanged.
 const recheckTimeouts = 6
 
-// PeersChanged tells the node that Options.Online, or the leader or term in Options.PeerView, may
-// have changed for some member. An idle node relies on it to notice failures. It never blocks.
-func (n *Node) PeersChanged() {
-	n.changed.notify()
-	select {
-	case n.peersChanged <- struct{}{}:
-	default:
-	}
-}
-
-// observeRoles makes n.changed announce changes of this node's state, its leader and its followers.
-func (n *Node) observeRoles() {
-	n.raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+// observeRoles makes changed announce changes of this node's state, its leader and its followers.
+func observeRoles(r *raft.Raft, changed *broadcast) {
+	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.RaftState, raft.LeaderObservation, raft.PeerObservation:
-			n.changed.notify()
+			changed.notify()
 		}
 		return false
 	}))
 }
 
-func (n *Node) untilRecheck() time.Duration {
-	return time.Until(slowclock.Next(time.Now(), recheckTimeouts*n.timings.Heartbeat))
+func untilRecheck(heartbeat time.Duration) time.Duration {
+	return time.Until(slowclock.Next(time.Now(), recheckTimeouts*heartbeat))
 }
 
 // broadcast wakes any number of goroutines. The zero value is ready for concurrent use.

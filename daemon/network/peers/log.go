@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/catchup"
 )
 
 const (
@@ -24,7 +24,7 @@ type LogServer interface {
 	ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error
 }
 
-// FetchLog passes the request of a raftnode.LogSource to a peer. It returns ErrStatus if the peer refuses.
+// FetchLog passes the request of a catchup.Source to a peer. It returns ErrStatus if the peer refuses.
 // The caller must close the response.
 func (q *Requests) FetchLog(ctx context.Context, node id.Node, request []byte) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -69,7 +69,7 @@ func (r *logResponse) Close() error {
 }
 
 func (q *Requests) serveLog(w http.ResponseWriter, r *http.Request) {
-	request, ok := readBody(w, r, int64(raftnode.LogRequestLen))
+	request, ok := readBody(w, r, int64(catchup.RequestLen))
 	if !ok {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
-	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/catchup"
 )
 
 // raftLog is an in-memory Raft log and stable store in which every write is durable.
@@ -240,7 +240,7 @@ func (p *process) followPeers(ctx context.Context) error {
 }
 
 // logSource asks a peer for its log over the simulated network.
-func (p *process) logSource(peer *process) raftnode.LogSource {
+func (p *process) logSource(peer *process) catchup.Source {
 	return func(ctx context.Context, request []byte) (io.ReadCloser, error) {
 		w := p.m.w
 		if !w.deliver(p.m, peer.m) {

@@ -1,4 +1,4 @@
-package raftnode
+package catchup
 
 import (
 	"encoding/binary"
@@ -15,15 +15,15 @@ import (
 
 // The messages of catching up consist of the structs below, with big-endian integers and no padding.
 
-// logRequest asks a member for what it has applied beyond an index.
-type logRequest struct {
+// Request asks a member for what it has applied beyond an index.
+type Request struct {
 	After uint64
 	// Committed lets the member check that the two logs have not diverged.
 	Committed raftlog.Entry
 }
 
-// LogRequestLen is the length in bytes of a request to ServeLog.
-const LogRequestLen = 8 + 8 + len(id.Digest{})
+// RequestLen is the length in bytes of an encoded Request.
+const RequestLen = 8 + 8 + len(id.Digest{})
 
 // responseKind says what follows a responseHeader.
 type responseKind uint8
@@ -59,14 +59,15 @@ type snapshotHeader struct {
 
 var errBadResponse = errors.New("bad response")
 
-func (r logRequest) encode() []byte {
+// Encode returns the RequestLen bytes that Sender.Serve takes.
+func (r Request) Encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, r.After)
 	b = binary.BigEndian.AppendUint64(b, r.Committed.Index)
 	return append(b, r.Committed.Hash[:]...)
 }
 
-func decodeLogRequest(b []byte) (r logRequest, err error) {
-	if len(b) != LogRequestLen {
+func decodeRequest(b []byte) (r Request, err error) {
+	if len(b) != RequestLen {
 		return r, fmt.Errorf("bad request: %d bytes", len(b))
 	}
 	_, err = binary.Decode(b, binary.BigEndian, &r)
@@ -102,7 +103,8 @@ func decodeEntry(r io.Reader, index, term uint64) (*raft.Log, error) {
 func writeSnapshotHeader(w io.Writer, m *raft.SnapshotMeta) error {
 	configuration := raft.EncodeConfiguration(m.Configuration)
 	h := snapshotHeader{
-		LastTerm: m.Term, ConfigurationIndex: m.ConfigurationIndex, ConfigurationLength: uint32(len(configuration)), Size: m.Size,
+		LastTerm: m.Term, ConfigurationIndex: m.ConfigurationIndex,
+		ConfigurationLength: uint32(len(configuration)), Size: m.Size,
 	}
 	if err := binary.Write(w, binary.BigEndian, h); err != nil {
 		return err
@@ -118,14 +120,16 @@ func decodeSnapshotHeader(r io.Reader, response responseHeader) (*raft.InstallSn
 		return nil, err
 	}
 	if h.LastTerm == 0 || h.LastTerm > response.Term || h.Size <= 0 {
-		return nil, fmt.Errorf("%w: snapshot of term %d and %d bytes in term %d", errBadResponse, h.LastTerm, h.Size, response.Term)
+		return nil, fmt.Errorf("%w: snapshot of term %d and %d bytes in term %d",
+			errBadResponse, h.LastTerm, h.Size, response.Term)
 	}
 	configuration, err := readField(r, h.ConfigurationLength)
 	if err != nil {
 		return nil, err
 	}
 	req := &raft.InstallSnapshotRequest{
-		RPCHeader: noLeader, SnapshotVersion: raft.SnapshotVersionMax, LastLogIndex: response.Last, LastLogTerm: h.LastTerm,
+		RPCHeader: noLeader, SnapshotVersion: raft.SnapshotVersionMax,
+		LastLogIndex: response.Last, LastLogTerm: h.LastTerm,
 		Configuration: configuration, ConfigurationIndex: h.ConfigurationIndex, Size: h.Size,
 	}
 	return req, raftnet.CheckRequest(req)

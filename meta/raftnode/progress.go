@@ -1,0 +1,86 @@
+package raftnode
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
+)
+
+// Mark is a high-water mark of a node's Raft state: its term, and the last log index that
+// cannot be overwritten within that term. It never decreases, even across crashes and leader
+// changes, unless the node has lost state.
+type Mark struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+}
+
+// Less reports whether m is older than o.
+func (m Mark) Less(o Mark) bool {
+	if m.Term != o.Term {
+		return m.Term < o.Term
+	}
+	return m.Index < o.Index
+}
+
+// Mark returns the node's current mark. The state that it covers is durable.
+func (n *Node) Mark() Mark {
+	m := Mark{Term: n.raft.CurrentTerm(), Index: n.committed()} // a snapshot does not raise the commit index
+	// Uncommitted entries from earlier terms can still be overwritten in this term, so they do
+	// not count.
+	var l raft.Log
+	if last := n.raft.LastIndex(); last > m.Index && n.logs.GetLog(last, &l) == nil && l.Term == m.Term {
+		m.Index = last
+	}
+	return m
+}
+
+// LogEnd returns the current term and the last log index, including uncommitted entries. If it
+// is less than an earlier result of Mark, the node has lost state.
+func (n *Node) LogEnd() Mark { return Mark{Term: n.raft.CurrentTerm(), Index: n.raft.LastIndex()} }
+
+// Committed returns the newest committed entry that contains a command, or the zero Entry if
+// there is no recent one.
+func (n *Node) Committed() raftlog.Entry { return n.logs.LastCommand(n.committed()) }
+
+// committed returns the last index that this node knows to be committed.
+func (n *Node) committed() uint64 { return max(n.raft.CommitIndex(), n.m.AppliedIndex()) }
+
+// Forked reports whether this node has committed a different entry at the index of a peer's
+// committed entry. It returns false if it cannot tell.
+func (n *Node) Forked(remote raftlog.Entry) bool {
+	return remote.Index <= n.committed() && n.logs.Contradicts(remote)
+}
+
+// AppliedIndex returns the last log index that the state machine has applied here.
+func (n *Node) AppliedIndex() uint64 { return n.m.AppliedIndex() }
+
+// Applying reports whether the state machine is executing committed entries or restoring a snapshot. One
+// entry can take a minute if it changes a million paths.
+func (n *Node) Applying() bool { return n.fsm.applying.Load() }
+
+// WaitApplied blocks until the state machine has applied index. The index must come from some
+// node's AppliedIndex, because Raft's internal entries do not reach the state machine.
+func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
+	for {
+		advanced := n.advanced.next()
+		if n.m.AppliedIndex() >= index {
+			return nil
+		}
+		select {
+		case <-advanced:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for applied index %d (at %d): %w", index, n.m.AppliedIndex(), context.Cause(ctx))
+		case <-n.life.stop:
+			return ErrStopped
+		case <-n.life.fatal:
+			return n.life.failure
+		}
+	}
+}
+
+// Arriving returns how many bytes of entries and snapshots the leader has sent since it last sent none
+// for a while. It is zero if nothing but heartbeats has arrived lately.
+func (n *Node) Arriving() int64 { return n.intake.Current() }
