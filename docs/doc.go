@@ -8,4 +8,6 @@
 // text within a line, or any number of lines if it stands alone. A command that ends in "&"
 // runs in the background until the page ends. A trailing "# exit code N" sets the expected exit
 // code. TOKEN is replaced by the most recently printed invite token.
+//
+// Another test keeps the tutorial and the how-tos short, and free of the design's terms.
 package docs

@@ -1,4 +1,4 @@
-# This file is untested. See docs/how-to/install.md. Build it from the top of the source tree:
+# This file is untested. See docs/reference/platforms.md. Build it from the top of the source tree:
 #
 #   docker build -f packaging/Dockerfile -t lockstep .
 FROM golang:1.26 AS build

@@ -1,5 +1,5 @@
 # Example alert rules for Lockstep. They assume that the scrape job is named "lockstep" and that
-# the scraped machines are always on. See docs/how-to/monitoring.md.
+# the scraped machines are always on. See docs/reference/monitoring.md.
 groups:
   - name: lockstep
     rules:

@@ -89,7 +89,7 @@ func TestMonitorMetrics(t *testing.T) {
 
 	rules, err := os.ReadFile(alertRules)
 	must(t, err)
-	guide, err := os.ReadFile("../../../docs/how-to/monitoring.md")
+	guide, err := os.ReadFile("../../../docs/reference/monitoring.md")
 	must(t, err)
 	metric := regexp.MustCompile(`\blockstep_\w+`)
 	for _, name := range metric.FindAllString(string(rules), -1) {

@@ -33,7 +33,7 @@ type save struct {
 	moved  bool
 	// unrecorded is true if a user changed it on a node that crashed, perhaps before recording its arrival.
 	// The change may then conflict with it, or leave a copy of it; see
-	// docs/how-to/operations.md.
+	// docs/reference/machines.md.
 	unrecorded bool
 	// mayBePutBack is true if a user removed or renamed it, or a later save, between a power loss and the restart.
 	mayBePutBack bool
@@ -144,7 +144,7 @@ func (l *lineage) willVacate(m *machine, p id.Path, moves bool) {
 	if s != nil && moves {
 		s.moved = true
 	}
-	// The node cannot tell this from damage, and puts the file back; see docs/how-to/operations.md.
+	// The node cannot tell this from damage, and puts the file back; see docs/reference/machines.md.
 	if m.lostPower {
 		delete(l.disks[m], p)
 		for older := s; older != nil; older = older.parent {
