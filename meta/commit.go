@@ -94,7 +94,7 @@ func (w revisionWriter) runCommit(e logEntry, header Commit, do func(*commit) er
 
 	var out Outcome
 	if err = do(c); err == nil {
-		out, err = c.finish()
+		out, err = c.publish()
 	}
 	err = closeTree(c.tree, err)
 	err = closeTree(c.base, err)
@@ -263,47 +263,52 @@ func (s *rowState) count(v entry.Version, n int64) {
 	}
 }
 
-// finish publishes the commit. It creates a revision only if an entry has changed.
-func (c *commit) finish() (Outcome, error) {
-	h := &c.header
+// publish makes the commit visible. It creates a revision only if an entry has changed.
+func (c *commit) publish() (Outcome, error) {
+	header := &c.header
 	if c.tree == c.base {
-		h.Effects, h.Changes = effectsHash(slices.Values(c.records))
+		header.Effects, header.Changes = effectsHash(slices.Values(c.records))
 	} else {
+		// The hash needs the versions in the order of their IDs. Once some have been spilled, only the store has that.
 		if err := c.spill(); err != nil {
 			return Outcome{}, err
 		}
-		h.Effects, h.Changes = effectsHash(recordsOf(c.tree, h.Revision))
+		header.Effects, header.Changes = effectsHash(recordsOf(c.tree, header.Revision))
 	}
-	if h.DirTimes == h.Changes {
-		h.DirTimes = 0
+	// The times of directories are counted apart only if they accompany other changes. Otherwise Changes would be
+	// zero for a commit that has written versions.
+	if header.DirTimes == header.Changes {
+		header.DirTimes = 0
 	}
-	h.Changes -= h.DirTimes
-	if h.Changes > 0 {
+	header.Changes -= header.DirTimes
+	if header.Changes > 0 {
 		c.state.Revision++
 	}
-	previous, err := wire.GetFixed[id.Digest](c.state.Hash)
+	previousHash, err := wire.GetFixed[id.Digest](c.state.Hash)
 	if err != nil {
 		return Outcome{}, err
 	}
-	h.Records, err = wire.GetFixed[id.Digest](c.state.Records)
+	// The conflict records come before the revision's hash, which covers their running digest.
+	header.Records, err = wire.GetFixed[id.Digest](c.state.Records)
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := c.conflicts.finish(); err != nil {
+	if err := c.conflicts.writeRecords(); err != nil {
 		return Outcome{}, err
 	}
-	c.state.Records = wire.PutFixed(h.Records)
+	c.state.Records = wire.PutFixed(header.Records)
 	out := Outcome{Kind: Unchanged}
-	if h.Changes > 0 {
-		h.Hash = chainHash(previous, *h)
-		c.t.set(commitKey(h.Folder, h.Revision), packRow(h.row()))
-		if err := indexTime(c.t, h.Folder, h.Revision); err != nil {
+	if header.Changes > 0 {
+		header.Hash = chainHash(previousHash, *header)
+		c.t.set(commitKey(header.Folder, header.Revision), packRow(header.row()))
+		if err := indexTime(c.t, header.Folder, header.Revision); err != nil {
 			return Outcome{}, err
 		}
-		c.state.Hash = wire.PutFixed(h.Hash)
-		out = Outcome{Kind: Accepted, Revision: h.Revision, Hash: h.Hash.Prefix()}
+		c.state.Hash = wire.PutFixed(header.Hash)
+		out = Outcome{Kind: Accepted, Revision: header.Revision, Hash: header.Hash.Prefix()}
 	}
-	c.t.set(folderKey(keyState, h.Folder), packRow(&c.state))
+	// The state can change without a revision, as when a user resolves a conflict by keeping both files.
+	c.t.set(folderKey(keyState, header.Folder), packRow(&c.state))
 	return out, nil
 }
 

@@ -136,43 +136,65 @@ func (k *conflictTracker) findAffected(records []history.Record) error {
 	return it.Close()
 }
 
-// finish writes the records. The commit's state must already have its final revision.
-func (k *conflictTracker) finish() error {
-	c := k.c
-	stillOpen := map[entry.ID]bool{}
-	for _, n := range slices.Sorted(maps.Keys(k.affected)) {
-		x, ok, err := reader{c.t}.conflict(c.folder.ID, n)
-		if err != nil {
-			return err
-		}
-		if !ok || x.State != ConflictOpen {
-			return fmt.Errorf("%w: conflict %d is indexed as open but is not", ErrCorrupt, n)
-		}
-		keep := cmp.Or(k.affected[n], k.impliedChoice(x))
-		if keep == 0 {
-			stillOpen[x.CopyID] = true
-			continue
-		}
-		x.State = ConflictResolved
-		x.Resolution = keep.String()
-		x.ResolvedBy = c.header.Node
-		x.ResolvedAt = id.Revision(c.state.Revision)
-		x.frozenAt = c.head
-		if x.Hidden && keep == command.KeepBoth {
-			x.Hidden = false
-			x.frozenAt = x.ResolvedAt
-		}
-		k.write(x)
+// writeRecords closes, reopens and opens the records that the commit affects. The commit's state must already have
+// its final revision. Each write extends a digest that nodes compare, so their order is part of the rules.
+func (k *conflictTracker) writeRecords() error {
+	openCopies, err := k.closeResolved()
+	if err != nil {
+		return err
 	}
 	if k.reopens {
 		if err := k.reopenRestored(); err != nil {
 			return err
 		}
 	}
-	if len(k.reported) == 0 {
-		return nil
+	k.recordReported(openCopies)
+	return nil
+}
+
+// closeResolved closes the affected records that the commit resolves. It returns the copies of the other ones.
+func (k *conflictTracker) closeResolved() (openCopies map[entry.ID]bool, err error) {
+	c := k.c
+	openCopies = map[entry.ID]bool{}
+	for _, number := range slices.Sorted(maps.Keys(k.affected)) {
+		conflict, ok, err := reader{c.t}.conflict(c.folder.ID, number)
+		if err != nil {
+			return nil, err
+		}
+		if !ok || conflict.State != ConflictOpen {
+			return nil, fmt.Errorf("%w: conflict %d is indexed as open but is not", ErrCorrupt, number)
+		}
+		// The choice of a ResolveCmd counts for more than what its changes look like.
+		keep := cmp.Or(k.affected[number], k.impliedChoice(conflict))
+		if keep == 0 {
+			openCopies[conflict.CopyID] = true
+			continue
+		}
+		conflict.State = ConflictResolved
+		conflict.Resolution = keep.String()
+		conflict.ResolvedBy = c.header.Node
+		conflict.ResolvedAt = id.Revision(c.state.Revision)
+		// The record goes on showing both sides as they were just before the resolution changed them.
+		conflict.frozenAt = c.head
+		if conflict.Hidden && keep == command.KeepBoth {
+			// This copy only becomes a file through the resolution.
+			conflict.Hidden = false
+			conflict.frozenAt = conflict.ResolvedAt
+		}
+		k.write(conflict)
 	}
-	byID, byBase := map[entry.ID]*entry.Change{}, map[entry.VersionID]*entry.Change{}
+	return openCopies, nil
+}
+
+// recordReported creates the records of the conflicts that the rules have found.
+func (k *conflictTracker) recordReported(openCopies map[entry.ID]bool) {
+	if len(k.reported) == 0 {
+		return
+	}
+	// The common ancestor is the old value of the change that caused the conflict. The rules may have applied that
+	// change to another entry than the one that it names, so its base is the better way to find it.
+	byID := map[entry.ID]*entry.Change{}
+	byBase := map[entry.VersionID]*entry.Change{}
 	for i := range k.changes {
 		if change := &k.changes[i]; change.Old.Exists() {
 			byID[change.ID] = change
@@ -180,16 +202,17 @@ func (k *conflictTracker) finish() error {
 		}
 	}
 	for _, found := range k.reported {
-		if stillOpen[found.Copy] {
-			continue
+		if openCopies[found.Copy] {
+			continue // The copy has an open record already.
 		}
-		x := k.newRecord(found)
-		if change := cmp.Or(byBase[found.Base], byID[found.ID]); change != nil && found.Kind != rules.NameConflict {
-			x.Base = k.baseRevision(found.ID, change)
+		conflict := k.newRecord(found)
+		cause := cmp.Or(byBase[found.Base], byID[found.ID])
+		// Two entries that only want the same name have no common ancestor.
+		if cause != nil && found.Kind != rules.NameConflict {
+			conflict.Base = k.baseRevision(found.ID, cause)
 		}
-		k.write(x)
+		k.write(conflict)
 	}
-	return nil
 }
 
 // impliedChoice returns how the commit resolves x by ordinary file operations, or 0 if it does not.

@@ -59,7 +59,7 @@ func (v *View) AlsoPurged(current *View, e Erasure, planned Selection, fn func(V
 		return err
 	}
 	t := v.In(e.Folder).paths()
-	err = v.erasedVersions(current, e, planned.Versions, func(x history.Record) error {
+	err = v.eachErasedVersion(current, e, planned.Versions, func(x history.Record) error {
 		if !planned.Versions[keyOf(x)] {
 			fn(keyOf(x), t.Locate(x.ID, x.Revision).Path)
 		}
@@ -79,7 +79,7 @@ func (v *View) HasErased(current *View, e Erasure) (bool, error) {
 		return true, nil
 	}
 	errFound := errors.New("found")
-	err = v.erasedVersions(current, e, nil, func(history.Record) error { return errFound })
+	err = v.eachErasedVersion(current, e, nil, func(history.Record) error { return errFound })
 	if errors.Is(err, errFound) {
 		return true, nil
 	}
@@ -139,53 +139,60 @@ func (v *View) findSelected(s Selection) (found []history.Record, err error) {
 	return found, t.Close()
 }
 
-// erasedVersions calls fn for the versions in v that a purge covers. It follows the rules of PlanPurge,
+// eachErasedVersion calls fn for the versions in v that a purge covers. It follows the rules of PlanPurge,
 // but finds files in both states, because either may have pruned them or not know their later names.
 // Content that the current state retains for the same file is left out, unless it is planned to go.
-func (v *View) erasedVersions(current *View, e Erasure, planned map[VersionKey]bool, fn func(history.Record) error) error {
-	pruned, err := current.In(e.Folder).PrunedRanges()
+func (v *View) eachErasedVersion(
+	current *View, e Erasure, planned map[VersionKey]bool, fn func(history.Record) error,
+) error {
+	oldFolder, currentFolder := v.In(e.Folder), current.In(e.Folder)
+	pruned, err := currentFolder.pruned()
 	if err != nil {
 		return err
 	}
-	_, placesForgotten := prunedSet(pruned).find(e.Revision)
+	// Once the revision of the purge is pruned, nothing says where entries were at the time. None is spared then.
+	_, placesForgotten := pruned.find(e.Revision)
 	copies := map[entry.ID][]entry.ID{}
-	for _, state := range []*View{v, current} {
-		err := state.In(e.Folder).Conflicts(func(x Conflict) error {
-			copies[x.ID] = append(copies[x.ID], x.CopyID)
+	for _, folder := range []*FolderView{oldFolder, currentFolder} {
+		err := folder.Conflicts(func(conflict Conflict) error {
+			copies[conflict.ID] = append(copies[conflict.ID], conflict.CopyID)
 			return nil
 		})
 		if err != nil {
 			return err
 		}
 	}
-	then := v.In(e.Folder).paths()
-	now := current.In(e.Folder).paths()
+	then := oldFolder.paths()
+	now := currentFolder.paths()
+	// A conflict without a copy has the zero ID, which is the root's. Visiting that would cover the whole folder.
 	seen := map[entry.ID]bool{entry.Root: true}
 	queue := slices.AppendSeq(slices.Collect(then.EverAt(e.Path)), now.EverAt(e.Path))
 	for ; len(queue) > 0 && then.Err() == nil; queue = queue[1:] {
-		i := queue[0]
-		if seen[i] {
+		entryID := queue[0]
+		if seen[entryID] {
 			continue
 		}
-		seen[i] = true
+		seen[entryID] = true
 		// The purge spared what lived elsewhere at its time. A later rename changes nothing.
-		place := now.Tree.At(i, e.Revision)
+		place := now.Tree.At(entryID, e.Revision)
 		if !placesForgotten && place.IsLive() && !now.PathOf(place.Location, e.Revision).Within(e.Path) {
 			continue
 		}
-		queue = append(queue, copies[i]...)
-		queue = slices.AppendSeq(queue, then.EverIn(i))
-		queue = slices.AppendSeq(queue, now.EverIn(i))
+		queue = append(queue, copies[entryID]...)
+		queue = slices.AppendSeq(queue, then.EverIn(entryID))
+		queue = slices.AppendSeq(queue, now.EverIn(entryID))
+		// Versions are compared by content, because the old state may have an abandoned history with other revisions.
 		retained := map[id.Digest]bool{}
-		for x := range now.Records(i, ^id.Revision(0)) {
-			if hasContent(x) && !planned[keyOf(x)] {
-				retained[x.Hash] = true
+		for version := range now.Records(entryID, ^id.Revision(0)) {
+			if hasContent(version) && !planned[keyOf(version)] {
+				retained[version.Hash] = true
 			}
 		}
+		// After a read error, retained is incomplete, and would let fn erase too much.
 		then.Fail(now.Err())
-		for x := range then.Records(i, ^id.Revision(0)) {
-			if hasContent(x) && !retained[x.Hash] {
-				then.Fail(fn(x))
+		for version := range then.Records(entryID, ^id.Revision(0)) {
+			if hasContent(version) && !retained[version.Hash] {
+				then.Fail(fn(version))
 			}
 		}
 	}

@@ -165,7 +165,7 @@ func (m *mirror) publish(last command.MirrorPage) error {
 		if err := c.conflicts.forgetClosed(); err != nil {
 			return err
 		}
-		_, err := c.finish()
+		_, err := c.publish()
 		return err
 	})
 }

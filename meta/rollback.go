@@ -46,7 +46,7 @@ func (c *commit) applyRollback(cmd command.RollbackCmd) error {
 	case len(cmd.Undelete) > 0:
 		return r.undelete(cmd.Undelete)
 	case cmd.Path == "":
-		return r.run(r.planFolder)
+		return r.applyInPhases(r.planFolder)
 	}
 	if err := cmd.Path.Check(); err != nil {
 		return refusef("%v", err)
@@ -62,7 +62,7 @@ func (c *commit) applyRollback(cmd command.RollbackCmd) error {
 			return r.restoreRenamed(then, now)
 		}
 	}
-	return r.run(r.planSubtree(cmd.Path))
+	return r.applyInPhases(r.planSubtree(cmd.Path))
 }
 
 // restoreRenamed restores an entry that had another path at the target, and leaves it where it is.
@@ -74,7 +74,7 @@ func (r *rollback) restoreRenamed(then, now history.Item) error {
 		return refusef("that version was purged")
 	}
 	then.Location = now.Location
-	return r.run(slices.Values([]entry.Change{r.c.change(now.ID, then.Entry)}))
+	return r.applyInPhases(slices.Values([]entry.Change{r.c.change(now.ID, then.Entry)}))
 }
 
 // value returns what to restore for a version at the target. In place of purged content it uses that
@@ -96,13 +96,14 @@ func (r *rollback) value(then history.Record) entry.Entry {
 // changeMemory is roughly the number of bytes that it takes to apply one change.
 const changeMemory = 2 << 10
 
-// run applies a plan in three phases: deletions and edits of files, then moves and changes to
+// applyInPhases applies a plan in three phases: deletions and edits of files, then moves and changes to
 // directories, then creations of files. Any part of the first and last phase leaves a valid tree,
-// so only the second has to fit in memory. run reads the plan up to twice.
-func (r *rollback) run(plan iter.Seq[entry.Change]) error {
+// so only the second has to fit in memory. It reads the plan up to twice.
+func (r *rollback) applyInPhases(plan iter.Seq[entry.Change]) error {
 	var batch []entry.Change
-	add := func(x entry.Change) error {
-		batch = append(batch, x)
+	// add may apply the batch, so the tree must be valid after each change that it is given.
+	add := func(change entry.Change) error {
+		batch = append(batch, change)
 		if len(batch)*changeMemory < r.c.t.limit {
 			return nil
 		}
@@ -110,39 +111,50 @@ func (r *rollback) run(plan iter.Seq[entry.Change]) error {
 		batch = batch[:0]
 		return err
 	}
-	createsFile := func(x entry.Change) bool { return !x.Old.Exists() && x.New.Exists() && x.New.Kind != entry.Dir }
-	creates, needed := false, len(r.structural) > 0
-	for x := range plan {
-		if !needed {
-			needed = x.Old != x.New && !entry.OnlyDirTime(x.Old, x.New)
+	hasCreations := false
+	// The times of directories alone do not justify a revision.
+	worthRevision := len(r.structural) > 0
+	for change := range plan {
+		if change.Old == change.New {
+			continue
+		}
+		if !entry.OnlyDirTime(change.Old, change.New) {
+			worthRevision = true
 		}
 		switch {
-		case x.Old == x.New:
-		case createsFile(x):
-			creates = true
-		case x.Moves() || x.Old.Kind == entry.Dir || x.New.Kind == entry.Dir:
-			r.structural = append(r.structural, x)
+		case createsFile(change):
+			// Its directory may be missing, or its name taken, until the second phase is over.
+			hasCreations = true
+		case change.Moves() || change.Old.Kind == entry.Dir || change.New.Kind == entry.Dir:
+			r.structural = append(r.structural, change)
 		default:
-			if err := add(x); err != nil {
+			if err := add(change); err != nil {
 				return err
 			}
 		}
 	}
-	if !needed {
+	if !worthRevision {
 		return nil
 	}
+	// These bypass add, which could divide them: two entries that swap their names must move in one step.
 	batch = append(batch, r.structural...)
-	if creates {
-		for x := range plan {
-			if !createsFile(x) {
+	if hasCreations {
+		// The plan reads the folder as it was before this commit, so it yields the same changes again.
+		for change := range plan {
+			if !createsFile(change) {
 				continue
 			}
-			if err := add(x); err != nil {
+			if err := add(change); err != nil {
 				return err
 			}
 		}
 	}
 	return r.c.transact(batch)
+}
+
+// createsFile reports whether change creates a file or a symlink.
+func createsFile(change entry.Change) bool {
+	return !change.Old.Exists() && change.New.Exists() && change.New.Kind != entry.Dir
 }
 
 // planFolder returns every entry that has changed since the target to its value then.
@@ -164,33 +176,39 @@ func (r *rollback) planFolder(yield func(entry.Change) bool) {
 // planSubtree restores root and changes nothing outside it. An entry that has since moved out stays
 // where it is. Its old value goes to the entry that took its path, or else to a new one.
 func (r *rollback) planSubtree(root id.Path) iter.Seq[entry.Change] {
-	inside := func(i entry.ID, at id.Revision) bool {
-		x := r.paths.Locate(i, at)
-		return x.IsLive() && x.Path.Within(root)
+	livesInside := func(entryID entry.ID, at id.Revision) bool {
+		item := r.paths.Locate(entryID, at)
+		return item.IsLive() && item.Path.Within(root)
 	}
 	return func(yield func(entry.Change) bool) {
-		substitutes := map[entry.ID]entry.ID{} // for directories that have moved out
+		// substitutes maps the directories that have moved out to those that stand in for them. Paths come in
+		// byte order, so a directory is in it before its children need it.
+		substitutes := map[entry.ID]entry.ID{}
 		for then, now := range r.paths.Compare(root, r.target, r.c.head) {
-			obsolete := now.IsLive() && !inside(now.ID, r.target)
-			i := then.ID
-			if r.paths.Head(i).IsLive() && !inside(i, r.c.head) {
-				i = r.c.derive("entry", i)
-				if obsolete && now.Kind == then.Kind {
-					i = now.ID
-					obsolete = false
+			// An occupant that was inside at the target is not deleted: its old path will move it back.
+			deleteOccupant := now.IsLive() && !livesInside(now.ID, r.target)
+			restoredID := then.ID
+			movedOut := r.paths.Head(then.ID).IsLive() && !livesInside(then.ID, r.c.head)
+			if movedOut {
+				// Moving it back would change a path outside root, so another entry gets its old value.
+				restoredID = r.c.derive("entry", then.ID)
+				if deleteOccupant && now.Kind == then.Kind {
+					restoredID = now.ID
+					deleteOccupant = false
 				}
 				if then.Kind == entry.Dir {
-					substitutes[then.ID] = i
+					substitutes[then.ID] = restoredID
 				}
 			}
 			then.Parent = cmp.Or(substitutes[then.Parent], then.Parent)
 			if then.Path == root {
+				// The parent of root is not rolled back, and may be another entry than at the target.
 				then.Parent = r.dirs[root.Dir()]
 			}
-			if obsolete && !yield(r.c.change(now.ID, entry.Entry{})) {
+			if deleteOccupant && !yield(r.c.change(now.ID, entry.Entry{})) {
 				return
 			}
-			if then.IsLive() && !yield(r.c.change(i, r.value(then.Record))) {
+			if then.IsLive() && !yield(r.c.change(restoredID, r.value(then.Record))) {
 				return
 			}
 		}

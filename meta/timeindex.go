@@ -62,25 +62,26 @@ func (d reader) blockTimes(f id.Folder, level byte, r id.Revision) (timeRange, e
 	return timeRange{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:])), int64(binary.BigEndian.Uint64(b[16:]))}, nil
 }
 
-// searchTimes returns the newest matching revision at or before r, or 0. mayMatch reports
-// whether a block can contain a match.
-func (d reader) searchTimes(f id.Folder, r id.Revision, mayMatch func(timeRange) bool) (id.Revision, error) {
+// newestMatching returns the newest matching revision at or before r, or 0. mayMatch reports whether a block can
+// contain a match. For a block of one revision, it must be exact.
+func (d reader) newestMatching(f id.Folder, r id.Revision, mayMatch func(timeRange) bool) (id.Revision, error) {
 	for r > 0 {
-		step := id.Revision(0)
+		// Find the largest block that ends at r and has no match. Blocks end only at multiples of their size.
+		skip := id.Revision(0)
 		for level, size := byte(0), id.Revision(1); r%size == 0; level, size = level+1, size*timeFanout {
-			s, err := d.blockTimes(f, level, r)
+			times, err := d.blockTimes(f, level, r)
 			if err != nil {
 				return 0, err
 			}
-			if mayMatch(s) {
-				break
+			if mayMatch(times) {
+				break // The larger blocks contain this one, so they cannot be skipped either.
 			}
-			step = size
+			skip = size
 		}
-		if step == 0 {
-			return r, nil
+		if skip == 0 {
+			return r, nil // The block on level 0 is r itself.
 		}
-		r -= step
+		r -= skip
 	}
 	return 0, nil
 }
@@ -107,7 +108,7 @@ func (v TimeIndex) RevisionAt(t time.Time) (r id.Revision, later []id.Revision, 
 	}
 	after := func(s timeRange) bool { return wire.FromNanos(s.last).After(t) }
 	for next := r - 1; next > 0 && len(later) < maxCandidates; next-- {
-		if next, err = v.d.searchTimes(v.folder, next, after); err != nil || next == 0 {
+		if next, err = v.d.newestMatching(v.folder, next, after); err != nil || next == 0 {
 			break
 		}
 		later = append(later, next)
@@ -132,7 +133,7 @@ func (v *FolderView) CommitsBetween(newest, oldest id.Revision, since, until tim
 		return !tooEarly && !tooLate
 	}
 	for r := min(newest, head); ; r-- {
-		if r, err = v.d.searchTimes(v.folder, r, within); err != nil || r < max(oldest, 1) {
+		if r, err = v.d.newestMatching(v.folder, r, within); err != nil || r < max(oldest, 1) {
 			return err
 		}
 		if err := v.Commits(r, r, fn); err != nil {
@@ -147,7 +148,7 @@ func (v TimeIndex) NewestUntil(t time.Time) (id.Revision, error) {
 	if err != nil {
 		return 0, err
 	}
-	return v.d.searchTimes(v.folder, head, func(s timeRange) bool { return !wire.FromNanos(s.first).After(t) })
+	return v.d.newestMatching(v.folder, head, func(s timeRange) bool { return !wire.FromNanos(s.first).After(t) })
 }
 
 // NewestSaved is like NewestUntil for Commit.SavedAt.
@@ -156,7 +157,7 @@ func (v TimeIndex) NewestSaved(t time.Time) (id.Revision, error) {
 	if err != nil {
 		return 0, err
 	}
-	return v.d.searchTimes(v.folder, head, func(s timeRange) bool { return !wire.FromNanos(s.saved).After(t) })
+	return v.d.newestMatching(v.folder, head, func(s timeRange) bool { return !wire.FromNanos(s.saved).After(t) })
 }
 
 // OldestSince returns the oldest revision committed at or after t, or 0 if there is none.
