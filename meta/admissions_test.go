@@ -13,7 +13,10 @@ func (w *world) invite(by, n id.Node, hash id.Digest) {
 	w.t.Helper()
 	w.now = w.now.Add(time.Second)
 	w.must(w.do(by, command.InviteCmd{Op: command.InviteAdd, Hash: hash}))
-	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: hash, Record: command.NodeRecord{ID: n, Name: "n" + n.Short(), AdmittedBy: nodeA}}))
+	w.must(w.do(nodeA, command.NodeCmd{
+		Op: command.NodeAdmit, Invite: hash,
+		Record: command.NodeRecord{ID: n, Name: "n" + n.Short(), AdmittedBy: nodeA},
+	}))
 	w.start(n, n[0])
 }
 
@@ -66,7 +69,9 @@ func TestRemoveOthers(t *testing.T) {
 	for _, old := range []id.Node{nodeB, nodeC} {
 		w.equal("replacing a key", w.replace(nodeA, old, id.Node{7}).Reason, ReasonSignerGone)
 	}
-	admit := command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{0x21}, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"}}
+	admit := command.NodeCmd{
+		Op: command.NodeAdmit, Invite: id.Digest{0x21}, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"},
+	}
 	w.equal("using an invite", w.do(nodeA, admit).Reason, ReasonUnknownInvite)
 }
 
@@ -75,7 +80,9 @@ func TestAdmitCopy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	admit := func(n, original id.Node) Outcome {
-		return w.do(nodeA, command.NodeCmd{Op: command.NodeAdmitCopy, Old: original, Record: command.NodeRecord{ID: n, Name: "clone"}})
+		return w.do(nodeA, command.NodeCmd{
+			Op: command.NodeAdmitCopy, Old: original, Record: command.NodeRecord{ID: n, Name: "clone"},
+		})
 	}
 	remove := func(n id.Node) {
 		w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: n}}))

@@ -129,7 +129,7 @@ func newApplier(t *txn, afterPruneBatch func() error) *applier {
 	a.eraser = eraser{txn: t, actions: actions, afterPruneBatch: afterPruneBatch}
 	a.revisions = revisionWriter{txn: t, eraser: a.eraser}
 	a.shares = shareWriter{txn: t, actions: actions, revisions: a.revisions}
-	a.folders = folderWriter{txn: t, actions: actions, shares: a.shares}
+	a.folders = folderWriter{txn: t, actions: actions, shares: a.shares, keepers: a.keepers}
 	a.members = memberWriter{txn: t, actions: actions, lanes: a.lanes, shares: a.shares, keepers: a.keepers}
 	return a
 }
@@ -176,8 +176,9 @@ func (a *applier) applyEntry(data []byte) (o Outcome, done bool, err error) {
 // unsequenced applies an entry with sequence number 0, which must be a ClusterCmd, Session or
 // RecoverCmd.
 func (a *applier) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
+	needsSequence := Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}
 	if e.parts != 1 {
-		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, e.part == e.parts-1, nil
+		return needsSequence, e.part == e.parts-1, nil
 	}
 	c, err := e.decode(e.data)
 	if err != nil {
@@ -192,7 +193,7 @@ func (a *applier) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 	case command.RecoverCmd:
 		out, err = a.members.recoverCmd(e, c)
 	default:
-		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, true, nil
+		return needsSequence, true, nil
 	}
 	out.Entry = e.hash
 	if err == nil && out.Kind != Refused {

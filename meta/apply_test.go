@@ -15,7 +15,9 @@ func TestLane(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	body := func(p id.Path) command.Body {
-		b, err := command.Encode(command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put(p, command.Base{}, file("one")))})
+		b, err := command.Encode(command.CommitCmd{
+			Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put(p, command.Base{}, file("one"))),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +73,10 @@ func TestOutcomesAreTrimmed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for i := range 5 {
-		w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Acked: id.Sequence(max(i-1, 0)), Changes: fresh(put(id.Path(fmt.Sprint(i)), command.Base{}, dir()))}))
+		w.must(w.do(nodeA, command.CommitCmd{
+			Folder: w.folder, Origin: command.OriginEdit, Acked: id.Sequence(max(i-1, 0)),
+			Changes: fresh(put(id.Path(fmt.Sprint(i)), command.Base{}, dir())),
+		}))
 	}
 	v := w.m.View()
 	defer v.Close()
@@ -81,7 +86,9 @@ func TestOutcomesAreTrimmed(t *testing.T) {
 			t.Errorf("sequence %s: stored %v, %v", s, ok, err)
 		}
 	}
-	b, _ := command.Encode(command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("0", command.Base{}, dir()))})
+	b, _ := command.Encode(command.CommitCmd{
+		Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("0", command.Base{}, dir())),
+	})
 	if r := w.reason(w.proposeBody(Envelope{nodeA, w.session[nodeA], w.folder, 1}, b)); r != ReasonForgotten {
 		t.Errorf("got %q, want ReasonForgotten", r)
 	}
@@ -229,7 +236,9 @@ func TestRefusedChanges(t *testing.T) {
 		"link":     put("a", command.Base{}, link("")),
 	} {
 		w := newWorld(t)
-		o := w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("ok", command.Base{}, dir()), c)})
+		o := w.do(nodeA, command.CommitCmd{
+			Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("ok", command.Base{}, dir()), c),
+		})
 		if o.Kind != Refused || w.head().Revision != 0 {
 			t.Errorf("%s: %+v", name, o)
 		}
@@ -252,7 +261,9 @@ func TestDelayedSession(t *testing.T) {
 			t.Errorf("old session %d: got %+v, want ReasonFenced", s, out)
 		}
 	}
-	w.must(w.propose(Envelope{Node: nodeB, Session: w.session[nodeB]}, command.Session{})) // retrying the current session is allowed
+	w.must(w.propose(Envelope{
+		Node: nodeB, Session: w.session[nodeB],
+	}, command.Session{})) // retrying the current session is allowed
 	w.commit(nodeB, put("a", command.Base{}, file("one")))
 	w.wantTree("a: one")
 	w.checkInvariants()
@@ -265,7 +276,9 @@ func TestForgetIsADeletion(t *testing.T) {
 	w.commit(nodeA, put("d", command.Base{}, dir()), put("d/f", command.Base{}, file("1")), put("d/g", command.Base{}, file("1")))
 	seen := w.head()
 	w.commit(nodeB, put("d/g", seen, file("2")))
-	out := w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginForget, Changes: w.changes(del("d", seen))}))
+	out := w.must(w.do(nodeA, command.CommitCmd{
+		Folder: w.folder, Origin: command.OriginForget, Changes: w.changes(del("d", seen)),
+	}))
 	if got := w.tree(); strings.Contains(got, "d/f") || !strings.Contains(got, "d/g") {
 		t.Errorf("want only the concurrently edited d/g to remain:\n%s", got)
 	}

@@ -16,7 +16,10 @@ func BenchmarkApply1(b *testing.B) {
 	w.commit(nodeA, put("d", command.Base{}, dir()))
 	entries := make([]IndexedEntry, b.N)
 	for i := range entries {
-		c := command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Acked: id.Sequence(i), Changes: w.changes(put(id.Path(fmt.Sprint("d/f", i)), command.Base{}, file(fmt.Sprint(i))))}
+		c := command.CommitCmd{
+			Folder: w.folder, Origin: command.OriginEdit, Acked: id.Sequence(i),
+			Changes: w.changes(put(id.Path(fmt.Sprint("d/f", i)), command.Base{}, file(fmt.Sprint(i)))),
+		}
 		entries[i] = w.encode(w.next(nodeA, w.folder), c)
 	}
 	b.ReportAllocs()
@@ -120,7 +123,9 @@ func BenchmarkRollback10000(b *testing.B) {
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		target := w.at(id.Revision(1 + i%2))
-		e := w.encode(w.next(nodeA, w.folder), command.RollbackCmd{Folder: w.folder, Target: target.Revision, TargetHash: target.Hash})
+		e := w.encode(w.next(nodeA, w.folder), command.RollbackCmd{
+			Folder: w.folder, Target: target.Revision, TargetHash: target.Hash,
+		})
 		if err := w.m.Apply(e.Index, e.Data); err != nil {
 			b.Fatal(err)
 		}
@@ -146,7 +151,9 @@ func BenchmarkRollback10(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		target := w.at(w.head().Revision - 1)
-		e := w.encode(w.next(nodeA, w.folder), command.RollbackCmd{Folder: w.folder, Target: target.Revision, TargetHash: target.Hash})
+		e := w.encode(w.next(nodeA, w.folder), command.RollbackCmd{
+			Folder: w.folder, Target: target.Revision, TargetHash: target.Hash,
+		})
 		b.StartTimer()
 		if err := w.m.Apply(e.Index, e.Data); err != nil {
 			b.Fatal(err)

@@ -69,7 +69,9 @@ func (w memberWriter) clusterCmd(e logEntry, c command.ClusterCmd) (Outcome, err
 	first := c.First
 	first.Added = e.timestamp()
 	first.AdmittedBy = first.ID
-	w.txn.set([]byte{keyCluster}, packRow(&rowCluster{ID: wire.PutFixed(c.ID), Reserved: reservedValue, Created: e.time, Recoveries: prev.Recoveries}))
+	w.txn.set([]byte{keyCluster}, packRow(&rowCluster{
+		ID: wire.PutFixed(c.ID), Reserved: reservedValue, Created: e.time, Recoveries: prev.Recoveries,
+	}))
 	w.putNode(first)
 	out := acceptedOutcome
 	out.Detail = []byte(first.Name)
@@ -234,7 +236,9 @@ func (w memberWriter) readmit(e logEntry, c command.NodeCmd, inv Invite) (Outcom
 }
 
 // admitCopy admits a new key on the word of the member c.Old.
-func (w memberWriter) admitCopy(e logEntry, c command.NodeCmd, current command.NodeRecord, member bool) (Outcome, error) {
+func (w memberWriter) admitCopy(
+	e logEntry, c command.NodeCmd, current command.NodeRecord, member bool,
+) (Outcome, error) {
 	if member {
 		return Outcome{Kind: Unchanged, Detail: []byte(current.Name)}, nil
 	}

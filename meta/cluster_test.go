@@ -71,9 +71,13 @@ func TestRecoveryAllowsSequenceGap(t *testing.T) {
 	w.commit(nodeA, put("f", command.Base{}, file("one")))
 	w.must(w.propose(Envelope{Node: nodeA, Session: w.session[nodeA]}, command.RecoverCmd{Recoveries: 1}))
 	for lane, c := range map[id.Folder]command.Command{
-		{}:       command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeA}},
-		w.folder: command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("g", command.Base{}, file("two")))},
-		other:    command.CommitCmd{Folder: other, Origin: command.OriginEdit, Changes: fresh(put("g", command.Base{}, file("two")))},
+		{}: command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeA}},
+		w.folder: command.CommitCmd{
+			Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("g", command.Base{}, file("two"))),
+		},
+		other: command.CommitCmd{
+			Folder: other, Origin: command.OriginEdit, Changes: fresh(put("g", command.Base{}, file("two"))),
+		},
 	} {
 		w.seqs[nodeA][lane] += 3
 		w.must(w.do(nodeA, c))
@@ -93,7 +97,9 @@ func TestRecoveryBeforeClusterCmd(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := &world{t: t, m: m}
-	env, first := Envelope{Node: nodeA, Session: id.Session{1}}, command.ClusterCmd{ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: nodeA, Name: "a"}}
+	env, first := Envelope{Node: nodeA, Session: id.Session{1}}, command.ClusterCmd{
+		ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: nodeA, Name: "a"},
+	}
 	w.must(w.propose(env, command.RecoverCmd{Recoveries: 1}))
 	w.must(w.propose(env, first))
 	v := m.View()
@@ -145,12 +151,16 @@ func TestInvites(t *testing.T) {
 	w := newWorld(t)
 	h := id.Digest{42}
 	admit := func(n id.Node, name string) Outcome {
-		return w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: h, Record: command.NodeRecord{ID: n, Name: name, Address: "x:1"}})
+		return w.do(nodeA, command.NodeCmd{
+			Op: command.NodeAdmit, Invite: h, Record: command.NodeRecord{ID: n, Name: name, Address: "x:1"},
+		})
 	}
 	if r := w.reason(admit(id.Node{1}, "x")); r != ReasonUnknownInvite {
 		t.Errorf("got %q, want ReasonUnknownInvite", r)
 	}
-	w.must(w.do(nodeB, command.InviteCmd{Op: command.InviteAdd, Hash: h, Role: command.RoleLearner, Expires: w.now.Add(time.Minute)}))
+	w.must(w.do(nodeB, command.InviteCmd{
+		Op: command.InviteAdd, Hash: h, Role: command.RoleLearner, Expires: w.now.Add(time.Minute),
+	}))
 	if o := admit(id.Node{1}, "a"); o.Kind != Accepted || string(o.Detail) != "a-2" {
 		t.Errorf("unexpected outcome: %+v", o)
 	}
@@ -172,7 +182,9 @@ func TestInvites(t *testing.T) {
 	if r := w.reason(admit(id.Node{2}, "y")); r != ReasonUnknownInvite {
 		t.Errorf("got %q, want ReasonUnknownInvite", r)
 	}
-	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: id.Node{1}, Address: "y:2", Name: "b"}}))
+	w.must(w.do(nodeA, command.NodeCmd{
+		Op: command.NodeUpdate, Record: command.NodeRecord{ID: id.Node{1}, Address: "y:2", Name: "b"},
+	}))
 	v := w.m.View()
 	n, ok, err := v.Members().Get(id.Node{1})
 	if err != nil || !ok || n.Address != "y:2" || n.Name != "b-2" || n.Role != command.RoleLearner {
@@ -233,8 +245,12 @@ func TestFolders(t *testing.T) {
 	if o := w.do(nodeA, command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{1}, Name: "No"}); o.Kind != Refused {
 		t.Errorf("got %+v, want Refused", o)
 	}
-	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{"merge": "text", "owners": "yes"}}))
-	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: w.folder, Name: "papers", Options: map[string]string{"owners": ""}}))
+	w.must(w.do(nodeA, command.FolderCmd{
+		Op: command.FolderSet, ID: w.folder, Options: map[string]string{"merge": "text", "owners": "yes"},
+	}))
+	w.must(w.do(nodeA, command.FolderCmd{
+		Op: command.FolderSet, ID: w.folder, Name: "papers", Options: map[string]string{"owners": ""},
+	}))
 	v := w.m.View()
 	f, ok, err := v.FolderByName("papers")
 	if err != nil || !ok || f.ID != w.folder || len(f.Options) != 1 || f.Options["merge"] != "text" {

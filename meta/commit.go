@@ -164,7 +164,8 @@ func (c *commit) merge(cmd command.CommitCmd) error {
 	}
 	result, err := rules.Apply(c.tree, rules.Commit{
 		Changes: cmd.Changes, Author: c.authorName, Revision: c.header.Revision, KeepLastEdit: cmd.KeepLastEdit,
-		Forget: c.header.Origin == command.OriginForget, HideCopies: c.folder.Options[optionConflicts] == conflictsHistory,
+		Forget:     c.header.Origin == command.OriginForget,
+		HideCopies: c.folder.Options[optionConflicts] == conflictsHistory,
 	})
 	if err != nil {
 		return err

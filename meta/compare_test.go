@@ -40,28 +40,73 @@ func TestDiff(t *testing.T) {
 		under   id.Path
 		want    []string
 	}{
-		"nothing":           {},
-		"edit and back":     {commits: [][]op{{put("f", command.Base{}, file("x"))}, {put("f", command.Base{}, file("two"))}}},
-		"create and delete": {commits: [][]op{{put("n", command.Base{}, file("x")), del("f", command.Base{})}}, want: []string{"f: two => absent", "n: absent => x"}},
-		"rename":            {commits: [][]op{{mv("f", "n", command.Base{})}}, want: []string{"f -> n: two => two"}},
-		"rename and edit": {commits: [][]op{{mv("f", "n", command.Base{})}, {put("n", command.Base{}, file("x"))}, {mv("n", "m", command.Base{})}},
-			want: []string{"f -> m: two => x"}},
-		"rename and back":     {commits: [][]op{{mv("f", "n", command.Base{})}, {mv("n", "f", command.Base{})}}},
-		"equal content":       {commits: [][]op{{del("f", command.Base{})}, {put("n", command.Base{}, file("two"))}}, want: []string{"f: two => absent", "n: absent => two"}},
-		"directory":           {commits: [][]op{{mv("d", "e", command.Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"}},
-		"replaced":            {commits: [][]op{{del("g", command.Base{})}, {mv("f", "g", command.Base{})}}, want: []string{"f -> g: two => two"}},
-		"new at the old path": {commits: [][]op{{mv("f", "n", command.Base{})}, {put("f", command.Base{}, file("x"))}}, want: []string{"f: two => x", "n: absent => two"}},
-		"chain":               {commits: [][]op{{mv("g", "n", command.Base{})}, {mv("f", "g", command.Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
-		"exchanged": {commits: [][]op{{mv("f", "n", command.Base{})}, {mv("g", "f", command.Base{})}, {mv("n", "g", command.Base{})}},
-			want: []string{"g -> f: three => three", "f -> g: two => two"}},
-		"exchanged in one commit": {commits: [][]op{{mv("f", "n", command.Base{}), mv("g", "f", command.Base{}), mv("n", "g", command.Base{})}},
-			want: []string{"g -> f: three => three", "f -> g: two => two"}},
-		"chain in one commit":   {commits: [][]op{{mv("g", "n", command.Base{}), mv("f", "g", command.Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
-		"into the scope":        {under: "d", commits: [][]op{{mv("f", "d/f", command.Base{})}}, want: []string{"f -> d/f: two => two"}},
-		"out of the scope":      {under: "d", commits: [][]op{{mv("d/a", "a", command.Base{})}}, want: []string{"d/a -> a: one => one"}},
-		"sibling of the scope":  {under: "d", commits: [][]op{{put("d-x", command.Base{}, file("x")), put("d/b", command.Base{}, file("x"))}}, want: []string{"d/b: absent => x"}},
-		"scope moved":           {under: "e", commits: [][]op{{mv("d", "e", command.Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"}},
-		"deleted and recreated": {commits: [][]op{{del("f", command.Base{})}, {put("f", command.Base{}, file("x"))}}, want: []string{"f: two => x"}},
+		"nothing": {},
+		"edit and back": {
+			commits: [][]op{{put("f", command.Base{}, file("x"))}, {put("f", command.Base{}, file("two"))}},
+		},
+		"create and delete": {
+			commits: [][]op{{put("n", command.Base{}, file("x")), del("f", command.Base{})}},
+			want:    []string{"f: two => absent", "n: absent => x"},
+		},
+		"rename": {commits: [][]op{{mv("f", "n", command.Base{})}}, want: []string{"f -> n: two => two"}},
+		"rename and edit": {
+			commits: [][]op{
+				{mv("f", "n", command.Base{})}, {put("n", command.Base{}, file("x"))}, {mv("n", "m", command.Base{})},
+			},
+			want: []string{"f -> m: two => x"},
+		},
+		"rename and back": {commits: [][]op{{mv("f", "n", command.Base{})}, {mv("n", "f", command.Base{})}}},
+		"equal content": {
+			commits: [][]op{{del("f", command.Base{})}, {put("n", command.Base{}, file("two"))}},
+			want:    []string{"f: two => absent", "n: absent => two"},
+		},
+		"directory": {
+			commits: [][]op{{mv("d", "e", command.Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"},
+		},
+		"replaced": {
+			commits: [][]op{{del("g", command.Base{})}, {mv("f", "g", command.Base{})}},
+			want:    []string{"f -> g: two => two"},
+		},
+		"new at the old path": {
+			commits: [][]op{{mv("f", "n", command.Base{})}, {put("f", command.Base{}, file("x"))}},
+			want:    []string{"f: two => x", "n: absent => two"},
+		},
+		"chain": {
+			commits: [][]op{{mv("g", "n", command.Base{})}, {mv("f", "g", command.Base{})}},
+			want:    []string{"f -> g: two => two", "g -> n: three => three"},
+		},
+		"exchanged": {
+			commits: [][]op{
+				{mv("f", "n", command.Base{})}, {mv("g", "f", command.Base{})}, {mv("n", "g", command.Base{})},
+			},
+			want: []string{"g -> f: three => three", "f -> g: two => two"},
+		},
+		"exchanged in one commit": {
+			commits: [][]op{{mv("f", "n", command.Base{}), mv("g", "f", command.Base{}), mv("n", "g", command.Base{})}},
+			want:    []string{"g -> f: three => three", "f -> g: two => two"},
+		},
+		"chain in one commit": {
+			commits: [][]op{{mv("g", "n", command.Base{}), mv("f", "g", command.Base{})}},
+			want:    []string{"f -> g: two => two", "g -> n: three => three"},
+		},
+		"into the scope": {
+			under: "d", commits: [][]op{{mv("f", "d/f", command.Base{})}}, want: []string{"f -> d/f: two => two"},
+		},
+		"out of the scope": {
+			under: "d", commits: [][]op{{mv("d/a", "a", command.Base{})}}, want: []string{"d/a -> a: one => one"},
+		},
+		"sibling of the scope": {
+			under: "d", commits: [][]op{{put("d-x", command.Base{}, file("x")), put("d/b", command.Base{}, file("x"))}},
+			want: []string{"d/b: absent => x"},
+		},
+		"scope moved": {
+			under: "e", commits: [][]op{{mv("d", "e", command.Base{})}},
+			want: []string{"d -> e: / => /", "d/a -> e/a: one => one"},
+		},
+		"deleted and recreated": {
+			commits: [][]op{{del("f", command.Base{})}, {put("f", command.Base{}, file("x"))}},
+			want:    []string{"f: two => x"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -113,7 +113,9 @@ func TestQueuedEditsMakeOneConflict(t *testing.T) {
 		c := w.changes(put("f", w.head(), file("c0")))[0]
 		w.commit(nodeA, put("f", w.head(), file("two")))
 		for i := range byte(4) {
-			w.must(w.do(nodeB, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: []entry.Change{c}}))
+			w.must(w.do(nodeB, command.CommitCmd{
+				Folder: w.folder, Origin: command.OriginEdit, Changes: []entry.Change{c},
+			}))
 			w.pruneChecked(command.RevisionRange{First: 1, Last: 99})
 			c.Base, c.Version, c.Old, c.New = c.Version, entry.VersionID{i + 1}, c.New, file(fmt.Sprint("c", i+1)).At(c.New.Location)
 		}
@@ -144,7 +146,9 @@ func TestResolveFileAgainstDirectory(t *testing.T) {
 		w.commit(nodeB, put("f (conflict b r2)/a", w.head(), file("y")))
 		stale := w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: command.KeepWinner, Seen: w.at(2)})
 		w.equal("deleting an edit that the user has not seen", stale.Kind, Refused)
-		w.must(w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head(), Entry: link("z")}))
+		w.must(w.do(nodeA, command.ResolveCmd{
+			Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head(), Entry: link("z"),
+		}))
 		w.equal(keep.String(), w.tree(), want)
 	}
 }

@@ -62,22 +62,34 @@ func (w *world) administer(r *rapid.T, node id.Node) {
 	case 1:
 		c = command.FolderCmd{Op: command.FolderRemove, ID: other}
 	case 2:
-		c = command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{"conflicts": oneOf(r, "option", "", "history")}}
+		c = command.FolderCmd{
+			Op: command.FolderSet, ID: w.folder,
+			Options: map[string]string{"conflicts": oneOf(r, "option", "", "history")},
+		}
 	case 3:
 		c = command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{n, 1}, Expires: w.now.Add(time.Hour)}
 	case 4:
 		c = command.InviteCmd{Op: command.InviteRevoke, Hash: id.Digest{n, 1}}
 	case 5:
-		c = command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{n, 1}, Record: command.NodeRecord{ID: id.Node{0xd, n}, Name: "d"}}
+		c = command.NodeCmd{
+			Op: command.NodeAdmit, Invite: id.Digest{n, 1}, Record: command.NodeRecord{ID: id.Node{0xd, n}, Name: "d"},
+		}
 	case 6:
-		c = command.NodeCmd{Op: oneOf(r, "op", command.NodeUpdate, command.NodeRemove), Record: command.NodeRecord{ID: id.Node{0xd, n}, Name: "e"}}
+		c = command.NodeCmd{
+			Op:     oneOf(r, "op", command.NodeUpdate, command.NodeRemove),
+			Record: command.NodeRecord{ID: id.Node{0xd, n}, Name: "e"},
+		}
 	case 7:
-		c = command.NodeCmd{Op: command.NodeReplace, Old: id.Node{0xd, n}, Record: command.NodeRecord{ID: id.Node{0xd, n%3 + 1}}}
+		c = command.NodeCmd{
+			Op: command.NodeReplace, Old: id.Node{0xd, n}, Record: command.NodeRecord{ID: id.Node{0xd, n%3 + 1}},
+		}
 	case 8:
 		w.start(node, w.session[node][0]+1) // simulate a daemon restart
 		return
 	case 9:
-		c = oneOf[command.Command](r, "in the folder", command.TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Revision: id.Revision(n)},
+		c = oneOf[command.Command](r, "in the folder", command.TagCmd{
+			Folder: w.folder, Name: fmt.Sprint("t", n), Revision: id.Revision(n),
+		},
 			command.TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Remove: true},
 			command.PruneCmd{Folder: w.folder, Drop: someRanges(r, w.head().Revision)})
 	}
@@ -178,7 +190,10 @@ func TestTwoFoldersInOneBatch(t *testing.T) {
 	w.must(w.do(nodeB, command.FolderCmd{Op: command.FolderCreate, ID: other, Name: "other"}))
 	for i := range 10 {
 		for _, f := range []id.Folder{w.folder, other} {
-			w.must(w.do(nodeB, command.CommitCmd{Folder: f, Origin: command.OriginEdit, Changes: fresh(put(id.Path(fmt.Sprint("f", i)), command.Base{}, file(fmt.Sprint(i))))}))
+			w.must(w.do(nodeB, command.CommitCmd{
+				Folder: f, Origin: command.OriginEdit,
+				Changes: fresh(put(id.Path(fmt.Sprint("f", i)), command.Base{}, file(fmt.Sprint(i)))),
+			}))
 		}
 	}
 	db := memDB(t)

@@ -15,7 +15,8 @@ import (
 type folderWriter struct {
 	txn     *txn
 	actions *announcer
-	shares  shareWriter // revokes those of a removed folder
+	shares  shareWriter  // revokes those of a removed folder
+	keepers keeperWriter // drops those of a destroyed folder
 }
 
 func (w folderWriter) folderCmd(e logEntry, c command.FolderCmd) (Outcome, error) {
@@ -63,7 +64,7 @@ func (w folderWriter) folderCmd(e logEntry, c command.FolderCmd) (Outcome, error
 			return refused("the folder has been restored and removed again"), nil
 		}
 		n.Purges++
-		if err := (reader{w.txn}).prefix(folderKey(keyKeeper, n.ID), func(k, _ []byte) error { w.txn.delete(k); return nil }); err != nil {
+		if err := w.keepers.dropKeepersOf(n.ID); err != nil {
 			return Outcome{}, err
 		}
 		n.Restorable = false

@@ -29,11 +29,15 @@ func FuzzLogEntry(f *testing.F) {
 
 func FuzzRows(f *testing.F) {
 	f.Add(packRow(Commit{Node: nodeA, Message: "m", Changes: 3}.row()))
-	f.Add(packRow(Conflict{ID: entry.ID{1}, CopyID: entry.ID{2}, Kind: command.ConflictKinds, State: ConflictOpen}.row()))
+	f.Add(packRow(Conflict{
+		ID: entry.ID{1}, CopyID: entry.ID{2}, Kind: command.ConflictKinds, State: ConflictOpen,
+	}.row()))
 	f.Add(packRow(Outcome{Kind: Accepted, Revision: 2}.row()))
 	f.Add(packRow(Folder{Name: "n", Options: map[string]string{"a": "b"}}.row()))
 	f.Add(packRow(&rowState{Revision: 9, Files: 2}))
-	f.Add(packRow(&rowPruned{Ranges: packRanges(prunedSet{{First: 2, Last: 3}, {First: 7, Last: 7}}), Pending: []uint64{2, 5}}))
+	f.Add(packRow(&rowPruned{
+		Ranges: packRanges(prunedSet{{First: 2, Last: 3}, {First: 7, Last: 7}}), Pending: []uint64{2, 5},
+	}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = decodeCommit(nodeFolder, 1, b)
 		_, _ = decodeConflict(nodeFolder, 1, b)

@@ -43,7 +43,9 @@ func TestGoldenStore(t *testing.T) {
 	w.commit(nodeC, del("d", b))
 	w.must(w.do(nodeA, command.TagCmd{Folder: w.folder, Name: "t", Revision: 2}))
 	w.must(w.do(nodeA, command.RollbackCmd{Folder: w.folder, Target: b.Revision, TargetHash: b.Hash}))
-	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{"owners": "yes", "merge": "none"}}))
+	w.must(w.do(nodeA, command.FolderCmd{
+		Op: command.FolderSet, ID: w.folder, Options: map[string]string{"owners": "yes", "merge": "none"},
+	}))
 	// Leave a two-part proposal incomplete.
 	part := logEntry{env: w.next(nodeB, w.folder), hash: id.Sum([]byte("part one part two")), parts: 2, data: []byte("part one ")}
 	w.index++

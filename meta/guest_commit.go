@@ -56,7 +56,9 @@ func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcom
 	if !ok || s.Guest != cmd.Guest {
 		return refused(ReasonShareEnded), nil
 	}
-	header := Commit{Folder: s.Folder, Origin: command.OriginEdit, Carrier: e.env.Node, ID: scopeToShare(s.ID, saveDomain, cmd.Save)}
+	header := Commit{
+		Folder: s.Folder, Origin: command.OriginEdit, Carrier: e.env.Node, ID: scopeToShare(s.ID, saveDomain, cmd.Save),
+	}
 	_, known, err := w.txn.Get(commitIDKey(s.Folder, header.ID))
 	overhead := int64(max(len(cmd.Changes), 1)) * leastChangeOverhead
 	charge := max(cmd.Charge, overhead)

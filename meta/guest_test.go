@@ -31,7 +31,9 @@ func (w *world) guestChanges(ops ...op) []entry.Change {
 
 func (w *world) saveCmd(s Share, changes []entry.Change) command.GuestCommitCmd {
 	save := id.Sum(fmt.Append(nil, w.index))
-	return command.GuestCommitCmd{Share: s.ID, Guest: s.Guest, Save: [16]byte(save[:]), Changes: changes, CheckNames: true}
+	return command.GuestCommitCmd{
+		Share: s.ID, Guest: s.Guest, Save: [16]byte(save[:]), Changes: changes, CheckNames: true,
+	}
 }
 
 func (w *world) saveChanges(s Share, changes ...entry.Change) Outcome {
@@ -103,14 +105,21 @@ func TestGuestRights(t *testing.T) {
 	}
 	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetWrite}))
 	w.equal("reader", try(0), ReasonReadOnly)
-	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetWrite | command.SetQuota, Write: true, Quota: leastChangeOverhead + 1}))
+	w.must(w.do(nodeA, command.ShareCmd{
+		Op: command.ShareSet, ID: s.ID, Set: command.SetWrite | command.SetQuota, Write: true,
+		Quota: leastChangeOverhead + 1,
+	}))
 	w.equal("huge", try(math.MaxInt64), ReasonOverQuota)
 	w.equal("negative", try(-1), "not refused")
 	w.equal("full", try(0), ReasonOverQuota)
-	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetQuota | command.SetExpires, Expires: w.now.Add(time.Hour)}))
+	w.must(w.do(nodeA, command.ShareCmd{
+		Op: command.ShareSet, ID: s.ID, Set: command.SetQuota | command.SetExpires, Expires: w.now.Add(time.Hour),
+	}))
 	w.equal("unlimited", try(math.MaxInt64), "not refused")
 	w.equal("usage", w.share(s.ID).Used, int64(math.MaxInt64))
-	w.equal("another key", w.reason(w.save(Share{ID: s.ID, Guest: nodeC}, put("g", command.Base{}, file("x")))), ReasonShareEnded)
+	w.equal("another key", w.reason(w.save(Share{
+		ID: s.ID, Guest: nodeC,
+	}, put("g", command.Base{}, file("x")))), ReasonShareEnded)
 	w.now = w.now.Add(time.Hour)
 	w.equal("expired", try(0), ReasonShareEnded)
 }
@@ -265,7 +274,9 @@ func TestGuestCannotClaimContent(t *testing.T) {
 	s, base := w.addGuest(nodeA, "bob"), w.head()
 	w.commit(nodeA, put("f", base, file("v2")), del("purged", base))
 	w.commit(nodeA, del("f", w.head()))
-	w.must(w.do(nodeA, command.PurgeCmd{Folder: w.folder, Path: "purged", Versions: []Position{{Revision: 1, ID: w.stored("purged", 1).ID}}}))
+	w.must(w.do(nodeA, command.PurgeCmd{
+		Folder: w.folder, Path: "purged", Versions: []Position{{Revision: 1, ID: w.stored("purged", 1).ID}},
+	}))
 	redirected := w.guestChanges(put("twin", command.Base{}, file("three")))[0]
 	w.must(w.saveChanges(s, redirected))
 	w.equal("a redirected version", w.sees(s, history.Record{Version: entry.Version{ID: redirected.ID, Version: redirected.Version}}), true)
@@ -350,13 +361,13 @@ func TestGuestForbiddenChanges(t *testing.T) {
 	w.commit(nodeA, append(ops, put("up/l", command.Base{}, link("../f")), put("in/sub/l", command.Base{}, link("../x")), put(deep, command.Base{}, dir()))...)
 	s, b := w.addGuest(nodeA, "bob"), w.head()
 	for _, o := range []op{
-		put("l", b, link("f")), del("up/l", b), mv("up/l", "l", b),
-		put("p/.lockstepignore", b, file("x")), del("p/.lockstepignore", b), mv("p/.lockstepignore", "x", b), mv("f", ".lockstepignore", b),
-		put("p/.lockstepignore", command.Base{}, file("x")), put("p/.git/hooks/x", b, file("x")), mv("p/.git/config", "x", b), mv("f", "p/.git/f", b),
-		mv("d", ".git", b), mv("d", "d.git", b), mv("p/.git", "x", b), del("p", b),
-		put("bare/config", b, file("x")), mv("bare", "x", b), put("d/HEAD", b, file("x")), put("half/Objects", b, dir()),
-		mv("up", "d/up", b), mv("n", "d/n", b), put(deep+"/f", b, file("x")),
-		mv("p", "d/p", b), mv("p", "p.old", b), mv("app", "app.old", b),
+		put("l", b, link("f")), del("up/l", b), mv("up/l", "l", b), put("p/.lockstepignore", b, file("x")),
+		del("p/.lockstepignore", b), mv("p/.lockstepignore", "x", b), mv("f", ".lockstepignore", b),
+		put("p/.lockstepignore", command.Base{}, file("x")), put("p/.git/hooks/x", b, file("x")),
+		mv("p/.git/config", "x", b), mv("f", "p/.git/f", b), mv("d", ".git", b), mv("d", "d.git", b),
+		mv("p/.git", "x", b), del("p", b), put("bare/config", b, file("x")), mv("bare", "x", b),
+		put("d/HEAD", b, file("x")), put("half/Objects", b, dir()), mv("up", "d/up", b), mv("n", "d/n", b),
+		put(deep+"/f", b, file("x")), mv("p", "d/p", b), mv("p", "p.old", b), mv("app", "app.old", b),
 	} {
 		w.equal(fmt.Sprintf("%.20q from %q", o.Path, o.From), w.reason(w.save(s, o)), ReasonForbidden)
 	}

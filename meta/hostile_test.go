@@ -89,20 +89,38 @@ func (h *hostile) command() command.Command {
 	switch n := h.byte(); n % 16 {
 	case 0:
 		b := h.base()
-		return command.RollbackCmd{Folder: f, Path: h.path(), Target: b.Revision, TargetHash: b.Hash, Undelete: []id.Path{h.path(), h.path()}[:h.byte()%3], Reopen: true}
+		return command.RollbackCmd{
+			Folder: f, Path: h.path(), Target: b.Revision, TargetHash: b.Hash,
+			Undelete: []id.Path{h.path(), h.path()}[:h.byte()%3], Reopen: true,
+		}
 	case 6:
-		return command.PruneCmd{Folder: f, Drop: []command.RevisionRange{{First: h.base().Revision, Last: h.base().Revision}}, DeferSweep: n&64 != 0, SweepUntil: Position{Revision: h.base().Revision}}
+		return command.PruneCmd{
+			Folder: f, Drop: []command.RevisionRange{{First: h.base().Revision, Last: h.base().Revision}},
+			DeferSweep: n&64 != 0, SweepUntil: Position{Revision: h.base().Revision},
+		}
 	case 7:
-		return command.FolderCmd{Op: command.FolderSet, ID: f, Options: map[string]string{optionConflicts: pick(h, []string{"copy", "history"})}}
+		return command.FolderCmd{
+			Op: command.FolderSet, ID: f,
+			Options: map[string]string{optionConflicts: pick(h, []string{"copy", "history"})},
+		}
 	case 1:
 		b := h.base()
-		return command.RollbackCmd{Folder: f, Target: b.Revision, TargetHash: b.Hash, Message: strings.Repeat("m", int(n)<<8)}
+		return command.RollbackCmd{
+			Folder: f, Target: b.Revision, TargetHash: b.Hash, Message: strings.Repeat("m", int(n)<<8),
+		}
 	case 2, 3:
-		return command.ResolveCmd{Folder: f, Conflict: uint64(h.byte() % 8), Keep: command.Keep(h.byte() % 7), Seen: h.base(), Entry: h.entry()}
+		return command.ResolveCmd{
+			Folder: f, Conflict: uint64(h.byte() % 8), Keep: command.Keep(h.byte() % 7), Seen: h.base(),
+			Entry: h.entry(),
+		}
 	case 8:
-		return command.PurgeCmd{Folder: f, Path: h.path(), Versions: []Position{{Revision: h.base().Revision, ID: entry.ID{h.byte() % 4}}}}
+		return command.PurgeCmd{
+			Folder: f, Path: h.path(), Versions: []Position{{Revision: h.base().Revision, ID: entry.ID{h.byte() % 4}}},
+		}
 	case 4:
-		return command.TagCmd{Folder: f, Name: pick(h, []string{"t", "", "../t"}), Revision: h.base().Revision, Remove: n&64 != 0}
+		return command.TagCmd{
+			Folder: f, Name: pick(h, []string{"t", "", "../t"}), Revision: h.base().Revision, Remove: n&64 != 0,
+		}
 	}
 	c := command.CommitCmd{Folder: f, Origin: command.OriginEdit, Acked: id.Sequence(h.base().Revision)}
 	if h.byte() > 200 {
@@ -177,8 +195,12 @@ func TestInvalidCommandsAreRefused(t *testing.T) {
 		command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{9}, Name: "many", Options: options},
 		command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{"k": long}},
 		command.FolderCmd{Op: 77, ID: w.folder},
-		command.NodeCmd{Op: command.NodeAdmit, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{7}},
-		command.NodeCmd{Op: command.NodeAdmit, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{1}}, // already used by node b
+		command.NodeCmd{
+			Op: command.NodeAdmit, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{7},
+		},
+		command.NodeCmd{
+			Op: command.NodeAdmit, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{1},
+		}, // already used by node b
 		command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeA, Address: long}},
 		command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeA, Name: "A/../b"}},
 		command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: id.Node{7}}},
@@ -195,7 +217,9 @@ func TestInvalidCommandsAreRefused(t *testing.T) {
 	}
 	// Repeat a committed proposal, first with the same body and then with a different one.
 	env := w.next(nodeB, w.folder)
-	first, err := command.Encode(command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("f", command.Base{}, file("one")))})
+	first, err := command.Encode(command.CommitCmd{
+		Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("f", command.Base{}, file("one"))),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,8 +11,8 @@ import (
 // holdsAllOf reports whether k holds all that other holds.
 func holdsAllOf(k, other command.Keeper) bool {
 	for _, s := range k.Missing {
-		if s.First.Revision <= other.Watermark &&
-			!slices.ContainsFunc(other.Missing, func(o command.Span) bool { return o.Contains(s.First) && o.Contains(s.Last) }) {
+		covers := func(o command.Span) bool { return o.Contains(s.First) && o.Contains(s.Last) }
+		if s.First.Revision <= other.Watermark && !slices.ContainsFunc(other.Missing, covers) {
 			return false
 		}
 	}
@@ -27,7 +27,11 @@ func voidWatermark(k *command.Keeper, now int64) {
 }
 
 func isWriterOnly(op command.KeeperOp) bool {
-	return op == command.KeeperOffer || op == command.KeeperAdvance || op == command.KeeperVoid || op == command.KeeperDrop
+	switch op {
+	case command.KeeperOffer, command.KeeperAdvance, command.KeeperVoid, command.KeeperDrop:
+		return true
+	}
+	return false
 }
 
 // KeeperView reads who stores the history of one folder. It is valid until its View is closed, and is safe for
@@ -59,7 +63,9 @@ func (v KeeperView) Replication() (Replication, error) {
 	}
 	if folder.IsMirror() {
 		head := id.Revision(state.Revision)
-		owner := command.Keeper{ID: OwnerKeeper, Writer: OwnerKeeper, Offer: command.OfferFull, Active: true, Watermark: head}
+		owner := command.Keeper{
+			ID: OwnerKeeper, Writer: OwnerKeeper, Offer: command.OfferFull, Active: true, Watermark: head,
+		}
 		return Replication{Copies: 1, Head: head, Keepers: []command.Keeper{owner}}, nil
 	}
 	keepers, err := v.All()
@@ -202,6 +208,14 @@ func (w keeperWriter) dropKeepers(n id.Node) error {
 			w.txn.delete(key)
 		}
 		return err
+	})
+}
+
+// dropKeepersOf deletes all records of folder f.
+func (w keeperWriter) dropKeepersOf(f id.Folder) error {
+	return reader{w.txn}.prefix(folderKey(keyKeeper, f), func(key, _ []byte) error {
+		w.txn.delete(key)
+		return nil
 	})
 }
 

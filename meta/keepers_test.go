@@ -30,7 +30,9 @@ func (w *world) replication() Replication {
 }
 
 func (w *world) advance(n id.Node, to id.Revision, missing ...command.Span) Outcome {
-	return w.keeper(n, command.KeeperAdvance, command.Keeper{ID: n, Epoch: w.replication().Keeper(n).Epoch, Watermark: to, Missing: missing})
+	return w.keeper(n, command.KeeperAdvance, command.Keeper{
+		ID: n, Epoch: w.replication().Keeper(n).Epoch, Watermark: to, Missing: missing,
+	})
 }
 
 func TestKeeperResignsAfterSuccessors(t *testing.T) {
@@ -72,7 +74,9 @@ func TestClaimBucket(t *testing.T) {
 	t.Parallel()
 	w, bucket := keptWorld(t), id.Node{0xb0}
 	w.must(w.keeper(nodeA, command.KeeperOffer, command.Keeper{ID: bucket, Name: "s3", Offer: command.OfferFull}))
-	w.must(w.keeper(nodeA, command.KeeperAdvance, command.Keeper{ID: bucket, Epoch: w.replication().Keeper(bucket).Epoch, Watermark: 3}))
+	w.must(w.keeper(nodeA, command.KeeperAdvance, command.Keeper{
+		ID: bucket, Epoch: w.replication().Keeper(bucket).Epoch, Watermark: 3,
+	}))
 	w.must(w.keeper(nodeB, command.KeeperClaim, command.Keeper{ID: bucket}))
 	k := w.replication().Keeper(bucket)
 	w.equal("writer and watermark", []any{k.Writer, k.Watermark}, []any{nodeB, id.Revision(0)})
@@ -83,10 +87,14 @@ func TestClaimBucket(t *testing.T) {
 func TestMembershipChangesDropKeepers(t *testing.T) {
 	t.Parallel()
 	w := keptWorld(t)
-	w.must(w.keeper(nodeC, command.KeeperOffer, command.Keeper{ID: id.Node{1}, Name: "bucket", Offer: command.OfferFull}))
+	w.must(w.keeper(nodeC, command.KeeperOffer, command.Keeper{
+		ID: id.Node{1}, Name: "bucket", Offer: command.OfferFull,
+	}))
 	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeC}}))
 	w.equal("after a removal", len(w.replication().Keepers), 2)
-	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeReplace, Old: nodeB, Record: command.NodeRecord{ID: id.Node{2}}}))
+	w.must(w.do(nodeA, command.NodeCmd{
+		Op: command.NodeReplace, Old: nodeB, Record: command.NodeRecord{ID: id.Node{2}},
+	}))
 	w.equal("after a rejoin", len(w.replication().Keepers), 1)
 	w.must(w.propose(Envelope{Node: nodeA, Session: w.session[nodeA]}, command.RecoverCmd{Recoveries: 1}))
 	w.equal("after a recovery", w.replication(), Replication{Copies: 1, Head: 3})

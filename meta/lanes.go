@@ -119,8 +119,8 @@ func (w laneWriter) assemble(e logEntry, lane *rowLane) (body []byte, complete b
 		w.dropParts(e, lane)
 		return e.data, true, nil
 	}
-	same := lane.PartSeq == uint64(e.env.Sequence) && lane.PartCount == e.parts && string(lane.PartHash) == string(e.hash[:]) &&
-		string(lane.PartSession) == string(e.env.Session[:])
+	same := lane.PartSeq == uint64(e.env.Sequence) && lane.PartCount == e.parts &&
+		string(lane.PartHash) == string(e.hash[:]) && string(lane.PartSession) == string(e.env.Session[:])
 	switch {
 	case e.part == 0 && !same:
 		w.dropParts(e, lane)
@@ -216,7 +216,9 @@ func (d reader) outcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool
 	if ok, err := d.row(outcomeKey(n, lane, s), &w); err != nil || !ok {
 		return Outcome{}, false, err
 	}
-	o := Outcome{Sequence: s, Kind: OutcomeKind(w.Kind), Reason: w.Reason, Revision: id.Revision(w.Revision), Detail: w.Detail}
+	o := Outcome{
+		Sequence: s, Kind: OutcomeKind(w.Kind), Reason: w.Reason, Revision: id.Revision(w.Revision), Detail: w.Detail,
+	}
 	var e1, e2 error
 	o.Entry, e1 = wire.GetFixed[id.Digest](w.Entry)
 	o.Hash, e2 = wire.GetFixed[[8]byte](w.Hash)
@@ -224,5 +226,7 @@ func (d reader) outcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool
 }
 
 func (o Outcome) row() *rowOutcome {
-	return &rowOutcome{wire.PutFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), wire.PutFixed(o.Hash), o.Detail}
+	return &rowOutcome{
+		wire.PutFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), wire.PutFixed(o.Hash), o.Detail,
+	}
 }

@@ -85,10 +85,14 @@ func TestLargeFolderMemory(t *testing.T) {
 		{"move", func() Outcome { return w.commit(nodeA, mv("d", "e", w.head())) }},
 		{"delete", func() Outcome { return w.must(w.do(nodeA, command.RollbackCmd{Folder: w.folder, Path: "e"})) }},
 		{"rollback", func() Outcome {
-			return w.must(w.do(nodeA, command.RollbackCmd{Folder: w.folder, Target: first.Revision, TargetHash: first.Hash}))
+			return w.must(w.do(nodeA, command.RollbackCmd{
+				Folder: w.folder, Target: first.Revision, TargetHash: first.Hash,
+			}))
 		}},
 		{"prune", func() Outcome {
-			o, longest := w.pruneBy(command.PruneCmd{Drop: []command.RevisionRange{{First: 1, Last: w.head().Revision}}, DeferSweep: true}), time.Duration(0)
+			o, longest := w.pruneBy(command.PruneCmd{
+				Drop: []command.RevisionRange{{First: 1, Last: w.head().Revision}}, DeferSweep: true,
+			}), time.Duration(0)
 			for t0 := time.Now(); w.sweep(20_000); t0 = time.Now() {
 				longest = max(longest, time.Since(t0))
 			}
@@ -141,15 +145,21 @@ func TestRecordsAreBounded(t *testing.T) {
 			t.Fatalf("created %d maximum-size folders, exceeding maxFoldersWeight", created)
 		}
 	}
-	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: id.Folder{9, 0}, Options: map[string]string{"o0": ""}}))
+	w.must(w.do(nodeA, command.FolderCmd{
+		Op: command.FolderSet, ID: id.Folder{9, 0}, Options: map[string]string{"o0": ""},
+	}))
 	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderRemove, ID: id.Folder{9, 1}}))
 	w.must(w.destroy(id.Folder{9, 1}))
-	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{9, created}, Name: "in-its-room", Options: options}))
+	w.must(w.do(nodeA, command.FolderCmd{
+		Op: command.FolderCreate, ID: id.Folder{9, created}, Name: "in-its-room", Options: options,
+	}))
 
 	admit := func(i int) Outcome {
 		n := id.Node{9, byte(i), byte(i >> 8)}
 		w.must(w.do(nodeA, command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest(n)}))
-		return w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest(n), Record: command.NodeRecord{ID: n, Name: fmt.Sprint("n", i)}})
+		return w.do(nodeA, command.NodeCmd{
+			Op: command.NodeAdmit, Invite: id.Digest(n), Record: command.NodeRecord{ID: n, Name: fmt.Sprint("n", i)},
+		})
 	}
 	for i := 3; i < maxMembers; i++ {
 		w.must(admit(i))

@@ -25,7 +25,9 @@ func TestTrimAcrossSequenceGap(t *testing.T) {
 		t.Errorf("%d outcome rows remain, want 1", rows)
 	}
 	w.seqs[b2][id.Folder{}] = math.MaxUint64 - 1
-	w.must(w.do(b2, command.InviteCmd{Op: command.InviteAdd, Hash: id.Sum([]byte("last")), Expires: w.now.Add(time.Hour)}))
+	w.must(w.do(b2, command.InviteCmd{
+		Op: command.InviteAdd, Hash: id.Sum([]byte("last")), Expires: w.now.Add(time.Hour),
+	}))
 }
 
 // A refusal reason that quotes its input is truncated.
@@ -34,7 +36,10 @@ func TestReasonIsTruncated(t *testing.T) {
 	w := newWorld(t)
 	for _, c := range []command.Command{
 		command.TagCmd{Folder: w.folder, Name: strings.Repeat("\x00", 1<<20), Revision: 1},
-		command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put(id.Path(strings.Repeat("\x00", id.MaxPath)), command.Base{}, dir()))},
+		command.CommitCmd{
+			Folder: w.folder, Origin: command.OriginEdit,
+			Changes: fresh(put(id.Path(strings.Repeat("\x00", id.MaxPath)), command.Base{}, dir())),
+		},
 	} {
 		if reason := w.reason(w.do(nodeA, c)); reason == "" || len(reason) > maxReason {
 			t.Errorf("%T: reason has %d bytes, want 1 to maxReason", c, len(reason))

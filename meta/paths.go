@@ -157,7 +157,9 @@ func (v *FolderView) Lineage(
 
 // Log calls fn for each change at or below root, from revision newest down to oldest. It reads and
 // sorts up to group changes at a time; see [history.Paths.Changes]. It omits Commit.DirTimes.
-func (v *FolderView) Log(root id.Path, newest, oldest id.Revision, group int, fn func(before, after Version) error) error {
+func (v *FolderView) Log(
+	root id.Path, newest, oldest id.Revision, group int, fn func(before, after Version) error,
+) error {
 	t := v.paths()
 	return drainPairs(t, t.Changes(root, newest, oldest, group), func(before, after Version) error {
 		if after.Entry.Kind == entry.Dir && before.ID == after.ID && before.Path == after.Path && before.Entry.Equivalent(after.Entry) {

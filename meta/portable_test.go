@@ -22,7 +22,9 @@ func (w *world) admitSigner(name string) (ed25519.PrivateKey, id.Node) {
 	key, n := keyFor(name)
 	invite := id.Sum([]byte(name))
 	w.must(w.do(nodeA, command.InviteCmd{Op: command.InviteAdd, Hash: invite}))
-	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: n, Name: name}}))
+	w.must(w.do(nodeA, command.NodeCmd{
+		Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: n, Name: name},
+	}))
 	return key, n
 }
 
@@ -56,7 +58,9 @@ func TestCarriedCommitIsAppliedOnce(t *testing.T) {
 	// Without its ID, the commit would bring back a file whose history is gone.
 	w.commit(nodeA, put("f", w.head(), file("two")))
 	w.commit(nodeA, del("f", w.head()))
-	w.must(w.do(nodeA, command.PurgeCmd{Folder: w.folder, Path: "f", Versions: []Position{{Revision: 1, ID: create.Changes[0].ID}}}))
+	w.must(w.do(nodeA, command.PurgeCmd{
+		Folder: w.folder, Path: "f", Versions: []Position{{Revision: 1, ID: create.Changes[0].ID}},
+	}))
 	w.must(w.do(nodeA, command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 1, Last: 2}}}))
 	create.Acked = 1
 	w.equal("the author's repeat", w.do(laptop, create).Kind, Unchanged)
@@ -108,7 +112,9 @@ func TestConflictCopyIsNamedAfterAuthor(t *testing.T) {
 		w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: n}}))
 	}
 	replace := func(w *world, n id.Node) {
-		w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeReplace, Old: n, Record: command.NodeRecord{ID: id.Node{0xd}}}))
+		w.must(w.do(nodeA, command.NodeCmd{
+			Op: command.NodeReplace, Old: n, Record: command.NodeRecord{ID: id.Node{0xd}},
+		}))
 	}
 	_, laptop := keyFor("laptop")
 	for name, c := range map[string]struct {

@@ -60,7 +60,8 @@ func (w eraser) prune(e logEntry, c command.PruneCmd) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if sweep, _ := unswept.split(c.SweepUntil); !sweep.empty() || !slices.Equal(before, after) {
-		if err := w.actions.announce(e, Action{Kind: ActionPrune, Folder: c.Folder, Pruned: NewlyPruned(before, after), New: c.Policy}); err != nil {
+		action := Action{Kind: ActionPrune, Folder: c.Folder, Pruned: NewlyPruned(before, after), New: c.Policy}
+		if err := w.actions.announce(e, action); err != nil {
 			return Outcome{}, err
 		}
 	}

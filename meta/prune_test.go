@@ -190,7 +190,9 @@ func TestPruneWithStalePolicy(t *testing.T) {
 		w.commit(nodeA, put("f", w.head(), file(fmt.Sprint("c", i+1))))
 	}
 	set := func(policy string) {
-		w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{OptionRetention: policy}}))
+		w.must(w.do(nodeA, command.FolderCmd{
+			Op: command.FolderSet, ID: w.folder, Options: map[string]string{OptionRetention: policy},
+		}))
 	}
 	set("last=1")
 	planned := command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 1, Last: 2}}, Policy: "last=1"}

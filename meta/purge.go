@@ -56,7 +56,8 @@ func (w eraser) purge(e logEntry, c command.PurgeCmd) (_ Outcome, err error) {
 	if err := tree.Err(); err != nil {
 		return Outcome{}, err
 	}
-	if err := w.actions.announce(e, Action{Kind: ActionPurge, Folder: f.ID, Path: c.Path, Versions: len(c.Versions)}); err != nil {
+	action := Action{Kind: ActionPurge, Folder: f.ID, Path: c.Path, Versions: len(c.Versions)}
+	if err := w.actions.announce(e, action); err != nil {
 		return Outcome{}, err
 	}
 	row := rowPurge{Path: []byte(c.Path), Time: e.time, Node: wire.PutFixed(e.env.Node), Revision: s.Revision}

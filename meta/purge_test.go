@@ -109,7 +109,9 @@ func TestPurgedContentNeverReturnsToTheHead(t *testing.T) {
 			w.purge(p)
 		}
 		rollback := func(p id.Path, undelete ...id.Path) OutcomeKind {
-			return w.do(nodeA, command.RollbackCmd{Folder: w.folder, Path: p, Target: target.Revision, TargetHash: target.Hash, Undelete: undelete}).Kind
+			return w.do(nodeA, command.RollbackCmd{
+				Folder: w.folder, Path: p, Target: target.Revision, TargetHash: target.Hash, Undelete: undelete,
+			}).Kind
 		}
 		w.equal("file", rollback("d/gone"), Refused)
 		w.equal("undelete", rollback("", "d/gone"), Unchanged)
@@ -126,7 +128,9 @@ func TestPurgeIsRefusedIfTheContentReturnedMeanwhile(t *testing.T) {
 	w.each(put("f", command.Base{}, file("x")), put("f", command.Base{}, file("y")))
 	plan := w.planPurge("f")
 	w.each(put("f", command.Base{}, file("x")))
-	w.equal("outcome", w.do(nodeA, command.PurgeCmd{Folder: w.folder, Path: "f", Versions: plan.Versions}).Kind, Refused)
+	w.equal("outcome", w.do(nodeA, command.PurgeCmd{
+		Folder: w.folder, Path: "f", Versions: plan.Versions,
+	}).Kind, Refused)
 }
 
 func TestRestoreAndDestroyFolder(t *testing.T) {
@@ -161,7 +165,9 @@ func TestRenameAfterEditAndDeletion(t *testing.T) {
 		if purges {
 			w.purge("f")
 		}
-		w.must(w.do(nodeB, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: rename, KeepLastEdit: true}))
+		w.must(w.do(nodeB, command.CommitCmd{
+			Folder: w.folder, Origin: command.OriginEdit, Changes: rename, KeepLastEdit: true,
+		}))
 		w.wantTree("g: " + want)
 	}
 }

@@ -24,7 +24,9 @@ func somePath(r *rapid.T) id.Path {
 func someRanges(r *rapid.T, head id.Revision) (out []command.RevisionRange) {
 	for range rapid.IntRange(0, 3).Draw(r, "ranges") {
 		first := id.Revision(rapid.IntRange(1, int(head)+1).Draw(r, "first"))
-		out = append(out, command.RevisionRange{First: first, Last: first + id.Revision(rapid.IntRange(0, int(head)).Draw(r, "more"))})
+		out = append(out, command.RevisionRange{
+			First: first, Last: first + id.Revision(rapid.IntRange(0, int(head)).Draw(r, "more")),
+		})
 	}
 	return out
 }
@@ -127,7 +129,11 @@ func someHistory(t *testing.T, r *rapid.T) *randomWorld {
 		case 2, 9:
 			w.rollBack()
 		case 3:
-			w.do(n, command.ResolveCmd{Folder: w.folder, Conflict: rapid.Uint64Range(1, 6).Draw(r, "conflict"), Keep: oneOf(r, "keep", command.KeepWinner, command.KeepLoser, command.KeepBoth, command.KeepWith), Seen: w.head(), Entry: file("z")})
+			w.do(n, command.ResolveCmd{
+				Folder: w.folder, Conflict: rapid.Uint64Range(1, 6).Draw(r, "conflict"),
+				Keep: oneOf(r, "keep", command.KeepWinner, command.KeepLoser, command.KeepBoth, command.KeepWith),
+				Seen: w.head(), Entry: file("z"),
+			})
 		case 4:
 			w.pruneChecked(someRanges(r, w.head().Revision)...)
 		case 5:
@@ -164,14 +170,19 @@ func (w *randomWorld) commitSome(n id.Node) {
 		q, e := somePath(r), oneOf(r, "entry", file("one"), file("two"), file("x"), file("y"), dir(), link("l"))
 		ops = append(ops, oneOf(r, "op", put(q, b, e), mv(p, q, b), put(p, b, e), del(p, b)))
 	}
-	w.must(w.do(n, command.CommitCmd{Folder: w.folder, Origin: oneOf(r, "origin", command.OriginEdit, command.OriginEdit, command.OriginForget), Changes: w.changes(ops...)}))
+	w.must(w.do(n, command.CommitCmd{
+		Folder: w.folder, Origin: oneOf(r, "origin", command.OriginEdit, command.OriginEdit, command.OriginForget),
+		Changes: w.changes(ops...),
+	}))
 }
 
 // rollBack checks that a rollback restores values and IDs in its scope and changes nothing else.
 func (w *randomWorld) rollBack() {
 	root, target := oneOf(w.r, "root", somePath(w.r), ""), w.at(oneOf(w.r, "target", w.retained()...))
 	then, before := w.snapshots[target.Revision], w.snapshots[w.head().Revision]
-	cmd := command.RollbackCmd{Folder: w.folder, Path: root, Target: target.Revision, TargetHash: target.Hash, Reopen: true}
+	cmd := command.RollbackCmd{
+		Folder: w.folder, Path: root, Target: target.Revision, TargetHash: target.Hash, Reopen: true,
+	}
 	if now := before[root]; now.Exists() && !then[root].Exists() && then.pathOf(now.ID) != "" {
 		// The entry has been renamed since. A file is restored in place, and a directory is refused.
 		want := maps.Clone(before)

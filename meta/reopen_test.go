@@ -12,7 +12,9 @@ const stillConflicted = "open d/f: one two three"
 
 func (w *world) rollBackTo(p id.Path, r id.Revision) {
 	w.t.Helper()
-	w.must(w.do(nodeA, command.RollbackCmd{Folder: w.folder, Path: p, Target: r, TargetHash: w.at(r).Hash, Reopen: true}))
+	w.must(w.do(nodeA, command.RollbackCmd{
+		Folder: w.folder, Path: p, Target: r, TargetHash: w.at(r).Hash, Reopen: true,
+	}))
 }
 
 func (w *world) resolveFirst(keep command.Keep) {
@@ -100,7 +102,9 @@ func TestOnlyNewCommandsReopen(t *testing.T) {
 		deleted := v.In(w.folder).Entries().Head(x.CopyID)
 		w.ok(err, v.Close())
 		restore := entry.Change{ID: x.CopyID, Version: entry.VersionID{0xff}, Base: deleted.Version, New: deleted.Entry}
-		w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginTransaction, Undoes: undoes, Changes: []entry.Change{restore}}))
+		w.must(w.do(nodeA, command.CommitCmd{
+			Folder: w.folder, Origin: command.OriginTransaction, Undoes: undoes, Changes: []entry.Change{restore},
+		}))
 		w.equal("transaction", w.describeConflict(), want)
 	}
 }

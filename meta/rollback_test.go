@@ -21,7 +21,9 @@ func TestRollbackReadsOnlyChangedPaths(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range []id.Path{"", "d"} {
-		w.must(w.do(nodeB, command.RollbackCmd{Folder: w.folder, Path: p, Target: first.Revision, TargetHash: first.Hash}))
+		w.must(w.do(nodeB, command.RollbackCmd{
+			Folder: w.folder, Path: p, Target: first.Revision, TargetHash: first.Hash,
+		}))
 		view := w.m.View()
 		defer view.Close()
 		if v, _, err := view.In(w.folder).At("d/a", w.head().Revision); err != nil || v.Entry != file("one") {
@@ -38,7 +40,9 @@ func TestInterruptedRollback(t *testing.T) {
 	w.commit(nodeA, put("d/a", command.Base{}, file("one")), put("f", command.Base{}, file("one")))
 	w.commit(nodeA, mv("d", "f", w.head()), put("g", w.head(), file("x")))
 	tree, rows := w.tree(), string(dump(t, w.db))
-	crash(t, w.m, w.db, w.encodeAll(w.next(nodeA, w.folder), command.RollbackCmd{Folder: w.folder, Target: 1, TargetHash: w.at(1).Hash}))
+	crash(t, w.m, w.db, w.encodeAll(w.next(nodeA, w.folder), command.RollbackCmd{
+		Folder: w.folder, Target: 1, TargetHash: w.at(1).Hash,
+	}))
 	if string(dump(t, w.db)) == rows {
 		t.Fatal("test setup: nothing was spilled")
 	}
@@ -117,7 +121,10 @@ func TestUndeleteOnlyCreates(t *testing.T) {
 	w.must(w.commit(nodeA, del("blocked", old), del("gone", old), del("taken", old)))
 	w.must(w.commit(nodeB, put("blocked", w.head(), link("new")), put("taken", w.head(), link("new"))))
 
-	cmd := command.RollbackCmd{Folder: w.folder, Target: old.Revision, TargetHash: old.Hash, Undelete: append(paths, "never/existed", "gone/f")}
+	cmd := command.RollbackCmd{
+		Folder: w.folder, Target: old.Revision, TargetHash: old.Hash,
+		Undelete: append(paths, "never/existed", "gone/f"),
+	}
 	w.must(w.do(nodeA, cmd))
 	w.wantTree("blocked: -> new", "gone: /", "gone/f: -> old", "taken: -> new")
 	if o := w.do(nodeA, cmd); o.Kind != Unchanged {

@@ -172,9 +172,11 @@ func unpackRow(b []byte, v any) error {
 }
 
 func (c Commit) row() *rowCommit {
-	return &rowCommit{wire.Nanos(c.Time), wire.PutFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), wire.BytesOrNil(c.Message),
-		uint64(c.Target), c.Changes, wire.PutFixed(c.Effects), wire.PutFixed(c.Hash), wire.PutFixed(c.Records), c.DirTimes, wire.Nanos(c.Saved),
-		wire.PutFixed(c.Carrier), wire.PutFixed(c.ID)}
+	return &rowCommit{
+		wire.Nanos(c.Time), wire.PutFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), wire.BytesOrNil(c.Message),
+		uint64(c.Target), c.Changes, wire.PutFixed(c.Effects), wire.PutFixed(c.Hash), wire.PutFixed(c.Records),
+		c.DirTimes, wire.Nanos(c.Saved), wire.PutFixed(c.Carrier), wire.PutFixed(c.ID),
+	}
 }
 
 func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
@@ -182,8 +184,11 @@ func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
 	if err := unpackRow(b, w); err != nil {
 		return Commit{}, err
 	}
-	c := Commit{Folder: f, Revision: r, Time: wire.FromNanos(w.Time), Sequence: id.Sequence(w.Sequence), Origin: command.Origin(w.Origin),
-		Message: string(w.Message), Target: id.Revision(w.Target), Changes: w.Changes, DirTimes: w.DirTimes, Saved: wire.FromNanos(w.Saved)}
+	c := Commit{
+		Folder: f, Revision: r, Time: wire.FromNanos(w.Time), Sequence: id.Sequence(w.Sequence),
+		Origin: command.Origin(w.Origin), Message: string(w.Message), Target: id.Revision(w.Target), Changes: w.Changes,
+		DirTimes: w.DirTimes, Saved: wire.FromNanos(w.Saved),
+	}
 	var e1, e2, e3, e4, e5, e6 error
 	c.Node, e1 = wire.GetFixed[id.Node](w.Node)
 	c.Effects, e2 = wire.GetFixed[id.Digest](w.Effects)
@@ -195,8 +200,11 @@ func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
 }
 
 func (c Conflict) row() *rowConflict {
-	return &rowConflict{wire.PutFixed(c.ID), wire.PutFixed(c.CopyID), uint8(c.Kind), uint8(c.State), uint64(c.Base), uint64(c.Winner),
-		uint64(c.Loser), wire.PutFixed(c.WinnerNode), wire.PutFixed(c.LoserNode), wire.Nanos(c.Time), wire.PutFixed(c.ResolvedBy), uint64(c.ResolvedAt), c.Resolution, c.Hidden, uint64(c.frozenAt)}
+	return &rowConflict{
+		wire.PutFixed(c.ID), wire.PutFixed(c.CopyID), uint8(c.Kind), uint8(c.State), uint64(c.Base), uint64(c.Winner),
+		uint64(c.Loser), wire.PutFixed(c.WinnerNode), wire.PutFixed(c.LoserNode), wire.Nanos(c.Time),
+		wire.PutFixed(c.ResolvedBy), uint64(c.ResolvedAt), c.Resolution, c.Hidden, uint64(c.frozenAt),
+	}
 }
 
 func decodeConflict(f id.Folder, n uint64, b []byte) (Conflict, error) {
@@ -223,12 +231,17 @@ func decodeFolder(f id.Folder, b []byte) (Folder, error) {
 	}
 	by, e1 := wire.GetFixed[id.Node](w.CreatedBy)
 	removedBy, e2 := wire.GetFixed[id.Node](w.RemovedBy)
-	return Folder{ID: f, Name: w.Name, Removed: w.Removed, Options: w.Options, Created: wire.FromNanos(w.Created), CreatedBy: by,
-		Restorable: w.Restorable, RemovedAt: wire.FromNanos(w.RemovedAt), RemovedBy: removedBy, Purges: w.Purges}, errors.Join(e1, e2)
+	return Folder{
+		ID: f, Name: w.Name, Removed: w.Removed, Options: w.Options, Created: wire.FromNanos(w.Created), CreatedBy: by,
+		Restorable: w.Restorable, RemovedAt: wire.FromNanos(w.RemovedAt), RemovedBy: removedBy, Purges: w.Purges,
+	}, errors.Join(e1, e2)
 }
 
 func (f Folder) row() *rowFolder {
-	return &rowFolder{f.Name, f.Removed, f.Options, wire.Nanos(f.Created), wire.PutFixed(f.CreatedBy), f.Restorable, wire.Nanos(f.RemovedAt), wire.PutFixed(f.RemovedBy), f.Purges}
+	return &rowFolder{
+		f.Name, f.Removed, f.Options, wire.Nanos(f.Created), wire.PutFixed(f.CreatedBy), f.Restorable,
+		wire.Nanos(f.RemovedAt), wire.PutFixed(f.RemovedBy), f.Purges,
+	}
 }
 
 func decodeNode(b []byte) (command.NodeRecord, error) {
@@ -258,9 +271,15 @@ func decodeInvite(h id.Digest, b []byte) (Invite, error) {
 	}
 	by, e1 := wire.GetFixed[id.Node](w.AddedBy)
 	used, e2 := wire.GetFixed[id.Node](w.UsedBy)
-	return Invite{Hash: h, Role: command.Role(w.Role), Expires: wire.FromNanos(w.Expires), Added: wire.FromNanos(w.Added), AddedBy: by, UsedBy: used, Revoked: w.Revoked}, errors.Join(e1, e2)
+	return Invite{
+		Hash: h, Role: command.Role(w.Role), Expires: wire.FromNanos(w.Expires), Added: wire.FromNanos(w.Added),
+		AddedBy: by, UsedBy: used, Revoked: w.Revoked,
+	}, errors.Join(e1, e2)
 }
 
 func (i Invite) row() *rowInvite {
-	return &rowInvite{uint8(i.Role), wire.Nanos(i.Expires), wire.Nanos(i.Added), wire.PutFixed(i.AddedBy), wire.PutFixed(i.UsedBy), i.Revoked}
+	return &rowInvite{
+		uint8(i.Role), wire.Nanos(i.Expires), wire.Nanos(i.Added), wire.PutFixed(i.AddedBy), wire.PutFixed(i.UsedBy),
+		i.Revoked,
+	}
 }

@@ -104,7 +104,8 @@ func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if problem != "" {
 		return refused("%s", problem), nil
 	}
-	if err := w.actions.announce(e, Action{Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind}); err != nil {
+	action := Action{Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind}
+	if err := w.actions.announce(e, action); err != nil {
 		return Outcome{}, err
 	}
 	// A later leader's clock must not bring back a link whose name or place has been given away.

@@ -34,7 +34,10 @@ func (w *world) addWithSecret(name string, c command.ShareCmd) Share {
 func TestSecretsWorkOnlyForTheirKind(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	shares := []Share{w.addGuest(nodeA, "bob"), w.addWithSecret("phone", command.ShareCmd{Kind: command.ShareLogin}), w.addWithSecret("l", command.ShareCmd{Kind: command.ShareLink})}
+	shares := []Share{
+		w.addGuest(nodeA, "bob"), w.addWithSecret("phone", command.ShareCmd{Kind: command.ShareLogin}),
+		w.addWithSecret("l", command.ShareCmd{Kind: command.ShareLink}),
+	}
 	v := w.m.View()
 	defer v.Close()
 	for _, s := range shares {
@@ -49,7 +52,9 @@ func TestSecretsWorkOnlyForTheirKind(t *testing.T) {
 		_, byKey, _ := v.Shares().OfGuest(s.Guest)
 		_, bySecret, _ := v.Shares().OfInvitation(s.Invitation)
 		w.equal("found as a guest", byKey || bySecret, false)
-		w.equal("accept", w.reason(w.do(nodeA, command.ShareCmd{Op: command.ShareAccept, Invitation: s.Invitation, Guest: s.Guest})), ReasonUnknownInvite)
+		w.equal("accept", w.reason(w.do(nodeA, command.ShareCmd{
+			Op: command.ShareAccept, Invitation: s.Invitation, Guest: s.Guest,
+		})), ReasonUnknownInvite)
 	}
 	asMember := w.withSecret("x", command.ShareCmd{Kind: command.ShareLogin})
 	asMember.Guest = nodeB
@@ -130,7 +135,9 @@ func TestLinkProtectsItsRevisionAndLapses(t *testing.T) {
 		return !pruned
 	}
 	w.equal("while active", survivesPrune(), true)
-	w.equal("a link to what is pruned", w.reason(w.do(nodeA, w.withSecret("x", command.ShareCmd{Kind: command.ShareLink, Revision: 2}))), ReasonRootGone)
+	w.equal("a link to what is pruned", w.reason(w.do(nodeA, w.withSecret("x", command.ShareCmd{
+		Kind: command.ShareLink, Revision: 2,
+	}))), ReasonRootGone)
 	w.now = w.now.Add(time.Hour)
 	w.equal("when expired", survivesPrune(), false)
 	extend := command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetExpires}
@@ -148,7 +155,9 @@ func TestGoldenLinks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.commit(nodeA, put("d", command.Base{}, dir()))
-	w.addWithSecret("in", command.ShareCmd{Kind: command.ShareLink, Write: true, UploadOnly: true, Root: w.current("d").ID})
+	w.addWithSecret("in", command.ShareCmd{
+		Kind: command.ShareLink, Write: true, UploadOnly: true, Root: w.current("d").ID,
+	})
 	w.addWithSecret("out", command.ShareCmd{Kind: command.ShareLink, Revision: 1})
 	var lines []string
 	for line := range strings.Lines(string(dump(t, w.db))) {

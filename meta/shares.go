@@ -136,10 +136,10 @@ type rowUsage struct {
 // putShare stores all of s but Used.
 func (w shareWriter) putShare(s Share) {
 	w.txn.set(shareKey(keyShare, s.ID), packRow(&rowShare{
-		Folder: wire.PutFixed(s.Folder), Name: s.Name, Invitation: wire.PutFixed(s.Invitation), Guest: wire.PutFixed(s.Guest),
-		Write: s.Write, First: uint64(s.First), Quota: s.Quota, Expires: wire.Nanos(s.Expires), Created: wire.Nanos(s.Created),
-		CreatedBy: wire.PutFixed(s.CreatedBy), ChangedBy: wire.PutFixed(s.ChangedBy),
-		Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
+		Folder: wire.PutFixed(s.Folder), Name: s.Name, Invitation: wire.PutFixed(s.Invitation),
+		Guest: wire.PutFixed(s.Guest), Write: s.Write, First: uint64(s.First), Quota: s.Quota,
+		Expires: wire.Nanos(s.Expires), Created: wire.Nanos(s.Created), CreatedBy: wire.PutFixed(s.CreatedBy),
+		ChangedBy: wire.PutFixed(s.ChangedBy), Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
 		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: wire.PutFixed(s.Root), Revision: uint64(s.Revision),
 		AllowHooks: s.AllowHooks, Salt: wire.PutFixed(s.Salt), StaleSalt: s.StaleSalt,
 	}))
@@ -152,10 +152,9 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 	}
 	s := Share{
 		ID: i, Name: w.Name, Write: w.Write, First: id.Revision(w.First), Quota: w.Quota,
-		Expires: wire.FromNanos(w.Expires), Created: wire.FromNanos(w.Created),
-		Revoked: w.Revoked, Suspended: w.Suspended, SuspendedFor: w.SuspendedFor,
-		Kind: command.ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
-		StaleSalt: w.StaleSalt,
+		Expires: wire.FromNanos(w.Expires), Created: wire.FromNanos(w.Created), Revoked: w.Revoked,
+		Suspended: w.Suspended, SuspendedFor: w.SuspendedFor, Kind: command.ShareKind(w.Kind), UploadOnly: w.UploadOnly,
+		Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks, StaleSalt: w.StaleSalt,
 	}
 	var errs [7]error
 	s.Folder, errs[0] = wire.GetFixed[id.Folder](w.Folder)

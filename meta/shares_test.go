@@ -15,7 +15,9 @@ import (
 // invitation returns the command that shares the folder with a writer.
 func (w *world) invitation(name string) command.ShareCmd {
 	hash := id.Sum(fmt.Append(nil, name, w.index))
-	return command.ShareCmd{Op: command.ShareAdd, ID: command.ShareID(hash[:]), Folder: w.folder, Name: name, Invitation: hash, Write: true}
+	return command.ShareCmd{
+		Op: command.ShareAdd, ID: command.ShareID(hash[:]), Folder: w.folder, Name: name, Invitation: hash, Write: true,
+	}
 }
 
 func acceptance(add command.ShareCmd, guest id.Node) command.ShareCmd {
@@ -60,12 +62,16 @@ func TestShareLifeCycle(t *testing.T) {
 	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: add.ID, Set: command.SetExpires, Expires: w.now}))
 	w.equal("state", state(), ShareExpired)
 	w.equal("accept when expired", w.reason(w.do(nodeC, acceptance(add, guest))), ReasonShareEnded)
-	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: add.ID, Set: command.SetExpires, Expires: w.now.AddDate(500, 0, 0)}))
+	w.must(w.do(nodeA, command.ShareCmd{
+		Op: command.ShareSet, ID: add.ID, Set: command.SetExpires, Expires: w.now.AddDate(500, 0, 0),
+	}))
 	w.equal("state", state(), ShareActive)
 	w.equal("a setting that was not named", w.share(add.ID).Write, true)
 
 	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: add.ID}))
-	w.equal("resume when revoked", w.reason(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: add.ID, Resume: true})), ReasonShareEnded)
+	w.equal("resume when revoked", w.reason(w.do(nodeA, command.ShareCmd{
+		Op: command.ShareSet, ID: add.ID, Resume: true,
+	})), ReasonShareEnded)
 	v := w.m.View()
 	defer v.Close()
 	names, err := v.NodeNames()
@@ -103,7 +109,9 @@ func TestGuestsAndMembersStayApart(t *testing.T) {
 	for _, name := range []string{"bob", "b"} {
 		w.equal("name "+name, w.reason(w.do(nodeA, w.invitation(name))), ReasonNameTaken)
 	}
-	w.equal("a member's new name", string(w.do(nodeB, command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeB, Name: "bob"}}).Detail), "bob-2")
+	w.equal("a member's new name", string(w.do(nodeB, command.NodeCmd{
+		Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeB, Name: "bob"},
+	}).Detail), "bob-2")
 
 	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeC}}))
 	other := w.invitation("eve")
@@ -114,11 +122,20 @@ func TestGuestsAndMembersStayApart(t *testing.T) {
 
 	w.must(w.do(nodeA, command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{9}}))
 	record := command.NodeRecord{ID: guest, Name: "x"}
-	w.equal("admit", w.reason(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{9}, Record: record})), ReasonKeyTaken)
-	w.equal("replace", w.reason(w.do(nodeA, command.NodeCmd{Op: command.NodeReplace, Old: nodeB, Record: record})), ReasonKeyTaken)
+	w.equal("admit", w.reason(w.do(nodeA, command.NodeCmd{
+		Op: command.NodeAdmit, Invite: id.Digest{9}, Record: record,
+	})), ReasonKeyTaken)
+	w.equal("replace", w.reason(w.do(nodeA, command.NodeCmd{
+		Op: command.NodeReplace, Old: nodeB, Record: record,
+	})), ReasonKeyTaken)
 	record.ID = id.Node{0x79}
-	w.equal("join with an invitation", w.reason(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: other.Invitation, Record: record})), ReasonUnknownInvite)
-	carried := command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Portable: true, Changes: fresh(put("l", command.Base{}, link("/etc")))}
+	w.equal("join with an invitation", w.reason(w.do(nodeA, command.NodeCmd{
+		Op: command.NodeAdmit, Invite: other.Invitation, Record: record,
+	})), ReasonUnknownInvite)
+	carried := command.CommitCmd{
+		Folder: w.folder, Origin: command.OriginEdit, Portable: true,
+		Changes: fresh(put("l", command.Base{}, link("/etc"))),
+	}
 	w.equal("a guest's carried commit", w.do(nodeA, carried.Signed(key)).Kind, Refused)
 }
 
@@ -190,7 +207,9 @@ func TestShareLimit(t *testing.T) {
 	w := newWorld(t)
 	tx := newTxn(w.db, maxBatch)
 	for i := range MaxShares - 1 {
-		shareWriter{txn: tx}.putShare(Share{ID: command.ShareID{1, byte(i), byte(i >> 8)}, Folder: w.folder, Name: fmt.Sprint(i)})
+		shareWriter{txn: tx}.putShare(Share{
+			ID: command.ShareID{1, byte(i), byte(i >> 8)}, Folder: w.folder, Name: fmt.Sprint(i),
+		})
 	}
 	tx.endEntry(w.index)
 	w.ok(tx.flush())
@@ -209,7 +228,10 @@ func TestGoldenShares(t *testing.T) {
 	s, base := w.addGuest(nodeB, "bob"), w.head()
 	w.commit(nodeA, put("f", base, file("two")))
 	w.must(w.save(s, put("f", base, file("three"))))
-	w.must(w.do(nodeC, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetQuota | command.SetExpires, Quota: 9, Expires: w.now.Add(time.Hour)}))
+	w.must(w.do(nodeC, command.ShareCmd{
+		Op: command.ShareSet, ID: s.ID, Set: command.SetQuota | command.SetExpires, Quota: 9,
+		Expires: w.now.Add(time.Hour),
+	}))
 	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeB}}))
 	var lines []string
 	for line := range strings.Lines(string(dump(t, w.db))) {

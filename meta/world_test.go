@@ -62,12 +62,16 @@ func newWorld(t testing.TB) *world {
 	}
 	w := &world{t: t, db: db, m: m, seqs: make(map[id.Node]map[id.Folder]id.Sequence), session: make(map[id.Node]id.Session),
 		now: time.Unix(1_800_000_000, 0).UTC(), folder: id.Folder{0xf0}}
-	w.propose(Envelope{Node: nodeA, Session: id.Session{1}}, command.ClusterCmd{ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: nodeA, Name: "a", Address: "a:1"}})
+	w.propose(Envelope{Node: nodeA, Session: id.Session{1}}, command.ClusterCmd{
+		ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: nodeA, Name: "a", Address: "a:1"},
+	})
 	w.start(nodeA, 1)
 	for i, n := range []id.Node{nodeB, nodeC} {
 		h := id.Digest{byte(i + 1)}
 		w.must(w.do(nodeA, command.InviteCmd{Op: command.InviteAdd, Hash: h, Expires: w.now.Add(time.Hour)}))
-		w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: h, Record: command.NodeRecord{ID: n, Name: string('b' + rune(i))}}))
+		w.must(w.do(nodeA, command.NodeCmd{
+			Op: command.NodeAdmit, Invite: h, Record: command.NodeRecord{ID: n, Name: string('b' + rune(i))},
+		}))
 		w.start(n, byte(i+2))
 	}
 	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderCreate, ID: w.folder, Name: "docs"}))
@@ -165,7 +169,9 @@ func (w *world) equal(what string, got, want any) {
 }
 
 func (w *world) setConflicts(mode string) {
-	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{optionConflicts: mode}}))
+	w.must(w.do(nodeA, command.FolderCmd{
+		Op: command.FolderSet, ID: w.folder, Options: map[string]string{optionConflicts: mode},
+	}))
 }
 
 // commit proposes operations as node n.

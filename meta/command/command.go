@@ -85,11 +85,11 @@ func encodeCommand(c Command) ([]byte, error) {
 		return nil, errors.New("encode command: command is nil")
 	case CommitCmd:
 		if len(c.Changes) > MaxChanges {
-			return nil, fmt.Errorf("encode commit of %d changes: %w (limit %d)", len(c.Changes), ErrTooLarge, MaxChanges)
+			return nil, tooManyChanges("commit", len(c.Changes))
 		}
 	case GuestCommitCmd:
 		if len(c.Changes) > MaxChanges {
-			return nil, fmt.Errorf("encode save of %d changes: %w (limit %d)", len(c.Changes), ErrTooLarge, MaxChanges)
+			return nil, tooManyChanges("save", len(c.Changes))
 		}
 	}
 	for _, k := range kinds {
@@ -98,6 +98,10 @@ func encodeCommand(c Command) ([]byte, error) {
 		}
 	}
 	return nil, fmt.Errorf("encode command: unknown type %T", c)
+}
+
+func tooManyChanges(what string, count int) error {
+	return fmt.Errorf("encode %s of %d changes: %w (limit %d)", what, count, ErrTooLarge, MaxChanges)
 }
 
 // decodeCommand is the inverse of encodeCommand.

@@ -143,9 +143,10 @@ type wireCommit struct {
 
 func toWireCommit(c CommitCmd) *wireCommit {
 	return &wireCommit{
-		Folder: wire.PutFixed(c.Folder), Origin: uint8(c.Origin), Message: wire.BytesOrNil(c.Message), Changes: encodeChanges(c.Changes),
-		Acked: uint64(c.Acked), Undoes: uint64(c.Undoes), KeepLastEdit: c.KeepLastEdit,
-		Portable: c.Portable, Author: wire.PutFixed(c.Author), Signature: c.Signature, AuthorName: c.AuthorName,
+		Folder: wire.PutFixed(c.Folder), Origin: uint8(c.Origin), Message: wire.BytesOrNil(c.Message),
+		Changes: encodeChanges(c.Changes), Acked: uint64(c.Acked), Undoes: uint64(c.Undoes),
+		KeepLastEdit: c.KeepLastEdit, Portable: c.Portable, Author: wire.PutFixed(c.Author), Signature: c.Signature,
+		AuthorName: c.AuthorName,
 	}
 }
 

@@ -106,7 +106,10 @@ func toWireResolve(c ResolveCmd) *wireResolve {
 }
 
 func fromWireResolve(w *wireResolve) (c ResolveCmd, err error) {
-	c = ResolveCmd{Conflict: w.Conflict, Keep: Keep(w.Keep), Seen: Base{Revision: id.Revision(w.Revision)}, Message: string(w.Message)}
+	c = ResolveCmd{
+		Conflict: w.Conflict, Keep: Keep(w.Keep), Seen: Base{Revision: id.Revision(w.Revision)},
+		Message: string(w.Message),
+	}
 	if c.Folder, err = wire.GetFixed[id.Folder](w.Folder); err != nil {
 		return c, err
 	}
@@ -128,7 +131,10 @@ type wireEntry struct {
 }
 
 func toWireEntry(e entry.Entry) wireEntry {
-	return wireEntry{uint8(e.Kind), e.Mode, e.ModTime.UnixNano(), e.Size, wire.PutFixed(e.Hash), wire.PutFixed(e.Manifest), wire.BytesOrNil(e.Target)}
+	return wireEntry{
+		uint8(e.Kind), e.Mode, e.ModTime.UnixNano(), e.Size, wire.PutFixed(e.Hash), wire.PutFixed(e.Manifest),
+		wire.BytesOrNil(e.Target),
+	}
 }
 
 func fromWireEntry(w wireEntry) (e entry.Entry, err error) {

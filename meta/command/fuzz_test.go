@@ -24,7 +24,9 @@ func FuzzDecodeCommand(f *testing.F) {
 		ID      []byte            `codec:"i"`
 		Options map[string]string `codec:"p"`
 	}
-	f.Add(wire.Pack([]byte{commandVersion, numberOf[FolderCmd]()}, &noOptions{Op: 1, ID: wire.PutFixed(id.Folder{1}), Options: map[string]string{}}))
+	f.Add(wire.Pack([]byte{commandVersion, numberOf[FolderCmd]()}, &noOptions{
+		Op: 1, ID: wire.PutFixed(id.Folder{1}), Options: map[string]string{},
+	}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCommand(b)
 		if err != nil {

@@ -55,7 +55,10 @@ func changesFor(all ...creation) []entry.Change {
 
 func goldenCommands() []Command {
 	h := id.Sum([]byte("x"))
-	rec := NodeRecord{ID: nodeA, Name: "a", Address: "10.0.0.1:7417", Role: RoleVoter, AdmittedBy: nodeB, Signature: []byte{1, 2, 3}, Added: time.Unix(5, 6).UTC()}
+	rec := NodeRecord{
+		ID: nodeA, Name: "a", Address: "10.0.0.1:7417", Role: RoleVoter, AdmittedBy: nodeB, Signature: []byte{1, 2, 3},
+		Added: time.Unix(5, 6).UTC(),
+	}
 	f := id.Folder{0xf0, 15: 1}
 	big := file("big")
 	big.Manifest = id.Sum([]byte("m"))
@@ -63,10 +66,19 @@ func goldenCommands() []Command {
 		Session{},
 		CommitCmd{Folder: f, Origin: OriginEdit, Message: "why", Acked: 7, Changes: append(
 			changesFor(creating("b/\xff\n", big), creating("l", link("../x"))),
-			entry.Change{ID: entry.ID{1}, Version: entry.VersionID{2}, Base: entry.VersionID{3}, Old: dir().At(entry.Location{Name: "d"}), Saved: entry.Time{Seconds: 4, Nanos: 5}})},
+			entry.Change{
+				ID: entry.ID{1}, Version: entry.VersionID{2}, Base: entry.VersionID{3},
+				Old: dir().At(entry.Location{Name: "d"}), Saved: entry.Time{Seconds: 4, Nanos: 5},
+			})},
 		RollbackCmd{Folder: f, Path: "a/b", Target: 12, TargetHash: h.Prefix(), Message: "back"},
-		ResolveCmd{Folder: f, Conflict: 3, Keep: KeepWith, Seen: Base{Revision: 8, Hash: h.Prefix()}, Entry: file("x"), Message: "merged"},
-		FolderCmd{Op: FolderCreate, ID: f, Name: "docs", Options: map[string]string{"owners": "yes", "conflicts": "copy", "merge": "none"}},
+		ResolveCmd{
+			Folder: f, Conflict: 3, Keep: KeepWith, Seen: Base{Revision: 8, Hash: h.Prefix()}, Entry: file("x"),
+			Message: "merged",
+		},
+		FolderCmd{
+			Op: FolderCreate, ID: f, Name: "docs",
+			Options: map[string]string{"owners": "yes", "conflicts": "copy", "merge": "none"},
+		},
 		NodeCmd{Op: NodeAdmit, Record: rec, Invite: h},
 		InviteCmd{Op: InviteAdd, Hash: h, Role: RoleLearner, Expires: time.Unix(9, 9).UTC()},
 		ClusterCmd{ID: id.Cluster{0xcc}, First: rec},
@@ -74,29 +86,46 @@ func goldenCommands() []Command {
 		PruneCmd{Folder: f, Drop: []RevisionRange{{1, 2}, {4, 9}}},
 		NodeCmd{Op: NodeReplace, Record: rec, Old: nodeC},
 		RecoverCmd{Recoveries: 2},
-		PruneCmd{Folder: f, Drop: []RevisionRange{{1, 2}}, Policy: "last=3", DeferSweep: true, SweepUntil: history.Position{Revision: 2, ID: entry.ID{1}}},
+		PruneCmd{
+			Folder: f, Drop: []RevisionRange{{1, 2}}, Policy: "last=3", DeferSweep: true,
+			SweepUntil: history.Position{Revision: 2, ID: entry.ID{1}},
+		},
 		KeeperCmd{Op: KeeperAdvance, Folder: f, Keeper: Keeper{
-			ID: nodeA, Writer: nodeB, Name: "s3", Offer: OfferFull, Gone: true, NoRoom: true, Leaving: true, Active: true,
-			Epoch: 3, Watermark: 9, Missing: []Span{SpanOf(1, 2), {Lost: true}},
+			ID: nodeA, Writer: nodeB, Name: "s3", Offer: OfferFull, Gone: true, NoRoom: true, Leaving: true,
+			Active: true, Epoch: 3, Watermark: 9, Missing: []Span{SpanOf(1, 2), {Lost: true}},
 		}},
 		PurgeCmd{Folder: f, Path: "a/b", Versions: []history.Position{{Revision: 2, ID: entry.ID{1}}}},
 		FolderCmd{Op: FolderDestroy, ID: f, RemovedAt: time.Unix(9, 9).UTC()},
 		RollbackCmd{Folder: f, Target: 12, TargetHash: h.Prefix(), Reopen: true},
 		CommitCmd{Folder: f, Origin: OriginTransaction, Changes: []entry.Change{}, Undoes: 12},
-		CommitCmd{Folder: f, Origin: OriginEdit, Changes: []entry.Change{}, Portable: true, Author: nodeB, Signature: []byte{1, 2}, AuthorName: "b"},
+		CommitCmd{
+			Folder: f, Origin: OriginEdit, Changes: []entry.Change{}, Portable: true, Author: nodeB,
+			Signature: []byte{1, 2}, AuthorName: "b",
+		},
 		CommitCmd{Folder: f, Origin: OriginEdit, Changes: []entry.Change{}, KeepLastEdit: true},
 		ShareCmd{
 			Op: ShareSet, ID: ShareID{5}, Folder: f, Name: "bob", Invitation: h, Guest: nodeC,
 			Set: SetWrite | SetQuota | SetExpires, Write: true, Quota: 7, Expires: time.Unix(9, 9).UTC(), Resume: true,
 		},
-		GuestCommitCmd{Share: ShareID{5}, Guest: nodeC, Save: [16]byte{6}, Changes: changesFor(creating("f", big)), Charge: 2048},
+		GuestCommitCmd{
+			Share: ShareID{5}, Guest: nodeC, Save: [16]byte{6}, Changes: changesFor(creating("f", big)), Charge: 2048,
+		},
 		MirrorCmd{
-			Folder: f, PurgedPath: "a", Purged: []history.Position{{Revision: 2, ID: entry.ID{1}}}, Refused: CommitID{3},
-			SetConflicts: true, Conflicts: []MirrorConflict{{ID: entry.ID{1}, CopyID: entry.ID{2}, Kind: ConflictKinds, Base: entry.VersionID{3}}},
+			Folder: f, PurgedPath: "a", Purged: []history.Position{
+				{Revision: 2, ID: entry.ID{1}},
+			}, Refused: CommitID{3},
+			SetConflicts: true, Conflicts: []MirrorConflict{
+				{ID: entry.ID{1}, CopyID: entry.ID{2}, Kind: ConflictKinds, Base: entry.VersionID{3}},
+			},
 			Pages: []MirrorPage{{
 				Number: 1, More: true, After: Base{4, h.Prefix()}, Cursor: Base{5, h.Prefix()}, Author: nodeB, AuthorName: "b", Time: time.Unix(9, 9).UTC(),
 				Records: []history.Record{
-					{Version: entry.Version{ID: entry.ID{1}, Version: entry.VersionID{2}, State: entry.Live, Entry: big}, CopyOf: entry.ID{3}},
+					{
+						Version: entry.Version{
+							ID: entry.ID{1}, Version: entry.VersionID{2}, State: entry.Live, Entry: big,
+						},
+						CopyOf: entry.ID{3},
+					},
 					{Version: entry.Version{ID: entry.ID{4}, Version: entry.VersionID{5}, State: entry.Deleted}},
 				},
 			}},

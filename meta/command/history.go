@@ -110,8 +110,8 @@ func fromWireTag(w *wireTag) (c TagCmd, err error) {
 type RevisionRange struct{ First, Last id.Revision }
 
 // PruneCmd prunes revisions from a folder's history, leaving only their headers. It skips the
-// head, the revisions needed by tags and open conflicts, ShareView.RevisionsBeforeGuests and ShareView.LinkedRevisions. It is
-// proposed in the folder's lane.
+// head, the revisions needed by tags and open conflicts, ShareView.RevisionsBeforeGuests and
+// ShareView.LinkedRevisions. It is proposed in the folder's lane.
 //
 // Applying it takes time proportional to the number of versions created between each pruned
 // revision and the next retained one. The proposer must bound that work.
@@ -209,7 +209,9 @@ func fromWirePurge(w *wirePurge) (c PurgeCmd, err error) {
 		return c, fmt.Errorf("%w: malformed versions", history.ErrCorrupt)
 	}
 	for b := range slices.Chunk(w.Versions, size) {
-		c.Versions = append(c.Versions, history.Position{Revision: id.Revision(binary.BigEndian.Uint64(b)), ID: entry.ID(b[8:])})
+		c.Versions = append(c.Versions, history.Position{
+			Revision: id.Revision(binary.BigEndian.Uint64(b)), ID: entry.ID(b[8:]),
+		})
 	}
 	c.Path = id.Path(w.Path)
 	c.Folder, err = wire.GetFixed[id.Folder](w.Folder)

@@ -66,11 +66,16 @@ type wireNode struct {
 }
 
 func toWireNode(r NodeRecord) wireNode {
-	return wireNode{wire.PutFixed(r.ID), r.Name, r.Address, uint8(r.Role), wire.PutFixed(r.AdmittedBy), r.Signature, wire.Nanos(r.Added)}
+	return wireNode{
+		wire.PutFixed(r.ID), r.Name, r.Address, uint8(r.Role), wire.PutFixed(r.AdmittedBy), r.Signature,
+		wire.Nanos(r.Added),
+	}
 }
 
 func fromWireNode(w wireNode) (r NodeRecord, err error) {
-	r = NodeRecord{Name: w.Name, Address: w.Address, Role: Role(w.Role), Signature: w.Signature, Added: wire.FromNanos(w.Added)}
+	r = NodeRecord{
+		Name: w.Name, Address: w.Address, Role: Role(w.Role), Signature: w.Signature, Added: wire.FromNanos(w.Added),
+	}
 	if r.ID, err = wire.GetFixed[id.Node](w.ID); err != nil {
 		return r, err
 	}

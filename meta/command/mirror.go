@@ -138,7 +138,9 @@ func toWireMirror(c MirrorCmd) *wireMirror {
 		})
 	}
 	for _, x := range c.Conflicts {
-		w.Conflicts = append(w.Conflicts, wireMirrorConflict{wire.PutFixed(x.ID), wire.PutFixed(x.CopyID), uint8(x.Kind), wire.PutFixed(entry.ID(x.Base))})
+		w.Conflicts = append(w.Conflicts, wireMirrorConflict{
+			wire.PutFixed(x.ID), wire.PutFixed(x.CopyID), uint8(x.Kind), wire.PutFixed(entry.ID(x.Base)),
+		})
 	}
 	return w
 }
@@ -166,7 +168,9 @@ func fromWireMirror(w *wireMirror) (MirrorCmd, error) {
 		if err := errors.Join(e1, e2, e3); err != nil {
 			return c, err
 		}
-		c.Conflicts = append(c.Conflicts, MirrorConflict{ID: winner, CopyID: loser, Kind: ConflictKind(x.Kind), Base: entry.VersionID(base)})
+		c.Conflicts = append(c.Conflicts, MirrorConflict{
+			ID: winner, CopyID: loser, Kind: ConflictKind(x.Kind), Base: entry.VersionID(base),
+		})
 	}
 	c.Refused, err = wire.GetFixed[CommitID](w.Refused)
 	return c, err
