@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,38 +32,16 @@ the defaults. An invalid config.toml is reported with its line number.`,
 	return cmd
 }
 
-// settingsJSON is the output of `config --json`. The name and addresses may be empty if the
-// node has not been created yet.
-type settingsJSON struct {
-	Path          string   `json:"path"`
-	Exists        bool     `json:"exists"`
-	Name          string   `json:"name"`
-	Listen        string   `json:"listen"`
-	Advertise     string   `json:"advertise"` // the first of AdvertiseAll
-	AdvertiseAll  []string `json:"advertise_all"`
-	MDNS          bool     `json:"mdns"`
-	PortMapping   bool     `json:"port_mapping"`
-	LimitUp       int64    `json:"limit_up"`
-	LimitDown     int64    `json:"limit_down"`
-	LogLevel      string   `json:"log_level"`
-	LogFormat     string   `json:"log_format"`
-	ScanIntervalS float64  `json:"scan_interval_s"`
-	ScrubDays     int      `json:"scrub_days"`
-	ScrubRate     int64    `json:"scrub_rate"`
-	Reserve       int64    `json:"free_space_reserve"` // -1 means auto
-	CacheSize     int64    `json:"cache_size"`
-	EraseDelayS   float64  `json:"erase_delay_s"`
-
-	UIListen       string       `json:"ui_listen"`
-	UIURL          string       `json:"ui_url"`
-	WebDAVListen   string       `json:"webdav_listen"`
-	WebDAVCert     string       `json:"webdav_cert"`
-	WebDAVKey      string       `json:"webdav_key"`
-	WebDAVURL      string       `json:"webdav_url"`
-	WebDAVProxy    netip.Prefix `json:"webdav_proxy"`
-	MetricsListen  string       `json:"metrics_listen"`
-	NotifyCommand  []string     `json:"notify_command"`
-	NotifyTimeoutS float64      `json:"notify_timeout_s"`
+// configReport is what `config` shows.
+type configReport struct {
+	path       string
+	exists     bool
+	nodeExists bool
+	settings   []node.Setting
+	// saved has the effective values of the settings that the node chooses unless config.toml sets them.
+	// They may be empty if the node has not been created yet.
+	saved     map[string]string
+	advertise []string
 }
 
 func runConfig(a *app) error {
@@ -78,91 +53,77 @@ func runConfig(a *app) error {
 	if err != nil {
 		return err
 	}
-	doc := settingsJSON{
-		Path: node.Paths(home).Config, Name: s.Name, Listen: s.Listen, MDNS: s.MDNS, PortMapping: s.PortMapping,
-		LimitUp: s.LimitUp, LimitDown: s.LimitDown,
-		LogLevel: s.LogLevel, LogFormat: s.LogFormat, ScanIntervalS: s.ScanInterval.Seconds(), ScrubDays: s.ScrubDays, ScrubRate: s.ScrubRate,
-		Reserve: int64(s.Reserve), CacheSize: s.CacheSize, EraseDelayS: s.EraseDelay.Seconds(),
-		UIListen: s.UIListen, UIURL: s.UIURL,
-		WebDAVListen: s.WebDAVListen, WebDAVCert: s.WebDAVCert, WebDAVKey: s.WebDAVKey, WebDAVURL: s.WebDAVURL, WebDAVProxy: s.WebDAVProxy,
-		MetricsListen: s.MetricsListen, NotifyCommand: append([]string{}, s.NotifyCommand...), NotifyTimeoutS: s.NotifyTimeout.Seconds(),
+	report := configReport{path: node.Paths(home).Config, nodeExists: true, settings: s.Values()}
+	if _, err := os.Stat(report.path); err == nil {
+		report.exists = true
 	}
-	if _, err := os.Stat(doc.Path); err == nil {
-		doc.Exists = true
-	}
-	nodeExists := true
-	if doc.Name, doc.Listen, doc.AdvertiseAll, err = node.Addresses(home); errors.Is(err, node.ErrNoNode) {
-		nodeExists = false
-		doc.Name = s.Name
-		doc.Listen = s.Listen
-		doc.AdvertiseAll = strings.FieldsFunc(s.Advertise, func(r rune) bool { return r == ',' })
+	name, listen, advertise, err := node.Addresses(home)
+	if errors.Is(err, node.ErrNoNode) {
+		report.nodeExists = false
+		name = s.Name
+		listen = s.Listen
+		advertise = strings.FieldsFunc(s.Advertise, func(r rune) bool { return r == ',' })
 	} else if err != nil {
 		return err
 	}
-	if len(doc.AdvertiseAll) > 0 {
-		doc.Advertise = doc.AdvertiseAll[0]
-	}
+	report.saved = map[string]string{"name": name, "listen": listen, "advertise": strings.Join(advertise, ",")}
+	report.advertise = advertise
 	if a.out.json {
-		return printJSON(a.out.stdout, doc)
+		return printJSON(a.out.stdout, report.object())
 	}
-	return printConfig(a, doc, s, nodeExists)
+	return printConfig(a, report)
 }
 
-func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) error {
-	d := node.DefaultSettings()
+// object returns the output of `config --json`.
+func (r configReport) object() jsonObject {
+	object := jsonObject{{"path", r.path}, {"exists", r.exists}}
+	for _, s := range r.settings {
+		saved, isSaved := r.saved[s.Key]
+		switch {
+		case s.Key == "advertise":
+			first := ""
+			if len(r.advertise) > 0 {
+				first = r.advertise[0]
+			}
+			object = append(object, jsonMember{"advertise", first}, jsonMember{"advertise_all", r.advertise})
+		case isSaved:
+			object = append(object, jsonMember{s.JSONKey, saved})
+		default:
+			object = append(object, jsonMember{s.JSONKey, s.JSON})
+		}
+	}
+	return object
+}
+
+func printConfig(a *app, report configReport) error {
 	t := newTable("KEY", "VALUE", "SOURCE")
-	add := func(key, value string, file bool) {
+	for _, s := range report.settings {
+		value, isSaved := report.saved[s.Key]
+		if !isSaved {
+			value = s.Text
+		}
 		from := "default"
 		switch {
-		case file:
+		case !s.IsDefault:
 			from = "config.toml"
 		case value == "":
 			value, from = "-", "chosen at set-up"
-		case key == "name" || key == "listen" || key == "advertise":
+		case isSaved:
 			from = "saved state"
 		}
-		t.add(key, printable(value), from)
+		t.add(s.Key, printable(value), from)
 	}
-	add("name", doc.Name, s.Name != "")
-	add("listen", doc.Listen, s.Listen != "")
-	add("advertise", strings.Join(doc.AdvertiseAll, ","), s.Advertise != "")
-	add("mdns", strconv.FormatBool(s.MDNS), s.MDNS != d.MDNS)
-	add("port_mapping", strconv.FormatBool(s.PortMapping), s.PortMapping != d.PortMapping)
-	add("limit_up", node.FormatRate(s.LimitUp), s.LimitUp != d.LimitUp)
-	add("limit_down", node.FormatRate(s.LimitDown), s.LimitDown != d.LimitDown)
-	add("log_level", s.LogLevel, s.LogLevel != d.LogLevel)
-	add("log_format", s.LogFormat, s.LogFormat != d.LogFormat)
-	add("scan_interval", s.ScanInterval.String(), s.ScanInterval != d.ScanInterval)
-	add("scrub_days", strconv.Itoa(s.ScrubDays), s.ScrubDays != d.ScrubDays)
-	add("scrub_rate", node.FormatRate(s.ScrubRate), s.ScrubRate != d.ScrubRate)
-	add("free_space_reserve", node.FormatSize(int64(s.Reserve)), s.Reserve != d.Reserve)
-	add("cache_size", node.FormatSize(s.CacheSize), s.CacheSize != d.CacheSize)
-	add("erase_delay", node.FormatDelay(s.EraseDelay), s.EraseDelay != d.EraseDelay)
-	add("ui_listen", cmp.Or(s.UIListen, "loopback"), s.UIListen != "")
-	add("ui_url", cmp.Or(s.UIURL, "none"), s.UIURL != "")
-	add("webdav_listen", cmp.Or(s.WebDAVListen, "off"), s.WebDAVListen != "")
-	add("webdav_cert", cmp.Or(s.WebDAVCert, "none"), s.WebDAVCert != "")
-	add("webdav_key", cmp.Or(s.WebDAVKey, "none"), s.WebDAVKey != "")
-	add("webdav_url", cmp.Or(s.WebDAVURL, "none"), s.WebDAVURL != "")
-	proxy := "none"
-	if s.WebDAVProxy.IsValid() {
-		proxy = s.WebDAVProxy.String()
-	}
-	add("webdav_proxy", proxy, s.WebDAVProxy.IsValid())
-	add("metrics_listen", cmp.Or(s.MetricsListen, "off"), s.MetricsListen != "")
-	add("notify_command", cmp.Or(strings.Join(s.NotifyCommand, " "), "off"), len(s.NotifyCommand) > 0)
-	add("notify_timeout", s.NotifyTimeout.String(), s.NotifyTimeout != d.NotifyTimeout)
 	if err := t.print(a.out.stdout); err != nil {
 		return err
 	}
 	format := "\nto change these settings, edit %s\n"
 	switch {
-	case !doc.Exists:
+	case !report.exists:
 		format = "\nto change these settings, create %s; `lockstep config --sample` prints a template\n"
-	case nodeExists:
+	case report.nodeExists:
 		format = "\nto change these settings, edit %s and restart the daemon\n"
 	}
-	_, err := fmt.Fprintf(a.out.stdout, format, printable(doc.Path))
+	_, err := fmt.Fprintf(a.out.stdout, format, printable(report.path))
 	return err
 }
 

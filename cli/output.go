@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -20,6 +21,33 @@ func printJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
 	return enc.Encode(v)
+}
+
+// jsonObject is a JSON object whose members keep their order.
+type jsonObject []jsonMember
+
+type jsonMember struct {
+	key   string
+	value any
+}
+
+// MarshalJSON implements json.Marshaler. Its caller removes the newlines that printJSON adds.
+func (o jsonObject) MarshalJSON() ([]byte, error) {
+	out := bytes.NewBufferString("{")
+	for i, member := range o {
+		if i > 0 {
+			out.WriteByte(',')
+		}
+		if err := printJSON(out, member.key); err != nil {
+			return nil, err
+		}
+		out.WriteByte(':')
+		if err := printJSON(out, member.value); err != nil {
+			return nil, err
+		}
+	}
+	out.WriteByte('}')
+	return out.Bytes(), nil
 }
 
 // jsonArray streams a JSON array with one element per line.

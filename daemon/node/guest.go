@@ -101,8 +101,7 @@ func (n *node) keepsBack(code reason.Code) bool {
 	return false
 }
 
-// loadSettings returns the settings of the node in h. The node of a share takes its limits from the
-// daemon that runs it, and leaves to that daemon all that serves or announces anything.
+// loadSettings returns the settings of the node in h. The node of a share has no config.toml of its own.
 func loadSettings(h home.Dir) (config.Config, error) {
 	if _, err := guest.LoadSettings(string(h)); errors.Is(err, guest.ErrNoShare) {
 		return config.Load(string(h))
@@ -111,11 +110,7 @@ func loadSettings(h home.Dir) (config.Config, error) {
 	if err != nil {
 		return parent, err
 	}
-	return config.Config{
-		LimitUp: parent.LimitUp, LimitDown: parent.LimitDown, LogLevel: parent.LogLevel, LogFormat: parent.LogFormat,
-		ScanInterval: parent.ScanInterval, ScrubDays: parent.ScrubDays, ScrubRate: parent.ScrubRate,
-		Reserve: parent.Reserve, CacheSize: parent.CacheSize, UIListen: config.UIOff,
-	}, nil
+	return parent.ForShare(), nil
 }
 
 // closedPort is a net.Listener that has no socket.

@@ -5,11 +5,13 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
-	"time"
 )
 
 // Settings is the content of config.toml, with defaults filled in.
 type Settings = config.Config
+
+// Setting is the value of one key of Settings, prepared for display.
+type Setting = config.Value
 
 // LoadSettings reads config.toml from a home directory.
 func LoadSettings(dir string) (Settings, error) { return config.Load(dir) }
@@ -17,17 +19,11 @@ func LoadSettings(dir string) (Settings, error) { return config.Load(dir) }
 // SampleSettings returns a config.toml that documents every key and sets none.
 func SampleSettings() string { return config.Sample() }
 
-// FormatRate formats bytes per second in the syntax of config.toml.
-func FormatRate(n int64) string { return config.FormatRate(n) }
-
 // ParseSize parses a number of bytes in the syntax of config.toml.
 func ParseSize(s string) (int64, error) { return config.ParseSize(s) }
 
 // FormatSize formats bytes in the syntax of config.toml.
 func FormatSize(n int64) string { return config.FormatSize(n) }
-
-// FormatDelay formats a value of erase_delay in the syntax of config.toml.
-func FormatDelay(d time.Duration) string { return config.FormatDelay(d) }
 
 // Addresses returns a node's effective name and addresses, from node.json and config.toml.
 func Addresses(dir string) (name, listen string, advertise []string, err error) {

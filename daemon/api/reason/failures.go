@@ -1,6 +1,6 @@
 package reason
 
-// The codes in this file are for an Error. Outside package render, only this file may name commands and flags.
+// The codes in this file are for an Error. Their advice may name commands and flags.
 
 // Failures that have no advice of their own.
 var (

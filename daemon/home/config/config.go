@@ -2,23 +2,24 @@
 //
 // The daemon reads the file once, at startup. Its values override those that the node saved in
 // node.json. Parsing is strict: an unknown key, an invalid value or an unreadable file is an
-// error, so a typo can never silently disable a setting. sample.toml documents every key, and
-// is installed in each new home directory.
+// error, so a typo can never silently disable a setting. A sample that documents every key is
+// installed in each new home directory.
+//
+// Each setting is declared once, in settings.go. The parser, the defaults, the sample and the
+// listing of the values all follow from that.
 package config
 
 import (
-	_ "embed"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
-	"time"
+	"strconv"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // FileName is the name of the file in a node's home directory.
@@ -30,71 +31,80 @@ const UIOff = "off"
 // maxFileSize is the size limit of config.toml in bytes.
 const maxFileSize = 1 << 20
 
-// Config holds a node's settings. If Name, Listen or Advertise is empty, the node chooses the
-// value.
-type Config struct {
-	// Name is the node's name in the cluster.
-	Name string
-	// Listen is HOST:PORT.
-	Listen string
-	// Advertise is a comma-separated list of HOST:PORT. See ParseAdvertise.
-	Advertise string
-	// MDNS enables finding members on the local network with multicast DNS.
-	MDNS bool
-	// PortMapping enables asking the router to forward a port, through UPnP or NAT-PMP.
-	PortMapping bool
-	// LimitUp and LimitDown limit the node's total bandwidth in bytes per second. Zero means
-	// unlimited.
-	LimitUp, LimitDown int64
-	// LogLevel is debug, info, warn or error. LogFormat is text or json.
-	LogLevel, LogFormat string
-	// ScanInterval is the time between periodic full scans of a folder.
-	ScanInterval time.Duration
-	// ScrubDays is the number of days between integrity checks; zero disables them. ScrubRate
-	// limits their reads in bytes per second; zero means unlimited.
-	ScrubDays int
-	ScrubRate int64
-	// Reserve is the space to leave free on each disk. CacheSize is the number of bytes of history
-	// that the node stores for folders of which it is not a keeper.
-	Reserve   vfs.Reserve
-	CacheSize int64
-	// EraseDelay is how long the node holds history back after it is purged, pruned or otherwise
-	// destroyed. Zero turns that protection off.
-	EraseDelay time.Duration
-	// UIListen is the HOST:PORT of the web UI, UIOff, or empty for a port on the loopback interface.
-	UIListen string
-	// UIURL is the web UI's address behind a reverse proxy, if any. It ends in a slash, and its
-	// origin is spelled as browsers send it.
-	UIURL string
-	// WebDAVListen is the HOST:PORT for WebDAV logins and links. Empty disables them.
-	WebDAVListen string
-	// WebDAVCert and WebDAVKey are the paths of PEM files, if any. They may be relative to the home.
-	WebDAVCert, WebDAVKey string
-	// WebDAVURL is the origin under which clients reach that listener, if set. It is spelled like UIURL.
-	WebDAVURL string
-	// WebDAVProxy has the addresses of the reverse proxy in front of that listener, or is zero.
-	WebDAVProxy netip.Prefix
-	// MetricsListen is the HOST:PORT of /metrics and /healthz. Empty disables them.
-	MetricsListen string
-	// NotifyCommand is the program and arguments to run when the node needs attention, if any.
-	// NotifyTimeout limits each run.
-	NotifyCommand []string
-	NotifyTimeout time.Duration
-}
-
 // Default returns the settings of a node without a config.toml.
 func Default() Config {
-	return Config{
-		MDNS: true, LogLevel: "info", LogFormat: "text", ScanInterval: 5 * time.Minute, ScrubDays: 30, ScrubRate: 10 << 20,
-		Reserve: vfs.AutoReserve, CacheSize: 1 << 30, EraseDelay: 7 * day, NotifyTimeout: 30 * time.Second,
+	var c Config
+	for _, s := range c.settings() {
+		if err := s.field.set(s.defaultValue); err != nil {
+			panic(fmt.Sprintf("config: the default of %s: %v", s.key, err))
+		}
 	}
+	return c
 }
 
-//go:embed sample.toml
-var sample string
+// Keys returns the keys that a config.toml may have, in the sample's order.
+func Keys() []string {
+	var keys []string
+	for _, s := range new(Config).settings() {
+		keys = append(keys, s.key)
+	}
+	return keys
+}
 
 // Sample returns a config.toml that explains every key and sets none.
-func Sample() string { return sample }
+func Sample() string {
+	var out strings.Builder
+	out.WriteString(sampleHeader)
+	for _, s := range new(Config).settings() {
+		if s.effect != "" {
+			out.WriteString(strings.ReplaceAll(s.effect, "\n", "\n# ") + "\n")
+		}
+		value := fmt.Sprint(s.defaultValue)
+		if _, isText := s.defaultValue.(string); isText {
+			value = strconv.Quote(value)
+		}
+		fmt.Fprintf(&out, "#%s = %s\n", s.key, value)
+	}
+	return out.String()
+}
+
+// ForShare returns the settings of the node of an accepted share, on a machine that has the settings c.
+// That node takes its limits from the daemon that runs it, and leaves to that daemon all that serves or
+// announces anything.
+func (c Config) ForShare() Config {
+	share := Config{UIListen: UIOff}
+	own := c.settings()
+	for i, s := range share.settings() {
+		if s.forShares {
+			s.field.copyFrom(own[i].field)
+		}
+	}
+	return share
+}
+
+// Value is the value of one setting, prepared for display.
+type Value struct {
+	Key string
+	// Text is the value for people. It is empty if the node chooses the value.
+	Text      string
+	IsDefault bool
+	// JSONKey and JSON are the name and the value for programs. Durations are in seconds.
+	JSONKey string
+	JSON    any
+}
+
+// Values returns all settings, in the sample's order.
+func (c Config) Values() []Value {
+	defaults := Default()
+	defaultSettings := defaults.settings()
+	var all []Value
+	for i, s := range c.settings() {
+		value := s.field.describe(s.key)
+		value.IsDefault = s.field.equals(defaultSettings[i].field)
+		all = append(all, value)
+	}
+	return all
+}
 
 // Path returns the path of config.toml in the given home directory.
 func Path(home string) string { return filepath.Join(home, FileName) }
@@ -131,7 +141,7 @@ func WriteSample(home string) error {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := atomicfile.Write(path, []byte(sample), 0o600); err != nil {
+	if err := atomicfile.Write(path, []byte(Sample()), 0o600); err != nil {
 		return fmt.Errorf("write sample config: %w", err)
 	}
 	return nil

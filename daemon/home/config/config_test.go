@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // The sample lists every key exactly once, commented out, with its default value.
@@ -177,4 +179,19 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%q: the error is not one line: %q", text, err)
 		}
 	})
+}
+
+// The node of a share must not serve, announce or run anything.
+func TestForShare(t *testing.T) {
+	t.Parallel()
+	machine, err := Parse([]byte("name = 'desk'\nlisten = 'a:1'\nport_mapping = true\nlimit_up = '1 MiB/s'\n" +
+		"limit_down = '2 MiB/s'\nui_listen = 'a:2'\nwebdav_listen = 'a:3'\nmetrics_listen = 'a:4'\n" +
+		"notify_command = ['alert']"))
+	want := Config{
+		LimitUp: 1 << 20, LimitDown: 2 << 20, LogLevel: "info", LogFormat: "text", ScanInterval: 5 * time.Minute,
+		ScrubDays: 30, ScrubRate: 10 << 20, Reserve: vfs.AutoReserve, CacheSize: 1 << 30, UIListen: UIOff,
+	}
+	if got := machine.ForShare(); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
 }

@@ -13,7 +13,7 @@ const (
 	maxEraseDays = 3650
 )
 
-func (c *Config) setEraseDelay(s string) error {
+func parseDelay(s string) (time.Duration, error) {
 	d, err := time.ParseDuration(s)
 	if number, inDays := strings.CutSuffix(s, "d"); inDays {
 		var days int
@@ -21,14 +21,15 @@ func (c *Config) setEraseDelay(s string) error {
 		d = time.Duration(min(max(days, -1), maxEraseDays+1)) * day
 	}
 	if err != nil || d < 0 || d > maxEraseDays*day {
-		return fmt.Errorf(`invalid duration %q: use a value such as "7d" or "36h", up to "%dd", or 0 to erase at once`, s, maxEraseDays)
+		return 0, fmt.Errorf(
+			`invalid duration %q: use a value such as "7d" or "36h", up to "%dd", or 0 to erase at once`,
+			s, maxEraseDays)
 	}
-	c.EraseDelay = d
-	return nil
+	return d, nil
 }
 
-// FormatDelay returns a value of erase_delay as it is written in config.toml.
-func FormatDelay(d time.Duration) string {
+// formatDelay returns a value of erase_delay as it is written in config.toml.
+func formatDelay(d time.Duration) string {
 	if d > 0 && d%day == 0 {
 		return fmt.Sprintf("%dd", d/day)
 	}

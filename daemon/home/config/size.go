@@ -20,20 +20,15 @@ func ParseSize(s string) (int64, error) {
 	return int64(n), nil
 }
 
-func (c *Config) setReserve(s string) error {
+func parseReserve(s string) (vfs.Reserve, error) {
 	if s == autoSize {
-		c.Reserve = vfs.AutoReserve
-		return nil
+		return vfs.AutoReserve, nil
 	}
 	n, err := ParseSize(s)
-	c.Reserve = vfs.Reserve(n)
-	return err
+	return vfs.Reserve(n), err
 }
 
-func (c *Config) setCacheSize(s string) (err error) {
-	c.CacheSize, err = ParseSize(s)
-	return err
-}
+func formatReserve(r vfs.Reserve) string { return FormatSize(int64(r)) }
 
 // FormatSize formats n bytes exactly, in the syntax of config.toml. A negative size is "auto".
 func FormatSize(n int64) string {

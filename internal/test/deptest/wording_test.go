@@ -10,11 +10,10 @@ import (
 	"testing"
 )
 
-const (
-	renderPackage = "daemon/api/render"
-	// failuresFile declares each failure with its advice.
-	failuresFile = "daemon/api/reason/failures.go"
-)
+const renderPackage = "daemon/api/render"
+
+// declarationFiles declare failures and settings together with the words that users read about them.
+var declarationFiles = []string{"daemon/api/reason/failures.go", "daemon/home/config/settings.go"}
 
 // components report failures with a code of package reason, which selects the advice.
 var components = []string{
@@ -58,7 +57,7 @@ func TestNamesCommand(t *testing.T) {
 func TestOnlyRenderNamesCommands(t *testing.T) {
 	t.Parallel()
 	for _, s := range sources(t) {
-		hasWording := s.pkg == renderPackage || s.path == failuresFile
+		hasWording := s.pkg == renderPackage || slices.Contains(declarationFiles, s.path)
 		if s.test || !within(s.pkg, "daemon") || hasWording {
 			continue
 		}
@@ -72,8 +71,8 @@ func TestOnlyRenderNamesCommands(t *testing.T) {
 				t.Fatal(err)
 			}
 			if namesCommand(text) {
-				t.Errorf("%v: %s names a command or a flag: return a reason code, and put the words in %s or %s",
-					s.fset.Position(lit.Pos()), lit.Value, renderPackage, failuresFile)
+				t.Errorf("%v: %s names a command or a flag: return a reason code, and put the words in %s or %v",
+					s.fset.Position(lit.Pos()), lit.Value, renderPackage, declarationFiles)
 			}
 		}
 	}
