@@ -12,23 +12,64 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
+// nodeSetting declares one key of `node set`.
+type nodeSetting struct {
+	key string
+	// values lists the valid values, separated by "|", or is a placeholder.
+	values string
+	// isList is true if the value is a comma-separated list, which may be empty.
+	isList bool
+	// effect explains the setting and its default in the help. It starts with a newline.
+	effect string
+	// put copies a value into the request. The daemon validates it.
+	put func(r *api.NodeSetRequest, value string)
+	get func(res api.NodeSetResult) string
+}
+
+// nodeSettings lists the settings of a machine in display order.
+var nodeSettings = []nodeSetting{
+	{
+		key: "vote", values: "always|auto|never",
+		effect: `
+With auto, the default, votes go to the machines that are online the most.
+A machine with always is chosen before those, but is still replaced while it
+is offline. A machine with never syncs without voting. This setting applies to
+the whole cluster and needs a quorum.`,
+		put: func(r *api.NodeSetRequest, value string) { r.Vote = value },
+		get: func(res api.NodeSetResult) string { return res.Vote },
+	},
+	{
+		key: "address", values: "HOST:PORT", isList: true,
+		effect: `
+Tell this machine where to reach NAME, in addition to the addresses that it
+finds by itself. If NAME is this machine, it announces the addresses to the
+others and puts them in invites. An empty value clears the list. This setting
+is stored on this machine and needs no quorum.`,
+		put: func(r *api.NodeSetRequest, value string) {
+			addrs := strings.Fields(strings.ReplaceAll(value, ",", " "))
+			r.Addresses = &addrs
+		},
+		get: func(res api.NodeSetResult) string { return strings.Join(res.Addresses, ",") },
+	},
+}
+
+func nodeSettingsHelp() string {
+	var help strings.Builder
+	for _, s := range nodeSettings {
+		fmt.Fprintf(&help, "\n\n%s=%s", s.key, s.values)
+		if s.isList {
+			fmt.Fprintf(&help, "[,%s...]", s.values)
+		}
+		help.WriteString(strings.ReplaceAll(s.effect, "\n", "\n  "))
+	}
+	return help.String()
+}
+
 func newNodeSetCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set NAME [KEY=VALUE...]",
 		Short: "Show or change a machine's vote and addresses",
-		Long: `Change the settings of machine NAME, or show them if you give none.
-
-vote=always|auto|never
-  With auto, the default, votes go to the machines that are online the most.
-  A machine with always is chosen before those, but is still replaced while it
-  is offline. A machine with never syncs without voting. This setting applies to
-  the whole cluster and needs a quorum.
-
-address=HOST:PORT[,HOST:PORT...]
-  Tell this machine where to reach NAME, in addition to the addresses that it
-  finds by itself. If NAME is this machine, it announces the addresses to the
-  others and puts them in invites. An empty value clears the list. This setting
-  is stored on this machine and needs no quorum.`,
+		Long:  "Change the settings of machine NAME, or show them if you give none." + nodeSettingsHelp(),
 		Example: `  lockstep node set nas vote=always
   lockstep node set nas address=nas.example.com:7417`,
 		Args: cobra.MinimumNArgs(1),
@@ -48,26 +89,46 @@ func nodeSetRequest(name string, settings []string) (api.NodeSetRequest, error) 
 		return r, badUsage("the machine's name is missing: use `lockstep node set NAME %s`", name)
 	}
 	for i, setting := range settings {
-		switch key, value, ok := strings.Cut(setting, "="); {
-		case hasSetting(settings[:i], key):
+		if key, _, _ := strings.Cut(setting, "="); hasSetting(settings[:i], key) {
 			return r, badUsage("%s is given more than once", key)
-		case key == "vote" && value != "":
-			r.Vote = value
-		case key == "address" && ok:
-			addrs := strings.Fields(strings.ReplaceAll(value, ",", " "))
-			r.Addresses = &addrs
-		default:
-			return r, badUsage("invalid setting %q: use vote=always|auto|never or address=HOST:PORT", setting)
+		}
+		if err := putNodeSetting(&r, setting); err != nil {
+			return r, err
 		}
 	}
 	return r, nil
 }
 
+// putNodeSetting copies one KEY=VALUE into r.
+func putNodeSetting(r *api.NodeSetRequest, setting string) error {
+	var forms []string
+	for _, s := range nodeSettings {
+		value, hasKey := strings.CutPrefix(setting, s.key+"=")
+		isComplete := value != "" || s.isList
+		if hasKey && isComplete {
+			s.put(r, value)
+			return nil
+		}
+		forms = append(forms, s.key+"="+s.values)
+	}
+	return badUsage("invalid setting %q: use %s", setting, strings.Join(forms, " or "))
+}
+
 // completeNodeSetting completes KEY=VALUE for `node set`, given the settings already typed.
 func completeNodeSetting(settings []string, toComplete string) ([]string, cobra.ShellCompDirective) {
-	words, directive := []string{"vote=always", "vote=auto", "vote=never"}, cobra.ShellCompDirectiveNoFileComp
+	var keys, pairs []string
+	for _, s := range nodeSettings {
+		keys = append(keys, s.key+"=")
+		for value := range strings.SplitSeq(s.values, "|") {
+			if isName(value) { // not a placeholder
+				pairs = append(pairs, s.key+"="+value)
+			}
+		}
+	}
+	slices.Sort(keys)
+	words, directive := pairs, cobra.ShellCompDirectiveNoFileComp
 	if !strings.Contains(toComplete, "=") {
-		words, directive = []string{"address=", "vote="}, directive|cobra.ShellCompDirectiveNoSpace
+		words, directive = keys, directive|cobra.ShellCompDirectiveNoSpace
 	}
 	return slices.DeleteFunc(words, func(w string) bool {
 		key, _, _ := strings.Cut(w, "=")
@@ -100,7 +161,9 @@ func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
-	fmt.Fprintf(a.out.stdout, "vote=%s\naddress=%s\n", res.Vote, strings.Join(res.Addresses, ","))
+	for _, s := range nodeSettings {
+		fmt.Fprintf(a.out.stdout, "%s=%s\n", s.key, s.get(res))
+	}
 	switch {
 	case res.Role == "": // the node is halted
 	case res.Vote == "always" && res.Role != "voter":
