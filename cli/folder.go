@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os/user"
@@ -82,13 +83,13 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 		} else if !f.Subscribed {
 			state, path = "-", "(not on this machine)"
 		}
-		if m := f.Settings["mode"]; m != "" && m != "both" {
+		if m := f.Settings[api.SettingMode]; m != "" && m != "both" {
 			state += " (" + m + " only)"
 		}
 		if f.Share != nil {
 			path += fmt.Sprintf("  (shared by %q, %s)", f.Share.Owner, accessLabel(f.Share.Write))
 		}
-		if only := f.Settings["only"]; only != "" && only != "*" {
+		if only := f.Settings[api.SettingOnly]; only != "" && only != "*" {
 			path += "  only=" + printable(only)
 		}
 		t.add(f.Name, state, count(f.HeadRevision), count(f.Files), size(int64(f.Bytes)), path)
@@ -410,45 +411,10 @@ func newFolderSetCommand(a *app) *cobra.Command {
 		Long: `Change a folder's settings, or show them if no KEY=VALUE is given.
 
 Settings shared by all machines:
-
-  conflicts=copy|history
-      Save the losing side of a conflict as a conflict copy (the default), or
-      only in history.
-  merge=none|text
-      With text, merge conflicting edits to a text file automatically, unless
-      they touch the same or adjacent lines. The default is none.
-  retention=all|RULES
-      Keep every revision (the default), or only those that RULES select. See
-      "lockstep folder retention --help".
-  copies=N
-      Store every retained version on at least N machines or buckets. The
-      default is 2, or 1 on a single machine. An empty value restores the
-      default.
-  xattrs=false|true
-      Sync extended attributes, such as tags. ACLs stay on their machine.
-  owners=false|true
-      Sync owners and groups by name. Only machines with privileged=true apply
-      them.
+` + folderSettingsHelp(api.ScopeCluster) + `
 
 Settings for this machine only:
-
-  mode=both|send|receive
-      With send, other machines' changes are not applied here, apart from those
-      to .lockstepignore files. With receive, local changes are neither sent nor
-      overwritten. The default is both.
-  only=PATTERNS
-      Sync only the paths that match these comma-separated .gitignore-style
-      patterns. "!" excludes, and the last match wins. Excluded files stay on
-      disk; once the command returns, deleting them does not affect other
-      machines. An empty value syncs everything.
-  history=auto|full|thin
-      With auto (the default), store the folder's whole history here if that is
-      needed for "copies". With full, always store it. With thin, leave it to
-      other machines and buckets.
-  privileged=false|true
-      Apply the owners and privileged extended attributes that the folder
-      syncs, and send changes to them. The daemon must run as root. With
-      xattrs=true, any member can then install programs with capabilities here.`,
+` + folderSettingsHelp(api.ScopeNode),
 		Example: `  lockstep folder set docs mode=receive
   lockstep folder set docs 'only=letters,/photos/2026'
   lockstep folder set docs 'only=*,!/videos'
@@ -460,6 +426,18 @@ Settings for this machine only:
 	}
 }
 
+// folderSettingsHelp explains the settings of a scope. Each line starts with a newline.
+func folderSettingsHelp(scope string) string {
+	var help strings.Builder
+	for _, s := range api.FolderSettingSpecs() {
+		if s.Scope == scope {
+			fmt.Fprintf(&help, "\n  %s=%s", s.Key, cmp.Or(s.Placeholder, s.Values))
+			help.WriteString(strings.ReplaceAll(s.Effect, "\n", "\n      "))
+		}
+	}
+	return help.String()
+}
+
 func runFolderSet(ctx context.Context, a *app, name string, pairs []string) error {
 	svc, err := a.daemon.service()
 	if err != nil {
@@ -468,7 +446,8 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 	r := api.FolderSetRequest{Name: name, Set: make(map[string]string)}
 	for _, p := range pairs {
 		k, v, ok := strings.Cut(p, "=")
-		missingValue := v == "" && k != "only"
+		spec, _ := api.FindFolderSetting(k) // The daemon reports an unknown key.
+		missingValue := v == "" && !spec.MayBeEmpty
 		if !ok || k == "" || missingValue {
 			return badUsage("folder set: invalid setting %q: use KEY=VALUE; see `lockstep folder set --help`", p)
 		}
@@ -499,10 +478,10 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 		return err
 	}
 	warnUnmatched(a.out.stderr, res.Unmatched)
-	if r.Set["xattrs"] == "true" {
+	if r.Set[api.SettingXattrs] == "true" {
 		a.out.notice("if an entry already has different extended attributes on two machines, one set may replace the other; see `lockstep conflicts --all`")
 	}
-	if p := r.Set["retention"]; p != "" && p != "all" {
+	if p := r.Set[api.SettingRetention]; p != "" && p != "all" {
 		a.out.notice(fmt.Sprintf("revisions outside this policy will be pruned on all machines after a day; preview them with `lockstep folder retention %s`, and add --apply to prune now", name))
 	}
 	return nil

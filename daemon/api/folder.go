@@ -254,10 +254,12 @@ type FolderSetRequest struct {
 	Set  map[string]string `json:"set,omitempty"`
 }
 
-// timeout allows a change of the history setting to copy the whole folder.
+// timeout allows a change of a slow setting to copy the whole folder.
 func (r FolderSetRequest) timeout(declared time.Duration) time.Duration {
-	if _, ok := r.Set["history"]; ok {
-		return storeTimeout
+	for key := range r.Set {
+		if spec, _ := FindFolderSetting(key); spec.Slow {
+			return storeTimeout
+		}
 	}
 	return declared
 }

@@ -31,7 +31,7 @@ func (s *Service) FolderAdd(ctx context.Context, r api.FolderAddRequest) (api.Fo
 	if err != nil {
 		return api.FolderAddResult{DryRun: r.DryRun}, err
 	}
-	if !oneOf("", "both", "send", "receive")(r.Mode) {
+	if r.Mode != "" && !isListedValue(api.SettingMode, r.Mode) {
 		return api.FolderAddResult{DryRun: r.DryRun}, reason.Errorf(reason.InvalidRequest, "add folder: invalid mode %q: use both, send or receive", r.Mode)
 	}
 	if res, found, err := s.completePending(ctx, r, only); found || err != nil {
@@ -124,7 +124,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 // applyMode changes the direction in set, unless mode is empty.
 func applyMode(set *local.Settings, mode string) {
 	if mode != "" {
-		applySettings(set, map[string]string{keyMode: mode})
+		applySettings(set, map[string]string{api.SettingMode: mode})
 	}
 }
 

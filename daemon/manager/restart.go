@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
@@ -108,10 +109,10 @@ func (m *Manager) sharedAttrs(f id.Folder) (s attrs.Scope, err error) {
 	v := m.opts.Machine.View()
 	defer v.Close()
 	rec, _, err := v.Folder(f)
-	if rec.Options[keyXattrs] == "true" {
+	if rec.Options[api.SettingXattrs] == "true" {
 		s |= attrs.Xattrs
 	}
-	if rec.Options[keyOwners] == "true" {
+	if rec.Options[api.SettingOwners] == "true" {
 		s |= attrs.Owners
 	}
 	return s, err

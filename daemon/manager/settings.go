@@ -24,62 +24,41 @@ import (
 // HistoryThin is the value of the history setting that selects thin history.
 const HistoryThin = "thin"
 
-const (
-	keyMode       = "mode"
-	keyHistory    = "history"
-	keyXattrs     = "xattrs"
-	keyOwners     = "owners"
-	keyPrivileged = "privileged"
-)
-
-// setting describes one key of `folder set`. Keys with get and put are local to the node. The
-// others are replicated as options of the folder record.
-type setting struct {
-	key    string
-	values string // allowed values for display, default first
-	// check reports whether a value is valid.
-	check func(value string) bool
-	// normalize, if set, replaces check. It validates a value and returns its canonical form.
-	normalize    func(value string) (string, error)
-	defaultValue string
-	get          func(s local.Settings) string
-	put          func(s *local.Settings, value string)
+// normalizers validate the settings whose values are free text, and return their canonical form.
+var normalizers = map[string]func(value string) (string, error){
+	api.SettingRetention: normalizeRetention,
+	api.SettingCopies:    normalizeCopies,
+	api.SettingOnly:      normalizeOnly,
 }
 
-// settings lists all valid keys in display order.
-var settings = []setting{
-	{key: "conflicts", values: "copy|history", check: oneOf("copy", "history"), defaultValue: "copy"},
-	{key: meta.OptionMerge, values: "none|text", check: oneOf("none", meta.MergeText), defaultValue: "none"},
-	{key: retention.Option, values: "all|RULES, such as all=30d,daily=1y", normalize: normalizeRetention, defaultValue: retention.Everything},
-	{key: meta.OptionCopies, values: "a number from 1 to 256", check: validCopies},
-	{key: keyXattrs, values: "false|true", check: oneOf("false", "true"), defaultValue: "false"},
-	{key: keyOwners, values: "false|true", check: oneOf("false", "true"), defaultValue: "false"},
-	{
-		key: keyMode, values: "both|send|receive", check: oneOf("both", "send", "receive"), defaultValue: "both",
-		get: func(s local.Settings) string { return s.Mode },
-		put: func(s *local.Settings, v string) { s.Mode = v },
-	},
-	{
-		key: keyOnly, values: "PATTERNS, such as docs,/photos/2026 or *,!/big", normalize: normalizeOnly, defaultValue: "*",
-		get: func(s local.Settings) string { return s.Only },
-		put: func(s *local.Settings, v string) { s.Only = v },
-	},
-	{
-		key: keyHistory, values: "auto|full|thin", check: oneOf("auto", "full", HistoryThin), defaultValue: "auto",
-		get: func(s local.Settings) string { return s.History },
-		put: func(s *local.Settings, v string) { s.History = v },
-	},
-	{
-		key: keyPrivileged, values: "false|true", check: oneOf("false", "true"), defaultValue: "false",
-		get: func(s local.Settings) string { return s.Privileged },
-		put: func(s *local.Settings, v string) { s.Privileged = v },
-	},
+// normalize validates a value of a setting, and returns its canonical form.
+func normalize(spec api.FolderSettingSpec, value string) (string, error) {
+	if spec.Placeholder != "" {
+		return normalizers[spec.Key](value)
+	}
+	if !isListedValue(spec.Key, value) {
+		return "", invalidValue(spec.Key, value)
+	}
+	return value, nil
 }
 
-// validCopies also accepts an empty value, which restores the default.
-func validCopies(v string) bool {
-	_, ok := meta.ParseCopies(v)
-	return ok || v == ""
+// isListedValue reports whether value is among the values of a setting that has no placeholder.
+func isListedValue(key, value string) bool {
+	spec, ok := api.FindFolderSetting(key)
+	return ok && slices.Contains(strings.Split(spec.Values, "|"), value)
+}
+
+func invalidValue(key, value string) error {
+	spec, _ := api.FindFolderSetting(key)
+	return reason.Errorf(reason.InvalidRequest, "set folder: invalid value %s=%q: use %s", key, value, spec.Values)
+}
+
+// normalizeCopies also accepts an empty value, which restores the default.
+func normalizeCopies(v string) (string, error) {
+	if _, ok := meta.ParseCopies(v); !ok && v != "" {
+		return "", invalidValue(api.SettingCopies, v)
+	}
+	return v, nil
 }
 
 // Offer returns this node's offer to keep the history of f. A node that syncs only part of f does
@@ -103,9 +82,6 @@ func KeepsFull(db *local.DB, f id.Folder) bool {
 	return err == nil && set.History != "" && set.History != HistoryThin
 }
 
-// keyOnly is the setting that selects the paths a node syncs.
-const keyOnly = "only"
-
 // normalizeOnly validates "only" patterns. Patterns that select everything become "*".
 func normalizeOnly(v string) (string, error) {
 	o, err := ignore.ParseOnly(v)
@@ -128,42 +104,24 @@ func normalizeRetention(v string) (string, error) {
 	return p.String(), nil
 }
 
-func (s setting) isLocal() bool { return s.put != nil }
-
-func (s setting) scope() string {
-	if s.isLocal() {
-		return api.ScopeNode
-	}
-	return api.ScopeCluster
-}
-
-func oneOf(values ...string) func(string) bool {
-	return func(v string) bool { return slices.Contains(values, v) }
-}
-
 // splitSettings validates settings and separates replicated from local ones.
 func splitSettings(set map[string]string) (replicated, own map[string]string, err error) {
 	replicated, own = make(map[string]string), make(map[string]string)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
-		i := slices.IndexFunc(settings, func(s setting) bool { return s.key == key })
-		if i < 0 {
+		spec, ok := api.FindFolderSetting(key)
+		if !ok {
 			var known []string
-			for _, s := range settings {
-				known = append(known, s.key)
+			for _, s := range api.FolderSettingSpecs() {
+				known = append(known, s.Key)
 			}
 			return nil, nil, reason.Errorf(reason.UnknownSetting, "set folder: unknown setting %q", key).
 				WithDetail(strings.Join(known, ", "))
 		}
-		s := settings[i]
-		value := set[key]
-		if s.normalize != nil {
-			if value, err = s.normalize(value); err != nil {
-				return nil, nil, err
-			}
-		} else if !s.check(value) {
-			return nil, nil, reason.Errorf(reason.InvalidRequest, "set folder: invalid value %s=%q: use %s", key, value, s.values)
+		value, err := normalize(spec, set[key])
+		if err != nil {
+			return nil, nil, err
 		}
-		if s.isLocal() {
+		if spec.Scope == api.ScopeNode {
 			own[key] = value
 		} else {
 			replicated[key] = value
@@ -174,12 +132,12 @@ func splitSettings(set map[string]string) (replicated, own map[string]string, er
 
 // applySettings copies validated local settings into s. Defaults are stored as empty strings.
 func applySettings(s *local.Settings, set map[string]string) {
-	for _, k := range settings {
-		if v, ok := set[k.key]; ok && k.isLocal() {
-			if v == k.defaultValue {
+	for _, spec := range api.FolderSettingSpecs() {
+		if v, ok := set[spec.Key]; ok && spec.Scope == api.ScopeNode {
+			if v == spec.Default {
 				v = ""
 			}
-			k.put(s, v)
+			*s.Field(spec.Key) = v
 		}
 	}
 }
@@ -187,18 +145,18 @@ func applySettings(s *local.Settings, set map[string]string) {
 // showSettings lists the effective settings. own is nil if the folder is not synced on this
 // node.
 func showSettings(options map[string]string, own *local.Settings) (out []api.FolderSetting) {
-	for _, s := range settings {
-		v := options[s.key]
-		if s.isLocal() {
+	for _, spec := range api.FolderSettingSpecs() {
+		v := options[spec.Key]
+		if spec.Scope == api.ScopeNode {
 			if own == nil {
 				continue
 			}
-			v = s.get(*own)
+			v = *own.Field(spec.Key)
 		}
 		if v == "" {
-			v = s.defaultValue
+			v = spec.Default
 		}
-		out = append(out, api.FolderSetting{Key: s.key, Value: v, Scope: s.scope(), Values: s.values})
+		out = append(out, api.FolderSetting{Key: spec.Key, Value: v, Scope: spec.Scope, Values: spec.Values})
 	}
 	return out
 }
@@ -228,12 +186,12 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 		return res, reason.Errorf(reason.SettingsNotLocal, "set folder: %q is not on this machine, so it has no local settings", r.Name).
 			WithFolder(r.Name)
 	}
-	if mode, ok := own[keyMode]; ok {
+	if mode, ok := own[api.SettingMode]; ok {
 		if err := checkMode(e, r.Name, mode); err != nil {
 			return res, err
 		}
 	}
-	if own[keyPrivileged] == "true" && os.Geteuid() != 0 {
+	if own[api.SettingPrivileged] == "true" && os.Geteuid() != 0 {
 		return res, reason.Errorf(reason.NeedsRoot, "set folder: privileged=true needs a daemon that runs as root")
 	}
 	if len(replicated) > 0 {
@@ -250,7 +208,7 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 			}
 			return res, fmt.Errorf("set folder: %w", err)
 		}
-		if only, ok := own[keyOnly]; ok {
+		if only, ok := own[api.SettingOnly]; ok {
 			if err := s.manager.waitReconciled(ctx, rec.ID); err != nil && only != "*" {
 				return res, reason.Errorf(reason.ExcludedNotStored, "set folder: only=%s is set, but the excluded files are not stored in history yet: %w", only, err).
 					WithFolder(r.Name)
@@ -262,7 +220,7 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 		return res, err
 	}
 	if e := s.manager.Engine(rec.ID); e != nil {
-		res.Unmatched, err = s.unmatched(ctx, rec.ID, e.Root(), own[keyOnly])
+		res.Unmatched, err = s.unmatched(ctx, rec.ID, e.Root(), own[api.SettingOnly])
 	}
 	return res, err
 }

@@ -6,7 +6,30 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/retention"
 )
+
+func TestSettingsAreComplete(t *testing.T) {
+	t.Parallel()
+	for _, spec := range api.FolderSettingSpecs() {
+		if hasField := new(local.Settings).Field(spec.Key) != nil; hasField != (spec.Scope == api.ScopeNode) {
+			t.Errorf("%s has the scope %q; it has a field in local.Settings: %t", spec.Key, spec.Scope, hasField)
+		}
+		if (normalizers[spec.Key] != nil) != (spec.Placeholder != "") {
+			t.Fatalf("%s needs both a placeholder and a normalizer, or neither", spec.Key)
+		}
+		if got, err := normalize(spec, spec.Default); err != nil || got != spec.Default {
+			t.Errorf("the default of %s becomes %q, %v", spec.Key, got, err)
+		}
+	}
+	// Package meta cannot import the declarations, so it spells the keys that it interprets.
+	for _, key := range []string{meta.OptionMerge, meta.OptionCopies, retention.Option} {
+		if spec, _ := api.FindFolderSetting(key); spec.Scope != api.ScopeCluster {
+			t.Errorf("the option %q is not a setting", key)
+		}
+	}
+}
 
 func TestSplitSettings(t *testing.T) {
 	t.Parallel()

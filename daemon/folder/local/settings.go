@@ -23,6 +23,21 @@ type Settings struct {
 	OnDisk id.Revision `json:"on_disk,omitempty"`
 }
 
+// Field returns the field that holds the user's setting with the given key, or nil if there is none.
+func (s *Settings) Field(key string) *string {
+	switch key {
+	case "mode":
+		return &s.Mode
+	case "only":
+		return &s.Only
+	case "history":
+		return &s.History
+	case "privileged":
+		return &s.Privileged
+	}
+	return nil
+}
+
 // Settings returns a folder's settings.
 func (d *DB) Settings(f id.Folder) (s Settings, err error) {
 	v, ok, err := d.kv.Get(folderKey(keySettings, f))

@@ -53,6 +53,19 @@ func TestAccessToOperations(t *testing.T) {
 	}
 }
 
+func TestSettingsOfAGuest(t *testing.T) {
+	t.Parallel()
+	var keys []string
+	for _, spec := range api.FolderSettingSpecs() {
+		if isGuestSetting(spec.Key) {
+			keys = append(keys, spec.Key)
+		}
+	}
+	if !slices.Equal(keys, []string{"mode", "only"}) { // The refusal in folderSet names them.
+		t.Errorf("a guest has the settings %q", keys)
+	}
+}
+
 // routingFields returns the names of the fields that can send a request to a share, or "-".
 func routingFields(op *api.Operation) string {
 	call := api.NewCall(op)

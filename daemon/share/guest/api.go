@@ -16,9 +16,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// ownSettings lists the folder settings that a guest has.
-var ownSettings = []string{"mode", "only"}
-
 // clusterEvents lists the kinds of events that would describe the private cluster.
 var clusterEvents = []string{"leader", "quorum", "node_joined", "node_online", "node_offline", "node_removed"}
 
@@ -164,7 +161,7 @@ func (s service) folders(ctx context.Context, r api.FoldersRequest) ([]api.Folde
 	}
 	st, err := api.OpStatus.Call(ctx, s.member, api.StatusRequest{})
 	for i, f := range all {
-		maps.DeleteFunc(f.Settings, func(key, _ string) bool { return !slices.Contains(ownSettings, key) })
+		maps.DeleteFunc(f.Settings, func(key, _ string) bool { return !isGuestSetting(key) })
 		if len(st.Folders) > 0 {
 			all[i].State = st.Folders[0].State
 		}
@@ -174,13 +171,18 @@ func (s service) folders(ctx context.Context, r api.FoldersRequest) ([]api.Folde
 
 func (s service) folderSet(ctx context.Context, r api.FolderSetRequest) (api.FolderSettings, error) {
 	for _, key := range slices.Sorted(maps.Keys(r.Set)) {
-		if !slices.Contains(ownSettings, key) {
+		if !isGuestSetting(key) {
 			return api.FolderSettings{}, s.onlyOwner("change settings other than mode and only")
 		}
 	}
 	res, err := api.OpFolderSet.Call(ctx, s.member, r)
-	res.Settings = slices.DeleteFunc(res.Settings, func(x api.FolderSetting) bool { return !slices.Contains(ownSettings, x.Key) })
+	res.Settings = slices.DeleteFunc(res.Settings, func(x api.FolderSetting) bool { return !isGuestSetting(x.Key) })
 	return res, err
+}
+
+func isGuestSetting(key string) bool {
+	spec, _ := api.FindFolderSetting(key)
+	return spec.ForGuests
 }
 
 func (s service) folderMove(ctx context.Context, r api.FolderMoveRequest) (api.FolderMoveResult, error) {

@@ -13,7 +13,9 @@ import (
 const renderPackage = "daemon/api/render"
 
 // declarationFiles declare failures and settings together with the words that users read about them.
-var declarationFiles = []string{"daemon/api/reason/failures.go", "daemon/home/config/settings.go"}
+var declarationFiles = []string{
+	"daemon/api/reason/failures.go", "daemon/api/settings.go", "daemon/home/config/settings.go",
+}
 
 // components report failures with a code of package reason, which selects the advice.
 var components = []string{
