@@ -2,6 +2,13 @@ package api
 
 import "time"
 
+// OpActivity supplies the charts of the web UI.
+var OpActivity = unary[ActivityRequest, Activity](Operation{
+	Name: "activity", Timeout: quickTimeout,
+	Summary: "Count a folder's revisions by time",
+	Web:     true, Route: ByFolder, Guest: GuestAllowed,
+})
+
 // The default and maximum number of buckets in an Activity.
 const (
 	DefaultActivityBuckets = 60

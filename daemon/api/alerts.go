@@ -2,6 +2,13 @@ package api
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
+// OpDismiss affects only this machine.
+var OpDismiss = unary[DismissRequest, DismissResult](Operation{
+	Name: "alerts/dismiss", Timeout: quickTimeout,
+	Summary: "Dismiss alerts on this machine",
+	Web:     true, Guest: GuestAllowed,
+})
+
 // Alert reports that a machine destroyed history, weakened its protection, or rewrote most of a
 // folder. Each machine keeps its own alerts until they are dismissed there, or for a week.
 type Alert struct {

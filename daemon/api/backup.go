@@ -2,6 +2,12 @@ package api
 
 import "time"
 
+// OpBackup streams the archive to the client.
+var OpBackup = backup(Operation{
+	Name:    "backup",
+	Summary: "Write a consistent backup while the node keeps running",
+})
+
 // BackupRequest asks for a backup of the node as a single stream.
 type BackupRequest struct{}
 

@@ -2,6 +2,13 @@ package api
 
 import "time"
 
+// OpCheckpoints returns the oldest checkpoint first.
+var OpCheckpoints = unary[CheckpointsRequest, []Checkpoint](Operation{
+	Name: "checkpoints", Timeout: scanTimeout,
+	Summary: "List the checkpoints in which this node holds back erased history",
+	Web:     true, Guest: GuestAllowed,
+})
+
 // CheckpointsRequest lists this node's checkpoints.
 type CheckpointsRequest struct {
 	// Name, if set, selects one checkpoint. The request then fails if that does not exist.

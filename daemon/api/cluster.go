@@ -6,6 +6,40 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
+// Operations that manage cluster membership.
+var (
+	OpNodes = unary[NodesRequest, []ClusterMember](Operation{
+		Name: "nodes", Timeout: quickTimeout,
+		Summary: "List the members of the cluster",
+	})
+	OpInvite = unary[InviteRequest, Invite](Operation{
+		Name: "invite", Timeout: quickTimeout,
+		Summary: "Create a single-use token for joining the cluster",
+		Web:     true,
+	})
+	// OpNodeRemove first transfers the node's vote.
+	OpNodeRemove = unary[NodeRemoveRequest, NodeRemoveResult](Operation{
+		Name: "node/rm", Timeout: storeTimeout,
+		Summary: "Remove a node from the cluster",
+		Web:     true,
+	})
+	// OpNodeSet waits a few seconds for votes to move.
+	OpNodeSet = unary[NodeSetRequest, NodeSetResult](Operation{
+		Name: "node/set", Timeout: 2 * quickTimeout,
+		Summary: "Change a node's settings",
+		Web:     true,
+	})
+	OpNodeLead = unary[NodeLeadRequest, NodeLeadResult](Operation{
+		Name: "node/lead", Timeout: quickTimeout,
+		Summary: "Transfer this node's leadership",
+	})
+	// OpRecover returns before the node restarts to recover.
+	OpRecover = unary[RecoverRequest, RecoverResult](Operation{
+		Name: "recover", Timeout: quickTimeout,
+		Summary: "Make this node the only member of its cluster",
+	})
+)
+
 // NodesRequest asks for the members of the cluster.
 type NodesRequest struct{}
 

@@ -5,6 +5,28 @@ import (
 	"time"
 )
 
+// Operations on conflicts.
+var (
+	// OpConflicts emits the newest records of each folder first.
+	OpConflicts = list[ConflictsRequest, Conflict](Operation{
+		Name:    "conflicts",
+		Summary: "List conflicts",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	OpConflictShow = unary[ConflictRequest, ConflictDetail](Operation{
+		Name: "conflicts/show", Timeout: quickTimeout,
+		Summary: "Get a conflict and its versions",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	// OpConflictResolve validates the request and then, if With is set, reads exactly With.Size bytes.
+	// The web API does not accept such uploads.
+	OpConflictResolve = upload[ResolveRequest, ResolveResult](Operation{
+		Name:    "conflicts/resolve",
+		Summary: "Resolve a conflict; keep is current, other or both",
+		Web:     true, Route: ByFolder, Guest: GuestEdits,
+	})
+)
+
 // ConflictRequest identifies a conflict.
 type ConflictRequest struct {
 	Folder string `json:"folder"`

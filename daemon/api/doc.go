@@ -4,8 +4,9 @@
 //
 // # Operations
 //
-// Each operation is declared once, in operations.go. The client's call, the route on the control
-// socket, the web API's endpoint and its use on a shared folder all follow from that declaration:
+// Each operation is declared once, beside its request and result types. The client's call, the route
+// on the control socket, the web API's endpoint and its use on a shared folder all follow from that
+// declaration:
 //
 //	api.OpPurge.Handle(handlers, purger.Purge)       // in daemon/node
 //	res, err := api.OpPurge.Call(ctx, service, req)  // in a client

@@ -1,5 +1,12 @@
 package api
 
+// OpDoctor can take several seconds.
+var OpDoctor = unary[DoctorRequest, DoctorReport](Operation{
+	Name: "doctor", Timeout: quickTimeout,
+	Summary: "Check this machine and its connections",
+	Web:     true, Guest: GuestAllowed,
+})
+
 // DoctorRequest asks for a check of this machine and its connections to other nodes.
 type DoctorRequest struct{}
 

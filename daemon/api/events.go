@@ -6,6 +6,13 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
+// OpEvents runs until the caller cancels it.
+var OpEvents = list[EventsRequest, Event](Operation{
+	Name: "events", Live: true,
+	Summary: "Follow the node's events",
+	Guest:   GuestAdapted,
+})
+
 // EventsRequest asks for the node's events.
 type EventsRequest struct {
 	// Since and Epoch identify the last event that the client has seen. If Since is nil, only

@@ -6,6 +6,62 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
+// Operations that manage folders.
+var (
+	OpFolders = unary[FoldersRequest, []Folder](Operation{
+		Name: "folders", Timeout: quickTimeout,
+		Summary: "List the cluster's folders",
+		Web:     true, Guest: GuestAdapted,
+	})
+	// OpFolderAdd needs an existing directory. Only the web API creates it.
+	OpFolderAdd = unary[FolderAddRequest, FolderAddResult](Operation{
+		Name: "folder/add", Timeout: storeTimeout,
+		Summary: "Start syncing a directory, creating it if its parent exists",
+		Web:     true,
+	})
+	OpFolderRemove = unary[FolderRemoveRequest, FolderRemoveResult](Operation{
+		Name: "folder/rm", Timeout: scanTimeout,
+		Summary: "Stop syncing a folder",
+		Web:     true, Route: ByName, Guest: GuestAdapted,
+	})
+	OpFolderForget = unary[FolderForgetRequest, FolderForgetResult](Operation{
+		Name: "folder/forget", Timeout: scanTimeout,
+		Summary: "Stop tracking a path without deleting it on any node",
+		Route:   ByFolder, OwnerOnly: "forget its paths",
+	})
+	// OpFolderSet returns all settings. The changes within each scope are atomic.
+	OpFolderSet = unary[FolderSetRequest, FolderSettings](Operation{
+		Name: "folder/set", Timeout: scanTimeout,
+		Summary: "Read or change a folder's settings",
+		Web:     true, Route: ByName, Guest: GuestAdapted,
+	})
+	OpFolderPause = unary[FolderPauseRequest, FolderPauseResult](Operation{
+		Name: "folder/pause", Timeout: quickTimeout,
+		Summary: "Pause or resume a folder on this node",
+		Web:     true, Route: ByName, Guest: GuestAllowed,
+	})
+	OpFolderMove = unary[FolderMoveRequest, FolderMoveResult](Operation{
+		Name: "folder/move", Timeout: scanTimeout,
+		Summary: "Record that a folder's directory has moved",
+		Web:     true, Route: ByName, Guest: GuestAdapted,
+	})
+	OpFolderAllow = unary[FolderAllowRequest, FolderAllowResult](Operation{
+		Name: "folder/allow", Timeout: scanTimeout,
+		Summary: "Approve a held mass deletion, or send the state of a folder that was restored from a backup",
+		Web:     true, Route: ByName, Guest: GuestAllowed,
+	})
+	OpFolderRevert = unary[FolderRevertRequest, FolderRevertResult](Operation{
+		Name: "folder/revert", Timeout: scanTimeout,
+		Summary: "Undo held deletions and local-only changes, or let a folder that was restored from a backup catch up",
+		Web:     true, Route: ByName, Guest: GuestAllowed,
+	})
+	OpIgnored = list[IgnoredRequest, Ignored](Operation{
+		Name:    "ignored",
+		Summary: "List the ignored paths on this node, folder by folder",
+		Route:   ByFolder, Guest: GuestAllowed,
+	})
+)
+
 // FolderAddRequest starts syncing a directory.
 type FolderAddRequest struct {
 	Path RawPath `json:"path"` // absolute

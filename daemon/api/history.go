@@ -2,6 +2,57 @@ package api
 
 import "time"
 
+// Operations that read, tag and restore revisions.
+var (
+	OpLog = stream[LogRequest, LogEntry, Freshness](Operation{
+		Name:    "log",
+		Summary: "List a folder's commits or a path's versions, newest first",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	OpCat = download[CatRequest](Operation{
+		Name:    "cat",
+		Summary: "Read the content of one version",
+		Route:   ByFolder, Guest: GuestAllowed,
+	})
+	// OpShow emits the commit, then its changes in path order.
+	OpShow = list[ShowRequest, ShowItem](Operation{
+		Name:    "show",
+		Summary: "Get a commit and its changes",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	// OpDiff emits a DiffInfo and then each changed path. The paths are sorted if both sides have the
+	// same root.
+	OpDiff = list[DiffRequest, DiffItem](Operation{
+		Name:    "diff",
+		Summary: "List the paths that differ between two versions",
+		Route:   ByFolder, Guest: GuestAllowed,
+	})
+	// OpTree emits a TreeInfo and then the tree's entries.
+	OpTree = list[TreeRequest, TreeItem](Operation{
+		Name:    "tree",
+		Summary: "List a path and its descendants at a revision",
+		Route:   ByFolder, Guest: GuestAllowed,
+		HoldAfter: func(item any) bool { return item.(*TreeItem).End },
+	})
+	// OpRollback emits the changes in path order, if it is a dry run.
+	OpRollback = stream[RollbackRequest, RollbackChange, RollbackResult](Operation{
+		Name: "rollback", Timeout: storeTimeout,
+		Summary: "Restore an earlier state as a new revision, or preview that",
+		Web:     true, Route: ByFolder, Guest: GuestEdits,
+		IsPreview: func(request any) bool { return request.(*RollbackRequest).DryRun },
+	})
+	OpTag = unary[TagRequest, Tag](Operation{
+		Name: "tag", Timeout: scanTimeout,
+		Summary: "Create or remove a tag",
+		Route:   ByFolder, OwnerOnly: "tag its revisions",
+	})
+	OpTags = unary[TagsRequest, []Tag](Operation{
+		Name: "tags", Timeout: quickTimeout,
+		Summary: "List tags",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+)
+
 // ShowRequest asks for one commit and what it changed.
 type ShowRequest struct {
 	Target Target `json:"target"` // limits the changes to a folder or a path in it

@@ -1,5 +1,27 @@
 package api
 
+// Operations on ignore rules.
+var (
+	OpForgetIgnored = unary[ForgetIgnoredRequest, ForgetIgnoredResult](Operation{
+		Name: "folder/forget-ignored", Timeout: scanTimeout,
+		Summary: "Stop tracking the paths that ignore rules match, without deleting them on any node",
+		Web:     true, Route: ByFolder, OwnerOnly: "forget its paths",
+	})
+	// OpIgnoreRules fails if the file is not a regular file with UTF-8 text.
+	OpIgnoreRules = unary[IgnoreRulesRequest, IgnoreRules](Operation{
+		Name: "ignore/get", Timeout: quickTimeout,
+		Summary: "Read the ignore file in a folder's root",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	// OpSetIgnoreRules replaces the file atomically, and it then syncs like any other edit. It fails
+	// with CodeUsage if the rules are invalid, and with CodeFailed if the file has changed.
+	OpSetIgnoreRules = unary[SetIgnoreRulesRequest, IgnoreRules](Operation{
+		Name: "ignore/set", Timeout: quickTimeout,
+		Summary: "Replace a folder's ignore file, unless it has changed since it was read",
+		Web:     true, Route: ByFolder, OwnerOnly: "change its ignore rules",
+	})
+)
+
 // IgnoreRulesRequest asks for the ignore file in the root of a folder on this node.
 type IgnoreRulesRequest struct {
 	Folder string `json:"folder"`

@@ -2,6 +2,21 @@ package api
 
 import "time"
 
+// Operations on the invites that are still open.
+var (
+	OpInvites = unary[InvitesRequest, []OpenInvite](Operation{
+		Name: "invite/ls", Timeout: quickTimeout,
+		Summary: "List the invites that can still be used",
+		Web:     true,
+	})
+	// OpInviteRevoke returns the invites that were usable until then.
+	OpInviteRevoke = unary[InviteRevokeRequest, []OpenInvite](Operation{
+		Name: "invite/revoke", Timeout: storeTimeout,
+		Summary: "Make one or all invites unusable",
+		Web:     true,
+	})
+)
+
 // InvitesRequest asks for the invites that can still be used, oldest first.
 type InvitesRequest struct{}
 

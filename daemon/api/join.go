@@ -1,5 +1,11 @@
 package api
 
+// OpJoin returns before any restart that joining requires.
+var OpJoin = unary[JoinRequest, JoinResult](Operation{
+	Name: "join", Timeout: joinTimeout,
+	Summary: "Apply a join token to this node",
+})
+
 // JoinRequest applies a token to an existing node. A member of the token's cluster reconnects to
 // it. A node that was removed from it, or that is alone in another cluster, joins as a new member
 // and keeps its folders.

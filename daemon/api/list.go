@@ -2,6 +2,22 @@ package api
 
 import "time"
 
+// Operations that list directories and recover their deleted entries.
+var (
+	OpList = unary[ListRequest, ListPage](Operation{
+		Name: "list", Timeout: quickTimeout,
+		Summary: "List a directory's existing or deleted entries at a revision",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	// OpUndelete changes no existing paths. In a dry run it emits the paths that it would create.
+	OpUndelete = stream[UndeleteRequest, RollbackChange, UndeleteResult](Operation{
+		Name:    "undelete",
+		Summary: "Recover deleted paths, or preview that",
+		Web:     true, Route: ByFolder, Guest: GuestEdits,
+		IsPreview: func(request any) bool { return request.(*UndeleteRequest).DryRun },
+	})
+)
+
 // MaxListLimit is the default and maximum number of entries in a ListPage.
 const MaxListLimit = 1000
 

@@ -56,6 +56,19 @@ type Operation struct {
 	Request, Item, Result reflect.Type
 }
 
+// Timeouts of operations.
+const (
+	quickTimeout = 30 * time.Second
+	// waitGrace gives a wait that has timed out time to report why.
+	waitGrace = 10 * time.Second
+	// joinTimeout allows for asking every member that a token lists.
+	joinTimeout = 3 * time.Minute
+	// scanTimeout limits operations that may scan a whole folder.
+	scanTimeout = 10 * time.Minute
+	// storeTimeout limits operations that may copy or rewrite a whole folder.
+	storeTimeout = 24 * time.Hour
+)
+
 // timeoutAdjuster is a request whose content affects how long it may take.
 type timeoutAdjuster interface {
 	timeout(declared time.Duration) time.Duration

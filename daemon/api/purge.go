@@ -6,6 +6,40 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
+// Operations that destroy history, and restore folders that are not destroyed yet.
+var (
+	// OpPurge returns once the purge is committed. Nodes and buckets then erase the data in the
+	// background.
+	OpPurge = unary[PurgeRequest, PurgeResult](Operation{
+		Name: "purge", Timeout: scanTimeout,
+		Summary: "Erase a path's content from all history, or preview that",
+		Web:     true, Route: ByFolder, OwnerOnly: "purge its history",
+	})
+	// OpPurges returns the oldest purge first.
+	OpPurges = unary[PurgesRequest, []Purge](Operation{
+		Name: "purges", Timeout: quickTimeout,
+		Summary: "List past purges",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	// OpRemovedFolders returns the oldest removal first.
+	OpRemovedFolders = unary[FoldersRequest, []RemovedFolder](Operation{
+		Name: "folders/removed", Timeout: quickTimeout,
+		Summary: "List the removed folders that can be restored",
+		Web:     true, Guest: GuestAllowed,
+	})
+	// OpFolderRestore does not start syncing any directory.
+	OpFolderRestore = unary[RemovedFolderRequest, RemovedFolder](Operation{
+		Name: "folder/restore", Timeout: quickTimeout,
+		Summary: "Undo the removal of a folder from the cluster",
+		Web:     true,
+	})
+	OpFolderDestroy = unary[RemovedFolderRequest, RemovedFolder](Operation{
+		Name: "folder/destroy", Timeout: quickTimeout,
+		Summary: "Erase the history of a removed folder",
+		Web:     true,
+	})
+)
+
 // PurgeRequest purges a file or directory.
 type PurgeRequest struct {
 	Target Target `json:"target"`

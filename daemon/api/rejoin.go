@@ -1,5 +1,12 @@
 package api
 
+// OpRejoin returns before the node restarts to rejoin.
+var OpRejoin = unary[RejoinRequest, RejoinResult](Operation{
+	Name: "rejoin", Timeout: joinTimeout,
+	Summary: "Bring this machine back into its cluster",
+	Web:     true,
+})
+
 // RejoinRequest brings back a machine that has stopped syncing with its cluster and waits for the
 // user's decision. The machine keeps its files and edits, and gets a new key.
 type RejoinRequest struct {

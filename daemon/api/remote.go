@@ -6,6 +6,21 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
+// Operations on the buckets that Status.Remotes lists. Their messages hold secrets, so the web API
+// must not offer them.
+var (
+	// OpRemoteAdd replaces the credentials if the node already has this remote.
+	OpRemoteAdd = unary[RemoteAddRequest, RemoteAddResult](Operation{
+		Name: "remote/add", Timeout: scanTimeout,
+		Summary: "Check access to a bucket and make this node its writer",
+	})
+	// OpRemoteRemove leaves the bucket's objects in place.
+	OpRemoteRemove = unary[RemoteRemoveRequest, RemoteRemoveResult](Operation{
+		Name: "remote/rm", Timeout: scanTimeout,
+		Summary: "Stop using a bucket that this node writes",
+	})
+)
+
 // RemoteAddRequest describes a bucket.
 type RemoteAddRequest struct {
 	Name     string `json:"name"`

@@ -1,5 +1,29 @@
 package api
 
+// Operations that choose the part of a folder that this machine syncs.
+var (
+	OpFolderFree = unary[FolderFreeRequest, FolderFreeResult](Operation{
+		Name: "folder/free", Timeout: storeTimeout,
+		Summary: "Take a path and its history off this machine, once another machine holds them",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	OpFolderKeep = unary[FolderKeepRequest, FolderKeepResult](Operation{
+		Name: "folder/keep", Timeout: scanTimeout,
+		Summary: "Sync a path on this machine again",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	OpSelection = unary[SelectionRequest, Selection](Operation{
+		Name: "folder/selection", Timeout: scanTimeout,
+		Summary: "Measure a directory's subdirectories, and how much of each this machine syncs",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	OpExcluded = unary[ExcludedRequest, ExcludedResult](Operation{
+		Name: "folder/excluded", Timeout: quickTimeout,
+		Summary: "Say which of some paths this machine does not sync",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+)
+
 // FolderFreeRequest takes a path off this machine.
 type FolderFreeRequest struct {
 	Target Target `json:"target"`

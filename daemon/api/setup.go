@@ -2,6 +2,22 @@ package api
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
+// Operations that take a machine out of its cluster, and set it up anew.
+var (
+	// OpLeave returns before the daemon archives the node and waits for OpSetUp.
+	OpLeave = unary[LeaveRequest, LeaveResult](Operation{
+		Name: "leave", Timeout: storeTimeout,
+		Summary: "Take this machine out of its cluster",
+		Web:     true,
+	})
+	// OpSetUp returns before the new node starts. Until then, other operations fail; see IsNotSetUp.
+	OpSetUp = unary[SetUpRequest, SetUpResult](Operation{
+		Name: "setup", Timeout: joinTimeout,
+		Summary: "Begin or join a cluster on a machine that is not set up",
+		Web:     true,
+	})
+)
+
 // SetUpRequest gives a daemon that waits to be set up its cluster.
 type SetUpRequest struct {
 	// Token is an invite. Without one, the machine begins a new cluster.

@@ -6,6 +6,28 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
+// Operations that report the state of the node.
+var (
+	OpStatus = unary[StatusRequest, Status](Operation{
+		Name: "status", Timeout: quickTimeout,
+		Summary: "Get the state of the node; with after, wait for it to change",
+		Web:     true, Guest: GuestAdapted,
+	})
+	// OpWait blocks until the folders are in sync. After the request's Timeout it fails with
+	// CodeTimeout. If user action is needed, it fails immediately with CodeFailed. Error.Paths lists
+	// the paths concerned.
+	OpWait = unary[WaitRequest, WaitResult](Operation{
+		Name: "wait", Timeout: waitGrace,
+		Summary: "Wait until folders are in sync",
+		Route:   ByFolder, Guest: GuestAdapted,
+	})
+	OpTrace = unary[TraceRequest, []Step](Operation{
+		Name: "debug/trace", Timeout: quickTimeout,
+		Summary: "List the steps of a path's most recent sync, oldest first",
+		Route:   ByFolder, Guest: GuestAllowed,
+	})
+)
+
 // StatusRequest asks for the node's state.
 type StatusRequest struct {
 	Linearizable bool `json:"linearizable,omitempty"`

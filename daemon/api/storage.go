@@ -2,6 +2,28 @@ package api
 
 import "time"
 
+// Operations that maintain the node's stored data.
+var (
+	// OpSpace can be slow if the history is long.
+	OpSpace = unary[SpaceRequest, Space](Operation{
+		Name: "space", Timeout: scanTimeout,
+		Summary: "Report disk usage",
+		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	// OpRetention emits a decision for each revision, newest first, if the request has List.
+	OpRetention = stream[RetentionRequest, RevisionDecision, RetentionResult](Operation{
+		Name:    "retention",
+		Summary: "Preview or apply a retention policy",
+		Route:   ByFolder, OwnerOnly: "prune its history",
+	})
+	// OpGC keeps its progress if it is canceled.
+	OpGC = unary[GCRequest, GCResult](Operation{
+		Name:    "gc",
+		Summary: "Free the data that no retained version needs",
+		Guest:   GuestAllowed,
+	})
+)
+
 // SpaceRequest asks for the disk usage of folders.
 type SpaceRequest struct {
 	// Folder is a folder name, or empty for all folders on this node.

@@ -2,6 +2,22 @@ package api
 
 import "time"
 
+// Operations on transactions.
+var (
+	// OpBeginTransaction needs a quorum. The result only names the path.
+	OpBeginTransaction = unary[TransactionRequest, TransactionResult](Operation{
+		Name: "transaction/begin", Timeout: quickTimeout,
+		Summary: "Bring a path up to date and suspend its syncing",
+		Route:   ByFolder, OwnerOnly: "run transactions in it",
+	})
+	// OpEndTransaction returns a transaction's outcome. An error means that the outcome is unknown.
+	OpEndTransaction = unary[TransactionRequest, TransactionResult](Operation{
+		Name: "transaction/end", Timeout: storeTimeout,
+		Summary: "Commit or discard a transaction",
+		Route:   ByFolder, OwnerOnly: "run transactions in it",
+	})
+)
+
 // TransactionLockPattern matches the names of the lock files that identify transactions.
 const TransactionLockPattern = "transaction-*.lock"
 

@@ -1,5 +1,11 @@
 package api
 
+// OpUILogin is answered by the daemon's process, whether or not its node runs.
+var OpUILogin = unary[UILoginRequest, UILogin](Operation{
+	Name: "ui", Timeout: quickTimeout,
+	Summary: "Get the web UI's address and token",
+})
+
 // UILoginRequest asks for access to the web UI.
 type UILoginRequest struct {
 	// ResetToken replaces the token first, which signs out every browser.

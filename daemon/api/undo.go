@@ -1,5 +1,13 @@
 package api
 
+// OpUndo emits the paths that it leaves alone, and then those that it changes.
+var OpUndo = stream[UndoRequest, RollbackChange, UndoResult](Operation{
+	Name: "undo", Timeout: storeTimeout,
+	Summary: "Take back one change and keep the later ones, or preview that",
+	Web:     true, Route: ByFolder, Guest: GuestEdits,
+	IsPreview: func(request any) bool { return request.(*UndoRequest).DryRun },
+})
+
 // UndoRequest takes back one change as a new revision, and keeps all later changes.
 type UndoRequest struct {
 	Target Target `json:"target"`

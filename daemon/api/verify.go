@@ -2,6 +2,13 @@ package api
 
 import "time"
 
+// OpVerify emits progress and problems.
+var OpVerify = stream[VerifyRequest, VerifyItem, VerifyResult](Operation{
+	Name:    "verify",
+	Summary: "Check the integrity of this node's data",
+	Route:   ByFolder, Guest: GuestAllowed,
+})
+
 // VerifyRequest checks the integrity of this node's data.
 type VerifyRequest struct {
 	// Folder limits the check to one folder's files, history and content. If it is empty, all

@@ -6,6 +6,13 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
+// OpWhy explains one path.
+var OpWhy = unary[WhyRequest, WhyResult](Operation{
+	Name: "why", Timeout: quickTimeout,
+	Summary: "Explain the sync state of a path",
+	Route:   ByFolder, Guest: GuestAllowed,
+})
+
 // WhyRequest asks why a path is or is not in sync.
 type WhyRequest struct {
 	Target Target `json:"target"`
