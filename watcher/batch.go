@@ -213,58 +213,62 @@ func (b *builder) handleMarkerError(batch []settle.Settled, err error) error {
 }
 
 // add adds a settled path, unless there is nothing to report any more.
-func (b *builder) add(s settle.Settled) error {
-	if s.Blocked != "" {
-		b.put(s, vfs.Stat{}, s.Path)
+func (b *builder) add(settled settle.Settled) error {
+	if settled.Blocked != "" {
+		b.put(settled, vfs.Stat{}, settled.Path)
 		return nil
 	}
-	if top, ok := b.deletedAncestor(s); ok {
-		b.put(s, vfs.Stat{}, top)
+	if top, ok := b.deletedAncestor(settled); ok {
+		b.put(settled, vfs.Stat{}, top)
 		return nil
 	}
-	st := s.Stat
-	if b.needsNewStat(s) {
+	st := settled.Stat
+	if b.needsNewStat(settled) {
 		lstat := b.cache.Lstat
 		if st.Kind == vfs.Absent {
-			lstat = b.f.Lstat
+			lstat = b.f.Lstat // The cache may be stale, so it must not confirm a deletion.
 		}
-		again, err := lstat(s.Path)
+		fresh, err := lstat(settled.Path)
 		if errors.Is(err, vfs.ErrEscape) { // An ancestor is a symlink, so the path does not exist.
-			again, err = vfs.Stat{}, nil
+			fresh, err = vfs.Stat{}, nil
 		}
-		if err != nil || !staysSettled(s, again) {
-			b.l.machine.Requeue(s, b.now)
+		if err != nil || !staysSettled(settled, fresh) {
+			b.l.machine.Requeue(settled, b.now)
 			return nil
 		}
-		st = again
+		st = fresh
 	}
-	known, indexed, err := b.l.w.opts.Index.Lookup(s.Path)
+	recorded, indexed, err := b.l.w.opts.Index.Lookup(settled.Path)
 	if err != nil {
-		return indexError(s.Path, err)
+		return indexError(settled.Path, err)
 	}
 	if st.Kind == vfs.Absent {
-		return b.addDeleted(s, known, indexed)
+		return b.addDeleted(settled, recorded, indexed)
 	}
-	if indexed && b.l.w.unchanged(known, st) && !known.MayHaveMoved(st) && !b.l.writers[s.Path].closed {
+	// The index may have caught up since the path settled. But a file whose writer has closed it is read again,
+	// because its stat may not show the last writes.
+	matchesIndex := indexed && b.l.w.unchanged(recorded, st) && !recorded.MayHaveMoved(st)
+	if matchesIndex && !b.l.writers[settled.Path].closed {
 		return nil
 	}
 	if !indexed {
-		if skip, err := b.l.w.skips(b.f, s.Path, st); err != nil || skip {
+		if skip, err := b.l.w.skips(b.f, settled.Path, st); err != nil || skip {
 			return err
 		}
 	}
-	ok, err := b.addParents(s)
+	parentsExist, err := b.addParents(settled)
 	if err != nil {
 		return err
 	}
-	if !ok {
-		b.l.machine.Requeue(s, b.now)
+	if !parentsExist {
+		b.l.machine.Requeue(settled, b.now)
 		return nil
 	}
-	if known.Kind == vfs.Dir && st.Kind != vfs.Dir {
-		b.removedDirs = append(b.removedDirs, s.Path)
+	if recorded.Kind == vfs.Dir && st.Kind != vfs.Dir {
+		// If the directory comes back while the batch is in flight, loop.done has it scanned again.
+		b.removedDirs = append(b.removedDirs, settled.Path)
 	}
-	b.put(s, st, s.Path)
+	b.put(settled, st, settled.Path)
 	return nil
 }
 

@@ -98,55 +98,61 @@ func (l *loop) checkPaths(f vfs.FS, due []id.Path) []checkResult {
 	return checks
 }
 
-// applyCheck updates the settle machine and the blocked list with the result for p.
-func (l *loop) applyCheck(f vfs.FS, p id.Path, res checkResult, now time.Time) error {
-	if res.skipped {
-		l.machine.Postpone(p, now)
+// applyCheck updates the settle machine and the blocked list with the result for path.
+func (l *loop) applyCheck(f vfs.FS, path id.Path, result checkResult, now time.Time) error {
+	if result.skipped {
+		l.machine.Postpone(path, now)
 		return nil
 	}
-	if l.unexamined[p] && res.Stat.Kind == vfs.Dir {
-		l.rewatch(f, p)
+	if l.unexamined[path] && result.Stat.Kind == vfs.Dir {
+		// handleEvent took it for a file, so nothing watches or scans it yet.
+		l.rewatch(f, path)
 	}
-	delete(l.unexamined, p)
-	if m := l.moves[p]; m != nil && res.Stat.Ino != m.ino {
-		m.deadline = now // The directory has left again, and the deletion of p would wait for m.
+	delete(l.unexamined, path)
+	if arrival := l.moves[path]; arrival != nil && result.Stat.Ino != arrival.ino {
+		arrival.deadline = now // The directory has left again, and the deletion of path would wait for the move.
 	}
-	if res.Stat.Kind == vfs.Absent && res.Blocked == "" {
-		l.w.unblockWithin(p, l.scans+1)
-		if l.table.drop(p) {
-			l.rewatch(f, p)
+	isGone := result.Stat.Kind == vfs.Absent && result.Blocked == "" // A failed stat is zero too.
+	if isGone {
+		l.w.unblockWithin(path, l.scans+1)
+		if l.table.drop(path) {
+			// A new directory may have taken the path since the stat, and would have lost its watch.
+			l.rewatch(f, path)
 		}
-	} else if res.deniedDir != "" {
-		l.blockAncestor(res.deniedDir, p, now)
+	} else if result.deniedDir != "" {
+		// Report one blocked directory, rather than each path inside it.
+		l.blockAncestor(result.deniedDir, path, now)
 		return nil
-	} else if res.Blocked != "" {
-		if !l.w.block(p, res.Blocked, l.scans) {
-			l.machine.Drop(p, now) // already reported
+	} else if result.Blocked != "" {
+		if !l.w.block(path, result.Blocked, l.scans) {
+			l.machine.Drop(path, now) // already reported
 			return nil
 		}
-	} else if res.Stat.Kind != vfs.Dir {
-		l.w.unblock(p)
-	} else if l.w.isBlocked(p) || res.hasUnexpectedMode() {
-		l.startScan(p, false, nil) // Its readability may have changed.
+	} else if result.Stat.Kind != vfs.Dir {
+		l.w.unblock(path)
+	} else if l.w.isBlocked(path) || result.hasUnexpectedMode() {
+		l.startScan(path, false, nil) // Its readability may have changed.
 	}
-	if !res.same {
-		if res.Tracked && res.Stat.Kind == vfs.File && res.Stat.Nlink > 1 {
+	if !result.same {
+		if result.Tracked && result.Stat.Kind == vfs.File && result.Stat.Nlink > 1 {
+			// Only the name that was written through gets an event.
 			l.scheduleHardLinkScan(now)
 		}
-		l.machine.Observe(p, res.Observation, now)
+		l.machine.Observe(path, result.Observation, now)
 		return nil
 	}
-	if res.installing || cmp.Or(l.offered, l.inFlight).reports(p) {
+	indexWillChange := result.installing || cmp.Or(l.offered, l.inFlight).reports(path)
+	if indexWillChange {
 		// The path matches an index entry that is about to change. For example, the user may
 		// have removed a new file that is still being ingested.
-		l.machine.Postpone(p, now)
+		l.machine.Postpone(path, now)
 		return nil
 	}
-	l.machine.Drop(p, now)
-	if p.Base() == ignore.Name { // The rule file was pulled from a peer, or is itself ignored.
-		l.reloadRules(f, p.Dir())
+	l.machine.Drop(path, now)
+	if path.Base() == ignore.Name { // The rule file was pulled from a peer, or is itself ignored.
+		l.reloadRules(f, path.Dir())
 	}
-	return l.recheckParent(p, res, now)
+	return l.recheckParent(path, result, now)
 }
 
 // recheckParent marks the unindexed parent of a removed path as dirty. A directory of ignored

@@ -353,42 +353,49 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 func (p *pool) compareNames(f vfs.FS, j job, names []string, r *dirResult) (dirs []id.Path, err error) {
 	dir, cache := j.dir, vfs.NewDirCache(f)
 	defer cache.Close()
+	// An import skips the check for writers, which opens every file. Its paths are reported as Unprobed.
 	probeWith := cache
 	if j.scan.isImport.Load() {
 		probeWith = nil
 	}
 	for after, more := "", true; more; {
-		known, err := p.w.opts.Index.Children(dir, after, p.batchSize)
+		indexedStats, err := p.w.opts.Index.Children(dir, after, p.batchSize)
 		if err != nil {
 			return nil, &indexFailure{indexError(dir, err)}
 		}
-		n := len(names)
-		if more = len(known) == p.batchSize; more {
-			for name := range known {
+		end := len(names)
+		more = len(indexedStats) == p.batchSize
+		if more {
+			// This page of the index says nothing about later names, so they are left for the next one.
+			for name := range indexedStats {
 				after = max(after, name)
 			}
-			n = sort.Search(n, func(i int) bool { return names[i] > after })
+			end = sort.Search(end, func(i int) bool { return names[i] > after })
 		}
-		for some := range slices.Chunk(names[:n], p.batchSize) {
-			found, err := p.statEntries(cache, dir, some, known)
+		for group := range slices.Chunk(names[:end], p.batchSize) {
+			entries, err := p.statEntries(cache, dir, group, indexedStats)
 			if err != nil {
 				return nil, err
 			}
-			for _, c := range found {
-				if _, indexed := known[c.path.Base()]; !indexed && c.st.Kind != vfs.Dir && p.w.isAtRest(f, probeWith, c) {
-					r.atRest = append(r.atRest, c)
-					r.entries = r.entries + 1
-				} else if p.compareEntry(c, known, r) {
-					dirs = append(dirs, c.path)
+			for _, found := range entries {
+				_, indexed := indexedStats[found.path.Base()]
+				isNewLeaf := !indexed && found.st.Kind != vfs.Dir // A new directory is reported by its own job.
+				if isNewLeaf && p.w.isAtRest(f, probeWith, found) {
+					r.atRest = append(r.atRest, found)
+					r.entries++
+				} else if p.compareEntry(found, indexedStats, r) {
+					dirs = append(dirs, found.path)
 				}
-				delete(known, c.path.Base())
+				delete(indexedStats, found.path.Base())
 			}
 		}
-		for name, st := range known {
+		// What remains of the page is not on disk. The inodes of its directories may turn up under other
+		// names.
+		for name, st := range indexedStats {
 			p.w.dirs.put(dir.Join(name), st)
 			r.deleted = append(r.deleted, dir.Join(name))
 		}
-		names = names[n:]
+		names = names[end:]
 	}
 	return dirs, nil
 }

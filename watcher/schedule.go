@@ -333,27 +333,29 @@ func (l *loop) handleEvents(events []event) {
 	}
 }
 
-// handleEvent applies e. If written is true, a write to the same path follows it.
-func (l *loop) handleEvent(f vfs.FS, e event, written bool) {
-	p, ok := l.table.rel(e.name)
-	if ok && p == "" && e.op == opRemove {
+// handleEvent applies an event. If writeFollows is true, a write to the same path follows it.
+func (l *loop) handleEvent(f vfs.FS, change event, writeFollows bool) {
+	path, inFolder := l.table.rel(change.name)
+	if inFolder && path == "" && change.op == opRemove {
 		l.checkRoot = true
 		return
 	}
-	if !ok || p == "" {
+	if !inFolder || path == "" {
 		return
 	}
-	if p.First() == id.ReservedName {
-		l.checkRoot = l.checkRoot || e.op == opRemove
-		if p == id.ReservedName && e.op == opWrite {
+	if path.First() == id.ReservedName {
+		// Nothing in here is synced. But a removal may have taken the folder's marker.
+		l.checkRoot = l.checkRoot || change.op == opRemove
+		if path == id.ReservedName && change.op == opWrite {
 			l.barrier.event()
 		}
 		return
 	}
-	if err := p.Check(); err != nil {
-		if e.op != opRemove && l.w.block(p, blockReason(err), l.scans) {
+	if err := path.Check(); err != nil {
+		if change.op != opRemove && l.w.block(path, blockReason(err), l.scans) {
 			now := time.Now()
-			l.newlyBlocked = append(l.newlyBlocked, Dirty{Path: p, Seen: now, Settled: now, Blocked: blockReason(err)})
+			blocked := Dirty{Path: path, Seen: now, Settled: now, Blocked: blockReason(err)}
+			l.newlyBlocked = append(l.newlyBlocked, blocked)
 		}
 		return
 	}
@@ -361,47 +363,53 @@ func (l *loop) handleEvent(f vfs.FS, e event, written bool) {
 		l.w.inbox.overflow() // Limit memory use. A scan will find the change.
 		return
 	}
-	if db := l.eventOwner(f, p); db != "" {
-		if _, indexed, _ := l.w.opts.Index.Lookup(p); !indexed {
-			p = db
-			e.op = opWrite
+	if db := l.eventOwner(f, path); db != "" {
+		// A change to a database's log or journal is a change to the database, unless that file is itself
+		// synced.
+		if _, indexed, _ := l.w.opts.Index.Lookup(path); !indexed {
+			path = db
+			change.op = opWrite
 		}
 	}
-	if l.skipsEvent(f, e, p) {
+	if l.skipsEvent(f, change, path) {
 		return
 	}
 	now := time.Now()
-	l.machine.Touch(p, now)
-	if _, open := l.writers[p]; !open && e.op != opRemove && vfs.CapabilitiesOf(f).NoCTime && !l.w.installing(p) {
-		l.writers[p] = writer{closed: true} // The stat may not show the change, so the file is read again.
+	l.machine.Touch(path, now)
+	_, open := l.writers[path]
+	if !open && change.op != opRemove && vfs.CapabilitiesOf(f).NoCTime && !l.w.installing(path) {
+		l.writers[path] = writer{closed: true} // The stat may not show the change, so the file is read again.
 	}
-	if e.op == opWrite {
+	if change.op == opWrite {
 		return
 	}
-	if e.op == opRemove {
-		l.w.rules.drop(p)
+	// The path has been created or removed, so what is known about a directory there is out of date.
+	if change.op == opRemove {
+		l.w.rules.drop(path)
 	}
 	drop := l.table.drop
-	if e.op == opRemove {
-		drop = l.table.leave
+	if change.op == opRemove {
+		drop = l.table.leave // A removal may be the first half of a rename.
 	}
-	switch wasDir := drop(p); {
+	switch wasDir := drop(path); {
 	case wasDir:
 		l.scheduleAudit(now)
-		if st, ok, err := l.w.opts.Index.Lookup(p); err == nil && ok && e.op == opRemove {
-			l.w.dirs.put(p, st)
+		// Remember its inode, so that the directory is recognized if it appears under another name.
+		if st, indexed, err := l.w.opts.Index.Lookup(path); err == nil && indexed && change.op == opRemove {
+			l.w.dirs.put(path, st)
 		}
 		l.dirReplacedAt = now
-		l.replaced = append(l.replaced, p)
-	case e.op == opRemove:
-	case written || l.w.installing(p):
+		l.replaced = append(l.replaced, path)
+	case change.op == opRemove:
+	case writeFollows || l.w.installing(path):
 		// It is probably a file or this node's own work, so the stat of its check is soon enough.
-		l.unexamined[p] = true
+		l.unexamined[path] = true
 	default:
-		l.replaced = append(l.replaced, p)
+		// It may be a directory. Whatever was put in it before it is watched has caused no event.
+		l.replaced = append(l.replaced, path)
 	}
 	// A scan cannot notice the absence of paths that are only about to be indexed.
-	for _, d := range cmp.Or(l.offered, l.inFlight).below(p) {
+	for _, d := range cmp.Or(l.offered, l.inFlight).below(path) {
 		l.machine.Touch(d.Path, now)
 	}
 }

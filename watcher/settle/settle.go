@@ -319,46 +319,51 @@ func (m *Machine) Due(now time.Time, limit int) []id.Path {
 }
 
 // Observe records the result of checking a path returned by Due.
-func (m *Machine) Observe(p id.Path, obs Observation, now time.Time) {
-	e := m.entries[p]
-	if e == nil || e.phase != checking {
+func (m *Machine) Observe(path id.Path, obs Observation, now time.Time) {
+	dirty := m.entries[path]
+	if dirty == nil || dirty.phase != checking {
 		return
 	}
-	changed := e.seen && !e.Stat.Same(obs.Stat)
-	previous := e.checked
-	e.Stat = obs.Stat
-	e.Blocked = obs.Blocked
-	e.seen = true
-	e.checked = now
+	statChanged := dirty.seen && !dirty.Stat.Same(obs.Stat)
+	previousCheck := dirty.checked
+	dirty.Stat = obs.Stat
+	dirty.Blocked = obs.Blocked
+	dirty.seen = true
+	dirty.checked = now
 	if obs.Stat.Kind != vfs.Absent || obs.Blocked != "" {
-		e.MissingSince = time.Time{}
-	} else if e.MissingSince.IsZero() {
-		e.MissingSince = now
+		dirty.MissingSince = time.Time{}
+	} else if dirty.MissingSince.IsZero() {
+		dirty.MissingSince = now
 	}
-	e.Open = obs.Probe == Busy
-	e.Unprobed = false
-	m.setOverdue(e, obs, now)
-	e.immutable = obs.Stat.Kind == vfs.File && obs.Stat.Mode&0o222 == 0 && !obs.Tracked
-	if e.touched && m.cfg.MaxWait > now.Sub(e.First) {
-		m.wait(e, now)
+	dirty.Open = obs.Probe == Busy
+	dirty.Unprobed = false
+	m.setOverdue(dirty, obs, now)
+	dirty.immutable = obs.Stat.Kind == vfs.File && obs.Stat.Mode&0o222 == 0 && !obs.Tracked
+	if dirty.touched && m.cfg.MaxWait > now.Sub(dirty.First) {
+		// An event came during the check, so the result may be out of date. MaxWait keeps constant events
+		// from postponing the path for ever.
+		m.wait(dirty, now)
 		return
 	}
-	if m.eventPending(e, now) {
-		e.phase = waiting
-		m.schedule(e, now.Add(m.cfg.Quiet))
+	if m.eventPending(dirty, now) {
+		dirty.phase = waiting
+		m.schedule(dirty, now.Add(m.cfg.Quiet))
 		return
 	}
-	if changed { // Writes through a mapping or from another host generate no event.
-		e.event = now
+	if statChanged { // Writes through a mapping or from another host generate no event.
+		dirty.event = now
 	}
-	urgent := e.Overdue || e.awaited
+	// A database can be read consistently while it is open, so it need not wait for its writer if it is
+	// overdue or someone is waiting for it.
+	urgent := dirty.Overdue || dirty.awaited
 	switch {
-	case obs.Probe == Closed, obs.Blocked != "", obs.Database && urgent, m.settlesWhileOpen(e, now):
-		m.settle(e, now)
+	case obs.Probe == Closed, obs.Blocked != "", obs.Database && urgent, m.settlesWhileOpen(dirty, now):
+		m.settle(dirty, now)
 	case obs.Probe == Busy:
-		m.observeBusy(e, obs.Tracked, now)
+		m.observeBusy(dirty, obs.Tracked, now)
 	default:
-		m.observeUnknown(e, changed, previous, now)
+		// Writers cannot be detected, so only a stat that stays the same can show that they are done.
+		m.observeUnknown(dirty, statChanged, previousCheck, now)
 	}
 }
 
