@@ -296,61 +296,65 @@ func (d *dropBatch) flush(ctx context.Context) error {
 	return err
 }
 
-// pack packs the chunks of clone n that are in no pack and in no clone outside dropping.
-// Working files do not count, since the user can modify them.
-func (d *dropBatch) pack(ctx context.Context, n uint64, h vfs.Handle, dropping []uint64) error {
+// pack packs the chunks of a clone that are in no pack and in no clone outside dropping. Working files do
+// not count, since the user can modify them.
+func (d *dropBatch) pack(ctx context.Context, number uint64, clone vfs.Handle, dropping []uint64) error {
 	if err := d.clones.state.writable(); err != nil {
 		return err
 	}
-	b := getBatch()
-	defer putBatch(b)
+	packed := getBatch()
+	defer putBatch(packed)
 	buf := getBuf(MaxChunk)
 	defer putBuf(buf)
-	var g compressProbe
+	var probe compressProbe
 	damaged := 0
-	for r, err := range d.clones.locations.inFile(n) {
+	for row, err := range d.clones.locations.inFile(number) {
 		if err == nil && ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
 		if err != nil {
 			return err
 		}
-		k := key{Chunk, r.ID}
-		ok, err := d.clones.packReader.hasIntact(k)
-		if err == nil && !ok && !b.has(k) {
-			ok, err = d.clones.fileReader.inClone(k, dropping...)
+		chunkKey := key{Chunk, row.ID}
+		// An index row is not enough. This clone may be the last good copy of a chunk that is corrupt in
+		// its pack.
+		hasCopy, err := d.clones.packReader.hasIntact(chunkKey)
+		if err == nil && !hasCopy && !packed.has(chunkKey) {
+			hasCopy, err = d.clones.fileReader.inClone(chunkKey, dropping...)
 		}
 		if err != nil {
 			return err
 		}
-		if ok || b.has(k) {
+		if hasCopy || packed.has(chunkKey) {
 			continue
 		}
-		data := (*buf)[:r.Len]
-		if err = pack.ReadFull(h, data, r.Offset); err == nil {
-			err = Verify(Chunk, r.ID, data)
+		data := (*buf)[:row.Len]
+		if err = pack.ReadFull(clone, data, row.Offset); err == nil {
+			err = Verify(Chunk, row.ID, data)
 		}
 		if isDamage(err) {
+			// Save the other chunks. The error at the end keeps the clone from being dropped.
 			damaged++
-			d.clones.cloneSet.markDamaged(location{n, r}, err)
+			d.clones.cloneSet.markDamaged(location{number, row}, err)
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		b.add(k, data, &g)
-		if d.packed += r.Len; d.packed >= flushBytes {
+		packed.add(chunkKey, data, &probe)
+		d.packed += row.Len
+		if d.packed >= flushBytes {
 			d.packed = 0
 			err := d.checkSpace()
 			if err == nil {
-				err = d.clones.writer.flush(ctx, mainDir, b)
+				err = d.clones.writer.flush(ctx, mainDir, packed)
 			}
 			if err != nil {
 				return err
 			}
 		}
 	}
-	if err := d.clones.writer.flush(ctx, mainDir, b); err != nil {
+	if err := d.clones.writer.flush(ctx, mainDir, packed); err != nil {
 		return err
 	}
 	if damaged > 0 {

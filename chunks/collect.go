@@ -241,33 +241,37 @@ func (gc *collector) budget(n uint32) int64 { return gc.destination(n).free / 2 
 // rewrite performs one round of rewriteAll.
 func (gc *collector) rewrite(ctx context.Context, victims []*packUsage) (freed int64, err error) {
 	round := make(map[uint32]int64, len(victims)) // pack number to size
-	for _, u := range victims {
-		gc.writer.appender.sealIfActive(u.n)
-		round[u.n] = 0
+	for _, victim := range victims {
+		// Neither the copies nor new objects may be appended to a pack that is about to be removed.
+		gc.writer.appender.sealIfActive(victim.n)
+		round[victim.n] = 0
 	}
 	if err := gc.writer.sync(ctx); err != nil { // index all their records
 		return 0, err
 	}
 	copied := int64(0)
-	for n := range round {
-		c, intact, err := gc.copyLive(ctx, n)
-		copied += c
+	for number := range round {
+		bytes, intact, err := gc.copyLive(ctx, number)
+		copied += bytes
 		if err != nil {
 			return -copied, err
 		}
-		if round[n], err = gc.index.watermark(n); err != nil {
+		if round[number], err = gc.index.watermark(number); err != nil {
 			return -copied, err
 		}
 		if !intact {
+			// The damaged pack may still have records that a repair can find.
 			if lost, err := gc.damage.needsRepair(); err != nil || lost {
-				gc.log.Warn("keeping a corrupt pack until all lost objects are repaired", "pack", packName(n))
-				delete(round, n)
+				gc.log.Warn("keeping a corrupt pack until all lost objects are repaired", "pack", packName(number))
+				delete(round, number)
 			}
 		}
 	}
 	if err := failpoint.Hit("chunks.gc.copied"); err != nil {
 		return -copied, err
 	}
+	// The sync makes the copies durable and points the index at them. Only then are the old packs
+	// unreferenced.
 	if err := gc.writer.sync(ctx); err != nil {
 		return -copied, err
 	}
@@ -283,58 +287,64 @@ func (gc *collector) rewrite(ctx context.Context, victims []*packUsage) (freed i
 	return freed - copied, gc.removeCondemned(ctx)
 }
 
-// copyLive appends the indexed records of pack n to the active pack. A record that fails
+// copyLive appends the indexed records of a pack to the active pack. A record that fails
 // verification is not copied, and its row then prevents the pack's removal. intact is false if
 // the scan found any damage.
-func (gc *collector) copyLive(ctx context.Context, n uint32) (copied int64, intact bool, err error) {
-	f, err := gc.packs.openRead(n)
+func (gc *collector) copyLive(ctx context.Context, number uint32) (copied int64, intact bool, err error) {
+	f, err := gc.packs.openRead(number)
 	if err != nil {
-		gc.log.Warn("cannot open a pack for garbage collection", "pack", packName(n), "error", err)
+		gc.log.Warn("cannot open a pack for garbage collection", "pack", packName(number), "error", err)
 		return 0, false, nil
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	mark, err := gc.index.watermark(n)
+	watermark, err := gc.index.watermark(number)
 	if err != nil {
 		return 0, false, err
 	}
-	b := getBatch()
-	defer putBatch(b)
-	to := gc.destination(n)
+	copies := getBatch()
+	defer putBatch(copies)
+	to := gc.destination(number)
 	var buf []byte
-	var werr error // an error that is not caused by the source pack
-	res, err := pack.Scan(f, pack.HeaderLen, mark, maxLen, func(r pack.Found) error {
+	var abortErr error // an error that is not caused by the source pack
+	scanned, err := pack.Scan(f, pack.HeaderLen, watermark, maxLen, func(record pack.Found) error {
 		if ctx.Err() != nil {
-			werr = context.Cause(ctx)
-			return werr
+			abortErr = context.Cause(ctx)
+			return abortErr
 		}
-		k := key{Kind(r.Kind), r.ID}
-		p := packEntry{pack: n, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
-		now, ok, err := gc.index.find(k)
+		objectKey := key{Kind(record.Kind), record.ID}
+		here := packEntry{
+			pack: number, off: uint32(record.Offset), stored: record.Stored, raw: record.Raw, flags: record.Flags,
+		}
+		indexed, ok, err := gc.index.find(objectKey)
 		if err != nil {
-			werr = err
-			return werr
+			abortErr = err
+			return abortErr
 		}
-		if !ok || now != p {
+		if !ok || indexed != here {
+			return nil // The sweep has deleted its row, or the index uses another copy.
+		}
+		// Decoding verifies the hash. The payload is then copied as it is stored, without compressing it
+		// again.
+		data, err := Decode(objectKey.kind, objectKey.id, record.Payload, record.Zstd(), int(record.Raw), buf)
+		if err != nil {
 			return nil
 		}
-		data, err := Decode(k.kind, k.id, r.Payload, r.Zstd(), int(r.Raw), buf)
-		if err != nil {
-			return nil
+		if record.Zstd() {
+			buf = data // Otherwise data belongs to the scan, and must not be written to.
 		}
-		if r.Zstd() {
-			buf = data
+		copies.copy(record.Record, record.Payload)
+		copied += record.Len()
+		if len(copies.buf) >= flushBytes {
+			abortErr = gc.writer.write(ctx, to, copies)
 		}
-		b.copy(r.Record, r.Payload)
-		copied += r.Len()
-		if len(b.buf) >= flushBytes {
-			werr = gc.writer.write(ctx, to, b)
-		}
-		return werr
+		return abortErr
 	})
-	if werr == nil {
-		werr = gc.writer.write(ctx, to, b)
+	if abortErr == nil {
+		abortErr = gc.writer.write(ctx, to, copies)
 	}
-	return copied, err == nil && res.Damaged == 0 && res.End >= mark, werr
+	// An unreadable source is only damage, and must not stop the collection of other packs.
+	intact = err == nil && scanned.Damaged == 0 && scanned.End >= watermark
+	return copied, intact, abortErr
 }
 
 // condemn durably schedules the packs in round for removal. Packs that the index still refers

@@ -45,44 +45,47 @@ func (rc *recovery) run(ctx context.Context) error {
 			return fmt.Errorf("sync directory %q: %w", dir, err)
 		}
 	}
-	last, err := rc.suspectMissing(numbers)
+	lastIndexed, err := rc.suspectMissing(numbers)
 	if err != nil {
 		return err
 	}
 	if err := rc.damage.load(); err != nil {
 		return err
 	}
-	next, err := rc.index.nextPackNumber(last)
+	next, err := rc.index.nextPackNumber(lastIndexed)
 	if err != nil {
 		return err
 	}
-	if last == 0 && len(numbers) > maxSealed+1 { // the index was lost; only the newest packs can be unsynced
+	if lastIndexed == 0 && len(numbers) > maxSealed+1 {
+		// The index was lost. Only the newest packs can be unsynced, so damage in the others is no torn write.
 		rc.syncedBelow = numbers[len(numbers)-maxSealed-1]
 	}
 	var active *openPack
-	for i, n := range numbers {
-		next = max(next, n+1)
-		w, err := rc.recoverPack(ctx, n)
+	for i, number := range numbers {
+		next = max(next, number+1)
+		opened, err := rc.recoverPack(ctx, number)
 		if errors.Is(err, errDetached) {
-			continue
+			continue // The folder's disk is absent.
 		}
-		inFolder := rc.packs.fs.link(n).folder != mainDir
+		inFolder := rc.packs.fs.link(number).folder != mainDir
 		folderDiskFailed := err != nil && inFolder
 		if folderDiskFailed || errors.Is(err, syscall.EIO) { // the other packs are still usable
-			rc.log.Error("pack cannot be read", "pack", packName(n), "error", err)
-			rc.damage.suspect(packRange{n, 0, packEnd})
+			rc.log.Error("pack cannot be read", "pack", packName(number), "error", err)
+			rc.damage.suspect(packRange{number, 0, packEnd})
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("recover pack %q: %w", packName(n), err)
+			return fmt.Errorf("recover pack %q: %w", packName(number), err)
 		}
-		if w == nil {
+		if opened == nil {
 			continue
 		}
-		if i == len(numbers)-1 && w.end < rc.packBytes && !inFolder {
-			active = w
-		} else if err := w.f.Close(); err != nil {
-			return fmt.Errorf("close pack %q: %w", packName(n), err)
+		// Continuing the newest pack keeps every restart from leaving a small one behind.
+		canAppend := i == len(numbers)-1 && opened.end < rc.packBytes && !inFolder
+		if canAppend {
+			active = opened
+		} else if err := opened.f.Close(); err != nil {
+			return fmt.Errorf("close pack %q: %w", packName(number), err)
 		}
 	}
 	rc.writer.appender.resume(active, next)
@@ -108,53 +111,59 @@ func (rc *recovery) suspectMissing(present []uint32) (last uint32, err error) {
 
 // recoverPack indexes the records above the watermark and truncates a torn tail. It returns the
 // open pack, or nil if the pack must not be appended to.
-func (rc *recovery) recoverPack(ctx context.Context, n uint32) (w *openPack, err error) {
-	f, err := rc.packs.openWrite(n)
+func (rc *recovery) recoverPack(ctx context.Context, number uint32) (opened *openPack, err error) {
+	file, err := rc.packs.openWrite(number)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
-		if w == nil {
-			err = errors.Join(err, f.Close())
+		if opened == nil {
+			err = errors.Join(err, file.Close())
 		}
 	}()
-	size, err := f.Size()
+	size, err := file.Size()
 	if err != nil {
 		return nil, err
 	}
-	mark, err := rc.index.watermark(n)
+	watermark, err := rc.index.watermark(number)
 	if err != nil {
 		return nil, err
 	}
-	intact, err := checkPackHeader(f, n, size)
+	headerIntact, err := checkPackHeader(file, number, size)
 	if err != nil {
 		return nil, err
 	}
-	if size < mark {
-		rc.log.Error("pack is shorter than its synced length", "pack", packName(n), "bytes", size, "synced", mark)
-		rc.damage.suspect(packRange{n, 0, packEnd})
+	if size < watermark {
+		// Data below the watermark was synced, so this is damage and not a crash. Appending would put new
+		// records where the index expects the lost ones.
+		rc.log.Error("pack is shorter than its synced length",
+			"pack", packName(number), "bytes", size, "synced", watermark)
+		rc.damage.suspect(packRange{number, 0, packEnd})
 		return nil, nil
 	}
-	if intact && size == mark {
-		return &openPack{n: n, f: f, end: size, synced: size}, nil
+	if headerIntact && size == watermark {
+		return &openPack{n: number, f: file, end: size, synced: size}, nil
 	}
-	res, err := rc.indexPack(ctx, f, n, max(mark, pack.HeaderLen), size)
+	scanned, err := rc.indexPack(ctx, file, number, max(watermark, pack.HeaderLen), size)
 	if err != nil {
 		return nil, err
 	}
-	if res.Damaged > 0 {
-		rc.log.Error("pack is damaged", "pack", packName(n), "regions", res.Damaged)
+	if scanned.Damaged > 0 {
+		rc.log.Error("pack is damaged", "pack", packName(number), "regions", scanned.Damaged)
 	}
-	if !intact {
-		return nil, rc.handleBadHeader(n, mark, res.End)
+	// The header is judged after the scan, so that a pack is not removed while it has usable records.
+	if !headerIntact {
+		return nil, rc.handleBadHeader(number, watermark, scanned.End)
 	}
-	if res.End < size {
-		rc.log.Warn("truncating an incomplete write at the end of a pack", "pack", packName(n), "bytes", size-res.End)
-		if err := errors.Join(f.Truncate(res.End), f.Sync()); err != nil {
+	if scanned.End < size {
+		// New records must follow the last intact one.
+		rc.log.Warn("truncating an incomplete write at the end of a pack",
+			"pack", packName(number), "bytes", size-scanned.End)
+		if err := errors.Join(file.Truncate(scanned.End), file.Sync()); err != nil {
 			return nil, err
 		}
 	}
-	return &openPack{n: n, f: f, end: res.End, synced: res.End}, nil
+	return &openPack{n: number, f: file, end: scanned.End, synced: scanned.End}, nil
 }
 
 // handleBadHeader removes a pack with an invalid header if it is empty, which is the result of
