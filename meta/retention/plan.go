@@ -153,27 +153,31 @@ func (w *planner) isPruned(r id.Revision) bool {
 	return len(w.dropped) > 0 && r <= w.dropped[len(w.dropped)-1].Last
 }
 
-// visit returns the reasons to retain r and advances the planner past it.
-func (w *planner) visit(r id.Revision, pruned bool) []string {
+// visit returns the reasons to retain a revision and advances the planner past it. Pruned revisions are
+// visited too, because their times tell when their predecessors were superseded.
+func (w *planner) visit(revision id.Revision, pruned bool) []string {
 	w.buf = w.buf[:0]
-	if int(r) == len(w.times) {
+	if int(revision) == len(w.times) {
 		w.buf = append(w.buf, "head")
 	}
-	for ; len(w.pins) > 0 && w.pins[0].Revision >= r; w.pins = w.pins[1:] {
-		if w.pins[0].Revision == r {
+	for ; len(w.pins) > 0 && w.pins[0].Revision >= revision; w.pins = w.pins[1:] {
+		if w.pins[0].Revision == revision {
 			w.buf = append(w.buf, w.pins[0].Reason)
 		}
 	}
-	t := w.times[r-1]
+	committedAt := w.times[revision-1]
 	if w.p.Everything() {
 		w.buf = append(w.buf, Everything)
 	}
-	own := w.tallyOf(r)
+	own := w.tallyOf(revision)
 	for rule := range numRules {
-		if w.p.spans[rule].unit != 0 && w.lastInPeriod(own, rule, w.saved[r-1], pruned) && w.within(rule) {
+		isSet := w.p.spans[rule].unit != 0
+		if isSet && w.lastInPeriod(own, rule, w.saved[revision-1], pruned) && w.within(rule) {
 			w.buf = append(w.buf, w.names[rule])
 		}
 	}
+	// Newer revisions of members count against everyone, but a guest's only against that guest. So a guest
+	// cannot push anyone else's out of the last ones.
 	newer := w.members.remaining
 	if own != &w.members {
 		newer += own.remaining
@@ -184,8 +188,10 @@ func (w *planner) visit(r id.Revision, pruned bool) []string {
 	if !pruned {
 		own.remaining++
 	}
-	if w.inOrder[r-1] {
-		w.supersededAt = t
+	// An implausible time is skipped. The older revision then counts as superseded later, and is kept
+	// longer.
+	if w.inOrder[revision-1] {
+		w.supersededAt = committedAt
 	}
 	return w.buf
 }

@@ -120,14 +120,19 @@ func (d *draft) updateShared(n *node, c entry.Change) *node {
 }
 
 // update merges c with a known entry, and returns the entry that has the author's content.
+// seenAt is where the entry is unless someone else has moved it.
 func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
 	edits := d.bringsContent(n, c)
 	if !n.IsLive() {
+		// Someone else has deleted the entry, or it is a hidden side of a conflict. Any real change brings
+		// it back, so that a deletion never beats work that its author had not seen. A new time alone does
+		// not.
 		if edits || c.Moves() || attributesDiffer(c.Old, c.New) {
 			if n.State != entry.Hidden {
 				d.record(DeleteConflict, n)
 			}
 			if !edits && d.wasEditedBeforeDeletion(n, c) {
+				// The author's copy is out of date, and must not replace that edit.
 				c.New.Content = n.Content
 				c.New.Attributes = c.New.With(c.Old.Diff(n.Attributes)|entry.ModTime, n.Attributes)
 			}
@@ -136,16 +141,18 @@ func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
 		return n
 	}
 
+	// The location, the content and the attributes are merged independently.
 	d.edit(n, c)
 	switch {
 	case !c.Moves() || n.Location == c.New.Location:
 	case n.Location == seenAt:
 		n.Location = c.New.Location
 	default:
-		d.record(MoveConflict, n)
+		d.record(MoveConflict, n) // Both sides have moved it, and the first commit wins.
 	}
 	if edits && n.Content != c.Old.Content {
 		d.editIndirectly(n, c.Saved) // The change's name goes to the copy.
+		// Both sides have edited it. The first commit keeps the entry, and this one becomes a conflict copy.
 		loser := d.fork(c)
 		loser.original = n
 		loser.base = c.Base
@@ -155,9 +162,12 @@ func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
 		n.Content = c.New.Content
 		n.ModTime = c.New.ModTime
 	}
+	// Apply the attributes that only this change has set. If another of them now differs from what it
+	// wanted, both sides have set that one.
 	ours, theirs := c.Old.Diff(c.New.Attributes), c.Old.Diff(n.Attributes)
 	n.Attributes = n.With(ours&^theirs, c.New.Attributes)
-	if ours&n.Diff(c.New.Attributes)&^entry.ModTime != 0 {
+	overruled := ours & n.Diff(c.New.Attributes) &^ entry.ModTime
+	if overruled != 0 {
 		d.record(AttributeConflict, n)
 	}
 	return n

@@ -24,11 +24,14 @@ func (d *draft) connect() {
 		if n.original != nil {
 			n.Location = n.original.Location // The original comes earlier, so this is final.
 		}
+		// Undoing a move can close another cycle, so repeat until n has a path or is dropped.
 		for n.State != 0 && !d.exhausted() {
 			broken := d.measure(n)
 			if broken == nil {
 				break
 			}
+			// The tree was valid before the commit, so an existing entry can only be at fault by having
+			// moved.
 			if i := slices.IndexFunc(broken, (*node).changesParent); i >= 0 {
 				broken[i].Location = broken[i].before.Location
 				d.record(MoveConflict, broken[i])
