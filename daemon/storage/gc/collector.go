@@ -126,25 +126,29 @@ func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func
 	return res, err
 }
 
-func (c *Collector) freeSpace(ctx context.Context, r api.GCRequest, destroyRemoved func() error) (res api.GCResult, err error) {
+// freeSpace is the part of GC that concerns history. Everything that removes references runs before the
+// collection, so that one call frees the chunks too.
+func (c *Collector) freeSpace(
+	ctx context.Context, request api.GCRequest, destroyRemoved func() error,
+) (res api.GCResult, err error) {
 	if err := c.running.Acquire(ctx, 1); err != nil {
 		return res, err
 	}
 	defer c.running.Release(1)
-	res.DryRun = r.DryRun
-	if !r.DryRun {
+	res.DryRun = request.DryRun
+	if !request.DryRun {
 		if err := c.pruner.catchUp(ctx); err != nil {
 			return res, err
 		}
 	}
 	var waive waiver
-	if r.Now {
-		if err := c.dropCheckpoints(ctx, r, &res); err != nil {
+	if request.Now {
+		if err := c.dropCheckpoints(ctx, request, &res); err != nil {
 			return res, err
 		}
 		waive = c.checkpoints.Waive
 	}
-	if r.DestroyRemoved && !r.DryRun {
+	if request.DestroyRemoved && !request.DryRun {
 		if err := destroyRemoved(); err != nil {
 			return res, err
 		}
@@ -152,12 +156,11 @@ func (c *Collector) freeSpace(ctx context.Context, r api.GCRequest, destroyRemov
 	if err := c.pruner.applyPolicies(ctx, &res, waive); err != nil {
 		return res, err
 	}
-	if !r.DryRun {
+	if !request.DryRun {
 		if err := c.expireAndWait(ctx); err != nil {
 			return res, err
 		}
-	}
-	if !r.DryRun {
+		// Clones only save space, so the collection goes ahead without them.
 		if _, err := c.updateClones(ctx); err != nil {
 			if ctx.Err() != nil {
 				return res, context.Cause(ctx)
@@ -165,30 +168,33 @@ func (c *Collector) freeSpace(ctx context.Context, r api.GCRequest, destroyRemov
 			c.log.Warn("could not compact thin folders", "error", err)
 		}
 	}
-	first := r
-	first.AcceptLoss = false
-	stats, lost, err := c.evict(ctx, first)
-	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
-		stats, lost, err = c.collectAcceptingLoss(ctx, lost, first)
+	// Even if the user accepts a loss, nothing is given up before a repair has been tried and every peer
+	// asked.
+	withoutLoss := request
+	withoutLoss.AcceptLoss = false
+	stats, lost, err := c.evict(ctx, withoutLoss)
+	if request.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
+		stats, lost, err = c.collectAcceptingLoss(ctx, lost, withoutLoss)
 	}
 	res.Objects = stats.Objects
 	res.Freed = max(0, stats.Freed)
 	res.Kept = stats.Remaining
 	res.Needed = stats.Live
-	unsure := errors.Is(err, chunks.ErrIncompleteMark)
-	if unsure && len(lost) == 0 {
+	markIncomplete := errors.Is(err, chunks.ErrIncompleteMark)
+	if markIncomplete && len(lost) == 0 {
+		// The mark failed without a manifest being known to be lost, so there is no loss to accept.
 		return res, reason.Errorf(reason.DataUnreadable, "%w", err)
 	}
-	if err != nil && !unsure {
+	if err != nil && !markIncomplete {
 		return res, err
 	}
 	if len(lost) == 0 {
 		return res, nil
 	}
-	affected, nerr := c.repairer.AffectedVersions(ctx, lost)
-	if !unsure {
+	affected, namingErr := c.repairer.AffectedVersions(ctx, lost)
+	if !markIncomplete { // The loss was accepted.
 		res.Abandoned = affected
-		return res, nerr
+		return res, namingErr
 	}
 	versions := "some versions"
 	if len(affected) > 0 {
