@@ -55,9 +55,11 @@ func (in *Ingester) Deadline() time.Time {
 }
 
 // Plan plans the paths that are due, records the result in the outbox and returns its updates.
-// treeErr reports failed reads of the trees in s. installing has the paths that the puller is
+// treeErr reports failed reads of the trees in state. installing has the paths that the puller is
 // changing. If the plan could interfere with those, ok is false and it must be repeated afterwards.
-func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map[id.Path]bool) (_ []reconcile.Update, ok bool, err error) {
+func (in *Ingester) Plan(
+	state reconcile.State, treeErr func() error, installing map[id.Path]bool,
+) (_ []reconcile.Update, ok bool, err error) {
 	f, err := in.ws.Open()
 	if err != nil {
 		return nil, false, err
@@ -68,13 +70,14 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	defer p.disk.dirs.Close()
 
 	if !in.opts.ReceiveOnly {
-		s.Observe = in.ws.Observer(f)
+		state.Observe = in.ws.Observer(f)
 	}
 	if in.deleting {
-		s.Limit = min(s.Limit, importRound)
+		state.Limit = min(state.Limit, importRound)
 	}
 	paths := p.choosePaths()
-	p.plan = reconcile.PlanLocal(s, p.disk, paths, p.awaitsTarget)
+	p.plan = reconcile.PlanLocal(state, p.disk, paths, p.awaitsTarget)
+	// Check after the disk has been examined, so that a restore that began meanwhile is noticed too.
 	if err := in.checkGeneration(f); err != nil {
 		return nil, false, err
 	}
@@ -89,12 +92,14 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 			return nil, false, err
 		}
 		if p.verdict.Held || p.verdict.Wait > 0 {
-			p.plan = reconcile.PlanLocal(s, p.disk, paths, func(id.Path) bool { return true })
+			// Plan again with every deletion held, so that the other changes need not wait.
+			p.plan = reconcile.PlanLocal(state, p.disk, paths, func(id.Path) bool { return true })
 			if p.rereadAdmitted(paths) {
 				p.postpone(paths)
 			}
 		}
 	}
+	// A failed read looks like a missing entry, so a plan that is based on one must not be recorded.
 	if err := treeErr(); err != nil {
 		return nil, false, err
 	}
@@ -154,7 +159,8 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		if held[path] {
 			continue
 		}
-		if it.state != unread && it.state != inRound {
+		isRead := it.state != unread && it.state != inRound
+		if isRead {
 			finished = append(finished, path)
 			continue
 		}
@@ -167,7 +173,7 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		}
 	}
 	slices.Sort(finished)
-	anyMissing, anyChanged := false, false
+	anyMissing, anyKindChanged := false, false
 	for _, path := range finished {
 		it := candidates[path]
 		switch {
@@ -180,7 +186,7 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		default:
 			kind := p.disk.Stat(path).Kind
 			anyMissing = anyMissing || kind == vfs.Absent
-			anyChanged = anyChanged || kind != it.Stat.Kind
+			anyKindChanged = anyKindChanged || kind != it.Stat.Kind // The events for that are still to come.
 			p.items = append(p.items, it)
 			paths = append(paths, path)
 		}
@@ -188,10 +194,12 @@ func (p *pass) choosePaths() (paths []id.Path) {
 	open := p.in.watch.Busy()
 	if isImporting(p.watcher) || anyDelayed { // The target of a move may be among the paths to come.
 		p.patience = scanPatience
-	} else if anyChanged || p.watcher.Backlog > len(open) {
+	} else if anyKindChanged || p.watcher.Backlog > len(open) {
 		p.patience = eventPatience
 	}
 	if anyMissing {
+		// The planner recognizes a move only if it sees both ends. A file that is unread or still open can
+		// be the target, and a move does not need its content.
 		paths = slices.Concat(paths, unfinished, open)
 		slices.Sort(paths)
 	}

@@ -159,18 +159,21 @@ func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 		return nil
 	case <-l.proposer.ready:
 	}
-	next := id.Sequence(1)
+	next := id.Sequence(1)          // Any number up to that of the oldest queued proposal finds it.
 	answered := make(chan struct{}) // closed when all earlier proposals have a response
 	close(answered)
 	for {
 		if l.rewind.Swap(false) {
 			next = 1
 		}
-		it, found, err := l.firstQueued(next)
+		proposal, found, err := l.firstQueued(next)
 		if err != nil {
 			return fmt.Errorf("read the queue: %w", err)
 		}
-		if !found || uint64(it.Sequence) > l.durable.Load() { // nothing to send
+		// A proposal must be durable before it is sent. Otherwise the cluster could commit a change that this
+		// node forgets in a power loss.
+		maySend := found && uint64(proposal.Sequence) <= l.durable.Load()
+		if !maySend {
 			select {
 			case <-ctx.Done():
 				return nil
@@ -178,15 +181,15 @@ func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 			}
 			continue
 		}
-		answered = l.start(ctx, g, it, answered)
+		answered = l.start(ctx, g, proposal, answered)
 		if ctx.Err() != nil {
 			return nil
 		}
-		next = it.Sequence + 1
+		next = proposal.Sequence + 1
 		if l.owned.Load() {
-			continue
+			continue // The folder's engine dequeues it once it is applied.
 		}
-		if err := l.settle(ctx, it); err != nil {
+		if err := l.settle(ctx, proposal); err != nil {
 			if ctx.Err() != nil {
 				return nil
 			}

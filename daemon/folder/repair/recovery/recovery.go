@@ -165,43 +165,48 @@ func (g *Guard) fsync(ctx context.Context, f vfs.FS, dirty local.Dirty) error {
 	rows := g.ws.Local.Tree(g.ws.ID)
 	oneByOne := vfs.CapabilitiesOf(f).NoSyncAll
 	if dirty.All && oneByOne {
-		for r := range rows.All(entry.Location{}) {
-			if r.Epoch > max(g.state.Durable, g.flushed) { // Only this goroutine changes them.
-				dirty.Entries[r.ID] = true
-				dirty.Entries[r.Parent] = true
+		// The list is incomplete, and SyncAll cannot make up for that here. So find everything that was
+		// recorded since the last flush, and the directories that hold its names.
+		for row := range rows.All(entry.Location{}) {
+			if row.Epoch > max(g.state.Durable, g.flushed) { // Only this goroutine changes them.
+				dirty.Entries[row.ID] = true
+				dirty.Entries[row.Parent] = true
 			}
 		}
 	}
 	paths := reconcile.SyncedPaths(rows)
-	for e := range dirty.Entries {
+	for entryID := range dirty.Entries {
 		if dirty.All && !oneByOne {
-			break
-		} else if dirty.All && ctx.Err() != nil {
+			break // SyncAll covers the rest.
+		}
+		if dirty.All && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		var p id.Path
-		r := rows.Get(e)
-		if e != entry.Root {
-			p = paths.Of(r.Location)
+		var path id.Path
+		row := rows.Get(entryID)
+		if entryID != entry.Root {
+			path = paths.Of(row.Location)
 		}
-		if e != entry.Root && r.Stat.Kind != vfs.File && r.Stat.Kind != vfs.Dir {
-			continue
+		if entryID != entry.Root && row.Stat.Kind != vfs.File && row.Stat.Kind != vfs.Dir {
+			continue // It is a symlink, which cannot be opened, or is not on disk.
 		}
-		st, err := f.Lstat(p)
-		matchesRow := st.Ino == r.Stat.Ino && st.Kind == r.Stat.Kind
+		st, err := f.Lstat(path)
+		matchesRow := st.Ino == row.Stat.Ino && st.Kind == row.Stat.Kind
 		switch {
-		case err != nil, st.Mode&0o400 == 0, e != entry.Root && !matchesRow:
+		case err != nil, st.Mode&0o400 == 0, entryID != entry.Root && !matchesRow:
+			// The recorded inode cannot be opened by this path. It may have moved, and must still become
+			// durable.
 			dirty.All = true
 			continue
 		case st.Kind == vfs.Dir:
-			err = f.SyncDir(p)
+			err = f.SyncDir(path)
 		default:
-			h, openErr := f.Open(p)
+			file, openErr := f.Open(path)
 			if openErr != nil {
 				dirty.All = true
 				continue
 			}
-			err = errors.Join(workspace.Flush(h), h.Close())
+			err = errors.Join(workspace.Flush(file), file.Close())
 		}
 		if workspace.IsGone(err) {
 			dirty.All = true
