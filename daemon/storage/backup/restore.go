@@ -177,7 +177,9 @@ func (r *restoreJob) handleFrame(ctx context.Context, p archive.Part) error {
 		}
 		return err
 	case archive.KindTrailer:
-		return json.Unmarshal(p.Payload, &r.trailer)
+		if err := json.Unmarshal(p.Payload, &r.trailer); err != nil {
+			return fmt.Errorf("decode the backup's trailer: %w", err)
+		}
 	}
 	return nil // ignore frame kinds from newer releases
 }

@@ -69,7 +69,7 @@ func parseCatalog(names []string) (all catalog) {
 func (c *client) catalog(ctx context.Context) (catalog, error) {
 	sizes, err := c.list(ctx, snapshotDir)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
 	all := parseCatalog(slices.Collect(maps.Keys(sizes)))
 	for i, s := range all {

@@ -194,8 +194,11 @@ func (x *index) markCorrupt(p packID, intact []entry) (affected bool, err error)
 		if len(v) < len(p) || packID(v) != p {
 			return nil
 		}
-		if _, err := binary.Decode(v, binary.LittleEndian, &l); err != nil || good[l.Offset] {
-			return err
+		if _, err := binary.Decode(v, binary.LittleEndian, &l); err != nil {
+			return fmt.Errorf("decode index row %x: %w", k, err)
+		}
+		if good[l.Offset] {
+			return nil
 		}
 		affected = true
 		if !l.Corrupt {

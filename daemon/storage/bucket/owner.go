@@ -67,18 +67,21 @@ func (c *client) writeDocument(ctx context.Context, d document) error {
 	if err := errors.Join(json.NewEncoder(w).Encode(d), w.Close()); err != nil {
 		return err
 	}
-	return c.put(ctx, d.Object, b.Bytes())
+	if err := c.put(ctx, d.Object, b.Bytes()); err != nil {
+		return fmt.Errorf("upload %q: %w", d.Object, err)
+	}
+	return nil
 }
 
 func (c *client) readDocument(ctx context.Context, name string) (document, error) {
 	body, _, _, err := c.s3.GetObject(ctx, c.bucket, c.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
-		return document{}, classify(ctx, err)
+		return document{}, fmt.Errorf("download %q: %w", name, classify(ctx, err))
 	}
 	defer body.Close()
 	b, err := io.ReadAll(io.LimitReader(body, maxObject))
 	if err != nil {
-		return document{}, classify(ctx, err)
+		return document{}, fmt.Errorf("download %q: %w", name, classify(ctx, err))
 	}
 	plain, err := age.Decrypt(bytes.NewReader(b), c.key)
 	if err == nil {
@@ -156,7 +159,7 @@ func Create(ctx context.Context, o Options, owner Owner) error {
 		}
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("list bucket %q: %w", c.bucket, err)
 	}
 	return c.writeDocument(ctx, document{Object: ownerName, Owner: owner})
 }

@@ -153,7 +153,7 @@ func (c *client) readPack(ctx context.Context, p packID, size int64, fn func(*pa
 	r := &packReader{source: rangeReader{ctx: ctx, client: c, name: p.name()}, size: size}
 	defer r.source.close()
 	if r.plain, r.plainSize, err = age.DecryptReaderAt(&r.source, size, c.key); err != nil {
-		return r.failure()
+		return fmt.Errorf("open %q: %w", p.name(), r.failure())
 	}
 	var trailer [trailerLen]byte
 	if err := r.read(trailer[:], r.plainSize-trailerLen); err != nil {
@@ -161,7 +161,7 @@ func (c *client) readPack(ctx context.Context, p packID, size int64, fn func(*pa
 	}
 	r.records = r.plainSize - trailerLen - entryLen*int64(binary.LittleEndian.Uint32(trailer[16:]))
 	if packID(trailer[:16]) != p || r.records < 0 || size > maxObject {
-		return ErrCorrupt
+		return fmt.Errorf("read the trailer of %q: %w", p.name(), ErrCorrupt)
 	}
 	return fn(r)
 }

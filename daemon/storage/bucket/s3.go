@@ -162,7 +162,10 @@ func newClient(o Options) (*client, error) {
 	c.s3, err = minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: source, Secure: secure, Transport: c.transport, Region: o.Location.Region, MaxRetries: attempts,
 	})
-	return c, err
+	if err != nil {
+		return nil, fmt.Errorf("create a client for %q: %w", endpoint.Host, err)
+	}
+	return c, nil
 }
 
 func (c *client) close() { c.transport.CloseIdleConnections() }
@@ -247,7 +250,10 @@ func (c *client) remove(ctx context.Context, name string) error {
 	if err := errors.Join(failpoint.Hit("bucket/remove"), c.checkOwner(ctx)); err != nil {
 		return err
 	}
-	return classify(ctx, c.s3.RemoveObject(ctx, c.bucket, c.prefix+name, minio.RemoveObjectOptions{}))
+	if err := c.s3.RemoveObject(ctx, c.bucket, c.prefix+name, minio.RemoveObjectOptions{}); err != nil {
+		return fmt.Errorf("delete %q: %w", name, classify(ctx, err))
+	}
+	return nil
 }
 
 // list returns the sizes of the entries directly within dir, by their names within the repository.

@@ -39,7 +39,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	in := &Reader{r: bufio.NewReaderSize(r, 1<<20), hash: blake3.New()}
 	b, err := in.r.Peek(headerLen)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
+		return nil, fmt.Errorf("read the backup's header: %w", err)
 	}
 	in.archiveID, err = parseHeader(b)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
@@ -104,7 +104,7 @@ func (r *Reader) readPayload(f frame) (Part, error) {
 		return Part{}, r.truncated(r.off)
 	}
 	if err != nil {
-		return Part{}, err
+		return Part{}, fmt.Errorf("read the backup at byte %d: %w", r.off, err)
 	}
 	if crc32.Checksum(p, castagnoli) != f.sum {
 		r.corrupt = true
@@ -143,7 +143,7 @@ func (r *Reader) nextHeader() (frame, error) {
 			return frame{}, r.truncated(r.off + int64(len(b)))
 		}
 		if err != nil {
-			return frame{}, err
+			return frame{}, fmt.Errorf("read the backup at byte %d: %w", r.off, err)
 		}
 		f, ok := parseFrame(b)
 		foreign := r.haveID && f.archiveID != r.archiveID

@@ -39,8 +39,10 @@ func newWriter(w io.Writer, archiveID uint64) (*Writer, error) {
 
 func (w *Writer) write(b []byte) error {
 	_, _ = w.hash.Write(b) // never fails
-	_, err := w.w.Write(b)
-	return err
+	if _, err := w.w.Write(b); err != nil {
+		return fmt.Errorf("write the backup: %w", err)
+	}
+	return nil
 }
 
 func (w *Writer) writeFrame(k Kind, payload []byte) error {
