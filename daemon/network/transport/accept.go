@@ -105,7 +105,7 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 	defer cancel()
 	tc := tls.Server(raw, t.server)
 	if err := tc.HandshakeContext(ctx); err != nil {
-		return nil, "", err
+		return nil, "", fmt.Errorf("TLS handshake: %w", err)
 	}
 	node, proto, err := peerOf(tc.ConnectionState())
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -60,7 +61,7 @@ func (t *Transport) sendAnnouncements(s *session) error {
 				a.Statements = statements
 			}
 			if err := json.NewEncoder(c).Encode(a); err != nil {
-				return err
+				return fmt.Errorf("send an announcement: %w", err)
 			}
 			sent = line
 			sentStatements = statements
@@ -85,7 +86,7 @@ func (t *Transport) receiveAnnouncements(s *session, c *Conn) error {
 	for s.ctx.Err() == nil && lines.Scan() {
 		a, err := decodeAnnouncement(lines.Bytes())
 		if err != nil {
-			return err
+			return fmt.Errorf("decode an announcement: %w", err)
 		}
 		t.links.setNeighbors(s, a.Neighbors)
 		t.recordAnnounced(s.node, a.Addresses)
@@ -94,7 +95,10 @@ func (t *Transport) receiveAnnouncements(s *session, c *Conn) error {
 		}
 		_ = ctxutil.Sleep(s.ctx, announceGap)
 	}
-	return errors.Join(lines.Err(), c.Close())
+	if err := errors.Join(lines.Err(), c.Close()); err != nil {
+		return fmt.Errorf("receive announcements: %w", err)
+	}
+	return nil
 }
 
 // recordAnnounced stores a node's current addresses, and forgets those that it has withdrawn.

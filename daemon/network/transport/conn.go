@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -106,11 +107,11 @@ func (c *Conn) writeHeader(h header) error {
 	if h.purpose == purposeRelay {
 		b = append(b, h.target[:]...)
 	}
-	_, err := c.Write(b)
-	if err != nil {
+	if _, err := c.Write(b); err != nil {
 		_ = c.Close()
+		return fmt.Errorf("send the connection's header: %w", err)
 	}
-	return err
+	return nil
 }
 
 // readHeader waits up to handshakeTimeout for a header. It closes c on failure.
@@ -119,6 +120,7 @@ func (c *Conn) readHeader() (header, error) {
 	h, err := decodeHeader(c)
 	if err != nil {
 		_ = c.Close()
+		err = fmt.Errorf("read the connection's header: %w", err)
 	}
 	_ = c.SetReadDeadline(time.Time{})
 	return h, err

@@ -147,7 +147,7 @@ func (t *Transport) offerSession(ctx context.Context, c *Conn, via id.Node) erro
 		if ctx.Err() != nil { // which closed the connection
 			return ctx.Err()
 		}
-		return err
+		return fmt.Errorf("wait for the peer to accept the connection: %w", err)
 	}
 	if purpose(answer[0]) == purposeCopy { // a yamux frame starts with 0
 		t.links.noteRefusal(c.node)

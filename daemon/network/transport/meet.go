@@ -139,8 +139,10 @@ func (t *Transport) sendProof(c *Conn) error {
 		proof = t.proofs.Own()
 	}
 	message := binary.BigEndian.AppendUint16(nil, uint16(len(proof)))
-	_, err := c.Write(append(message, proof...))
-	return err
+	if _, err := c.Write(append(message, proof...)); err != nil {
+		return fmt.Errorf("send proof of membership: %w", err)
+	}
+	return nil
 }
 
 // receiveProof reads the proof of c's node, and reports whether that has made it a member.

@@ -127,7 +127,7 @@ func (s *session) openStream(h header) (*Conn, error) {
 	}
 	st, err := s.mux.OpenStream()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("open a stream to %s: %w", s.node.Short(), err)
 	}
 	c := s.wrap(st)
 	return c, c.writeHeader(h)
