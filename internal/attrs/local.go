@@ -44,7 +44,7 @@ func WithSame(f vfs.FS, p id.Path, was vfs.Stat, fn func(vfs.Inode) error) error
 	return With(f, p, func(n vfs.Inode) error {
 		st, err := n.Stat()
 		if err != nil {
-			return err
+			return fmt.Errorf("stat %q: %w", p, err)
 		}
 		otherInode := was.Ino != 0 && st.Ino != was.Ino
 		if otherInode || st.Kind != was.Kind {
@@ -57,13 +57,13 @@ func WithSame(f vfs.FS, p id.Path, was vfs.Stat, fn func(vfs.Inode) error) error
 func read(n vfs.Inode) (vfs.Stat, map[string]string, error) {
 	st, err := n.Stat()
 	if err != nil {
-		return st, nil, err
+		return st, nil, fmt.Errorf("read the owner and mode: %w", err)
 	}
 	xattrs, err := n.Xattrs()
-	if errors.Is(err, vfs.ErrNotSupported) {
-		err = nil
+	if err != nil && !errors.Is(err, vfs.ErrNotSupported) {
+		return st, nil, fmt.Errorf("read extended attributes: %w", err)
 	}
-	return st, xattrs, err
+	return st, xattrs, nil
 }
 
 // Preserve copies the owner, group, ACL and extended attributes of old to its replacement, as far as

@@ -113,7 +113,7 @@ func (s *Syncer) Read(n vfs.Inode, scope Scope, v Values) (Values, error) {
 	if scope&Owners != 0 {
 		st, err := n.Stat()
 		if err != nil {
-			return v, err
+			return v, fmt.Errorf("read the owner: %w", err)
 		}
 		if s.id(userID, v.User) != int(st.UID) {
 			v.User = s.name(userName, st.UID)
@@ -127,7 +127,7 @@ func (s *Syncer) Read(n vfs.Inode, scope Scope, v Values) (Values, error) {
 	}
 	all, err := n.Xattrs()
 	if err != nil {
-		return v, err
+		return v, fmt.Errorf("read extended attributes: %w", err)
 	}
 	merged := decodeXattrs(v.Without(scope).Xattrs)
 	for name, value := range all {
@@ -155,7 +155,7 @@ func (s *Syncer) Apply(n vfs.Inode, scope Scope, old, want Values) (failed Scope
 	}
 	have, readErr := n.Xattrs()
 	if readErr != nil {
-		return failed | scope&Xattrs, errors.Join(err, readErr)
+		return failed | scope&Xattrs, errors.Join(err, fmt.Errorf("read extended attributes: %w", readErr))
 	}
 	known, wanted := decodeXattrs(old.Xattrs), decodeXattrs(want.Xattrs)
 	maps.Copy(known, wanted)

@@ -192,7 +192,7 @@ func (d *DB) Close() error {
 	if d.noWAL {
 		ferr = d.p.Flush()
 	}
-	return errors.Join(ferr, d.p.Close())
+	return d.describe("close", errors.Join(ferr, d.p.Close()))
 }
 
 // Flush makes all committed batches durable.
@@ -415,7 +415,7 @@ func (b *Batch) Commit(sync bool) error {
 		o = pebble.Sync
 	}
 	err := b.b.Commit(o)
-	return errors.Join(err, b.b.Close())
+	return b.d.describe("write to", errors.Join(err, b.b.Close()))
 }
 
 // Discard drops the batch.
@@ -462,6 +462,14 @@ func iter(h pin, r pebble.Reader, lo, hi []byte) (*Iter, error) {
 		return nil, wrapCorruption(err)
 	}
 	return &Iter{it: it, h: h}, nil
+}
+
+// describe adds the action and the store to an error from Pebble. It returns nil if err is nil.
+func (d *DB) describe(action string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s store %q: %w", action, d.dir, err)
 }
 
 // wrapCorruption wraps Pebble's corruption errors in ErrCorrupt.

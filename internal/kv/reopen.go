@@ -43,7 +43,7 @@ var ErrBusy = errors.New("the key-value store is compacting")
 // reopen it is fatal.
 func (d *DB) ReleaseMemory() error {
 	if err := d.Flush(); err != nil { // Do most of the work without the write lock.
-		return err
+		return d.describe("flush", err)
 	}
 	if !d.mu.TryLock() { // Waiting for the lock would block new readers.
 		h := d.pin()
@@ -55,7 +55,7 @@ func (d *DB) ReleaseMemory() error {
 	// Without a WAL, Close would lose batches committed since the flush above.
 	if d.noWAL {
 		if err := d.p.Flush(); err != nil {
-			return err
+			return d.describe("flush", err)
 		}
 	}
 	// Writers are locked out, so no new background work can start.

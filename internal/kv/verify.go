@@ -48,7 +48,7 @@ func (d *DB) Verify(ctx context.Context, pace func(ctx context.Context, n int64)
 			return fmt.Errorf("%w: table %q: %w", ErrCorrupt, name, err)
 		}
 		if err != nil {
-			return err
+			return fmt.Errorf("verify table %q: %w", name, err)
 		}
 	}
 	return nil

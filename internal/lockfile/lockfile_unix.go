@@ -3,7 +3,7 @@
 package lockfile
 
 import (
-	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"syscall"
@@ -15,7 +15,13 @@ const descriptor = 19
 func lock(f *os.File, cmd *exec.Cmd) error {
 	cmd.ExtraFiles = append(make([]*os.File, descriptor-3, descriptor-2), f)
 	// The process that tests the lock may belong to another user, if this one is root's.
-	return errors.Join(f.Chmod(0o644), syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
+	if err := f.Chmod(0o644); err != nil {
+		return err
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
+		return fmt.Errorf("lock %q: %w", f.Name(), err)
+	}
+	return nil
 }
 
 func removeUnlocked(path string) error {

@@ -1,6 +1,7 @@
 package lockfile
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"syscall"
@@ -10,7 +11,10 @@ import (
 func lock(f *os.File, cmd *exec.Cmd) error {
 	h := syscall.Handle(f.Fd())
 	cmd.SysProcAttr = &syscall.SysProcAttr{AdditionalInheritedHandles: []syscall.Handle{h}}
-	return syscall.SetHandleInformation(h, syscall.HANDLE_FLAG_INHERIT, syscall.HANDLE_FLAG_INHERIT)
+	if err := syscall.SetHandleInformation(h, syscall.HANDLE_FLAG_INHERIT, syscall.HANDLE_FLAG_INHERIT); err != nil {
+		return fmt.Errorf("pass %q to the process: %w", f.Name(), err)
+	}
+	return nil
 }
 
 func removeUnlocked(path string) error { return os.Remove(path) }

@@ -29,7 +29,7 @@ func CheckOwner(h windows.Handle) error {
 	}
 	sd, err := windows.GetSecurityInfo(h, windows.SE_KERNEL_OBJECT, windows.OWNER_SECURITY_INFORMATION)
 	if err != nil {
-		return err
+		return fmt.Errorf("read the owner: %w", err)
 	}
 	if owner, _, _ := sd.Owner(); owner == nil || !owner.Equals(user.User.Sid) {
 		return fs.ErrPermission

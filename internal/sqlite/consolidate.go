@@ -134,28 +134,28 @@ func copyOwnerAndXattrs(f vfs.FS, from, to id.Path, st vfs.Stat) error {
 	defer dst.Close()
 	want, err := src.Xattrs()
 	if err != nil {
-		return err
+		return fmt.Errorf("read extended attributes of %q: %w", from, err)
 	}
 	have, err := dst.Xattrs()
 	if err != nil {
-		return err
+		return fmt.Errorf("read extended attributes of %q: %w", to, err)
 	}
 	if now := stat(f, to); now.UID != st.UID || now.GID != st.GID {
 		if err := dst.Chown(int(st.UID), int(st.GID)); err != nil {
-			return err
+			return fmt.Errorf("set the owner of %q: %w", to, err)
 		}
 	}
 	for name, value := range want {
 		if old, ok := have[name]; !ok || old != value {
 			if err := dst.SetXattr(name, value); err != nil {
-				return err
+				return fmt.Errorf("set extended attribute %q of %q: %w", name, to, err)
 			}
 		}
 		delete(have, name)
 	}
 	for name := range have { // The copy may have inherited an ACL.
 		if err := dst.RemoveXattr(name); err != nil {
-			return err
+			return fmt.Errorf("remove extended attribute %q of %q: %w", name, to, err)
 		}
 	}
 	return nil

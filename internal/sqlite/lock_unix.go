@@ -4,6 +4,7 @@ package sqlite
 
 import (
 	"errors"
+	"fmt"
 
 	"golang.org/x/sys/unix"
 
@@ -14,7 +15,7 @@ import (
 func lockOn(h vfs.Handle, start, size int64) (int16, error) {
 	lock := unix.Flock_t{Type: unix.F_WRLCK, Start: start, Len: size}
 	if err := vfs.Control(h, func(fd uintptr) error { return unix.FcntlFlock(fd, unix.F_GETLK, &lock) }); err != nil {
-		return unix.F_UNLCK, err
+		return unix.F_UNLCK, fmt.Errorf("check the database's locks: %w", err)
 	}
 	return lock.Type, nil
 }
@@ -40,5 +41,8 @@ func exclude(h vfs.Handle) error {
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 		return ErrBusy
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("lock the database: %w", err)
+	}
+	return nil
 }

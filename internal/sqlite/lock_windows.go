@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"errors"
+	"fmt"
 
 	"golang.org/x/sys/windows"
 
@@ -34,5 +35,8 @@ func exclude(h vfs.Handle) error {
 	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {
 		return ErrBusy
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("lock the database: %w", err)
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -50,7 +51,7 @@ func (p patch) apply(db vfs.Handle) error {
 			break
 		}
 		if _, err := p.source.ReadAt(page, p.offsets[n]); err != nil {
-			return err
+			return fmt.Errorf("read page %d from the database's log: %w", n, err)
 		}
 		if _, err := db.WriteAt(page, (n-1)*p.pageSize); err != nil {
 			return err
