@@ -2,6 +2,7 @@ package watcher
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -37,7 +38,7 @@ func newSystemNotifier(root string) (notifier, error) {
 	h, err := windows.CreateFile(name, windows.FILE_LIST_DIRECTORY, windows.FILE_SHARE_READ|windows.FILE_SHARE_WRITE|windows.FILE_SHARE_DELETE,
 		nil, windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS|windows.FILE_FLAG_OVERLAPPED, 0)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("open %q for watching: %w", root, err)
 	}
 	n := &treeNotifier{root: root, dir: h, dirs: make(map[string]bool)}
 	if n.overlapped.HEvent, err = windows.CreateEvent(nil, 1, 0, nil); err == nil {
@@ -45,7 +46,7 @@ func newSystemNotifier(root string) (notifier, error) {
 	}
 	if err != nil {
 		n.release()
-		return nil, err
+		return nil, fmt.Errorf("watch %q: %w", root, err)
 	}
 	n.closed, n.cancel = context.WithCancel(context.Background())
 	return n, nil

@@ -128,7 +128,7 @@ func ReadFull(r io.ReaderAt, b []byte, off int64) error {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF
+		return fmt.Errorf("read %d bytes at offset %d: %w", len(b), off, io.ErrUnexpectedEOF)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package local
 
 import (
 	"encoding/json"
+	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -11,10 +12,13 @@ import (
 // if none was stored.
 func (d *DB) Capabilities(f id.Folder) (c vfs.Capabilities, err error) {
 	v, ok, err := d.kv.Get(folderKey(keyFilesystem, f))
-	if ok && err == nil {
-		err = json.Unmarshal(v, &c)
+	if !ok || err != nil {
+		return c, err
 	}
-	return c, err
+	if err := json.Unmarshal(v, &c); err != nil {
+		return c, fmt.Errorf("decode the filesystem capabilities of folder %s: %w", f, err)
+	}
+	return c, nil
 }
 
 // SetCapabilities stores the result of Capabilities.

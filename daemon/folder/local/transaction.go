@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/gob"
 	"errors"
+	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -28,8 +29,11 @@ func (d *DB) Transactions(f id.Folder) (map[string]Transaction, error) {
 	}
 	for it.Next() {
 		tx := Transaction{Rules: map[id.Path][]byte{}}
-		err = errors.Join(err, gob.NewDecoder(bytes.NewReader(it.Value())).Decode(&tx))
-		open[string(it.Key()[len(prefix):])] = tx
+		name := string(it.Key()[len(prefix):])
+		if decodeErr := gob.NewDecoder(bytes.NewReader(it.Value())).Decode(&tx); decodeErr != nil {
+			err = errors.Join(err, fmt.Errorf("decode transaction %q: %w", name, decodeErr))
+		}
+		open[name] = tx
 	}
 	return open, errors.Join(err, it.Err(), it.Close())
 }

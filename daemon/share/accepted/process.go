@@ -65,7 +65,10 @@ func InChildProcess(command func(dir string) []string) RunFunc {
 		if err != nil && failure != "" {
 			return errors.New(failure)
 		}
-		return err
+		if err != nil {
+			return fmt.Errorf("run the share's process: %w", err)
+		}
+		return nil
 	}
 }
 

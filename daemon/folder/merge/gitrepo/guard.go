@@ -327,7 +327,11 @@ func (g *Guard) plan(ctx context.Context, r repository) (meta.CommitCmd, error) 
 	read := func(x entry.Version) ([]byte, error) {
 		file := fetch.Reader(ctx, ws.Chunks, g.opts.Peers, ws.ID, nil, workspace.FileOf(x.Content))
 		defer file.Close()
-		return io.ReadAll(io.LimitReader(file, maxRead))
+		data, err := io.ReadAll(io.LimitReader(file, maxRead))
+		if err != nil {
+			return data, fmt.Errorf("read a version of %q: %w", x.Name, err)
+		}
+		return data, nil
 	}
 	store := func(data []byte) (entry.Content, error) {
 		file, err := ws.Store(ctx, bytes.NewReader(data), int64(len(data)))
