@@ -13,7 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/retry"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -23,8 +23,8 @@ const (
 	// firstPause and maxPause bound the delay after a failed pull.
 	firstPause = 100 * time.Millisecond
 	maxPause   = 30 * time.Second
-	// maxBatchChanges bounds the changes in a batch. A sender adds no save once it has meta.MaxChanges.
-	maxBatchChanges = 2 * meta.MaxChanges
+	// maxBatchChanges bounds the changes in a batch. A sender adds no save once it has command.MaxChanges.
+	maxBatchChanges = 2 * command.MaxChanges
 )
 
 var (
@@ -50,7 +50,7 @@ type link struct {
 	// unfetched has the positions after fetched that the link has reached, oldest first.
 	unfetched []position
 	// given has the saves that came from the peer, which need not be sent back to it.
-	given map[meta.CommitID]bool
+	given map[command.CommitID]bool
 }
 
 // position says that the saves up to theirs in the peer's queue are, if queued here, no later than ours.
@@ -184,7 +184,7 @@ func (l *link) pull(ctx context.Context) (peers.Obstacle, error) {
 func (l *link) checkPeer() error {
 	v := l.service.opts.Machine.View()
 	defer v.Close()
-	_, isMember, err := v.Node(l.peer)
+	_, isMember, err := v.Members().Get(l.peer)
 	if err != nil {
 		return err
 	}
@@ -195,16 +195,16 @@ func (l *link) checkPeer() error {
 }
 
 // verifiedCommits decodes saves, and fails unless each is an edit of folder f that its author has signed.
-func verifiedCommits(f id.Folder, saves []meta.Body) ([]meta.CommitCmd, error) {
-	commits := make([]meta.CommitCmd, 0, len(saves))
+func verifiedCommits(f id.Folder, saves []command.Body) ([]command.CommitCmd, error) {
+	commits := make([]command.CommitCmd, 0, len(saves))
 	changes := 0
 	for _, save := range saves {
 		cmd, err := save.Command()
 		if err != nil {
 			return nil, fmt.Errorf("decode a save: %w", err)
 		}
-		commit, isCommit := cmd.(meta.CommitCmd)
-		if !isCommit || commit.Folder != f || len(meta.Edits(commit)) == 0 {
+		commit, isCommit := cmd.(command.CommitCmd)
+		if !isCommit || commit.Folder != f || len(command.Edits(commit)) == 0 {
 			return nil, errors.New("the machine sent a command that is not an edit of this folder")
 		}
 		changes += len(commit.Changes)
@@ -219,7 +219,7 @@ func verifiedCommits(f id.Folder, saves []meta.Body) ([]meta.CommitCmd, error) {
 	return commits, nil
 }
 
-func (l *link) carry(ctx context.Context, commits []meta.CommitCmd) error {
+func (l *link) carry(ctx context.Context, commits []command.CommitCmd) error {
 	if len(commits) == 0 {
 		return nil
 	}
@@ -237,7 +237,7 @@ func (l *link) carry(ctx context.Context, commits []meta.CommitCmd) error {
 }
 
 // cameFrom reports whether the given run of the peer has sent this node a save. l may be nil.
-func (l *link) cameFrom(run uint64, c meta.CommitCmd) bool {
+func (l *link) cameFrom(run uint64, c command.CommitCmd) bool {
 	if l == nil || l.run != run {
 		return false
 	}

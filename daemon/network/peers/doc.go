@@ -61,7 +61,7 @@
 //
 // /v1/has takes the same request and returns one byte per object, 1 if present.
 //
-// /v1/propose submits a proposal, with its body encoded by [meta.Body.Marshal].
+// /v1/propose submits a proposal, with its body encoded by [command.Body.Marshal].
 // The code is "outcome", "not_leader" or "unknown" (retry with the same sequence).
 //
 //	request:  node[32] session[16] lane[16] sequence[8] body
@@ -88,7 +88,7 @@
 //	request:  folder[16] index[8]
 //	response: empty
 //
-// /v1/saves returns a [SaveBatch] for a [SavesRequest]. Each body is encoded by [meta.Body.Marshal].
+// /v1/saves returns a [SaveBatch] for a [SavesRequest]. Each body is encoded by [command.Body.Marshal].
 //
 //	request:  folder[16] run[8] of[8] after[8]
 //	response: next[8] applied[8] blocked[1], then for each save: length[4] body

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -59,7 +60,7 @@ type Proposer interface {
 	// Propose handles a peer's proposal. If this node is not the leader, it returns
 	// ErrNotLeader and the leader's ID, or zero if that is unknown.
 	Propose(
-		ctx context.Context, from id.Node, env meta.Envelope, body meta.Body,
+		ctx context.Context, from id.Node, env meta.Envelope, body command.Body,
 	) (out meta.Outcome, leader id.Node, err error)
 }
 

@@ -14,15 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/hashicorp/yamux"
+	"go.uber.org/goleak"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -73,7 +73,7 @@ type fakeBackend struct {
 	heard   map[id.Node]Heartbeat
 	// object, if set, overrides objects.
 	object  func(ctx context.Context, d id.Digest) ([]byte, bool, error)
-	propose func(from id.Node, env meta.Envelope, body meta.Body) (meta.Outcome, id.Node, error)
+	propose func(from id.Node, env meta.Envelope, body command.Body) (meta.Outcome, id.Node, error)
 	served  atomic.Int64
 }
 
@@ -97,7 +97,7 @@ func (f *fakeBackend) Object(ctx context.Context, _ chunks.Kind, d id.Digest) ([
 	return nil, false, chunks.ErrMissing
 }
 
-func (f *fakeBackend) Propose(_ context.Context, from id.Node, env meta.Envelope, body meta.Body) (meta.Outcome, id.Node, error) {
+func (f *fakeBackend) Propose(_ context.Context, from id.Node, env meta.Envelope, body command.Body) (meta.Outcome, id.Node, error) {
 	f.mu.Lock()
 	propose := f.propose
 	f.mu.Unlock()
@@ -111,7 +111,7 @@ func (f *fakeBackend) onObject(do func(context.Context, id.Digest) ([]byte, bool
 	f.object = do
 }
 
-func (f *fakeBackend) onPropose(do func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error)) {
+func (f *fakeBackend) onPropose(do func(id.Node, meta.Envelope, command.Body) (meta.Outcome, id.Node, error)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.propose = do
@@ -307,7 +307,7 @@ func TestOversizedRequests(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	b.backend.onPropose(func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error) {
+	b.backend.onPropose(func(id.Node, meta.Envelope, command.Body) (meta.Outcome, id.Node, error) {
 		t.Error("Propose was called")
 		return meta.Outcome{}, id.Node{}, nil
 	})

@@ -13,11 +13,12 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
 	envelopeLen = 32 + 16 + 16 + 8
-	maxProposal = envelopeLen + 32 + meta.MaxPart*meta.MaxParts
+	maxProposal = envelopeLen + 32 + command.MaxPart*command.MaxParts
 	// maxOutcome is the maximum size in bytes of a response to a proposal.
 	maxOutcome = 64 << 10
 	// maxHops limits the nodes that a proposal is sent to. An election can invalidate one
@@ -77,7 +78,7 @@ var msgpackHandle = func() *codec.MsgpackHandle {
 // state machine is authoritative. After any error, the proposal may or may not have been
 // committed.
 func (q *Requests) Propose(
-	ctx context.Context, to id.Node, env meta.Envelope, body meta.Body,
+	ctx context.Context, to id.Node, env meta.Envelope, body command.Body,
 ) (out meta.Outcome, leader id.Node, err error) {
 	if env.Node != q.transport.Self() {
 		return meta.Outcome{}, to, fmt.Errorf("cannot propose on behalf of machine %s", env.Node.Short())
@@ -141,7 +142,7 @@ func (q *Requests) servePropose(w http.ResponseWriter, r *http.Request) {
 
 // encodeProposal encodes a propose request: the node (32 bytes), session (16), lane (16) and
 // sequence number (8), followed by the marshaled command.
-func encodeProposal(env meta.Envelope, body meta.Body) []byte {
+func encodeProposal(env meta.Envelope, body command.Body) []byte {
 	command := body.Marshal()
 	b := make([]byte, 0, envelopeLen+len(command))
 	b = append(b, env.Node[:]...)
@@ -151,7 +152,7 @@ func encodeProposal(env meta.Envelope, body meta.Body) []byte {
 	return append(b, command...)
 }
 
-func decodeProposal(b []byte) (env meta.Envelope, body meta.Body, err error) {
+func decodeProposal(b []byte) (env meta.Envelope, body command.Body, err error) {
 	if len(b) < envelopeLen || len(b) > maxProposal {
 		return env, body, fmt.Errorf("proposal of %d bytes", len(b))
 	}
@@ -159,7 +160,7 @@ func decodeProposal(b []byte) (env meta.Envelope, body meta.Body, err error) {
 	copy(env.Session[:], b[32:])
 	copy(env.Lane[:], b[48:])
 	env.Sequence = id.Sequence(binary.BigEndian.Uint64(b[64:]))
-	body, err = meta.UnmarshalBody(b[envelopeLen:])
+	body, err = command.UnmarshalBody(b[envelopeLen:])
 	return env, body, err
 }
 

@@ -7,19 +7,20 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-func proposal(t *testing.T, from *node) (meta.Envelope, meta.Body) {
+func proposal(t *testing.T, from *node) (meta.Envelope, command.Body) {
 	t.Helper()
-	body, err := meta.EncodeCommand(meta.RollbackCmd{Folder: id.Folder{4}, Target: 5})
+	body, err := command.Encode(command.RollbackCmd{Folder: id.Folder{4}, Target: 5})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return meta.Envelope{Node: from.id(), Session: id.Session{2}, Lane: id.Folder{4}, Sequence: 9}, body
 }
 
-func answers(out meta.Outcome, leader id.Node, err error) func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error) {
-	return func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error) { return out, leader, err }
+func answers(out meta.Outcome, leader id.Node, err error) func(id.Node, meta.Envelope, command.Body) (meta.Outcome, id.Node, error) {
+	return func(id.Node, meta.Envelope, command.Body) (meta.Outcome, id.Node, error) { return out, leader, err }
 }
 
 func TestPropose(t *testing.T) {
@@ -30,7 +31,7 @@ func TestPropose(t *testing.T) {
 	want := meta.Outcome{Sequence: 9, Entry: body.Hash, Kind: meta.Accepted, Revision: 3}
 
 	b.backend.onPropose(answers(meta.Outcome{}, c.id(), ErrNotLeader))
-	c.backend.onPropose(func(from id.Node, e meta.Envelope, got meta.Body) (meta.Outcome, id.Node, error) {
+	c.backend.onPropose(func(from id.Node, e meta.Envelope, got command.Body) (meta.Outcome, id.Node, error) {
 		if from != a.id() || e != env || !reflect.DeepEqual(got, body) {
 			t.Errorf("leader sees %v, %+v", from, e)
 		}
@@ -87,7 +88,7 @@ func TestProposeForAnother(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	b.backend.onPropose(func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error) {
+	b.backend.onPropose(func(id.Node, meta.Envelope, command.Body) (meta.Outcome, id.Node, error) {
 		t.Error("Propose was called")
 		return meta.Outcome{}, id.Node{}, nil
 	})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -72,7 +72,7 @@ type SavesRequest struct {
 // SaveBatch is a part of a node's queue.
 type SaveBatch struct {
 	// Saves are signed commits in queue order. They have not been decoded or verified.
-	Saves []meta.Body
+	Saves []command.Body
 	// Next is the position to continue after.
 	Next id.Sequence
 	// Applied is the sender's applied log index after it read the queue. The saves may build on all of that.
@@ -191,7 +191,7 @@ func decodeSaveBatch(b []byte) (SaveBatch, error) {
 			return SaveBatch{}, fmt.Errorf("%w: truncated save", errFrame)
 		}
 		end := 4 + int(binary.BigEndian.Uint32(rest))
-		save, err := meta.UnmarshalBody(rest[4:end])
+		save, err := command.UnmarshalBody(rest[4:end])
 		if err != nil {
 			return SaveBatch{}, fmt.Errorf("%w: %w", errFrame, err)
 		}

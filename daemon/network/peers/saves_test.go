@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-func exampleSave(t testing.TB) meta.Body {
+func exampleSave(t testing.TB) command.Body {
 	t.Helper()
-	save, err := meta.EncodeCommand(meta.CommitCmd{Folder: id.Folder{7}, Origin: meta.OriginEdit, Portable: true})
+	save, err := command.Encode(command.CommitCmd{Folder: id.Folder{7}, Origin: command.OriginEdit, Portable: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func (s saveSource) Saves(_ id.Node, r SavesRequest) (SaveBatch, error) {
 func TestSaves(t *testing.T) {
 	t.Parallel()
 	request := SavesRequest{Folder: id.Folder{7}, Run: 1, Of: 2, After: 3}
-	want := SaveBatch{Saves: []meta.Body{exampleSave(t), exampleSave(t)}, Next: 9, Applied: 40, Blocked: true}
+	want := SaveBatch{Saves: []command.Body{exampleSave(t), exampleSave(t)}, Next: 9, Applied: 40, Blocked: true}
 	var m members
 	a := start(t, &m)
 	b := start(t, &m, func(o *Options) { o.Backend = saveSource{o.Backend, request, want} })
@@ -54,7 +54,7 @@ func TestSaves(t *testing.T) {
 
 func TestSaveBatchIsBounded(t *testing.T) {
 	t.Parallel()
-	saves := slices.Repeat([]meta.Body{exampleSave(t)}, MaxSaves+1)
+	saves := slices.Repeat([]command.Body{exampleSave(t)}, MaxSaves+1)
 	if _, err := decodeSaveBatch(encodeSaveBatch(SaveBatch{Saves: saves})); err == nil {
 		t.Error("accepted too many saves")
 	}
@@ -70,7 +70,7 @@ func TestSaveBatchIsBounded(t *testing.T) {
 // FuzzSaves checks that whatever is accepted has exactly one encoding.
 func FuzzSaves(f *testing.F) {
 	f.Add(encodeSavesRequest(SavesRequest{Folder: id.Folder{7}, Run: 1, Of: 2, After: 3}))
-	f.Add(encodeSaveBatch(SaveBatch{Saves: []meta.Body{exampleSave(f)}, Next: 9, Applied: 40}))
+	f.Add(encodeSaveBatch(SaveBatch{Saves: []command.Body{exampleSave(f)}, Next: 9, Applied: 40}))
 	f.Add(append(encodeSaveBatch(SaveBatch{Blocked: true}), 0xff, 0xff, 0xff, 0xff))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := decodeSavesRequest(b); err == nil && !bytes.Equal(encodeSavesRequest(r), b) {

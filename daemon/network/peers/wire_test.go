@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestWantsGolden(t *testing.T) {
@@ -34,7 +35,7 @@ func TestWantsGolden(t *testing.T) {
 
 func TestProposalRoundTrip(t *testing.T) {
 	t.Parallel()
-	body, err := meta.EncodeCommand(meta.RollbackCmd{Folder: id.Folder{4}, Target: 5, Message: "back"})
+	body, err := command.Encode(command.RollbackCmd{Folder: id.Folder{4}, Target: 5, Message: "back"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +121,7 @@ func FuzzFrames(f *testing.F) {
 }
 
 func FuzzDecodeProposal(f *testing.F) {
-	body, _ := meta.EncodeCommand(meta.RollbackCmd{Target: 1})
+	body, _ := command.Encode(command.RollbackCmd{Target: 1})
 	f.Add(encodeProposal(meta.Envelope{Node: id.Node{1}}, body))
 	f.Add(make([]byte, envelopeLen))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -165,8 +166,8 @@ func TestGoldenFrames(t *testing.T) {
 	for _, f := range frames {
 		heads = f.append(heads)
 	}
-	command := meta.RollbackCmd{Folder: id.Folder{4}, Target: 5, Message: "back"}
-	body, err := meta.EncodeCommand(command)
+	rollback := command.RollbackCmd{Folder: id.Folder{4}, Target: 5, Message: "back"}
+	body, err := command.Encode(rollback)
 	if err != nil {
 		t.Fatal(err)
 	}

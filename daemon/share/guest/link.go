@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -44,7 +45,7 @@ type LinkOptions struct {
 	Uploader *transfer.Uploader
 	Pauses   Pauses
 	// Apply is propose.Proposer.Do.
-	Apply  func(context.Context, meta.Command) (meta.Outcome, error)
+	Apply  func(context.Context, command.Command) (meta.Outcome, error)
 	Limits protocol.Limits
 	// Reserve is the machine's setting. The feed pauses while less than twice that is free.
 	Reserve vfs.Reserve
@@ -127,14 +128,14 @@ func (l *Link) run(ctx context.Context) error {
 // openMirror creates the mirror, unless it exists. Either way, what an earlier run has queued is then applied.
 func (l *Link) openMirror(ctx context.Context) error {
 	settings := l.share.Settings()
-	create := meta.FolderCmd{Op: meta.FolderCreate, ID: settings.Folder, Name: settings.Name, Options: map[string]string{meta.OptionMirror: "true"}}
+	create := command.FolderCmd{Op: command.FolderCreate, ID: settings.Folder, Name: settings.Name, Options: map[string]string{meta.OptionMirror: "true"}}
 	if _, err := l.opts.Apply(ctx, create); err != nil {
 		return err
 	}
 	l.importer = feed.NewImporter(feed.ImporterOptions{
 		Machine: l.opts.Machine, Folder: settings.Folder, Trusted: settings.Trusted,
 		// A write outlasts its feed, so that the cursor does not move once the next one has begun.
-		Apply: func(_ context.Context, cmd meta.Command) (meta.Outcome, error) {
+		Apply: func(_ context.Context, cmd command.Command) (meta.Outcome, error) {
 			if l.lacksRoom() {
 				return meta.Outcome{}, errNoRoom
 			}

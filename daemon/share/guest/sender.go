@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // avoidAfter is the number of failures to commit after which another member is tried.
@@ -34,7 +35,7 @@ type SenderOptions struct {
 	Uploader *transfer.Uploader
 	// Local proposes to the private log, and Apply is propose.Proposer.Do.
 	Local propose.Sender
-	Apply func(context.Context, meta.Command) (meta.Outcome, error)
+	Apply func(context.Context, command.Command) (meta.Outcome, error)
 	Log   *slog.Logger
 }
 
@@ -55,7 +56,7 @@ type Sender struct {
 // delivery is the work of having the owner decide one proposal.
 type delivery struct {
 	sequence id.Sequence
-	body     meta.Body
+	body     command.Body
 	decided  chan struct{}
 }
 
@@ -65,7 +66,7 @@ func NewSender(o SenderOptions) *Sender {
 }
 
 // Propose implements propose.Sender.
-func (s *Sender) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (s *Sender) Propose(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
 	if env.Lane == s.folder {
 		if err := s.awaitDecision(ctx, env.Sequence, body); err != nil {
 			return meta.Outcome{}, err
@@ -78,7 +79,7 @@ var errNotYet = errors.New("an earlier save is being sent")
 
 // awaitDecision waits for the delivery of the lane's next proposal. It fails for a later one instead of
 // waiting for its turn, because the proposer withdraws that if an earlier one is refused.
-func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body meta.Body) error {
+func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body command.Body) error {
 	if decided, err := s.checkTurn(sequence, body); err != nil || decided {
 		return err
 	}
@@ -95,7 +96,7 @@ func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body m
 }
 
 // checkTurn fails unless a proposal may be delivered now, or has been decided.
-func (s *Sender) checkTurn(sequence id.Sequence, body meta.Body) (decided bool, err error) {
+func (s *Sender) checkTurn(sequence id.Sequence, body command.Body) (decided bool, err error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	lane, err := v.Lane(s.opts.Self, s.folder)
@@ -125,9 +126,9 @@ const refusalReach = 16
 // checkAccepted fails for a save that was queued behind one that the owner has refused. It may build on
 // that one, and the outbox is about to replace it with an empty command. Those pass, as do the saves that
 // were queued after the outbox had seen the refusal.
-func checkAccepted(sequence id.Sequence, cmd meta.Command, outcomeOf func(id.Sequence) (meta.Outcome, bool, error)) error {
-	save, ok := cmd.(meta.CommitCmd)
-	if !ok || len(meta.Edits(save)) == 0 {
+func checkAccepted(sequence id.Sequence, cmd command.Command, outcomeOf func(id.Sequence) (meta.Outcome, bool, error)) error {
+	save, ok := cmd.(command.CommitCmd)
+	if !ok || len(command.Edits(save)) == 0 {
 		return nil
 	}
 	for earlier := sequence - 1; earlier > save.Acked && sequence-earlier <= refusalReach; earlier-- {
@@ -143,7 +144,7 @@ func checkAccepted(sequence id.Sequence, cmd meta.Command, outcomeOf func(id.Seq
 }
 
 // deliveryOf starts a delivery, unless that has been done.
-func (s *Sender) deliveryOf(sequence id.Sequence, body meta.Body) (*delivery, error) {
+func (s *Sender) deliveryOf(sequence id.Sequence, body command.Body) (*delivery, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if d := s.latest; d != nil {
@@ -181,16 +182,16 @@ func (s *Sender) Run(ctx context.Context) error {
 }
 
 // deliver has the owner decide body, if that changes files. The mirror refuses the other commands.
-func (s *Sender) deliver(ctx context.Context, body meta.Body) error {
+func (s *Sender) deliver(ctx context.Context, body command.Body) error {
 	cmd, err := body.Command()
 	if err != nil {
 		return err
 	}
-	save, ok := cmd.(meta.CommitCmd)
+	save, ok := cmd.(command.CommitCmd)
 	if !ok || len(save.Changes) == 0 {
 		return nil
 	}
-	if len(meta.Edits(save)) == 0 { // A transaction, or paths that are forgotten.
+	if len(command.Edits(save)) == 0 { // A transaction, or paths that are forgotten.
 		return s.refuse(ctx, save, protocol.Forbidden)
 	}
 	pause := spreadPauses(minRetry, maxRetry)
@@ -236,7 +237,7 @@ func concernsShare(code protocol.Code) bool {
 }
 
 // send commits a save, and waits until the mirror has it.
-func (s *Sender) send(ctx context.Context, client *protocol.Client, save meta.CommitCmd) error {
+func (s *Sender) send(ctx context.Context, client *protocol.Client, save command.CommitCmd) error {
 	receipt, err := s.opts.Uploader.Send(ctx, client, save)
 	if err != nil {
 		return err
@@ -251,14 +252,14 @@ func (s *Sender) send(ctx context.Context, client *protocol.Client, save meta.Co
 }
 
 // refuse makes the mirror refuse a save, so that the engine drops it and compares its files again.
-func (s *Sender) refuse(ctx context.Context, save meta.CommitCmd, code protocol.Code) error {
+func (s *Sender) refuse(ctx context.Context, save command.CommitCmd, code protocol.Code) error {
 	s.opts.Log.Warn("the owner has refused a save; its files stay on this machine", "code", string(code), "changes", len(save.Changes))
 	s.share.update(func(now *state) { now.saveRefusal = code })
 	if code == protocol.ReadOnly || code == protocol.OverQuota {
 		// The engine needs the new rights first. If the owner is gone by now, they come later.
 		_ = s.share.Confirm(ctx)
 	}
-	_, err := s.opts.Apply(ctx, meta.MirrorCmd{Folder: s.folder, Refused: save.ID()})
+	_, err := s.opts.Apply(ctx, command.MirrorCmd{Folder: s.folder, Refused: save.ID()})
 	return err
 }
 
@@ -275,7 +276,7 @@ func (s *Sender) awaitRevision(ctx context.Context, revision uint64) error {
 	defer stop()
 	for {
 		v := s.opts.Machine.View()
-		cursor, err := v.MirrorCursor(s.folder)
+		cursor, err := v.In(s.folder).MirrorCursor()
 		if err := errors.Join(err, v.Close()); err != nil || uint64(cursor.Revision) >= revision {
 			return err
 		}

@@ -34,7 +34,7 @@ func (b *backupJob) gather(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, g.r.Close(), seen.Close()) }()
 	return eachFolder(b.v, func(f meta.Folder, head meta.Commit) error {
 		g.folder = f
-		if err := b.v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error { return g.version(ctx, x) }); err != nil {
+		if err := b.v.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error { return g.version(ctx, x) }); err != nil {
 			return err
 		}
 		return g.flush(ctx)
@@ -64,7 +64,7 @@ func (g *gatherer) version(ctx context.Context, x meta.Version) error {
 		name := versionName(g.folder, x)
 		g.current = name
 		author := func() []id.Node {
-			c, _, err := g.v.Commit(g.folder.ID, x.Revision)
+			c, _, err := g.v.In(g.folder.ID).Commit(x.Revision)
 			if err != nil {
 				return nil // the author is only a hint for whom to ask first
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/retry"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -141,17 +141,17 @@ func (r *remote) setFailure(err error) {
 }
 
 // owns matches this bucket's records, unless another node has taken them over.
-func (r *remote) owns(k meta.Keeper) bool { return k.ID == r.ID && k.Writer == r.self }
+func (r *remote) owns(k command.Keeper) bool { return k.ID == r.ID && k.Writer == r.self }
 
 // takenOver matches the records of this bucket that another node writes.
-func (r *remote) takenOver(k meta.Keeper) bool { return k.ID == r.ID && k.Writer != r.self }
+func (r *remote) takenOver(k command.Keeper) bool { return k.ID == r.ID && k.Writer != r.self }
 
 // void resets the watermarks, unless they already refer to the given generation.
 func (r *remote) void(ctx context.Context, generation string) error {
 	if p, _ := r.state(); p.Generation == generation {
 		return nil
 	}
-	if err := r.service.change(ctx, meta.KeeperVoid, meta.Keeper{}, r.owns); err != nil {
+	if err := r.service.change(ctx, command.KeeperVoid, command.Keeper{}, r.owns); err != nil {
 		return err
 	}
 	return r.update(func(p *progress) { p.Generation = generation })
@@ -187,7 +187,7 @@ func (r *remote) run(ctx context.Context) {
 		case isGone(err), errors.Is(err, bucket.ErrAhead):
 			_ = r.void(ctx, "gone")
 		case errors.Is(err, bucket.ErrNotOwner):
-			if err := r.service.change(ctx, meta.KeeperDrop, meta.Keeper{}, r.owns); err == nil {
+			if err := r.service.change(ctx, command.KeeperDrop, command.Keeper{}, r.owns); err == nil {
 				return
 			}
 		}
@@ -232,7 +232,7 @@ func (r *remote) runSession(ctx context.Context) error {
 
 // keep claims the bucket's records and runs its keeper until the session ends.
 func (r *remote) keep(x *session) error {
-	if err := r.service.change(x.ctx, meta.KeeperClaim, meta.Keeper{}, r.takenOver); err != nil {
+	if err := r.service.change(x.ctx, command.KeeperClaim, command.Keeper{}, r.takenOver); err != nil {
 		return err
 	}
 	if err := r.void(x.ctx, x.repo.Generation()); err != nil {

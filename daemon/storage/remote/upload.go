@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -45,7 +46,7 @@ type uploader struct {
 // upload puts the versions in span, and returns those that no node could supply. It does not flush the bucket.
 // It fails with peers.ErrPaused instead of transferring anything while the folder is paused.
 // After each full window it calls between with the version in progress, and stops if that fails.
-func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span meta.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
+func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span command.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
 	u := uploader{
 		Options: t.opts,
 		repo:    t.repo,
@@ -54,7 +55,7 @@ func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span met
 		between: between,
 		failed:  map[meta.Position]bool{},
 	}
-	err = v.ContentsIn(f, span, func(c meta.Content) error {
+	err = v.In(f).ContentsIn(span, func(c meta.Content) error {
 		err := u.repo.Walk(ctx, workspace.FileOf(c.Content), func(o bucket.Object, length int) error { return u.add(ctx, c.Position, o, length) })
 		if unusable(err) {
 			u.failed[c.Position] = true

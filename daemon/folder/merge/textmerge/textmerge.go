@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -28,7 +29,7 @@ type Merger struct {
 	Workspace *workspace.Workspace
 	Peers     fetch.Puller
 	// Submit queues a command and waits for its outcome.
-	Submit func(context.Context, meta.Command) (meta.Outcome, error)
+	Submit func(context.Context, command.Command) (meta.Outcome, error)
 
 	// notBefore has the first revision at which each open conflict is worth another attempt.
 	notBefore map[uint64]id.Revision
@@ -73,22 +74,22 @@ func (m *Merger) mergeAll(ctx context.Context) error {
 	if f, _, err := v.Folder(ws.ID); err != nil || f.Options[meta.OptionMerge] != meta.MergeText {
 		return err
 	}
-	if n, err := v.OpenConflicts(ws.ID); err != nil || n == 0 {
+	if n, err := v.In(ws.ID).OpenConflicts(); err != nil || n == 0 {
 		return err
 	}
-	head, err := v.Head(ws.ID)
+	head, err := v.In(ws.ID).Head()
 	if err != nil {
 		return err
 	}
 	var failed error
 	previous := m.notBefore
 	m.notBefore = map[uint64]id.Revision{}
-	err = v.Conflicts(ws.ID, func(c meta.Conflict) error {
-		if c.State != meta.ConflictOpen || c.Kind != meta.ConflictEditEdit {
+	err = v.In(ws.ID).Conflicts(func(c meta.Conflict) error {
+		if c.State != meta.ConflictOpen || c.Kind != command.ConflictEditEdit {
 			return nil
 		}
 		m.notBefore[c.Number] = previous[c.Number]
-		if own, err := v.SameNode(ws.Self, c.LoserNode); err != nil || !own || head.Revision < previous[c.Number] {
+		if own, err := v.Members().SameNode(ws.Self, c.LoserNode); err != nil || !own || head.Revision < previous[c.Number] {
 			return err
 		}
 		if err := m.resolve(ctx, v, head, c); errors.Is(err, errManual) {
@@ -108,7 +109,7 @@ func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	ws := m.Workspace
-	s, err := v.Sides(c)
+	s, err := v.In(c.Folder).Sides(c)
 	if err != nil {
 		return err
 	}
@@ -120,7 +121,7 @@ func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c 
 		return errNotReady
 	}
 	// If the original edits overlap, later ones may be the user's unfinished resolution.
-	winner, loser, err := v.OriginalSides(c)
+	winner, loser, err := v.In(c.Folder).OriginalSides(c)
 	if err != nil {
 		return err
 	}
@@ -140,8 +141,8 @@ func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c 
 		return err
 	}
 	m.notBefore[c.Number] = head.Revision + 1 // The command stays queued after a timeout.
-	out, err := m.Submit(ctx, meta.ResolveCmd{
-		Folder: ws.ID, Conflict: c.Number, Keep: meta.KeepMerged, Seen: head.Base(), Entry: mergedEntry(s, file),
+	out, err := m.Submit(ctx, command.ResolveCmd{
+		Folder: ws.ID, Conflict: c.Number, Keep: command.KeepMerged, Seen: head.Base(), Entry: mergedEntry(s, file),
 		Message: fmt.Sprintf("merged revisions %d and %d", s.Current.Revision, s.Other.Revision),
 	})
 	if err == nil && out.Kind != meta.Refused {
@@ -153,11 +154,11 @@ func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c 
 // checkEdits returns errManual unless both sides are edits, rather than decisions such as a rollback.
 func checkEdits(v *meta.View, c meta.Conflict, s meta.Sides) error {
 	for _, side := range []meta.Version{s.Current, s.Other} {
-		commit, _, err := v.Commit(c.Folder, side.Revision)
+		commit, _, err := v.In(c.Folder).Commit(side.Revision)
 		if err != nil {
 			return err
 		}
-		if side.Purged || s.Base.Purged || side.Entry.SameContent(s.Base.Entry) || commit.Origin.Restores() || commit.Origin == meta.OriginResolve {
+		if side.Purged || s.Base.Purged || side.Entry.SameContent(s.Base.Entry) || commit.Origin.Restores() || commit.Origin == command.OriginResolve {
 			return errManual
 		}
 	}

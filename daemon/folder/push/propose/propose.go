@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // ErrFenced is returned by Run if another daemon with the same node key has started a newer
@@ -26,7 +27,7 @@ var ErrFenced = errors.New("another daemon with this machine's identity has take
 // not have been committed. The outcome can be ahead of the local state machine, so it only
 // controls sending and is not returned to callers.
 type Sender interface {
-	Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error)
+	Propose(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error)
 }
 
 const (
@@ -129,7 +130,7 @@ func (p *Proposer) startSession(ctx context.Context) error {
 	if err := p.recordSession(); err != nil {
 		return err
 	}
-	body, err := meta.EncodeCommand(meta.Session{})
+	body, err := command.Encode(command.Session{})
 	if err != nil {
 		return err
 	}
@@ -163,7 +164,7 @@ func (p *Proposer) startSession(ctx context.Context) error {
 	}
 }
 
-func (p *Proposer) attempt(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (p *Proposer) attempt(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout+time.Duration(body.Size()/minSendRate)*time.Second)
 	defer cancel()
 	return p.opts.Sender.Propose(ctx, env, body)
@@ -289,7 +290,7 @@ func (p *Proposer) envelope(lane id.Folder, seq id.Sequence) meta.Envelope {
 // Do proposes cmd in the cluster lane and returns its outcome once the local state machine has
 // applied it. Without a quorum it blocks until ctx is done, and the command may still be
 // committed later.
-func (p *Proposer) Do(ctx context.Context, cmd meta.Command) (meta.Outcome, error) {
+func (p *Proposer) Do(ctx context.Context, cmd command.Command) (meta.Outcome, error) {
 	seq, err := p.Submit(ctx, cmd)
 	if err != nil {
 		return meta.Outcome{}, err
@@ -299,7 +300,7 @@ func (p *Proposer) Do(ctx context.Context, cmd meta.Command) (meta.Outcome, erro
 
 // Submit is the first half of Do. It returns once cmd is in the queue, which protects its content from
 // garbage collection.
-func (p *Proposer) Submit(ctx context.Context, cmd meta.Command) (id.Sequence, error) {
+func (p *Proposer) Submit(ctx context.Context, cmd command.Command) (id.Sequence, error) {
 	l, err := p.lane(id.Folder{})
 	if err != nil {
 		return 0, err
@@ -376,8 +377,8 @@ func (p *Proposer) waitUntil(ctx context.Context, cond func(*meta.View) (bool, e
 }
 
 // Decode decodes the body of a queued proposal.
-func Decode(body []byte) (meta.Command, error) {
-	b, err := meta.UnmarshalBody(body)
+func Decode(body []byte) (command.Command, error) {
+	b, err := command.UnmarshalBody(body)
 	if err != nil {
 		return nil, err
 	}
@@ -404,7 +405,7 @@ func laneError(folder id.Folder, seq id.Sequence, err error) error {
 // outcomes from the local state machine. command is passed the previous command's sequence
 // number, or 0 for the first. All commands are durably queued before Series starts waiting, so
 // they may still be committed after ctx is done.
-func (p *Proposer) Series(ctx context.Context, folder id.Folder, n int, command func(i int, prev id.Sequence) meta.Command) ([]meta.Outcome, error) {
+func (p *Proposer) Series(ctx context.Context, folder id.Folder, n int, command func(i int, prev id.Sequence) command.Command) ([]meta.Outcome, error) {
 	l, err := p.lane(folder)
 	if err != nil {
 		return nil, err
