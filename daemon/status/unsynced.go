@@ -66,7 +66,7 @@ func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error
 	if len(others) > 0 { // A node that is the only keeper has nobody to wait for.
 		copies.Keepers = others
 	}
-	unkept, err := newestUnkept(v, f, self, copies)
+	unkept, err := newestUnkept(v.In(f), self, copies)
 	if unkept > 0 {
 		notice = &reason.Reason{Code: reason.DriveSavesUncopied, Folder: rec.Name}
 	}
@@ -74,10 +74,10 @@ func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error
 }
 
 // newestUnkept returns the newest revision by author that none of the keepers has reached, or 0.
-func newestUnkept(v *meta.View, f id.Folder, author id.Node, copies meta.Replication) (id.Revision, error) {
+func newestUnkept(folder *meta.FolderView, author id.Node, copies meta.Replication) (id.Revision, error) {
 	kept := copies.Durable(1)
 	for rev := copies.Head; rev > kept; rev-- {
-		c, _, err := v.In(f).Commit(rev)
+		c, _, err := folder.Commit(rev)
 		if err != nil {
 			return 0, err
 		}
@@ -97,7 +97,7 @@ func (w *Waiter) waitUnsynced(ctx context.Context, f id.Folder, nodes []id.Node,
 	v := w.reporter.Machine.View()
 	rec, found, recErr := v.Folder(f)
 	state, stateErr := v.Keepers(f).Replication()
-	unkept, unkeptErr := newestUnkept(v, f, w.cluster.Members.Self(), state)
+	unkept, unkeptErr := newestUnkept(v.In(f), w.cluster.Members.Self(), state)
 	if err := errors.Join(recErr, stateErr, unkeptErr, v.Close()); err != nil {
 		return err
 	}

@@ -63,22 +63,22 @@ type Versions struct {
 // Known returns the length of the series up to its last version that the history of v has, or
 // has pruned.
 func (s Versions) Known(v *meta.View) (int, error) {
-	retained, err := s.retained(v)
+	retained, err := s.retained(v.In(s.Folder))
 	if err != nil || retained == len(s.List) {
 		return retained, err
 	}
-	committed, err := s.committed(v)
+	committed, err := s.committed(v.In(s.Folder))
 	return max(retained, committed), err
 }
 
 // committed is like Known, but looks only at the headers of commits, which are never pruned.
-func (s Versions) committed(v *meta.View) (int, error) {
-	head, err := v.In(s.Folder).Head()
+func (s Versions) committed(folder *meta.FolderView) (int, error) {
+	head, err := folder.Head()
 	if err != nil {
 		return 0, err
 	}
 	for r := head.Revision; r > 0; r-- {
-		c, _, err := v.In(s.Folder).Commit(r)
+		c, _, err := folder.Commit(r)
 		if err != nil {
 			return 0, err
 		}
@@ -98,8 +98,8 @@ func (s Versions) committed(v *meta.View) (int, error) {
 }
 
 // retained is like Known, but looks only at the versions that have not been pruned.
-func (s Versions) retained(v *meta.View) (int, error) {
-	tree := v.In(s.Folder).Entries()
+func (s Versions) retained(folder *meta.FolderView) (int, error) {
+	tree := folder.Entries()
 	for i, want := range slices.Backward(s.List) {
 		if _, moved := tree.Alias(want.ID); moved {
 			return i + 1, nil

@@ -274,7 +274,7 @@ func forkedCommits(v *meta.View, f id.Folder, author id.Node, remote remoteHisto
 	if err != nil {
 		return nil, err
 	}
-	shared, err := lastShared(v, head, remote)
+	shared, err := lastShared(v.In(head.Folder), head, remote)
 	if err != nil {
 		return nil, err
 	}
@@ -299,11 +299,11 @@ func forkedCommits(v *meta.View, f id.Folder, author id.Node, remote remoteHisto
 }
 
 // lastShared returns the newest revision up to head that the cluster has too, by bisection.
-func lastShared(v *meta.View, head meta.Commit, remote remoteHistory) (id.Revision, error) {
+func lastShared(folder *meta.FolderView, head meta.Commit, remote remoteHistory) (id.Revision, error) {
 	shared := id.Revision(0)
 	missing := head.Revision + 1
 	for r := head.Revision; r > shared; r = shared + (missing-shared)/2 {
-		c, _, err := v.In(head.Folder).Commit(r)
+		c, _, err := folder.Commit(r)
 		if err != nil {
 			return 0, err
 		}

@@ -26,9 +26,9 @@ func (t *Trees) Index(_ context.Context, r api.DriveIndexRequest) (api.DriveInde
 	after := min(id.Revision(r.After), head.Revision)
 	var commits []meta.Commit
 	if r.Zone == "" {
-		commits, err = retainedAfter(v, head, after, api.MaxListLimit+1)
+		commits, err = retainedAfter(v.In(head.Folder), head, after, api.MaxListLimit+1)
 	} else {
-		commits, err = lastOfEachDay(v, head, after, r.Zone)
+		commits, err = lastOfEachDay(v.In(head.Folder), head, after, r.Zone)
 	}
 	if err != nil {
 		return api.DriveIndex{}, err
@@ -41,14 +41,14 @@ func (t *Trees) Index(_ context.Context, r api.DriveIndexRequest) (api.DriveInde
 }
 
 // retainedAfter returns up to limit retained revisions that follow after, oldest first.
-func retainedAfter(v *meta.View, head meta.Commit, after id.Revision, limit int) ([]meta.Commit, error) {
+func retainedAfter(folder *meta.FolderView, head meta.Commit, after id.Revision, limit int) ([]meta.Commit, error) {
 	var commits []meta.Commit
 	for after < head.Revision && len(commits) < limit {
-		_, _, next, err := v.In(head.Folder).Retained(after + 1)
+		_, _, next, err := folder.Retained(after + 1)
 		if err != nil {
 			return nil, err
 		}
-		c, _, err := v.In(head.Folder).Commit(next)
+		c, _, err := folder.Commit(next)
 		if err != nil {
 			return nil, err
 		}
@@ -60,7 +60,7 @@ func retainedAfter(v *meta.View, head meta.Commit, after id.Revision, limit int)
 
 // lastOfEachDay returns the last retained revision of each day, if it follows after, oldest first. It
 // searches the time index once for each day.
-func lastOfEachDay(v *meta.View, head meta.Commit, after id.Revision, zoneName string) ([]meta.Commit, error) {
+func lastOfEachDay(folder *meta.FolderView, head meta.Commit, after id.Revision, zoneName string) ([]meta.Commit, error) {
 	zone, err := time.LoadLocation(zoneName)
 	if err != nil {
 		return nil, reason.Errorf(reason.InvalidRequest, "unknown time zone %q", zoneName)
@@ -68,22 +68,22 @@ func lastOfEachDay(v *meta.View, head meta.Commit, after id.Revision, zoneName s
 	var commits []meta.Commit
 	for last := head; last.Revision > after; {
 		dayStart := startOfDay(last.SavedAt().In(zone))
-		_, retained, _, err := v.In(head.Folder).Retained(last.Revision)
+		_, retained, _, err := folder.Retained(last.Revision)
 		if err != nil {
 			return nil, err
 		}
-		c, _, err := v.In(head.Folder).Commit(retained)
+		c, _, err := folder.Commit(retained)
 		if err != nil {
 			return nil, err
 		}
 		if retained > after && startOfDay(c.SavedAt().In(zone)).Equal(dayStart) {
 			commits = append(commits, c)
 		}
-		earlier, err := v.In(head.Folder).Times().NewestSaved(dayStart.Add(-time.Nanosecond))
+		earlier, err := folder.Times().NewestSaved(dayStart.Add(-time.Nanosecond))
 		if err != nil {
 			return nil, err
 		}
-		last, _, err = v.In(head.Folder).Commit(min(earlier, last.Revision-1))
+		last, _, err = folder.Commit(min(earlier, last.Revision-1))
 		if err != nil {
 			return nil, err
 		}

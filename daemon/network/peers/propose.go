@@ -143,13 +143,13 @@ func (q *Requests) servePropose(w http.ResponseWriter, r *http.Request) {
 // encodeProposal encodes a propose request: the node (32 bytes), session (16), lane (16) and
 // sequence number (8), followed by the marshaled command.
 func encodeProposal(env meta.Envelope, body command.Body) []byte {
-	command := body.Marshal()
-	b := make([]byte, 0, envelopeLen+len(command))
+	encoded := body.Marshal()
+	b := make([]byte, 0, envelopeLen+len(encoded))
 	b = append(b, env.Node[:]...)
 	b = append(b, env.Session[:]...)
 	b = append(b, env.Lane[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(env.Sequence))
-	return append(b, command...)
+	return append(b, encoded...)
 }
 
 func decodeProposal(b []byte) (env meta.Envelope, body command.Body, err error) {

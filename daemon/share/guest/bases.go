@@ -45,7 +45,7 @@ func SaveBases(h home.Dir, f id.Folder, root string, log *slog.Logger) (err erro
 	}
 	mirror := machine.View()
 	defer mirror.Close()
-	return adopt.SaveShareBases(db, mirror, f, root, queued)
+	return adopt.SaveShareBases(db, mirror.In(f), root, queued)
 }
 
 // confirmBases asks the owner whether it still has all that an earlier share in root had received, and records

@@ -74,21 +74,21 @@ func (p *Puller) locate(ctx context.Context, want []fetch.Want) (_ []protocol.Pa
 }
 
 func (l *locator) versionOf(e entry.ID, file chunks.File) (protocol.VersionRef, error) {
-	return versionWith(l.view, l.entries, l.folder, e, file.Content)
+	return versionWith(l.view.In(l.folder), l.entries, e, file.Content)
 }
 
 // versionWith is like mirrorSource, but prefers the head of e.
-func versionWith(v *meta.View, entries *history.Tree, folder id.Folder, e entry.ID, hash id.Digest) (protocol.VersionRef, error) {
+func versionWith(folder *meta.FolderView, entries *history.Tree, e entry.ID, hash id.Digest) (protocol.VersionRef, error) {
 	head := entries.At(e, entries.Revision(e))
 	if head.IsLive() && !head.Purged && head.Hash == hash {
 		return protocol.VersionRef{Entry: e, Version: head.Version.Version}, nil
 	}
-	return mirrorSource(v, folder, hash)
+	return mirrorSource(folder, hash)
 }
 
 // mirrorSource returns a recent version with the given whole-file hash, or zero.
-func mirrorSource(v *meta.View, folder id.Folder, hash id.Digest) (protocol.VersionRef, error) {
-	e, version, ok, err := v.In(folder).MirrorSource(hash)
+func mirrorSource(folder *meta.FolderView, hash id.Digest) (protocol.VersionRef, error) {
+	e, version, ok, err := folder.MirrorSource(hash)
 	if err != nil || !ok {
 		return protocol.VersionRef{}, err
 	}

@@ -57,13 +57,13 @@ type planner struct {
 	bases map[entry.ID]bool
 }
 
-func makePlan(ctx context.Context, v *meta.View, share meta.Share, save protocol.Save) (*plan, error) {
+func makePlan(ctx context.Context, folder *meta.FolderView, share meta.Share, save protocol.Save) (*plan, error) {
 	if len(save.Changes) == 0 || len(save.Changes) > command.MaxChanges {
 		return nil, refuse(protocol.Invalid)
 	}
 	p := planner{
 		plan:  &plan{copies: make(map[chunks.File]bool), room: 2 * maxSaveBytes},
-		paths: share.Paths(), versions: share.VisibleVersions(v.In(share.Folder).Entries()), entries: v.In(share.Folder).Entries(),
+		paths: share.Paths(), versions: share.VisibleVersions(folder.Entries()), entries: folder.Entries(),
 		dirs: make(map[entry.ID]entry.Location), bases: make(map[entry.ID]bool),
 	}
 	p.cmd = command.GuestCommitCmd{Share: share.ID, Guest: share.Guest, Save: save.ID}

@@ -219,7 +219,7 @@ func (r *Receiver) plan(ctx context.Context, shareID command.ShareID, save proto
 	if !share.Write {
 		return share, nil, refuse(protocol.ReadOnly)
 	}
-	p, err := makePlan(ctx, v, share, save)
+	p, err := makePlan(ctx, v.In(share.Folder), share, save)
 	return share, p, err
 }
 

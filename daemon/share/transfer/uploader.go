@@ -97,14 +97,14 @@ func (u *Uploader) prepare(cmd command.CommitCmd, how method) (_ outgoing, err e
 		case how == asBytes || c.New.Size == 0:
 			change.Upload = true
 		default:
-			if change.Source, err = mirrorSource(v, cmd.Folder, c.New.Hash); err != nil {
+			if change.Source, err = mirrorSource(v.In(cmd.Folder), c.New.Hash); err != nil {
 				return s, err
 			}
 			change.Upload = change.Source == protocol.VersionRef{}
 		}
 		if change.Upload && how == byReference && c.Old.Size > 0 {
 			// Base may name a save that was merged or changed nothing, so the old content is found by its hash.
-			old, err := versionWith(v, entries, cmd.Folder, c.ID, c.Old.Hash)
+			old, err := versionWith(v.In(cmd.Folder), entries, c.ID, c.Old.Hash)
 			if err != nil {
 				return s, err
 			}

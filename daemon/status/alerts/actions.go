@@ -45,7 +45,7 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 	case meta.ActionPurge:
 		return purged(a.Path), nil
 	case meta.ActionPrune:
-		early, err := prunedEarly(v, a.Folder, a.Pruned, now, policyOf(a.New))
+		early, err := prunedEarly(v.In(a.Folder), a.Pruned, now, policyOf(a.New))
 		if err != nil || !early {
 			return nil, err
 		}
@@ -141,22 +141,22 @@ const maxClockSkew = time.Hour
 
 // prunedEarly reports whether all the policies keep one of the dropped revisions. v may be from before
 // or after the prune. It reads only the commits of those revisions and their successors.
-func prunedEarly(v *meta.View, f id.Folder, dropped []command.RevisionRange, now time.Time, policies ...retention.Policy) (bool, error) {
+func prunedEarly(folder *meta.FolderView, dropped []command.RevisionRange, now time.Time, policies ...retention.Policy) (bool, error) {
 	if len(dropped) == 0 {
 		return false, nil
 	}
 	// This is exact for the newest of them, which a rule that counts revisions would keep first.
-	newer, err := retainedAfter(v, f, dropped[len(dropped)-1].Last)
+	newer, err := retainedAfter(folder, dropped[len(dropped)-1].Last)
 	if err != nil {
 		return false, err
 	}
 	errKept := errors.New("kept")
 	for _, run := range slices.Backward(dropped) {
-		next, found, err := v.In(f).Commit(run.Last + 1)
+		next, found, err := folder.Commit(run.Last + 1)
 		if err != nil || !found {
 			return false, err
 		}
-		err = v.In(f).Commits(run.Last, run.First, func(c meta.Commit) error {
+		err = folder.Commits(run.Last, run.First, func(c meta.Commit) error {
 			x := retention.Superseded{Saved: c.SavedAt(), NextSaved: next.SavedAt(), Age: now.Sub(next.Time) + maxClockSkew, Newer: newer}
 			next = c
 			if slices.ContainsFunc(policies, func(p retention.Policy) bool { return !p.Keeps(x) }) {
@@ -175,12 +175,12 @@ func prunedEarly(v *meta.View, f id.Folder, dropped []command.RevisionRange, now
 }
 
 // retainedAfter counts the revisions after r that are not pruned.
-func retainedAfter(v *meta.View, f id.Folder, r id.Revision) (uint64, error) {
-	head, err := v.In(f).Head()
+func retainedAfter(folder *meta.FolderView, r id.Revision) (uint64, error) {
+	head, err := folder.Head()
 	if err != nil || head.Revision <= r {
 		return 0, err
 	}
-	pruned, err := v.In(f).PrunedRanges()
+	pruned, err := folder.PrunedRanges()
 	retained := head.Revision - r
 	for _, run := range pruned {
 		if run.Last > r {

@@ -217,7 +217,7 @@ func (s *Service) start(v *meta.View) (started bool, err error) {
 		return false, err
 	}
 	for _, f := range folders {
-		if s.state.Cursors[f.ID], err = cursorAtHead(v, f.ID); err != nil {
+		if s.state.Cursors[f.ID], err = cursorAtHead(v.In(f.ID)); err != nil {
 			return false, err
 		}
 	}

@@ -161,12 +161,12 @@ type cursor struct {
 }
 
 // cursorAtHead returns a cursor that skips all that has happened to a folder so far.
-func cursorAtHead(v *meta.View, f id.Folder) (cursor, error) {
-	head, err := v.In(f).Head()
+func cursorAtHead(folder *meta.FolderView) (cursor, error) {
+	head, err := folder.Head()
 	if err != nil {
 		return cursor{}, err
 	}
-	totals, err := v.In(f).Totals()
+	totals, err := folder.Totals()
 	if err != nil {
 		return cursor{}, err
 	}

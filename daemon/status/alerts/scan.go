@@ -34,7 +34,7 @@ func (s *Service) scan(ctx context.Context) error {
 }
 
 func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) error {
-	head, err := cursorAtHead(v, f.ID)
+	head, err := cursorAtHead(v.In(f.ID))
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	}
 	c = c.clone()
 	tree := v.In(f.ID).Entries()
-	authorOf := authors(v, f.ID, tree)
+	authorOf := authors(v.In(f.ID), tree)
 	for c.Revision < head.Revision {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -96,12 +96,12 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 }
 
 // authors returns a function that looks up who made a revision. It records errors in tree.
-func authors(v *meta.View, f id.Folder, tree *history.Tree) func(id.Revision) id.Node {
+func authors(folder *meta.FolderView, tree *history.Tree) func(id.Revision) id.Node {
 	var last meta.Commit
 	return func(r id.Revision) id.Node {
 		if last.Revision != r {
 			var err error
-			last, _, err = v.In(f).Commit(r)
+			last, _, err = folder.Commit(r)
 			tree.Fail(err)
 		}
 		return last.Node
@@ -147,7 +147,7 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 	// The alerts for this author's earlier bursts name older revisions.
 	i := slices.IndexFunc(s.state.Alerts, func(a alert) bool { return a.isRewriteOf(f.ID) && a.Author == author && a.base() >= b.Base })
 	if i >= 0 {
-		return s.state.Alerts[i].update(v, last, b)
+		return s.state.Alerts[i].update(v.In(last.Folder), last, b)
 	}
 	if b.Reported {
 		return nil
@@ -164,7 +164,7 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 		names[author] = removal.Name
 	}
 	worst := b.worst()
-	others, err := othersCommitted(v, last, worst.Base)
+	others, err := othersCommitted(v.In(last.Folder), last, worst.Base)
 	if err != nil {
 		return err
 	}
@@ -176,14 +176,14 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 }
 
 // update brings the alert for a burst up to date. It names another revision if that brings back more files.
-func (a *alert) update(v *meta.View, last meta.Commit, b burst) error {
+func (a *alert) update(folder *meta.FolderView, last meta.Commit, b burst) error {
 	worst := b.worst()
 	count := worst.count(b.isUnguarded())
 	if worst.Base != a.base() {
 		if count <= a.Cause.Count {
 			return nil
 		}
-		others, err := othersCommitted(v, last, worst.Base)
+		others, err := othersCommitted(folder, last, worst.Base)
 		if err != nil {
 			return err
 		}
@@ -197,9 +197,9 @@ func (a *alert) update(v *meta.View, last meta.Commit, b burst) error {
 }
 
 // othersCommitted reports whether anyone but its author made a revision between base and last.
-func othersCommitted(v *meta.View, last meta.Commit, base id.Revision) (bool, error) {
+func othersCommitted(folder *meta.FolderView, last meta.Commit, base id.Revision) (bool, error) {
 	others := false
-	err := v.In(last.Folder).Commits(last.Revision, base+1, func(c meta.Commit) error {
+	err := folder.Commits(last.Revision, base+1, func(c meta.Commit) error {
 		others = others || c.Node != last.Node
 		return nil
 	})

@@ -75,12 +75,12 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 		}
 		return reason.SinceUndone, err
 	}
-	return a.revisionOutcome(v)
+	return a.revisionOutcome(v.In(a.Folder))
 }
 
 // revisionOutcome is like outcome for an alert whose hint names a revision.
-func (a alert) revisionOutcome(v *meta.View) (reason.Code, error) {
-	retained, _, _, err := v.In(a.Folder).Retained(a.base())
+func (a alert) revisionOutcome(folder *meta.FolderView) (reason.Code, error) {
+	retained, _, _, err := folder.Retained(a.base())
 	switch {
 	case err != nil:
 		return "", err
@@ -91,7 +91,7 @@ func (a alert) revisionOutcome(v *meta.View) (reason.Code, error) {
 	case a.Cause.Code != reason.TagDeleted:
 		return "", nil
 	}
-	tag, exists, err := v.In(a.Folder).Tag(a.Cause.Detail)
+	tag, exists, err := folder.Tag(a.Cause.Detail)
 	switch {
 	case err != nil || !exists:
 		return "", err

@@ -189,7 +189,7 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 
 	// It is not known which of the two policies applied to a prune.
 	dropped := meta.NewlyPruned(before.pruned, after.pruned)
-	early, err := prunedEarly(v, f.ID, dropped, now, policyOf(oldPolicy), policyOf(newPolicy))
+	early, err := prunedEarly(v.In(f.ID), dropped, now, policyOf(oldPolicy), policyOf(newPolicy))
 	if err != nil || !early {
 		return out, err
 	}

@@ -67,7 +67,7 @@ func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) 
 	atPurgedPath := func(x meta.Version) bool {
 		return f.Destroyed() || slices.ContainsFunc(purges, func(p meta.Purge) bool { return x.Path.Within(p.Path) })
 	}
-	purged, err := purgedHashes(ctx, current, f)
+	purged, err := purgedHashes(ctx, current.In(f.ID), f)
 	if err != nil {
 		return false, err
 	}
@@ -105,13 +105,13 @@ func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) 
 }
 
 // purgedHashes returns the hashes of the purged versions of f. In a destroyed folder, that is all of them.
-func purgedHashes(ctx context.Context, v *meta.View, f meta.Folder) (map[id.Digest]bool, error) {
-	head, err := v.In(f.ID).Head()
+func purgedHashes(ctx context.Context, folder *meta.FolderView, f meta.Folder) (map[id.Digest]bool, error) {
+	head, err := folder.Head()
 	if err != nil {
 		return nil, err
 	}
 	hashes := map[id.Digest]bool{}
-	err = v.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error {
+	err = folder.Versions("", head.Revision, 1, func(x meta.Version) error {
 		if x.Purged || f.Destroyed() {
 			hashes[storedEntry(x).Hash] = true
 		}

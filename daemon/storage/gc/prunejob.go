@@ -309,7 +309,7 @@ func (job *pruneJob) nextBatch(drop []command.RevisionRange) (c command.PruneCmd
 	changes := uint64(0)
 	for i, x := range drop {
 		for rev := x.First; rev <= x.Last; rev++ {
-			more, err := job.cost(v, rev)
+			more, err := job.cost(v.In(job.folder.ID), rev)
 			if err != nil {
 				return c, nil, err
 			}
@@ -329,11 +329,11 @@ func (job *pruneJob) nextBatch(drop []command.RevisionRange) (c command.PruneCmd
 
 // cost returns an upper bound on the paths that the state machine examines to prune rev: all
 // changes after it, up to the next retained revision. Counting stops at the batch limit.
-func (job *pruneJob) cost(v *meta.View, rev id.Revision) (changes uint64, err error) {
-	_, _, next, err := v.In(job.folder.ID).Retained(rev + 1)
+func (job *pruneJob) cost(folder *meta.FolderView, rev id.Revision) (changes uint64, err error) {
+	_, _, next, err := folder.Retained(rev + 1)
 	for at := rev + 1; err == nil && at <= next && changes < job.maxChanges; at++ {
 		var c meta.Commit
-		c, _, err = v.In(job.folder.ID).Commit(at)
+		c, _, err = folder.Commit(at)
 		changes += c.Changes
 	}
 	return changes, err

@@ -184,7 +184,7 @@ func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, 
 	if lane.Last == 0 && len(r.Keepers) == records {
 		return false, nil // It has never synced the folder.
 	}
-	return s.hasUnheld(ctx, v, f, r)
+	return s.hasUnheld(ctx, v.In(f), r)
 }
 
 // HeldByOthers reports whether the reachable keepers of other members hold every version of f that
@@ -203,14 +203,14 @@ func (s *Service) HeldByOthers(ctx context.Context, f id.Folder) (bool, error) {
 	if len(r.Keepers) == 0 {
 		return false, nil
 	}
-	unheld, err := s.hasUnheld(ctx, v, f, r)
+	unheld, err := s.hasUnheld(ctx, v.In(f), r)
 	return !unheld && err == nil, err
 }
 
 // hasUnheld reports whether a version up to r.Head is neither held by one of r.Keepers nor lost.
-func (s *Service) hasUnheld(ctx context.Context, v *meta.View, f id.Folder, r meta.Replication) (bool, error) {
-	err := v.In(f).Contents(r.Durable(1), r.Head, func(c meta.Content) error {
-		if r.Covered(c.Position, 1) || s.isLost(ctx, f, c, false) {
+func (s *Service) hasUnheld(ctx context.Context, folder *meta.FolderView, r meta.Replication) (bool, error) {
+	err := folder.Contents(r.Durable(1), r.Head, func(c meta.Content) error {
+		if r.Covered(c.Position, 1) || s.isLost(ctx, folder.ID(), c, false) {
 			return nil
 		}
 		return errStop

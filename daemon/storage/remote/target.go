@@ -62,7 +62,7 @@ func summarize(v *meta.View) (s summary, err error) {
 			return summary{}, err
 		}
 		fmt.Fprintln(heads, head.Hash)
-		if err := printRecords(records, v, f); err != nil {
+		if err := printRecords(records, v.In(f.ID), f); err != nil {
 			return summary{}, err
 		}
 		s.Purges += f.Purges
@@ -73,16 +73,16 @@ func summarize(v *meta.View) (s summary, err error) {
 }
 
 // printRecords describes what can change in f without a new revision.
-func printRecords(h *blake3.Hasher, v *meta.View, f meta.Folder) error {
-	pruned, err := v.In(f.ID).PrunedRanges()
+func printRecords(h *blake3.Hasher, folder *meta.FolderView, f meta.Folder) error {
+	pruned, err := folder.PrunedRanges()
 	if err != nil {
 		return err
 	}
-	conflicts, err := v.In(f.ID).OpenConflicts()
+	conflicts, err := folder.OpenConflicts()
 	if err != nil {
 		return err
 	}
-	tags, err := v.In(f.ID).Tags()
+	tags, err := folder.Tags()
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (
 	err = t.exclusive(ctx, func(v *meta.View) error {
 		// Reading the versions again skips any that were purged and collected while this call waited.
 		span := command.Span{First: batch[0].Position, Last: batch[len(batch)-1].Position}
-		failed, err := t.upload(ctx, v, f, span, func(meta.Position) (err error) {
+		failed, err := t.upload(ctx, v.In(f), span, func(meta.Position) (err error) {
 			if time.Since(t.savedAt) >= saveInterval { // One file can take days.
 				_, err = view(t.opts.Machine, func(now *meta.View) (int, error) { return t.snapshot(ctx, now, false) })
 			}
@@ -184,8 +184,8 @@ func (t *target) save(ctx context.Context, recheck bool) (missing int, err error
 // prepare uploads the versions of f that follow revision after, and returns how many no node could supply.
 // Unless all is set, it may stop with errBacklog, but only after the revision that follows the last pruned
 // one. A snapshot therefore never drops a stored version in favour of one that is still to be uploaded.
-func (t *target) prepare(ctx context.Context, v *meta.View, f folder, after id.Revision, all bool) (missing int, err error) {
-	pruned, err := v.In(f.ID).PrunedRanges()
+func (t *target) prepare(ctx context.Context, v *meta.FolderView, f folder, after id.Revision, all bool) (missing int, err error) {
+	pruned, err := v.PrunedRanges()
 	if err != nil {
 		return 0, err
 	}
@@ -194,7 +194,7 @@ func (t *target) prepare(ctx context.Context, v *meta.View, f folder, after id.R
 		required = pruned[len(pruned)-1].Last + 1
 	}
 	windows := 0
-	failed, err := t.upload(ctx, v, f.ID, command.SpanOf(after, f.Head), func(at meta.Position) error {
+	failed, err := t.upload(ctx, v, command.SpanOf(after, f.Head), func(at meta.Position) error {
 		windows++
 		if !all && windows >= snapshotWindows && at.Revision > required {
 			return errBacklog
@@ -228,7 +228,7 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 		if !recheck && now.Generation == p.Snapshot.Generation {
 			after = max(t.saved[f.ID], f.Keeper(r.ID).Watermark)
 		}
-		failed, err := t.prepare(ctx, v, f, after, recheck)
+		failed, err := t.prepare(ctx, v.In(f.ID), f, after, recheck)
 		if err == nil {
 			saved[f.ID] = f.Head
 		} else if !errors.Is(err, errBacklog) {

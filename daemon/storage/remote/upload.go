@@ -46,16 +46,16 @@ type uploader struct {
 // upload puts the versions in span, and returns those that no node could supply. It does not flush the bucket.
 // It fails with peers.ErrPaused instead of transferring anything while the folder is paused.
 // After each full window it calls between with the version in progress, and stops if that fails.
-func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span command.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
+func (t *target) upload(ctx context.Context, folder *meta.FolderView, span command.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
 	u := uploader{
 		Options: t.opts,
 		repo:    t.repo,
 		bucket:  t.remote.ID,
-		folder:  f,
+		folder:  folder.ID(),
 		between: between,
 		failed:  map[meta.Position]bool{},
 	}
-	err = v.In(f).ContentsIn(span, func(c meta.Content) error {
+	err = folder.ContentsIn(span, func(c meta.Content) error {
 		err := u.repo.Walk(ctx, workspace.FileOf(c.Content), func(o bucket.Object, length int) error { return u.add(ctx, c.Position, o, length) })
 		if unusable(err) {
 			u.failed[c.Position] = true
@@ -66,7 +66,7 @@ func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span com
 	if err == nil {
 		err = u.flush(ctx)
 	}
-	t.buffered[f] = cmp.Or(u.last, t.buffered[f])
+	t.buffered[folder.ID()] = cmp.Or(u.last, t.buffered[folder.ID()])
 	return u.failed, err
 }
 

@@ -92,7 +92,7 @@ func (m *Merger) mergeAll(ctx context.Context) error {
 		if own, err := v.Members().SameNode(ws.Self, c.LoserNode); err != nil || !own || head.Revision < previous[c.Number] {
 			return err
 		}
-		if err := m.resolve(ctx, v, head, c); errors.Is(err, errManual) {
+		if err := m.resolve(ctx, v.In(c.Folder), head, c); errors.Is(err, errManual) {
 			m.notBefore[c.Number] = ^id.Revision(0)
 		} else if err != nil {
 			failed = err
@@ -105,15 +105,15 @@ func (m *Merger) mergeAll(ctx context.Context) error {
 	return failed
 }
 
-func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c meta.Conflict) error {
+func (m *Merger) resolve(ctx context.Context, folder *meta.FolderView, head meta.Commit, c meta.Conflict) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	ws := m.Workspace
-	s, err := v.In(c.Folder).Sides(c)
+	s, err := folder.Sides(c)
 	if err != nil {
 		return err
 	}
-	if err := checkEdits(v, c, s); err != nil {
+	if err := checkEdits(folder, s); err != nil {
 		return err
 	}
 	// While the losing version is on disk, further edits go to the conflict copy, which a merge deletes.
@@ -121,7 +121,7 @@ func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c 
 		return errNotReady
 	}
 	// If the original edits overlap, later ones may be the user's unfinished resolution.
-	winner, loser, err := v.In(c.Folder).OriginalSides(c)
+	winner, loser, err := folder.OriginalSides(c)
 	if err != nil {
 		return err
 	}
@@ -152,9 +152,9 @@ func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c 
 }
 
 // checkEdits returns errManual unless both sides are edits, rather than decisions such as a rollback.
-func checkEdits(v *meta.View, c meta.Conflict, s meta.Sides) error {
+func checkEdits(folder *meta.FolderView, s meta.Sides) error {
 	for _, side := range []meta.Version{s.Current, s.Other} {
-		commit, _, err := v.In(c.Folder).Commit(side.Revision)
+		commit, _, err := folder.Commit(side.Revision)
 		if err != nil {
 			return err
 		}

@@ -65,8 +65,8 @@ func entryKey(e entry.ID) id.Digest { return id.Sum(append([]byte("\x00entry"), 
 // SaveShareBases durably records in root what the owner of a stopped share has confirmed of the folder f.
 // queued has the changes that it has not confirmed, oldest first. Unlike SaveBases, it includes directories
 // and edited files. It keeps an earlier record if the share has not used that yet.
-func SaveShareBases(db *local.DB, mirror *meta.View, f id.Folder, root string, queued []entry.Change) error {
-	m, ok, err := db.Folder(f)
+func SaveShareBases(db *local.DB, folder *meta.FolderView, root string, queued []entry.Change) error {
+	m, ok, err := db.Folder(folder.ID())
 	if err != nil || !ok || m.NeedsReindex {
 		return err
 	}
@@ -74,14 +74,14 @@ func SaveShareBases(db *local.DB, mirror *meta.View, f id.Folder, root string, q
 	for _, c := range slices.Backward(queued) {
 		confirmed[c.ID] = c.Old
 	}
-	cursor, err := mirror.In(f).MirrorCursor()
+	cursor, err := folder.MirrorCursor()
 	if err != nil {
 		return err
 	}
 	bases := Bases{cursorKey(cursor): 0}
-	received := mirror.In(f).Entries()
+	received := folder.Entries()
 	unsent := map[entry.ID]bool{} // the entries that the owner lacks, or has at another path
-	err = db.Below(f, "", func(p id.Path, r local.Row) error {
+	err = db.Below(folder.ID(), "", func(p id.Path, r local.Row) error {
 		base, isQueued := confirmed[r.ID]
 		if !isQueued {
 			base = r.Entry

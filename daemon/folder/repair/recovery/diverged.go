@@ -65,7 +65,7 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 	err = ws.Local.Below(ws.ID, "", func(_ id.Path, old local.Row) error {
 		r := old
 		v := head.Head(old.ID)
-		hadContent, err := hasOrigin(ws.Local, view, ws.ID, r)
+		hadContent, err := hasOrigin(ws.Local, view.In(ws.ID), r)
 		if err != nil {
 			return err
 		}

@@ -22,18 +22,18 @@ func NoteOrigins(db *local.DB, m *meta.Machine) error {
 	view := m.View()
 	defer view.Close()
 	for _, f := range folders {
-		if err := noteOrigins(db, view, f.ID); err != nil {
+		if err := noteOrigins(db, view.In(f.ID)); err != nil {
 			return fmt.Errorf("note the versions in %q: %w", f.Root, err)
 		}
 	}
 	return nil
 }
 
-func noteOrigins(db *local.DB, view *meta.View, f id.Folder) error {
-	head := view.In(f).Entries()
+func noteOrigins(db *local.DB, folder *meta.FolderView) error {
+	head := folder.Entries()
 	b := db.NewBatch()
 	count := 0
-	err := db.Below(f, "", func(_ id.Path, r local.Row) error {
+	err := db.Below(folder.ID(), "", func(_ id.Path, r local.Row) error {
 		if r.Kind == entry.Dir || r.Version == (entry.VersionID{}) {
 			return nil
 		}
@@ -41,11 +41,11 @@ func noteOrigins(db *local.DB, view *meta.View, f id.Folder) error {
 		if revision == 0 {
 			return nil
 		}
-		commit, ok, err := view.In(f).Commit(revision)
+		commit, ok, err := folder.Commit(revision)
 		if !ok {
 			return err
 		}
-		b.SetOrigin(f, r.Version, local.Origin{Revision: revision, Hash: commit.Hash})
+		b.SetOrigin(folder.ID(), r.Version, local.Origin{Revision: revision, Hash: commit.Hash})
 		count++
 		if count%batchSize != 0 {
 			return nil
@@ -70,14 +70,14 @@ func writtenAt(head *history.Tree, r local.Row) (written id.Revision) {
 }
 
 // hasOrigin reports whether the history of view includes the commit that gave a row its content.
-func hasOrigin(db *local.DB, view *meta.View, f id.Folder, r local.Row) (bool, error) {
-	origin, ok, err := db.Origin(f, r.Version)
+func hasOrigin(db *local.DB, folder *meta.FolderView, r local.Row) (bool, error) {
+	origin, ok, err := db.Origin(folder.ID(), r.Version)
 	if !ok {
 		return false, err
 	}
 	if origin == (local.Origin{}) {
 		return true, nil
 	}
-	commit, ok, err := view.In(f).Commit(origin.Revision)
+	commit, ok, err := folder.Commit(origin.Revision)
 	return ok && commit.Hash == origin.Hash, err
 }
