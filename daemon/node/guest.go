@@ -20,12 +20,13 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // guestRole is the role of a node that syncs an accepted share. See package guest.
 func (n *node) guestRole(share *guest.Share) role {
 	settings := share.Settings()
-	apply := func(ctx context.Context, cmd meta.Command) (meta.Outcome, error) { return n.proposer.Do(ctx, cmd) }
+	apply := func(ctx context.Context, cmd command.Command) (meta.Outcome, error) { return n.proposer.Do(ctx, cmd) }
 	var sender *guest.Sender
 	return role{
 		listen:         func() (net.Listener, error) { return newClosedPort(), nil },

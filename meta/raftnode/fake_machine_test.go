@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -35,7 +36,7 @@ type fakeEntry struct {
 	Parts  int
 	Text   string
 	Member *id.Node
-	Role   meta.Role
+	Role   command.Role
 	Remove bool
 	Time   time.Time
 }
@@ -214,11 +215,11 @@ func (m *fakeMachine) Outcome(env meta.Envelope) (out meta.Outcome, ok bool, err
 	return out, ok, err
 }
 
-func (m *fakeMachine) Members() (map[id.Node]meta.Role, error) {
-	out := map[id.Node]meta.Role{}
+func (m *fakeMachine) Members() (map[id.Node]command.Role, error) {
+	out := map[id.Node]command.Role{}
 	err := m.scan("member/", func(k string, v []byte) error {
 		n, err := id.ParseNode(k)
-		out[n] = meta.Role(v[0])
+		out[n] = command.Role(v[0])
 		return err
 	})
 	return out, err
@@ -250,7 +251,7 @@ func (m *fakeMachine) scan(prefix string, fn func(key string, value []byte) erro
 }
 
 // LogEntries implements machine. Each part of the body is an encoded fakeEntry.
-func (m *fakeMachine) LogEntries(env meta.Envelope, body meta.Body, now time.Time) ([][]byte, error) {
+func (m *fakeMachine) LogEntries(env meta.Envelope, body command.Body, now time.Time) ([][]byte, error) {
 	var out [][]byte
 	for i, p := range body.Parts {
 		var f fakeEntry
@@ -268,8 +269,8 @@ func (m *fakeMachine) LogEntries(env meta.Envelope, body meta.Body, now time.Tim
 }
 
 // textBody returns a proposal with the given number of parts that commits text.
-func textBody(text string, parts int) meta.Body {
-	var b meta.Body
+func textBody(text string, parts int) command.Body {
+	var b command.Body
 	for range parts {
 		p, _ := json.Marshal(fakeEntry{Text: text})
 		b.Parts = append(b.Parts, p)
@@ -278,7 +279,7 @@ func textBody(text string, parts int) meta.Body {
 	return b
 }
 
-func memberBody(n id.Node, r meta.Role, remove bool) meta.Body {
+func memberBody(n id.Node, r command.Role, remove bool) command.Body {
 	p, _ := json.Marshal(fakeEntry{Member: &n, Role: r, Remove: remove})
-	return meta.Body{Parts: [][]byte{p}, Hash: id.Sum(p)}
+	return command.Body{Parts: [][]byte{p}, Hash: id.Sum(p)}
 }

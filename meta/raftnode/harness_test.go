@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
@@ -409,7 +410,7 @@ func (a *author) env(seq id.Sequence) meta.Envelope {
 }
 
 // propose submits the author's next proposal and retries until its outcome is known.
-func (c *cluster) propose(a *author, body meta.Body) meta.Outcome {
+func (c *cluster) propose(a *author, body command.Body) meta.Outcome {
 	c.t.Helper()
 	var out meta.Outcome
 	c.eventually("proposal", func() bool {
@@ -431,7 +432,7 @@ func (c *cluster) propose(a *author, body meta.Body) meta.Outcome {
 func (c *cluster) admit(a *author, hosts ...*host) {
 	c.t.Helper()
 	for _, h := range hosts {
-		c.propose(a, memberBody(h.id, meta.RoleAuto, false))
+		c.propose(a, memberBody(h.id, command.RoleAuto, false))
 	}
 }
 

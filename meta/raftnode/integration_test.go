@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -26,9 +27,9 @@ func TestRealMachine(t *testing.T) {
 		c.real = true
 		c.start(c.hosts[0])
 		a := &author{node: c.hosts[0].id, session: id.NewSession()}
-		now := func(seq id.Sequence, cmd meta.Command) meta.Outcome {
+		now := func(seq id.Sequence, cmd command.Command) meta.Outcome {
 			t.Helper()
-			body, err := meta.EncodeCommand(cmd)
+			body, err := command.Encode(cmd)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -38,9 +39,9 @@ func TestRealMachine(t *testing.T) {
 			}
 			return out
 		}
-		next := func(cmd meta.Command) meta.Outcome {
+		next := func(cmd command.Command) meta.Outcome {
 			t.Helper()
-			body, err := meta.EncodeCommand(cmd)
+			body, err := command.Encode(cmd)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -50,13 +51,13 @@ func TestRealMachine(t *testing.T) {
 			}
 			return out
 		}
-		now(0, meta.ClusterCmd{ID: id.NewCluster(), First: meta.NodeRecord{ID: a.node, Name: "one", Address: "one:1"}})
-		now(0, meta.Session{})
+		now(0, command.ClusterCmd{ID: id.NewCluster(), First: command.NodeRecord{ID: a.node, Name: "one", Address: "one:1"}})
+		now(0, command.Session{})
 		for i, h := range c.hosts[1:] {
 			c.start(h)
 			secret := id.Sum([]byte{byte(i)})
-			next(meta.InviteCmd{Op: meta.InviteAdd, Hash: secret, Expires: time.Now().Add(time.Hour)})
-			next(meta.NodeCmd{Op: meta.NodeAdmit, Invite: secret, Record: meta.NodeRecord{
+			next(command.InviteCmd{Op: command.InviteAdd, Hash: secret, Expires: time.Now().Add(time.Hour)})
+			next(command.NodeCmd{Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{
 				ID: h.id, Name: fmt.Sprint("node", i+2), Address: "x:1", AdmittedBy: a.node,
 			}})
 		}
@@ -71,14 +72,14 @@ func TestRealMachine(t *testing.T) {
 		c.wantVoters(3)
 
 		folder := id.NewFolder()
-		next(meta.FolderCmd{Op: meta.FolderCreate, ID: folder, Name: "docs"})
+		next(command.FolderCmd{Op: command.FolderCreate, ID: folder, Name: "docs"})
 		a.lane, a.last = folder, 0
 		const commits = 60
 		for i := range commits {
 			if i%20 == 10 {
 				c.crash(c.leader())
 			}
-			next(meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: []entry.Change{{
+			next(command.CommitCmd{Folder: folder, Origin: command.OriginEdit, Changes: []entry.Change{{
 				ID: entry.ID{1, byte(i), byte(i >> 8)}, Version: entry.VersionID{1, byte(i), byte(i >> 8)},
 				New: entry.Entry{
 					Kind:       entry.File,
@@ -98,7 +99,7 @@ func TestRealMachine(t *testing.T) {
 		c.eventually("all nodes to reach the same head", func() bool {
 			for i, h := range c.hosts {
 				v := h.real.View()
-				head, err := v.Head(folder)
+				head, err := v.In(folder).Head()
 				if err := errors.Join(err, v.Close()); err != nil {
 					return false
 				}
@@ -119,7 +120,7 @@ func TestRealMachine(t *testing.T) {
 			meta.ReasonGap:       {Node: a.node, Session: a.session, Lane: folder, Sequence: a.last + 9},
 			meta.ReasonNotMember: {Node: id.Node{99}, Session: a.session, Lane: folder, Sequence: 1},
 		} {
-			body, _ := meta.EncodeCommand(meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit})
+			body, _ := command.Encode(command.CommitCmd{Folder: folder, Origin: command.OriginEdit})
 			if out, err := c.leader().node.Propose(context.Background(), env, body); err != nil || out.Reason != reason {
 				t.Errorf("Propose: %+v, %v, want the refusal %q", out, err, reason)
 			}
@@ -282,7 +283,7 @@ func (c *cluster) waitForContentUnordered(want []string) {
 // startSessions commits a session for each host, as its daemon does when it starts.
 func (c *cluster) startSessions(hosts []*host) {
 	c.t.Helper()
-	body, _ := meta.EncodeCommand(meta.Session{})
+	body, _ := command.Encode(command.Session{})
 	for _, h := range hosts {
 		if _, err := c.leader().node.Propose(c.t.Context(), meta.Envelope{Node: h.id, Session: id.NewSession()}, body); err != nil {
 			c.t.Fatal(err)

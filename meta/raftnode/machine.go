@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // machine is the part of meta.Machine that this package uses. Tests substitute a fake.
@@ -28,9 +29,9 @@ type machine interface {
 	// Outcome returns the stored result of a proposal.
 	Outcome(env meta.Envelope) (meta.Outcome, bool, error)
 	// Members returns the nodes that belong to the cluster.
-	Members() (map[id.Node]meta.Role, error)
+	Members() (map[id.Node]command.Role, error)
 	// LogEntries validates a proposal and returns its log entries.
-	LogEntries(env meta.Envelope, body meta.Body, now time.Time) ([][]byte, error)
+	LogEntries(env meta.Envelope, body command.Body, now time.Time) ([][]byte, error)
 }
 
 // machineAdapter implements machine for a *meta.Machine.
@@ -53,18 +54,18 @@ func (a machineAdapter) Outcome(env meta.Envelope) (out meta.Outcome, ok bool, e
 
 // Members implements machine. A member that has never started may be left over from a failed join,
 // so it is not allowed to vote.
-func (a machineAdapter) Members() (map[id.Node]meta.Role, error) {
-	out := map[id.Node]meta.Role{}
+func (a machineAdapter) Members() (map[id.Node]command.Role, error) {
+	out := map[id.Node]command.Role{}
 	err := a.read(func(v *meta.View) error {
-		nodes, err := v.Nodes()
+		nodes, err := v.Members().All()
 		for _, n := range nodes {
-			started, err := v.HasStarted(n.ID)
+			started, err := v.Members().HasStarted(n.ID)
 			if err != nil {
 				return err
 			}
 			out[n.ID] = n.Role
 			if !started {
-				out[n.ID] = meta.RoleLearner
+				out[n.ID] = command.RoleLearner
 			}
 		}
 		return err
@@ -73,6 +74,6 @@ func (a machineAdapter) Members() (map[id.Node]meta.Role, error) {
 }
 
 // LogEntries implements machine.
-func (a machineAdapter) LogEntries(env meta.Envelope, body meta.Body, now time.Time) ([][]byte, error) {
+func (a machineAdapter) LogEntries(env meta.Envelope, body command.Body, now time.Time) ([][]byte, error) {
 	return meta.LogEntries(env, body, now)
 }

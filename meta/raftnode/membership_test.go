@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func nodes(ns ...byte) (out []id.Node) {
@@ -51,7 +51,7 @@ func TestRemovedNodeLeavesTheGroup(t *testing.T) {
 	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
 		a := formCluster(t, c)
 		l := c.leader()
-		c.propose(a, memberBody(l.id, meta.RoleAuto, true))
+		c.propose(a, memberBody(l.id, command.RoleAuto, true))
 		c.eventually("the removed leader to leave the configuration", func() bool {
 			v, learners := c.voters()
 			return len(v) == 1 && len(learners) == 1 && !slices.Contains(append(v, learners...), l.id)
@@ -74,7 +74,7 @@ func TestVoterChangeAfterUndetectedCrash(t *testing.T) {
 			}
 			c.setStaleOnline(others[0].id, true)
 			c.crash(others[0])
-			c.propose(a, memberBody(others[1].id, meta.RoleAuto, true))
+			c.propose(a, memberBody(others[1].id, command.RoleAuto, true))
 			c.propose(a, textBody("after", 1))
 			time.Sleep(10 * time.Second) // long enough for any voter change
 			c.propose(a, textBody("long after", 1))
@@ -159,9 +159,9 @@ func TestOnlyVoteFollowsUptimeAndPreference(t *testing.T) {
 		c.uptime = func(n id.Node) int { return map[id.Node]int{laptop.id: 30, server.id: 99}[n] }
 		a := formCluster(t, c)
 		c.waitVoters(2)
-		c.propose(a, memberBody(laptop.id, meta.RoleVoter, false))
+		c.propose(a, memberBody(laptop.id, command.RoleVoter, false))
 		c.waitVoters(1)
-		c.propose(a, memberBody(laptop.id, meta.RoleAuto, false))
+		c.propose(a, memberBody(laptop.id, command.RoleAuto, false))
 		c.waitVoters(2)
 		c.crash(laptop)
 		c.propose(a, textBody("x", 1))

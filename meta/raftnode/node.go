@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/catchup"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
@@ -229,7 +230,7 @@ func (n *Node) Run(ctx context.Context) error {
 //
 // Concurrent calls share log writes. A proposal that arrives before its predecessor in the lane
 // waits briefly for it.
-func (n *Node) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (n *Node) Propose(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
 	return n.proposer.propose(ctx, env, body)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -65,7 +66,7 @@ func newProposer(r *raft.Raft, m machine, life *lifetime, now func() time.Time) 
 }
 
 // propose implements Node.Propose.
-func (p *proposer) propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (p *proposer) propose(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
 	if !isLeader(p.raft) {
 		return meta.Outcome{}, notLeader(p.raft)
 	}
@@ -103,7 +104,7 @@ func (p *proposer) propose(ctx context.Context, env meta.Envelope, body meta.Bod
 
 // entries validates a body and converts it to log entries. Validation takes many times the
 // body's size in memory, so large bodies are processed one at a time.
-func (p *proposer) entries(ctx context.Context, env meta.Envelope, body meta.Body) ([][]byte, error) {
+func (p *proposer) entries(ctx context.Context, env meta.Envelope, body command.Body) ([][]byte, error) {
 	if body.Size() > largeBody {
 		select {
 		case p.large <- struct{}{}:
@@ -174,7 +175,7 @@ func (p *proposer) translateError(err error) error {
 
 // outcome returns the outcome of an applied proposal whose last entry is at index. It tries
 // Result first, because session and sequence refusals are not stored.
-func (p *proposer) outcome(env meta.Envelope, body meta.Body, index uint64) (meta.Outcome, error) {
+func (p *proposer) outcome(env meta.Envelope, body command.Body, index uint64) (meta.Outcome, error) {
 	if result, ended := p.m.Result(index); ended {
 		return result, nil
 	}

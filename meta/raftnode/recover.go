@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
@@ -116,14 +117,14 @@ func (s *storage) nextTerm(last uint64) (uint64, error) {
 	return max(term, l.Term) + 1, nil
 }
 
-// recoverEntry returns a log entry containing the next meta.RecoverCmd.
+// recoverEntry returns a log entry containing the next command.RecoverCmd.
 func recoverEntry(m *meta.Machine, self id.Node) ([]byte, error) {
 	v := m.View()
 	c, err := v.Cluster()
 	if err = errors.Join(err, v.Close()); err != nil {
 		return nil, fmt.Errorf("read the cluster record: %w", err)
 	}
-	body, err := meta.EncodeCommand(meta.RecoverCmd{Recoveries: c.Recoveries + 1})
+	body, err := command.Encode(command.RecoverCmd{Recoveries: c.Recoveries + 1})
 	if err != nil {
 		return nil, err
 	}

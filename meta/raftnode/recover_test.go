@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // One of three voters recovers the cluster alone, with and without its Raft state. It must
@@ -19,13 +20,13 @@ func TestRecover(t *testing.T) {
 				c.real = true
 				c.start(c.hosts[0])
 				a := &author{node: c.hosts[0].id, session: id.NewSession()}
-				do := func(cmd meta.Command) {
+				do := func(cmd command.Command) {
 					t.Helper()
-					body, err := meta.EncodeCommand(cmd)
+					body, err := command.Encode(cmd)
 					if err != nil {
 						t.Fatal(err)
 					}
-					if _, first := cmd.(meta.ClusterCmd); first || cmd == (meta.Session{}) {
+					if _, first := cmd.(command.ClusterCmd); first || cmd == (command.Session{}) {
 						_, err = c.leader().node.Propose(t.Context(), a.env(0), body)
 					} else if out := c.propose(a, body); out.Kind != meta.Accepted {
 						err = errors.New(out.Reason)
@@ -34,17 +35,17 @@ func TestRecover(t *testing.T) {
 						t.Fatalf("%T: %v", cmd, err)
 					}
 				}
-				do(meta.ClusterCmd{ID: id.NewCluster(), First: meta.NodeRecord{ID: a.node, Name: "one", Address: "one:1"}})
-				do(meta.Session{})
+				do(command.ClusterCmd{ID: id.NewCluster(), First: command.NodeRecord{ID: a.node, Name: "one", Address: "one:1"}})
+				do(command.Session{})
 				for i, h := range c.hosts[1:] {
 					c.start(h)
 					secret := id.Sum([]byte{byte(i)})
-					do(meta.InviteCmd{Op: meta.InviteAdd, Hash: secret, Expires: time.Now().Add(time.Hour)})
-					do(meta.NodeCmd{Op: meta.NodeAdmit, Invite: secret, Record: meta.NodeRecord{ID: h.id, Name: fmt.Sprint("node", i+2), Address: "x:1"}})
+					do(command.InviteCmd{Op: command.InviteAdd, Hash: secret, Expires: time.Now().Add(time.Hour)})
+					do(command.NodeCmd{Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: h.id, Name: fmt.Sprint("node", i+2), Address: "x:1"}})
 				}
 				c.startSessions(c.hosts[1:])
 				c.wantVoters(3)
-				do(meta.FolderCmd{Op: meta.FolderCreate, ID: id.Folder{1}, Name: "docs"})
+				do(command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{1}, Name: "docs"})
 				last := c.hosts[2]
 				c.eventually("the folder on the last host", func() bool { return hasFolder(t, last) })
 				prev := last.node.Mark()

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -39,8 +39,8 @@ const (
 // Node is the leader's view of a node that is a member, is in the Raft configuration, or both.
 type Node struct {
 	ID       id.Node
-	Member   bool      // the node has a member record
-	Role     meta.Role // the user's preference
+	Member   bool         // the node has a member record
+	Role     command.Role // the user's preference
 	Suffrage Suffrage
 	Leader   bool
 	Online   bool
@@ -50,8 +50,8 @@ type Node struct {
 }
 
 func (n Node) online() bool    { return n.Online }
-func (n Node) mayVote() bool   { return n.Member && n.Role != meta.RoleLearner }
-func (n Node) preferred() bool { return n.Role == meta.RoleVoter }
+func (n Node) mayVote() bool   { return n.Member && n.Role != command.RoleLearner }
+func (n Node) preferred() bool { return n.Role == command.RoleVoter }
 
 // Action is a kind of configuration change.
 type Action string

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 var policy = Policy{Stable: 3 * time.Second, Replace: time.Minute}
@@ -27,9 +27,9 @@ func parse(t *testing.T, description string) (nodes []Node) {
 		for _, attr := range strings.Split(word, ":")[1:] {
 			switch attr {
 			case "always":
-				n.Role = meta.RoleVoter
+				n.Role = command.RoleVoter
 			case "never":
-				n.Role = meta.RoleLearner
+				n.Role = command.RoleLearner
 			case "unlisted":
 				n.Suffrage = Unlisted
 			case "removed":
@@ -172,7 +172,7 @@ func drawCluster(t *rapid.T, quorum bool) []Node {
 		*n = Node{
 			ID:       id.Node{byte('a' + i)},
 			Member:   rapid.IntRange(0, 9).Draw(t, "member") < 9,
-			Role:     meta.Role(rapid.IntRange(0, 2).Draw(t, "role")),
+			Role:     command.Role(rapid.IntRange(0, 2).Draw(t, "role")),
 			Suffrage: Suffrage(rapid.IntRange(0, 2).Draw(t, "suffrage")),
 			Online:   rapid.IntRange(0, 2).Draw(t, "online") < 2,
 			For:      rapid.SampledFrom([]time.Duration{policy.Replace, policy.Stable, 0}).Draw(t, "for"),
