@@ -58,7 +58,8 @@ func (w *world) checkInvariants() snapshot {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
-	t, s := v.In(w.folder).Entries(), snapshot{}
+	folder := v.In(w.folder)
+	t, s := folder.Entries(), snapshot{}
 	var want Totals
 	var walk func(entry.ID, id.Path)
 	walk = func(dir entry.ID, p id.Path) {
@@ -79,18 +80,18 @@ func (w *world) checkInvariants() snapshot {
 		}
 	}
 	walk(entry.Root, "")
-	if got, err := v.In(w.folder).Totals(); got != want || err != nil {
+	if got, err := folder.Totals(); got != want || err != nil {
 		w.t.Fatalf("Totals() = %+v, %v; want %+v", got, err, want)
 	}
-	open, err := v.In(w.folder).OpenConflicts()
-	w.ok(err, v.In(w.folder).Conflicts(func(x Conflict) error {
+	open, err := folder.OpenConflicts()
+	w.ok(err, folder.Conflicts(func(x Conflict) error {
 		if x.State == ConflictOpen {
 			if open--; x.Hidden != (t.Head(x.CopyID).State == entry.Hidden) || !x.Hidden && s[x.CopyPath].ID != x.CopyID {
 				return fmt.Errorf("open conflict without a copy: %+v", x)
 			}
 		}
 		return nil
-	}), v.In(w.folder).CheckChain(1, func(c ChainCheck) error {
+	}), folder.CheckChain(1, func(c ChainCheck) error {
 		if c.Fault != "" {
 			return fmt.Errorf("%+v", c)
 		}
@@ -259,12 +260,13 @@ func TestPathQueriesProperty(t *testing.T) {
 
 func (w *randomWorld) checkHistory(v *View, p id.Path) {
 	var log []Version
-	w.ok(v.In(w.folder).History(p, func(x Version) error { log = append(log, x); return nil }))
+	folder := v.In(w.folder)
+	w.ok(folder.History(p, func(x Version) error { log = append(log, x); return nil }))
 	log = append(log, Version{})
 	retained := w.retained()
 	for n, s := range w.snapshots {
 		r, want := id.Revision(n), s[p].Entry.WithoutLocation()
-		x, ok, err := v.In(w.folder).At(p, r)
+		x, ok, err := folder.At(p, r)
 		if w.ok(err); ok || slices.Contains(retained, r) {
 			w.equal(fmt.Sprintf("At(%q, %d)", p, r), x.Entry, want)
 		}
@@ -276,7 +278,7 @@ func (w *randomWorld) checkHistory(v *View, p id.Path) {
 	// Lineage must lead to the current entry for as long as that has been live.
 	current := w.snapshots[retained[0]][p].ID
 	noSaves := func(id.Revision) bool { return false }
-	w.ok(v.In(w.folder).Lineage(p, noSaves, func(q id.Path, _, oldest id.Revision) error {
+	w.ok(folder.Lineage(p, noSaves, func(q id.Path, _, oldest id.Revision) error {
 		for ; retained[0] >= oldest && w.snapshots[retained[0]].pathOf(current) != ""; retained = retained[1:] {
 			w.equal("Lineage", q, w.snapshots[retained[0]].pathOf(current))
 		}

@@ -57,7 +57,8 @@ func TestRevisionAtProperty(t *testing.T) {
 			}
 		}
 		defer v.Close()
-		got, later, err := v.In(f).Times().RevisionAt(at)
+		folder := v.In(f)
+		got, later, err := folder.Times().RevisionAt(at)
 		if err != nil || got != want || !slices.Equal(later, wantLater) {
 			r.Fatalf("at %v: %s and %d more, %v, want %s and %d", at, got, len(later), err, want, len(wantLater))
 		}
@@ -73,7 +74,7 @@ func TestRevisionAtProperty(t *testing.T) {
 				stamped = append(stamped, id.Revision(i))
 			}
 		}
-		err = v.In(f).CommitsBetween(id.Revision(n), 1, at, until, func(c Commit) error {
+		err = folder.CommitsBetween(id.Revision(n), 1, at, until, func(c Commit) error {
 			listed = append(listed, c.Revision)
 			return nil
 		})
@@ -84,11 +85,11 @@ func TestRevisionAtProperty(t *testing.T) {
 		// Check OldestSince and NewestUntil.
 		first := id.Revision(slices.IndexFunc(times[1:], func(x time.Time) bool { return !x.Before(at) }) + 1)
 		count.n = 0
-		if oldest, err := v.In(f).Times().OldestSince(at); err != nil || oldest != first || count.n > 500 {
+		if oldest, err := folder.Times().OldestSince(at); err != nil || oldest != first || count.n > 500 {
 			r.Fatalf("OldestSince(%v) = %v, %v after %d reads; want %v", at, oldest, err, count.n, first)
 		}
 		count.n = 0
-		if newest, err := v.In(f).Times().NewestUntil(at); err != nil || newest != want || count.n > 500 {
+		if newest, err := folder.Times().NewestUntil(at); err != nil || newest != want || count.n > 500 {
 			r.Fatalf("NewestUntil(%v) = %v, %v after %d reads; want %v", at, newest, err, count.n, want)
 		}
 	})

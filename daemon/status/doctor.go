@@ -125,7 +125,8 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	if err != nil {
 		return doctor.Folder{}, err
 	}
-	totals, err := v.In(f).Totals()
+	folderView := v.In(f)
+	totals, err := folderView.Totals()
 	if err != nil {
 		return doctor.Folder{}, err
 	}
@@ -144,7 +145,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 		facts.FS, facts.FSErr = doctor.Probe(info.Root)
 	}
 	facts.Clashes, facts.MoreClashes, err = doctor.Clashes(func(each func(string) error) error {
-		return v.In(f).Tree("", info.Head.Revision, func(x meta.Version) error {
+		return folderView.Tree("", info.Head.Revision, func(x meta.Version) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}

@@ -63,11 +63,12 @@ type Versions struct {
 // Known returns the length of the series up to its last version that the history of v has, or
 // has pruned.
 func (s Versions) Known(v *meta.View) (int, error) {
-	retained, err := s.retained(v.In(s.Folder))
+	folder := v.In(s.Folder)
+	retained, err := s.retained(folder)
 	if err != nil || retained == len(s.List) {
 		return retained, err
 	}
-	committed, err := s.committed(v.In(s.Folder))
+	committed, err := s.committed(folder)
 	return max(retained, committed), err
 }
 

@@ -270,17 +270,18 @@ func enqueue(db *local.DB, b *local.Batch, commits []proposal, restart bool) err
 // forkedCommits returns the commits of author in a folder after the last revision that the cluster
 // shares, in order.
 func forkedCommits(v *meta.View, f id.Folder, author id.Node, remote remoteHistory) (out []proposal, err error) {
-	head, err := v.In(f).Head()
+	folder := v.In(f)
+	head, err := folder.Head()
 	if err != nil {
 		return nil, err
 	}
-	shared, err := lastShared(v.In(head.Folder), head, remote)
+	shared, err := lastShared(folder, head, remote)
 	if err != nil {
 		return nil, err
 	}
-	tree := v.In(f).Entries()
+	tree := folder.Entries()
 	for r := shared + 1; r <= head.Revision; r++ {
-		c, _, err := v.In(f).Commit(r)
+		c, _, err := folder.Commit(r)
 		if err != nil {
 			return nil, err
 		}

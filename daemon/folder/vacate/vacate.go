@@ -103,12 +103,13 @@ func NewPlan(ctx context.Context, ws *workspace.Workspace, o Options) (*Plan, er
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	head, err := view.In(ws.ID).Head()
+	folder := view.In(ws.ID)
+	head, err := folder.Head()
 	if err != nil {
 		return nil, err
 	}
 	p := planner{Options: o, plan: &Plan{ws: ws}, fs: f, view: view, head: head.Revision, conflicted: map[id.Path]bool{}}
-	err = view.In(ws.ID).Conflicts(func(c meta.Conflict) error {
+	err = folder.Conflicts(func(c meta.Conflict) error {
 		if c.State == meta.ConflictOpen {
 			p.conflicted[c.Path] = true
 			p.conflicted[c.CopyPath] = true

@@ -146,7 +146,8 @@ func (q *queueFork) isCurrent() (bool, error) {
 	if err != nil || lane.Last >= q.replayed {
 		return false, err
 	}
-	head, err := v.In(q.folder).Head()
+	folder := v.In(q.folder)
+	head, err := folder.Head()
 	if err != nil || head.Revision < q.head {
 		return false, err
 	}
@@ -157,7 +158,7 @@ func (q *queueFork) isCurrent() (bool, error) {
 	}
 	for ; q.confirmed < committed; q.confirmed++ {
 		want := expected[q.confirmed]
-		got, _, err := v.In(q.folder).Commit(want.Revision)
+		got, _, err := folder.Commit(want.Revision)
 		if err != nil || !isSameSave(got, want) {
 			return false, err
 		}

@@ -25,10 +25,11 @@ func (t *Trees) Index(_ context.Context, r api.DriveIndexRequest) (api.DriveInde
 	}
 	after := min(id.Revision(r.After), head.Revision)
 	var commits []meta.Commit
+	folder := v.In(head.Folder)
 	if r.Zone == "" {
-		commits, err = retainedAfter(v.In(head.Folder), head, after, api.MaxListLimit+1)
+		commits, err = retainedAfter(folder, head, after, api.MaxListLimit+1)
 	} else {
-		commits, err = lastOfEachDay(v.In(head.Folder), head, after, r.Zone)
+		commits, err = lastOfEachDay(folder, head, after, r.Zone)
 	}
 	if err != nil {
 		return api.DriveIndex{}, err

@@ -155,12 +155,13 @@ func (w *watcher) position(v *meta.View, queued id.Sequence) (watchPosition, err
 
 // addQueued adds the paths that newly queued saves change in the current tree. It reports whether that is all.
 func (w *watcher) addQueued(v *meta.View, paths map[api.RawPath]bool) (complete bool, err error) {
-	head, err := v.In(w.folder).Head()
+	folder := v.In(w.folder)
+	head, err := folder.Head()
 	if err != nil {
 		return false, err
 	}
 	reported := head.Revision
-	for _, c := range slices.Backward(v.In(w.folder).Queued()) {
+	for _, c := range slices.Backward(folder.Queued()) {
 		if c.Sequence <= w.seen.queued {
 			break
 		}
@@ -196,11 +197,12 @@ func (w *watcher) continuesTo(v *meta.View, now watchPosition) (bool, error) {
 	if now.applied < seen.applied || now.applied-seen.applied > maxEventChanges {
 		return false, nil
 	}
-	then, _, err := v.In(w.folder).Commit(seen.head.Revision)
+	folder := v.In(w.folder)
+	then, _, err := folder.Commit(seen.head.Revision)
 	if err != nil || then.Hash != seen.head.Hash {
 		return false, err
 	}
-	retained, _, _, err := v.In(w.folder).Retained(seen.head.Revision)
+	retained, _, _, err := folder.Retained(seen.head.Revision)
 	if err != nil || !retained {
 		return false, err
 	}

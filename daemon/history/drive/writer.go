@@ -244,12 +244,13 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 		if err != nil {
 			return err
 		}
-		head, err := v.In(via.folder).Head()
+		folder := v.In(via.folder)
+		head, err := folder.Head()
 		if err != nil {
 			return err
 		}
 		plan.committed = head.Revision
-		if queued := v.In(via.folder).Queued(); len(queued) > 0 {
+		if queued := folder.Queued(); len(queued) > 0 {
 			plan.committed = queued[0].Revision - 1
 			nameOriginals(tree, queued[0].Revision, plan.changes)
 		}

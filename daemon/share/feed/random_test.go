@@ -39,7 +39,8 @@ type pastPurge struct {
 // of another. The owner keeps it there too, but may prune it, which a mirror never does.
 func (p pastPurge) spares(t *testing.T, mirror *meta.View, hash id.Digest) bool {
 	holders := map[entry.ID]bool{}
-	for x := range mirror.In(folder).Entries().All() {
+	folderView := mirror.In(folder)
+	for x := range folderView.Entries().All() {
 		hasContent := x.IsLive() || x.State == entry.Hidden
 		if hasContent && x.Hash == hash && !x.Purged {
 			holders[x.ID] = true
@@ -48,10 +49,10 @@ func (p pastPurge) spares(t *testing.T, mirror *meta.View, hash id.Digest) bool 
 	if slices.ContainsFunc(p.Versions, func(x meta.Position) bool { return holders[x.ID] }) {
 		return false
 	}
-	head, err := mirror.In(folder).Head()
+	head, err := folderView.Head()
 	must(t, err)
 	for r := range head.Revision {
-		must(t, mirror.In(folder).Tree("", r+1, func(x meta.Version) error {
+		must(t, folderView.Tree("", r+1, func(x meta.Version) error {
 			if holders[x.ID] && x.Path.Within(p.path) {
 				clear(holders)
 			}
@@ -231,7 +232,8 @@ func followRandomHistory(t *testing.T, seed uint64) {
 		}
 	}
 	v := s.guest.view()
-	must(t, v.In(folder).CheckChain(1, func(c meta.ChainCheck) error {
+	folderView := v.In(folder)
+	must(t, folderView.CheckChain(1, func(c meta.ChainCheck) error {
 		equal(t, "check", c, meta.ChainCheck{Revision: c.Revision})
 		return nil
 	}))
@@ -243,7 +245,7 @@ func followRandomHistory(t *testing.T, seed uint64) {
 	}))
 	for _, purge := range o.purges {
 		for hash := range purge.Contents {
-			_, _, stored, err := v.In(folder).MirrorSource(hash)
+			_, _, stored, err := folderView.MirrorSource(hash)
 			must(t, err)
 			if stored && !retained[hash] && !purge.spares(t, v, hash) {
 				t.Errorf("the mirror keeps the purged content %v", hash)
@@ -251,7 +253,7 @@ func followRandomHistory(t *testing.T, seed uint64) {
 		}
 	}
 	for x := range o.view().In(folder).Entries().All() {
-		for mirrored := range v.In(folder).Entries().Records(x.ID, ^id.Revision(0)) {
+		for mirrored := range folderView.Entries().Records(x.ID, ^id.Revision(0)) {
 			if mirrored.Purged && !x.Purged && x.IsLive() && x.Version == mirrored.Version {
 				t.Errorf("the mirror has purged a version of %q that the owner keeps", x.Name)
 			}

@@ -75,9 +75,10 @@ type folderMark struct {
 }
 
 func markOf(v *meta.View, f id.Folder) (folderMark, error) {
-	head, headErr := v.In(f).Head()
+	folderView := v.In(f)
+	head, headErr := folderView.Head()
 	folder, _, folderErr := v.Folder(f)
-	conflicts, conflictsErr := v.In(f).ConflictsDigest()
+	conflicts, conflictsErr := folderView.ConflictsDigest()
 	mark := folderMark{head: head.Base(), purges: folder.Purges, conflicts: conflicts}
 	return mark, errors.Join(headErr, folderErr, conflictsErr)
 }

@@ -35,12 +35,13 @@ func (f *openFeed) visibleVersion(p meta.Position) (protocol.VersionRef, bool, e
 	if err != nil {
 		return protocol.VersionRef{}, false, err
 	}
-	entries := v.In(share.Folder).Entries()
+	folder := v.In(share.Folder)
+	entries := folder.Entries()
 	version := protocol.VersionRef{Entry: p.ID, Version: entries.Get(p).Version.Version}
 	if err := entries.Err(); err != nil {
 		return protocol.VersionRef{}, false, err
 	}
-	x, found, err := share.VisibleVersions(v.In(share.Folder).Entries()).Find(version.Entry, version.Version)
+	x, found, err := share.VisibleVersions(folder.Entries()).Find(version.Entry, version.Version)
 	return version, found && x.ID == p.ID && x.Revision == p.Revision, err
 }
 

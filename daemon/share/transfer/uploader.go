@@ -84,7 +84,8 @@ func valueOf(e entry.Entry) protocol.Value {
 func (u *Uploader) prepare(cmd command.CommitCmd, how method) (_ outgoing, err error) {
 	v := u.Machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	entries := v.In(cmd.Folder).Entries()
+	folder := v.In(cmd.Folder)
+	entries := folder.Entries()
 	s := outgoing{save: protocol.Save{ID: cmd.ID()}}
 	bases := make(map[entry.ID]bool)
 	for _, c := range cmd.Changes {
@@ -97,14 +98,14 @@ func (u *Uploader) prepare(cmd command.CommitCmd, how method) (_ outgoing, err e
 		case how == asBytes || c.New.Size == 0:
 			change.Upload = true
 		default:
-			if change.Source, err = mirrorSource(v.In(cmd.Folder), c.New.Hash); err != nil {
+			if change.Source, err = mirrorSource(folder, c.New.Hash); err != nil {
 				return s, err
 			}
 			change.Upload = change.Source == protocol.VersionRef{}
 		}
 		if change.Upload && how == byReference && c.Old.Size > 0 {
 			// Base may name a save that was merged or changed nothing, so the old content is found by its hash.
-			old, err := versionWith(v.In(cmd.Folder), entries, c.ID, c.Old.Hash)
+			old, err := versionWith(folder, entries, c.ID, c.Old.Hash)
 			if err != nil {
 				return s, err
 			}

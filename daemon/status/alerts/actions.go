@@ -41,17 +41,18 @@ func (s *Service) describeAction(a meta.Action, v *meta.View) (*reason.Reason, e
 
 // judge returns the code and details for describeAction.
 func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Reason, error) {
+	folder := v.In(a.Folder)
 	switch a.Kind {
 	case meta.ActionPurge:
 		return purged(a.Path), nil
 	case meta.ActionPrune:
-		early, err := prunedEarly(v.In(a.Folder), a.Pruned, now, policyOf(a.New))
+		early, err := prunedEarly(folder, a.Pruned, now, policyOf(a.New))
 		if err != nil || !early {
 			return nil, err
 		}
 		return reason.New(reason.HistoryPruned), nil
 	case meta.ActionTagRemove:
-		tag, _, err := v.In(a.Folder).Tag(a.Tag)
+		tag, _, err := folder.Tag(a.Tag)
 		return tagDeleted(tag), err
 	case meta.ActionRetention:
 		return retentionShortened(a.Old, a.New), nil

@@ -34,7 +34,8 @@ func (s *Service) scan(ctx context.Context) error {
 }
 
 func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) error {
-	head, err := cursorAtHead(v.In(f.ID))
+	folder := v.In(f.ID)
+	head, err := cursorAtHead(folder)
 	if err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	if c.Hash == head.Hash {
 		return nil
 	}
-	last, _, err := v.In(f.ID).Commit(c.Revision)
+	last, _, err := folder.Commit(c.Revision)
 	if err != nil {
 		return err
 	}
@@ -58,13 +59,13 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		return err
 	}
 	c = c.clone()
-	tree := v.In(f.ID).Entries()
-	authorOf := authors(v.In(f.ID), tree)
+	tree := folder.Entries()
+	authorOf := authors(folder, tree)
 	for c.Revision < head.Revision {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		commit, found, err := v.In(f.ID).Commit(c.Revision + 1)
+		commit, found, err := folder.Commit(c.Revision + 1)
 		if err != nil {
 			return err
 		}
@@ -146,8 +147,9 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 	defer s.mu.Unlock()
 	// The alerts for this author's earlier bursts name older revisions.
 	i := slices.IndexFunc(s.state.Alerts, func(a alert) bool { return a.isRewriteOf(f.ID) && a.Author == author && a.base() >= b.Base })
+	folder := v.In(last.Folder)
 	if i >= 0 {
-		return s.state.Alerts[i].update(v.In(last.Folder), last, b)
+		return s.state.Alerts[i].update(folder, last, b)
 	}
 	if b.Reported {
 		return nil
@@ -164,7 +166,7 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 		names[author] = removal.Name
 	}
 	worst := b.worst()
-	others, err := othersCommitted(v.In(last.Folder), last, worst.Base)
+	others, err := othersCommitted(folder, last, worst.Base)
 	if err != nil {
 		return err
 	}
@@ -209,12 +211,13 @@ func othersCommitted(folder *meta.FolderView, last meta.Commit, base id.Revision
 // reportRemovedAuthors reports the revisions after the given one that a member carried for a machine
 // that had been removed, or for a key that had been replaced.
 func (s *Service) reportRemovedAuthors(v *meta.View, f meta.Folder, after id.Revision) error {
-	late, err := v.In(f.ID).LateRevisions(after)
+	folder := v.In(f.ID)
+	late, err := folder.LateRevisions(after)
 	if err != nil {
 		return err
 	}
 	for _, revision := range late {
-		commit, _, err := v.In(f.ID).Commit(revision)
+		commit, _, err := folder.Commit(revision)
 		if err != nil {
 			return err
 		}

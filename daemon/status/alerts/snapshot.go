@@ -70,16 +70,17 @@ func takeInventory(v *meta.View) (inventory, error) {
 
 func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err error) {
 	out.record = f
-	if out.head, err = v.In(f.ID).Head(); err != nil {
+	folder := v.In(f.ID)
+	if out.head, err = folder.Head(); err != nil {
 		return out, err
 	}
-	if out.tags, err = v.In(f.ID).Tags(); err != nil {
+	if out.tags, err = folder.Tags(); err != nil {
 		return out, err
 	}
-	if out.pruned, err = v.In(f.ID).PrunedRanges(); err != nil {
+	if out.pruned, err = folder.PrunedRanges(); err != nil {
 		return out, err
 	}
-	if out.purges, err = v.In(f.ID).Purges(); err != nil {
+	if out.purges, err = folder.Purges(); err != nil {
 		return out, err
 	}
 	out.replication, err = v.Keepers(f.ID).Replication()
@@ -177,8 +178,9 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 			out = append(out, reason.New(reason.KeeperEnded))
 		}
 	}
+	folder := v.In(f.ID)
 	for _, tag := range before.tags {
-		current, _, err := v.In(f.ID).Tag(tag.Name)
+		current, _, err := folder.Tag(tag.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -189,7 +191,7 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 
 	// It is not known which of the two policies applied to a prune.
 	dropped := meta.NewlyPruned(before.pruned, after.pruned)
-	early, err := prunedEarly(v.In(f.ID), dropped, now, policyOf(oldPolicy), policyOf(newPolicy))
+	early, err := prunedEarly(folder, dropped, now, policyOf(oldPolicy), policyOf(newPolicy))
 	if err != nil || !early {
 		return out, err
 	}

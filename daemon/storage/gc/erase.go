@@ -60,14 +60,15 @@ func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (strin
 // hasPurged matches versions by hash, and also by path, because the current history may have pruned them
 // or never had them. Content that the current history retains does not count.
 func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) (bool, error) {
-	purges, err := current.In(f.ID).Purges()
+	folder := current.In(f.ID)
+	purges, err := folder.Purges()
 	if err != nil {
 		return false, err
 	}
 	atPurgedPath := func(x meta.Version) bool {
 		return f.Destroyed() || slices.ContainsFunc(purges, func(p meta.Purge) bool { return x.Path.Within(p.Path) })
 	}
-	purged, err := purgedHashes(ctx, current.In(f.ID), f)
+	purged, err := purgedHashes(ctx, folder, f)
 	if err != nil {
 		return false, err
 	}

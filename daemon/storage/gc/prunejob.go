@@ -70,12 +70,13 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		return job, policyError(text, err)
 	}
 	job.res = api.RetentionResult{Folder: job.folder.Name, Policy: job.policy.String(), DryRun: true}
-	head, err := v.In(f).Head()
+	folder := v.In(f)
+	head, err := folder.Head()
 	if err != nil {
 		return job, err
 	}
 	h := retention.History{}
-	if h.Dropped, err = v.In(f).PrunedRanges(); err != nil {
+	if h.Dropped, err = folder.PrunedRanges(); err != nil {
 		return job, err
 	}
 	job.res.Head = uint64(head.Revision)
@@ -144,7 +145,8 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	if len(guests) > 0 {
 		h.Guests = make([]int, head)
 	}
-	err = v.In(f).Commits(head, 1, func(c meta.Commit) error {
+	folder := v.In(f)
+	err = folder.Commits(head, 1, func(c meta.Commit) error {
 		if number, ok := guests[c.Node]; ok {
 			h.Guests[c.Revision-1] = number
 		}
@@ -155,7 +157,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	if err != nil {
 		return err
 	}
-	tags, err := v.In(f).Tags()
+	tags, err := folder.Tags()
 	if err != nil {
 		return err
 	}
@@ -173,7 +175,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "newest in remote " + k.Name})
 		}
 	}
-	pinned, err := v.In(f).ProtectedRevisions()
+	pinned, err := folder.ProtectedRevisions()
 	slices.Sort(pinned)
 	for _, rev := range slices.Compact(pinned) {
 		if rev > 0 && !tagged[rev] {

@@ -65,13 +65,14 @@ func (s *Service) readUnattended(f id.Folder, span *command.Span) (batch []meta.
 	v := s.opts.Machine.View()
 	defer v.Close()
 	read := 0
-	err = v.In(f).ContentsIn(*span, func(c meta.Content) error {
+	folder := v.In(f)
+	err = folder.ContentsIn(*span, func(c meta.Content) error {
 		if read == unclaimedBatch {
 			span.First = c.Position
 			return errStop
 		}
 		read++
-		commit, _, err := v.In(f).Commit(c.Revision)
+		commit, _, err := folder.Commit(c.Revision)
 		if err != nil {
 			return err
 		}

@@ -57,12 +57,13 @@ func summarize(v *meta.View) (s summary, err error) {
 		}
 	}
 	for _, f := range all {
-		head, err := v.In(f.ID).Head()
+		folder := v.In(f.ID)
+		head, err := folder.Head()
 		if err != nil {
 			return summary{}, err
 		}
 		fmt.Fprintln(heads, head.Hash)
-		if err := printRecords(records, v.In(f.ID), f); err != nil {
+		if err := printRecords(records, folder, f); err != nil {
 			return summary{}, err
 		}
 		s.Purges += f.Purges
@@ -228,14 +229,15 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 		if !recheck && now.Generation == p.Snapshot.Generation {
 			after = max(t.saved[f.ID], f.Keeper(r.ID).Watermark)
 		}
-		failed, err := t.prepare(ctx, v.In(f.ID), f, after, recheck)
+		folder := v.In(f.ID)
+		failed, err := t.prepare(ctx, folder, f, after, recheck)
 		if err == nil {
 			saved[f.ID] = f.Head
 		} else if !errors.Is(err, errBacklog) {
 			return 0, err
 		}
 		missing += failed
-		head, err := v.In(f.ID).Head()
+		head, err := folder.Head()
 		if err != nil {
 			return 0, err
 		}

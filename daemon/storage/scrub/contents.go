@@ -122,11 +122,12 @@ func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err er
 	if err != nil {
 		return err
 	}
-	head, err := view.In(f.ID).Head()
+	folder := view.In(f.ID)
+	head, err := folder.Head()
 	if err != nil {
 		return err
 	}
-	err = view.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error {
+	err = folder.Versions("", head.Revision, 1, func(x meta.Version) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

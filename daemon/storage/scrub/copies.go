@@ -21,7 +21,8 @@ func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err erro
 		return err
 	}
 	out := api.UnderReplicated{Folder: f.Name, Copies: r.Copies}
-	err = view.In(f.ID).Contents(r.Durable(r.Copies), r.Head, func(c meta.Content) error {
+	folder := view.In(f.ID)
+	err = folder.Contents(r.Durable(r.Copies), r.Head, func(c meta.Content) error {
 		if r.Covered(c.Position, r.Copies) {
 			return ctx.Err()
 		}
@@ -30,7 +31,7 @@ func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err erro
 		if len(out.Oldest) == maxListed {
 			return ctx.Err()
 		}
-		p, err := view.In(f.ID).PathOf(c.Position)
+		p, err := folder.PathOf(c.Position)
 		text, _ := api.EncodePath(string(p))
 		out.Oldest = append(out.Oldest, fmt.Sprintf("%s@%d", text, c.Revision))
 		return err

@@ -102,10 +102,11 @@ func (f *Folder) Head() string {
 	f.t.Helper()
 	view := f.Workspace.Machine.View()
 	defer view.Close()
-	head, err := view.In(f.Workspace.ID).Head()
+	folder := view.In(f.Workspace.ID)
+	head, err := folder.Head()
 	f.Must(err)
 	var words []string
-	f.Must(view.In(f.Workspace.ID).Tree("", head.Revision, func(v meta.Version) error {
+	f.Must(folder.Tree("", head.Revision, func(v meta.Version) error {
 		words = append(words, f.word(v.Path, v.Entry))
 		return nil
 	}))

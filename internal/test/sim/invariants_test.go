@@ -301,20 +301,21 @@ func (w *world) checkHistory(head meta.Commit) {
 	conflicts := make(map[uint64]string) // keyed by log index, since a conflict need not create a revision
 	for _, m := range w.machines {
 		v := m.running().machine.View()
-		err := v.In(w.folder).CheckChain(1, func(c meta.ChainCheck) error {
+		folder := v.In(w.folder)
+		err := folder.CheckChain(1, func(c meta.ChainCheck) error {
 			if c.Fault != "" {
 				w.failf("broken hash chain: revision %d on %s: %s", c.Revision, m.name, c.Fault)
 			}
 			return nil
 		})
 		if w.last.Revision > 0 {
-			previous, _, cerr := v.In(w.folder).Commit(w.last.Revision)
+			previous, _, cerr := folder.Commit(w.last.Revision)
 			if err = errors.Join(err, cerr); previous != w.last {
 				w.failf("revision %d changed from %+v to %+v on %s", w.last.Revision, w.last, previous, m.name)
 			}
 		}
 		all := ""
-		err = errors.Join(err, v.In(w.folder).Conflicts(func(x meta.Conflict) error {
+		err = errors.Join(err, folder.Conflicts(func(x meta.Conflict) error {
 			all += fmt.Sprintf("%+v\n", x)
 			return nil
 		}))

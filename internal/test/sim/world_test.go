@@ -148,14 +148,15 @@ func (p *process) history() string {
 	var b strings.Builder
 	v := p.machine.View()
 	defer v.Close()
-	head, err := v.In(p.m.w.folder).Head()
+	folder := v.In(p.m.w.folder)
+	head, err := folder.Head()
 	for r := id.Revision(1); err == nil && r <= head.Revision; r++ {
 		var c meta.Commit
-		if c, _, err = v.In(p.m.w.folder).Commit(r); err != nil {
+		if c, _, err = folder.Commit(r); err != nil {
 			break
 		}
 		fmt.Fprintf(&b, "r%d %s by %s, sequence %d:\n", r, c.Time.UTC().Format(timeFormat), p.m.w.name(c.Node), c.Sequence)
-		err = v.In(p.m.w.folder).Changes(r, func(x meta.Version) error {
+		err = folder.Changes(r, func(x meta.Version) error {
 			fmt.Fprintf(&b, "  %s: %v %s", x.Path, x.Entry.Kind, x.Entry.Hash.Short())
 			if x.From != "" {
 				fmt.Fprintf(&b, " from %s", x.From)

@@ -100,7 +100,8 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 // readSides returns nil unless w has changed r concurrently with others. t is the folder's tree in v.
 // It leaves the tree of our side empty, unless w is a mount.
 func readSides(v *meta.View, t *history.Tree, w writer, r repository) (*sides, error) {
-	head, err := v.In(w.folder).Head()
+	folder := v.In(w.folder)
+	head, err := folder.Head()
 	if err != nil || !t.Head(r.ID).IsLive() {
 		return nil, err
 	}
@@ -113,7 +114,7 @@ func readSides(v *meta.View, t *history.Tree, w writer, r repository) (*sides, e
 	}
 	authors := map[id.Revision]id.Node{}
 	own := map[id.Revision]bool{}
-	err = v.In(w.folder).Commits(head.Revision, r.Base+1, func(c meta.Commit) error {
+	err = folder.Commits(head.Revision, r.Base+1, func(c meta.Commit) error {
 		authors[c.Revision] = c.Node
 		if w.made(c) {
 			own[c.Revision] = true

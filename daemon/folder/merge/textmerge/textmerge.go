@@ -74,17 +74,18 @@ func (m *Merger) mergeAll(ctx context.Context) error {
 	if f, _, err := v.Folder(ws.ID); err != nil || f.Options[meta.OptionMerge] != meta.MergeText {
 		return err
 	}
-	if n, err := v.In(ws.ID).OpenConflicts(); err != nil || n == 0 {
+	folder := v.In(ws.ID)
+	if n, err := folder.OpenConflicts(); err != nil || n == 0 {
 		return err
 	}
-	head, err := v.In(ws.ID).Head()
+	head, err := folder.Head()
 	if err != nil {
 		return err
 	}
 	var failed error
 	previous := m.notBefore
 	m.notBefore = map[uint64]id.Revision{}
-	err = v.In(ws.ID).Conflicts(func(c meta.Conflict) error {
+	err = folder.Conflicts(func(c meta.Conflict) error {
 		if c.State != meta.ConflictOpen || c.Kind != command.ConflictEditEdit {
 			return nil
 		}
@@ -92,7 +93,7 @@ func (m *Merger) mergeAll(ctx context.Context) error {
 		if own, err := v.Members().SameNode(ws.Self, c.LoserNode); err != nil || !own || head.Revision < previous[c.Number] {
 			return err
 		}
-		if err := m.resolve(ctx, v.In(c.Folder), head, c); errors.Is(err, errManual) {
+		if err := m.resolve(ctx, folder, head, c); errors.Is(err, errManual) {
 			m.notBefore[c.Number] = ^id.Revision(0)
 		} else if err != nil {
 			failed = err

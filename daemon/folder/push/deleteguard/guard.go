@@ -152,12 +152,13 @@ func (g *Guard) isTemporary(r local.Row, start time.Time) bool {
 func (g *Guard) isOwn(e entry.ID) bool {
 	v := g.ws.Machine.View()
 	defer v.Close()
-	remote := v.In(g.ws.ID).Entries()
+	folder := v.In(g.ws.ID)
+	remote := folder.Entries()
 	revision := remote.Revision(e)
 	if revision == 0 { // It is still queued.
 		return remote.Err() == nil
 	}
-	c, _, err := v.In(g.ws.ID).Commit(revision)
+	c, _, err := folder.Commit(revision)
 	if err != nil || c.Origin != command.OriginEdit {
 		return false
 	}

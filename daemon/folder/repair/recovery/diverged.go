@@ -33,7 +33,8 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 	}
 	view := ws.Machine.View()
 	defer view.Close()
-	head := view.In(ws.ID).Entries()
+	folder := view.In(ws.ID)
+	head := folder.Entries()
 	rows := ws.Local.Tree(ws.ID)
 	newID := workspace.NewIDs()
 	b := ws.Local.NewBatch()
@@ -65,7 +66,7 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 	err = ws.Local.Below(ws.ID, "", func(_ id.Path, old local.Row) error {
 		r := old
 		v := head.Head(old.ID)
-		hadContent, err := hasOrigin(ws.Local, view.In(ws.ID), r)
+		hadContent, err := hasOrigin(ws.Local, folder, r)
 		if err != nil {
 			return err
 		}

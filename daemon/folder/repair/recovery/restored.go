@@ -92,9 +92,10 @@ func (b Backup) compare(ctx context.Context, ws *workspace.Workspace, write func
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	c := &comparison{Backup: b, folder: ws.ID, fs: f, view: view, head: view.In(ws.ID).Entries(), rows: ws.Local.Tree(ws.ID), write: write}
+	folder := view.In(ws.ID)
+	c := &comparison{Backup: b, folder: ws.ID, fs: f, view: view, head: folder.Entries(), rows: ws.Local.Tree(ws.ID), write: write}
 	if b.Generation.Revision != 0 {
-		retained, _, _, err := view.In(ws.ID).Retained(b.Generation.Revision)
+		retained, _, _, err := folder.Retained(b.Generation.Revision)
 		if err != nil {
 			return Difference{}, err
 		}

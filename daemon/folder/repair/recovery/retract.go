@@ -45,14 +45,15 @@ func (b Backup) Retraction(ws *workspace.Workspace) (out Retraction, err error) 
 		return out, err
 	}
 	defer view.Close()
-	last, err := view.In(ws.ID).Head()
+	folder := view.In(ws.ID)
+	last, err := folder.Head()
 	if err != nil {
 		return out, err
 	}
-	head := view.In(ws.ID).Entries()
+	head := folder.Entries()
 	next := stored.Interrupted
 	for revision := last.Revision; revision > b.Generation.Revision; revision-- {
-		commit, _, err := view.In(ws.ID).Commit(revision)
+		commit, _, err := folder.Commit(revision)
 		if err != nil {
 			return out, err
 		}
@@ -62,7 +63,7 @@ func (b Backup) Retraction(ws *workspace.Workspace) (out Retraction, err error) 
 		if commit.Origin != command.OriginEdit || commit.Message == retractMessage || next.Sub(commit.Saved) > restorePause {
 			break
 		}
-		retained, _, _, err := view.In(ws.ID).Retained(revision - 1)
+		retained, _, _, err := folder.Retained(revision - 1)
 		if err != nil {
 			return out, err
 		}
