@@ -3,6 +3,7 @@ package folder
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
@@ -47,7 +48,7 @@ func (e *Engine) Carry(ctx context.Context, commits []meta.CommitCmd) (int, erro
 		return 0, stop
 	}
 	if err := e.ws.Local.Sync(); err != nil {
-		return 0, err
+		return 0, fmt.Errorf("sync the queue of carried saves: %w", err)
 	}
 	return count, stop
 }

@@ -51,7 +51,7 @@ func (e *Editor) Edit(ctx context.Context, edits []Edit) error {
 		return nothingChanged(err)
 	}
 	if err := e.ws.Local.Sync(); err != nil { // The queue has the versions that are replaced.
-		return nothingChanged(err)
+		return nothingChanged(fmt.Errorf("sync the queue: %w", err))
 	}
 	job := e.puller.Stage(ctx, ops, 0)
 	defer job.Discard()

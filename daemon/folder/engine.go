@@ -229,7 +229,7 @@ func (e *Engine) Run(ctx context.Context) error {
 func (e *Engine) run(ctx context.Context) error {
 	capabilities, err := e.ws.Local.Capabilities(e.ws.ID)
 	if err != nil {
-		return err
+		return fmt.Errorf("read what the filesystem of %q supports: %w", e.ws.Root, err)
 	}
 	e.ws.SetCapabilities(capabilities)
 	l := e.newLoop()
@@ -253,7 +253,7 @@ func (e *Engine) runUnpaused(ctx context.Context, l *loop) error {
 	if err != nil {
 		return err
 	}
-	if err := e.start(ctx, l); err != nil {
+	if err := e.prepare(ctx, l); err != nil {
 		return err
 	}
 	defer e.recovery.Stop()
@@ -284,8 +284,9 @@ func runAll(ctx context.Context, components ...func(context.Context) error) erro
 	return g.Wait()
 }
 
-// start makes the synced tree describe the disk again, before anything is compared with it.
-func (e *Engine) start(ctx context.Context, l *loop) error {
+// prepare makes the synced tree describe the disk again. Until then, a difference between the two may be the
+// work of a crash, a restore or a new setting, and would be sent as if the user had made it.
+func (e *Engine) prepare(ctx context.Context, l *loop) error {
 	if err := e.ws.CheckRoot(); err != nil {
 		return err
 	}
@@ -293,12 +294,14 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 		return err
 	}
 	l.policy = e.scope.policy()
+
+	// A restored directory halts the folder before anything is written to it.
 	if err := e.restore.Check(); err != nil {
 		return err
 	}
 	generation, err := e.ws.Local.Generation(e.ws.ID)
 	if err != nil {
-		return err
+		return fmt.Errorf("read the generation of %q: %w", e.ws.Root, err)
 	}
 	l.notedRevision = generation.Revision
 	e.ws.Probe()
@@ -307,6 +310,8 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 			return err
 		}
 	}
+
+	// An interrupted job may have changed files and not yet their records.
 	if err := e.puller.Recover(ctx); err != nil {
 		return fmt.Errorf("finish interrupted changes in %q: %w", e.ws.Root, err)
 	}
@@ -316,6 +321,9 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := l.git.Load(); err != nil {
 		return err
 	}
+
+	// The remaining steps read history, so it must be as complete as it was when the records were written.
+	// That can take a while, and the status shows the queue meanwhile.
 	e.board.update(func(s *snapshot) {
 		s.phase = StateWaitingForLog
 		s.queued = l.outbox.Len()
@@ -324,6 +332,10 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.opts.Caught(ctx); err != nil {
 		return err
 	}
+
+	// Correct the records for what has happened since the last run: another filesystem, a move of the
+	// folder, a power loss, or a history that has lost versions. Each step needs to be the only writer of
+	// records, so they precede the loop.
 	if err := recovery.AdoptFilesystem(ctx, e.ws); err != nil {
 		return err
 	}
@@ -339,12 +351,15 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := recovery.AdoptHistory(e.ws, l.outbox, e.scope.receiveOnly()); err != nil {
 		return err
 	}
+
+	// Follow the settings: untrack what is now excluded, and adopt the files that no longer are.
 	if err := adopt.Exclude(ctx, e.ws, e.Selection()); err != nil {
 		return err
 	}
 	if err := adopt.Reindex(ctx, e.ws, e.opts.Only); err != nil {
 		return err
 	}
+	// This machine may have the only copy of content that the owner has lost, and syncing could replace it.
 	if guest := e.opts.Guest; guest != nil && guest.OfferFiles != nil {
 		if err := guest.OfferFiles(ctx); err != nil {
 			return err
@@ -353,10 +368,12 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := adopt.Attributes(ctx, e.ws, e.opts.Mode != ModeReceive, e.opts.Mode != ModeSend); err != nil {
 		return err
 	}
-	// The watcher must know which ignore files are still to come.
+
+	// The watcher must know which ignore files are still to come before its first scan, or it would report
+	// the files that they ignore.
 	view := e.ws.Machine.View()
 	defer view.Close()
-	if err := l.withTrees(view, l.begin); err != nil {
+	if err := l.withTrees(view, l.compareAtStart); err != nil {
 		return err
 	}
 	l.publish()

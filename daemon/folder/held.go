@@ -80,7 +80,10 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 	if err != nil {
 		return out, err
 	}
-	return out, syncErr
+	if syncErr != nil {
+		return out, fmt.Errorf("record the approval: %w", syncErr)
+	}
+	return out, nil
 }
 
 func (a *Allowed) count(ws *workspace.Workspace, queued func(entry.ID) reconcile.Queued, m deleteguard.Missing) error {

@@ -3,6 +3,7 @@ package folder
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -100,7 +101,10 @@ func (in *inbox) proposeLateWrite(ctx context.Context, b *local.Batch, c entry.C
 	if err != nil {
 		return err
 	}
-	return in.ws.Local.Sync()
+	if err := in.ws.Local.Sync(); err != nil {
+		return fmt.Errorf("sync the queue after a late write: %w", err)
+	}
+	return nil
 }
 
 // reinstall pulls an entry that is off disk, and waits until it is on disk or cannot be installed for now.

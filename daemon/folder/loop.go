@@ -88,6 +88,7 @@ type loop struct {
 // run returns nil when ctx is done or the watcher has stopped. An error halts the folder.
 func (l *loop) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
+	// These run in reverse. cancel comes first, because the jobs and the ingester wait for their workers.
 	defer l.tentative.Close()
 	defer l.ingester.Close()
 	defer l.jobs.abandon()
@@ -97,6 +98,7 @@ func (l *loop) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
+		// An event only hands its data to a component. step then finds out what is due, so some cases are empty.
 		var err error
 		select {
 		case <-ctx.Done():
@@ -256,7 +258,7 @@ func (l *loop) stepLocal(ctx context.Context, t trees) error {
 
 // stepRemote brings changes from the head to the disk.
 func (l *loop) stepRemote(ctx context.Context, t trees) error {
-	if err := l.follow(t); err != nil {
+	if err := l.followHead(t); err != nil {
 		return err
 	}
 	if err := l.startJobs(ctx, t); err != nil {
@@ -305,9 +307,9 @@ func (l *loop) noteUpdates(updates []reconcile.Update) {
 	}
 }
 
-// begin compares the whole synced tree with the head. Usually they are equal, and that is much
+// compareAtStart compares the whole synced tree with the head. Usually they are equal, and that is much
 // cheaper to confirm than to list the differences.
-func (l *loop) begin(t trees) error {
+func (l *loop) compareAtStart(t trees) error {
 	head, err := t.view.Head(l.ws.ID)
 	if err != nil {
 		return err
@@ -316,15 +318,15 @@ func (l *loop) begin(t trees) error {
 	if err != nil {
 		return err
 	}
-	if t.areEqual(totals.Files + totals.Dirs + totals.Symlinks) {
+	if t.syncedEqualsHead(totals.Files + totals.Dirs + totals.Symlinks) {
 		l.pulls.StartAt(head.Revision)
 	}
-	return l.follow(t)
+	return l.followHead(t)
 }
 
-// areEqual reports whether the synced tree is known to match the head, which has the given number of
-// entries. With a filter, any row may have to be untracked, so none counts as matching.
-func (t trees) areEqual(headEntries uint64) bool {
+// syncedEqualsHead reports whether the synced tree is known to match the head, which has the given
+// number of entries. With a filter, any row may have to be untracked, so none counts as matching.
+func (t trees) syncedEqualsHead(headEntries uint64) bool {
 	var matching uint64
 	for have := range t.synced.All(entry.Location{}) {
 		want := t.head.Head(have.ID)
@@ -337,8 +339,10 @@ func (t trees) areEqual(headEntries uint64) bool {
 	return matching == headEntries
 }
 
-// follow takes applied proposals out of the outbox, and finds the entries that differ from the head.
-func (l *loop) follow(t trees) error {
+// followHead takes applied proposals out of the outbox, and finds the entries that differ from the head.
+func (l *loop) followHead(t trees) error {
+	// The outbox and the head are read from one view. A change thus stops counting as queued exactly when
+	// the head shows its outcome. Otherwise the planner could install the older version over it.
 	decided, err := l.outbox.Collect(t.view)
 	if err != nil {
 		return err
@@ -355,13 +359,18 @@ func (l *loop) follow(t trees) error {
 			l.recheckRefused(c)
 		}
 	}
+
 	previous := l.pulls.Head()
 	if head.Revision != previous {
+		// Right after a commit, its author may be the only node that has the content.
 		l.noteAuthor(head.Node)
 		l.noteAuthor(head.Proposer()) // Only the carrier can supply what a guest has saved.
 		l.jobs.cancelDeleted(t)
 		l.scope.guest.RecheckRepositories(l.pulls, t.head, previous)
 	}
+
+	// Only two kinds of entries can have come to differ: those with new versions, and those whose queued
+	// changes were decided, perhaps in favor of another node.
 	arrived := func(p id.Path) {
 		l.ws.Trace.For(int(head.Changes)).MarkAt(p, trace.Arrived, now)
 		l.git.Arrived(p)
@@ -370,6 +379,9 @@ func (l *loop) follow(t trees) error {
 	if isDue(l.pulls.Deadline()) {
 		l.pulls.Retry()
 	}
+
+	// A repository that changed on both sides must be checked before its files are replaced, so it is held
+	// before stepRemote starts any job.
 	held, err := l.git.Update(t.head, head.Revision, l.pulls.Repositories, l.reserved.subtrees, l.isIdle)
 	l.pulls.HoldRepositories(held)
 	return err
@@ -425,11 +437,12 @@ func (l *loop) untilDue() time.Duration {
 
 func isDue(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
 
-// publish makes the loop's state visible to other goroutines.
+// publish makes the loop's state visible to other goroutines, and then tells those whom a change concerns.
 func (l *loop) publish() {
 	before := l.board.get()
 	local := l.ingester.Status()
 	pulls := l.pulls.Status(obstacles(local))
+	// pulls.Applied can decrease, but the revision that is published must not.
 	applied := id.Revision(max(int64(before.applied), pulls.Applied))
 	rejected := l.rejectedPaths()
 	unsent := l.sampleUnsent()
@@ -448,6 +461,8 @@ func (l *loop) publish() {
 		s.authors = l.authors
 		s.reserved = l.reserved.subtrees
 	})
+
+	// The watcher and the callbacks read the board, so they are told only now.
 	l.rereadIgnoreFiles(before.pulls, pulls)
 	if pulls.Counts[schedule.InProgress] == 0 {
 		l.puller.ResetRate()

@@ -97,7 +97,7 @@ var (
 func (ts *Transactions) load(reserved *reservations) (open []*transaction, err error) {
 	records, err := ts.ws.Local.Transactions(ts.ws.ID)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read the open transactions: %w", err)
 	}
 	for lock, record := range records {
 		tx := ts.add(lock, record)
@@ -225,7 +225,7 @@ func (ts *Transactions) reserve(l *loop, lock string, p id.Path) (*transaction, 
 	}
 	record := local.Transaction{Path: p, Parent: parent, Rules: rules}
 	if err := ts.ws.Local.OpenTransaction(ts.ws.ID, lock, record); err != nil {
-		return nil, "", err
+		return nil, "", fmt.Errorf("record the transaction: %w", err)
 	}
 	tx := ts.add(lock, record)
 	l.reserved.add(tx)
@@ -393,7 +393,7 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 		select {
 		case message := <-tx.commit:
 			ended = true
-			err = ts.propose(ctx, tx, message)
+			err = ts.commitChanges(ctx, tx, message)
 		case <-time.After(pollInterval):
 			if lockfile.RemoveIfUnlocked(tx.lock) {
 				ended = true
@@ -434,11 +434,13 @@ func (ts *Transactions) awaitEvents(ctx context.Context, tx *transaction) {
 	}
 }
 
-// propose commits a transaction's changes, or sets its Failure.
-func (ts *Transactions) propose(ctx context.Context, tx *transaction, message string) error {
+// commitChanges commits a transaction's changes, or sets its Failure. An error leaves the outcome to the next run.
+func (ts *Transactions) commitChanges(ctx context.Context, tx *transaction, message string) error {
+	// Planning stores the files, and nothing refers to their chunks until the commit is queued.
 	defer ts.ws.Chunks.Lease()()
 	ts.awaitEvents(ctx, tx)
 	plan, err := ts.subtree(tx.Path).Plan(ctx, meta.MaxChanges)
+	// This is checked after planning, because a move during it would make the whole subtree look deleted.
 	if !ts.isInPlace(tx) {
 		err = errors.New("its parent directory was moved or deleted")
 	}
@@ -464,6 +466,9 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 		tx.result.Revision = out.Revision
 		tx.result.Changes = countChanges(plan.Changes)
 	}
+
+	// Only now do the changes reach the synced tree. After a crash before that, the files still differ from
+	// it, so they are set aside, and the head supplies them again if the commit was accepted.
 	if err := failpoint.Hit("folder/transaction-accepted"); err != nil {
 		return err
 	}

@@ -83,9 +83,12 @@ func (e *Engine) Capture(ctx context.Context) error {
 	// The contents of a moved directory are compared only after its move is queued.
 	for range 4 {
 		rescans := e.board.get().local.Rescans
+		// Events may be late or lost, so only a scan finds all that is on disk now.
 		if err := e.watch.Flush(ctx); err != nil {
 			return err
 		}
+		// Paths that were delayed or parked get another chance. The loop also publishes before it answers,
+		// so the snapshot below counts the last batch of the flush.
 		if err := e.inbox.tell(ctx, func(l *loop) { l.ingester.Retry() }); err != nil {
 			return err
 		}

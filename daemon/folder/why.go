@@ -64,16 +64,22 @@ func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, 
 	pending, backlog := in.pendingPaths(p)
 	v := in.ws.Machine.View()
 	defer v.Close()
-	unlisted, remote := 0, v.Entries(in.ws.ID)
+	remote := v.Entries(in.ws.ID)
+
+	// The backlog can be most of a large folder, so its paths are looked up here and not on the loop.
+	unlisted := 0
 	for _, waiting := range backlog {
-		switch q := remote.Path(waiting); {
-		case !q.Within(p) || pending[q].Step != "":
-		case len(pending) > maxListed && q != p:
-			unlisted++
-		default:
-			pending[q] = Explanation{Step: Receiving}
+		incoming := remote.Path(waiting)
+		if !incoming.Within(p) || pending[incoming].Step != "" {
+			continue
 		}
+		if len(pending) > maxListed && incoming != p {
+			unlisted++
+			continue
+		}
+		pending[incoming] = Explanation{Step: Receiving}
 	}
+
 	var paths []id.Path
 	for _, q := range slices.Sorted(maps.Keys(pending)) {
 		if q.Below(p) {
@@ -97,6 +103,7 @@ func (in *Inspector) pendingPaths(dir id.Path) (pending map[id.Path]Explanation,
 	pending, s := map[id.Path]Explanation{}, in.board.get()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
+	// The loop takes no requests yet, so do not wait for it.
 	if s.phase == StateStarting || s.phase == StateWaitingForLog {
 		cancel()
 	}
@@ -197,6 +204,7 @@ func (in *Inspector) explainPath(v *meta.View, p id.Path, pending map[id.Path]Ex
 		return Explanation{Step: InSync}, nil
 	}
 	x = pending[p]
+	// A deleted or blocked directory stands for its contents, which are then not listed themselves.
 	for dir := p.Dir(); dir != "" && x.Step == ""; dir = dir.Dir() {
 		switch parent := pending[dir]; {
 		case parent.Reason.Is(reason.DeletionHeld), parent.Reason.Is(reason.DeletedLocally):

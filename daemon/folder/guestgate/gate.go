@@ -78,6 +78,7 @@ type save struct {
 // dirTimeCost is set aside with each change, because a plan adds the times of the directories afterwards.
 const dirTimeCost = meta.GuestChangeOverhead
 
+// admit returns why the change u, whose entry was at from, must stay out of the save, or 0 if it goes in.
 func (s *save) admit(u reconcile.Update, from id.Path) reconcile.Reason {
 	if !s.allows(u, from) {
 		return reconcile.Forbidden
@@ -86,6 +87,9 @@ func (s *save) admit(u reconcile.Update, from id.Path) reconcile.Reason {
 	if cost > s.room {
 		return reconcile.OverQuota
 	}
+
+	// The owner refuses a save as a whole. A change that was part of one waits out its pause, and is then
+	// tried with fewer others, until those that the owner does take have got through.
 	suspect, isSuspect := s.suspects[suspectKey(u.Old.ID, u.Path)]
 	if isSuspect && suspect.content == u.New.Content {
 		if time.Now().Before(suspect.retryAt) {
@@ -98,6 +102,8 @@ func (s *save) admit(u reconcile.Update, from id.Path) reconcile.Reason {
 			s.retried++
 		}
 	}
+
+	// Only what is admitted counts, so a small change still fits after a large one did not.
 	s.room -= cost
 	return 0
 }

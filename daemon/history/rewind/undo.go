@@ -186,7 +186,8 @@ func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
 			WithPath(name).WithFolder(u.folder.Name)
 	}
 	rel := filepath.FromSlash(string(p))
-	belongsOnDisk := now.Entry.Exists() && filepath.IsLocal(rel) && e.Editor().Includes(folder.Edit{Path: p, Old: now.Entry})
+	belongsOnDisk := now.Entry.Exists() && filepath.IsLocal(rel) &&
+		e.Editor().Includes(folder.Edit{Path: p, Old: now.Entry})
 	if !belongsOnDisk {
 		return nil
 	}

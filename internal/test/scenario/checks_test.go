@@ -316,7 +316,8 @@ func (n *node) dumpStatus(b *strings.Builder) {
 	}
 	info := value(n.engine.Inspect().Info())
 	fmt.Fprintf(b, "  %s, head r%d, disk r%d, %d local changes, %d pending, %d held, error %v\n", info.Phase,
-		info.Head.Revision, info.OnDisk, info.LocalChanges, info.PendingFiles, n.engine.Inspect().HeldDeletes(), info.Err)
+		info.Head.Revision, info.OnDisk, info.LocalChanges, info.PendingFiles,
+		n.engine.Inspect().HeldDeletes(), info.Err)
 	for label, paths := range map[string][]folder.Blocked{"blocked": info.Blocked, "waiting": info.Waiting, "local": info.Kept} {
 		for _, p := range paths {
 			fmt.Fprintf(b, "  %s %q: %s\n", label, p.Path, render.Text(p.Reason))

@@ -155,7 +155,7 @@ func (g *Guard) compareGenerations() error {
 func (g *Guard) Check() error {
 	mapping, _, err := g.ws.Local.Folder(g.ws.ID)
 	if err != nil {
-		return err
+		return fmt.Errorf("read whether the folder was moved: %w", err)
 	}
 	if mapping.Moved {
 		return nil
@@ -271,7 +271,7 @@ func (g *Guard) catchUp(ctx context.Context, backup recovery.Backup, queue *outb
 	}
 	for _, commit := range retraction.Commits {
 		if _, err := queue.Add(g.ws.Local.NewBatch(), commit); err != nil {
-			return out, err
+			return out, fmt.Errorf("queue the undoing of what the restore has sent: %w", err)
 		}
 	}
 	out.Sent = retraction.Files

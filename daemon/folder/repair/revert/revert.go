@@ -82,6 +82,9 @@ func (r *Result) Apply(ws *workspace.Workspace, paths []id.Path, intact map[id.P
 	}
 	defer f.Close()
 	tree := ws.Local.Tree(ws.ID)
+
+	// Sort the paths. Those in untrack lose their rows, so the head's entries arrive as if they were new.
+	// Those in edited keep their rows, marked as off disk. Those in aside have something in the way.
 	var untrack, edited, aside []id.Path
 	restored := 0
 	for _, p := range paths {
@@ -97,12 +100,14 @@ func (r *Result) Apply(ws *workspace.Workspace, paths []id.Path, intact map[id.P
 			if !dryRun {
 				err = reset(ws, f, p, st, row)
 			}
+			// Its program would keep writing to the file that was moved aside.
 		case isOpenDatabase(f, p, st):
 			err = sqlite.ErrBusy
 		case reconcile.KindOf(st) != row.Kind:
 			untrack = append(untrack, p)
 			aside = append(aside, p)
 		default:
+			// The content was compared earlier, so that holds only if the file has not changed since.
 			stays := st.Same(intact[p])
 			if stays && !dryRun {
 				stays = reset(ws, f, p, st, row) == nil // Another user's file can only be replaced.
@@ -124,6 +129,9 @@ func (r *Result) Apply(ws *workspace.Workspace, paths []id.Path, intact map[id.P
 	if dryRun {
 		return nil
 	}
+
+	// The rows change durably before any file moves. A file that was missing while its row still had it on
+	// disk would be sent as a deletion.
 	if err := r.chooseDir(f, aside); err != nil {
 		return err
 	}
@@ -201,7 +209,7 @@ func markOffDisk(ws *workspace.Workspace, f vfs.FS, paths []id.Path, dir id.Path
 		ws.DropFile(b, row.File)
 	}
 	if err := b.Commit(true); err != nil {
-		return err
+		return fmt.Errorf("record that files move to %q: %w", string(dir), err)
 	}
 	return tree.Err()
 }
