@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // History is the input to Policy.Plan.
@@ -21,7 +21,7 @@ type History struct {
 	// A guest's revision never takes the place of anyone else's, among the last ones or in a period.
 	Guests []int
 	// Dropped lists the revisions that are already pruned, in ascending order.
-	Dropped []meta.RevisionRange
+	Dropped []command.RevisionRange
 	// Pins lists revisions to retain regardless of the policy, in any order.
 	Pins []Pin
 }
@@ -43,8 +43,8 @@ type Verdict struct {
 
 // Plan is the result of applying a policy to a history.
 type Plan struct {
-	Drop  []meta.RevisionRange // revisions to prune, merged and in ascending order
-	Drops uint64               // number of revisions in Drop
+	Drop  []command.RevisionRange // revisions to prune, merged and in ascending order
+	Drops uint64                  // number of revisions in Drop
 	Keeps uint64
 }
 
@@ -89,7 +89,7 @@ func (p *Plan) drop(r id.Revision) {
 		p.Drop[n-1].First = r
 		return
 	}
-	p.Drop = append(p.Drop, meta.RevisionRange{First: r, Last: r})
+	p.Drop = append(p.Drop, command.RevisionRange{First: r, Last: r})
 }
 
 // planner visits revisions from the head backwards.
@@ -100,7 +100,7 @@ type planner struct {
 	times   []int64
 	saved   []int64
 	inOrder []bool // whether each timestamp is plausible
-	dropped []meta.RevisionRange
+	dropped []command.RevisionRange
 	pins    []Pin // newest first
 
 	supersededAt int64 // latest time at which the current revision can have been superseded

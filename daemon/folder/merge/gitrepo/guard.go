@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -33,7 +34,7 @@ type Options struct {
 	Do        workspace.Do
 	// Flush waits until the changes on disk are committed. Submit queues a command and waits for it.
 	Flush  func(context.Context) error
-	Submit func(context.Context, meta.Command) (meta.Outcome, error)
+	Submit func(context.Context, command.Command) (meta.Outcome, error)
 	// OneWay is true on a send-only or receive-only node, which holds and repairs nothing.
 	OneWay bool
 }
@@ -298,7 +299,7 @@ func (g *Guard) check(ctx context.Context, dir id.Path, r repository) error {
 		if stale {
 			return nil
 		}
-		for cmd.Changes = range slices.Chunk(cmd.Changes, meta.MaxChanges) {
+		for cmd.Changes = range slices.Chunk(cmd.Changes, command.MaxChanges) {
 			outcome, err := g.opts.Submit(ctx, cmd)
 			if err != nil {
 				return err
@@ -317,9 +318,9 @@ func (g *Guard) check(ctx context.Context, dir id.Path, r repository) error {
 }
 
 // plan returns the commit that repairs a repository. It has no changes if none are needed.
-func (g *Guard) plan(ctx context.Context, r repository) (meta.CommitCmd, error) {
+func (g *Guard) plan(ctx context.Context, r repository) (command.CommitCmd, error) {
 	ws := g.opts.Workspace
-	cmd := meta.CommitCmd{Folder: ws.ID, Origin: meta.OriginEdit, Message: MergeMessage}
+	cmd := command.CommitCmd{Folder: ws.ID, Origin: command.OriginEdit, Message: MergeMessage}
 	s, err := loadSides(ws, r)
 	if s == nil || err != nil {
 		return cmd, err

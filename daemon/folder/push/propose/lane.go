@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Lane is the ordered stream of this node's proposals for one folder.
@@ -73,9 +74,9 @@ func (t *Tx) Hash() id.Digest { return t.hash }
 // Commit adds cmd to the queue as part of b, commits b and schedules the proposal for sending.
 // The lane makes it durable in the background, before sending it. Commit always consumes b and
 // ends the Tx. After an error the sequence number remains unused.
-func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
+func (t *Tx) Commit(b *local.Batch, cmd command.Command) error {
 	defer t.Abort()
-	body, err := meta.EncodeCommand(cmd)
+	body, err := command.Encode(cmd)
 	if err != nil {
 		b.Discard()
 		return err
@@ -264,7 +265,7 @@ func refusalError(out meta.Outcome) error {
 // send retries one proposal until the leader responds or the local state machine has its
 // outcome. Retries wait until earlier is closed.
 func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{}) error {
-	body, err := meta.UnmarshalBody(it.Body)
+	body, err := command.UnmarshalBody(it.Body)
 	if err != nil {
 		return err
 	}
@@ -273,7 +274,7 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 	for isFirstTry := true; ; isFirstTry = false {
 		if l.isInvalid(it.Sequence, body) {
 			// A commit without a folder uses up the sequence number and is always refused.
-			if body, err = meta.EncodeCommand(meta.CommitCmd{}); err != nil {
+			if body, err = command.Encode(command.CommitCmd{}); err != nil {
 				return err
 			}
 		}
@@ -305,7 +306,7 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 }
 
 // noteRefusal keeps later proposals from overtaking one that will be queued again.
-func (l *Lane) noteRefusal(s id.Sequence, body meta.Body, reason string) {
+func (l *Lane) noteRefusal(s id.Sequence, body command.Body, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s <= l.invalidUpTo {
@@ -329,7 +330,7 @@ func (l *Lane) InvalidateQueued() {
 	l.refused = false
 }
 
-func (l *Lane) isInvalid(s id.Sequence, body meta.Body) bool {
+func (l *Lane) isInvalid(s id.Sequence, body command.Body) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s <= l.invalidUpTo {
@@ -339,17 +340,17 @@ func (l *Lane) isInvalid(s id.Sequence, body meta.Body) bool {
 }
 
 // isCarried reports whether body is another node's commit, which is dropped if it is refused.
-func isCarried(body meta.Body) bool {
+func isCarried(body command.Body) bool {
 	cmd, _ := body.Command() // What cannot be decoded is not a commit.
-	commit, ok := cmd.(meta.CommitCmd)
+	commit, ok := cmd.(command.CommitCmd)
 	return ok && commit.IsCarried()
 }
 
 // isOwnersCommit reports whether body changes files in a lane whose owner can queue it again.
-func (l *Lane) isOwnersCommit(body meta.Body) bool {
+func (l *Lane) isOwnersCommit(body command.Body) bool {
 	if !l.owned.Load() {
 		return false
 	}
 	cmd, _ := body.Command() // What cannot be decoded is not a commit.
-	return len(meta.Edits(cmd)) > 0
+	return len(command.Edits(cmd)) > 0
 }
