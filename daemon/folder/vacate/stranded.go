@@ -40,7 +40,7 @@ type Stranded struct {
 type search struct {
 	ws              *workspace.Workspace
 	fs              vfs.FS
-	view            *meta.View
+	folder          *meta.FolderView
 	only, unignored *ignore.Only
 	rules           ignore.Set
 	examined        int
@@ -58,7 +58,7 @@ func FindStranded(ctx context.Context, ws *workspace.Workspace, only, unignored 
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	s := search{ws: ws, fs: f, view: view, only: only, unignored: unignored, unsent: Stranded{Unsent: true}}
+	s := search{ws: ws, fs: f, folder: view.In(ws.ID), only: only, unignored: unignored, unsent: Stranded{Unsent: true}}
 	// Breadth first, so that one large directory tree does not hide the others.
 	queue := []id.Path{""}
 	for len(queue) > 0 && s.examined < maxExamined {
@@ -179,7 +179,7 @@ func (s *search) isCopy(p id.Path, st vfs.Stat) (bool, error) {
 
 // anyVersion reports whether matches accepts one of the retained versions of p.
 func (s *search) anyVersion(p id.Path, matches func(entry.Entry) bool) (bool, error) {
-	err := s.view.In(s.ws.ID).History(p, func(v meta.Version) error {
+	err := s.folder.History(p, func(v meta.Version) error {
 		if matches(v.Entry) {
 			return errStop
 		}

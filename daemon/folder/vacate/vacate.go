@@ -89,7 +89,7 @@ type planner struct {
 	Options
 	plan       *Plan
 	fs         vfs.FS
-	view       *meta.View
+	folder     *meta.FolderView
 	head       id.Revision
 	conflicted map[id.Path]bool
 }
@@ -108,7 +108,7 @@ func NewPlan(ctx context.Context, ws *workspace.Workspace, o Options) (*Plan, er
 	if err != nil {
 		return nil, err
 	}
-	p := planner{Options: o, plan: &Plan{ws: ws}, fs: f, view: view, head: head.Revision, conflicted: map[id.Path]bool{}}
+	p := planner{Options: o, plan: &Plan{ws: ws}, fs: f, folder: folder, head: head.Revision, conflicted: map[id.Path]bool{}}
 	err = folder.Conflicts(func(c meta.Conflict) error {
 		if c.State == meta.ConflictOpen {
 			p.conflicted[c.Path] = true
@@ -177,7 +177,7 @@ func (p *planner) visit(ctx context.Context, path id.Path) error {
 		p.stay(path, NotSynced)
 		return nil
 	}
-	committed, _, err := p.view.In(p.plan.ws.ID).At(path, p.head)
+	committed, _, err := p.folder.At(path, p.head)
 	if err != nil {
 		return err
 	}

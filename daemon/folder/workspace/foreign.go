@@ -34,7 +34,8 @@ func (w *Workspace) IsForeign(e entry.ID) bool {
 	if err != nil || !found {
 		return err != nil
 	}
-	h := placements{view: v, folder: w.ID, tree: v.In(w.ID).Entries(), first: first}
+	folder := v.In(w.ID)
+	h := placements{folder: folder, shares: v.Shares(), tree: folder.Entries(), first: first}
 	synced := w.Local.Tree(w.ID)
 	for depth := 0; e != entry.Root; depth++ {
 		l := h.tree.Head(e).Location
@@ -66,8 +67,8 @@ func (w *Workspace) beforeGuests(v *meta.View) (first id.Revision, found bool, e
 
 // placements finds out who has created, restored or moved entries after the revision first.
 type placements struct {
-	view   *meta.View
-	folder id.Folder
+	folder *meta.FolderView
+	shares meta.ShareView
 	tree   *history.Tree
 	first  id.Revision
 }
@@ -102,7 +103,7 @@ func (h placements) mayHideReturn(x history.Record) bool {
 // isByMember reports whether a member made all the difference between revision r and what precedes it.
 func (h placements) isByMember(r id.Revision) bool {
 	if r > 1 {
-		if retained, _, _, err := h.view.In(h.folder).Retained(r - 1); err != nil || !retained {
+		if retained, _, _, err := h.folder.Retained(r - 1); err != nil || !retained {
 			return false
 		}
 	}
@@ -110,10 +111,10 @@ func (h placements) isByMember(r id.Revision) bool {
 }
 
 func (h placements) hasMemberAsAuthor(r id.Revision) bool {
-	commit, ok, err := h.view.In(h.folder).Commit(r)
+	commit, ok, err := h.folder.Commit(r)
 	if err != nil || !ok {
 		return false
 	}
-	isGuest, err := h.view.Shares().IsGuest(commit.Node)
+	isGuest, err := h.shares.IsGuest(commit.Node)
 	return err == nil && !isGuest
 }

@@ -81,7 +81,7 @@ func (f *Finder) fate(i entry.ID, first, last id.Revision) history.Record {
 
 // writesBackup reports whether revision r has written a backup of the file at l.
 func (f *Finder) writesBackup(l entry.Location, r id.Revision) bool {
-	retained, _, _, err := f.view.In(f.folder).Retained(r)
+	retained, _, _, err := f.folder.Retained(r)
 	f.tree.Fail(err)
 	for _, suffix := range []string{"~", ".bak"} {
 		backup, ok := f.tree.ChildAt(entry.Location{Parent: l.Parent, Name: l.Name + suffix}, r)

@@ -71,9 +71,9 @@ func (s step) isSimple() bool { return s.writes() != s.deletes() }
 
 // Finder finds the saves in one folder. It reports errors through its tree, and is not safe for concurrent use.
 type Finder struct {
-	view   *meta.View
+	folder *meta.FolderView
+	shares meta.ShareView
 	tree   *history.Tree
-	folder id.Folder
 	head   id.Revision
 
 	commits map[id.Revision]meta.Commit
@@ -88,7 +88,7 @@ type Finder struct {
 func NewFinder(v *meta.View, folder id.Folder, tree *history.Tree) *Finder {
 	head, err := v.In(folder).Head()
 	tree.Fail(err)
-	f := &Finder{view: v, tree: tree, folder: folder, head: head.Revision, absorbed: map[id.Revision]bool{}}
+	f := &Finder{folder: v.In(folder), shares: v.Shares(), tree: tree, head: head.Revision, absorbed: map[id.Revision]bool{}}
 	f.forget()
 	return f
 }
@@ -404,7 +404,7 @@ func (f *Finder) readStep(r id.Revision) step {
 	if commit.Changes > 2 || !f.isStepwise(commit) {
 		return step{}
 	}
-	retained, _, _, err := f.view.In(f.folder).Retained(r)
+	retained, _, _, err := f.folder.Retained(r)
 	f.tree.Fail(err)
 	if !retained {
 		return step{}
@@ -438,9 +438,9 @@ func (f *Finder) isStepwise(c meta.Commit) bool {
 	if c.Sequence != 0 { // Only members have lanes.
 		return false
 	}
-	isGuest, err := f.view.Shares().IsGuest(c.Node)
+	isGuest, err := f.shares.IsGuest(c.Node)
 	f.tree.Fail(err)
-	_, syncsDirectory, err := f.view.Shares().OfGuest(c.Node)
+	_, syncsDirectory, err := f.shares.OfGuest(c.Node)
 	f.tree.Fail(err)
 	return isGuest && !syncsDirectory
 }
@@ -456,7 +456,7 @@ func (f *Finder) commit(r id.Revision) meta.Commit {
 	c, ok := f.commits[r]
 	if !ok {
 		var err error
-		c, _, err = f.view.In(f.folder).Commit(r)
+		c, _, err = f.folder.Commit(r)
 		f.tree.Fail(err)
 		f.commits[r] = c
 	}

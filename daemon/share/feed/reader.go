@@ -171,7 +171,7 @@ func (r *Reader) findPurged(src *source) error {
 		if p.Revision <= delivered || p.Revision < src.share.First {
 			continue
 		}
-		err := src.view.In(src.share.Folder).PurgedBy(p, func(x history.Record) {
+		err := src.folder.PurgedBy(p, func(x history.Record) {
 			if src.isVisible(x) {
 				r.purged = append(r.purged, protocol.VersionRef{Entry: x.ID, Version: x.Version.Version})
 			}
@@ -194,7 +194,7 @@ func (r *Reader) takePurged() protocol.Item {
 }
 
 func (r *Reader) appendConflicts(items []protocol.Item, src *source) ([]protocol.Item, error) {
-	digest, err := src.view.In(src.share.Folder).ConflictsDigest()
+	digest, err := src.folder.ConflictsDigest()
 	if err != nil {
 		return nil, err
 	}

@@ -13,16 +13,17 @@ import (
 
 // source is what one share shows of one view. Errors of methods that return none go to tree.
 type source struct {
-	view  *meta.View
-	share meta.Share
-	head  id.Revision
-	tree  *history.Tree
+	view   *meta.View
+	folder *meta.FolderView
+	share  meta.Share
+	head   id.Revision
+	tree   *history.Tree
 	// purges caches View.Purges. It is nil until it is needed.
 	purges []meta.Purge
 }
 
 func openSource(v *meta.View, s meta.Share, head id.Revision) *source {
-	return &source{view: v, share: s, head: head, tree: history.Open(v.Rows(), s.Folder, head)}
+	return &source{view: v, folder: v.In(s.Folder), share: s, head: head, tree: history.Open(v.Rows(), s.Folder, head)}
 }
 
 // isBeforeGrant reports whether the first revision is still to be sent. A folder that was shared before it
@@ -40,7 +41,7 @@ func (s *source) checkCursor(c protocol.Cursor) error {
 	case c.Revision > uint64(s.head):
 		return ErrBehind
 	}
-	commit, ok, err := s.view.In(s.share.Folder).Commit(id.Revision(c.Revision))
+	commit, ok, err := s.folder.Commit(id.Revision(c.Revision))
 	if err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func (s *source) checkCursor(c protocol.Cursor) error {
 
 // retained implements history.Paths.Retained.
 func (s *source) retained(r id.Revision) (before, after id.Revision) {
-	_, before, after, err := s.view.In(s.share.Folder).Retained(r)
+	_, before, after, err := s.folder.Retained(r)
 	s.tree.Fail(err)
 	return before, after
 }
@@ -60,7 +61,7 @@ func (s *source) retained(r id.Revision) (before, after id.Revision) {
 // following returns the retained revision to send after a cursor that is not at the head.
 func (s *source) following(c protocol.Cursor) (meta.Commit, error) {
 	_, r := s.retained(max(id.Revision(c.Revision)+1, s.share.First))
-	commit, ok, err := s.view.In(s.share.Folder).Commit(r)
+	commit, ok, err := s.folder.Commit(r)
 	if err == nil && !ok {
 		err = fmt.Errorf("read the feed: revision %s is missing", r)
 	}
@@ -74,7 +75,7 @@ func (s *source) purgesAfter(n uint64) ([]meta.Purge, error) {
 		if err != nil || f.Purges <= n {
 			return nil, err
 		}
-		s.purges, err = s.view.In(s.share.Folder).Purges()
+		s.purges, err = s.folder.Purges()
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +170,7 @@ func (s *source) isVisible(x history.Record) bool {
 
 // conflicts returns the open conflicts between visible entries.
 func (s *source) conflicts() ([]protocol.Conflict, error) {
-	records, err := s.view.In(s.share.Folder).OpenConflictRecords()
+	records, err := s.folder.OpenConflictRecords()
 	if err != nil {
 		return nil, err
 	}

@@ -24,8 +24,7 @@ type objectKey struct {
 
 // A locator finds the versions and positions under which a guest can ask for objects.
 type locator struct {
-	view    *meta.View
-	folder  id.Folder
+	folder  *meta.FolderView
 	entries *history.Tree
 	trees   *fetch.Trees
 	parts   []protocol.Part
@@ -38,7 +37,7 @@ func (p *Puller) locate(ctx context.Context, want []fetch.Want) (_ []protocol.Pa
 	v := p.Machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	l := locator{
-		view: v, folder: p.Folder, entries: v.In(p.Folder).Entries(), trees: fetch.StoredTrees(p.Chunks),
+		folder: v.In(p.Folder), entries: v.In(p.Folder).Entries(), trees: fetch.StoredTrees(p.Chunks),
 		parts: make([]protocol.Part, len(want)), sought: make(map[objectKey][]int),
 	}
 	versions := make(map[chunks.File]protocol.VersionRef)
@@ -74,7 +73,7 @@ func (p *Puller) locate(ctx context.Context, want []fetch.Want) (_ []protocol.Pa
 }
 
 func (l *locator) versionOf(e entry.ID, file chunks.File) (protocol.VersionRef, error) {
-	return versionWith(l.view.In(l.folder), l.entries, e, file.Content)
+	return versionWith(l.folder, l.entries, e, file.Content)
 }
 
 // versionWith is like mirrorSource, but prefers the head of e.
@@ -96,7 +95,7 @@ func mirrorSource(folder *meta.FolderView, hash id.Digest) (protocol.VersionRef,
 }
 
 func (l *locator) searchHistory(ctx context.Context) error {
-	err := l.view.In(l.folder).EachContent(func(c meta.Content) error {
+	err := l.folder.EachContent(func(c meta.Content) error {
 		if len(l.sought) == 0 {
 			return errAllFound
 		}

@@ -85,11 +85,12 @@ type Options struct {
 // interrupted comparison can be repeated. It is not safe for concurrent use. Its results are durable
 // once the chunk store and then the local store have been synced.
 type Adopter struct {
-	o     Options
-	ws    *workspace.Workspace
-	fs    vfs.FS
-	view  *meta.View
-	rules ignore.Set
+	o      Options
+	ws     *workspace.Workspace
+	fs     vfs.FS
+	view   *meta.View
+	folder *meta.FolderView
+	rules  ignore.Set
 	// selection is Options.Only without what the local rules ignore.
 	selection *ignore.Only
 	// continues is true if Options.Bases is from an earlier share of the folder, whose history the owner still has.
@@ -147,7 +148,8 @@ func Open(o Options) (*Adopter, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	v := ws.Machine.View()
-	a := &Adopter{o: o, ws: ws, fs: f, view: v, remote: v.In(ws.ID).Entries(), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}
+	folder := v.In(ws.ID)
+	a := &Adopter{o: o, ws: ws, fs: f, view: v, folder: folder, remote: folder.Entries(), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}
 	a.selection = o.Only.Ignoring(localRules).Ignoring(o.Private)
 	return a, nil
 }
@@ -158,7 +160,7 @@ func (a *Adopter) Close() error { return errors.Join(a.view.Close(), a.fs.Close(
 // Compare adopts everything that matches a version in history, and the files that were edited only
 // here. Call it once, before other methods.
 func (a *Adopter) Compare(ctx context.Context) (Report, error) {
-	head, err := a.view.In(a.ws.ID).Head()
+	head, err := a.folder.Head()
 	if err != nil {
 		return Report{}, err
 	}
@@ -172,7 +174,7 @@ func (a *Adopter) Compare(ctx context.Context) (Report, error) {
 	if err := errors.Join(err, a.flush()); err != nil {
 		return Report{}, err
 	}
-	err = a.view.In(a.ws.ID).Tree("", head.Revision, func(v meta.Version) error {
+	err = a.folder.Tree("", head.Revision, func(v meta.Version) error {
 		switch {
 		case v.Entry.Kind == entry.Dir || !a.o.Only.Includes(v.Path, false):
 		case !a.selection.Includes(v.Path, false):
@@ -324,7 +326,7 @@ func (a *Adopter) candidates(it *item) (versions []entry.Version, err error) {
 	if keptAsNew || !it.parent.adopted {
 		return versions, nil
 	}
-	err = a.view.In(a.ws.ID).History(it.path, func(v meta.Version) error {
+	err = a.folder.History(it.path, func(v meta.Version) error {
 		if !v.Purged { // Otherwise the only copy would be replaced as an old version.
 			add(entry.Version{ID: v.ID, Version: v.VersionID, Entry: v.Entry.At(it.row.Location)})
 		}

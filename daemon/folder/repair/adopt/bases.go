@@ -95,7 +95,7 @@ func (a *Adopter) findBase(it *item) (base entry.Version, err error) {
 	if len(a.o.Bases) == 0 || it.head.Kind != it.row.Kind {
 		return base, nil
 	}
-	err = a.view.In(a.ws.ID).History(it.path, func(v meta.Version) error {
+	err = a.folder.History(it.path, func(v meta.Version) error {
 		if base.Exists() || v.Purged || v.ID != it.head.ID {
 			return nil
 		}

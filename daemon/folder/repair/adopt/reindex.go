@@ -81,7 +81,7 @@ func (a *Adopter) adoptOwnEdits() error {
 			}
 			written = r.Revision
 		}
-		c, _, err := a.view.In(a.ws.ID).Commit(written)
+		c, _, err := a.folder.Commit(written)
 		if err != nil {
 			return err
 		}

@@ -117,11 +117,11 @@ func (a *Adopter) continueShare() error {
 	if err != nil || len(bases) == 0 {
 		return err
 	}
-	head, err := a.view.In(a.ws.ID).Head()
+	head, err := a.folder.Head()
 	if err != nil {
 		return err
 	}
-	return a.view.In(a.ws.ID).Tree("", head.Revision, func(v meta.Version) error {
+	return a.folder.Tree("", head.Revision, func(v meta.Version) error {
 		if _, ok := bases[entryKey(v.ID)]; ok {
 			a.o.Bases = bases
 			_, a.continues = bases[confirmedKey(a.ws.ID)]

@@ -93,7 +93,7 @@ func (b Backup) compare(ctx context.Context, ws *workspace.Workspace, write func
 	view := ws.Machine.View()
 	defer view.Close()
 	folder := view.In(ws.ID)
-	c := &comparison{Backup: b, folder: ws.ID, fs: f, view: view, head: folder.Entries(), rows: ws.Local.Tree(ws.ID), write: write}
+	c := &comparison{Backup: b, folder: folder, fs: f, head: folder.Entries(), rows: ws.Local.Tree(ws.ID), write: write}
 	if b.Generation.Revision != 0 {
 		retained, _, _, err := folder.Retained(b.Generation.Revision)
 		if err != nil {
@@ -111,9 +111,8 @@ func (b Backup) compare(ctx context.Context, ws *workspace.Workspace, write func
 // comparison walks a restored directory.
 type comparison struct {
 	Backup
-	folder id.Folder
+	folder *meta.FolderView
 	fs     vfs.FS
-	view   *meta.View
 	head   *history.Tree
 	rows   *local.Tree
 	write  func(old, r local.Row) error
@@ -321,7 +320,7 @@ func (c *comparison) classify(ctx context.Context, p place) (fileState, error) {
 			isOtherVersion = true
 		}
 	}
-	err := c.view.In(c.folder).History(p.path, func(v meta.Version) error {
+	err := c.folder.History(p.path, func(v meta.Version) error {
 		check(v.Entry)
 		return nil
 	})
