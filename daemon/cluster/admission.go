@@ -53,7 +53,9 @@ func (a *Admission) sign(node id.Node) []byte {
 
 // Invite commits a single-use invite and returns its token.
 func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite, error) {
-	roles := map[string]command.Role{"": command.RoleAuto, "auto": command.RoleAuto, "voter": command.RoleVoter, "learner": command.RoleLearner}
+	roles := map[string]command.Role{
+		"": command.RoleAuto, "auto": command.RoleAuto, "voter": command.RoleVoter, "learner": command.RoleLearner,
+	}
 	role, ok := roles[r.Role]
 	if !ok {
 		return api.Invite{}, reason.Errorf(reason.InvalidRequest, "invalid role %q: use auto, voter or learner", r.Role)
@@ -69,7 +71,9 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	}
 	secret := join.NewSecret()
 	expires := a.opts.Quorum.LeaderTime().Add(r.TTL)
-	out, err := a.opts.Proposer.Do(ctx, command.InviteCmd{Op: command.InviteAdd, Hash: secret.Hash(), Role: role, Expires: expires})
+	out, err := a.opts.Proposer.Do(ctx, command.InviteCmd{
+		Op: command.InviteAdd, Hash: secret.Hash(), Role: role, Expires: expires,
+	})
 	if err != nil {
 		return api.Invite{}, a.opts.Quorum.CommitError(action, err, "no token was issued; try again later")
 	}

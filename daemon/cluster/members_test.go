@@ -43,12 +43,18 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 	}
 	var dropped []id.Node
 	ms.Disconnect = func(n id.Node) { dropped = append(dropped, n) }
-	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a", Address: "a:1"}})
+	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{
+		ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a", Address: "a:1"},
+	})
 	session := id.NewSession()
 	apply(t, m, 2, meta.Envelope{Node: self, Session: session}, command.Session{})
 	invite := id.Sum([]byte("secret"))
-	apply(t, m, 3, meta.Envelope{Node: self, Session: session, Sequence: 1}, command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
-	apply(t, m, 4, meta.Envelope{Node: self, Session: session, Sequence: 2}, command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: other, Name: "b", Address: "b:1"}})
+	apply(t, m, 3, meta.Envelope{Node: self, Session: session, Sequence: 1}, command.InviteCmd{
+		Op: command.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour),
+	})
+	apply(t, m, 4, meta.Envelope{Node: self, Session: session, Sequence: 2}, command.NodeCmd{
+		Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: other, Name: "b", Address: "b:1"},
+	})
 	if err := ms.Refresh(); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +70,9 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	apply(t, m, 6, meta.Envelope{Node: other, Session: session, Sequence: 1}, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: self}})
+	apply(t, m, 6, meta.Envelope{Node: other, Session: session, Sequence: 1}, command.NodeCmd{
+		Op: command.NodeRemove, Record: command.NodeRecord{ID: self},
+	})
 	if err := ms.Refresh(); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +90,9 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 	if ms, err = NewMembers(self, m, l, nil); err != nil {
 		t.Fatal(err)
 	}
-	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a", Address: "a:1"}})
+	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{
+		ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a", Address: "a:1"},
+	})
 	if err := ms.Refresh(); err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +163,9 @@ func TestIntroductions(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := meta.Envelope{Node: self, Session: id.NewSession()}
-	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a"}})
+	apply(t, m, 1, meta.Envelope{Node: self}, command.ClusterCmd{
+		ID: id.Cluster{9}, First: command.NodeRecord{ID: self, Name: "a"},
+	})
 	apply(t, m, 2, env, command.Session{})
 	commit := func(c command.Command) {
 		env.Sequence++
@@ -164,7 +176,9 @@ func TestIntroductions(t *testing.T) {
 	}
 	admit := func(n id.Node) {
 		commit(command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest(n)})
-		commit(command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest(n), Record: command.NodeRecord{ID: n, Name: "n"}})
+		commit(command.NodeCmd{
+			Op: command.NodeAdmit, Invite: id.Digest(n), Record: command.NodeRecord{ID: n, Name: "n"},
+		})
 	}
 	introduce := func(by id.Node, index uint64) {
 		list := MemberList{Index: index, Nodes: map[id.Node][]string{by: nil, removed: nil, replaced: nil, newcomer: nil, fake: nil}}

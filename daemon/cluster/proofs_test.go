@@ -62,7 +62,9 @@ func newProver(t *testing.T, others ...command.NodeRecord) *prover {
 func (p *prover) found(others ...*transport.Identity) *prover {
 	self := p.key.ID()
 	p.env = meta.Envelope{Node: self, Session: id.NewSession()}
-	apply(p.t, p.members.machine, 1, meta.Envelope{Node: self}, command.ClusterCmd{ID: proofCluster, First: command.NodeRecord{ID: self, Name: "a"}})
+	apply(p.t, p.members.machine, 1, meta.Envelope{Node: self}, command.ClusterCmd{
+		ID: proofCluster, First: command.NodeRecord{ID: self, Name: "a"},
+	})
 	apply(p.t, p.members.machine, 2, p.env, command.Session{})
 	for _, other := range others {
 		p.admit(other)
@@ -82,7 +84,9 @@ func (p *prover) commit(c command.Command) {
 
 func (p *prover) admit(key *transport.Identity) {
 	p.commit(command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest(key.ID())})
-	p.commit(command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest(key.ID()), Record: command.NodeRecord{ID: key.ID(), Name: "n"}})
+	p.commit(command.NodeCmd{
+		Op: command.NodeAdmit, Invite: id.Digest(key.ID()), Record: command.NodeRecord{ID: key.ID(), Name: "n"},
+	})
 }
 
 func (p *prover) remove(key *transport.Identity) {

@@ -247,7 +247,9 @@ func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshnes
 // Barrier waits until this node has applied everything committed before the call. It does so by
 // committing a no-op.
 func (q *Quorum) Barrier(ctx context.Context) error {
-	_, err := q.opts.Proposer.Do(ctx, command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: q.opts.Members.Self()}})
+	_, err := q.opts.Proposer.Do(ctx, command.NodeCmd{
+		Op: command.NodeUpdate, Record: command.NodeRecord{ID: q.opts.Members.Self()},
+	})
 	return err
 }
 

@@ -57,8 +57,14 @@ func goldenConfigs() map[string]Config {
 		"node_joined.golden": {
 			Version: 2, Cluster: id.Cluster{0xcc, 15: 1}, Name: "laptop-2", Listen: "[::]:7417", Advertise: "[2001:db8::1]:7417",
 			Members: []command.NodeRecord{
-				{ID: id.Node{1}, Name: "desk", Address: "192.0.2.1:7417", Role: command.RoleVoter, AdmittedBy: id.Node{1}, Signature: []byte{1, 2, 0xff}, Added: time.Unix(5, 6).UTC()},
-				{ID: id.Node{2}, Name: "laptop-2", Address: "[2001:db8::1]:7417", Role: command.RoleLearner, AdmittedBy: id.Node{1}, Added: time.Unix(1<<31, 0).UTC()},
+				{
+					ID: id.Node{1}, Name: "desk", Address: "192.0.2.1:7417", Role: command.RoleVoter,
+					AdmittedBy: id.Node{1}, Signature: []byte{1, 2, 0xff}, Added: time.Unix(5, 6).UTC(),
+				},
+				{
+					ID: id.Node{2}, Name: "laptop-2", Address: "[2001:db8::1]:7417", Role: command.RoleLearner,
+					AdmittedBy: id.Node{1}, Added: time.Unix(1<<31, 0).UTC(),
+				},
 			},
 		},
 	}

@@ -305,7 +305,9 @@ func TestTransfersStopWhenTheShareEnds(t *testing.T) {
 	for name, end := range map[string]func(*access.Access){
 		"revoked": f.revoke,
 		"expired": func(a *access.Access) {
-			f.propose(command.ShareCmd{Op: command.ShareSet, ID: a.Share().ID, Set: command.SetExpires, Expires: time.Now().Add(-time.Hour)})
+			f.propose(command.ShareCmd{
+				Op: command.ShareSet, ID: a.Share().ID, Set: command.SetExpires, Expires: time.Now().Add(-time.Hour),
+			})
 		},
 	} {
 		a := f.login(api.ShareAddRequest{Name: name, Write: true})
@@ -374,7 +376,10 @@ func TestLoginsAndLinksAreAdministered(t *testing.T) {
 	if err != nil || len(list.Guests) != 2 || list.Guests[0].LastContact.IsZero() {
 		t.Errorf("the list is %+v, %v", list.Guests, err)
 	}
-	f.propose(command.ShareCmd{Op: command.ShareSet, ID: a.Share().ID, Set: command.SetExpires, Expires: time.Now().Add(-meta.LinkGrace - time.Hour)})
+	f.propose(command.ShareCmd{
+		Op: command.ShareSet, ID: a.Share().ID, Set: command.SetExpires,
+		Expires: time.Now().Add(-meta.LinkGrace - time.Hour),
+	})
 	if _, err := f.shares.Link(secret); !errors.Is(err, access.ErrEnded) {
 		t.Errorf("an expired link: %v", err)
 	}

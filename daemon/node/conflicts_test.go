@@ -197,7 +197,9 @@ func TestResolveConflictWithFile(t *testing.T) {
 // chosen.
 func TestConflictsInHistory(t *testing.T) {
 	x := newConflictFixture(t)
-	out, err := x.n.proposer.Do(x.ctx, command.FolderCmd{Op: command.FolderSet, ID: x.f.ID, Options: map[string]string{"conflicts": "history"}})
+	out, err := x.n.proposer.Do(x.ctx, command.FolderCmd{
+		Op: command.FolderSet, ID: x.f.ID, Options: map[string]string{"conflicts": "history"},
+	})
 	if err != nil || out.Kind == meta.Refused {
 		t.Fatalf("%+v %v", out, err)
 	}

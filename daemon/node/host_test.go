@@ -112,7 +112,9 @@ func (f *hostFixture) guest(name string) wireGuest {
 	g := f.stranger()
 	g.secret = protocol.NewSecret()
 	_, _ = rand.Read(g.share[:])
-	f.propose(command.ShareCmd{Op: command.ShareAdd, ID: g.share, Folder: f.docs(), Name: name, Invitation: g.secret.Hash()})
+	f.propose(command.ShareCmd{
+		Op: command.ShareAdd, ID: g.share, Folder: f.docs(), Name: name, Invitation: g.secret.Hash(),
+	})
 	_, err := g.Accept(f.ctx, g.secret)
 	f.must(err)
 	return g
@@ -253,7 +255,9 @@ func TestHostEndsAccessAndSaysWhy(t *testing.T) {
 	for code, end := range map[protocol.Code]func() command.ShareCmd{
 		protocol.Revoked: func() command.ShareCmd { return command.ShareCmd{Op: command.ShareRevoke} },
 		protocol.Expired: func() command.ShareCmd {
-			return command.ShareCmd{Op: command.ShareSet, Set: command.SetExpires, Expires: time.Now().Add(200 * time.Millisecond)}
+			return command.ShareCmd{
+				Op: command.ShareSet, Set: command.SetExpires, Expires: time.Now().Add(200 * time.Millisecond),
+			}
 		},
 	} {
 		g := f.guest(string(code))

@@ -41,7 +41,9 @@ func newHostile(t *testing.T, ctx context.Context, leader *node) *hostile {
 	invite := id.Sum([]byte("invite"))
 	for _, cmd := range []command.Command{
 		command.InviteCmd{Op: command.InviteAdd, Hash: invite, Role: command.RoleLearner},
-		command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: h.puppet.Node, Name: "puppet"}},
+		command.NodeCmd{
+			Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: h.puppet.Node, Name: "puppet"},
+		},
 	} {
 		if out, err := leader.proposer.Do(ctx, cmd); err != nil || out.Kind == meta.Refused {
 			t.Fatalf("%T: %+v, %v", cmd, out, err)
@@ -291,12 +293,17 @@ func TestHostileMember(t *testing.T) {
 
 	// A keeper that does not exist claims to hold everything, so that a real one may evict.
 	evicted := f.saveAndReplace("evicted")
-	attacker.send(command.KeeperCmd{Op: command.KeeperOffer, Folder: f.id, Keeper: command.Keeper{ID: attacker.puppet.Node, Offer: command.OfferFull}})
+	attacker.send(command.KeeperCmd{
+		Op: command.KeeperOffer, Folder: f.id,
+		Keeper: command.Keeper{ID: attacker.puppet.Node, Offer: command.OfferFull},
+	})
 	r := f.replication(nodes[0])
 	claim := r.Keeper(attacker.puppet.Node)
 	claim.Watermark = r.Head
 	attacker.send(command.KeeperCmd{Op: command.KeeperAdvance, Folder: f.id, Keeper: claim})
-	attacker.send(command.FolderCmd{Op: command.FolderSet, ID: f.id, Options: map[string]string{meta.OptionCopies: "1"}})
+	attacker.send(command.FolderCmd{
+		Op: command.FolderSet, ID: f.id, Options: map[string]string{meta.OptionCopies: "1"},
+	})
 	attacker.send(command.KeeperCmd{Op: command.KeeperResign, Folder: f.id, Keeper: command.Keeper{ID: resigned.self}})
 	for _, elapsed := range []time.Duration{0, 7*day - time.Hour} {
 		passed.Store(int64(elapsed))

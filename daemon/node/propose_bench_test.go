@@ -45,7 +45,9 @@ func benchPropose(b *testing.B, nodes []*node, author *node, puts, ahead, lanes 
 	ws := make([]writer, min(lanes, b.N))
 	for i := range ws {
 		ws[i] = writer{id.NewFolder(), b.N/len(ws) + min(1, max(0, b.N%len(ws)-i))}
-		out, err := author.proposer.Do(b.Context(), command.FolderCmd{Op: command.FolderCreate, ID: ws[i].folder, Name: "b" + ws[i].folder.String()})
+		out, err := author.proposer.Do(b.Context(), command.FolderCmd{
+			Op: command.FolderCreate, ID: ws[i].folder, Name: "b" + ws[i].folder.String(),
+		})
 		if err != nil || out.Kind != meta.Accepted {
 			b.Fatal(out, err)
 		}
@@ -125,7 +127,9 @@ func benchLane(b *testing.B, author *node, f id.Folder, commits, puts, ahead int
 			continue
 		}
 		tx := lane.Begin()
-		cmd := command.CommitCmd{Folder: f, Origin: command.OriginEdit, Acked: done, Changes: make([]entry.Change, 0, puts+puts/1000+1)}
+		cmd := command.CommitCmd{
+			Folder: f, Origin: command.OriginEdit, Acked: done, Changes: make([]entry.Change, 0, puts+puts/1000+1),
+		}
 		for k := range puts {
 			n := i*puts + k
 			if n%1000 == 0 {

@@ -74,7 +74,9 @@ func (d *doorstep) admit(key *transport.Identity, name string) (signature string
 }
 
 func (d *doorstep) remove(key *transport.Identity) {
-	out, err := d.node.proposer.Do(d.ctx, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: key.ID()}})
+	out, err := d.node.proposer.Do(d.ctx, command.NodeCmd{
+		Op: command.NodeRemove, Record: command.NodeRecord{ID: key.ID()},
+	})
 	if err != nil || out.Kind == meta.Refused {
 		d.t.Fatalf("remove a member: %+v, %v", out, err)
 	}
@@ -312,7 +314,9 @@ func TestSignaturesOfEarlierReleasesAdmitNobody(t *testing.T) {
 func TestRefusedReplacementIsNotTheProposersRemoval(t *testing.T) {
 	t.Parallel()
 	d := newDoorstep(t)
-	out, err := d.node.proposer.Do(d.ctx, command.NodeCmd{Op: command.NodeReplace, Old: id.Node{1}, Record: command.NodeRecord{ID: id.Node{2}}})
+	out, err := d.node.proposer.Do(d.ctx, command.NodeCmd{
+		Op: command.NodeReplace, Old: id.Node{1}, Record: command.NodeRecord{ID: id.Node{2}},
+	})
 	if err != nil || out.Kind != meta.Refused {
 		t.Fatalf("got %+v, %v; want a refusal", out, err)
 	}

@@ -32,7 +32,9 @@ type Keepers interface {
 
 // describeReplication explains how far r is from having r.Copies copies of revision r.Head.
 // obstacle returns the reason why a keeper's writer cannot copy, or "".
-func describeReplication(folder string, r meta.Replication, name func(id.Node) string, obstacle func(command.Keeper) reason.Code) api.Replication {
+func describeReplication(
+	folder string, r meta.Replication, name func(id.Node) string, obstacle func(command.Keeper) reason.Code,
+) api.Replication {
 	out := api.Replication{Copies: r.Copies, DurableRevision: uint64(r.Durable(r.Copies)), Keepers: []api.Keeper{}}
 	var complete, lacking []string
 	behind := make(map[reason.Code][]string)

@@ -21,22 +21,43 @@ func TestDescribeReplication(t *testing.T) {
 		want   string
 	}{
 		{"complete", command.Keeper{ID: b, Writer: b, Active: true, Watermark: 5}, `history is stored on "a" and "b"`},
-		{"offline copies count", command.Keeper{ID: offline, Writer: offline, Active: true, Watermark: 5}, `history is stored on "a" and "x"`},
-		{"bucket", command.Keeper{ID: b, Writer: a, Name: "s3", Active: true, Watermark: 3}, short + `copying it to "s3"`},
-		{"offline writer", command.Keeper{ID: b, Writer: offline, Name: "s3", Active: true, Watermark: 3}, short + `copying resumes when "x" is online`},
-		{"full", command.Keeper{ID: b, Writer: b, Active: true, Watermark: 3, NoRoom: true}, short + `"b" has no room for history`},
 		{
-			"missing versions", command.Keeper{ID: b, Writer: b, Active: true, Watermark: 5, Missing: []command.Span{command.SpanOf(3, 4)}},
+			"offline copies count", command.Keeper{ID: offline, Writer: offline, Active: true, Watermark: 5},
+			`history is stored on "a" and "x"`,
+		},
+		{
+			"bucket", command.Keeper{ID: b, Writer: a, Name: "s3", Active: true, Watermark: 3},
+			short + `copying it to "s3"`,
+		},
+		{
+			"offline writer", command.Keeper{ID: b, Writer: offline, Name: "s3", Active: true, Watermark: 3},
+			short + `copying resumes when "x" is online`,
+		},
+		{
+			"full", command.Keeper{ID: b, Writer: b, Active: true, Watermark: 3, NoRoom: true},
+			short + `"b" has no room for history`,
+		},
+		{
+			"missing versions",
+			command.Keeper{ID: b, Writer: b, Active: true, Watermark: 5, Missing: []command.Span{command.SpanOf(3, 4)}},
 			short + `"b" could not obtain some versions`,
 		},
-		{"paused", command.Keeper{ID: paused, Writer: paused, Active: true, Watermark: 3}, short + `history is not copied while the folder is paused on "p"`},
+		{
+			"paused", command.Keeper{ID: paused, Writer: paused, Active: true, Watermark: 3},
+			short + `history is not copied while the folder is paused on "p"`,
+		},
 		{
 			"gone", command.Keeper{ID: offline, Writer: offline, Active: true, Watermark: 5, Gone: true},
 			`history from revision 1 on has 1 of 2 confirmed copies; "x" has been unavailable for three days, so its copy of history does not count`,
 		},
-		{"thin", command.Keeper{ID: b, Writer: b}, "history from revision 1 on has 1 of 2 confirmed copies; too few machines can store it"},
+		{
+			"thin", command.Keeper{ID: b, Writer: b},
+			"history from revision 1 on has 1 of 2 confirmed copies; too few machines can store it",
+		},
 	} {
-		r := meta.Replication{Copies: 2, Head: 5, Keepers: []command.Keeper{c.second, {ID: a, Writer: a, Active: true, Watermark: 5}}}
+		r := meta.Replication{
+			Copies: 2, Head: 5, Keepers: []command.Keeper{c.second, {ID: a, Writer: a, Active: true, Watermark: 5}},
+		}
 		state := describeReplication("docs", r, func(n id.Node) string { return string(n[:1]) }, func(k command.Keeper) reason.Code { return obstacles[k.Writer] })
 		got := render.Message(state.Reasons[0])
 		for _, cause := range state.Reasons[1:] {

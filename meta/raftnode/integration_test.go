@@ -51,7 +51,9 @@ func TestRealMachine(t *testing.T) {
 			}
 			return out
 		}
-		now(0, command.ClusterCmd{ID: id.NewCluster(), First: command.NodeRecord{ID: a.node, Name: "one", Address: "one:1"}})
+		now(0, command.ClusterCmd{
+			ID: id.NewCluster(), First: command.NodeRecord{ID: a.node, Name: "one", Address: "one:1"},
+		})
 		now(0, command.Session{})
 		for i, h := range c.hosts[1:] {
 			c.start(h)

@@ -35,13 +35,18 @@ func TestRecover(t *testing.T) {
 						t.Fatalf("%T: %v", cmd, err)
 					}
 				}
-				do(command.ClusterCmd{ID: id.NewCluster(), First: command.NodeRecord{ID: a.node, Name: "one", Address: "one:1"}})
+				do(command.ClusterCmd{
+					ID: id.NewCluster(), First: command.NodeRecord{ID: a.node, Name: "one", Address: "one:1"},
+				})
 				do(command.Session{})
 				for i, h := range c.hosts[1:] {
 					c.start(h)
 					secret := id.Sum([]byte{byte(i)})
 					do(command.InviteCmd{Op: command.InviteAdd, Hash: secret, Expires: time.Now().Add(time.Hour)})
-					do(command.NodeCmd{Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: h.id, Name: fmt.Sprint("node", i+2), Address: "x:1"}})
+					do(command.NodeCmd{
+						Op: command.NodeAdmit, Invite: secret,
+						Record: command.NodeRecord{ID: h.id, Name: fmt.Sprint("node", i+2), Address: "x:1"},
+					})
 				}
 				c.startSessions(c.hosts[1:])
 				c.wantVoters(3)

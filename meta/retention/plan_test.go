@@ -145,7 +145,9 @@ func TestPlan(t *testing.T) {
 
 func TestPlanRanges(t *testing.T) {
 	t.Parallel()
-	h := History{Times: make([]int64, 9), Pins: []Pin{{4, "tag v1"}}, Dropped: []command.RevisionRange{{First: 2, Last: 2}}}
+	h := History{
+		Times: make([]int64, 9), Pins: []Pin{{4, "tag v1"}}, Dropped: []command.RevisionRange{{First: 2, Last: 2}},
+	}
 	got, err := parse(t, "last=2").Plan(at(t, "11-23 10:00"), h, nil)
 	want := []command.RevisionRange{{First: 1, Last: 1}, {First: 3, Last: 3}, {First: 5, Last: 7}}
 	if err != nil || !slices.Equal(got.Drop, want) || got.Drops != 5 || got.Keeps != 3 {

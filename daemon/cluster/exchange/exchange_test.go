@@ -31,7 +31,9 @@ func file(content string) entry.Entry {
 // save returns a commit that changes the file "f", with its new content as the message.
 func save(from, to string) command.CommitCmd {
 	change := entry.Change{ID: entry.ID{1}, Version: entry.VersionID{1}, Old: file(from), New: file(to)}
-	return command.CommitCmd{Folder: testFolder, Origin: command.OriginEdit, Message: to, Portable: true, Changes: []entry.Change{change}}
+	return command.CommitCmd{
+		Folder: testFolder, Origin: command.OriginEdit, Message: to, Portable: true, Changes: []entry.Change{change},
+	}
 }
 
 func encode(t testing.TB, cmd command.Command) command.Body {
@@ -102,7 +104,8 @@ func TestForgedSavesAreRefused(t *testing.T) {
 	elsewhere := save("", "1")
 	elsewhere.Folder = id.Folder{8}
 	for name, cmd := range map[string]command.Command{
-		"unsigned": save("", "1"), "altered": altered, "another folder": signed(elsewhere), "rollback": command.RollbackCmd{Folder: testFolder},
+		"unsigned": save("", "1"), "altered": altered, "another folder": signed(elsewhere),
+		"rollback": command.RollbackCmd{Folder: testFolder},
 	} {
 		if _, err := verifiedCommits(testFolder, []command.Body{encode(t, cmd)}); err == nil {
 			t.Errorf("%s: accepted", name)

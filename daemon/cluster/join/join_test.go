@@ -215,7 +215,10 @@ func TestJoinThroughAnotherMember(t *testing.T) {
 		if !caughtUp.Swap(true) {
 			return Response{}, ErrUnknownToken
 		}
-		return Response{Nodes: []command.NodeRecord{{ID: inviterID, Name: "a"}}, Addresses: map[id.Node][]string{inviterID: {"a:1", "a:2"}}}, nil
+		return Response{
+			Nodes:     []command.NodeRecord{{ID: inviterID, Name: "a"}},
+			Addresses: map[id.Node][]string{inviterID: {"a:1", "a:2"}},
+		}, nil
 	}))
 	token := Token{
 		Cluster: server.token.Cluster, Inviter: inviterID, Addresses: []string{silent.Addr().String()},

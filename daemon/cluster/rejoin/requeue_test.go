@@ -19,7 +19,9 @@ func TestCarriedCommitDoesNotDropOwnSaves(t *testing.T) {
 	fx := historytest.New(t)
 	create := func(name string) command.CommitCmd {
 		change := historytest.Put(name, chunks.File{Size: 1, Content: id.Sum([]byte(name))})
-		return command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{change}, Portable: true}
+		return command.CommitCmd{
+			Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{change}, Portable: true,
+		}
 	}
 	fx.Do(create("sent"))
 	fx.Do(create("foreign"))
@@ -88,7 +90,9 @@ func TestAppendedSavesAreRequeuedAsSuch(t *testing.T) {
 			t.Errorf("only %v would be searched for forked commits", folders)
 		}
 
-		save := proposal{CommitCmd: command.CommitCmd{Folder: mounted, Changes: []entry.Change{historytest.Put("f", chunks.File{})}}}
+		save := proposal{
+			CommitCmd: command.CommitCmd{Folder: mounted, Changes: []entry.Change{historytest.Put("f", chunks.File{})}},
+		}
 		b = fx.Local.NewBatch()
 		b.ClearQueue(restart)
 		must(enqueue(fx.Local, b, []proposal{save, save}, restart))

@@ -151,7 +151,9 @@ func newLimitedNode(t *testing.T, o memfs.Options, limits *vfs.Capabilities, tre
 	c := &cluster{t: t, limits: limits, db: db, sequences: map[id.Folder]id.Sequence{}, content: map[id.Digest]string{}}
 	c.machine, err = meta.NewMachine(c, nil)
 	check(t, err)
-	c.apply(id.Folder{}, command.ClusterCmd{ID: id.Cluster{1}, First: command.NodeRecord{ID: nodeID, Name: "a", Address: "a:1"}})
+	c.apply(id.Folder{}, command.ClusterCmd{
+		ID: id.Cluster{1}, First: command.NodeRecord{ID: nodeID, Name: "a", Address: "a:1"},
+	})
 	c.apply(id.Folder{}, command.Session{})
 	c.apply(id.Folder{}, command.FolderCmd{Op: command.FolderCreate, ID: folderID, Name: "docs"})
 	o.EnforceModes, o.ReuseInodes = true, true

@@ -108,7 +108,9 @@ func NewPlan(ctx context.Context, ws *workspace.Workspace, o Options) (*Plan, er
 	if err != nil {
 		return nil, err
 	}
-	p := planner{Options: o, plan: &Plan{ws: ws}, fs: f, folder: folder, head: head.Revision, conflicted: map[id.Path]bool{}}
+	p := planner{
+		Options: o, plan: &Plan{ws: ws}, fs: f, folder: folder, head: head.Revision, conflicted: map[id.Path]bool{},
+	}
 	err = folder.Conflicts(func(c meta.Conflict) error {
 		if c.State == meta.ConflictOpen {
 			p.conflicted[c.Path] = true

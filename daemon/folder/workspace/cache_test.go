@@ -17,7 +17,9 @@ func TestNothingIsCoveredWhileHeldBack(t *testing.T) {
 	do := func(sequence id.Sequence, cmd command.Command) {
 		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: sequence}, cmd)
 	}
-	other := command.Keeper{ID: id.Node{0xb}, Name: "bucket", Offer: command.OfferFull, Epoch: fx.Now.UnixNano(), Watermark: 1}
+	other := command.Keeper{
+		ID: id.Node{0xb}, Name: "bucket", Offer: command.OfferFull, Epoch: fx.Now.UnixNano(), Watermark: 1,
+	}
 	do(2, command.KeeperCmd{Op: command.KeeperOffer, Folder: fx.Folder, Keeper: other})
 	do(3, command.KeeperCmd{Op: command.KeeperAdvance, Folder: fx.Folder, Keeper: other})
 	do(4, command.FolderCmd{Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{meta.OptionCopies: "1"}})

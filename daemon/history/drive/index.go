@@ -61,7 +61,9 @@ func retainedAfter(folder *meta.FolderView, head meta.Commit, after id.Revision,
 
 // lastOfEachDay returns the last retained revision of each day, if it follows after, oldest first. It
 // searches the time index once for each day.
-func lastOfEachDay(folder *meta.FolderView, head meta.Commit, after id.Revision, zoneName string) ([]meta.Commit, error) {
+func lastOfEachDay(
+	folder *meta.FolderView, head meta.Commit, after id.Revision, zoneName string,
+) ([]meta.Commit, error) {
 	zone, err := time.LoadLocation(zoneName)
 	if err != nil {
 		return nil, reason.Errorf(reason.InvalidRequest, "unknown time zone %q", zoneName)

@@ -85,10 +85,11 @@ type Finder struct {
 }
 
 // NewFinder returns a Finder for tree, which is the head of a folder in v.
-func NewFinder(v *meta.View, folder id.Folder, tree *history.Tree) *Finder {
-	head, err := v.In(folder).Head()
+func NewFinder(v *meta.View, folderID id.Folder, tree *history.Tree) *Finder {
+	folder := v.In(folderID)
+	head, err := folder.Head()
 	tree.Fail(err)
-	f := &Finder{folder: v.In(folder), shares: v.Shares(), tree: tree, head: head.Revision, absorbed: map[id.Revision]bool{}}
+	f := &Finder{folder: folder, shares: v.Shares(), tree: tree, head: head.Revision, absorbed: map[id.Revision]bool{}}
 	f.forget()
 	return f
 }

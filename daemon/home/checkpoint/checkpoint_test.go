@@ -40,7 +40,9 @@ func newKeeper(t *testing.T) *keeper {
 	k.Home = h
 	k.checkpoints = k.reopen()
 	k.checkpoints.Protect(k.Machine, k.live, k.Self)
-	k.do(command.KeeperCmd{Op: command.KeeperOffer, Folder: k.Folder, Keeper: command.Keeper{ID: k.Self, Offer: command.OfferFull}})
+	k.do(command.KeeperCmd{
+		Op: command.KeeperOffer, Folder: k.Folder, Keeper: command.Keeper{ID: k.Self, Offer: command.OfferFull},
+	})
 	k.Commit("put f one")
 	k.Commit("put f two")
 	return k
@@ -83,7 +85,9 @@ func (k *keeper) purgeCommand(p id.Path) command.PurgeCmd {
 func (k *keeper) admit() meta.Envelope {
 	other := meta.Envelope{Node: id.Node{0xb}, Session: id.Session{2}}
 	k.do(command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{1}})
-	k.do(command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{1}, Record: command.NodeRecord{ID: other.Node, Name: "b"}})
+	k.do(command.NodeCmd{
+		Op: command.NodeAdmit, Invite: id.Digest{1}, Record: command.NodeRecord{ID: other.Node, Name: "b"},
+	})
 	k.Apply(other, command.Session{})
 	other.Sequence = 1
 	return other
@@ -126,7 +130,9 @@ func TestEveryDestructiveActionIsHeldBack(t *testing.T) {
 			k.Apply(k.admit(), command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: k.Self}})
 		},
 		meta.ActionNodeReplace: func(k *keeper) {
-			k.Apply(k.admit(), command.NodeCmd{Op: command.NodeReplace, Old: k.Self, Record: command.NodeRecord{ID: id.Node{0xc}}})
+			k.Apply(k.admit(), command.NodeCmd{
+				Op: command.NodeReplace, Old: k.Self, Record: command.NodeRecord{ID: id.Node{0xc}},
+			})
 		},
 		meta.ActionRecover: func(k *keeper) {
 			k.Apply(meta.Envelope{Node: k.admit().Node}, command.RecoverCmd{Recoveries: 1})

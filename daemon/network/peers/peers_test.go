@@ -97,7 +97,9 @@ func (f *fakeBackend) Object(ctx context.Context, _ chunks.Kind, d id.Digest) ([
 	return nil, false, chunks.ErrMissing
 }
 
-func (f *fakeBackend) Propose(_ context.Context, from id.Node, env meta.Envelope, body command.Body) (meta.Outcome, id.Node, error) {
+func (f *fakeBackend) Propose(
+	_ context.Context, from id.Node, env meta.Envelope, body command.Body,
+) (meta.Outcome, id.Node, error) {
 	f.mu.Lock()
 	propose := f.propose
 	f.mu.Unlock()

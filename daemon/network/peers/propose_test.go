@@ -19,7 +19,9 @@ func proposal(t *testing.T, from *node) (meta.Envelope, command.Body) {
 	return meta.Envelope{Node: from.id(), Session: id.Session{2}, Lane: id.Folder{4}, Sequence: 9}, body
 }
 
-func answers(out meta.Outcome, leader id.Node, err error) func(id.Node, meta.Envelope, command.Body) (meta.Outcome, id.Node, error) {
+func answers(
+	out meta.Outcome, leader id.Node, err error,
+) func(id.Node, meta.Envelope, command.Body) (meta.Outcome, id.Node, error) {
 	return func(id.Node, meta.Envelope, command.Body) (meta.Outcome, id.Node, error) { return out, leader, err }
 }
 

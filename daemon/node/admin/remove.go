@@ -73,14 +73,18 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 		}
 		// The key was admitted again. The first removal deletes only the record of its loss.
 		if !r.DryRun {
-			err = s.commit(ctx, action, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: lost.ID}})
+			err = s.commit(ctx, action, command.NodeCmd{
+				Op: command.NodeRemove, Record: command.NodeRecord{ID: lost.ID},
+			})
 		}
 	} else if isLost {
 		res := api.NodeRemoveResult{Name: lost.Name, ID: lost.ID.String(), DryRun: r.DryRun}
 		if r.DryRun {
 			return res, nil
 		}
-		return res, s.commit(ctx, action, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: lost.ID}})
+		return res, s.commit(ctx, action, command.NodeCmd{
+			Op: command.NodeRemove, Record: command.NodeRecord{ID: lost.ID},
+		})
 	}
 	if err != nil {
 		return none, err
@@ -108,7 +112,9 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 }
 
 // remove hands over a member's history, demotes it and removes it.
-func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult) (err error) {
+func (s *Service) remove(
+	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult,
+) (err error) {
 	setLeaving := func(leaving bool) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cluster.CommitTimeout)
 		defer cancel()
@@ -151,7 +157,9 @@ func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveReq
 }
 
 // handOver runs the checks until the member commits nothing during them, and returns NodeCmd.Limit.
-func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult) (id.Sequence, error) {
+func (s *Service) handOver(
+	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult,
+) (id.Sequence, error) {
 	for range maxRounds {
 		before, err := s.proposals(ctx, rec.ID)
 		if err != nil {
@@ -179,7 +187,9 @@ func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveR
 
 // checkData runs checkHistory and checkFiles, and puts what they find in res. The files are checked last,
 // when the keepers have caught up, but their error takes precedence because they matter more.
-func (s *Service) checkData(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult) (err error) {
+func (s *Service) checkData(
+	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult,
+) (err error) {
 	var historyErr error
 	res.HistoryAtRisk, historyErr = s.checkHistory(ctx, action, r, rec)
 	if res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec); err != nil {
@@ -190,7 +200,9 @@ func (s *Service) checkData(ctx context.Context, action string, r api.NodeRemove
 
 // checkFiles returns the folders whose latest files may be only on the member. Finding any is an
 // error, except in a forced removal or a dry run.
-func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord) ([]string, error) {
+func (s *Service) checkFiles(
+	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord,
+) ([]string, error) {
 	names, err := s.unreplicatedFolders(ctx, rec.ID)
 	if err != nil {
 		return nil, err
@@ -205,7 +217,9 @@ func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemov
 }
 
 // checkHistory is like checkFiles for the versions in history. It waits for the other keepers first.
-func (s *Service) checkHistory(ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord) ([]string, error) {
+func (s *Service) checkHistory(
+	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord,
+) ([]string, error) {
 	if r.Force || r.DryRun {
 		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 		defer cancel()

@@ -19,7 +19,8 @@ import (
 const linkNameLength = 6
 
 var kinds = map[command.ShareKind]api.ShareKind{
-	command.ShareWithGuest: api.ShareKindGuest, command.ShareLogin: api.ShareKindLogin, command.ShareLink: api.ShareKindLink,
+	command.ShareWithGuest: api.ShareKindGuest, command.ShareLogin: api.ShareKindLogin,
+	command.ShareLink: api.ShareKindLink,
 }
 
 // randomText returns 26 characters of lower-case base32, which have 130 random bits.
@@ -111,7 +112,9 @@ func checkLinkRequest(action string, r api.ShareLinkRequest) error {
 }
 
 // addWithSecret completes and commits the command for a login or a link.
-func (s *Service) addWithSecret(ctx context.Context, action, folderName string, cmd command.ShareCmd) (_ api.Guest, secret string, _ error) {
+func (s *Service) addWithSecret(
+	ctx context.Context, action, folderName string, cmd command.ShareCmd,
+) (_ api.Guest, secret string, _ error) {
 	if err := id.CheckName(cmd.Name); err != nil {
 		return api.Guest{}, "", reason.Errorf(reason.InvalidRequest, "%s: invalid %w", action, err)
 	}

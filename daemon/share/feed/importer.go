@@ -150,7 +150,9 @@ func (im *Importer) addConflicts(open []protocol.Conflict) error {
 	im.pending.SetConflicts = true
 	im.pending.Conflicts = make([]command.MirrorConflict, len(open))
 	for i, x := range open {
-		im.pending.Conflicts[i] = command.MirrorConflict{ID: x.Entry, CopyID: x.Copy, Kind: conflictKind(x.Kind), Base: x.Base}
+		im.pending.Conflicts[i] = command.MirrorConflict{
+			ID: x.Entry, CopyID: x.Copy, Kind: conflictKind(x.Kind), Base: x.Base,
+		}
 	}
 	return nil
 }

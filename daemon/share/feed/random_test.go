@@ -119,7 +119,9 @@ func (o *randomOwner) step() {
 	case 4, 5:
 		for _, x := range o.conflicts() {
 			if x.State == meta.ConflictOpen && x.Loser > o.oldest && o.rand.IntN(2) == 0 {
-				o.try(command.ResolveCmd{Folder: folder, Conflict: x.Number, Keep: command.Keep(1 + o.rand.IntN(3)), Seen: o.head().Base()})
+				o.try(command.ResolveCmd{
+					Folder: folder, Conflict: x.Number, Keep: command.Keep(1 + o.rand.IntN(3)), Seen: o.head().Base(),
+				})
 			}
 		}
 	case 6, 7, 8, 9, 10:

@@ -128,7 +128,10 @@ func (l *Link) run(ctx context.Context) error {
 // openMirror creates the mirror, unless it exists. Either way, what an earlier run has queued is then applied.
 func (l *Link) openMirror(ctx context.Context) error {
 	settings := l.share.Settings()
-	create := command.FolderCmd{Op: command.FolderCreate, ID: settings.Folder, Name: settings.Name, Options: map[string]string{meta.OptionMirror: "true"}}
+	create := command.FolderCmd{
+		Op: command.FolderCreate, ID: settings.Folder, Name: settings.Name,
+		Options: map[string]string{meta.OptionMirror: "true"},
+	}
 	if _, err := l.opts.Apply(ctx, create); err != nil {
 		return err
 	}

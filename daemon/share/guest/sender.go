@@ -126,7 +126,9 @@ const refusalReach = 16
 // checkAccepted fails for a save that was queued behind one that the owner has refused. It may build on
 // that one, and the outbox is about to replace it with an empty command. Those pass, as do the saves that
 // were queued after the outbox had seen the refusal.
-func checkAccepted(sequence id.Sequence, cmd command.Command, outcomeOf func(id.Sequence) (meta.Outcome, bool, error)) error {
+func checkAccepted(
+	sequence id.Sequence, cmd command.Command, outcomeOf func(id.Sequence) (meta.Outcome, bool, error),
+) error {
 	save, ok := cmd.(command.CommitCmd)
 	if !ok || len(command.Edits(save)) == 0 {
 		return nil

@@ -18,7 +18,9 @@ func TestNoSaveFollowsARefusedOne(t *testing.T) {
 	}
 	outcomeOf := func(s id.Sequence) (meta.Outcome, bool, error) { return outcomes[s], true, nil }
 	save := func(acked id.Sequence) command.CommitCmd {
-		return command.CommitCmd{Acked: acked, Changes: []entry.Change{{ID: entry.ID{1}, New: entry.Entry{Kind: entry.File}}}}
+		return command.CommitCmd{
+			Acked: acked, Changes: []entry.Change{{ID: entry.ID{1}, New: entry.Entry{Kind: entry.File}}},
+		}
 	}
 	for _, c := range []struct {
 		name     string

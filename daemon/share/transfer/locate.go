@@ -77,7 +77,9 @@ func (l *locator) versionOf(e entry.ID, file chunks.File) (protocol.VersionRef, 
 }
 
 // versionWith is like mirrorSource, but prefers the head of e.
-func versionWith(folder *meta.FolderView, entries *history.Tree, e entry.ID, hash id.Digest) (protocol.VersionRef, error) {
+func versionWith(
+	folder *meta.FolderView, entries *history.Tree, e entry.ID, hash id.Digest,
+) (protocol.VersionRef, error) {
 	head := entries.At(e, entries.Revision(e))
 	if head.IsLive() && !head.Purged && head.Hash == hash {
 		return protocol.VersionRef{Entry: e, Version: head.Version.Version}, nil

@@ -122,7 +122,9 @@ func TestGuestCannotReadThePastOrWhatIsPurged(t *testing.T) {
 	w.grant(0)
 	purged := write("purged", "secret 3")
 	write("purged", "other")
-	w.member.do(id.Folder{}, command.PurgeCmd{Folder: w.member.Folder, Path: "purged", Versions: []meta.Position{{Revision: purged.Revision, ID: purged.ID}}})
+	w.member.do(id.Folder{}, command.PurgeCmd{
+		Folder: w.member.Folder, Path: "purged", Versions: []meta.Position{{Revision: purged.Revision, ID: purged.ID}},
+	})
 
 	parts := []protocol.Part{
 		{Of: visible},

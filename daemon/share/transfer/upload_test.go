@@ -83,7 +83,9 @@ func TestGuestSendsBytesIfTheOwnersVersionIsGone(t *testing.T) {
 	rename := w.guest.Plan(func(e *pathedit.Editor) { e.Move("purged", "mine") })
 	x := w.member.at("purged")
 	w.member.edit(func(e *pathedit.Editor) { e.Remove("purged") })
-	w.member.do(id.Folder{}, command.PurgeCmd{Folder: w.member.Folder, Path: "purged", Versions: []meta.Position{{Revision: x.Revision, ID: x.ID}}})
+	w.member.do(id.Folder{}, command.PurgeCmd{
+		Folder: w.member.Folder, Path: "purged", Versions: []meta.Position{{Revision: x.Revision, ID: x.ID}},
+	})
 	w.follow()
 	uploaded, _, err := w.send(rename)
 	if err != nil || uploaded == 0 {

@@ -181,7 +181,9 @@ func newWorld(t *testing.T) *world {
 
 	mirror := id.Folder{0xf1}
 	w.guest.Folder = mirror
-	w.guest.do(id.Folder{}, command.FolderCmd{Op: command.FolderCreate, ID: mirror, Name: "mirror", Options: map[string]string{meta.OptionMirror: "true"}})
+	w.guest.do(id.Folder{}, command.FolderCmd{
+		Op: command.FolderCreate, ID: mirror, Name: "mirror", Options: map[string]string{meta.OptionMirror: "true"},
+	})
 	w.importer = feed.NewImporter(feed.ImporterOptions{Machine: w.guest.Machine, Folder: mirror, Apply: w.guest.proposer.Do})
 	w.uploader = &Uploader{Machine: w.guest.Machine, Chunks: w.guest.Chunks}
 	w.puller = &Puller{
@@ -196,7 +198,10 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) grant(quota int64) {
 	invitation := id.Digest{1}
-	w.member.do(id.Folder{}, command.ShareCmd{Op: command.ShareAdd, ID: shareID, Folder: w.member.Folder, Name: "friend", Invitation: invitation, Write: true, Quota: quota})
+	w.member.do(id.Folder{}, command.ShareCmd{
+		Op: command.ShareAdd, ID: shareID, Folder: w.member.Folder, Name: "friend", Invitation: invitation, Write: true,
+		Quota: quota,
+	})
 	w.member.do(id.Folder{}, command.ShareCmd{Op: command.ShareAccept, Invitation: invitation, Guest: id.Node{0xbb}})
 	w.follow()
 }

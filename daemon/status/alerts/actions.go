@@ -142,7 +142,9 @@ const maxClockSkew = time.Hour
 
 // prunedEarly reports whether all the policies keep one of the dropped revisions. v may be from before
 // or after the prune. It reads only the commits of those revisions and their successors.
-func prunedEarly(folder *meta.FolderView, dropped []command.RevisionRange, now time.Time, policies ...retention.Policy) (bool, error) {
+func prunedEarly(
+	folder *meta.FolderView, dropped []command.RevisionRange, now time.Time, policies ...retention.Policy,
+) (bool, error) {
 	if len(dropped) == 0 {
 		return false, nil
 	}

@@ -69,7 +69,10 @@ func (w *world) command(c command.Command) {
 func (w *world) admit(n id.Node, name string) {
 	invite := id.Sum([]byte(name))
 	w.command(command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: w.Now.Add(day)})
-	w.command(command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: n, Name: name, Address: name + ":1", AdmittedBy: w.Self}})
+	w.command(command.NodeCmd{
+		Op: command.NodeAdmit, Invite: invite,
+		Record: command.NodeRecord{ID: n, Name: name, Address: name + ":1", AdmittedBy: w.Self},
+	})
 }
 
 func (w *world) set(option, value string) {
@@ -136,7 +139,9 @@ func TestActions(t *testing.T) {
 	pruneAfter := func(d time.Duration) func(*world) {
 		return func(w *world) {
 			w.Now = w.Now.Add(d)
-			w.Do(command.PruneCmd{Folder: w.Folder, Policy: "all=30d", Drop: []command.RevisionRange{{First: 1, Last: 1}}})
+			w.Do(command.PruneCmd{
+				Folder: w.Folder, Policy: "all=30d", Drop: []command.RevisionRange{{First: 1, Last: 1}},
+			})
 		}
 	}
 	// Revisions 1 and 2 are from one day, 3 is from the next, and 4 is the head.
@@ -152,17 +157,23 @@ func TestActions(t *testing.T) {
 	}
 	prune := func(policy string, first, last id.Revision) func(*world) {
 		return func(w *world) {
-			w.Do(command.PruneCmd{Folder: w.Folder, Policy: policy, Drop: []command.RevisionRange{{First: first, Last: last}}})
+			w.Do(command.PruneCmd{
+				Folder: w.Folder, Policy: policy, Drop: []command.RevisionRange{{First: first, Last: last}},
+			})
 		}
 	}
 	keeper := func(w *world) {
 		b := meta.Envelope{Node: nodeB, Session: id.Session{2}}
 		w.Apply(b, command.Session{})
 		b.Sequence = 1
-		w.Apply(b, command.KeeperCmd{Op: command.KeeperOffer, Folder: w.Folder, Keeper: command.Keeper{ID: nodeB, Offer: command.OfferFull}})
+		w.Apply(b, command.KeeperCmd{
+			Op: command.KeeperOffer, Folder: w.Folder, Keeper: command.Keeper{ID: nodeB, Offer: command.OfferFull},
+		})
 	}
 	admitCopy := func(w *world) {
-		w.command(command.NodeCmd{Op: command.NodeAdmitCopy, Old: nodeC, Record: command.NodeRecord{ID: id.Node{0xd}, Name: "clone"}})
+		w.command(command.NodeCmd{
+			Op: command.NodeAdmitCopy, Old: nodeC, Record: command.NodeRecord{ID: id.Node{0xd}, Name: "clone"},
+		})
 	}
 	nothing := func(*world) {}
 	for _, tt := range []struct {
@@ -172,7 +183,10 @@ func TestActions(t *testing.T) {
 		urgent       bool
 	}{
 		{"purge", nothing, func(w *world) { w.purge("d") }, `"a" purged "d" from the history of docs`, true},
-		{"tag", tag, func(w *world) { w.Do(command.TagCmd{Folder: w.Folder, Name: "safe", Remove: true}) }, "`lockstep tag safe docs@1`", false},
+		{
+			"tag", tag, func(w *world) { w.Do(command.TagCmd{Folder: w.Folder, Name: "safe", Remove: true}) },
+			"`lockstep tag safe docs@1`", false,
+		},
 		{"first policy", nothing, withPolicy, "`lockstep folder set docs retention=all`", true},
 		{"shorter", withPolicy, func(w *world) { w.set(meta.OptionRetention, "last=1") }, "retention=all=30d`", true},
 		{"longer", withPolicy, func(w *world) { w.set(meta.OptionRetention, "all=1y") }, "", false},
@@ -205,7 +219,9 @@ func TestActions(t *testing.T) {
 		}, "that machine has since been removed", false},
 		{"earlier copy", admitCopy, nothing, "", false},
 		{"new key", nothing, func(w *world) {
-			w.command(command.NodeCmd{Op: command.NodeReplace, Old: nodeC, Record: command.NodeRecord{ID: id.Node{0xd}}})
+			w.command(command.NodeCmd{
+				Op: command.NodeReplace, Old: nodeC, Record: command.NodeRecord{ID: id.Node{0xd}},
+			})
 		}, `"c" rejoined with a new key`, false},
 		{"unfinished join", func(w *world) { w.admit(id.Node{0xd}, "d") }, func(w *world) {
 			w.command(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: id.Node{0xd}}})
@@ -263,7 +279,9 @@ func TestSnapshotWithoutHistory(t *testing.T) {
 func TestReplayReportsNothingTwice(t *testing.T) {
 	attack := func(w *world) {
 		w.purge("d")
-		w.command(command.FolderCmd{Op: command.FolderSet, ID: w.Folder, Options: map[string]string{"copies": "1", "retention": "last=1"}})
+		w.command(command.FolderCmd{
+			Op: command.FolderSet, ID: w.Folder, Options: map[string]string{"copies": "1", "retention": "last=1"},
+		})
 		w.Commit(each(0, 40, "put d/# encrypted")...)
 	}
 	w := newWorld(t)

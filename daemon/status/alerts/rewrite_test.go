@@ -92,7 +92,9 @@ func TestFilesThatArriveDuringABurst(t *testing.T) {
 					save.Save[0]++
 				case "c":
 					fromC.Sequence++
-					w.Apply(fromC, command.CommitCmd{Folder: w.Folder, Origin: command.OriginEdit, Changes: w.plan(s.lines)})
+					w.Apply(fromC, command.CommitCmd{
+						Folder: w.Folder, Origin: command.OriginEdit, Changes: w.plan(s.lines),
+					})
 				default:
 					w.CommitNow(s.lines...)
 				}
@@ -147,7 +149,9 @@ func TestDeletionThroughAMount(t *testing.T) {
 				w.service.opts.Self = w.Self
 			}
 			for _, line := range each(0, 40, tt.line) {
-				w.Do(command.CommitCmd{Folder: w.Folder, Origin: command.OriginEdit, Message: tt.message, Changes: w.plan([]string{line})})
+				w.Do(command.CommitCmd{
+					Folder: w.Folder, Origin: command.OriginEdit, Message: tt.message, Changes: w.plan([]string{line}),
+				})
 			}
 			w.expect(tt.want...)
 			w.rollback("", 1)

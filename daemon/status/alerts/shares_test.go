@@ -56,7 +56,10 @@ func TestLoginsAndLinksShareOneAlert(t *testing.T) {
 	add := func(kind command.ShareKind, name string) command.ShareID {
 		secret := id.Sum([]byte(name))
 		share := command.ShareID(secret[:])
-		w.DoInCluster(command.ShareCmd{Op: command.ShareAdd, ID: share, Kind: kind, Folder: w.Folder, Name: name, Invitation: secret, Guest: id.Node(secret[:])})
+		w.DoInCluster(command.ShareCmd{
+			Op: command.ShareAdd, ID: share, Kind: kind, Folder: w.Folder, Name: name, Invitation: secret,
+			Guest: id.Node(secret[:]),
+		})
 		return share
 	}
 	w.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: add(command.ShareLink, "first")})

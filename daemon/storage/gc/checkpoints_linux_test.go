@@ -72,7 +72,9 @@ func TestCollectionMemoryWithCheckpoints(t *testing.T) {
 	must(err)
 	held.Protect(fx.Machine, live, fx.Self)
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2},
-		command.KeeperCmd{Op: command.KeeperOffer, Folder: fx.Folder, Keeper: command.Keeper{ID: fx.Self, Offer: command.OfferFull}})
+		command.KeeperCmd{
+			Op: command.KeeperOffer, Folder: fx.Folder, Keeper: command.Keeper{ID: fx.Self, Offer: command.OfferFull},
+		})
 
 	put := func(text string) chunks.File {
 		f, err := packs.Ingest(ctx, strings.NewReader(text), int64(len(text)), chunks.Pack)

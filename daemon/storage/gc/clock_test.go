@@ -22,7 +22,9 @@ func TestClockAhead(t *testing.T) {
 	fx.Commit("put f one")
 	fx.Commit("put f two")
 	fx.Commit("put f three")
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, command.FolderCmd{Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{retention.Option: "all=30d"}})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, command.FolderCmd{
+		Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{retention.Option: "all=30d"},
+	})
 	if due, err := fx.duePolicies(fx.Now); err != nil || len(due) > 0 {
 		t.Fatal(due, err)
 	}

@@ -305,7 +305,9 @@ func (job *pruneJob) updateResult() error {
 }
 
 // nextBatch splits the oldest revisions of drop off into one command.
-func (job *pruneJob) nextBatch(drop []command.RevisionRange) (c command.PruneCmd, rest []command.RevisionRange, err error) {
+func (job *pruneJob) nextBatch(
+	drop []command.RevisionRange,
+) (c command.PruneCmd, rest []command.RevisionRange, err error) {
 	v := job.pruner.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	changes := uint64(0)
@@ -318,7 +320,10 @@ func (job *pruneJob) nextBatch(drop []command.RevisionRange) (c command.PruneCmd
 			if changes += more; changes < job.maxChanges && i < pruneRanges {
 				continue
 			}
-			c = command.PruneCmd{Drop: append(slices.Clone(drop[:i]), command.RevisionRange{First: x.First, Last: rev}), DeferSweep: more >= job.maxChanges}
+			c = command.PruneCmd{
+				Drop:       append(slices.Clone(drop[:i]), command.RevisionRange{First: x.First, Last: rev}),
+				DeferSweep: more >= job.maxChanges,
+			}
 			rest = slices.Clone(drop[i:])
 			if rest[0].First = rev + 1; rest[0].First > x.Last {
 				rest = rest[1:]

@@ -121,7 +121,9 @@ func TestPolicyGracePeriod(t *testing.T) {
 	seq := id.Sequence(1)
 	set := func(policy string) {
 		seq++
-		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: seq}, command.FolderCmd{Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{retention.Option: policy}})
+		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: seq}, command.FolderCmd{
+			Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{retention.Option: policy},
+		})
 	}
 	due := func(now time.Time) int {
 		t.Helper()

@@ -29,8 +29,10 @@ func newBench(t *testing.T) *bench {
 	self := id.Node{1}
 	return &bench{T: t, now: time.Unix(0, 0), seen: observation{
 		replication: meta.Replication{Head: 10, Copies: 2},
-		record:      command.Keeper{ID: self, Writer: self, Offer: command.OfferAuto, Active: true, Epoch: 1, Watermark: 3},
-		offer:       command.OfferAuto,
+		record: command.Keeper{
+			ID: self, Writer: self, Offer: command.OfferAuto, Active: true, Epoch: 1, Watermark: 3,
+		},
+		offer: command.OfferAuto,
 	}}
 }
 

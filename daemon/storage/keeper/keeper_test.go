@@ -41,8 +41,8 @@ func TestChoose(t *testing.T) {
 			n := id.Node{byte('a' + i)}
 			states[n] = health{online: !is("offline"), suspended: is("paused"), uptime: 99 * count("reliable")}
 			r.Keepers = append(r.Keepers, command.Keeper{
-				ID: n, Writer: n, Offer: command.Offer(1 + count("full") - count("thin")), Gone: is("gone"), NoRoom: is("noroom"),
-				Active: is("active"), Watermark: id.Revision(2*count("active") - count("behind")),
+				ID: n, Writer: n, Offer: command.Offer(1 + count("full") - count("thin")), Gone: is("gone"),
+				NoRoom: is("noroom"), Active: is("active"), Watermark: id.Revision(2*count("active") - count("behind")),
 			})
 			if is("bucket") {
 				r.Keepers[i].Writer = id.Node{'a'}

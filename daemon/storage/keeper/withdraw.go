@@ -97,7 +97,9 @@ func (s *Service) barrier(ctx context.Context) error {
 }
 
 // thoseWhoCatchUp asks keepers to catch up with folder f, and returns those that do so in time.
-func (s *Service) thoseWhoCatchUp(ctx context.Context, f id.Folder, keepers []command.Keeper) (answered []command.Keeper) {
+func (s *Service) thoseWhoCatchUp(
+	ctx context.Context, f id.Folder, keepers []command.Keeper,
+) (answered []command.Keeper) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	index := s.opts.Machine.AppliedIndex()

@@ -31,7 +31,10 @@ func (fx *fixture) do(c command.Command) {
 
 // keep makes n a keeper that holds everything up to a revision.
 func (fx *fixture) keep(n id.Node, upTo id.Revision, missing ...command.Span) {
-	fx.do(command.KeeperCmd{Op: command.KeeperOffer, Folder: fx.Folder, Keeper: command.Keeper{ID: n, Name: "k" + n.String()[:4], Offer: command.OfferFull}})
+	fx.do(command.KeeperCmd{
+		Op: command.KeeperOffer, Folder: fx.Folder,
+		Keeper: command.Keeper{ID: n, Name: "k" + n.String()[:4], Offer: command.OfferFull},
+	})
 	v := fx.Machine.View()
 	defer v.Close()
 	r, _ := v.Keepers(fx.Folder).Replication()
@@ -67,7 +70,10 @@ func newFixture(t *testing.T) *fixture {
 	other := id.Folder{0xf1}
 	fx.do(command.FolderCmd{Op: command.FolderCreate, ID: other, Name: "other"})
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: other, Sequence: 1},
-		command.CommitCmd{Folder: other, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put("x", fx.files["shared"])}})
+		command.CommitCmd{
+			Folder: other, Origin: command.OriginEdit,
+			Changes: []entry.Change{historytest.Put("x", fx.files["shared"])},
+		})
 	if err := errors.Join(b.Commit(true), fx.Chunks.Sync(t.Context())); err != nil {
 		t.Fatal(err)
 	}
@@ -84,8 +90,10 @@ func TestEvict(t *testing.T) {
 		"too few keepers": {before: func(*fixture) {}},
 		"covered":         {before: covered, evicted: "indexed newest old"},
 		"one is behind":   {before: func(fx *fixture) { fx.keep(second, 5) }, evicted: "indexed old"},
-		"missing":         {before: func(fx *fixture) { fx.keep(second, 6, command.SpanOf(0, 1)) }, evicted: "indexed newest"},
-		"is a keeper":     {before: func(fx *fixture) { covered(fx); fx.keep(fx.Self, 0) }},
+		"missing": {
+			before: func(fx *fixture) { fx.keep(second, 6, command.SpanOf(0, 1)) }, evicted: "indexed newest",
+		},
+		"is a keeper": {before: func(fx *fixture) { covered(fx); fx.keep(fx.Self, 0) }},
 		"becomes a keeper": {before: covered, evicted: "indexed newest", afterMark: func(fx *fixture) {
 			files := fx.Chunks.Reader()
 			defer files.Close()

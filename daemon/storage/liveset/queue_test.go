@@ -20,7 +20,10 @@ func TestQueuedRepeatDoesNotKeepPurgedContent(t *testing.T) {
 	put := fx.OpenChunks()
 	secret, pending := put("secret"), put("pending")
 	create := func(name string, f chunks.File) command.CommitCmd {
-		return command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put(name, f)}, Portable: true}
+		return command.CommitCmd{
+			Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put(name, f)},
+			Portable: true,
+		}
 	}
 	fx.Enqueue(50, create("f", secret))
 	fx.Enqueue(51, create("g", pending))

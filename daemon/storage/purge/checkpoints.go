@@ -12,7 +12,9 @@ import (
 
 // commitAndRelease commits the commands, and then releases what was selected beforehand from this
 // node's checkpoints. Only the handlers of API requests may call it.
-func (s *Service) commitAndRelease(ctx context.Context, action string, selected meta.Selection, commands ...command.Command) error {
+func (s *Service) commitAndRelease(
+	ctx context.Context, action string, selected meta.Selection, commands ...command.Command,
+) error {
 	var proposals []id.Digest
 	for _, cmd := range commands {
 		// A hostile leader could put another command's hash in the outcome.

@@ -185,7 +185,9 @@ func (t *target) save(ctx context.Context, recheck bool) (missing int, err error
 // prepare uploads the versions of f that follow revision after, and returns how many no node could supply.
 // Unless all is set, it may stop with errBacklog, but only after the revision that follows the last pruned
 // one. A snapshot therefore never drops a stored version in favour of one that is still to be uploaded.
-func (t *target) prepare(ctx context.Context, v *meta.FolderView, f folder, after id.Revision, all bool) (missing int, err error) {
+func (t *target) prepare(
+	ctx context.Context, v *meta.FolderView, f folder, after id.Revision, all bool,
+) (missing int, err error) {
 	pruned, err := v.PrunedRanges()
 	if err != nil {
 		return 0, err

@@ -46,7 +46,9 @@ type uploader struct {
 // upload puts the versions in span, and returns those that no node could supply. It does not flush the bucket.
 // It fails with peers.ErrPaused instead of transferring anything while the folder is paused.
 // After each full window it calls between with the version in progress, and stops if that fails.
-func (t *target) upload(ctx context.Context, folder *meta.FolderView, span command.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
+func (t *target) upload(
+	ctx context.Context, folder *meta.FolderView, span command.Span, between func(meta.Position) error,
+) (failed map[meta.Position]bool, err error) {
 	u := uploader{
 		Options: t.opts,
 		repo:    t.repo,

@@ -61,7 +61,9 @@ func newAttacker(t *testing.T, ctx context.Context, n *harness.Node) *attacker {
 	must(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	e := &attacker{t: t, members: map[id.Node]command.NodeRecord{}, session: id.NewSession(), manifests: map[id.Digest][]byte{}}
+	e := &attacker{
+		t: t, members: map[id.Node]command.NodeRecord{}, session: id.NewSession(), manifests: map[id.Digest][]byte{},
+	}
 	e.key, err = transport.NewIdentity()
 	must(t, err)
 	r, err := join.Request(ctx, e.key, token, "evil", l.Addr().String())
@@ -483,7 +485,9 @@ func TestHostileAmplification(t *testing.T) {
 		},
 		"giant names": func(ctx context.Context, e *attacker) {
 			for range 10 {
-				e.proposeUntil(ctx, e.nextProposal(command.TagCmd{Folder: e.folder, Name: strings.Repeat("\x00", command.MaxCommand-100)}), rejectedKey)
+				e.proposeUntil(ctx, e.nextProposal(command.TagCmd{
+					Folder: e.folder, Name: strings.Repeat("\x00", command.MaxCommand-100),
+				}), rejectedKey)
 			}
 			e.mkdirAll(ctx, "new")
 		},

@@ -25,7 +25,9 @@ func (f *Fixture) AddGuest(name string) command.GuestCommitCmd {
 	invitation := id.Sum([]byte(name))
 	share := command.ShareID(invitation[:])
 	_, guest := Key(name)
-	f.DoInCluster(command.ShareCmd{Op: command.ShareAdd, ID: share, Folder: f.Folder, Name: name, Invitation: invitation, Write: true})
+	f.DoInCluster(command.ShareCmd{
+		Op: command.ShareAdd, ID: share, Folder: f.Folder, Name: name, Invitation: invitation, Write: true,
+	})
 	f.DoInCluster(command.ShareCmd{Op: command.ShareAccept, Invitation: invitation, Guest: guest})
 	return command.GuestCommitCmd{Share: share, Guest: guest}
 }

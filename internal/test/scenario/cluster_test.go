@@ -114,7 +114,9 @@ func (c *cluster) found(options map[string]string) {
 func (c *cluster) admit(self id.Node, name string) {
 	invite := id.Digest{name[0]}
 	c.administer(command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
-	c.administer(command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: self, Name: name}})
+	c.administer(command.NodeCmd{
+		Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: self, Name: name},
+	})
 }
 
 func (c *cluster) close() {

@@ -46,7 +46,9 @@ func (c *cluster) command(ctx context.Context, name string, args []string) {
 	case "exchange":
 		c.exchange(ctx, c.node(args[0]), c.node(args[1]))
 	case "option":
-		c.administer(command.FolderCmd{Op: command.FolderSet, ID: folderID, Options: map[string]string{args[0]: args[1]}})
+		c.administer(command.FolderCmd{
+			Op: command.FolderSet, ID: folderID, Options: map[string]string{args[0]: args[1]},
+		})
 	case "prune":
 		c.prune()
 	case "mark":
@@ -131,12 +133,16 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		must(err)
 	case "rollback":
 		to, scope := n.cluster.marked(args[0]), id.Path(strings.Join(args[1:], ""))
-		cmd := command.RollbackCmd{Folder: folderID, Path: scope, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true}
+		cmd := command.RollbackCmd{
+			Folder: folderID, Path: scope, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true,
+		}
 		accepted(value(n.engine.Submit(ctx, cmd)))
 	case "resolve":
 		open := n.cluster.openConflicts()
 		require(len(open) > 0, "no conflict is open")
-		keep := map[string]command.Keep{"current": command.KeepWinner, "other": command.KeepLoser, "both": command.KeepBoth}[arg]
+		keep := map[string]command.Keep{
+			"current": command.KeepWinner, "other": command.KeepLoser, "both": command.KeepBoth,
+		}[arg]
 		cmd := command.ResolveCmd{Folder: folderID, Conflict: open[0].Number, Keep: keep, Seen: n.cluster.head().Base()}
 		accepted(value(n.engine.Submit(ctx, cmd)))
 	default:

@@ -40,7 +40,10 @@ func (c *cluster) invite(self id.Node) *guest {
 	g := &guest{owner: c, home: &cluster{t: c.t, leader: c.newMachine()}, reader: feed.NewReader(protocol.Cursor{})}
 	g.home.found(map[string]string{meta.OptionMirror: "yes"})
 	g.home.admit(self, guestName)
-	c.administer(command.ShareCmd{Op: command.ShareAdd, ID: command.ShareID{1}, Folder: folderID, Name: guestName, Invitation: id.Digest{1}, Write: true})
+	c.administer(command.ShareCmd{
+		Op: command.ShareAdd, ID: command.ShareID{1}, Folder: folderID, Name: guestName, Invitation: id.Digest{1},
+		Write: true,
+	})
 	c.administer(command.ShareCmd{Op: command.ShareAccept, Invitation: id.Digest{1}, Guest: self})
 	g.trust(false)
 	return g
@@ -89,7 +92,9 @@ func (g *guest) propose(env meta.Envelope, body command.Body) meta.Outcome {
 	save, _ := value(body.Command()).(command.CommitCmd)
 	isNext := value(v.Lane(env.Node, env.Lane)).Last+1 == env.Sequence
 	if len(save.Changes) > 0 && isNext {
-		cmd := command.GuestCommitCmd{Share: command.ShareID{1}, Guest: env.Node, Save: save.ID(), Changes: save.Changes}
+		cmd := command.GuestCommitCmd{
+			Share: command.ShareID{1}, Guest: env.Node, Save: save.ID(), Changes: save.Changes,
+		}
 		cmd.CheckNames = true
 		for _, c := range save.Changes {
 			cmd.Charge += meta.GuestChangeOverhead

@@ -113,7 +113,9 @@ func (p *process) admit(ctx context.Context, m *machine) error {
 	secret := id.Digest(blake3.Sum256(slices.Concat(m.id[:], p.m.id[:])))
 	for _, c := range []command.Command{
 		command.InviteCmd{Op: command.InviteAdd, Hash: secret, Expires: time.Now().Add(100 * year)},
-		command.NodeCmd{Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: m.id, Name: m.name, Address: m.name}},
+		command.NodeCmd{
+			Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: m.id, Name: m.name, Address: m.name},
+		},
 	} {
 		if p.isMember(m) {
 			return nil

@@ -229,7 +229,9 @@ func (s *scenario) rollback(m *machine) {
 		defer p.tasks.Done()
 		ctx, cancel := context.WithTimeout(p.ctx, time.Minute)
 		defer cancel()
-		out, err := p.engine.Submit(ctx, command.RollbackCmd{Folder: s.w.folder, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true})
+		out, err := p.engine.Submit(ctx, command.RollbackCmd{
+			Folder: s.w.folder, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true,
+		})
 		if err == nil && out.Revision > 0 {
 			s.w.mu.Lock()
 			s.w.rollbacks = append(s.w.rollbacks, rollbackResult{to.Revision, out.Revision})

@@ -219,7 +219,9 @@ func (o *Outbox) Record(updates []reconcile.Update, changes []entry.Change, mess
 		b.Discard()
 		return err
 	}
-	cmd := command.CommitCmd{Folder: o.ws.ID, Origin: command.OriginEdit, Message: message, Changes: changes, KeepLastEdit: true}
+	cmd := command.CommitCmd{
+		Folder: o.ws.ID, Origin: command.OriginEdit, Message: message, Changes: changes, KeepLastEdit: true,
+	}
 	if _, err := o.Add(b, cmd); err != nil {
 		return err
 	}

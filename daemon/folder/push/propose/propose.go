@@ -405,7 +405,9 @@ func laneError(folder id.Folder, seq id.Sequence, err error) error {
 // outcomes from the local state machine. command is passed the previous command's sequence
 // number, or 0 for the first. All commands are durably queued before Series starts waiting, so
 // they may still be committed after ctx is done.
-func (p *Proposer) Series(ctx context.Context, folder id.Folder, n int, command func(i int, prev id.Sequence) command.Command) ([]meta.Outcome, error) {
+func (p *Proposer) Series(
+	ctx context.Context, folder id.Folder, n int, command func(i int, prev id.Sequence) command.Command,
+) ([]meta.Outcome, error) {
 	l, err := p.lane(folder)
 	if err != nil {
 		return nil, err

@@ -369,7 +369,9 @@ func TestDo(t *testing.T) {
 	l := newLeader(t)
 	r := l.start()
 	for _, name := range []string{"one", "two"} {
-		out, err := r.p.Do(context.Background(), command.FolderCmd{Op: command.FolderCreate, ID: id.NewFolder(), Name: name})
+		out, err := r.p.Do(context.Background(), command.FolderCmd{
+			Op: command.FolderCreate, ID: id.NewFolder(), Name: name,
+		})
 		if err != nil || out.Kind != meta.Accepted {
 			t.Fatalf("%s: %+v %v", name, out, err)
 		}

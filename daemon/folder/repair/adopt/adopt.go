@@ -149,7 +149,10 @@ func Open(o Options) (*Adopter, error) {
 	}
 	v := ws.Machine.View()
 	folder := v.In(ws.ID)
-	a := &Adopter{o: o, ws: ws, fs: f, view: v, folder: folder, remote: folder.Entries(), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}
+	a := &Adopter{
+		o: o, ws: ws, fs: f, view: v, folder: folder, remote: folder.Entries(), synced: ws.Local.Tree(ws.ID),
+		claimed: map[entry.ID]bool{},
+	}
 	a.selection = o.Only.Ignoring(localRules).Ignoring(o.Private)
 	return a, nil
 }

@@ -81,7 +81,9 @@ func (r *Retraction) add(f id.Folder, changes []entry.Change) {
 	if len(changes) == 0 {
 		return
 	}
-	r.Commits = append(r.Commits, command.CommitCmd{Folder: f, Origin: command.OriginEdit, Message: retractMessage, Changes: changes})
+	r.Commits = append(r.Commits, command.CommitCmd{
+		Folder: f, Origin: command.OriginEdit, Message: retractMessage, Changes: changes,
+	})
 	for _, c := range changes {
 		if c.Old.Kind != entry.Dir && c.New.Kind != entry.Dir {
 			r.Files++

@@ -54,7 +54,10 @@ type session struct {
 
 // NewHandler returns a handler for the origin publicURL, which a proxy may hide from the Host header.
 func NewHandler(publicURL string, log *slog.Logger) *Handler {
-	return &Handler{publicURL: publicURL, log: log, logLimit: rate.Sometimes{Interval: time.Minute}, sessions: make(map[command.ShareID]*session)}
+	return &Handler{
+		publicURL: publicURL, log: log, logLimit: rate.Sometimes{Interval: time.Minute},
+		sessions: make(map[command.ShareID]*session),
+	}
 }
 
 // refusal is a failure whose text is meant for the client.
