@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Errors of Carry, after which the folder keeps syncing.
@@ -28,7 +28,7 @@ const carryBatch = 256
 // Carry queues verified commits of other nodes in order, durably, and skips those that are applied or
 // queued. It returns how many it has dealt with, and stops at one that causes ErrQueueFull or ErrRefused.
 // This node must have applied all that their sender had. A paused folder returns ErrPaused.
-func (e *Engine) Carry(ctx context.Context, commits []meta.CommitCmd) (int, error) {
+func (e *Engine) Carry(ctx context.Context, commits []command.CommitCmd) (int, error) {
 	if err := e.board.running(ctx); err != nil {
 		return 0, err
 	}
@@ -53,7 +53,7 @@ func (e *Engine) Carry(ctx context.Context, commits []meta.CommitCmd) (int, erro
 	return count, stop
 }
 
-func (l *loop) carry(commits []meta.CommitCmd) (int, error) {
+func (l *loop) carry(commits []command.CommitCmd) (int, error) {
 	view := l.ws.Machine.View()
 	defer view.Close()
 	count, err := l.tentative.Carry(view, commits)

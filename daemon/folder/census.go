@@ -103,10 +103,10 @@ func (c *census) countIgnoredHere(ctx context.Context) {
 	}
 	view := c.ws.Machine.View()
 	defer view.Close()
-	head, err := view.Head(c.ws.ID)
+	head, err := view.In(c.ws.ID).Head()
 	count := 0
 	if err == nil {
-		err = view.Tree(c.ws.ID, "", head.Revision, func(v meta.Version) error {
+		err = view.In(c.ws.ID).Tree("", head.Revision, func(v meta.Version) error {
 			isDir := v.Entry.Kind == entry.Dir
 			if c.scope.only.Includes(v.Path, isDir) && !c.scope.includes(v.Path, isDir) {
 				count++
@@ -165,7 +165,7 @@ func (c *census) countWithheld(ctx context.Context) {
 	}
 	view := c.ws.Machine.View()
 	defer view.Close()
-	head := view.Entries(c.ws.ID)
+	head := view.In(c.ws.ID).Entries()
 	withholding := c.scope.guest.Withholding(head)
 	var found Withheld
 	var search func(id.Path, entry.ID)

@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
 )
@@ -97,8 +97,8 @@ func (fg *Forgetter) forget(ctx context.Context, paths []id.Path, dryRun bool) (
 	}
 	queued := false
 	out, err := fg.inbox.drain(ctx, func(l *loop) error {
-		for part := range slices.Chunk(changes, meta.MaxChanges) {
-			commit := meta.CommitCmd{Folder: l.ws.ID, Origin: meta.OriginForget, Changes: part}
+		for part := range slices.Chunk(changes, command.MaxChanges) {
+			commit := command.CommitCmd{Folder: l.ws.ID, Origin: command.OriginForget, Changes: part}
 			if _, err := l.outbox.Add(l.ws.Local.NewBatch(), commit); err != nil {
 				return err
 			}
@@ -125,7 +125,7 @@ func (fg *Forgetter) forget(ctx context.Context, paths []id.Path, dryRun bool) (
 func (fg *Forgetter) checkForgotten(entries []entry.ID) error {
 	v := fg.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(fg.ws.ID)
+	remote := v.In(fg.ws.ID).Entries()
 	for _, top := range entries {
 		if remote.Head(top).IsLive() {
 			return &NotForgettableError{
@@ -141,7 +141,7 @@ func (fg *Forgetter) checkForgotten(entries []entry.ID) error {
 func (fg *Forgetter) planForget(p id.Path) (changes []entry.Change, err error) {
 	v := fg.ws.Machine.View()
 	defer v.Close()
-	synced, remote := fg.ws.Local.Tree(fg.ws.ID), v.Entries(fg.ws.ID)
+	synced, remote := fg.ws.Local.Tree(fg.ws.ID), v.In(fg.ws.ID).Entries()
 	defer func() { // A failed read makes any other answer wrong.
 		if readErr := errors.Join(synced.Err(), remote.Err()); readErr != nil {
 			err = readErr

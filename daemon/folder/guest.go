@@ -70,5 +70,5 @@ func (l *loop) lastPath(e entry.ID) id.Path {
 	}
 	v := l.ws.Machine.View()
 	defer v.Close()
-	return v.Entries(l.ws.ID).Path(e)
+	return v.In(l.ws.ID).Entries().Path(e)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -64,7 +64,7 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 		l.ingester.Retry()
 		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
 			out.Missing = m.Roots
-			if len(m.Files) > meta.MaxChanges && !dryRun {
+			if len(m.Files) > command.MaxChanges && !dryRun {
 				l.ingester.ExpectLargeDeletion()
 			}
 			err := out.count(e.ws, l.outbox.Queued, m)
@@ -89,7 +89,7 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 func (a *Allowed) count(ws *workspace.Workspace, queued func(entry.ID) reconcile.Queued, m deleteguard.Missing) error {
 	v := ws.Machine.View()
 	defer v.Close()
-	synced, remote := ws.Local.Tree(ws.ID), v.Entries(ws.ID)
+	synced, remote := ws.Local.Tree(ws.ID), v.In(ws.ID).Entries()
 	for _, e := range m.Files {
 		switch head := remote.Head(e); {
 		case head.State == 0, queued(e) != reconcile.QueuedNothing, head.IsLive() && head.Entry == synced.Get(e).Entry:

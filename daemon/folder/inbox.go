@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -94,7 +95,7 @@ func (in *inbox) drain(ctx context.Context, fn func(*loop) error) (outcome meta.
 // proposeLateWrite queues what a program wrote to a file after it was replaced.
 func (in *inbox) proposeLateWrite(ctx context.Context, b *local.Batch, c entry.Change) error {
 	err := in.do(ctx, func(l *loop) error {
-		commit := meta.CommitCmd{Folder: l.ws.ID, Origin: meta.OriginEdit, Changes: []entry.Change{c}}
+		commit := command.CommitCmd{Folder: l.ws.ID, Origin: command.OriginEdit, Changes: []entry.Change{c}}
 		_, err := l.outbox.Add(b, commit)
 		return err
 	})

@@ -78,7 +78,7 @@ func (x watcherIndex) Live(paths []id.Path) (map[id.Path]vfs.Stat, error) {
 	defer v.Close()
 	live := map[id.Path]vfs.Stat{}
 	for _, p := range paths {
-		head, _, err := v.At(x.ws.ID, p, math.MaxUint64)
+		head, _, err := v.In(x.ws.ID).At(p, math.MaxUint64)
 		if err != nil {
 			return nil, err
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -187,7 +188,7 @@ func (t trees) err() error { return errors.Join(t.synced.Err(), t.head.Err(), t.
 
 // withTrees calls fn with the trees for a view. It also fails if fn could not read them.
 func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
-	head := view.Entries(l.ws.ID)
+	head := view.In(l.ws.ID).Entries()
 	remote := cmp.Or(l.tentative.Remote(), head)
 	t := trees{view: view, synced: l.ws.Local.Tree(l.ws.ID), head: head, remote: remote}
 	t.State = reconcile.State{
@@ -196,7 +197,7 @@ func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
 		Queued:       l.tentative.Queued,
 		NewID:        l.newID,
 		Now:          time.Now().UnixNano(),
-		Limit:        meta.MaxChanges,
+		Limit:        command.MaxChanges,
 		Capabilities: l.ws.Capabilities(),
 		Originals:    func(e entry.ID) []entry.ID { return l.tentative.Originals(remote, e) },
 		Reserved:     l.reserved.subtrees,
@@ -310,11 +311,11 @@ func (l *loop) noteUpdates(updates []reconcile.Update) {
 // compareAtStart compares the whole synced tree with the head. Usually they are equal, and that is much
 // cheaper to confirm than to list the differences.
 func (l *loop) compareAtStart(t trees) error {
-	head, err := t.view.Head(l.ws.ID)
+	head, err := t.view.In(l.ws.ID).Head()
 	if err != nil {
 		return err
 	}
-	totals, err := t.view.Totals(l.ws.ID)
+	totals, err := t.view.In(l.ws.ID).Totals()
 	if err != nil {
 		return err
 	}
@@ -347,7 +348,7 @@ func (l *loop) followHead(t trees) error {
 	if err != nil {
 		return err
 	}
-	head, err := t.view.Head(l.ws.ID)
+	head, err := t.view.In(l.ws.ID).Head()
 	if err != nil {
 		return err
 	}

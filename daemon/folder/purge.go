@@ -19,7 +19,7 @@ import (
 func (e *Engine) DropPurged(ctx context.Context) error {
 	v := e.ws.Machine.View()
 	defer v.Close()
-	purges, err := v.Purges(e.ws.ID)
+	purges, err := v.In(e.ws.ID).Purges()
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (e *Engine) DropPurged(ctx context.Context) error {
 	if err := e.board.awaitPurge(ctx, purges[len(purges)-1].Revision); err != nil {
 		return err
 	}
-	remote := v.Entries(e.ws.ID)
+	remote := v.In(e.ws.ID).Entries()
 	purged := purgedContent(remote)
 	// Rows come first, because a file is displaced before its row changes.
 	rowsErr := purged.checkRowsReplaced(ctx, e.ws, remote)

@@ -107,7 +107,7 @@ func (s *scope) withholds(p id.Path, kind entry.Kind) bool {
 	}
 	v := s.ws.Machine.View()
 	defer v.Close()
-	return s.guest.Withholding(v.Entries(s.ws.ID)).Covers(p, kind)
+	return s.guest.Withholding(v.In(s.ws.ID).Entries()).Covers(p, kind)
 }
 
 // isPrivate reports whether p is ignored, although the other party has put the entry e there. What the

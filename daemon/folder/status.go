@@ -209,7 +209,7 @@ func (in *Inspector) Progress() (head meta.Commit, onDisk id.Revision, err error
 	onDisk = in.board.get().applied // first, so that it is never ahead of the head
 	v := in.ws.Machine.View()
 	defer v.Close()
-	head, err = v.Head(in.ws.ID)
+	head, err = v.In(in.ws.ID).Head()
 	return head, onDisk, err
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -57,7 +58,7 @@ type saver interface {
 	Stopped() error
 	Capture(context.Context) error
 	Flush(context.Context) error
-	Submit(context.Context, meta.Command) (meta.Outcome, error)
+	Submit(context.Context, command.Command) (meta.Outcome, error)
 	NewReceipt() *content.Receipt
 	AwaitStored(context.Context, *content.Receipt, id.Revision, id.Path) error
 }
@@ -439,7 +440,7 @@ func (ts *Transactions) commitChanges(ctx context.Context, tx *transaction, mess
 	// Planning stores the files, and nothing refers to their chunks until the commit is queued.
 	defer ts.ws.Chunks.Lease()()
 	ts.awaitEvents(ctx, tx)
-	plan, err := ts.subtree(tx.Path).Plan(ctx, meta.MaxChanges)
+	plan, err := ts.subtree(tx.Path).Plan(ctx, command.MaxChanges)
 	// This is checked after planning, because a move during it would make the whole subtree look deleted.
 	if !ts.isInPlace(tx) {
 		err = errors.New("its parent directory was moved or deleted")
@@ -450,8 +451,8 @@ func (ts *Transactions) commitChanges(ctx context.Context, tx *transaction, mess
 	}
 	if len(plan.Changes) > 0 {
 		close(tx.submitted)
-		out, err := ts.engine.Submit(ctx, meta.CommitCmd{
-			Folder: ts.ws.ID, Origin: meta.OriginTransaction, Message: message, Changes: plan.Changes,
+		out, err := ts.engine.Submit(ctx, command.CommitCmd{
+			Folder: ts.ws.ID, Origin: command.OriginTransaction, Message: message, Changes: plan.Changes,
 		})
 		switch {
 		case err != nil:
@@ -488,7 +489,7 @@ func (ts *Transactions) staleError(plan reconcile.LocalPlan) error {
 	}
 	v := ts.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(ts.ws.ID)
+	remote := v.In(ts.ws.ID).Entries()
 	for _, u := range plan.Updates {
 		if head := remote.Head(u.Old.ID); u.Old.Exists() && u.New.Version != u.Old.Version && head.Version != u.Old.Version {
 			return fmt.Errorf("%w, including %q", ErrStale, string(u.Path))
@@ -502,7 +503,7 @@ func (ts *Transactions) staleError(plan reconcile.LocalPlan) error {
 func (ts *Transactions) checkExcluded(plan reconcile.LocalPlan) error {
 	v := ts.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(ts.ws.ID)
+	remote := v.In(ts.ws.ID).Entries()
 	for _, c := range plan.Changes {
 		var displaced []entry.ID
 		if !c.New.Exists() {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // ErrPaused is returned by commands and waits on a paused folder.
@@ -64,7 +65,7 @@ func heldError(deletes *deleteguard.Guard) error {
 }
 
 // Submit queues a command, such as a rollback, and returns its outcome on this node.
-func (e *Engine) Submit(ctx context.Context, cmd meta.Command) (meta.Outcome, error) {
+func (e *Engine) Submit(ctx context.Context, cmd command.Command) (meta.Outcome, error) {
 	if err := e.board.running(ctx); err != nil {
 		return meta.Outcome{}, err
 	}

@@ -64,7 +64,7 @@ func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, 
 	pending, backlog := in.pendingPaths(p)
 	v := in.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(in.ws.ID)
+	remote := v.In(in.ws.ID).Entries()
 
 	// The backlog can be most of a large folder, so its paths are looked up here and not on the loop.
 	unlisted := 0
@@ -159,7 +159,7 @@ func (l *loop) explainPending(dir id.Path, parked ingest.Status, pending map[id.
 func (l *loop) queuedPaths(carried bool) map[id.Path]Explanation {
 	v := l.ws.Machine.View()
 	defer v.Close()
-	synced, remote := l.ws.Local.Tree(l.ws.ID), v.Entries(l.ws.ID)
+	synced, remote := l.ws.Local.Tree(l.ws.ID), v.In(l.ws.ID).Entries()
 	if fork := l.tentative.Remote(); fork != nil {
 		remote = fork // It also has the files that only carried saves create.
 	}
@@ -215,7 +215,7 @@ func (in *Inspector) explainPath(v *meta.View, p id.Path, pending map[id.Path]Ex
 	}
 	x = in.withProgress(p, x)
 	x.Path = p
-	if x.Head, _, err = v.At(in.ws.ID, p, math.MaxUint64); err != nil {
+	if x.Head, _, err = v.In(in.ws.ID).At(p, math.MaxUint64); err != nil {
 		return x, err
 	}
 	if x.Step == "" {

@@ -69,7 +69,7 @@ func (c *cluster) headTree() tree {
 	v := c.leader.View()
 	defer v.Close()
 	t := tree{}
-	must(v.Tree(folderID, "", value(v.Head(folderID)).Revision, func(x meta.Version) error {
+	must(v.In(folderID).Tree("", value(v.In(folderID).Head()).Revision, func(x meta.Version) error {
 		t[string(x.Path)] = c.itemOf(x.Entry)
 		return nil
 	}))
@@ -176,7 +176,7 @@ func (c *cluster) checkConverged() {
 func (c *cluster) openConflicts() (open []meta.Conflict) {
 	v := c.leader.View()
 	defer v.Close()
-	must(v.Conflicts(folderID, func(x meta.Conflict) error {
+	must(v.In(folderID).Conflicts(func(x meta.Conflict) error {
 		if x.State == meta.ConflictOpen {
 			open = append(open, x)
 		}
@@ -226,7 +226,7 @@ func (c *cluster) check(ctx context.Context, name string, args []string) {
 // fileLog returns a file's contents, oldest first. It follows renames, as "lockstep log" does.
 func (c *cluster) fileLog(v *meta.View, p id.Path, newest id.Revision) (texts []string) {
 	var versions []meta.Version
-	must(v.HistoryUpTo(folderID, p, newest, func(x meta.Version) error {
+	must(v.In(folderID).HistoryUpTo(p, newest, func(x meta.Version) error {
 		versions = append(versions, x)
 		return nil
 	}))
@@ -329,11 +329,11 @@ func (c *cluster) dumpHistory(b *strings.Builder) {
 	v := c.leader.View()
 	defer v.Close()
 	const maxCommits = 50
-	for r := range min(value(v.Head(folderID)).Revision, maxCommits) {
-		commit, _, err := v.Commit(folderID, r+1)
+	for r := range min(value(v.In(folderID).Head()).Revision, maxCommits) {
+		commit, _, err := v.In(folderID).Commit(r + 1)
 		must(err)
 		fmt.Fprintf(b, "r%d by %s:", r+1, c.nameOf(commit.Node))
-		must(v.Changes(folderID, r+1, func(x meta.Version) error {
+		must(v.In(folderID).Changes(r+1, func(x meta.Version) error {
 			fmt.Fprintf(b, " %q", string(x.Path)+c.itemOf(x.Entry).value)
 			if x.From != "" {
 				fmt.Fprintf(b, " (from %s)", x.From)
@@ -342,7 +342,7 @@ func (c *cluster) dumpHistory(b *strings.Builder) {
 		}))
 		b.WriteByte('\n')
 	}
-	must(v.Conflicts(folderID, func(x meta.Conflict) error {
+	must(v.In(folderID).Conflicts(func(x meta.Conflict) error {
 		fmt.Fprintf(b, "conflict %d: %v, %v, %q, copy %q\n", x.Number, x.Kind, x.State, x.Path, x.CopyPath)
 		return nil
 	}))
