@@ -383,9 +383,10 @@ func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitReque
 	if err := a.Precheck(from, r); err != nil {
 		return join.Response{}, err
 	}
-	out, err := a.opts.Proposer.Do(wait, command.NodeCmd{Op: command.NodeReplace, Old: r.Old, Record: command.NodeRecord{
+	record := command.NodeRecord{
 		ID: from, Address: r.Advertise, AdmittedBy: a.opts.Members.Self(), Signature: a.sign(from),
-	}})
+	}
+	out, err := a.opts.Proposer.Do(wait, command.NodeCmd{Op: command.NodeReplace, Old: r.Old, Record: record})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUndecided, err)

@@ -76,7 +76,8 @@ func (a *Admission) removeUnfinished(ctx context.Context, match func(unfinishedJ
 		}
 		a.opts.Log.Info("removing a node that never finished joining", "node", j.ID, "name", j.Name)
 		// The limit protects a node that has started and committed a change in the meantime.
-		if _, err := a.opts.Proposer.Do(ctx, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: j.ID}, Limit: 1}); err != nil {
+		remove := command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: j.ID}, Limit: 1}
+		if _, err := a.opts.Proposer.Do(ctx, remove); err != nil {
 			return err
 		}
 	}
@@ -96,7 +97,8 @@ func (a *Admission) closeInvites(ctx context.Context, member id.Node, r join.Adm
 		presented := inv.UsedBy.IsZero() && inv.Hash == r.Secret.Hash()
 		spent := confirmed || presented
 		if spent && !inv.Revoked {
-			if _, err := a.opts.Proposer.Do(ctx, command.InviteCmd{Op: command.InviteRevoke, Hash: inv.Hash}); err != nil {
+			revoke := command.InviteCmd{Op: command.InviteRevoke, Hash: inv.Hash}
+			if _, err := a.opts.Proposer.Do(ctx, revoke); err != nil {
 				return err
 			}
 		}

@@ -62,7 +62,8 @@ func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error
 		return nil, err
 	}
 	self := r.Cluster.Members.Self()
-	others := slices.DeleteFunc(slices.Clone(copies.Keepers), func(k command.Keeper) bool { return k.ID == self || !k.Active })
+	isSelfOrInactive := func(k command.Keeper) bool { return k.ID == self || !k.Active }
+	others := slices.DeleteFunc(slices.Clone(copies.Keepers), isSelfOrInactive)
 	if len(others) > 0 { // A node that is the only keeper has nobody to wait for.
 		copies.Keepers = others
 	}

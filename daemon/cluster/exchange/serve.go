@@ -57,7 +57,8 @@ type batcher struct {
 }
 
 func (b *batcher) isFull() bool {
-	return len(b.batch.Saves) == peers.MaxSaves || b.bytes >= peers.SaveBatchBytes || b.changes >= command.MaxChanges || b.examined == maxExamined
+	return len(b.batch.Saves) == peers.MaxSaves || b.bytes >= peers.SaveBatchBytes ||
+		b.changes >= command.MaxChanges || b.examined == maxExamined
 }
 
 // take adds or skips a proposal. It returns false if the batch must end before it.

@@ -64,7 +64,8 @@ func (s *Service) setVote(ctx context.Context, rec command.NodeRecord, role comm
 
 // setRole commits a member's role and waits up to voteTimeout for the leader to act on it.
 func (s *Service) setRole(ctx context.Context, action string, node id.Node, role command.Role) error {
-	if err := s.commit(ctx, action, command.NodeCmd{Op: command.NodeSetRole, Record: command.NodeRecord{ID: node, Role: role}}); err != nil {
+	setRole := command.NodeCmd{Op: command.NodeSetRole, Record: command.NodeRecord{ID: node, Role: role}}
+	if err := s.commit(ctx, action, setRole); err != nil {
 		return err
 	}
 	wait, cancel := context.WithTimeout(ctx, voteTimeout)
@@ -107,7 +108,8 @@ func (s *Service) canVote(r command.NodeRecord) bool {
 
 // hasSuccessor reports whether another online member could vote instead of node.
 func (s *Service) hasSuccessor(node id.Node) bool {
-	return slices.ContainsFunc(s.opts.Members.Records(), func(r command.NodeRecord) bool { return r.ID != node && s.canVote(r) })
+	otherCanVote := func(r command.NodeRecord) bool { return r.ID != node && s.canVote(r) }
+	return slices.ContainsFunc(s.opts.Members.Records(), otherCanVote)
 }
 
 func (s *Service) noSuccessorError(action, name string) error {

@@ -34,7 +34,8 @@ func (b *backupJob) gather(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, g.r.Close(), seen.Close()) }()
 	return eachFolder(b.v, func(f meta.Folder, head meta.Commit) error {
 		g.folder = f
-		if err := b.v.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error { return g.version(ctx, x) }); err != nil {
+		gatherVersion := func(x meta.Version) error { return g.version(ctx, x) }
+		if err := b.v.In(f.ID).Versions("", head.Revision, 1, gatherVersion); err != nil {
 			return err
 		}
 		return g.flush(ctx)

@@ -175,7 +175,8 @@ func (s *staging) withMetadata(load func(*store.Store) error, fn func(*meta.View
 // checkVersions checks the content of every version.
 func (s *staging) checkVersions(ctx context.Context, v *meta.View) error {
 	return eachFolder(v, func(f meta.Folder, head meta.Commit) error {
-		return v.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error { return s.checkVersion(ctx, f, x) })
+		check := func(x meta.Version) error { return s.checkVersion(ctx, f, x) }
+		return v.In(f.ID).Versions("", head.Revision, 1, check)
 	})
 }
 

@@ -48,7 +48,8 @@ func (s *Service) CatchUp(ctx context.Context, only id.Folder, index uint64) err
 // which receives cap(results) results, one per member. The requests end with ctx.
 func (s *Service) Flush(ctx context.Context, f id.Folder) (results <-chan error) {
 	index := s.opts.Machine.AppliedIndex()
-	members := slices.DeleteFunc(s.opts.Members.Records(), func(m command.NodeRecord) bool { return !s.opts.Peers.Online(m.ID) })
+	isOffline := func(m command.NodeRecord) bool { return !s.opts.Peers.Online(m.ID) }
+	members := slices.DeleteFunc(s.opts.Members.Records(), isOffline)
 	out := make(chan error, len(members))
 	for _, m := range members {
 		go func() {
@@ -78,7 +79,8 @@ func (s *Service) SetLeaving(ctx context.Context, member id.Node, leaving bool) 
 			if k.Writer != member || k.Leaving == leaving {
 				continue
 			}
-			if _, err := s.propose(ctx, command.KeeperLeave, f.ID, command.Keeper{ID: k.ID, Leaving: leaving}); err != nil {
+			change := command.Keeper{ID: k.ID, Leaving: leaving}
+			if _, err := s.propose(ctx, command.KeeperLeave, f.ID, change); err != nil {
 				return err
 			}
 		}

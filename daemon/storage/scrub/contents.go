@@ -304,7 +304,8 @@ func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete
 	}
 	own, err := c.view.Members().SameNode(c.self, author)
 	// An author needs the content only until a keeper has it, and not for a rename or rollback.
-	own = own && commit.Origin == command.OriginEdit && x.From == "" && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
+	isEdit := commit.Origin == command.OriginEdit && x.From == ""
+	own = own && isEdit && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
 	own = own || c.replication.Keeper(c.self).Holds(at)
 	for _, k := range c.replication.Keepers {
 		if !own && k.IsBucket() && k.Holds(at) { // Its writer verifies it.

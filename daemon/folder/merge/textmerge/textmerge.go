@@ -90,7 +90,8 @@ func (m *Merger) mergeAll(ctx context.Context) error {
 			return nil
 		}
 		m.notBefore[c.Number] = previous[c.Number]
-		if own, err := v.Members().SameNode(ws.Self, c.LoserNode); err != nil || !own || head.Revision < previous[c.Number] {
+		own, err := v.Members().SameNode(ws.Self, c.LoserNode)
+		if err != nil || !own || head.Revision < previous[c.Number] {
 			return err
 		}
 		if err := m.resolve(ctx, folder, head, c); errors.Is(err, errManual) {
@@ -159,7 +160,8 @@ func checkEdits(folder *meta.FolderView, s meta.Sides) error {
 		if err != nil {
 			return err
 		}
-		if side.Purged || s.Base.Purged || side.Entry.SameContent(s.Base.Entry) || commit.Origin.Restores() || commit.Origin == command.OriginResolve {
+		fromHistory := commit.Origin.Restores() || commit.Origin == command.OriginResolve
+		if side.Purged || s.Base.Purged || side.Entry.SameContent(s.Base.Entry) || fromHistory {
 			return errManual
 		}
 	}

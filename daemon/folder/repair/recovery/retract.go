@@ -60,7 +60,8 @@ func (b Backup) Retraction(ws *workspace.Workspace) (out Retraction, err error) 
 		if commit.Node != ws.Self {
 			continue
 		}
-		if commit.Origin != command.OriginEdit || commit.Message == retractMessage || next.Sub(commit.Saved) > restorePause {
+		isOrdinaryEdit := commit.Origin == command.OriginEdit && commit.Message != retractMessage
+		if !isOrdinaryEdit || next.Sub(commit.Saved) > restorePause {
 			break
 		}
 		retained, _, _, err := folder.Retained(revision - 1)

@@ -84,7 +84,8 @@ func New(o Options) *Shares { return &Shares{opts: o, memories: make(map[command
 
 // Login admits a WebDAV login. It fails with ErrDenied, or with ErrEnded if the password was once right.
 func (s *Shares) Login(user, password string) (*Access, error) {
-	return s.admit(command.ShareLogin, password, func(share meta.Share) bool { return strings.EqualFold(share.Name, user) })
+	hasName := func(share meta.Share) bool { return strings.EqualFold(share.Name, user) }
+	return s.admit(command.ShareLogin, password, hasName)
 }
 
 // Link admits a link. It fails with ErrDenied, or with ErrEnded if the secret was once right.
