@@ -50,7 +50,7 @@ type source interface {
 
 // liveSource is the source of a running node's current history.
 type liveSource struct {
-	manager *manager.Manager
+	manager *manager.Registry
 	members *cluster.Members
 	peers   *peers.Presence
 	quorum  Quorum

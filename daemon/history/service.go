@@ -31,7 +31,7 @@ type Options struct {
 	Chunks  *chunks.Store
 	Members *cluster.Members
 	Peers   *peers.Presence
-	Folders *manager.Manager
+	Folders *manager.Registry
 	Quorum  Quorum
 	Leases  *Leases
 	Puller  fetch.Puller
@@ -46,7 +46,7 @@ type Options struct {
 type Service struct {
 	*Library
 
-	folders *manager.Manager
+	folders *manager.Registry
 }
 
 // New returns a Service.

@@ -79,12 +79,12 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	f, joined, err := s.findOrCreate(ctx, name, dir.Own(), previous, r.DryRun)
 	if voters := cluster.MissingVotersOf(err); voters != nil && previous.IsZero() && s.seemsNew(name, set) {
 		p := mappings.Pending{ID: id.NewFolder(), Name: name, Root: root, Settings: set, Prefer: r.Prefer}
-		return postponedResult(p, voters, r.DryRun), s.manager.postpone(p, dir, r.DryRun)
+		return postponedResult(p, voters, r.DryRun), s.pending.postpone(p, dir, r.DryRun)
 	}
 	if err != nil {
 		return res, err
 	}
-	if e := s.manager.Engine(f); e != nil {
+	if e := s.folders.Engine(f); e != nil {
 		return res, alreadyAddedError(name, e.Root())
 	}
 	res.Name = name
@@ -93,7 +93,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	if !f.IsZero() {
 		res.ID = f.String()
 	}
-	if before := s.manager.Removed()[f]; before.Root == root { // a restored folder
+	if before := s.folders.Removed()[f]; before.Root == root { // a restored folder
 		if r.Only != "" {
 			before.Settings.Only = set.Only
 		}
@@ -130,31 +130,31 @@ func applyMode(set *local.Settings, mode string) {
 
 // isNamed reports whether the cluster's folder with the given name is f.
 func (s *Service) isNamed(f id.Folder, name string) bool {
-	rec, err := s.manager.ByName(name)
+	rec, err := s.folders.ByName(name)
 	return err == nil && rec.ID == f
 }
 
 // startAdded saves a directory's translated rules, and then starts syncing it.
 func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Settings, rules *syncthingRules) error {
 	if res.ReadOnly {
-		if err := rootdir.ReadOnly(s.manager.opts.Home, res.Path).CreateAnnex(); err != nil {
+		if err := rootdir.ReadOnly(s.home, res.Path).CreateAnnex(); err != nil {
 			return fmt.Errorf("add folder: %w", err)
 		}
 	}
-	if err := s.manager.dir(res.Path).RestoreRules(s.manager.opts.Home); err != nil {
+	if err := rootdir.Find(s.home, res.Path).RestoreRules(s.home); err != nil {
 		return fmt.Errorf("add folder: restore the ignore rules of %s: %w", res.Path, err)
 	}
 	if err := rules.save(); err != nil {
 		return err
 	}
 	if rules != nil {
-		s.manager.opts.Log.Info("translated Syncthing's ignore rules", "folder", res.Name, "rules", rules.Rules, "file", string(rules.file))
+		s.log.Info("translated Syncthing's ignore rules", "folder", res.Name, "rules", rules.Rules, "file", string(rules.file))
 	}
 	if err := s.manager.add(f, res.Name, res.Path, set); err != nil {
 		return err
 	}
 	if err := adopt.RemoveBases(res.Path); err != nil {
-		s.manager.opts.Log.Warn("cannot remove the record of the files' earlier versions", "folder", res.Name, "error", err)
+		s.log.Warn("cannot remove the record of the files' earlier versions", "folder", res.Name, "error", err)
 	}
 	return nil
 }
@@ -238,22 +238,22 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 			return res, fmt.Errorf("add folder: %w", err)
 		}
 	}
-	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
-	ws.OpenRoot = func(root string) (vfs.FS, error) { return s.manager.dir(root).Open() }
-	kept, err := rootdir.KeptRules(s.manager.opts.Home, res.Path)
+	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.log}
+	ws.OpenRoot = func(root string) (vfs.FS, error) { return rootdir.Find(s.home, root).Open() }
+	kept, err := rootdir.KeptRules(s.home, res.Path)
 	if err != nil {
 		return res, fmt.Errorf("add folder: read the ignore rules of %s: %w", res.Path, err)
 	}
 	bases, err := adopt.LoadBases(res.Path)
 	if err != nil {
-		s.manager.opts.Log.Warn("cannot read the record of the files' earlier versions; edits become conflicts", "folder", res.Name, "error", err)
+		s.log.Warn("cannot read the record of the files' earlier versions; edits become conflicts", "folder", res.Name, "error", err)
 	}
 	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, Private: rules.parsedAfter(kept), KeepDeleted: unrelated, Bases: bases, DryRun: res.DryRun})
 	if err != nil {
 		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	defer func() {
-		if err != nil && !res.DryRun && !s.manager.mapped(f) {
+		if err != nil && !res.DryRun && !s.folders.mapped(f) {
 			err = withCleanup(err, content.Forget(s.local, s.chunks, f))
 		}
 		err = withCleanup(err, a.Close())

@@ -1,5 +1,7 @@
-// Package manager manages the set of folders that a node syncs. [Manager] runs a
-// [folder.Engine] for each, and [Service] implements the folder commands.
+// Package manager manages the set of folders that a node syncs. [Registry] finds them and the
+// [folder.Engine] of each, and is all that most of the daemon needs. [Manager] adds, changes and
+// removes them, with a supervisor that keeps the engines running. [Service] implements the folder
+// commands, and adds the pending folders.
 //
 // Folders are registered before the node answers any request, and stay registered
 // while their engines restart. Commands and peers therefore always see all of them.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -70,7 +71,7 @@ func (s *Service) openRoot(action, name string) (vfs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	root, err := s.manager.dir(e.Root()).Opener(s.local, rec.ID)(e.Root())
+	root, err := rootdir.Find(s.home, e.Root()).Opener(s.local, rec.ID)(e.Root())
 	if err == nil {
 		if err = watcher.CheckOpened(root, rec.ID); err == nil {
 			return root, nil

@@ -12,17 +12,17 @@ type Raft interface {
 	WatchLeader() (changed <-chan struct{}, cancel func())
 }
 
-func (m *Manager) hasLeader() bool { return m.opts.Raft == nil || !m.opts.Raft.Leader().IsZero() }
+func (s *supervisor) hasLeader() bool { return s.opts.Raft == nil || !s.opts.Raft.Leader().IsZero() }
 
 // followLeader tells the engines when the leader changes, until ctx is done.
-func (m *Manager) followLeader(ctx context.Context) error {
-	if m.opts.Raft == nil {
+func (s *supervisor) followLeader(ctx context.Context) error {
+	if s.opts.Raft == nil {
 		return nil
 	}
-	changed, stop := m.opts.Raft.WatchLeader()
+	changed, stop := s.opts.Raft.WatchLeader()
 	defer stop()
 	for {
-		for _, e := range m.Engines() {
+		for _, e := range s.folders.Engines() {
 			e.LeaderChanged()
 		}
 		select {

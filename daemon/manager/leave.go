@@ -16,12 +16,12 @@ import (
 func (m *Manager) StoreForArchive(ctx context.Context) (incomplete []string) {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
-	for f, e := range m.Engines() {
-		m.close(f)
+	for f, e := range m.folders.Engines() {
+		m.engines.close(f)
 		m.saveBases(e)
 		if err := m.storeInHome(ctx, f, e); err != nil {
-			m.opts.Log.Warn("history remains in a directory that is no longer synced", "root", e.Root(), "error", err)
-			incomplete = append(incomplete, m.Name(f))
+			m.log.Warn("history remains in a directory that is no longer synced", "root", e.Root(), "error", err)
+			incomplete = append(incomplete, m.folders.Name(f))
 		}
 	}
 	slices.Sort(incomplete)
@@ -34,7 +34,7 @@ func (m *Manager) saveBases(e *folder.Engine) {
 		return
 	}
 	if err := e.SaveBases(); err != nil {
-		m.opts.Log.Warn("cannot record the files' versions; after joining again, edits become conflicts", "root", e.Root(), "error", err)
+		m.log.Warn("cannot record the files' versions; after joining again, edits become conflicts", "root", e.Root(), "error", err)
 	}
 }
 
@@ -45,5 +45,5 @@ func (m *Manager) storeInHome(ctx context.Context, f id.Folder, e *folder.Engine
 		err = errors.Join(err, fmt.Errorf("%d files have changed or cannot be read", unreadable))
 	}
 	err = errors.Join(err, e.Content().RescueDisplaced(ctx))
-	return errors.Join(err, m.opts.Chunks.Vacate(ctx, f))
+	return errors.Join(err, m.chunks.Vacate(ctx, f))
 }

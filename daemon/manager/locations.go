@@ -17,11 +17,11 @@ import (
 // Locations opens the synced files that chunk locations refer to. It implements
 // chunks.FileOpener.
 //
-// The chunk store is opened before the Manager exists, so Manager is set later,
+// The chunk store is opened before the Registry exists, so Folders is set later,
 // before the node starts running. Until then, no file can be opened.
 type Locations struct {
-	Manager *Manager
-	// Stopped is set instead of Manager to read the files of a node that is not running.
+	Folders *Registry
+	// Stopped is set instead of Folders to read the files of a node that is not running.
 	Stopped *local.DB
 	// Home is the home directory of that node.
 	Home home.Dir
@@ -32,18 +32,17 @@ func (l *Locations) OpenLocation(file uint64) (chunks.LocationFile, error) {
 	if l.Stopped != nil {
 		return openStopped(l.Home, l.Stopped, file)
 	}
-	m := l.Manager
-	if m == nil {
+	if l.Folders == nil {
 		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
 	}
-	f, p, ok, err := m.opts.Local.FilePath(file)
+	f, p, ok, err := l.Folders.local.FilePath(file)
 	if err != nil {
 		return nil, err
 	}
 	if !ok {
 		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
 	}
-	e := m.Engine(f)
+	e := l.Folders.Engine(f)
 	if e == nil {
 		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
 	}

@@ -15,11 +15,11 @@ func FuzzRemovedNote(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() { _ = db.Close() })
-	m := NewManager(Options{Local: db})
+	folders := NewRegistry(RegistryOptions{Local: db})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if err := db.SetNote(removedNote, data, false); err != nil {
 			t.Fatal(err)
 		}
-		m.Removed()
+		folders.Removed()
 	})
 }

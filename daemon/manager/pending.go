@@ -23,7 +23,7 @@ import (
 
 // Pending returns the folders that this machine has yet to add, because it has joined the cluster or had no
 // quorum. A folder leaves the list only after its engine is registered, so call this before Engines.
-func (m *Manager) Pending() ([]mappings.Pending, error) { return mappings.LoadPending(m.opts.Home) }
+func (r *Registry) Pending() ([]mappings.Pending, error) { return mappings.LoadPending(r.home) }
 
 // PendingReason says why p has not started yet.
 func PendingReason(p mappings.Pending) *reason.Reason {
@@ -57,8 +57,8 @@ func withPending(list []api.Folder, pending []mappings.Pending) []api.Folder {
 }
 
 // checkNotPending fails if a pending folder has the given name or contains the given path. Either may be empty.
-func (m *Manager) checkNotPending(name, path string) error {
-	all, _ := m.Pending() // an unreadable list stops the node
+func (r *Registry) checkNotPending(name, path string) error {
+	all, _ := r.Pending() // an unreadable list stops the node
 	for _, p := range all {
 		isWithin := within(path, p.Root) || within(resolveParent(path), p.Root)
 		containsPath := path != "" && isWithin
@@ -70,40 +70,14 @@ func (m *Manager) checkNotPending(name, path string) error {
 }
 
 // pendingStates returns the heartbeat entries of the pending folders that the cluster has.
-func (m *Manager) pendingStates() (out []peers.FolderState) {
-	all, _ := m.Pending() // an unreadable list stops the node
+func (r *Registry) pendingStates() (out []peers.FolderState) {
+	all, _ := r.Pending() // an unreadable list stops the node
 	for _, p := range all {
-		if rec, err := m.ByName(p.Name); err == nil {
+		if rec, err := r.ByName(p.Name); err == nil {
 			out = append(out, peers.FolderState{Folder: rec.ID, Partial: true, Halted: p.Error != "", Problems: peers.Problems{Error: p.Error}})
 		}
 	}
 	return out
-}
-
-// updatePending calls update on the first pending folder that matches, if any. It then drops the
-// entry if update is done with it, and saves it otherwise.
-func (m *Manager) updatePending(match func(mappings.Pending) bool, update func(*mappings.Pending) (done bool, err error)) (found bool, err error) {
-	if all, err := m.Pending(); err != nil || !slices.ContainsFunc(all, match) {
-		return false, err // do not wait for the merge of another folder
-	}
-	m.pendingMu.Lock()
-	defer m.pendingMu.Unlock()
-	all, err := m.Pending()
-	i := slices.IndexFunc(all, match)
-	if err != nil || i < 0 {
-		return false, err
-	}
-	before := all[i]
-	switch done, err := update(&all[i]); {
-	case err != nil:
-		return true, err
-	case done:
-		all = slices.Delete(all, i, i+1)
-	case all[i] == before:
-		return true, nil
-	}
-	defer m.opts.Peers.Kick()
-	return true, mappings.SavePending(m.opts.Home, all)
 }
 
 // seemsNew reports whether adding a directory would create a folder, as far as this node knows. A directory
@@ -112,54 +86,8 @@ func (s *Service) seemsNew(name string, set local.Settings) bool {
 	if s.opts.Quorum.LogEmpty() || folder.Mode(set.Mode) == folder.ModeReceive {
 		return false
 	}
-	_, exists, err := s.manager.lookup(name)
+	_, exists, err := s.folders.lookup(name)
 	return err == nil && !exists
-}
-
-// postpone makes a new folder pending. The caller must have claimed dir.
-//
-// The directory is marked with p.ID, which the cluster never learns. That keeps other folders from
-// overlapping it, and tells it from a bare mount point.
-func (m *Manager) postpone(p mappings.Pending, dir rootdir.Dir, dryRun bool) error {
-	m.pendingMu.Lock()
-	defer m.pendingMu.Unlock()
-	all, err := m.Pending()
-	if err != nil {
-		return err
-	}
-	if i := slices.IndexFunc(all, func(other mappings.Pending) bool { return other.Name == p.Name }); i >= 0 {
-		return alreadyPendingError(all[i])
-	}
-	if err := checkMarker(dir.Own(), p.ID); err != nil {
-		return fmt.Errorf("add folder: %w", err)
-	}
-	if dryRun {
-		return nil
-	}
-	if err := markPending(dir, p.ID); err != nil {
-		return withCleanup(fmt.Errorf("add folder: %w", err), m.abandon(p))
-	}
-	p.AwaitsQuorum = true
-	p.IsNew = p.Prefer == ""
-	if err := mappings.SavePending(m.opts.Home, append(all, p)); err != nil {
-		return withCleanup(fmt.Errorf("add folder: %w", err), m.abandon(p))
-	}
-	m.opts.Changed()
-	select {
-	case m.postponed <- struct{}{}:
-	default:
-	}
-	return nil
-}
-
-func markPending(dir rootdir.Dir, f id.Folder) error {
-	if err := dir.CreateAnnex(); err != nil {
-		return err
-	}
-	if err := writeMarker(dir.Own(), f); err != nil {
-		return err
-	}
-	return hideFromGit(dir.Own(), f)
 }
 
 func alreadyPendingError(p mappings.Pending) error {
@@ -186,7 +114,7 @@ func (s *Service) AddPending(ctx context.Context) error {
 	finished := map[id.Folder]bool{} // These have been added, or need the user.
 	backoff := minRetry
 	for {
-		all, err := s.manager.Pending()
+		all, err := s.folders.Pending()
 		if err != nil {
 			return err
 		}
@@ -214,7 +142,7 @@ func (s *Service) AddPending(ctx context.Context) error {
 			backoff = min(2*backoff, maxRetry)
 		case <-leaderChanged:
 			backoff = minRetry
-		case <-s.manager.postponed:
+		case <-s.pending.postponed:
 		}
 	}
 }
@@ -229,14 +157,14 @@ func (s *Service) awaitsQuorum(p mappings.Pending) bool {
 func (s *Service) tryPending(ctx context.Context, root string) (retry bool, err error) {
 	match := func(p mappings.Pending) bool { return p.Root == root }
 	// A merge can take long, and the status must not blame the quorum for that.
-	_, err = s.manager.updatePending(match, func(p *mappings.Pending) (bool, error) {
+	_, err = s.pending.update(match, func(p *mappings.Pending) (bool, error) {
 		p.AwaitsQuorum = false
 		return false, nil
 	})
 	if err != nil {
 		return false, err
 	}
-	_, err = s.manager.updatePending(match, func(p *mappings.Pending) (bool, error) {
+	_, err = s.pending.update(match, func(p *mappings.Pending) (bool, error) {
 		res, err := s.addPending(ctx, *p)
 		switch {
 		case err == nil || ctx.Err() != nil:
@@ -259,12 +187,12 @@ func (s *Service) tryPending(ctx context.Context, root string) (retry bool, err 
 
 // addPending merges p at its recorded root. It is idempotent.
 func (s *Service) addPending(ctx context.Context, p mappings.Pending) (none api.FolderAddResult, _ error) {
-	for _, e := range s.manager.Engines() {
+	for _, e := range s.folders.Engines() {
 		if e.Root() == p.Root {
 			return none, nil
 		}
 	}
-	if err := checkMounted(s.manager.dir(p.Root)); err != nil {
+	if err := checkMounted(rootdir.Find(s.home, p.Root)); err != nil {
 		return none, fmt.Errorf("the directory was moved or its disk is not mounted: %w", err)
 	}
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
@@ -276,9 +204,7 @@ func (s *Service) addPending(ctx context.Context, p mappings.Pending) (none api.
 		return none, err
 	}
 	if rec.Removed { // while this machine was not a member
-		s.manager.changeMu.Lock()
-		defer s.manager.changeMu.Unlock()
-		return none, errors.Join(s.manager.abandon(p), s.manager.recordRemoved(p.ID, p.Root, p.Settings))
+		return none, s.manager.abandonRemoved(p)
 	}
 	if p.IsNew {
 		if err := s.checkStillNew(p); err != nil {
@@ -338,40 +264,24 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 		res, err = s.merge(ctx, p, r.DryRun)
 		return !r.DryRun, err
 	}
-	found, err = s.manager.updatePending(func(p mappings.Pending) bool { return p.Root == root || folder.CheckRoot(root, p.ID) == nil }, complete)
+	found, err = s.pending.update(func(p mappings.Pending) bool { return p.Root == root || folder.CheckRoot(root, p.ID) == nil }, complete)
 	if !found && err == nil {
 		name := cmp.Or(r.Name, id.MakeName(filepath.Base(root), "folder"))
-		found, err = s.manager.updatePending(func(p mappings.Pending) bool { return p.Name == name }, complete)
+		found, err = s.pending.update(func(p mappings.Pending) bool { return p.Name == name }, complete)
 	}
 	return res, found, err
 }
 
 // merge merges p into the cluster's folder of the same name, or creates that.
 func (s *Service) merge(ctx context.Context, p mappings.Pending, dryRun bool) (none api.FolderAddResult, _ error) {
-	if _, err := s.manager.ByName(p.Name); err != nil && folder.Mode(p.Settings.Mode) == folder.ModeReceive {
+	if _, err := s.folders.ByName(p.Name); err != nil && folder.Mode(p.Settings.Mode) == folder.ModeReceive {
 		return none, reason.Errorf(reason.PendingReceiveOnly, "%s is receive-only, but the cluster has no folder %q", p.Root, p.Name).
 			WithFolder(p.Name)
 	}
 	if !dryRun {
-		if err := s.manager.removePreviousMarker(p); err != nil {
+		if err := removePreviousMarker(s.home, p); err != nil {
 			return none, err
 		}
 	}
 	return s.add(ctx, api.FolderAddRequest{Path: api.RawPath(p.Root), Name: p.Name, Prefer: p.Prefer, DryRun: dryRun}, p.Settings, p.ID)
-}
-
-func (m *Manager) removePreviousMarker(p mappings.Pending) error {
-	own := m.dir(p.Root).Own()
-	if folder.CheckRoot(own, p.ID) == nil {
-		return os.Remove(folder.MarkerPath(own))
-	}
-	return nil
-}
-
-// abandon removes the traces of a pending folder that will not be added.
-func (m *Manager) abandon(p mappings.Pending) error {
-	if err := m.removePreviousMarker(p); err != nil {
-		return err
-	}
-	return m.dir(p.Root).RemoveAnnex()
 }

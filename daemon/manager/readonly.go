@@ -15,11 +15,11 @@ import (
 )
 
 // dir returns the directory of a folder that is synced or pending.
-func (m *Manager) dir(root string) rootdir.Dir { return rootdir.Find(m.opts.Home, root) }
+func (m *Manager) dir(root string) rootdir.Dir { return rootdir.Find(m.home, root) }
 
 // checkDir returns an error unless dir is the directory of folder f.
 func (m *Manager) checkDir(dir rootdir.Dir, f id.Folder) error {
-	open := dir.Opener(m.opts.Local, f)
+	open := dir.Opener(m.local, f)
 	return watcher.CheckRoot(func() (vfs.FS, error) { return open(dir.Path) }, f)
 }
 
@@ -39,7 +39,7 @@ func (m *Manager) chooseDir(root, mode string, pending bool) (rootdir.Dir, error
 	if folder.Mode(mode) != folder.ModeSend {
 		return dir, reason.Errorf(reason.DirectoryReadOnly, "add folder: Lockstep may not write to %s, so it can only send its files", root)
 	}
-	return rootdir.ReadOnly(m.opts.Home, root), nil
+	return rootdir.ReadOnly(m.home, root), nil
 }
 
 // checkMode returns an error if a folder's directory cannot be synced in the given direction.

@@ -15,10 +15,10 @@ import (
 )
 
 // ByName returns the cluster's folder with the given name, or an API error.
-func (m *Manager) ByName(name string) (meta.Folder, error) {
-	rec, ok, err := m.lookup(name)
+func (r *Registry) ByName(name string) (meta.Folder, error) {
+	rec, ok, err := r.lookup(name)
 	if err == nil && !ok {
-		if err := m.checkNotPending(name, ""); err != nil {
+		if err := r.checkNotPending(name, ""); err != nil {
 			return rec, err
 		}
 		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q", name)
@@ -28,16 +28,16 @@ func (m *Manager) ByName(name string) (meta.Folder, error) {
 
 // lookup finds a folder by name. Before reporting it missing, it waits up to replayTimeout for
 // log replay.
-func (m *Manager) lookup(name string) (rec meta.Folder, ok bool, err error) {
+func (r *Registry) lookup(name string) (rec meta.Folder, ok bool, err error) {
 	for range 2 {
-		v := m.opts.Machine.View()
+		v := r.machine.View()
 		rec, ok, err = v.FolderByName(name)
 		err = errors.Join(err, v.Close())
 		if ok || err != nil {
 			return rec, ok, err
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), replayTimeout)
-		cerr := m.WaitReplayed(ctx)
+		cerr := r.WaitReplayed(ctx)
 		cancel()
 		if cerr != nil {
 			return rec, false, nil
@@ -48,16 +48,16 @@ func (m *Manager) lookup(name string) (rec meta.Folder, ok bool, err error) {
 
 // WaitKnown waits a few seconds for the state machine to know all local folders, which it may
 // not just after a crash.
-func (m *Manager) WaitKnown(ctx context.Context) {
-	v := m.opts.Machine.View()
+func (r *Registry) WaitKnown(ctx context.Context) {
+	v := r.machine.View()
 	defer v.Close()
-	for f := range m.Engines() {
+	for f := range r.Engines() {
 		if _, ok, err := v.Folder(f); ok || err != nil {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 		defer cancel()
-		_ = m.WaitReplayed(ctx) // on timeout, callers show what is known
+		_ = r.WaitReplayed(ctx) // on timeout, callers show what is known
 		return
 	}
 }
@@ -67,20 +67,20 @@ const replayTimeout = 8 * time.Second
 
 // Resolve returns the folder and path that t refers to. The engine is nil if the folder is not
 // synced on this node.
-func (m *Manager) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
+func (r *Registry) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
 	if t.Checkpoint != "" {
 		return meta.Folder{}, nil, "", reason.Errorf(reason.InvalidRequest, "this operation cannot use a checkpoint")
 	}
 	if t.Folder != "" {
-		rec, ok, err := m.lookup(t.Folder)
+		rec, ok, err := r.lookup(t.Folder)
 		if err != nil {
 			return rec, nil, "", err
 		}
 		if ok {
 			p, err := ParseRelative(string(t.Rel))
-			return rec, m.Engine(rec.ID), p, err
+			return rec, r.Engine(rec.ID), p, err
 		}
-		if err := m.checkNotPending(t.Folder, ""); err != nil {
+		if err := r.checkNotPending(t.Folder, ""); err != nil {
 			return rec, nil, "", err
 		}
 		if t.Local == "" {
@@ -88,7 +88,7 @@ func (m *Manager) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, e
 				WithFolder(t.Folder).WithPath(string(t.Rel))
 		}
 	}
-	f, e, p, err := m.localTarget(string(t.Local))
+	f, e, p, err := r.localTarget(string(t.Local))
 	if err != nil && t.Folder != "" && errors.Is(err, errNotInFolder) {
 		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local))
 	}
@@ -97,13 +97,13 @@ func (m *Manager) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, e
 
 var errNotInFolder = errors.New("is not in a synced folder")
 
-func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path, error) {
+func (r *Registry) localTarget(path string) (meta.Folder, *folder.Engine, id.Path, error) {
 	for _, p := range []string{path, resolveParent(path)} {
-		for f, e := range m.Engines() {
+		for f, e := range r.Engines() {
 			if !within(p, e.Root()) {
 				continue
 			}
-			v := m.opts.Machine.View()
+			v := r.machine.View()
 			defer v.Close()
 			rec, _, err := v.Folder(f)
 			if err != nil {
@@ -113,7 +113,7 @@ func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path
 			return rec, e, q, err
 		}
 	}
-	if err := m.checkNotPending("", path); err != nil {
+	if err := r.checkNotPending("", path); err != nil {
 		return meta.Folder{}, nil, "", err
 	}
 	return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder, "%s %w", path, errNotInFolder)
@@ -167,8 +167,8 @@ func ParseRelative(rel string) (id.Path, error) {
 }
 
 // Name returns a folder's name, or its ID if the name is unknown.
-func (m *Manager) Name(f id.Folder) string {
-	v := m.opts.Machine.View()
+func (r *Registry) Name(f id.Folder) string {
+	v := r.machine.View()
 	defer v.Close()
 	rec, ok, err := v.Folder(f)
 	if err != nil || !ok {

@@ -15,46 +15,6 @@ import (
 
 var errNotLocal = errors.New("the folder is no longer on this machine")
 
-// restart stops a folder's engine, calls update, and starts a new engine from the local store,
-// which performs a full scan. The folder stays visible throughout. Callers waiting on the old
-// engine receive cause. The caller must hold changeMu.
-func (m *Manager) restart(f id.Folder, cause error, update func() error) error {
-	m.mu.Lock()
-	r := m.live[f]
-	m.mu.Unlock()
-	if r == nil {
-		return errNotLocal
-	}
-	m.Engine(f).End(cause)
-	r.cancel()
-	select {
-	case <-r.done:
-	case <-m.stopped:
-		return errStopping
-	}
-	m.Engine(f).End(cause) // supervise may have replaced the engine since End
-	updateErr := update()  // The folder must run again even if this fails.
-	m.saveMappings()
-	mapping, ok, err := m.opts.Local.Folder(f)
-	if err == nil && !ok {
-		err = errNotLocal
-	}
-	if err != nil {
-		if updateErr != nil {
-			return updateErr
-		}
-		return err
-	}
-	next, err := m.newRunner(f, mapping.Root)
-	if err != nil {
-		return errors.Join(updateErr, err)
-	}
-	m.mu.Lock()
-	m.live[f] = next
-	m.mu.Unlock()
-	return errors.Join(updateErr, m.launch(next))
-}
-
 // errSettingsChanged is returned to callers that were waiting on a reconfigured folder.
 var errSettingsChanged = errors.New("the folder's settings changed while the command was running; try again")
 
@@ -63,7 +23,7 @@ var errSettingsChanged = errors.New("the folder's settings changed while the com
 func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, change func(*local.Settings)) error {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
-	old, err := m.opts.Local.Settings(f)
+	old, err := m.local.Settings(f)
 	if err != nil {
 		return err
 	}
@@ -75,8 +35,8 @@ func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, 
 	if next.Only != old.Only {
 		return m.updateOnly(ctx, f, cause, old, next, func() error { return nil })
 	}
-	return m.restart(f, cause, func() error {
-		b := m.opts.Local.NewBatch()
+	return m.engines.restart(f, cause, func() error {
+		b := m.local.NewBatch()
 		b.SetSettings(f, next)
 		return b.Commit(true)
 	})
@@ -84,8 +44,8 @@ func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, 
 
 // followOptions restarts the engines whose replicated settings have changed.
 func (m *Manager) followOptions() error {
-	for f, e := range m.Engines() {
-		if shared, err := m.sharedAttrs(f); err != nil || shared != e.SharedAttrs() {
+	for f, e := range m.folders.Engines() {
+		if shared, err := m.folders.sharedAttrs(f); err != nil || shared != e.SharedAttrs() {
 			if err := m.applyOptions(f); err != nil {
 				return err
 			}
@@ -97,16 +57,16 @@ func (m *Manager) followOptions() error {
 func (m *Manager) applyOptions(f id.Folder) error {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
-	shared, err := m.sharedAttrs(f)
-	if e := m.Engine(f); err != nil || e == nil || e.SharedAttrs() == shared {
+	shared, err := m.folders.sharedAttrs(f)
+	if e := m.folders.Engine(f); err != nil || e == nil || e.SharedAttrs() == shared {
 		return err
 	}
-	return m.restart(f, errSettingsChanged, func() error { return nil })
+	return m.engines.restart(f, errSettingsChanged, func() error { return nil })
 }
 
 // sharedAttrs returns the optional attributes that a folder syncs.
-func (m *Manager) sharedAttrs(f id.Folder) (s attrs.Scope, err error) {
-	v := m.opts.Machine.View()
+func (r *Registry) sharedAttrs(f id.Folder) (s attrs.Scope, err error) {
+	v := r.machine.View()
 	defer v.Close()
 	rec, _, err := v.Folder(f)
 	if rec.Options[api.SettingXattrs] == "true" {
@@ -126,17 +86,17 @@ func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old,
 	if err != nil {
 		return err
 	}
-	if e := m.Engine(f); only != nil && e != nil {
+	if e := m.folders.Engine(f); only != nil && e != nil {
 		if err := e.Capture(ctx); err != nil {
 			return fmt.Errorf("cannot queue local changes first, so the setting was not changed: %w", err)
 		}
 	}
-	return m.restart(f, cause, func() error {
-		mapping, _, err := m.opts.Local.Folder(f)
+	return m.engines.restart(f, cause, func() error {
+		mapping, _, err := m.local.Folder(f)
 		if err != nil {
 			return err
 		}
-		b := m.opts.Local.NewBatch()
+		b := m.local.NewBatch()
 		b.SetSettings(f, next)
 		if old.Only != "" {
 			mapping.PreviousOnly = append(mapping.PreviousOnly, old.Only)
@@ -152,7 +112,7 @@ func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old,
 // waitReconciled waits until newly included paths are indexed and excluded ones are untracked,
 // after which the user can safely delete the latter. It does not wait for a paused folder.
 func (m *Manager) waitReconciled(ctx context.Context, f id.Folder) error {
-	e := m.Engine(f)
+	e := m.folders.Engine(f)
 	if e == nil {
 		return nil
 	}
@@ -182,7 +142,7 @@ func (m *Manager) move(ctx context.Context, f id.Folder, root string) error {
 	if err := m.checkRoot(root, f); err != nil {
 		return err
 	}
-	e := m.Engine(f)
+	e := m.folders.Engine(f)
 	if e == nil {
 		return errNotLocal
 	}
@@ -190,19 +150,19 @@ func (m *Manager) move(ctx context.Context, f id.Folder, root string) error {
 	if err := m.checkDir(from.At(root), f); err != nil {
 		return fmt.Errorf("%w: %w", errNoMarker, err)
 	}
-	return m.restart(f, errRootMoved, func() error {
-		mapping, _, err := m.opts.Local.Folder(f)
+	return m.engines.restart(f, errRootMoved, func() error {
+		mapping, _, err := m.local.Folder(f)
 		if err != nil {
 			return err
 		}
-		if err := from.MoveAnnex(m.opts.Home, root); err != nil {
+		if err := from.MoveAnnex(m.home, root); err != nil {
 			return err
 		}
 		mapping.ID = f
 		mapping.Root = root
 		mapping.Moved = true
 		mapping.Applied = 0 // A copy may lack owners and extended attributes.
-		b := m.opts.Local.NewBatch()
+		b := m.local.NewBatch()
 		b.SetFolder(mapping)
 		return b.Commit(true)
 	})

@@ -23,10 +23,10 @@ func (m *Manager) resumeRestored(ctx context.Context, f id.Folder, e *folder.Eng
 	}
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
-	if m.Engine(f) != e {
+	if m.folders.Engine(f) != e {
 		return out, errResumed
 	}
-	err = m.restart(f, errResumed, func() (err error) {
+	err = m.engines.restart(f, errResumed, func() (err error) {
 		out, err = choose(e.RestoreGuard(), ctx)
 		return err
 	})
@@ -40,7 +40,7 @@ func (m *Manager) publishRestored(ctx context.Context, f id.Folder, e *folder.En
 	if err != nil || dryRun {
 		return out, err
 	}
-	if e = m.Engine(f); e == nil {
+	if e = m.folders.Engine(f); e == nil {
 		return out, errNotLocal
 	}
 	if err := e.Capture(ctx); err != nil {

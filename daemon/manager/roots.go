@@ -71,7 +71,7 @@ func nestedError(marked, root string) error {
 func (m *Manager) claimID(f id.Folder, name string) (release func(), err error) {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
-	if e := m.Engine(f); e != nil {
+	if e := m.folders.Engine(f); e != nil {
 		return nil, alreadyAddedError(name, e.Root())
 	}
 	if _, busy := m.joining[f]; busy {
@@ -88,12 +88,12 @@ func (m *Manager) claimID(f id.Folder, name string) (release func(), err error) 
 // checkRoot verifies that root is a directory that overlaps neither the home directory nor
 // another folder, and has no marked ancestor. The caller must hold changeMu.
 func (m *Manager) checkRoot(root string, own ...id.Folder) error {
-	mappings, err := m.opts.Local.Folders()
+	mappings, err := m.local.Folders()
 	if err != nil {
 		return err
 	}
 	others := slices.DeleteFunc(mappings, func(f local.Folder) bool { return slices.Contains(own, f.ID) })
-	return checkPlace(m.opts.Home, root, others)
+	return checkPlace(m.home, root, others)
 }
 
 // checkPlace is checkRoot for a node with the home directory h and the given other folders.

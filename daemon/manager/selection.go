@@ -26,10 +26,10 @@ func (m *Manager) Vacate(ctx context.Context, f id.Folder, planner *folder.Engin
 	// The lock also keeps the paths from being selected again while they are removed.
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
-	if m.Engine(f) != planner {
+	if m.folders.Engine(f) != planner {
 		return vacate.Report{}, errSettingsChanged
 	}
-	old, err := m.opts.Local.Settings(f)
+	old, err := m.local.Settings(f)
 	if err != nil {
 		return vacate.Report{}, err
 	}
@@ -41,7 +41,7 @@ func (m *Manager) Vacate(ctx context.Context, f id.Folder, planner *folder.Engin
 	if err := m.updateOnly(ctx, f, errSettingsChanged, old, next, plan.Untrack); err != nil {
 		return vacate.Report{}, err
 	}
-	if err := m.Engine(f).Compared(ctx); err != nil {
+	if err := m.folders.Engine(f).Compared(ctx); err != nil {
 		return vacate.Report{}, err
 	}
 	return plan.Remove(ctx)
@@ -59,7 +59,7 @@ func (m *Manager) Include(ctx context.Context, f id.Folder, p id.Path) (string, 
 func (m *Manager) widen(ctx context.Context, f id.Folder, p id.Path) (string, error) {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
-	old, err := m.opts.Local.Settings(f)
+	old, err := m.local.Settings(f)
 	if err != nil {
 		return "", err
 	}
@@ -80,8 +80,8 @@ func (m *Manager) widen(ctx context.Context, f id.Folder, p id.Path) (string, er
 }
 
 // ResolveHere is like Resolve, but fails unless this node syncs the folder.
-func (m *Manager) ResolveHere(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
-	f, e, p, err := m.Resolve(t)
+func (r *Registry) ResolveHere(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
+	f, e, p, err := r.Resolve(t)
 	if err == nil && e == nil {
 		err = reason.Errorf(reason.UnknownFolder, "folder %q is not on this machine", f.Name)
 	}
@@ -90,11 +90,11 @@ func (m *Manager) ResolveHere(t api.Target) (meta.Folder, *folder.Engine, id.Pat
 
 // Selection measures a directory and its subdirectories. It reads the metadata of all that is below it.
 func (s *Service) Selection(ctx context.Context, r api.SelectionRequest) (api.Selection, error) {
-	f, e, p, err := s.manager.ResolveHere(r.Target)
+	f, e, p, err := s.folders.ResolveHere(r.Target)
 	if err != nil {
 		return api.Selection{}, err
 	}
-	return s.manager.Measure(ctx, f.ID, e.Selection(), p)
+	return s.folders.Measure(ctx, f.ID, e.Selection(), p)
 }
 
 // tally sums up the entries at or below a path.
@@ -133,10 +133,10 @@ func (t *tally) result() api.SelectedPath {
 }
 
 // Measure describes what only selects at and below p, in the head of folder f.
-func (m *Manager) Measure(ctx context.Context, f id.Folder, only *ignore.Only, p id.Path) (api.Selection, error) {
+func (r *Registry) Measure(ctx context.Context, f id.Folder, only *ignore.Only, p id.Path) (api.Selection, error) {
 	whole := tally{path: p}
 	children := map[string]*tally{}
-	err := m.walkHead(ctx, f, p, func(x meta.Version) error {
+	err := r.walkHead(ctx, f, p, func(x meta.Version) error {
 		included := only.Includes(x.Path, x.Entry.Kind == entry.Dir)
 		whole.add(x, included)
 		if x.Path == p {
@@ -165,8 +165,8 @@ func (m *Manager) Measure(ctx context.Context, f id.Folder, only *ignore.Only, p
 }
 
 // walkHead calls fn for the entries at or below p in the head of folder f, apart from the root.
-func (m *Manager) walkHead(ctx context.Context, f id.Folder, p id.Path, fn func(meta.Version) error) error {
-	v := m.opts.Machine.View()
+func (r *Registry) walkHead(ctx context.Context, f id.Folder, p id.Path, fn func(meta.Version) error) error {
+	v := r.machine.View()
 	defer v.Close()
 	head, err := v.Head(f)
 	if err != nil || head.Revision == 0 {
@@ -226,7 +226,7 @@ func (s *Service) unmatched(ctx context.Context, f id.Folder, root, patterns str
 		return context.Cause(ctx)
 	}
 	if !f.IsZero() {
-		err = s.manager.walkHead(ctx, f, "", func(x meta.Version) error { return see(x.Path) })
+		err = s.folders.walkHead(ctx, f, "", func(x meta.Version) error { return see(x.Path) })
 		if errors.Is(err, fs.SkipAll) {
 			return nil, nil
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/restoreguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/revert"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -42,10 +44,14 @@ type ServiceOptions struct {
 type Service struct {
 	opts     ServiceOptions
 	manager  *Manager
+	folders  *Registry
+	pending  *pendingList
+	home     home.Dir
 	machine  *meta.Machine
 	local    *local.DB
 	chunks   *chunks.Store
 	proposer *propose.Proposer
+	log      *slog.Logger
 
 	ignoreMu sync.Mutex // serializes SetIgnoreRules
 }
@@ -53,15 +59,16 @@ type Service struct {
 // NewService returns a Service that operates on the folders of m.
 func NewService(m *Manager, opts ServiceOptions) *Service {
 	return &Service{
-		opts: opts, manager: m,
-		machine: m.opts.Machine, local: m.opts.Local, chunks: m.opts.Chunks, proposer: m.opts.Proposer,
+		opts: opts, manager: m, folders: m.folders,
+		pending: m.pending,
+		home:    m.home, machine: m.machine, local: m.local, chunks: m.chunks, proposer: m.proposer, log: m.log,
 	}
 }
 
 // Folders lists the cluster's folders, sorted by name.
 func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Folder, error) {
-	s.manager.WaitKnown(ctx)
-	pending, err := s.manager.Pending()
+	s.folders.WaitKnown(ctx)
+	pending, err := s.folders.Pending()
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +93,7 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 			return nil, err
 		}
 		f := api.Folder{Name: r.Name, ID: r.ID.String(), HeadRevision: uint64(head.Revision), Files: tot.Files, Bytes: tot.Bytes}
-		if e := s.manager.Engine(r.ID); e != nil {
+		if e := s.folders.Engine(r.ID); e != nil {
 			in, err := e.Inspect().Info()
 			if err != nil {
 				return nil, err
@@ -115,18 +122,18 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 // FolderRemove stops syncing a folder on this node or on all nodes. It deletes no files.
 func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
 	res := api.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
-	pending, err := s.manager.updatePending(func(p mappings.Pending) bool { return p.Name == r.Name }, func(p *mappings.Pending) (bool, error) {
+	pending, err := s.pending.update(func(p mappings.Pending) bool { return p.Name == r.Name }, func(p *mappings.Pending) (bool, error) {
 		res.ID = p.ID.String()
 		res.Path = p.Root
 		if r.DryRun {
 			return false, nil
 		}
-		return true, s.manager.abandon(*p)
+		return true, abandon(s.home, *p)
 	})
 	if err != nil {
 		return res, err
 	}
-	rec, err := s.manager.ByName(r.Name)
+	rec, err := s.folders.ByName(r.Name)
 	alsoInCluster := r.Everywhere && err == nil
 	if pending && !alsoInCluster {
 		return res, nil
@@ -135,11 +142,9 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		return res, err
 	}
 	res.ID = rec.ID.String()
-	e := s.manager.Engine(rec.ID)
-	if _, restored := s.manager.Removed()[rec.ID]; restored && e == nil && !r.Everywhere && !r.DryRun {
-		s.manager.changeMu.Lock()
-		defer s.manager.changeMu.Unlock()
-		return res, s.manager.forgetRemoved(rec.ID, "")
+	e := s.folders.Engine(rec.ID)
+	if _, restored := s.folders.Removed()[rec.ID]; restored && e == nil && !r.Everywhere && !r.DryRun {
+		return res, s.manager.dismissRestored(rec.ID)
 	}
 	if e == nil && !r.Everywhere {
 		return res, reason.Errorf(reason.RemoveNotLocal, "remove folder: %q is not on this machine", r.Name)
@@ -147,7 +152,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 	if e != nil {
 		res.Path = e.Root()
 	}
-	shares, err := cluster.ShareNames(s.manager.opts.Machine, func(share meta.Share) bool { return share.Folder == rec.ID })
+	shares, err := cluster.ShareNames(s.machine, func(share meta.Share) bool { return share.Folder == rec.ID })
 	if err != nil {
 		return res, err
 	}
@@ -181,17 +186,17 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 			return res, fmt.Errorf("remove folder: %w", err)
 		}
 	}
-	res.HistoryDir = s.manager.HistoryLeft(rec.ID)
+	res.HistoryDir = s.folders.HistoryLeft(rec.ID)
 	return res, nil
 }
 
 // localFolder returns a folder that is synced on this node, and its engine.
 func (s *Service) localFolder(action, name string) (meta.Folder, *folder.Engine, error) {
-	rec, err := s.manager.ByName(name)
+	rec, err := s.folders.ByName(name)
 	if err != nil {
 		return rec, nil, err
 	}
-	e := s.manager.Engine(rec.ID)
+	e := s.folders.Engine(rec.ID)
 	if e == nil {
 		return rec, nil, reason.Errorf(reason.UnknownFolder, "%s: %q is not on this machine", action, name)
 	}
@@ -345,7 +350,7 @@ const forgetTimeout = 5 * time.Minute
 // FolderForget stops tracking a path without deleting its files.
 func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (api.FolderForgetResult, error) {
 	res := api.FolderForgetResult{DryRun: r.DryRun}
-	f, e, p, err := s.manager.Resolve(r.Target)
+	f, e, p, err := s.folders.Resolve(r.Target)
 	switch {
 	case err != nil:
 		return res, err
@@ -423,7 +428,7 @@ func (s *Service) Ignored(ctx context.Context, r api.IgnoredRequest, emit func(a
 	}
 	found := r.Folder == ""
 	for _, f := range recs {
-		e := s.manager.Engine(f.ID)
+		e := s.folders.Engine(f.ID)
 		selected := r.Folder == "" || f.Name == r.Folder
 		if e == nil || !selected {
 			continue
@@ -450,7 +455,7 @@ func ignoredItem(name string, p folder.IgnoredPath) api.Ignored {
 
 // Trace returns the recorded sync steps for a path.
 func (s *Service) Trace(ctx context.Context, r api.TraceRequest) ([]api.Step, error) {
-	_, e, p, err := s.manager.Resolve(r.Target)
+	_, e, p, err := s.folders.Resolve(r.Target)
 	if err != nil {
 		return nil, err
 	}

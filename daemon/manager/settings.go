@@ -61,21 +61,6 @@ func normalizeCopies(v string) (string, error) {
 	return v, nil
 }
 
-// Offer returns this node's offer to keep the history of f. A node that syncs only part of f does
-// so to save space, and makes no offer unless it has history=full.
-func (m *Manager) Offer(f id.Folder) meta.Offer {
-	set, err := m.opts.Local.Settings(f)
-	switch {
-	case err != nil || m.Engine(f) == nil || set.History == HistoryThin:
-		return meta.OfferNone
-	case set.History != "":
-		return meta.OfferFull
-	case set.Only != "":
-		return meta.OfferNone
-	}
-	return meta.OfferAuto
-}
-
 // KeepsFull reports whether f is set to history=full on this node, whether or not its engine has started.
 func KeepsFull(db *local.DB, f id.Folder) bool {
 	set, err := db.Settings(f)
@@ -177,11 +162,11 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 	if err != nil {
 		return res, err
 	}
-	rec, err := s.manager.ByName(r.Name)
+	rec, err := s.folders.ByName(r.Name)
 	if err != nil {
 		return res, err
 	}
-	e := s.manager.Engine(rec.ID)
+	e := s.folders.Engine(rec.ID)
 	if len(own) > 0 && e == nil {
 		return res, reason.Errorf(reason.SettingsNotLocal, "set folder: %q is not on this machine, so it has no local settings", r.Name).
 			WithFolder(r.Name)
@@ -219,7 +204,7 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 	if err != nil {
 		return res, err
 	}
-	if e := s.manager.Engine(rec.ID); e != nil {
+	if e := s.folders.Engine(rec.ID); e != nil {
 		res.Unmatched, err = s.unmatched(ctx, rec.ID, e.Root(), own[api.SettingOnly])
 	}
 	return res, err
@@ -251,7 +236,7 @@ func (s *Service) settingsOf(f id.Folder) (res api.FolderSettings, err error) {
 		return res, err
 	}
 	var own *local.Settings
-	if s.manager.Engine(f) != nil {
+	if s.folders.Engine(f) != nil {
 		st, err := s.local.Settings(f)
 		if err != nil {
 			return res, err

@@ -16,7 +16,7 @@ import (
 
 // BeginTransaction handles api.OpBeginTransaction.
 func (s *Service) BeginTransaction(ctx context.Context, r api.TransactionRequest) (api.TransactionResult, error) {
-	s.manager.ResumeRemounted(ctx)
+	s.folders.ResumeRemounted(ctx)
 	res, e, p, err := s.resolveTransaction(r)
 	if err != nil {
 		return res, err
@@ -69,7 +69,7 @@ func (s *Service) EndTransaction(ctx context.Context, r api.TransactionRequest) 
 }
 
 func (s *Service) resolveTransaction(r api.TransactionRequest) (res api.TransactionResult, _ *folder.Engine, _ id.Path, _ error) {
-	f, e, p, err := s.manager.Resolve(r.Target)
+	f, e, p, err := s.folders.Resolve(r.Target)
 	switch isLock, _ := filepath.Match(api.TransactionLockPattern, filepath.Base(string(r.Lock))); {
 	case err != nil:
 	case !isLock:

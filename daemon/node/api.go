@@ -21,12 +21,12 @@ func (n *node) api() api.Handlers {
 	folders := n.folderService()
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Local: n.local, Raft: n.raft, Peers: n.peers.Presence,
-		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
+		Proposer: n.proposer, Folders: n.folders, Manager: n.manager, Addresses: n.addresses, Fail: n.failed.send,
 		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait,
 	})
 	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
 	offloader := offload.New(offload.Options{
-		Machine: n.machine, Quorum: n.quorum, Folders: n.folders, Keepers: n.keepers,
+		Machine: n.machine, Quorum: n.quorum, Folders: n.folders, Manager: n.manager, Keepers: n.keepers,
 		Collector: n.collector, Checkpoints: n.checkpoints, WaitError: n.waiter.WaitError,
 	})
 	shares := shareadmin.New(shareadmin.Options{

@@ -111,7 +111,8 @@ type node struct {
 
 	// Folders.
 	share    *fetch.Share
-	folders  *manager.Manager
+	folders  *manager.Registry
+	manager  *manager.Manager
 	exchange *exchange.Service
 
 	// History and storage.
@@ -257,7 +258,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.runCluster,
 		func(ctx context.Context) error { return n.detector.FindOriginal(ctx, n.previousAddresses) },
 		joinServer.Run,
-		n.folders.Run,
+		n.manager.Run,
 		n.folderService().AddPending,
 		n.repairer.Run,
 		n.scrubber.Run,
@@ -329,7 +330,7 @@ func (n *node) releaseEngines(ctx context.Context) error {
 	if n.role.awaitHistory(ctx) != nil {
 		return nil // shutting down
 	}
-	return n.folders.RecreateMissing(ctx)
+	return n.folders.RecreateMissing(ctx, n.proposer)
 }
 
 // waitForFailure returns the first failure that is reported outside the services' Run methods.

@@ -206,7 +206,10 @@ func (n *node) wireCluster() error {
 // wireFolders creates the folder manager and its engines.
 func (n *node) wireFolders() error {
 	n.share = fetch.NewShare()
-	n.folders = manager.NewManager(manager.Options{
+	n.folders = manager.NewRegistry(manager.RegistryOptions{
+		Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Log: n.log,
+	})
+	n.manager = manager.NewManager(n.folders, manager.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Proposer: n.proposer, Raft: n.raft, Log: n.log,
 		Peers: n.peers.Presence, Objects: n.peers.Objects, Pauses: n.peers.Pauses,
@@ -227,8 +230,8 @@ func (n *node) wireFolders() error {
 		Engines: n.folders.Engines, Allowed: n.detector.Allowed, Changed: n.changes.Notify, Log: n.log,
 		Store: keeper.QueuedStore{Chunks: n.chunks, Peers: n.peers.Objects}.Store,
 	})
-	n.locations.Manager = n.folders
-	return n.folders.Load()
+	n.locations.Folders = n.folders
+	return n.manager.Load()
 }
 
 // wireStorage creates the components that read, verify and free stored history.
@@ -390,7 +393,7 @@ func (n *node) memberUptime(m id.Node) int {
 
 // folderService returns the service that adds and configures folders.
 func (n *node) folderService() *manager.Service {
-	return manager.NewService(n.folders, manager.ServiceOptions{
+	return manager.NewService(n.manager, manager.ServiceOptions{
 		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
 		Detach: n.keepers.Detach, WaitError: n.waiter.WaitError,
 	})

@@ -36,7 +36,7 @@ type Notices struct {
 	Chunks      *chunks.Store
 	Machine     *meta.Machine
 	Raft        *raftnode.Node
-	Folders     *manager.Manager
+	Folders     *manager.Registry
 	DiskErrors  *DiskErrors
 	// Forecast names the disks that history is about to fill.
 	Forecast func() []*reason.Reason

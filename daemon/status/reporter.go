@@ -38,7 +38,7 @@ const (
 )
 
 // Folders provides read access to the folders that this node syncs. It is
-// implemented by *manager.Manager.
+// implemented by *manager.Registry.
 type Folders interface {
 	Pending() ([]mappings.Pending, error)
 	Engines() map[id.Folder]*folder.Engine

@@ -27,7 +27,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Folders is the part of *manager.Manager that this package uses.
+// Folders is the part of *manager.Registry that this package uses.
 type Folders interface {
 	ByName(name string) (meta.Folder, error)
 	// Engine returns nil unless this node syncs the folder.

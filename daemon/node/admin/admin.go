@@ -41,7 +41,8 @@ type Options struct {
 	Raft     *raftnode.Node
 	Peers    *peers.Presence
 	Proposer *propose.Proposer
-	Folders  *manager.Manager
+	Folders  *manager.Registry
+	Manager  *manager.Manager
 	// Addresses stores the addresses that the user sets.
 	Addresses *addrbook.Book
 	Keepers   *keeper.Service

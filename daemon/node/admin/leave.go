@@ -36,7 +36,7 @@ func (s *Service) Leave(ctx context.Context, r api.LeaveRequest) (api.LeaveResul
 		return res, nil
 	}
 	// There is no way back, so a client that gives up must not leave the archive incomplete.
-	res.NotArchived = s.opts.Folders.StoreForArchive(context.WithoutCancel(ctx))
+	res.NotArchived = s.opts.Manager.StoreForArchive(context.WithoutCancel(ctx))
 	// The folders have stopped, so the node also restarts after an error.
 	defer s.opts.Fail(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it has left the cluster"})
 	previous, err := rejoin.BeginLeave(s.opts.Home)

@@ -36,7 +36,7 @@ type Backend struct {
 	Uptime   *cluster.UptimeMeter
 	Chunks   *chunks.Store
 	Share    *fetch.Share
-	Folders  *manager.Manager
+	Folders  *manager.Registry
 	Detector *rejoin.Detector
 	Follower *cluster.LogFollower
 	Exchange *exchange.Service

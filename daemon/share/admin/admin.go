@@ -19,7 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Folders finds the cluster's folders. It is implemented by *manager.Manager.
+// Folders finds the cluster's folders. It is implemented by *manager.Registry.
 type Folders interface {
 	ByName(name string) (meta.Folder, error)
 }

@@ -50,7 +50,7 @@ type Options struct {
 	Chunks    *chunks.Store
 	Members   *cluster.Members
 	Quorum    *cluster.Quorum
-	Folders   *manager.Manager
+	Folders   *manager.Registry
 	Leases    *history.Leases
 	Puller    fetch.Puller
 	Fatal     func(error) // receives unrecoverable errors from stores opened here
@@ -67,7 +67,7 @@ type Service struct {
 	chunks    *chunks.Store
 	members   *cluster.Members
 	quorum    *cluster.Quorum
-	folders   *manager.Manager
+	folders   *manager.Registry
 	leases    *history.Leases
 	puller    fetch.Puller
 	fatal     func(error)

@@ -47,7 +47,7 @@ type Options struct {
 	Members     *cluster.Members
 	Peers       *peers.Presence
 	Requests    *peers.Requests
-	Folders     *manager.Manager
+	Folders     *manager.Registry
 	Marker      *Marker
 	Pruner      *Pruner
 	Repairer    Repairer
@@ -70,7 +70,7 @@ type Collector struct {
 	members     *cluster.Members
 	peers       *peers.Presence
 	requests    *peers.Requests
-	folders     *manager.Manager
+	folders     *manager.Registry
 	marker      *Marker
 	pruner      *Pruner
 	repairer    Repairer

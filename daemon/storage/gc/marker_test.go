@@ -148,7 +148,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 		}},
 		{"log not replayed", "has not caught up", func(fx *historytest.Fixture, _ *local.Folder) error { return fx.Local.SetCommitted(1000) }},
 		{"folders not recreated after rejoin", "has not caught up", func(fx *historytest.Fixture, _ *local.Folder) error {
-			fx.Folders = manager.NewManager(manager.Options{Machine: fx.Machine, Local: fx.Local})
+			fx.Folders = manager.NewRegistry(manager.RegistryOptions{Machine: fx.Machine, Local: fx.Local})
 			return nil
 		}},
 		{"cluster history not received", "does not have the cluster's history", func(fx *historytest.Fixture, _ *local.Folder) error {
@@ -163,7 +163,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 			t.Parallel()
 			fx := historytest.New(t)
 			garbage := fx.OpenChunks()("unreferenced")
-			if err := fx.Folders.RecreateMissing(t.Context()); err != nil {
+			if err := fx.Folders.RecreateMissing(t.Context(), nil); err != nil {
 				t.Fatal(err)
 			}
 			m := local.Folder{ID: fx.Folder, Root: "/docs"}

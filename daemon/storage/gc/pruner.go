@@ -32,7 +32,7 @@ type PrunerOptions struct {
 	Members *cluster.Members
 	Quorum  *cluster.Quorum
 	Peers   *peers.Presence
-	Folders *manager.Manager
+	Folders *manager.Registry
 	Clock   *Clock
 	Log     *slog.Logger
 }
@@ -46,7 +46,7 @@ type Pruner struct {
 	members *cluster.Members
 	quorum  *cluster.Quorum
 	peers   *peers.Presence
-	folders *manager.Manager
+	folders *manager.Registry
 	clock   *Clock
 	log     *slog.Logger
 }

@@ -32,13 +32,13 @@ const (
 type Usage struct {
 	machine     *meta.Machine
 	chunks      *chunks.Store
-	folders     *manager.Manager
+	folders     *manager.Registry
 	checkpoints *checkpoint.Store
 	readCache   *readcache.Cache
 }
 
 // NewUsage returns a Usage.
-func NewUsage(m *meta.Machine, c *chunks.Store, f *manager.Manager, checkpoints *checkpoint.Store, readCache *readcache.Cache) *Usage {
+func NewUsage(m *meta.Machine, c *chunks.Store, f *manager.Registry, checkpoints *checkpoint.Store, readCache *readcache.Cache) *Usage {
 	return &Usage{machine: m, chunks: c, folders: f, checkpoints: checkpoints, readCache: readCache}
 }
 

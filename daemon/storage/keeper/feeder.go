@@ -31,7 +31,7 @@ type feeder struct {
 	target  Target
 	local   localTarget // nil for a bucket
 	machine *meta.Machine
-	folders *manager.Manager
+	folders *manager.Registry
 	peers   *peers.Presence
 	isLost  func(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool
 

@@ -20,7 +20,7 @@ import (
 // nodeTarget is this node's chunk store.
 type nodeTarget struct {
 	chunks  *chunks.Store
-	folders *manager.Manager
+	folders *manager.Registry
 	puller  fetch.Puller
 }
 

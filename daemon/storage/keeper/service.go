@@ -44,7 +44,7 @@ type Options struct {
 	Objects  *peers.Objects
 	Requests *peers.Requests
 	Proposer *propose.Proposer
-	Folders  *manager.Manager
+	Folders  *manager.Registry
 	// Uptime returns the percentage of time for which a member is online.
 	Uptime func(id.Node) int
 	// BucketsDown returns the buckets that are not known to work. They count as offline.

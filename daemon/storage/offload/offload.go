@@ -37,7 +37,8 @@ import (
 type Options struct {
 	Machine     *meta.Machine
 	Quorum      *cluster.Quorum
-	Folders     *manager.Manager
+	Folders     *manager.Registry
+	Manager     *manager.Manager
 	Keepers     *keeper.Service
 	Collector   *gc.Collector
 	Checkpoints *checkpoint.Store
@@ -134,7 +135,7 @@ func (s *Service) Keep(ctx context.Context, r api.FolderKeepRequest) (res api.Fo
 		Ignored: after.Files - after.FilesHere,
 	}
 	res.Path, res.PathB64 = api.EncodePath(string(t.path))
-	res.Only, err = s.opts.Folders.Include(ctx, t.folder.ID, t.path)
+	res.Only, err = s.opts.Manager.Include(ctx, t.folder.ID, t.path)
 	if err != nil {
 		return res, t.explain(err)
 	}
@@ -311,7 +312,7 @@ func (s *Service) removeFiles(ctx context.Context, plan *freeing) (vacate.Report
 	if len(plan.withdrawal.Holders) < confirmed { // The plan may rely on the one that has left.
 		return vacate.Report{}, s.unchanged(plan.target, errors.New("another machine has just stopped storing the folder's history; try again"))
 	}
-	removed, err := s.opts.Folders.Vacate(ctx, plan.folder.ID, plan.engine, plan.only, plan.files)
+	removed, err := s.opts.Manager.Vacate(ctx, plan.folder.ID, plan.engine, plan.only, plan.files)
 	if err != nil {
 		return removed, reason.Errorf(reason.FreeUnfinished, "%s: %w", plan.action, err)
 	}

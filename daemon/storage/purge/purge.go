@@ -44,7 +44,7 @@ type Options struct {
 	Members     *cluster.Members
 	Quorum      *cluster.Quorum
 	Proposer    *propose.Proposer
-	Folders     *manager.Manager
+	Folders     *manager.Registry
 	Collector   *gc.Collector
 	Keepers     *keeper.Service
 	Clock       *gc.Clock

@@ -49,7 +49,7 @@ type Options struct {
 	Objects  *peers.Objects
 	Pauses   *peers.Pauses
 	Proposer *propose.Proposer
-	Folders  *manager.Manager
+	Folders  *manager.Registry
 	Keepers  *keeper.Service
 	// EraseDelay is how long a bucket keeps a snapshot that has been replaced.
 	EraseDelay time.Duration

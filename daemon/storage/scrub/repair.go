@@ -58,7 +58,7 @@ type RepairerOptions struct {
 	Members *cluster.Members
 	Peers   *peers.Presence
 	Objects *peers.Objects
-	Folders *manager.Manager
+	Folders *manager.Registry
 	Marker  Marker
 	Changed func() // called when the status has changed
 	// Lost is called when a pass leaves objects missing that the previous one did not. After it
@@ -77,7 +77,7 @@ type Repairer struct {
 	members *cluster.Members
 	peers   *peers.Presence
 	objects *peers.Objects
-	folders *manager.Manager
+	folders *manager.Registry
 	marker  Marker
 	changed func()
 	lost    func(context.Context) error

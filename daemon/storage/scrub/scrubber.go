@@ -67,7 +67,7 @@ type Options struct {
 	Peers        *peers.Presence
 	Objects      *peers.Objects
 	Requests     *peers.Requests
-	Folders      *manager.Manager
+	Folders      *manager.Registry
 	Repairer     *Repairer
 	IntervalDays int         // days between scrubs; 0 disables them
 	Rate         int64       // read limit of a scrub in bytes per second; 0 means none
@@ -92,7 +92,7 @@ type Scrubber struct {
 	peers        *peers.Presence
 	objects      *peers.Objects
 	requests     *peers.Requests
-	folders      *manager.Manager
+	folders      *manager.Registry
 	repairer     *Repairer
 	intervalDays int
 	rate         int64

@@ -36,9 +36,9 @@ type Fixture struct {
 	Machine *meta.Machine
 	Local   *local.DB
 	Members *cluster.Members
-	Folders *manager.Manager // runs no engines
-	Home    home.Dir         // set by OpenChunks
-	Chunks  *chunks.Store    // set by OpenChunks
+	Folders *manager.Registry // has no engines
+	Home    home.Dir          // set by OpenChunks
+	Chunks  *chunks.Store     // set by OpenChunks
 
 	index uint64
 	plans int
@@ -81,7 +81,7 @@ func NewIn(t testing.TB, db meta.DBs) *Fixture {
 	if f.Members, err = cluster.NewMembers(f.Self, f.Machine, f.Local, []meta.NodeRecord{self}); err != nil {
 		t.Fatal(err)
 	}
-	f.Folders = manager.NewManager(manager.Options{Machine: f.Machine, Local: f.Local})
+	f.Folders = manager.NewRegistry(manager.RegistryOptions{Machine: f.Machine, Local: f.Local})
 	env := meta.Envelope{Node: f.Self, Session: f.Session}
 	f.Apply(env, meta.ClusterCmd{ID: f.Cluster, First: self})
 	f.Apply(env, meta.Session{})
