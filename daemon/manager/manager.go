@@ -108,7 +108,7 @@ func NewManager(folders *Registry, o Options) *Manager {
 func (m *Manager) Load() error {
 	mappings, err := m.local.Folders()
 	if err != nil {
-		return err
+		return fmt.Errorf("read the list of synced folders: %w", err)
 	}
 	for _, mapping := range mappings {
 		if err := m.engines.preload(mapping.ID, mapping.Root); err != nil {
@@ -141,7 +141,7 @@ func (m *Manager) followLog(ctx context.Context) error {
 		case <-changed:
 		}
 		if err := m.local.SetCommitted(m.machine.AppliedIndex()); err != nil {
-			return err
+			return fmt.Errorf("save the applied log index: %w", err)
 		}
 		if err := m.dropRemoved(ctx); err != nil {
 			return err
@@ -194,7 +194,7 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 	// Ensure that replay after a crash reaches the folder's creation.
 	b.SetCommitted(f, m.machine.AppliedIndex())
 	if err := b.Commit(true); err != nil {
-		return err
+		return fmt.Errorf("add folder: save the directory of %q: %w", name, err)
 	}
 	m.folders.saveMappings()
 	return withCleanup(m.engines.open(f, root), m.forgetRemoved(f, root))
@@ -221,11 +221,14 @@ func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 // not be read. If packing fails, the folder keeps syncing, unless it was removed everywhere.
 // durable means that enough keepers hold the head, so that only newer changes need packing.
 func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable bool) (unreadable int, err error) {
+	// History may have content that is stored nowhere but in the synced files, which the user is about to get
+	// back and may delete.
 	clusterNeedsFiles := !everywhere && !durable
 	keeperNeedsFiles := everywhere && m.protects(f) // Another node may be erasing the folder.
 	rescue := clusterNeedsFiles || keeperNeedsFiles || m.needsRescue(f)
-	if e := m.folders.Engine(f); e != nil && rescue { // slow, so do most of it without the lock
-		_, err := e.Content().Rescue(ctx)
+	if engine := m.folders.Engine(f); engine != nil && rescue { // slow, so do most of it without the lock
+		_, err := engine.Content().Rescue(ctx)
+		// A folder that the cluster has removed cannot go on syncing, so only a cancellation stops the removal.
 		mustProceed := everywhere && ctx.Err() == nil
 		if err != nil && !mustProceed {
 			return 0, err
@@ -233,46 +236,50 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 	}
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
-	e := m.folders.Engine(f)
-	if e == nil {
+	engine := m.folders.Engine(f)
+	if engine == nil {
 		return 0, nil
 	}
 	m.engines.close(f)
+	// The keepers had the head when the caller asked. Only now that the engine has stopped is it certain
+	// whether there is anything newer.
 	if !rescue && durable {
-		info, err := e.Inspect().Info()
+		info, err := engine.Inspect().Info()
 		uncommitted := info.LocalChanges + info.Tentative.CarriedSaves
 		rescue = err != nil || info.Phase != folder.StateRunning || uncommitted > 0 || m.needsRescue(f)
 	}
 	if rescue {
-		if unreadable, err = e.Content().Rescue(ctx); err == nil { // changes since the first pass
-			err = e.Content().RescueDisplaced(ctx)
+		if unreadable, err = engine.Content().Rescue(ctx); err == nil { // changes since the first pass
+			err = engine.Content().RescueDisplaced(ctx)
 		}
 	}
 	if everywhere {
 		if err != nil {
-			m.log.Warn("cannot store the files of a removed folder; keep them if you may want to restore it", "root", e.Root(), "error", err)
+			m.log.Warn("cannot store the files of a removed folder; keep them if you may want to restore it", "root", engine.Root(), "error", err)
 		}
+		// The record lets a restored folder get its directory and settings back.
 		set, readErr := m.local.Settings(f)
-		err = errors.Join(readErr, m.recordRemoved(f, e.Root(), set))
+		err = errors.Join(readErr, m.recordRemoved(f, engine.Root(), set))
 	}
 	if err == nil {
-		err = m.vacate(ctx, f, e.Root(), everywhere)
+		err = m.vacate(ctx, f, engine.Root(), everywhere)
 	}
 	if err != nil {
-		return 0, errors.Join(err, m.engines.open(f, e.Root()))
+		// Nothing has been forgotten yet, so the folder can simply run again.
+		return 0, errors.Join(err, m.engines.open(f, engine.Root()))
 	}
 	m.proposer.Release(f) // queued proposals are still sent
 	if err := content.Forget(m.local, m.chunks, f); err != nil {
 		return unreadable, err
 	}
 	m.folders.saveMappings()
-	if e.ReadOnly() {
-		return unreadable, m.dir(e.Root()).RemoveAnnex()
+	if engine.ReadOnly() {
+		return unreadable, m.dir(engine.Root()).RemoveAnnex()
 	}
-	if err := checkMarker(e.Root(), f); errors.Is(err, errMarked) {
+	if err := checkMarker(engine.Root(), f); errors.Is(err, errMarked) {
 		return unreadable, nil // the marker now belongs to another folder
 	}
-	if err := os.Remove(folder.MarkerPath(e.Root())); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(folder.MarkerPath(engine.Root())); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return unreadable, fmt.Errorf("remove folder marker: %w", err)
 	}
 	return unreadable, nil
@@ -289,7 +296,10 @@ func (m *Manager) vacate(ctx context.Context, f id.Folder, root string, everywhe
 		}
 		m.log.Warn("history remains in a directory that is no longer synced", "path", packsDir(root), "error", err)
 	}
-	return m.local.SetNote(mappings.FormerRootNote(f), []byte(root), true)
+	if err := m.local.SetNote(mappings.FormerRootNote(f), []byte(root), true); err != nil {
+		return fmt.Errorf("record %s as the former directory of the folder: %w", root, err)
+	}
+	return nil
 }
 
 func (m *Manager) keptElsewhere(f id.Folder) bool {

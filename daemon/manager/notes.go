@@ -3,6 +3,7 @@ package manager
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"time"
@@ -37,7 +38,10 @@ func (m *Manager) saveRemoved(all map[id.Folder]RemovedFolder) error {
 	if err != nil {
 		return err
 	}
-	return m.local.SetNote(removedNote, data, true)
+	if err := m.local.SetNote(removedNote, data, true); err != nil {
+		return fmt.Errorf("save the list of removed folders: %w", err)
+	}
+	return nil
 }
 
 func (m *Manager) recordRemoved(f id.Folder, root string, set local.Settings) error {

@@ -38,7 +38,10 @@ func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, 
 	return m.engines.restart(f, cause, func() error {
 		b := m.local.NewBatch()
 		b.SetSettings(f, next)
-		return b.Commit(true)
+		if err := b.Commit(true); err != nil {
+			return fmt.Errorf("save the folder's settings: %w", err)
+		}
+		return nil
 	})
 }
 
@@ -103,7 +106,7 @@ func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old,
 			b.SetFolder(mapping)
 		}
 		if err := b.Commit(true); err != nil {
-			return err
+			return fmt.Errorf("save the folder's selection: %w", err)
 		}
 		return between()
 	})
@@ -164,6 +167,9 @@ func (m *Manager) move(ctx context.Context, f id.Folder, root string) error {
 		mapping.Applied = 0 // A copy may lack owners and extended attributes.
 		b := m.local.NewBatch()
 		b.SetFolder(mapping)
-		return b.Commit(true)
+		if err := b.Commit(true); err != nil {
+			return fmt.Errorf("save %s as the folder's directory: %w", root, err)
+		}
+		return nil
 	})
 }

@@ -48,6 +48,7 @@ func (m *Manager) claimRoot(ctx context.Context, root string, own ...id.Folder) 
 	m.changeMu.Unlock() // the walk is slow, and the claim protects the root
 	marked, err := findMarkerBelow(ctx, root, maxWalk)
 	m.changeMu.Lock()
+	// A marker of the folder that is being moved means that the user has named a parent of its new root.
 	if err == nil && marked != "" && len(own) > 0 && folder.CheckRoot(marked, own[0]) == nil {
 		err = fmt.Errorf("the folder's root is %s, not %s; use that path", marked, root)
 	}

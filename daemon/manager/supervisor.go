@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -96,30 +97,33 @@ const (
 // supervise runs a folder's engine. If the engine halts, supervise starts a new one as soon as
 // the root and disk space are available.
 func (s *supervisor) supervise(ctx context.Context, r *runner) {
-	for backoff := minRetry; ; backoff = min(2*backoff, maxRetry) {
-		e := s.folders.Engine(r.id)
-		if e == nil {
+	pauses := retry.Doubling(minRetry, maxRetry)
+	for {
+		engine := s.folders.Engine(r.id)
+		if engine == nil {
 			return // it was removed
 		}
 		started := time.Now()
 		if err := hideFromGit(rootdir.Find(s.opts.Home, r.root).Own(), r.id); err != nil {
 			s.opts.Log.Warn("cannot write .lockstep/.gitignore", "folder", r.id, "root", r.root, "error", err)
 		}
-		_ = e.Run(ctx) // the engine logs the error and reports it in the status
+		_ = engine.Run(ctx) // the engine logs the error and reports it in the status
 		s.opts.Changed()
 		if time.Since(started) > maxRetry {
-			backoff = minRetry // reset the backoff after a healthy run
+			pauses.Reset() // It had been healthy.
 		}
+		pause := pauses.NextBackOff()
+		// The halted engine stays registered meanwhile, so that the status can say what is wrong.
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(backoff):
+			case <-time.After(pause):
 			case <-r.retry:
 			}
-			if err := e.CheckRoot(); err != nil {
-				e.StillHalted(err)
-			} else if !e.RestoreGuard().AwaitsChoice() && diskguard.CheckSpace(s.opts.Home) == nil {
+			if err := engine.CheckRoot(); err != nil {
+				engine.StillHalted(err)
+			} else if !engine.RestoreGuard().AwaitsChoice() && diskguard.CheckSpace(s.opts.Home) == nil {
 				break
 			}
 		}

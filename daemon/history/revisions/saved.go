@@ -32,7 +32,7 @@ func (c *Resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) erro
 
 // advanceDir stops before the first change in the directory that was saved after t.
 func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
-	stopped := false
+	passedTooNew := false
 	for r := c.Revision + 1; r <= last; r++ {
 		next, _, err := v.Commit(f, r)
 		if err != nil {
@@ -49,10 +49,14 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 		tooNew := next.SavedAt().After(t)
 		untouched := change.Revision == 0 && c.Path != ""
 		switch {
+		// This revision makes no difference to the directory. An untouched one that is pruned and old enough
+		// is not skipped, because history may no longer show what it changed.
 		case untouched && retained, untouched && tooNew:
+			// Every later revision contains this change, so none of them can be selected.
 		case tooNew:
-			stopped = true
-		case stopped:
+			passedTooNew = true
+			// This change belongs to the time t, but no revision has it without the newer one.
+		case passedTooNew:
 			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time but committed after newer ones, from revision %s on; name a single file to get them",
 				Label(v, f, c.Revision), Label(v, f, r))
 			return nil
@@ -65,22 +69,24 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 
 // advanceFile selects the file's last save up to t, on any node.
 func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
-	p := c.Path
-	current, _, err := v.At(f, p, c.Revision)
+	asked := c.Path
+	current, _, err := v.At(f, asked, c.Revision)
 	if err != nil {
 		return err
 	}
-	best, _, err := v.Commit(f, current.Revision)
+	selected, _, err := v.Commit(f, current.Revision)
 	if err != nil {
 		return err
 	}
 	var tooNew entry.Entry // the file after its last change, if that was saved after t
+	// Saves that were made offline are committed late and out of order, so a save that is too new does not
+	// end the search.
 	for r := c.Revision + 1; r <= last; r++ {
 		next, _, err := v.Commit(f, r)
 		if err != nil {
 			return err
 		}
-		x, _, err := v.At(f, p, r)
+		version, _, err := v.At(f, asked, r)
 		if err != nil {
 			return err
 		}
@@ -89,21 +95,27 @@ func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 			return err
 		}
 		if next.SavedAt().After(t) {
-			if x.Revision == r {
-				tooNew = x.Entry
+			if version.Revision == r {
+				tooNew = version.Entry
 			}
 			continue
 		}
-		switch path, err := findSave(v, p, next); {
-		case err != nil:
+		path, err := findSave(v, asked, next)
+		if err != nil {
 			return err
+		}
+		switch {
 		case path == "" && !retained:
 			c.Notice = "saves up to that time were pruned by the retention policy; using the last retained version"
-		case path == "", path != p && next.SavedAt().Before(best.SavedAt()):
-		case path == p && tooNew.Kind != entry.Absent && x.Entry.SameContent(tooNew): // Only its attributes are old enough.
+		case path == "":
+			// The revision saved nothing at this path.
+		case path != asked && next.SavedAt().Before(selected.SavedAt()):
+			// The save went to another path, and the one already selected is more recent.
+		case path == asked && tooNew.Kind != entry.Absent && version.Entry.SameContent(tooNew):
+			// The content comes from the newer save. Only the attributes are old enough.
 		default:
-			best = next
-			*c = Resolved{Commit: next, Path: path, Notice: divertedNotice(p, path)}
+			selected = next
+			*c = Resolved{Commit: next, Path: path, Notice: divertedNotice(asked, path)}
 		}
 	}
 	return nil

@@ -46,28 +46,31 @@ func (s *Views) Close() { s.cache.clear() }
 func (s *Views) Committed() *meta.View { return s.machine.View() }
 
 // For returns the history in which to resolve r. It includes the folders' queued saves, unless those
-// are about to be committed. The caller must close it.
+// are about to be committed. The caller must close item.
 func (s *Views) For(r api.Rev, folders ...id.Folder) (*meta.View, error) {
+	// Tags and ordinary numbers name committed revisions, so the queue cannot change what they mean.
 	committedNumber := r.Kind == api.RevNumber && !api.IsQueued(r.Number)
 	if s.local == nil || r.Kind == api.RevTag || committedNumber {
 		return s.machine.View(), nil
 	}
 	for _, f := range folders {
 		waiting := false
-		err := s.local.Queue(f, 0, func(it local.Item) error {
+		err := s.local.Queue(f, 0, func(item local.Item) error {
+			// Here, a number names a queued save. Without a leader, the queue is the only place that has the saves.
 			waiting = r.Kind == api.RevNumber || !s.hasLeader()
 			if !waiting {
-				cmd, _ := propose.Decode(it.Body) // Queued reports an error.
+				cmd, _ := propose.Decode(item.Body) // Queued reports an error.
 				commit, ok := cmd.(meta.CommitCmd)
 				if !ok {
 					return nil
 				}
+				// With a leader, replaying the queue is worth its cost only if the oldest commit seems to be stuck.
 				waiting = time.Since(commit.Saved()) > commitGrace && len(commit.Changes) < importChanges
 			}
 			return errStop
 		})
 		if err := ignoreStop(err); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("read queued saves: %w", err)
 		}
 		if waiting {
 			return s.Queued(slices.Compact(folders)...)

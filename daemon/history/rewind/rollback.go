@@ -24,20 +24,21 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 
 func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
 	var res api.RollbackResult
-	f, e, p, err := s.resolveTarget(r.Target)
+	f, engine, p, err := s.resolveTarget(r.Target)
 	if err != nil {
 		return res, err
 	}
 	res.Folder = f.Name
 	res.DryRun = r.DryRun
 	res.Path, res.PathB64 = api.EncodePath(string(p))
-	by, err := s.authors.Of(f, e)
+	by, err := s.authors.Of(f, engine)
 	if err != nil {
 		return res, err
 	}
+	// Local changes are saved before planning, so that history has what the rollback replaces.
 	offline := false
 	if !r.DryRun {
-		if offline, err = s.prepareRollback(ctx, by, e, r); err != nil {
+		if offline, err = s.prepareRollback(ctx, by, engine, r); err != nil {
 			return res, author.NamePausedFolder(err, f.Name)
 		}
 	}
@@ -46,7 +47,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 		return res, err
 	}
 	defer v.Close()
-	c, err := s.resolver.Resolve(v, f, p, r.Rev)
+	target, err := s.resolver.Resolve(v, f, p, r.Rev)
 	if err != nil {
 		return res, err
 	}
@@ -54,59 +55,64 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err != nil {
 		return res, err
 	}
-	res.Target = revisions.PublicNumber(v, f.ID, c.Revision)
+	res.Target = revisions.PublicNumber(v, f.ID, target.Revision)
 	res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
-	res.Notice = c.Notice
+	res.Notice = target.Notice
 	if err := revisions.CheckKnown(v, f, p); err != nil {
 		return res, err
 	}
 	if err := checkSeen(v, f, p, r.IfUnchangedSince, head.Revision); err != nil {
 		return res, err
 	}
-	source, err := rollbackSource(v, f, c.Path, c.Revision, head.Revision)
+	// The old state may be under another path: the file was renamed since, or the save became a conflict copy.
+	source, err := rollbackSource(v, f, target.Path, target.Revision, head.Revision)
 	if err != nil {
 		return res, err
 	}
-	purged, err := countPurged(v, f, source, c.Revision, head.Revision)
+	purged, err := countPurged(v, f, source, target.Revision, head.Revision)
 	if err != nil {
 		return res, err
 	}
 	res.Purged = purged
 	res.Notice = revisions.NotePurged(res.Notice, purged, s.hasCheckpoints)
 	changes := func(fn func(folder.Edit) error) error {
-		return rollbackEdits(v, f.ID, p, source, c.Revision, head.Revision, fn)
+		return rollbackEdits(v, f.ID, p, source, target.Revision, head.Revision, fn)
 	}
-	if limits := s.guestLimits(v, f.ID, e); limits != nil {
-		if changes, err = limits.limitRollback(changes, c.Revision); err != nil {
+	if limits := s.guestLimits(v, f.ID, engine); limits != nil {
+		if changes, err = limits.limitRollback(changes, target.Revision); err != nil {
 			return res, err
 		}
 		skipped, notice := limits.report()
 		res.Skipped = skipped
 		res.Notice = revisions.JoinNotices(res.Notice, notice)
 	}
-	// No command copies from another path.
-	copiesLocally := c.Path != p && e != nil && e.Editor().SendsEdits() && !r.DryRun
+	// A save that ended up at another path has to be copied to p. No command does that, so it takes a
+	// local edit, which only a machine that sends its edits can make.
+	diverted := target.Path != p
+	copiesLocally := diverted && engine != nil && engine.Editor().SendsEdits() && !r.DryRun
 	if offline || copiesLocally {
-		err := s.rollBackLocally(ctx, e, f, changes, &res)
+		err := s.rollBackLocally(ctx, engine, f, changes, &res)
 		return res, err
 	}
-	if c.Path != p && !r.DryRun {
-		return res, reason.Errorf(reason.RollbackNotSent, "%s", c.Notice)
+	if diverted && !r.DryRun {
+		return res, reason.Errorf(reason.RollbackNotSent, "%s", target.Notice)
 	}
-	if err := s.checker.CheckRestorable(ctx, v, f, source, c.Revision, head.Revision); err != nil {
+	// The state machine knows nothing about content, and would bring back files that no machine can supply.
+	if err := s.checker.CheckRestorable(ctx, v, f, source, target.Revision, head.Revision); err != nil {
 		return res, err
 	}
 	if r.DryRun {
 		err := previewRollback(ctx, changes, &res, emit)
 		return res, err
 	}
-	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message, Reopen: true}
+	// The command names the target, not the changes, which the state machine computes when it applies it.
+	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: target.Revision, TargetHash: target.Hash.Prefix(), Message: r.Message, Reopen: true}
 	commit, err := s.submitRollback(ctx, by, "roll back", r.Target, cmd)
 	if err != nil {
 		return res, err
 	}
 	if commit.Revision == 0 {
-		return res, nil
+		return res, nil // There was nothing to change.
 	}
 	// Other revisions may have been committed since head was read. An undo must keep them.
 	res.Previous = uint64(commit.Revision - 1)
@@ -122,9 +128,10 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err != nil {
 		return res, err
 	}
-	x, err := revisions.LastChange(after, f.ID, p, head.Revision, commit.Revision-1)
-	if x.Revision != 0 {
-		res.Notice = fmt.Sprintf("%s changed in revision %d, just before the rollback, and was also rolled back to revision %d", api.DisplayPath(x.Path), x.Revision, res.Target)
+	// A change that was committed after planning has been rolled back too, which the user may not expect.
+	unplanned, err := revisions.LastChange(after, f.ID, p, head.Revision, commit.Revision-1)
+	if unplanned.Revision != 0 {
+		res.Notice = fmt.Sprintf("%s changed in revision %d, just before the rollback, and was also rolled back to revision %d", api.DisplayPath(unplanned.Path), unplanned.Revision, res.Target)
 	}
 	res.OnDisk = by.WaitOnDisk(ctx, commit.Revision)
 	return res, err

@@ -198,70 +198,76 @@ type plannedDir struct {
 }
 
 // add considers the newest version of a path. Parents must be added before their children.
-func (u *undeletePlan) add(x meta.Version) error {
-	d, ok, err := revisions.DeletionOf(u.view, u.folder, x)
+func (u *undeletePlan) add(newest meta.Version) error {
+	deletion, ok, err := revisions.DeletionOf(u.view, u.folder, newest)
 	if err != nil {
 		return err
 	}
 	if !ok {
 		return nil
 	}
-	isAskedFor := x.Path == u.target || u.req.All
-	isTemporary := !isAskedFor && u.saves.WasTemporary(d.Last, x.Revision)
+	// What a program created and deleted while saving is not something that the user has lost.
+	isAskedFor := newest.Path == u.target || u.req.All
+	isTemporary := !isAskedFor && u.saves.WasTemporary(deletion.Last, newest.Revision)
 	if err := u.saves.Err(); err != nil {
 		return err
 	}
 	if isTemporary {
 		return nil
 	}
-	if d.Last.Purged {
+	if deletion.Last.Purged {
 		u.res.Purged++
-		if x.Path == u.target {
-			return revisions.PurgedError(u.res.Folder, d.Last)
+		if newest.Path == u.target {
+			return revisions.PurgedError(u.res.Folder, deletion.Last)
 		}
 		return nil
 	}
-	if x.Path == u.target {
-		u.targetDiscarded = d.Discarded
+	// A version that lost in a resolution was deleted on purpose. It comes back only if the user names it or the
+	// discarded directory that it was in, or asks for everything.
+	if newest.Path == u.target {
+		u.targetDiscarded = deletion.Discarded
 	}
-	if d.Discarded && !u.targetDiscarded && !u.req.All {
+	if deletion.Discarded && !u.targetDiscarded && !u.req.All {
 		return nil
 	}
-	parent, err := u.dir(x.Path.Dir())
+	parent, err := u.dir(newest.Path.Dir())
 	if err != nil {
 		return err
 	}
+	// By default, a deleted directory comes back with what was deleted along with it, not with all it ever had.
 	since := u.req.Since
 	if since.IsZero() && !u.req.All {
 		since = parent.since
 	}
-	if d.Commit.SavedAt().Before(since) {
+	if deletion.Commit.SavedAt().Before(since) {
 		u.res.Older++
 		return nil
 	}
-	if u.limits != nil && u.limits.forbidsRestoring(x.Path, d.Last.Entry, d.Until) {
-		u.limits.left[x.Path] = true
+	if u.limits != nil && u.limits.forbidsRestoring(newest.Path, deletion.Last.Entry, deletion.Until) {
+		u.limits.left[newest.Path] = true
 		return nil
 	}
-	isDir := d.Last.Entry.Kind == entry.Dir
-	var local fs.FileInfo
+	// The disk may have something that history does not know, such as an ignored file. It is never replaced,
+	// but a directory that is already there can take the recovered children.
+	isDir := deletion.Last.Entry.Kind == entry.Dir
+	var onDisk fs.FileInfo
 	if !parent.occupied {
-		if local, err = u.stat(x.Path); err != nil {
+		if onDisk, err = u.stat(newest.Path); err != nil {
 			return err
 		}
 	}
-	reusesDir := isDir && local != nil && local.IsDir()
-	inTheWay := local != nil && !reusesDir
+	reusesDir := isDir && onDisk != nil && onDisk.IsDir()
+	inTheWay := onDisk != nil && !reusesDir
 	if parent.occupied || inTheWay {
 		u.res.Occupied++
 		return nil
 	}
-	u.paths = append(u.paths, d)
+	u.paths = append(u.paths, deletion)
 	if isDir {
-		return u.createDir(x.Path, d.Until)
+		return u.createDir(newest.Path, deletion.Until)
 	}
-	u.dirs[x.Path] = &plannedDir{occupied: true} // it may once have been a directory
-	return u.create(x.Path, d.Last.Entry, d.Until)
+	u.dirs[newest.Path] = &plannedDir{occupied: true} // it may once have been a directory
+	return u.create(newest.Path, deletion.Last.Entry, deletion.Until)
 }
 
 // dir returns the state of p as a parent.

@@ -49,30 +49,37 @@ func (c pastChange) invert(now entry.Entry) (entry.Entry, api.SkipReason) {
 	before := liveValue(c.before.Version)
 	after := liveValue(c.after.Version)
 	switch {
+	// Forgetting changes what is tracked, not the files.
 	case c.before.State == entry.Forgotten, c.after.State == entry.Forgotten:
 		return now, api.SkipUntracked
 	case c.lostPrevious():
 		return now, api.SkipPruned
 	case now.Location == before.Location && now.Equivalent(before):
 		return now, "" // It has been taken back already.
+		// Taking the change back would lose a later edit, or below, a later move.
 	case !now.SameContent(after):
 		return now, api.SkipChanged
 	case before.Location != after.Location && now.Location != after.Location:
 		return now, api.SkipChanged
+		// Purged content matters only if it has to come back, and not to take back a move or a mode.
 	case c.before.Purged && before.Exists() && !before.SameContent(now):
 		return now, api.SkipPurged
+		// A creation or a deletion is taken back as a whole.
 	case !before.Exists(), !after.Exists():
 		return before, ""
 	}
-	fields := before.Diff(after.Attributes)
-	if now.Diff(after.Attributes)&fields&^entry.ModTime != 0 {
+	// Only the attributes that c changed go back. A later change of one of those is kept, unless it is
+	// merely the time.
+	changedThen := before.Diff(after.Attributes)
+	changedSince := now.Diff(after.Attributes)
+	if changedSince&changedThen&^entry.ModTime != 0 {
 		return now, api.SkipChanged
 	}
 	if now.Kind == entry.Dir {
-		fields &^= entry.ModTime
+		changedThen &^= entry.ModTime // A directory's time follows its children.
 	}
 	value := now
-	value.Attributes = now.With(fields, before.Attributes)
+	value.Attributes = now.With(changedThen, before.Attributes)
 	if !before.SameContent(after) {
 		value.Content = before.Content
 	}
@@ -103,29 +110,31 @@ type undoPlan struct {
 
 // planUndo plans to take back changes, of which there is at most one per entry.
 func planUndo(tree *history.Tree, changes []pastChange) *undoPlan {
-	p := &undoPlan{tree: tree, steps: map[entry.ID]*undoStep{}}
+	plan := &undoPlan{tree: tree, steps: map[entry.ID]*undoStep{}}
 	var steps []*undoStep
 	for _, c := range changes {
-		s := &undoStep{id: c.after.ID, now: liveValue(tree.Head(c.after.ID)), source: c}
-		value, why := c.invert(s.now)
-		s.value = value
+		step := &undoStep{id: c.after.ID, now: liveValue(tree.Head(c.after.ID)), source: c}
+		value, why := c.invert(step.now)
+		step.value = value
 		if why != "" {
-			p.skip(s, why)
-		} else if value != s.now {
-			p.steps[s.id] = s
-			steps = append(steps, s)
+			plan.skip(step, why)
+		} else if value != step.now {
+			plan.steps[step.id] = step
+			steps = append(steps, step)
 		}
 	}
+	// An entry that comes back needs its parent, which may have to come back first or have been made again.
 	slices.SortFunc(steps, func(a, b *undoStep) int { return cmp.Compare(a.source.oldPath, b.source.oldPath) })
-	for _, s := range steps { // parents first
-		if s.value.Exists() && s.relocates() {
-			p.place(s)
+	for _, step := range steps { // parents first
+		if step.value.Exists() && step.relocates() {
+			plan.place(step)
 		}
 	}
-	for p.skipMisfits() {
+	// Skipping a step can take the parent or the free name from another, so repeat until all fit.
+	for plan.skipMisfits() {
 	}
-	slices.SortFunc(p.skipped, byPath)
-	return p
+	slices.SortFunc(plan.skipped, byPath)
+	return plan
 }
 
 func byPath(a, b api.RollbackChange) int { return cmp.Compare(a.Path, b.Path) }
