@@ -125,7 +125,10 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 	if e.Kind == entry.Absent {
 		return nil
 	}
-	out := &api.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: revisions.PublicNumber(v, f, x.Revision)}
+	out := &api.PathState{
+		Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode),
+		Revision: revisions.PublicNumber(v, f, x.Revision),
+	}
 	out.Provisional = v.IsProvisional(x)
 	out.User = e.User
 	out.Group = e.Group
@@ -265,7 +268,8 @@ func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Re
 			return revisions.Resolved{}, err
 		}
 		if rev == 0 {
-			return revisions.Resolved{Notice: fmt.Sprintf("%q is before the first revision of folder %q; comparing with an empty folder", r.Text, f.Name)}, nil
+			const text = "%q is before the first revision of folder %q; comparing with an empty folder"
+			return revisions.Resolved{Notice: fmt.Sprintf(text, r.Text, f.Name)}, nil
 		}
 	case r.Kind == api.RevHead && r.Back == 0:
 		head, err := v.Head(f.ID)

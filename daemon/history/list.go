@@ -25,7 +25,8 @@ const maxListScan = 10 * api.MaxListLimit
 // directory nor on the length of the history.
 func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage, err error) {
 	if r.Limit < 0 || strings.ContainsRune(string(r.Prefix), 0) {
-		return page, reason.Errorf(reason.InvalidRequest, "list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
+		return page, reason.Errorf(reason.InvalidRequest,
+			"list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
 	}
 	limit := min(cmp.Or(r.Limit, api.MaxListLimit), api.MaxListLimit)
 	after := id.Path(r.After)
@@ -65,7 +66,10 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	if p != "" && self.Entry.Kind == entry.Absent && !listsDeleted {
 		return page, s.resolver.NotExistError(v, f, p, c.Revision)
 	}
-	page = api.ListPage{Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, c.Revision), Notice: c.Notice, List: []api.ListEntry{}}
+	page = api.ListPage{
+		Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, c.Revision), Notice: c.Notice,
+		List: []api.ListEntry{},
+	}
 	page.Path, page.PathB64 = api.EncodePath(string(p))
 
 	search := strings.ToLower(r.Search)
@@ -94,7 +98,8 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 				return ctx.Err()
 			}
 			deleted = &api.Deletion{
-				Revision: revisions.PublicNumber(v, f.ID, x.Revision), Time: d.Commit.Time, Node: s.source.nodeName(d.Commit.Node),
+				Revision: revisions.PublicNumber(v, f.ID, x.Revision), Time: d.Commit.Time,
+				Node: s.source.nodeName(d.Commit.Node),
 				Save: s.saveOf(v, d.Commit), LastRevision: revisions.PublicNumber(v, f.ID, d.Until),
 			}
 			x = d.Last
@@ -130,7 +135,9 @@ type origin struct {
 }
 
 // listEntry describes x. It adds to origins, because the entries of a large directory share few revisions.
-func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version, origins map[id.Revision]origin) (e api.ListEntry, err error) {
+func (s *reader) listEntry(
+	v *meta.View, f id.Folder, x meta.Version, origins map[id.Revision]origin,
+) (e api.ListEntry, err error) {
 	o, known := origins[x.Revision]
 	if !known {
 		c, _, err := v.Commit(f, x.Revision)

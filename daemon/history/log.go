@@ -19,7 +19,8 @@ import (
 // follows renames, omits pruned revisions, and joins the steps of a save.
 func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 	if r.Sample < 0 || r.Sample > api.MaxLogSample {
-		return api.Freshness{}, reason.Errorf(reason.InvalidSampleSize, "invalid sample size %d", r.Sample).WithCount(api.MaxLogSample)
+		return api.Freshness{}, reason.Errorf(reason.InvalidSampleSize, "invalid sample size %d", r.Sample).
+			WithCount(api.MaxLogSample)
 	}
 	fresh, err := s.source.freshness(ctx, r.Linearizable)
 	if err != nil {
@@ -206,7 +207,8 @@ func (l *logQuery) emitStep(save *saves.Save, x meta.Version) error {
 
 func (s *reader) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
 	out := &api.LogCommit{
-		Revision: revisions.PublicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node), Origin: c.Origin.String(),
+		Revision: revisions.PublicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node),
+		Origin:  c.Origin.String(),
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: s.saveOf(v, c),
 	}
 	if out.Queued != "" {
@@ -316,7 +318,8 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 		return err
 	}
 	nextListed := last + 1
-	continuesPage := l.joinsSteps() && last < head.Revision && revisions.PublicNumber(l.v, l.f.ID, nextListed) == l.req.Before
+	continuesPage := l.joinsSteps() && last < head.Revision &&
+		revisions.PublicNumber(l.v, l.f.ID, nextListed) == l.req.Before
 	return l.v.Lineage(l.f.ID, p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
 		if continuesPage {
 			// A save is found by its content, which can be older than the number that ended the previous page.
@@ -392,7 +395,8 @@ func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version)
 		x.Entry = x.Lost
 	}
 	out := &api.LogVersion{
-		Revision: revisions.PublicNumber(v, c.Folder, x.Revision), Save: s.saveOf(v, c), Time: c.Time, Node: s.source.nodeName(c.Node),
+		Revision: revisions.PublicNumber(v, c.Folder, x.Revision), Save: s.saveOf(v, c), Time: c.Time,
+		Node:   s.source.nodeName(c.Node),
 		Action: revisions.Action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode), Provisional: v.IsProvisional(x),
 	}

@@ -37,7 +37,10 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	if r.Lease {
 		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v, f.ID, c.Revision)))
 	}
-	info := api.TreeInfo{Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, c.Revision), Kind: entry.Dir.String(), Notice: c.Notice}
+	info := api.TreeInfo{
+		Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, c.Revision), Kind: entry.Dir.String(),
+		Notice: c.Notice,
+	}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
 	purged := 0
 	withheld := 0
@@ -84,7 +87,8 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	}
 	info.Notice = revisions.NotePurged(info.Notice, purged, s.hasCheckpoints)
 	if withheld > 0 {
-		info.Notice = revisions.JoinNotices(info.Notice, api.Message(&reason.Reason{Code: reason.LeftOutOfTree, Count: withheld}))
+		leftOut := api.Message(&reason.Reason{Code: reason.LeftOutOfTree, Count: withheld})
+		info.Notice = revisions.JoinNotices(info.Notice, leftOut)
 	}
 	if r.Lease {
 		var release func()
@@ -156,7 +160,10 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 	if x.Purged {
 		return revisions.PurgedError(f.Name, x)
 	}
-	info := api.CatInfo{Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.Notice}
+	info := api.CatInfo{
+		Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh,
+		Notice: c.Notice,
+	}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
 	if x.Entry.Kind == entry.Symlink {
 		info.Size = int64(len(x.Entry.Target))

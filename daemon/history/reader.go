@@ -85,7 +85,8 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 		return reason.Errorf(reason.ContentOnPausedMachine, text, f.Name).WithFolder(f.Name).WithNodes(pause.Nodes...)
 	}
 	if f.IsMirror() {
-		return reason.Errorf(reason.ContentAtOwner, "the content is not on this machine, and the owner did not supply it").WithFolder(f.Name)
+		return reason.Errorf(reason.ContentAtOwner,
+			"the content is not on this machine, and the owner did not supply it").WithFolder(f.Name)
 	}
 	author := c.Node
 	isGuest, _ := v.IsGuest(author) // on error, fall back to a less specific hint
@@ -123,7 +124,9 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 }
 
 // openRevision resolves PATH@REV. On success the caller must close the view.
-func (s *reader) openRevision(t api.Target, r api.Rev) (v *meta.View, f meta.Folder, p id.Path, c revisions.Resolved, err error) {
+func (s *reader) openRevision(
+	t api.Target, r api.Rev,
+) (v *meta.View, f meta.Folder, p id.Path, c revisions.Resolved, err error) {
 	if f, _, p, err = s.source.resolve(t); err != nil {
 		return nil, f, p, c, err
 	}

@@ -292,7 +292,8 @@ var errOnlyHistory = errors.New("no other keeper has all of its history")
 func (m *Manager) vacate(ctx context.Context, f id.Folder, root string, everywhere bool) error {
 	if err := m.chunks.Vacate(ctx, f); err != nil {
 		if !everywhere && chunks.HasFolderPacks(root, f) && !m.keptElsewhere(f) {
-			return fmt.Errorf("%w, and %s cannot be moved to the home directory: %w", errOnlyHistory, packsDir(root), err)
+			return fmt.Errorf("%w, and %s cannot be moved to the home directory: %w",
+				errOnlyHistory, packsDir(root), err)
 		}
 		m.log.Warn("history remains in a directory that is no longer synced", "path", packsDir(root), "error", err)
 	}

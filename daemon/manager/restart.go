@@ -84,7 +84,9 @@ func (r *Registry) sharedAttrs(f id.Folder) (s attrs.Scope, err error) {
 // updateOnly applies settings whose "only" patterns changed. The old engine first queues
 // pending local changes. The new engine then updates the index.
 // between runs while neither engine does, once the settings are durable. The caller must hold changeMu.
-func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old, next local.Settings, between func() error) error {
+func (m *Manager) updateOnly(
+	ctx context.Context, f id.Folder, cause error, old, next local.Settings, between func() error,
+) error {
 	only, err := ignore.ParseOnly(next.Only)
 	if err != nil {
 		return err

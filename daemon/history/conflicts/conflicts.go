@@ -279,10 +279,13 @@ var keepChoices = map[string]meta.Keep{
 // Resolve commits the user's resolution of an open conflict. If r.With is set, with
 // supplies the replacement content. It fails if another node has changed the file since the
 // conflict was shown. Without a quorum, it edits the local files.
-func (s *Service) Resolve(ctx context.Context, r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
+func (s *Service) Resolve(
+	ctx context.Context, r api.ResolveRequest, with io.Reader,
+) (res api.ResolveResult, err error) {
 	keep, ok := keepChoices[r.Keep]
 	if !ok || (keep == meta.KeepWith) != (r.With != nil) {
-		return res, reason.Errorf(reason.InvalidRequest, "resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
+		return res, reason.Errorf(reason.InvalidRequest,
+			"resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
 	}
 	f, x, err := s.findOpen(r.ConflictRequest)
 	if err != nil {
@@ -323,7 +326,8 @@ func (s *Service) Resolve(ctx context.Context, r api.ResolveRequest, with io.Rea
 		return res, err
 	}
 	return api.ResolveResult{
-		Conflict: s.describe(f.Name, x), Revision: uint64(out.Revision), OnDisk: by.WaitOnDisk(requestCtx, out.Revision),
+		Conflict: s.describe(f.Name, x), Revision: uint64(out.Revision),
+		OnDisk: by.WaitOnDisk(requestCtx, out.Revision),
 	}, nil
 }
 
@@ -345,7 +349,8 @@ func (s *Service) checkOpen(v *meta.View, x meta.Conflict, r api.ConflictRequest
 			r.ID(), s.members.NameInHistory(x.ResolvedBy), revisions.Label(v, x.Folder, x.ResolvedAt), x.Resolution).
 			WithDetail(r.ID())
 	case meta.ConflictAutomatic:
-		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically", r.ID()).
+		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically",
+			r.ID()).
 			WithDetail(r.ID())
 	}
 	return nil
@@ -423,7 +428,9 @@ func shownRevision(v *meta.View, x meta.Conflict, r api.ResolveRequest, n uint64
 // baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
 // That is head if this node has since changed the file or its conflict copy. A change by
 // another node is an error, and with r.Strict, so is any change.
-func (s *Service) baseCommit(v *meta.View, x meta.Conflict, r api.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
+func (s *Service) baseCommit(
+	v *meta.View, x meta.Conflict, r api.ResolveRequest, head meta.Commit, rev id.Revision,
+) (meta.Commit, error) {
 	c, ok, err := v.Commit(x.Folder, rev)
 	if err != nil {
 		return c, err
@@ -444,7 +451,8 @@ func (s *Service) baseCommit(v *meta.View, x meta.Conflict, r api.ResolveRequest
 			return c, err
 		}
 		if r.Strict || commit.Node != s.self {
-			return c, reason.Errorf(reason.ConflictChanged, "resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
+			return c, reason.Errorf(reason.ConflictChanged,
+				"resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
 				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node), revisions.Label(v, x.Folder, at.Revision)).
 				WithDetail(r.ID())
 		}
@@ -455,7 +463,9 @@ func (s *Service) baseCommit(v *meta.View, x meta.Conflict, r api.ResolveRequest
 
 // storeReplacement durably stores a user-supplied file and returns its entry. The content is
 // streamed because the daemon may lack permission to read the client's files.
-func (s *Service) storeReplacement(ctx context.Context, by author.Author, w api.WithFile, r io.Reader) (out entry.Entry, err error) {
+func (s *Service) storeReplacement(
+	ctx context.Context, by author.Author, w api.WithFile, r io.Reader,
+) (out entry.Entry, err error) {
 	if w.Size < 0 {
 		return out, reason.Errorf(reason.InvalidRequest, "invalid file size %d", w.Size)
 	}

@@ -11,7 +11,8 @@ import (
 
 // PurgedError reports that the content of x, in the folder with the given name, was purged.
 func PurgedError(folder string, x meta.Version) error {
-	return reason.Errorf(reason.ContentPurged, "the content of %s at revision %d was purged", api.DisplayPath(x.Path), x.Revision).
+	return reason.Errorf(reason.ContentPurged, "the content of %s at revision %d was purged",
+		api.DisplayPath(x.Path), x.Revision).
 		WithFolder(folder)
 }
 

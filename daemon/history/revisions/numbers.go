@@ -39,7 +39,8 @@ func LookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err e
 		return errStop
 	})
 	if err == nil {
-		err = reason.Errorf(reason.UnknownSave, "folder %q has no save %s on this machine", f.Name, api.FormatRevision(n)).
+		err = reason.Errorf(reason.UnknownSave, "folder %q has no save %s on this machine",
+			f.Name, api.FormatRevision(n)).
 			WithFolder(f.Name)
 	}
 	return found, ignoreStop(err)

@@ -24,18 +24,21 @@ func substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Rev
 		return 0, "", err
 	}
 	if same != 0 {
-		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; using revision %d, where %s is identical", pruned, f.Name, same, api.DisplayPath(p)), nil
+		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; "+
+			"using revision %d, where %s is identical", pruned, f.Name, same, api.DisplayPath(p)), nil
 	}
 	if r.Kind == api.RevTime && before != 0 {
 		c, _, err := v.Commit(f.ID, before)
-		return before, fmt.Sprintf("revision %d of folder %q, the latest at that time, was pruned by its retention policy; using the preceding retained revision, %d from %s",
-			pruned, f.Name, before, c.Time.Local().Format(time.DateTime)), err
+		return before,
+			fmt.Sprintf("revision %d of folder %q, the latest at that time, was pruned by its retention policy; using the preceding retained revision, %d from %s",
+				pruned, f.Name, before, c.Time.Local().Format(time.DateTime)), err
 	}
 	near := fmt.Sprintf("the nearest retained revisions are %d and %d", before, after)
 	if before == 0 {
 		near = fmt.Sprintf("the oldest retained revision is %d", after)
 	}
-	return 0, "", reason.Errorf(reason.NotInHistory, "revision %d of folder %q was pruned by its retention policy; %s", pruned, f.Name, near).
+	return 0, "", reason.Errorf(reason.NotInHistory, "revision %d of folder %q was pruned by its retention policy; %s",
+		pruned, f.Name, near).
 		WithDetail(f.Name)
 }
 

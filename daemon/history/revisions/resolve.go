@@ -36,7 +36,8 @@ func (s Resolver) Resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (Re
 	case err != nil:
 	case r.Kind == api.RevTime:
 		if err = c.includeLateSaves(v, f.ID, r.Time); err == nil && c.Revision == 0 {
-			err = reason.Errorf(reason.NotInHistory, "%s@%s: %s is before the folder's first revision", f.Name, r.Text, r.Time.Format(time.DateTime)).
+			err = reason.Errorf(reason.NotInHistory, "%s@%s: %s is before the folder's first revision",
+				f.Name, r.Text, r.Time.Format(time.DateTime)).
 				WithDetail(f.Name)
 		}
 	case r.Kind == api.RevNumber && api.IsQueued(r.Number):
@@ -109,7 +110,8 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 			return head, err
 		}
 		if !ok {
-			return head, reason.Errorf(reason.UnknownRevisionName, "folder %q has no tag %q", f.Name, r.Text).WithFolder(f.Name)
+			return head, reason.Errorf(reason.UnknownRevisionName, "folder %q has no tag %q", f.Name, r.Text).
+				WithFolder(f.Name)
 		}
 		want = t.Revision
 	default:
@@ -117,7 +119,8 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 	}
 	c, ok, err := v.Commit(f.ID, want)
 	if err == nil && !ok && r.Kind != api.RevTime {
-		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s", f.Name, r.Text, Label(v, f.ID, head.Revision)).
+		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s",
+			f.Name, r.Text, Label(v, f.ID, head.Revision)).
 			WithDetail(f.Name)
 	}
 	return c, err
@@ -129,7 +132,9 @@ const maxCandidates = 20
 // ambiguousTimeError lists the revisions that a time could mean when timestamps are out of
 // order. want is the newest revision with a timestamp up to that time, and later holds older
 // revisions with timestamps after it.
-func (s Resolver) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, want id.Revision, later []id.Revision) error {
+func (s Resolver) ambiguousTimeError(
+	v *meta.View, f meta.Folder, r api.Rev, want id.Revision, later []id.Revision,
+) error {
 	type candidate struct {
 		r      id.Revision
 		reason string
@@ -156,7 +161,8 @@ func (s Resolver) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, wan
 			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.NodeName(c.Node), x.reason),
 		})
 	}
-	return reason.Errorf(reason.AmbiguousTime, "%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
+	return reason.Errorf(reason.AmbiguousTime,
+		"%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
 		r.Text, f.Name).WithItems(paths)
 }
 
@@ -174,9 +180,11 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		}
 		author := s.NodeName(c.Node)
 		if x.To != "" {
-			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, api.DisplayPath(x.To), Label(v, f.ID, x.Revision), author)
+			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s",
+				name, at, f.Name, api.DisplayPath(x.To), Label(v, f.ID, x.Revision), author)
 		}
-		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s", name, at, Label(v, f.ID, x.Revision), author)
+		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s",
+			name, at, Label(v, f.ID, x.Revision), author)
 		retained, err := RetainedBefore(v, f.ID, x.Revision)
 		if err != nil {
 			return err
@@ -198,19 +206,22 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 	if first.Path == "" {
 		return NoHistoryError(f, p)
 	}
-	notFound := fmt.Errorf("%s does not exist at revision %s: it first appears in revision %s", name, at, Label(v, f.ID, first.Revision))
+	notFound := fmt.Errorf("%s does not exist at revision %s: it first appears in revision %s",
+		name, at, Label(v, f.ID, first.Revision))
 	prev, err := v.PathAt(f.ID, p, r, ^id.Revision(0))
 	if err != nil {
 		return err
 	}
 	if prev != "" {
-		return reason.Errorf(reason.PathHadOtherName, "%w", notFound).WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(prev), at))
+		return reason.Errorf(reason.PathHadOtherName, "%w", notFound).
+			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(prev), at))
 	}
 	return reason.Errorf(reason.NotInHistory, "%w", notFound).WithDetail(name)
 }
 
 func NoHistoryError(f meta.Folder, p id.Path) error {
-	return reason.Errorf(reason.PathNeverTracked, "folder %q has no history of %q", f.Name, string(p)).WithFolder(f.Name)
+	return reason.Errorf(reason.PathNeverTracked, "folder %q has no history of %q", f.Name, string(p)).
+		WithFolder(f.Name)
 }
 
 // LastKind returns the kind that p had when it last existed, or entry.Absent if it never did.

@@ -57,7 +57,8 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 			passedTooNew = true
 			// This change belongs to the time t, but no revision has it without the newer one.
 		case passedTooNew:
-			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time but committed after newer ones, from revision %s on; name a single file to get them",
+			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time but committed after newer ones, "+
+				"from revision %s on; name a single file to get them",
 				Label(v, f, c.Revision), Label(v, f, r))
 			return nil
 		default:
@@ -136,7 +137,8 @@ func (c *Resolved) followSave(v *meta.View) error {
 		c.Path = path
 	}
 	if c.Notice == "" && CommittedUpTo(v, c.Folder, c.Revision) == c.Revision {
-		c.Notice = fmt.Sprintf("%s is now revision %d, which includes anything that other machines committed first", api.FormatRevision(SaveID(c.Commit)), c.Revision)
+		c.Notice = fmt.Sprintf("%s is now revision %d, which includes anything that other machines committed first",
+			api.FormatRevision(SaveID(c.Commit)), c.Revision)
 	}
 	return nil
 }
@@ -145,7 +147,8 @@ func divertedNotice(p, actual id.Path) string {
 	if p == actual {
 		return ""
 	}
-	return fmt.Sprintf("that version of %s is in history as %s, because another machine changed or moved the file first", api.DisplayPath(p), api.DisplayPath(actual))
+	const text = "that version of %s is in history as %s, because another machine changed or moved the file first"
+	return fmt.Sprintf(text, api.DisplayPath(p), api.DisplayPath(actual))
 }
 
 // findSave returns where c put what its author saved at p, or "" if it saved nothing there. That is

@@ -17,12 +17,16 @@ import (
 
 // Rollback commits a new revision that returns the target to an earlier state. With r.DryRun it
 // emits the changes instead. Without a quorum, it edits the local files.
-func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
+func (s *Service) Rollback(
+	ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error,
+) (api.RollbackResult, error) {
 	res, err := s.rollback(ctx, r, emit)
 	return res, revisions.PointToCheckpoints(err, s.hasCheckpoints)
 }
 
-func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
+func (s *Service) rollback(
+	ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error,
+) (api.RollbackResult, error) {
 	var res api.RollbackResult
 	f, engine, p, err := s.resolveTarget(r.Target)
 	if err != nil {
@@ -106,7 +110,10 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 		return res, err
 	}
 	// The command names the target, not the changes, which the state machine computes when it applies it.
-	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: target.Revision, TargetHash: target.Hash.Prefix(), Message: r.Message, Reopen: true}
+	cmd := meta.RollbackCmd{
+		Folder: f.ID, Path: p, Target: target.Revision, TargetHash: target.Hash.Prefix(), Message: r.Message,
+		Reopen: true,
+	}
 	commit, err := s.submitRollback(ctx, by, "roll back", r.Target, cmd)
 	if err != nil {
 		return res, err
@@ -131,7 +138,8 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	// A change that was committed after planning has been rolled back too, which the user may not expect.
 	unplanned, err := revisions.LastChange(after, f.ID, p, head.Revision, commit.Revision-1)
 	if unplanned.Revision != 0 {
-		res.Notice = fmt.Sprintf("%s changed in revision %d, just before the rollback, and was also rolled back to revision %d", api.DisplayPath(unplanned.Path), unplanned.Revision, res.Target)
+		const text = "%s changed in revision %d, just before the rollback, and was also rolled back to revision %d"
+		res.Notice = fmt.Sprintf(text, api.DisplayPath(unplanned.Path), unplanned.Revision, res.Target)
 	}
 	res.OnDisk = by.WaitOnDisk(ctx, commit.Revision)
 	return res, err
@@ -139,7 +147,9 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 
 // prepareRollback calls saveChanges. If r.Seen is set, it also catches up with the leader, so that
 // checkSeen has the current head.
-func (s *Service) prepareRollback(ctx context.Context, by author.Author, e *folder.Engine, r api.RollbackRequest) (offline bool, err error) {
+func (s *Service) prepareRollback(
+	ctx context.Context, by author.Author, e *folder.Engine, r api.RollbackRequest,
+) (offline bool, err error) {
 	if offline, err = s.saveChanges(ctx, by, e); err != nil {
 		return false, s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
 	}
@@ -152,7 +162,9 @@ func (s *Service) prepareRollback(ctx context.Context, by author.Author, e *fold
 // editList calls fn for each change of a rollback, parents first.
 type editList func(fn func(folder.Edit) error) error
 
-func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.Folder, changes editList, res *api.RollbackResult) error {
+func (s *Service) rollBackLocally(
+	ctx context.Context, e *folder.Engine, f meta.Folder, changes editList, res *api.RollbackResult,
+) error {
 	var edits []folder.Edit
 	err := changes(func(x folder.Edit) error {
 		if e.Editor().Includes(x) {
@@ -199,7 +211,8 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 		return p, nil
 	}
 	if now.Entry.Kind == entry.Dir {
-		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s", api.DisplayPath(p), api.DisplayPath(old), revisions.Label(v, f.ID, target)).
+		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s",
+			api.DisplayPath(p), api.DisplayPath(old), revisions.Label(v, f.ID, target)).
 			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(old), revisions.Label(v, f.ID, target)))
 	}
 	return old, nil
@@ -233,7 +246,9 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 
 // submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t
 // describe the request in errors.
-func (s *Service) submitRollback(ctx context.Context, by author.Author, op string, t api.Target, cmd meta.RollbackCmd) (meta.Commit, error) {
+func (s *Service) submitRollback(
+	ctx context.Context, by author.Author, op string, t api.Target, cmd meta.RollbackCmd,
+) (meta.Commit, error) {
 	out, err := s.submit(ctx, by, op, cmd)
 	if err != nil {
 		return meta.Commit{}, err
@@ -248,7 +263,9 @@ func (s *Service) submitRollback(ctx context.Context, by author.Author, op strin
 }
 
 // previewRollback emits and counts the changes that a rollback would make.
-func previewRollback(ctx context.Context, changes editList, res *api.RollbackResult, emit func(api.RollbackChange) error) error {
+func previewRollback(
+	ctx context.Context, changes editList, res *api.RollbackResult, emit func(api.RollbackChange) error,
+) error {
 	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "delete": 0}
 	return changes(func(x folder.Edit) error {
 		path, prev, cur := x.Path, x.Old, x.New
@@ -269,7 +286,9 @@ func previewRollback(ctx context.Context, changes editList, res *api.RollbackRes
 }
 
 // rollbackEdits lists the changes that give p the state that source had at target.
-func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id.Revision, fn func(folder.Edit) error) error {
+func rollbackEdits(
+	v *meta.View, f id.Folder, p, source id.Path, target, head id.Revision, fn func(folder.Edit) error,
+) error {
 	report := func(path id.Path, prev, cur entry.Entry) error {
 		return fn(folder.Edit{Path: path, Old: prev, New: cur})
 	}
@@ -307,7 +326,10 @@ func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id
 }
 
 // rollbackParents reports the parent directories that a rollback of p would recreate.
-func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revision, report func(id.Path, entry.Entry, entry.Entry) error) error {
+func rollbackParents(
+	v *meta.View, f id.Folder, p id.Path, head, target id.Revision,
+	report func(id.Path, entry.Entry, entry.Entry) error,
+) error {
 	if p == "" {
 		return nil
 	}
@@ -337,7 +359,8 @@ func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revis
 				return err
 			}
 		default:
-			return reason.Errorf(reason.RollbackParentChanged, "roll back %s: %s is now a %s", api.DisplayPath(p), api.DisplayPath(p[:i]), now.Entry.Kind).
+			return reason.Errorf(reason.RollbackParentChanged, "roll back %s: %s is now a %s",
+				api.DisplayPath(p), api.DisplayPath(p[:i]), now.Entry.Kind).
 				WithPath(api.DisplayPath(p[:i]))
 		}
 	}

@@ -33,7 +33,8 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 		return none, reason.Errorf(reason.InvalidRequest, "tag: %w", err)
 	}
 	if r.Name == "head" || strings.Trim(r.Name, "0123456789") == "" {
-		return none, reason.Errorf(reason.InvalidRequest, "invalid tag name %q: it would be mistaken for a revision", r.Name)
+		return none, reason.Errorf(reason.InvalidRequest, "invalid tag name %q: it would be mistaken for a revision",
+			r.Name)
 	}
 	f, e, p, err := s.resolveTarget(r.Target)
 	if err != nil {
@@ -116,7 +117,8 @@ func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *meta.TagCmd) 
 	case r.Remove:
 		return s.resolver.DescribeTag(v, f, old)
 	case ok:
-		return api.Tag{}, reason.Errorf(reason.TagExists, "folder %q already has a tag %q, at revision %d", f.Name, r.Name, old.Revision).
+		return api.Tag{}, reason.Errorf(reason.TagExists, "folder %q already has a tag %q, at revision %d",
+			f.Name, r.Name, old.Revision).
 			WithDetail(r.Name).WithFolder(f.Name)
 	}
 	c, err := s.resolver.Resolve(v, f, "", r.Rev)

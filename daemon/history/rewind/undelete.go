@@ -37,7 +37,9 @@ const (
 //
 // It skips paths that exist on this node's disk, and the state machine skips those that exist when
 // the command is applied. It may create several revisions, which remain if a later one fails.
-func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func(api.RollbackChange) error) (api.UndeleteResult, error) {
+func (s *Service) Undelete(
+	ctx context.Context, r api.UndeleteRequest, emit func(api.RollbackChange) error,
+) (api.UndeleteResult, error) {
 	f, e, p, err := s.resolveTarget(r.Target)
 	if err != nil {
 		return api.UndeleteResult{}, err
@@ -127,7 +129,9 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	return s.commitUndelete(ctx, by, &plan)
 }
 
-func (s *Service) commitUndelete(ctx context.Context, by author.Author, plan *undeletePlan) (api.UndeleteResult, error) {
+func (s *Service) commitUndelete(
+	ctx context.Context, by author.Author, plan *undeletePlan,
+) (api.UndeleteResult, error) {
 	const op = "undelete"
 	res := plan.res
 	res.Changes = 0
@@ -158,7 +162,8 @@ func undeleteCommands(paths []revisions.Deletion) (cmds []meta.RollbackCmd) {
 	var cmd *meta.RollbackCmd
 	size := 0
 	for _, d := range paths {
-		if cmd == nil || d.Last.Revision > cmd.Target || size >= maxUndeleteBytes || len(cmd.Undelete) == maxUndeletePaths {
+		fits := cmd != nil && size < maxUndeleteBytes && len(cmd.Undelete) < maxUndeletePaths
+		if !fits || d.Last.Revision > cmd.Target {
 			cmds = append(cmds, meta.RollbackCmd{Target: d.Until})
 			cmd, size = &cmds[len(cmds)-1], 0
 		}
@@ -364,7 +369,8 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 		case err != nil:
 			return err
 		case local == nil && u.root != "":
-			return reason.Errorf(reason.DeletionNotCommitted, "%s is missing on this machine, but no deletion has been committed", name).
+			return reason.Errorf(reason.DeletionNotCommitted,
+				"%s is missing on this machine, but no deletion has been committed", name).
 				WithPath(name).WithFolder(u.res.Folder)
 		case x.Entry.Kind != entry.Dir:
 			return reason.Errorf(reason.NotDeleted, "%s is not deleted", name).WithPath(name)
@@ -375,7 +381,8 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 	case u.target == "" || len(u.paths) > 0:
 		return nil
 	case u.res.Occupied > 0:
-		return reason.Errorf(reason.UndeleteObstructed, "undelete %s: another file is in its place or in that of a parent directory", name)
+		return reason.Errorf(reason.UndeleteObstructed,
+			"undelete %s: another file is in its place or in that of a parent directory", name)
 	case u.res.Older > 0, u.res.Skipped > 0:
 		return nil
 	}

@@ -24,7 +24,9 @@ import (
 // it left alone, followed by those that it changed. Without a quorum, it edits the local files.
 //
 // Local edits are saved first. The revision is a transaction, so it cannot replace a concurrent change.
-func (s *Service) Undo(ctx context.Context, r api.UndoRequest, emit func(api.RollbackChange) error) (api.UndoResult, error) {
+func (s *Service) Undo(
+	ctx context.Context, r api.UndoRequest, emit func(api.RollbackChange) error,
+) (api.UndoResult, error) {
 	res, list, err := s.undo(ctx, r)
 	if err != nil {
 		return res, revisions.PointToCheckpoints(err, s.hasCheckpoints)
@@ -160,7 +162,8 @@ func (s *Service) selectUndo(u undoSelector, e *folder.Engine, p id.Path, r api.
 			return nil, err
 		}
 		if commit.Revision == 0 {
-			return nil, reason.Errorf(reason.NotInHistory, "folder %q had no revision at that time", u.folder.Name).WithDetail(u.folder.Name)
+			return nil, reason.Errorf(reason.NotInHistory, "folder %q had no revision at that time", u.folder.Name).
+				WithDetail(u.folder.Name)
 		}
 		return u.revision(p, commit.Revision)
 	}
@@ -192,7 +195,8 @@ func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
 		return nil
 	}
 	if _, err := os.Lstat(filepath.Join(e.Root(), rel)); errors.Is(err, fs.ErrNotExist) {
-		return reason.Errorf(reason.DeletionNotCommitted, "%s is missing on this machine, but its history has no deletion", name).
+		return reason.Errorf(reason.DeletionNotCommitted,
+			"%s is missing on this machine, but its history has no deletion", name).
 			WithPath(name).WithFolder(u.folder.Name)
 	}
 	return nil
@@ -204,10 +208,12 @@ func erasedError(f meta.Folder, skipped []api.RollbackChange, undone uint64) err
 	for _, c := range skipped {
 		switch c.Why {
 		case api.SkipPurged:
-			return reason.Errorf(reason.ContentPurged, "nothing was undone: the content that %s had before revision %s was purged", c.Path, revision).
+			return reason.Errorf(reason.ContentPurged,
+				"nothing was undone: the content that %s had before revision %s was purged", c.Path, revision).
 				WithFolder(f.Name)
 		case api.SkipPruned:
-			return reason.Errorf(reason.NotInHistory, "nothing was undone: the version of %s before revision %s was pruned by the retention policy", c.Path, revision).
+			return reason.Errorf(reason.NotInHistory,
+				"nothing was undone: the version of %s before revision %s was pruned by the retention policy", c.Path, revision).
 				WithDetail(f.Name + ":" + c.Path)
 		}
 	}
@@ -237,7 +243,9 @@ func fitsOneCommit(changes []entry.Change) bool {
 	return len(changes) <= meta.MaxChanges && size <= meta.MaxChangeBytes
 }
 
-func (s *Service) undoLocally(ctx context.Context, e *folder.Engine, f meta.Folder, plan *undoPlan, res *api.UndoResult) error {
+func (s *Service) undoLocally(
+	ctx context.Context, e *folder.Engine, f meta.Folder, plan *undoPlan, res *api.UndoResult,
+) error {
 	edits := plan.edits()
 	if err := plan.tree.Err(); err != nil {
 		return err
@@ -266,7 +274,8 @@ func (s *Service) commitUndo(ctx context.Context, by author.Author, cmd meta.Com
 	case err != nil:
 		return err
 	case out.Reason == meta.ReasonStale:
-		return reason.Errorf(reason.NotInHistory, "nothing was undone, because the same files have just changed again").WithDetail(res.Folder)
+		return reason.Errorf(reason.NotInHistory, "nothing was undone, because the same files have just changed again").
+			WithDetail(res.Folder)
 	case out.Kind == meta.Refused:
 		return fmt.Errorf("undo revision %d: %s", res.Undone, out.Reason)
 	}

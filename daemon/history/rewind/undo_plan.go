@@ -259,7 +259,9 @@ func (p *undoPlan) describe() []api.RollbackChange {
 			path = p.pathAfter(s.id)
 			shown = s.value
 		}
-		c := api.RollbackChange{Action: revisions.Action(s.now, s.value, from), Kind: shown.Kind.String(), Size: shown.Size}
+		c := api.RollbackChange{
+			Action: revisions.Action(s.now, s.value, from), Kind: shown.Kind.String(), Size: shown.Size,
+		}
 		c.Path, c.PathB64 = api.EncodePath(string(path))
 		c.From, c.FromB64 = api.EncodePath(string(from))
 		list = append(list, c)

@@ -37,7 +37,8 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 		return nil, err
 	}
 	if !retained {
-		return nil, reason.Errorf(reason.NotInHistory, "revision %d of folder %q cannot be undone, because its retention policy has pruned it", r, u.folder.Name).
+		return nil, reason.Errorf(reason.NotInHistory,
+			"revision %d of folder %q cannot be undone, because its retention policy has pruned it", r, u.folder.Name).
 			WithDetail(u.name(p))
 	}
 	if save := saves.NewFinder(u.view, u.folder.ID, u.tree).ListedAs(r, p); save != nil {
@@ -48,7 +49,8 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 		return nil, err
 	}
 	if len(changes) == 0 {
-		return nil, reason.Errorf(reason.NotInHistory, "revision %s changed no files in %s", revisions.Label(u.view, u.folder.ID, r), u.name(p)).
+		return nil, reason.Errorf(reason.NotInHistory, "revision %s changed no files in %s",
+			revisions.Label(u.view, u.folder.ID, r), u.name(p)).
 			WithDetail(u.name(p))
 	}
 	if others := withoutScratch(p, changes); len(others) > 0 {
@@ -92,7 +94,8 @@ func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 			p = x.From
 		}
 	}
-	return nil, reason.Errorf(reason.NotInHistory, "the history of %s has no change to undo", u.name(asked)).WithDetail(u.name(asked))
+	return nil, reason.Errorf(reason.NotInHistory, "the history of %s has no change to undo", u.name(asked)).
+		WithDetail(u.name(asked))
 }
 
 // wholeDeletion returns changes and, if they delete directories, the same author's deletions in those
