@@ -164,7 +164,8 @@ func (m *Manager) dropRemoved(ctx context.Context) error {
 		if !ok || !rec.Removed {
 			continue
 		}
-		m.log.Info("folder was removed from the cluster; leaving its files in place", "folder", rec.Name, "root", e.Root())
+		m.log.Info("folder was removed from the cluster; leaving its files in place",
+			"folder", rec.Name, "root", e.Root())
 		if _, err := m.remove(ctx, f, true, false); err != nil && ctx.Err() == nil {
 			m.log.Error("cannot stop removed folder", "folder", rec.Name, "error", err)
 		}
@@ -255,7 +256,8 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 	}
 	if everywhere {
 		if err != nil {
-			m.log.Warn("cannot store the files of a removed folder; keep them if you may want to restore it", "root", engine.Root(), "error", err)
+			m.log.Warn("cannot store the files of a removed folder; keep them if you may want to restore it",
+				"root", engine.Root(), "error", err)
 		}
 		// The record lets a restored folder get its directory and settings back.
 		set, readErr := m.local.Settings(f)

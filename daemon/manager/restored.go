@@ -17,7 +17,9 @@ type choice func(*restoreguard.Guard, context.Context) (restoreguard.Result, err
 
 // resumeRestored carries out the user's choice for a folder whose engine e awaits one, and starts a
 // new engine. A dry run only compares the folder.
-func (m *Manager) resumeRestored(ctx context.Context, f id.Folder, e *folder.Engine, choose choice, dryRun bool) (out restoreguard.Result, err error) {
+func (m *Manager) resumeRestored(
+	ctx context.Context, f id.Folder, e *folder.Engine, choose choice, dryRun bool,
+) (out restoreguard.Result, err error) {
 	if dryRun {
 		return e.RestoreGuard().Compare(ctx)
 	}
@@ -35,7 +37,9 @@ func (m *Manager) resumeRestored(ctx context.Context, f id.Folder, e *folder.Eng
 
 // publishRestored sends the state of a restored folder to the other nodes. That includes deletions
 // which the mass-delete guard would hold, because the user has just approved them.
-func (m *Manager) publishRestored(ctx context.Context, f id.Folder, e *folder.Engine, who string, dryRun bool) (restoreguard.Result, error) {
+func (m *Manager) publishRestored(
+	ctx context.Context, f id.Folder, e *folder.Engine, who string, dryRun bool,
+) (restoreguard.Result, error) {
 	out, err := m.resumeRestored(ctx, f, e, (*restoreguard.Guard).Publish, dryRun)
 	if err != nil || dryRun {
 		return out, err

@@ -168,7 +168,8 @@ func (s *supervisor) newRunner(f id.Folder, root string) (*runner, error) {
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk,
 		Thin:        set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
-		CacheRoom: s.opts.CacheRoom, Online: s.opts.Peers.Online, HeldBack: func() bool { return s.opts.HeldBack != nil && s.opts.HeldBack(f) },
+		CacheRoom: s.opts.CacheRoom, Online: s.opts.Peers.Online,
+		HeldBack:  func() bool { return s.opts.HeldBack != nil && s.opts.HeldBack(f) },
 		HasLeader: s.hasLeader, CheckDatabase: s.opts.CheckDatabase,
 		Lacking:    func() { s.opts.Peers.AwaitProgress(f) }, // Not every peer reports unasked that it has got further.
 		Guest:      s.opts.Guest,

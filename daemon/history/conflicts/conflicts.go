@@ -453,7 +453,8 @@ func (s *Service) baseCommit(
 		if r.Strict || commit.Node != s.self {
 			return c, reason.Errorf(reason.ConflictChanged,
 				"resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
-				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node), revisions.Label(v, x.Folder, at.Revision)).
+				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node),
+				revisions.Label(v, x.Folder, at.Revision)).
 				WithDetail(r.ID())
 		}
 		c = head

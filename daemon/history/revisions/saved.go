@@ -49,16 +49,16 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 		tooNew := next.SavedAt().After(t)
 		untouched := change.Revision == 0 && c.Path != ""
 		switch {
+		case untouched && retained, untouched && tooNew:
 		// This revision makes no difference to the directory. An untouched one that is pruned and old enough
 		// is not skipped, because history may no longer show what it changed.
-		case untouched && retained, untouched && tooNew:
-			// Every later revision contains this change, so none of them can be selected.
 		case tooNew:
+			// Every later revision contains this change, so none of them can be selected.
 			passedTooNew = true
-			// This change belongs to the time t, but no revision has it without the newer one.
 		case passedTooNew:
-			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time but committed after newer ones, "+
-				"from revision %s on; name a single file to get them",
+			// This change belongs to the time t, but no revision has it without the newer one.
+			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time "+
+				"but committed after newer ones, from revision %s on; name a single file to get them",
 				Label(v, f, c.Revision), Label(v, f, r))
 			return nil
 		default:

@@ -46,7 +46,7 @@ func (s *Views) Close() { s.cache.clear() }
 func (s *Views) Committed() *meta.View { return s.machine.View() }
 
 // For returns the history in which to resolve r. It includes the folders' queued saves, unless those
-// are about to be committed. The caller must close item.
+// are about to be committed. The caller must close it.
 func (s *Views) For(r api.Rev, folders ...id.Folder) (*meta.View, error) {
 	// Tags and ordinary numbers name committed revisions, so the queue cannot change what they mean.
 	committedNumber := r.Kind == api.RevNumber && !api.IsQueued(r.Number)

@@ -101,7 +101,7 @@ func (s *Service) rollback(
 	if diverted && !r.DryRun {
 		return res, reason.Errorf(reason.RollbackNotSent, "%s", target.Notice)
 	}
-	// The state machine knows nothing about content, and would bring back files that no machine can supply.
+	// No machine could sync a head whose content is lost.
 	if err := s.checker.CheckRestorable(ctx, v, f, source, target.Revision, head.Revision); err != nil {
 		return res, err
 	}

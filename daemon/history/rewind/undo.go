@@ -137,7 +137,9 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 }
 
 // prepareUndo checks that this node can change the folder, and calls saveChanges.
-func (s *Service) prepareUndo(ctx context.Context, f meta.Folder, by author.Author, e *folder.Engine) (offline bool, err error) {
+func (s *Service) prepareUndo(
+	ctx context.Context, f meta.Folder, by author.Author, e *folder.Engine,
+) (offline bool, err error) {
 	if e != nil && !e.Editor().SendsEdits() { // The last change on its disk need not be the last one in history.
 		return false, fmt.Errorf("this machine only receives folder %q; undo the change on a machine that sends changes", f.Name)
 	}
@@ -185,7 +187,8 @@ func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
 	name := u.name(p)
 	isDir := p == "" || now.Entry.Kind == entry.Dir
 	if isDir && e.Inspect().HeldDeletes() > 0 {
-		return reason.Errorf(reason.DeletionNotCommitted, "folder %q has held deletions, which are not in its history yet", u.folder.Name).
+		return reason.Errorf(reason.DeletionNotCommitted,
+			"folder %q has held deletions, which are not in its history yet", u.folder.Name).
 			WithPath(name).WithFolder(u.folder.Name)
 	}
 	rel := filepath.FromSlash(string(p))

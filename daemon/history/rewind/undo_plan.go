@@ -49,23 +49,24 @@ func (c pastChange) invert(now entry.Entry) (entry.Entry, api.SkipReason) {
 	before := liveValue(c.before.Version)
 	after := liveValue(c.after.Version)
 	switch {
-	// Forgetting changes what is tracked, not the files.
 	case c.before.State == entry.Forgotten, c.after.State == entry.Forgotten:
+		// Forgetting changes what is tracked, not the files.
 		return now, api.SkipUntracked
 	case c.lostPrevious():
 		return now, api.SkipPruned
 	case now.Location == before.Location && now.Equivalent(before):
 		return now, "" // It has been taken back already.
-		// Taking the change back would lose a later edit, or below, a later move.
 	case !now.SameContent(after):
+		// Taking the change back would lose a later edit.
 		return now, api.SkipChanged
 	case before.Location != after.Location && now.Location != after.Location:
+		// Or a later move.
 		return now, api.SkipChanged
-		// Purged content matters only if it has to come back, and not to take back a move or a mode.
 	case c.before.Purged && before.Exists() && !before.SameContent(now):
+		// Purged content matters only if it has to come back, and not to take back a move or a mode.
 		return now, api.SkipPurged
-		// A creation or a deletion is taken back as a whole.
 	case !before.Exists(), !after.Exists():
+		// A creation or a deletion is taken back as a whole.
 		return before, ""
 	}
 	// Only the attributes that c changed go back. A later change of one of those is kept, unless it is
