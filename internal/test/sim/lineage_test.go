@@ -30,7 +30,12 @@ type save struct {
 	at       time.Time
 	// parent is the save that the user saw and replaced, or nil.
 	parent *save
-	moved  bool
+	// moved is true if a user has renamed it.
+	moved bool
+	// racedWithMove is true if it, or a save that it descends from, was renamed while another user changed
+	// the document. A move survives a removal, and a move that was recorded as a new file survives an edit;
+	// see "Concurrent renames and deletions" in docs/design/architecture.md.
+	racedWithMove bool
 	// unrecorded is true if a user changed it on a node that crashed, perhaps before recording its arrival.
 	// The change may then conflict with it, or leave a copy of it; see
 	// docs/reference/machines.md.
@@ -55,6 +60,19 @@ func (s *save) descendsFrom(older *save) bool {
 	}
 	return false
 }
+
+// lineMoved reports whether a user has renamed s or a save that it descends from.
+func (s *save) lineMoved() bool {
+	for older := s; older != nil; older = older.parent {
+		if older.moved {
+			return true
+		}
+	}
+	return false
+}
+
+// mayReturn reports whether s may be in the head although a user has replaced it.
+func (s *save) mayReturn() bool { return s.racedWithMove || s.unrecorded || s.mayBePutBack }
 
 // placed is a save at a path. The save is nil if the path is vacant.
 type placed struct {
@@ -102,10 +120,9 @@ func newLineage(w *world) *lineage {
 
 // act records that m's user is about to change p, and returns the save that is there. The caller holds l.mu.
 func (l *lineage) act(m *machine, p id.Path) *save {
-	text, exists := read(m.disk.Root(), p)
+	text, _ := read(m.disk.Root(), p)
 	state := placed{p, l.saves[text]}
-	torn := exists && state.save == nil
-	if l.actedOn[state] || l.overwritten[state.save] || torn {
+	if l.actedOn[state] || l.overwritten[state.save] {
 		l.contested[documentAt(p)] = true
 	}
 	if m.interrupted && l.mayHaveInstalled(m, state.save) {
@@ -297,6 +314,9 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	bySum := map[id.Digest]*save{}
 	for _, s := range l.saves {
 		bySum[s.sum()] = s
+		if l.isContested(s.document) && s.lineMoved() {
+			s.racedWithMove = true
+		}
 	}
 	v := w.machines[0].running().machine.View()
 	defer v.Close()
@@ -311,7 +331,8 @@ func (l *lineage) checkHistory(head meta.Commit) {
 			if s == nil {
 				return nil
 			}
-			if other := current[s]; other != "" && !s.unrecorded {
+			mayHaveTwoNames := s.unrecorded && s.moved
+			if other := current[s]; other != "" && !mayHaveTwoNames {
 				w.failf("%q was committed twice: revision %d has it at %s and at %s", s.text, r, other, x.Path)
 			}
 			current[s] = x.Path
@@ -323,7 +344,7 @@ func (l *lineage) checkHistory(head meta.Commit) {
 				committed[s] = r
 				l.checkAttribution(s, commit)
 			case r <= l.revisions:
-			case previous[s] == "" && !s.moved && !l.movedConcurrently(s): // A move survives a concurrent removal.
+			case previous[s] == "" && !s.racedWithMove:
 				w.failf("%q was committed twice: in revisions %d and %d", s.text, committed[s], r)
 			}
 		}
@@ -345,34 +366,19 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	clear(l.overwritten)
 }
 
-// movedConcurrently reports whether a user renamed a save that s descends from, while another changed it.
-func (l *lineage) movedConcurrently(s *save) bool {
-	for older := s.parent; older != nil; older = older.parent {
-		if older.moved {
-			return l.isContested(s.document)
-		}
-	}
-	return false
-}
-
 // checkReplaced verifies that the head has no save that a committed one has replaced. That would be a
-// conflict between edits that were not concurrent. A rename keeps the save that it moved.
+// conflict between edits that were not concurrent.
 func (l *lineage) checkReplaced(committed map[*save]id.Revision, head map[*save]id.Path) {
 	for newer, revision := range committed {
 		if revision <= l.revisions {
 			continue
 		}
 		for s, p := range head {
-			if newer.descendsFrom(s) && !l.mayReturn(s) {
+			if newer.descendsFrom(s) && !s.mayReturn() {
 				l.w.failf("the head keeps %q at %s, although a user replaced it with %q", s.text, p, newer.text)
 			}
 		}
 	}
-}
-
-// mayReturn reports whether s may be in the head although a user has replaced it.
-func (l *lineage) mayReturn(s *save) bool {
-	return s.moved || s.unrecorded || s.mayBePutBack || l.movedConcurrently(s)
 }
 
 // checkAttribution verifies the author and the time of the commit that brought s into history.
