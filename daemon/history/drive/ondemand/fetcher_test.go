@@ -60,6 +60,11 @@ func (l *link) Pull(ctx context.Context, _ id.Folder, _ []id.Node, want []fetch.
 		l.connect.Do(func() { l.connected = time.Now().Add(l.handshake) })
 		time.Sleep(time.Until(l.connected))
 	}
+	if l.objects[want[0].ID] != nil {
+		// Pulls that start at one instant arrive here in any order, but a real link sends them by rank.
+		// A nanosecond for each chunk before theirs puts them in that order.
+		time.Sleep(time.Duration(want[0].Offset / chunkBytes))
+	}
 	arrivals := make([]time.Time, len(want))
 	l.mu.Lock()
 	if earliest := time.Now().Add(roundTrip); l.free.Before(earliest) {
