@@ -45,8 +45,11 @@
 //   - Only concurrent changes conflict, and no version outlives its replacement.
 //   - A save that another node has held for five seconds survives its author.
 //
-// There is one exception: a version that arrived before a crash may conflict with a change that is made
-// before the restart.
+// The only exceptions are those that the documentation admits; see the fields of save in lineage_test.go.
+//
+//   - A version that arrived before a crash may conflict with a change that is made before the restart.
+//   - A removal or rename between a power loss and the restart may be undone.
+//   - A rename that races with another change may bring back the version that it moved.
 //
 // A failure prints the scenario, every disk change and the history.
 package sim

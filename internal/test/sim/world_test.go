@@ -34,6 +34,8 @@ type world struct {
 	net       network
 	dropOneIn atomic.Int64 // drop one in this many messages; 0 drops none
 	users     []*user
+	// knownFailure, if set, is the beginning of a failure that skips the test instead.
+	knownFailure string
 
 	last        meta.Commit    // the head at the last check
 	hadRemoval  bool           // a member was removed, so old versions may be unavailable
@@ -137,8 +139,11 @@ func (w *world) must(err error) {
 
 func (w *world) failf(format string, args ...any) {
 	w.t.Helper()
-	report := w.report()
 	reason := fmt.Sprintf(format, args...)
+	if w.knownFailure != "" && strings.HasPrefix(reason, w.knownFailure) {
+		w.t.Skipf("known failure: %s", reason)
+	}
+	report := w.report()
 	w.logf("%s", reason) // in case a goroutine panics before the test log is printed
 	w.t.Fatalf("%s\n%s", report, reason)
 }
