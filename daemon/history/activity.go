@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Activity counts a folder's retained revisions by time. Each bucket costs one search of the time
@@ -23,15 +24,15 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 		return res, err
 	}
 	defer v.Close()
-	pruned, err := v.PrunedRanges(f.ID)
+	pruned, err := v.In(f.ID).PrunedRanges()
 	if err != nil {
 		return res, err
 	}
-	_, _, oldest, err := v.Retained(f.ID, 1)
+	_, _, oldest, err := v.In(f.ID).Retained(1)
 	if err != nil {
 		return res, err
 	}
-	first, _, err := v.Commit(f.ID, oldest)
+	first, _, err := v.In(f.ID).Commit(oldest)
 	if err != nil {
 		return res, err
 	}
@@ -39,14 +40,14 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 	if res.Buckets, err = emptyBuckets(r, res.First, time.Now().Round(0)); err != nil {
 		return res, err
 	}
-	newest, err := v.NewestUntil(f.ID, res.Buckets[len(res.Buckets)-1].End)
+	newest, err := v.In(f.ID).Times().NewestUntil(res.Buckets[len(res.Buckets)-1].End)
 	if err != nil {
 		return res, err
 	}
 	for i := len(res.Buckets) - 1; i >= 0 && newest > 0; i-- {
 		b := &res.Buckets[i]
 		var before id.Revision // the newest revision before the bucket
-		err := v.CommitsBetween(f.ID, newest, 1, time.Time{}, b.Start.Add(-time.Nanosecond), func(c meta.Commit) error {
+		err := v.In(f.ID).CommitsBetween(newest, 1, time.Time{}, b.Start.Add(-time.Nanosecond), func(c meta.Commit) error {
 			before = c.Revision
 			return errStop
 		})
@@ -92,7 +93,7 @@ func emptyBuckets(r api.ActivityRequest, first, now time.Time) ([]api.ActivityBu
 }
 
 // countRetained returns how many revisions in [first, last] are not pruned.
-func countRetained(pruned []meta.RevisionRange, first, last id.Revision) uint64 {
+func countRetained(pruned []command.RevisionRange, first, last id.Revision) uint64 {
 	n := last + 1 - first
 	for _, x := range pruned {
 		if lo, hi := max(x.First, first), min(x.Last, last); lo <= hi {

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // A carried save is shown under its author, and keeps its name when it is committed under another
@@ -21,9 +22,9 @@ func TestCarriedSave(t *testing.T) {
 	defer fx.Close()
 	_, laptop := historytest.Key("laptop")
 	env := meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}
-	fx.Apply(env, meta.InviteCmd{Op: meta.InviteAdd, Hash: id.Digest{1}})
+	fx.Apply(env, command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{1}})
 	env.Sequence++
-	fx.Apply(env, meta.NodeCmd{Op: meta.NodeAdmit, Invite: id.Digest{1}, Record: meta.NodeRecord{ID: laptop, Name: "laptop"}})
+	fx.Apply(env, command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{1}, Record: command.NodeRecord{ID: laptop, Name: "laptop"}})
 	if err := fx.Members.Refresh(); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +54,7 @@ func TestProvisionalConflictCopy(t *testing.T) {
 	defer fx.Close()
 	fx.Commit("put edited x")
 	saved := fx.Now.Add(time.Minute)
-	var first, second []meta.CommitCmd
+	var first, second []command.CommitCmd
 	for _, p := range []id.Path{"edited", "created"} {
 		first = append(first, fx.save(p, 7, saved))
 		second = append(second, fx.save(p, 8, saved))

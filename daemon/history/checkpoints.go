@@ -116,7 +116,7 @@ func (l *Library) checkpointFolders(name string) ([]api.CheckpointFolder, error)
 	}
 	list := []api.CheckpointFolder{}
 	for _, f := range folders {
-		head, err := v.Head(f.ID)
+		head, err := v.In(f.ID).Head()
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -32,7 +33,7 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 	if err := revisions.CheckKnown(v, f, p); err != nil {
 		return err
 	}
-	tags, err := v.Tags(f.ID)
+	tags, err := v.In(f.ID).Tags()
 	if err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 			head.Tags = append(head.Tags, t.Name)
 		}
 	}
-	finder := saves.NewFinder(v, f.ID, v.Entries(f.ID))
+	finder := saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
 	save := finder.ListedAs(c.Revision, p)
 	if err := finder.Err(); err != nil {
 		return err
@@ -62,7 +63,7 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 		return emit(api.ShowItem{Change: &change})
 	}
 	remaining := r.Limit
-	err = v.Log(f.ID, p, c.Revision, c.Revision, meta.MaxChanges, func(before, after meta.Version) error {
+	err = v.In(f.ID).Log(p, c.Revision, c.Revision, command.MaxChanges, func(before, after meta.Version) error {
 		x := pathChange(v, f.ID, f.ID, before, after, after.From)
 		if err := ctx.Err(); err != nil {
 			return err
@@ -84,7 +85,7 @@ func sampleChanges(v *meta.View, f id.Folder, r id.Revision, n int) (sample []ap
 	if n == 0 {
 		return nil, nil
 	}
-	err = v.Log(f, "", r, r, api.MaxLogSample, func(before, after meta.Version) error {
+	err = v.In(f).Log("", r, r, api.MaxLogSample, func(before, after meta.Version) error {
 		if sample = append(sample, pathChange(v, f, f, before, after, after.From)); len(sample) == n {
 			return errStop
 		}
@@ -231,7 +232,7 @@ func (s *reader) diff(ctx context.Context, r api.DiffRequest, emit func(api.Diff
 		return diffByName(v, old, cur, report)
 	}
 	then, now := min(old.rev, cur.rev), max(old.rev, cur.rev)
-	return v.Diff(old.folder.ID, old.path, then, now, func(x, y meta.Version) error {
+	return v.In(old.folder.ID).Diff(old.path, then, now, func(x, y meta.Version) error {
 		if old.rev > cur.rev {
 			x, y = y, x
 		}
@@ -248,7 +249,7 @@ func (s *reader) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.Di
 	if err != nil {
 		return diffSide{}, err
 	}
-	if e != nil && info != nil && len(v.Queued(f.ID)) == 0 {
+	if e != nil && info != nil && len(v.In(f.ID).Queued()) == 0 {
 		in, err := e.Inspect().Info()
 		if err != nil {
 			return diffSide{}, err
@@ -263,7 +264,7 @@ func (s *reader) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.Di
 func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (revisions.Resolved, error) {
 	switch {
 	case r.Kind == api.RevTime:
-		rev, err := v.NewestSaved(f.ID, r.Time)
+		rev, err := v.In(f.ID).Times().NewestSaved(r.Time)
 		if err != nil {
 			return revisions.Resolved{}, err
 		}
@@ -272,7 +273,7 @@ func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Re
 			return revisions.Resolved{Notice: fmt.Sprintf(text, r.Text, f.Name)}, nil
 		}
 	case r.Kind == api.RevHead && r.Back == 0:
-		head, err := v.Head(f.ID)
+		head, err := v.In(f.ID).Head()
 		return revisions.Resolved{Commit: head}, err
 	}
 	return s.resolver.Resolve(v, f, p, r)
@@ -282,18 +283,18 @@ func (x diffSide) kind(v *meta.View) (entry.Kind, error) {
 	if x.path == "" {
 		return entry.Dir, nil
 	}
-	y, _, err := v.At(x.folder.ID, x.path, x.rev)
+	y, _, err := v.In(x.folder.ID).At(x.path, x.rev)
 	return y.Entry.Kind, err
 }
 
 // diffByName compares two different paths or folders entry by entry, without detecting renames.
 func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, from id.Path) error) error {
-	err := v.Tree(old.folder.ID, old.path, old.rev, func(x meta.Version) error {
+	err := v.In(old.folder.ID).Tree(old.path, old.rev, func(x meta.Version) error {
 		p := x.Path.Rebase(old.path, cur.path)
 		y := meta.Version{}
 		if p != "" {
 			var err error
-			if y, _, err = v.At(cur.folder.ID, p, cur.rev); err != nil {
+			if y, _, err = v.In(cur.folder.ID).At(p, cur.rev); err != nil {
 				return err
 			}
 		}
@@ -314,9 +315,9 @@ func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, 
 	if err != nil {
 		return err
 	}
-	return v.Tree(cur.folder.ID, cur.path, cur.rev, func(y meta.Version) error {
+	return v.In(cur.folder.ID).Tree(cur.path, cur.rev, func(y meta.Version) error {
 		if p := y.Path.Rebase(cur.path, old.path); p != "" {
-			x, _, err := v.At(old.folder.ID, p, old.rev)
+			x, _, err := v.In(old.folder.ID).At(p, old.rev)
 			if err != nil {
 				return err
 			}

@@ -125,7 +125,7 @@ func (s *frozenSource) nodeName(n id.Node) string {
 	}
 	v := s.machine.View()
 	defer v.Close()
-	removal, _, _ := v.Removal(n) // On error, the ID will do.
+	removal, _, _ := v.Members().Removal(n) // On error, the ID will do.
 	return cmp.Or(removal.Name, n.Short())
 }
 

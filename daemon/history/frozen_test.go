@@ -6,6 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // A checkpoint from before a destruction has the folder as a removed one, whose name another may have taken.
@@ -29,12 +30,12 @@ func TestFrozenHistoryHasRemovedFolders(t *testing.T) {
 	want := files("docs")
 
 	env := meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}
-	fx.Apply(env, meta.FolderCmd{Op: meta.FolderRemove, ID: fx.Folder})
+	fx.Apply(env, command.FolderCmd{Op: command.FolderRemove, ID: fx.Folder})
 	if got := files("docs"); got != want {
 		t.Errorf("the removed folder has %d entries, want %d", got, want)
 	}
 	env.Sequence++
-	fx.Apply(env, meta.FolderCmd{Op: meta.FolderCreate, ID: id.Folder{0xf1}, Name: "docs"})
+	fx.Apply(env, command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{0xf1}, Name: "docs"})
 	if got := files("docs"); got != 0 {
 		t.Errorf("the new folder has %d entries", got)
 	}

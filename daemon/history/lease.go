@@ -129,7 +129,7 @@ func (x readScope) pruned(v *meta.View) (bool, error) {
 		return true, nil
 	}
 	if x.Revision != 0 {
-		retained, _, _, err := v.Retained(x.Folder, x.Revision)
+		retained, _, _, err := v.In(x.Folder).Retained(x.Revision)
 		return !retained, err
 	}
 	now, err := PruneStateOf(v, x.Folder)

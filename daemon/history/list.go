@@ -50,7 +50,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	var c revisions.Resolved
 	isHead := r.Rev.Kind == api.RevHead && r.Rev.Back == 0
 	if r.Rev.Kind == "" || isHead {
-		c.Commit, err = v.Head(f.ID) // unlike resolve, this accepts a folder without commits
+		c.Commit, err = v.In(f.ID).Head() // unlike resolve, this accepts a folder without commits
 	} else {
 		c, err = s.resolver.Resolve(v, f, p, r.Rev)
 		p = c.Path
@@ -58,7 +58,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	if err != nil {
 		return page, err
 	}
-	self, _, err := v.At(f.ID, p, c.Revision)
+	self, _, err := v.In(f.ID).At(p, c.Revision)
 	if err != nil {
 		return page, err
 	}
@@ -75,7 +75,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	search := strings.ToLower(r.Search)
 	scanned := 0
 	origins := make(map[id.Revision]origin)
-	finder := saves.NewFinder(v, f.ID, v.Entries(f.ID))
+	finder := saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
 	visit := func(x meta.Version) error {
 		if len(page.List) == limit || scanned == maxListScan {
 			page.Next = formatCursor(page.Revision, after)
@@ -120,7 +120,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 			return page, err
 		}
 	}
-	err = v.List(f.ID, meta.ListRange{Dir: p, Prefix: string(r.Prefix), After: after, Recursive: r.Recursive}, c.Revision, visit)
+	err = v.In(f.ID).List(meta.ListRange{Dir: p, Prefix: string(r.Prefix), After: after, Recursive: r.Recursive}, c.Revision, visit)
 	if err := ignoreStop(err); err != nil {
 		return page, err
 	}
@@ -140,7 +140,7 @@ func (s *reader) listEntry(
 ) (e api.ListEntry, err error) {
 	o, known := origins[x.Revision]
 	if !known {
-		c, _, err := v.Commit(f, x.Revision)
+		c, _, err := v.In(f).Commit(x.Revision)
 		if err != nil {
 			return e, err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -49,7 +50,7 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 		}
 		return emit(e)
 	}}
-	l.saves = saves.NewFinder(v, f.ID, v.Entries(f.ID))
+	l.saves = saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
 	k, err := revisions.LastKind(v, f.ID, p)
 	switch {
 	case err != nil:
@@ -108,19 +109,19 @@ func (l *logQuery) listCommits() error {
 	if err != nil {
 		return err
 	}
-	pruned, err := l.v.PrunedRanges(l.f.ID)
+	pruned, err := l.v.In(l.f.ID).PrunedRanges()
 	if err != nil {
 		return err
 	}
 	for i := len(pruned) - 1; i >= -1; i-- {
-		run := meta.RevisionRange{} // the pruned range just before the revisions to list
+		run := command.RevisionRange{} // the pruned range just before the revisions to list
 		if i >= 0 {
 			run = pruned[i]
 		}
 		if run.First > newest {
 			continue
 		}
-		err := l.v.CommitsBetween(l.f.ID, newest, run.Last+1, l.req.Since, time.Time{}, func(c meta.Commit) error {
+		err := l.v.In(l.f.ID).CommitsBetween(newest, run.Last+1, l.req.Since, time.Time{}, func(c meta.Commit) error {
 			if c.Revision == run.Last+1 && i >= 0 {
 				return l.emitCommit(c, uint64(run.Last-run.First+1))
 			}
@@ -183,7 +184,7 @@ func versionsOf(v *meta.View, f id.Folder, save *saves.Save) (old, saved meta.Ve
 	if err != nil {
 		return old, saved, err
 	}
-	saved, _, err = v.At(f, save.Path, save.Revision)
+	saved, _, err = v.In(f).At(save.Path, save.Revision)
 	saved.Entry.Attributes = save.After.Attributes
 	return old, saved, err
 }
@@ -222,7 +223,7 @@ func (l *logQuery) commit(r id.Revision) (meta.Commit, error) {
 	if l.last.Revision == r {
 		return l.last, nil
 	}
-	c, ok, err := l.v.Commit(l.f.ID, r)
+	c, ok, err := l.v.In(l.f.ID).Commit(r)
 	if err == nil && !ok {
 		err = fmt.Errorf("read revision %d of folder %q: commit not found", r, l.f.Name)
 	}
@@ -258,7 +259,7 @@ func (l *logQuery) renamedAndEdited(x, old meta.Version) (bool, error) {
 	case x.From != "":
 		before, err = revisions.PreviousVersion(l.v, l.f.ID, x.From, x.Revision)
 	case x.To != "":
-		after, _, err = l.v.At(l.f.ID, x.To, x.Revision)
+		after, _, err = l.v.In(l.f.ID).At(x.To, x.Revision)
 	default:
 		return false, nil
 	}
@@ -277,7 +278,7 @@ func (l *logQuery) oldest() (id.Revision, error) {
 	if l.req.Since.IsZero() {
 		return 1, nil
 	}
-	r, err := l.v.OldestSince(l.f.ID, l.req.Since)
+	r, err := l.v.In(l.f.ID).Times().OldestSince(l.req.Since)
 	if r == 0 {
 		r = ^r // nothing matches, so return the maximum revision
 	}
@@ -286,10 +287,10 @@ func (l *logQuery) oldest() (id.Revision, error) {
 
 // newest returns the newest revision that can match the request's Until, Before and Through, or 0.
 func (l *logQuery) newest() (id.Revision, error) {
-	head, err := l.v.Head(l.f.ID)
+	head, err := l.v.In(l.f.ID).Head()
 	r := head.Revision
 	if err == nil && !l.req.Until.IsZero() {
-		r, err = l.v.NewestSaved(l.f.ID, l.req.Until)
+		r, err = l.v.In(l.f.ID).Times().NewestSaved(l.req.Until)
 	}
 	for excluded, n := range []uint64{l.req.Through, l.req.Before} {
 		limit := id.Revision(n)
@@ -313,14 +314,14 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 	if err != nil {
 		return err
 	}
-	head, err := l.v.Head(l.f.ID)
+	head, err := l.v.In(l.f.ID).Head()
 	if err != nil {
 		return err
 	}
 	nextListed := last + 1
 	continuesPage := l.joinsSteps() && last < head.Revision &&
 		revisions.PublicNumber(l.v, l.f.ID, nextListed) == l.req.Before
-	return l.v.Lineage(l.f.ID, p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
+	return l.v.In(l.f.ID).Lineage(p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
 		if continuesPage {
 			// A save is found by its content, which can be older than the number that ended the previous page.
 			if save := l.saves.ListedAs(nextListed, p); save != nil {
@@ -341,7 +342,7 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 var errSegmentEnd = errors.New("end of segment")
 
 func (l *logQuery) listFile(p id.Path, newest, oldest id.Revision) error {
-	err := l.v.HistoryUpTo(l.f.ID, p, newest, func(x meta.Version) error {
+	err := l.v.In(l.f.ID).HistoryUpTo(p, newest, func(x meta.Version) error {
 		if x.Revision < oldest {
 			return errSegmentEnd
 		}
@@ -359,7 +360,7 @@ func (l *logQuery) listFile(p id.Path, newest, oldest id.Revision) error {
 // listDir emits the changes in a directory that match the request's patterns.
 func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
 	matches := func(p id.Path) bool { return p.Within(dir) && l.match.match(p, dir) }
-	return l.v.Log(l.f.ID, dir, newest, oldest, meta.MaxChanges, func(before, after meta.Version) error {
+	return l.v.In(l.f.ID).Log(dir, newest, oldest, command.MaxChanges, func(before, after meta.Version) error {
 		if save := l.saveAt(after.Revision); save != nil && save.Path.Within(dir) {
 			return l.emitStep(save, after)
 		}

@@ -222,7 +222,7 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, count int) (stamps []time.Time,
 		fx.Now = fx.Now.Add(time.Duration(rnd.IntN(9)-2) * time.Minute)
 		var files, dirs []string
 		kinds := map[string]entry.Kind{}
-		if err := v.Tree(fx.Folder, "", ^id.Revision(0), func(x meta.Version) error {
+		if err := v.In(fx.Folder).Tree("", ^id.Revision(0), func(x meta.Version) error {
 			path := string(x.Path)
 			kinds[path], seen[path] = x.Entry.Kind, true
 			if x.Entry.Kind == entry.Dir {
@@ -239,12 +239,12 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, count int) (stamps []time.Time,
 		v = fx.Machine.View()
 	}
 	stamps = []time.Time{{}}
-	head, err := v.Head(fx.Folder)
+	head, err := v.In(fx.Folder).Head()
 	if err != nil {
 		fx.T.Fatal(err)
 	}
 	for r := id.Revision(1); r <= head.Revision; r++ {
-		c, _, err := v.Commit(fx.Folder, r)
+		c, _, err := v.In(fx.Folder).Commit(r)
 		if err != nil {
 			fx.T.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Every command rejects a pruned revision and names the nearest retained ones.
@@ -150,13 +151,13 @@ func TestLeaseCoversUnsweptVersions(t *testing.T) {
 	fx := newFixture(t)
 	fx.Commit("put f one", "put g one")
 	fx.Commit("put f two", "put g two")
-	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, DeferSweep: true})
+	fx.Do(command.PruneCmd{Folder: fx.Folder, Drop: []command.RevisionRange{{First: 1, Last: 1}}, DeferSweep: true})
 	scopes, err := NewLeases(fx.Machine, nil, nil).allHistory()
 	if err != nil || len(scopes) != 1 {
 		t.Fatal(scopes, err)
 	}
 	for i, until := range []meta.Position{{}, fx.Position("g", 2), {Revision: 3}} {
-		fx.Do(meta.PruneCmd{Folder: fx.Folder, SweepUntil: until})
+		fx.Do(command.PruneCmd{Folder: fx.Folder, SweepUntil: until})
 		v := fx.Machine.View()
 		pruned, err := scopes[0].pruned(v)
 		if err := errors.Join(err, v.Close()); err != nil || pruned != (i > 0) {

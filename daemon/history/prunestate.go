@@ -3,6 +3,7 @@ package history
 import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // PruneState describes how far a folder has been pruned. It is comparable and changes whenever
@@ -14,11 +15,11 @@ type PruneState struct {
 
 // PruneStateOf returns the prune state of folder f.
 func PruneStateOf(v *meta.View, f id.Folder) (PruneState, error) {
-	dropped, err := v.PrunedRanges(f)
+	dropped, err := v.In(f).PrunedRanges()
 	if err != nil {
 		return PruneState{}, err
 	}
-	next, _, err := v.Unswept(f, 1)
+	next, _, err := v.In(f).Unswept(1)
 	return PruneState{CountRevisions(dropped), next}, err
 }
 
@@ -26,7 +27,7 @@ func PruneStateOf(v *meta.View, f id.Folder) (PruneState, error) {
 func (t PruneState) SweepPending() bool { return t.next != meta.Position{} }
 
 // CountRevisions returns the total length of the ranges.
-func CountRevisions(list []meta.RevisionRange) (n uint64) {
+func CountRevisions(list []command.RevisionRange) (n uint64) {
 	for _, x := range list {
 		n += uint64(x.Last - x.First + 1)
 	}

@@ -47,7 +47,7 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	revision := history.Open(v.Rows(), f.ID, c.Revision)
 	defer revision.Close()
 	withholding := s.guest.Withholding(revision)
-	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
+	err = v.In(f.ID).Tree(p, c.Revision, func(x meta.Version) error {
 		if withholding.Covers(x.Path, x.Entry.Kind) {
 			withheld++
 			if x.Path == p {
@@ -98,7 +98,7 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	if err := emit(api.TreeItem{Info: &info}); err != nil {
 		return err
 	}
-	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
+	err = v.In(f.ID).Tree(p, c.Revision, func(x meta.Version) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		lease.declare() // the Tree call's lease covers this read
 	}
 	p = c.Path
-	x, ok, err := v.At(f.ID, p, c.Revision)
+	x, ok, err := v.In(f.ID).At(p, c.Revision)
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		return err
 	}
 	info.Content = x.Entry.Hash.String()
-	commit, _, err := v.Commit(f.ID, x.Revision)
+	commit, _, err := v.In(f.ID).Commit(x.Revision)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // reader answers queries about one history: that of a running node, a stopped node or a checkpoint.
@@ -89,7 +90,7 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 			"the content is not on this machine, and the owner did not supply it").WithFolder(f.Name)
 	}
 	author := c.Node
-	isGuest, _ := v.IsGuest(author) // on error, fall back to a less specific hint
+	isGuest, _ := v.Shares().IsGuest(author) // on error, fall back to a less specific hint
 	carriedByPeer := !s.members.IsMember(author) && c.Proposer() != s.members.Self()
 	if isGuest || carriedByPeer {
 		author = c.Proposer() // A carrier stores what it carries.
@@ -105,7 +106,7 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 	switch {
 	case len(offline) > 0:
 		code = reason.ContentOnOfflineKeeper
-	case slices.ContainsFunc(keepers, meta.Keeper.IsBucket):
+	case slices.ContainsFunc(keepers, command.Keeper.IsBucket):
 		code = reason.ContentInBucket
 	case author == s.members.Self():
 		code = reason.AuthorIsSelf
@@ -151,7 +152,7 @@ func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 		return save
 	}
 	// Every save by a guest arrives through a member, so that is not worth showing.
-	if isGuest, err := v.IsGuest(c.Node); err != nil || !isGuest {
+	if isGuest, err := v.Shares().IsGuest(c.Node); err != nil || !isGuest {
 		save.Carrier = s.source.nodeName(c.Carrier)
 	}
 	return save

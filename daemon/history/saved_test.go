@@ -10,12 +10,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // save plans to write a file of the given size at the given time.
-func (fx *fixture) save(p id.Path, size int64, at time.Time) meta.CommitCmd {
+func (fx *fixture) save(p id.Path, size int64, at time.Time) command.CommitCmd {
 	cmd := fx.Plan(func(e *pathedit.Editor) {
 		e.Put(p, entry.Entry{
 			Kind:       entry.File,
@@ -68,7 +68,7 @@ func TestLogPagesThroughLongQueue(t *testing.T) {
 	b := fx.Local.NewBatch()
 	for i := range saves {
 		cmd := fx.save(id.Path(fmt.Sprint(i)), 1, fx.Now.Add(time.Duration(1+i/10)*time.Second))
-		body, err := meta.EncodeCommand(cmd)
+		body, err := command.Encode(cmd)
 		if err != nil {
 			t.Fatal(err)
 		}

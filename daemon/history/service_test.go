@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // fixture is a Service over a history that the test writes directly.
@@ -104,7 +104,7 @@ func TestShow(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
 	fx.CommitSample()
-	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v3", Revision: 3})
+	fx.Do(command.TagCmd{Folder: fx.Folder, Name: "v3", Revision: 3})
 	for _, c := range []struct {
 		path  string
 		rev   api.Rev

@@ -24,7 +24,7 @@ func (s *reader) tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error)
 			continue
 		}
 		found = true
-		tags, err := v.Tags(f.ID)
+		tags, err := v.In(f.ID).Tags()
 		if err != nil {
 			return nil, err
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -264,7 +265,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	v := s.machine.View()
-	pruned, err := v.PrunedRanges(f)
+	pruned, err := v.In(f).PrunedRanges()
 	if err = errors.Join(err, v.Close()); err != nil {
 		return res, err
 	}
@@ -324,13 +325,13 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopte
 	for _, c := range slices.Backward(creates) {
 		deletes = append(deletes, entry.Change{ID: c.ID, Version: newID(), Base: c.Version, Old: c.New, Saved: c.Saved})
 	}
-	parts := slices.Collect(slices.Chunk(creates, meta.MaxChanges))
+	parts := slices.Collect(slices.Chunk(creates, command.MaxChanges))
 	complete := len(parts) - 1
-	parts = slices.AppendSeq(parts, slices.Chunk(deletes, meta.MaxChanges))
+	parts = slices.AppendSeq(parts, slices.Chunk(deletes, command.MaxChanges))
 	ctx, cancel := s.opts.Quorum.CommitContext(ctx)
 	defer cancel()
-	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) meta.Command {
-		return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: api.Message(reason.New(reason.SavedBeforeJoining)), Changes: parts[i]}
+	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) command.Command {
+		return command.CommitCmd{Folder: f, Origin: command.OriginEdit, Message: api.Message(reason.New(reason.SavedBeforeJoining)), Changes: parts[i]}
 	})
 	if err != nil {
 		return nil, s.opts.Quorum.CommitError("add folder", err, "no local files were changed; try again later")

@@ -26,6 +26,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/retention"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -205,7 +206,7 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 	f := id.NewFolder()
 	options := map[string]string{retention.Option: retention.Default}
-	out, err := m.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: name, Options: options})
+	out, err := m.proposer.Do(ctx, command.FolderCmd{Op: command.FolderCreate, ID: f, Name: name, Options: options})
 	if err != nil {
 		return f, err
 	}
@@ -308,6 +309,6 @@ func (m *Manager) vacate(ctx context.Context, f id.Folder, root string, everywhe
 func (m *Manager) keptElsewhere(f id.Folder) bool {
 	v := m.machine.View()
 	defer v.Close()
-	r, err := v.Replication(f)
-	return err == nil && slices.ContainsFunc(r.Keepers, func(k meta.Keeper) bool { return k.ID != m.self && k.Complete() >= r.Head })
+	r, err := v.Keepers(f).Replication()
+	return err == nil && slices.ContainsFunc(r.Keepers, func(k command.Keeper) bool { return k.ID != m.self && k.Complete() >= r.Head })
 }

@@ -97,11 +97,11 @@ func (m *Manager) needsRescue(f id.Folder) bool {
 	if err != nil {
 		return true
 	}
-	head, err := v.Head(f)
+	head, err := v.In(f).Head()
 	if err != nil {
 		return true
 	}
-	r, err := v.Replication(f)
+	r, err := v.Keepers(f).Replication()
 	if err != nil {
 		return true
 	}
@@ -113,7 +113,7 @@ func (m *Manager) needsRescue(f id.Folder) bool {
 func (m *Manager) protects(f id.Folder) bool {
 	v := m.machine.View()
 	defer v.Close()
-	r, err := v.Replication(f)
+	r, err := v.Keepers(f).Replication()
 	if err != nil || r.Keeper(m.self).Active {
 		return true
 	}

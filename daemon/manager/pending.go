@@ -225,7 +225,7 @@ func (s *Service) checkStillNew(p mappings.Pending) error {
 	if err != nil || !exists {
 		return err
 	}
-	head, err := v.Head(rec.ID)
+	head, err := v.In(rec.ID).Head()
 	if err != nil || head.Revision == 0 { // An earlier attempt may have created it.
 		return err
 	}

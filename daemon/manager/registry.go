@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // RegistryOptions holds the dependencies of a Registry.
@@ -181,15 +182,15 @@ func (r *Registry) saveMappings() {
 
 // Offer returns this node's offer to keep the history of f. A node that syncs only part of f does
 // so to save space, and makes no offer unless it has history=full.
-func (r *Registry) Offer(f id.Folder) meta.Offer {
+func (r *Registry) Offer(f id.Folder) command.Offer {
 	set, err := r.local.Settings(f)
 	switch {
 	case err != nil || r.Engine(f) == nil || set.History == HistoryThin:
-		return meta.OfferNone
+		return command.OfferNone
 	case set.History != "":
-		return meta.OfferFull
+		return command.OfferFull
 	case set.Only != "":
-		return meta.OfferNone
+		return command.OfferNone
 	}
-	return meta.OfferAuto
+	return command.OfferAuto
 }

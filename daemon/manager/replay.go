@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // WaitReplayed waits until the log is applied up to the highest index this node has known to be
@@ -49,7 +50,7 @@ func (r *Registry) RecreateMissing(ctx context.Context, proposer *propose.Propos
 		}
 		name := names[f.String()]
 		for i := 2; !ok && name != "" && i < 100; i++ {
-			out, err := proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: name})
+			out, err := proposer.Do(ctx, command.FolderCmd{Op: command.FolderCreate, ID: f, Name: name})
 			if err != nil {
 				return nil // shutting down; the next start retries
 			}

@@ -25,6 +25,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -84,11 +85,11 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 		if r.Removed {
 			continue
 		}
-		head, err := v.Head(r.ID)
+		head, err := v.In(r.ID).Head()
 		if err != nil {
 			return nil, err
 		}
-		tot, err := v.Totals(r.ID)
+		tot, err := v.In(r.ID).Totals()
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +170,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
 			return res, s.opts.Quorum.CommitError(action, err, "")
 		}
-		out, err := s.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderRemove, ID: rec.ID, Name: rec.Name})
+		out, err := s.proposer.Do(ctx, command.FolderCmd{Op: command.FolderRemove, ID: rec.ID, Name: rec.Name})
 		if err != nil {
 			return res, s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
 		}

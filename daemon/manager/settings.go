@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/retention"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -218,7 +219,7 @@ func (s *Service) setOptions(ctx context.Context, rec meta.Folder, options map[s
 	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
 		return s.opts.Quorum.CommitError(action, err, "nothing was changed")
 	}
-	out, err := s.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderSet, ID: rec.ID, Options: options})
+	out, err := s.proposer.Do(ctx, command.FolderCmd{Op: command.FolderSet, ID: rec.ID, Options: options})
 	if err != nil {
 		return s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
 	}
@@ -243,7 +244,7 @@ func (s *Service) settingsOf(f id.Folder) (res api.FolderSettings, err error) {
 		}
 		own = &st
 	}
-	replication, err := v.Replication(f)
+	replication, err := v.Keepers(f).Replication()
 	options := map[string]string{meta.OptionCopies: strconv.Itoa(replication.Copies)}
 	maps.Copy(options, rec.Options)
 	return api.FolderSettings{Name: rec.Name, ID: f.String(), Settings: showSettings(options, own)}, err

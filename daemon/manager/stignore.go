@@ -76,7 +76,7 @@ func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined boo
 	}
 	v := s.machine.View()
 	defer v.Close()
-	head, _, err := v.At(f, ignore.Name, math.MaxUint64)
+	head, _, err := v.In(f).At(ignore.Name, math.MaxUint64)
 	if err != nil {
 		return err
 	}

@@ -177,7 +177,7 @@ func (s *supervisor) newRunner(f id.Folder, root string) (*runner, error) {
 		IsKeeper: func() bool {
 			v := s.opts.Machine.View()
 			defer v.Close()
-			r, err := v.Replication(f)
+			r, err := v.Keepers(f).Replication()
 			k := r.Keeper(s.opts.Self)
 			return err == nil && k.Active && k.Willing()
 		},

@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // BeginTransaction handles api.OpBeginTransaction.
@@ -74,8 +74,8 @@ func (s *Service) resolveTransaction(r api.TransactionRequest) (res api.Transact
 	case err != nil:
 	case !isLock:
 		err = reason.Errorf(reason.InvalidRequest, "%q is not the lock file of a transaction", string(r.Lock))
-	case len(r.Message) > meta.MaxMessage:
-		err = reason.Errorf(reason.InvalidRequest, "the message is longer than %d bytes", meta.MaxMessage)
+	case len(r.Message) > command.MaxMessage:
+		err = reason.Errorf(reason.InvalidRequest, "the message is longer than %d bytes", command.MaxMessage)
 	case e == nil:
 		err = fmt.Errorf("folder %q is not on this machine; run this command on a machine that syncs it", f.Name)
 	}

@@ -37,7 +37,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite/dbcheck"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -101,8 +101,8 @@ func (n *node) forgetMember(member id.Node) {
 	n.transport.MembersChanged()
 	v := n.machine.View()
 	defer v.Close()
-	lost, _ := v.LostNodes() // failures of the store are reported elsewhere
-	if member == n.self || slices.ContainsFunc(lost, func(r meta.NodeRecord) bool { return r.ID == member }) {
+	lost, _ := v.Members().Lost() // failures of the store are reported elsewhere
+	if member == n.self || slices.ContainsFunc(lost, func(r command.NodeRecord) bool { return r.ID == member }) {
 		return
 	}
 	if err := n.addresses.Forget(member); err != nil {
@@ -114,14 +114,14 @@ func (n *node) forgetMember(member id.Node) {
 func (n *node) address() string { return n.addresses.Best(n.self) }
 
 // initialMembers returns the inviter's member list, including this node.
-func (n *node) initialMembers() []meta.NodeRecord {
-	out := append([]meta.NodeRecord(nil), n.cfg.Members...)
+func (n *node) initialMembers() []command.NodeRecord {
+	out := append([]command.NodeRecord(nil), n.cfg.Members...)
 	for _, r := range out {
 		if r.ID == n.self {
 			return out
 		}
 	}
-	return append(out, meta.NodeRecord{ID: n.self, Name: n.cfg.Name, Address: n.cfg.Advertise})
+	return append(out, command.NodeRecord{ID: n.self, Name: n.cfg.Name, Address: n.cfg.Advertise})
 }
 
 // wireCluster opens Raft and creates the components that manage membership.

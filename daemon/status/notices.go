@@ -156,7 +156,7 @@ func (n *Notices) Cluster() []*reason.Reason {
 			out = append(out, &reason.Reason{Code: reason.FolderRemoved, Folder: f.Name, Path: r.Root})
 		}
 	}
-	if lost, err := v.LostNodes(); err == nil && len(lost) > 0 {
+	if lost, err := v.Members().Lost(); err == nil && len(lost) > 0 {
 		var names []string
 		for _, r := range lost {
 			names = append(names, r.Name)

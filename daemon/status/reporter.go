@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -74,7 +75,7 @@ type Reporter struct {
 	Scrub    func() api.ScrubStatus
 	Remotes  func() ([]api.Remote, error)
 	// LacksRecords reports whether a keeper is a bucket that has yet to store a tag or setting.
-	LacksRecords func(meta.Keeper) bool
+	LacksRecords func(command.Keeper) bool
 	// Unstored is keeper.Service.Unstored.
 	Unstored func(*meta.View, id.Folder, meta.Replication) (int, error)
 	// CountConflicts is history.ConflictService.CountOpen.
@@ -134,7 +135,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 				return st, err
 			}
 		}
-		copies, err := v.Replication(f)
+		copies, err := v.Keepers(f).Replication()
 		if err != nil {
 			return st, err
 		}
@@ -205,11 +206,11 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	if err != nil {
 		return st, err
 	}
-	totals, err := v.Totals(f)
+	totals, err := v.In(f).Totals()
 	if err != nil {
 		return st, err
 	}
-	conflicts, err := v.OpenConflicts(f)
+	conflicts, err := v.In(f).OpenConflicts()
 	if err != nil {
 		return st, err
 	}
@@ -358,7 +359,7 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, s
 	if x.Head.Revision != 0 {
 		w.Kind = x.Head.Entry.Kind.String()
 		w.Revision = uint64(x.Head.Revision)
-		commit, ok, err := v.Commit(rec.ID, x.Head.Revision)
+		commit, ok, err := v.In(rec.ID).Commit(x.Head.Revision)
 		if err != nil {
 			return w, err
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -141,7 +142,7 @@ func (s *Service) List(ctx context.Context, r api.ConflictsRequest, emit func(ap
 func (s *Service) list(
 	ctx context.Context, committed *meta.View, f id.Folder, withClosed bool,
 ) (all []meta.Conflict, err error) {
-	err = committed.Conflicts(f, func(x meta.Conflict) error {
+	err = committed.In(f).Conflicts(func(x meta.Conflict) error {
 		if withClosed || x.State == meta.ConflictOpen {
 			all = append(all, x)
 		}
@@ -156,7 +157,7 @@ func (s *Service) list(
 	}
 	defer v.Close()
 	for i := range all {
-		if all[i], _, err = v.Conflict(f, all[i].Number); err != nil {
+		if all[i], _, err = v.In(f).Conflict(all[i].Number); err != nil {
 			return nil, err
 		}
 	}
@@ -201,7 +202,7 @@ func (s *Service) find(r api.ConflictRequest) (meta.Folder, meta.Conflict, error
 	if err != nil {
 		return f, meta.Conflict{}, err
 	}
-	x, ok, err := v.Conflict(f.ID, r.Number)
+	x, ok, err := v.In(f.ID).Conflict(r.Number)
 	if err == nil && !ok {
 		err = reason.Errorf(reason.UnknownConflict, "there is no conflict %s", r.ID())
 	}
@@ -220,15 +221,15 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 		return d, err
 	}
 	defer v.Close()
-	x, _, err := v.Conflict(f.ID, r.Number)
+	x, _, err := v.In(f.ID).Conflict(r.Number)
 	if err != nil {
 		return d, err
 	}
-	sides, err := v.Sides(x)
+	sides, err := v.In(x.Folder).Sides(x)
 	if err != nil {
 		return d, err
 	}
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return d, err
 	}
@@ -251,7 +252,7 @@ func (s *Service) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*api.
 	if y.Entry.Kind == entry.Absent {
 		return nil, nil
 	}
-	c, _, err := v.Commit(f, y.Revision)
+	c, _, err := v.In(f).Commit(y.Revision)
 	if err != nil {
 		return nil, err
 	}
@@ -271,9 +272,9 @@ func (s *Service) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*api.
 	return out, nil
 }
 
-var keepChoices = map[string]meta.Keep{
-	api.KeepCurrent: meta.KeepWinner, api.KeepOther: meta.KeepLoser,
-	api.KeepBoth: meta.KeepBoth, api.KeepWith: meta.KeepWith,
+var keepChoices = map[string]command.Keep{
+	api.KeepCurrent: command.KeepWinner, api.KeepOther: command.KeepLoser,
+	api.KeepBoth: command.KeepBoth, api.KeepWith: command.KeepWith,
 }
 
 // Resolve commits the user's resolution of an open conflict. If r.With is set, with
@@ -283,7 +284,7 @@ func (s *Service) Resolve(
 	ctx context.Context, r api.ResolveRequest, with io.Reader,
 ) (res api.ResolveResult, err error) {
 	keep, ok := keepChoices[r.Keep]
-	if !ok || (keep == meta.KeepWith) != (r.With != nil) {
+	if !ok || (keep == command.KeepWith) != (r.With != nil) {
 		return res, reason.Errorf(reason.InvalidRequest,
 			"resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
 	}
@@ -296,7 +297,7 @@ func (s *Service) Resolve(
 	if err != nil {
 		return res, err
 	}
-	cmd := meta.ResolveCmd{Folder: f.ID, Conflict: x.Number, Keep: keep, Message: r.Message}
+	cmd := command.ResolveCmd{Folder: f.ID, Conflict: x.Number, Keep: keep, Message: r.Message}
 	if r.With != nil {
 		defer s.chunks.Lease()() // protect the new chunks from GC until the command references them
 		if cmd.Entry, err = s.storeReplacement(ctx, by, *r.With, with); err != nil {
@@ -322,7 +323,7 @@ func (s *Service) Resolve(
 	}
 	v := s.views.Committed()
 	defer v.Close()
-	if x, _, err = v.Conflict(f.ID, x.Number); err != nil {
+	if x, _, err = v.In(f.ID).Conflict(x.Number); err != nil {
 		return res, err
 	}
 	return api.ResolveResult{
@@ -357,7 +358,7 @@ func (s *Service) checkOpen(v *meta.View, x meta.Conflict, r api.ConflictRequest
 }
 
 // prepare commits local changes, and then calls setBase.
-func (s *Service) prepare(ctx context.Context, by author.Author, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
+func (s *Service) prepare(ctx context.Context, by author.Author, r api.ResolveRequest, cmd *command.ResolveCmd) error {
 	op := "resolve " + r.ID()
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
@@ -369,7 +370,7 @@ func (s *Service) prepare(ctx context.Context, by author.Author, r api.ResolveRe
 	}
 	v := s.views.Committed()
 	defer v.Close()
-	x, _, err := v.Conflict(cmd.Folder, cmd.Conflict)
+	x, _, err := v.In(cmd.Folder).Conflict(cmd.Conflict)
 	if err != nil {
 		return err
 	}
@@ -377,8 +378,8 @@ func (s *Service) prepare(ctx context.Context, by author.Author, r api.ResolveRe
 }
 
 // setBase sets the revision that cmd is based on. A replacement file inherits the mode of the file it replaces.
-func (s *Service) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
-	seen, err := v.Head(cmd.Folder)
+func (s *Service) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, cmd *command.ResolveCmd) error {
+	seen, err := v.In(cmd.Folder).Head()
 	if err != nil {
 		return err
 	}
@@ -392,10 +393,10 @@ func (s *Service) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, c
 		}
 	}
 	cmd.Seen = seen.Base()
-	if cmd.Keep != meta.KeepWith {
+	if cmd.Keep != command.KeepWith {
 		return nil
 	}
-	sides, err := v.Sides(x)
+	sides, err := v.In(x.Folder).Sides(x)
 	if err != nil {
 		return err
 	}
@@ -416,7 +417,7 @@ func shownRevision(v *meta.View, x meta.Conflict, r api.ResolveRequest, n uint64
 		}
 		return 0, fmt.Errorf("resolve %s: there is no revision %d", r.ID(), n)
 	}
-	for _, c := range v.Queued(x.Folder) {
+	for _, c := range v.In(x.Folder).Queued() {
 		if revisions.SaveID(c) == n {
 			return c.Revision, nil
 		}
@@ -431,7 +432,7 @@ func shownRevision(v *meta.View, x meta.Conflict, r api.ResolveRequest, n uint64
 func (s *Service) baseCommit(
 	v *meta.View, x meta.Conflict, r api.ResolveRequest, head meta.Commit, rev id.Revision,
 ) (meta.Commit, error) {
-	c, ok, err := v.Commit(x.Folder, rev)
+	c, ok, err := v.In(x.Folder).Commit(rev)
 	if err != nil {
 		return c, err
 	}
@@ -439,14 +440,14 @@ func (s *Service) baseCommit(
 		return c, fmt.Errorf("resolve %s: there is no revision %d; the latest is %d", r.ID(), rev, head.Revision)
 	}
 	for _, p := range []id.Path{x.Path, x.CopyPath} {
-		at, _, err := v.At(x.Folder, p, head.Revision)
+		at, _, err := v.In(x.Folder).At(p, head.Revision)
 		if err != nil {
 			return c, err
 		}
 		if at.Revision <= rev {
 			continue
 		}
-		commit, _, err := v.Commit(x.Folder, at.Revision)
+		commit, _, err := v.In(x.Folder).Commit(at.Revision)
 		if err != nil {
 			return c, err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // leaderless is a quorum that commits nothing.
@@ -68,15 +69,15 @@ func TestResolutionAsEdits(t *testing.T) {
 	}
 	copyPath := id.Path(shown.CopyPath)
 	for _, c := range []struct {
-		keep   meta.Keep
+		keep   command.Keep
 		edited []id.Path
 		moveTo id.Path
 	}{
-		{meta.KeepWinner, []id.Path{copyPath}, ""},
-		{meta.KeepLoser, []id.Path{"plan.txt", copyPath}, ""},
-		{meta.KeepBoth, nil, "plan (other).txt"},
+		{command.KeepWinner, []id.Path{copyPath}, ""},
+		{command.KeepLoser, []id.Path{"plan.txt", copyPath}, ""},
+		{command.KeepBoth, nil, "plan (other).txt"},
 	} {
-		cmd := meta.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: c.keep}
+		cmd := command.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: c.keep}
 		plan, err := s.planEdits(meta.Folder{ID: fx.Folder}, api.ResolveRequest{ConflictRequest: firstConflict}, cmd)
 		if err != nil {
 			t.Fatal(err)
@@ -99,7 +100,7 @@ func TestStrictResolutionRefusesUnseenChange(t *testing.T) {
 	}
 	fx.Commit("put plan.txt unseen")
 	request := api.ResolveRequest{ConflictRequest: firstConflict, Strict: true}
-	cmd := meta.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: meta.KeepLoser}
+	cmd := command.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: command.KeepLoser}
 	_, err := s.planEdits(meta.Folder{ID: fx.Folder}, request, cmd)
 	if err == nil || !strings.Contains(err.Error(), "after you viewed the conflict") {
 		t.Errorf("got %v, want a refusal", err)

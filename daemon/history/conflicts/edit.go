@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
@@ -22,19 +23,19 @@ import (
 // resolvesByEditing reports whether x is resolved by changing the files on this node, which the state machine
 // takes for a resolution when the copy goes. That is all a guest can propose, and all a member can queue.
 func (s *Service) resolvesByEditing(
-	ctx context.Context, f meta.Folder, e *folder.Engine, x meta.Conflict, keep meta.Keep,
+	ctx context.Context, f meta.Folder, e *folder.Engine, x meta.Conflict, keep command.Keep,
 ) bool {
 	if f.IsMirror() {
 		return true
 	}
 	// Without a copy on disk, the only edit that closes a conflict is to give the file the other content.
-	editCloses := !x.Hidden || keep == meta.KeepLoser
+	editCloses := !x.Hidden || keep == command.KeepLoser
 	return editCloses && e != nil && e.Editor().SendsEdits() && s.quorum.Unreachable(ctx)
 }
 
 // resolveByEditing carries out cmd as the user would by hand.
 func (s *Service) resolveByEditing(
-	ctx context.Context, f meta.Folder, e *folder.Engine, r api.ResolveRequest, cmd meta.ResolveCmd,
+	ctx context.Context, f meta.Folder, e *folder.Engine, r api.ResolveRequest, cmd command.ResolveCmd,
 ) (res api.ResolveResult, err error) {
 	if err := s.saveEdits(ctx, f, e); err != nil {
 		return res, err
@@ -55,18 +56,18 @@ func (s *Service) resolveByEditing(
 		return res, err
 	}
 	defer v.Close()
-	x, _, err := v.Conflict(f.ID, cmd.Conflict)
+	x, _, err := v.In(f.ID).Conflict(cmd.Conflict)
 	if err != nil {
 		return res, err
 	}
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return res, err
 	}
 	res = api.ResolveResult{Conflict: s.describe(f.Name, x), Revision: revisions.PublicNumber(v, f.ID, head.Revision)}
 	res.OnDisk = true
 	res.Local = api.IsQueued(res.Revision)
-	if cmd.Keep == meta.KeepBoth {
+	if cmd.Keep == command.KeepBoth {
 		res.KeptAs = api.DisplayPath(plan.moveTo)
 	}
 	return res, nil
@@ -126,13 +127,13 @@ func (p *editPlan) removeChildren(t *history.Tree, at id.Path, dir entry.ID) {
 }
 
 // planEdits translates cmd into changes to the files as they are after the queued saves.
-func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd meta.ResolveCmd) (*editPlan, error) {
+func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd command.ResolveCmd) (*editPlan, error) {
 	v, err := s.views.Queued(f.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer v.Close()
-	x, _, err := v.Conflict(f.ID, cmd.Conflict)
+	x, _, err := v.In(f.ID).Conflict(cmd.Conflict)
 	if err != nil {
 		return nil, err
 	}
@@ -142,13 +143,13 @@ func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd meta.Resolv
 	if err := s.setBase(v, x, r, &cmd); err != nil {
 		return nil, err
 	}
-	sides, err := v.Sides(x)
+	sides, err := v.In(x.Folder).Sides(x)
 	if err != nil {
 		return nil, err
 	}
 	current, other := sides.Current, sides.Other
 	hasCopy := !x.Hidden && x.CopyPath != ""
-	keepsOther := cmd.Keep == meta.KeepLoser || cmd.Keep == meta.KeepBoth
+	keepsOther := cmd.Keep == command.KeepLoser || cmd.Keep == command.KeepBoth
 	refuse := func(why string) error {
 		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: %s", r.ID(), why).WithDetail(r.ID())
 	}
@@ -162,17 +163,17 @@ func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd meta.Resolv
 		return nil, refuse("one side is inside the other; move it out and try again")
 	}
 
-	t := v.Entries(f.ID)
+	t := v.In(f.ID).Entries()
 	plan := &editPlan{moveFrom: x.CopyPath}
 	switch {
-	case cmd.Keep == meta.KeepBoth:
+	case cmd.Keep == command.KeepBoth:
 		plan.moveTo = ordinaryPath(t, x.CopyPath, t.Head(x.CopyID).Entry)
-	case cmd.Keep == meta.KeepLoser && other.Entry.Kind == entry.Dir:
+	case cmd.Keep == command.KeepLoser && other.Entry.Kind == entry.Dir:
 		plan.replace(t, x.Path, current, entry.Entry{})
 		plan.moveTo = x.Path
-	case cmd.Keep == meta.KeepLoser:
+	case cmd.Keep == command.KeepLoser:
 		plan.replace(t, x.Path, current, other.Entry)
-	case cmd.Keep == meta.KeepWith:
+	case cmd.Keep == command.KeepWith:
 		plan.replace(t, x.Path, current, cmd.Entry)
 	}
 	if hasCopy && plan.moveTo == "" {

@@ -27,11 +27,11 @@ func SaveID(c meta.Commit) uint64 {
 
 // LookupSave returns the revision with the given SaveID, which may have been committed since.
 func LookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err error) {
-	newest, err := v.NewestSaved(f.ID, time.Unix(int64((n-api.FirstQueued)/savesPerSecond+1), 0))
+	newest, err := v.In(f.ID).Times().NewestSaved(time.Unix(int64((n-api.FirstQueued)/savesPerSecond+1), 0))
 	if err != nil {
 		return 0, err
 	}
-	err = v.Commits(f.ID, newest, 1, func(c meta.Commit) error {
+	err = v.In(f.ID).Commits(newest, 1, func(c meta.Commit) error {
 		if SaveID(c) != n {
 			return nil
 		}
@@ -48,7 +48,7 @@ func LookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err e
 
 // CommittedUpTo returns the newest revision up to r that is not queued.
 func CommittedUpTo(v *meta.View, f id.Folder, r id.Revision) id.Revision {
-	if queued := v.Queued(f); len(queued) > 0 {
+	if queued := v.In(f).Queued(); len(queued) > 0 {
 		return min(r, queued[0].Revision-1)
 	}
 	return r
@@ -58,7 +58,7 @@ func CommittedUpTo(v *meta.View, f id.Folder, r id.Revision) id.Revision {
 // never reach them, because another node's commit can take it.
 func PublicNumber(v *meta.View, f id.Folder, r id.Revision) uint64 {
 	if n := r - CommittedUpTo(v, f, r); n > 0 {
-		return SaveID(v.Queued(f)[n-1])
+		return SaveID(v.In(f).Queued()[n-1])
 	}
 	return uint64(r)
 }

@@ -15,7 +15,7 @@ import (
 // user. It prefers a revision with the same version of p. For a time it falls back to the
 // preceding retained revision. Otherwise the error names the nearest retained revisions.
 func substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
-	_, before, after, err := v.Retained(f.ID, pruned)
+	_, before, after, err := v.In(f.ID).Retained(pruned)
 	if err != nil {
 		return 0, "", err
 	}
@@ -28,7 +28,7 @@ func substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Rev
 			"using revision %d, where %s is identical", pruned, f.Name, same, api.DisplayPath(p)), nil
 	}
 	if r.Kind == api.RevTime && before != 0 {
-		c, _, err := v.Commit(f.ID, before)
+		c, _, err := v.In(f.ID).Commit(before)
 		return before,
 			fmt.Sprintf("revision %d of folder %q, the latest at that time, was pruned by its retention policy; using the preceding retained revision, %d from %s",
 				pruned, f.Name, before, c.Time.Local().Format(time.DateTime)), err
@@ -49,7 +49,7 @@ func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revis
 	if p == "" {
 		return 0, nil
 	}
-	prev, ok, err := v.At(f, p, pruned)
+	prev, ok, err := v.In(f).At(p, pruned)
 	if err != nil {
 		return 0, err
 	}
@@ -59,7 +59,7 @@ func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revis
 	if prev.Revision <= before {
 		return before, nil
 	}
-	cur, _, err := v.At(f, p, after)
+	cur, _, err := v.In(f).At(p, after)
 	if err != nil {
 		return 0, err
 	}
@@ -74,7 +74,7 @@ func RetainedBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, erro
 	if r <= 1 {
 		return 0, nil
 	}
-	_, retained, _, err := v.Retained(f, r-1)
+	_, retained, _, err := v.In(f).Retained(r - 1)
 	return retained, err
 }
 
@@ -87,14 +87,14 @@ func PreviousVersion(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.
 	if retained == 0 {
 		return meta.Version{}, nil
 	}
-	old, _, err := v.At(f, p, retained)
+	old, _, err := v.In(f).At(p, retained)
 	return old, err
 }
 
 // filterRetained returns the revisions in list that have not been pruned.
 func filterRetained(v *meta.View, f id.Folder, list []id.Revision) (out []id.Revision, err error) {
 	for _, r := range list {
-		ok, _, _, err := v.Retained(f, r)
+		ok, _, _, err := v.In(f).Retained(r)
 		if err != nil {
 			return nil, err
 		}

@@ -46,7 +46,7 @@ func (s Resolver) Resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (Re
 	if err != nil {
 		return c, err
 	}
-	retained, _, _, err := v.Retained(f.ID, c.Revision)
+	retained, _, _, err := v.In(f.ID).Retained(c.Revision)
 	if err != nil {
 		return c, err
 	}
@@ -58,7 +58,7 @@ func (s Resolver) Resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (Re
 		return Resolved{}, err
 	}
 	c.Notice = JoinNotices(c.Notice, notice)
-	c.Commit, _, err = v.Commit(f.ID, other)
+	c.Commit, _, err = v.In(f.ID).Commit(other)
 	return c, err
 }
 
@@ -73,7 +73,7 @@ func JoinNotices(a, b string) string {
 // Lookup returns the commit that r refers to, even if it was pruned. For a time, that is the
 // last commit by then, and is zero if there is none.
 func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, error) {
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return head, err
 	}
@@ -95,7 +95,7 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 		want = head.Revision - id.Revision(r.Back)
 	case api.RevTime:
 		var later []id.Revision
-		if want, later, err = v.RevisionAt(f.ID, r.Time); err != nil {
+		if want, later, err = v.In(f.ID).Times().RevisionAt(r.Time); err != nil {
 			return head, err
 		}
 		if later, err = filterRetained(v, f.ID, later); err != nil {
@@ -105,7 +105,7 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 			return head, s.ambiguousTimeError(v, f, r, want, later)
 		}
 	case api.RevTag:
-		t, ok, err := v.Tag(f.ID, r.Text)
+		t, ok, err := v.In(f.ID).Tag(r.Text)
 		if err != nil {
 			return head, err
 		}
@@ -117,7 +117,7 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 	default:
 		return head, reason.Errorf(reason.InvalidRequest, "revision %q: unknown kind %q", r.Text, string(r.Kind))
 	}
-	c, ok, err := v.Commit(f.ID, want)
+	c, ok, err := v.In(f.ID).Commit(want)
 	if err == nil && !ok && r.Kind != api.RevTime {
 		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s",
 			f.Name, r.Text, Label(v, f.ID, head.Revision)).
@@ -152,7 +152,7 @@ func (s Resolver) ambiguousTimeError(
 			paths = append(paths, reason.Item{Path: f.Name, Note: fmt.Sprintf("%d more, back to revision %d", len(list)-i, later[0])})
 			break
 		}
-		c, _, err := v.Commit(f.ID, x.r)
+		c, _, err := v.In(f.ID).Commit(x.r)
 		if err != nil {
 			return err
 		}
@@ -169,12 +169,12 @@ func (s Resolver) ambiguousTimeError(
 // NotExistError explains why p does not exist at revision r.
 func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
 	name, at := f.Name+":"+api.DisplayPath(p), Label(v, f.ID, r)
-	x, ok, err := v.At(f.ID, p, r)
+	x, ok, err := v.In(f.ID).At(p, r)
 	if err != nil {
 		return err
 	}
 	if ok {
-		c, _, err := v.Commit(f.ID, x.Revision)
+		c, _, err := v.In(f.ID).Commit(x.Revision)
 		if err != nil {
 			return err
 		}
@@ -189,7 +189,7 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		if err != nil {
 			return err
 		}
-		old, _, err := v.At(f.ID, p, retained)
+		old, _, err := v.In(f.ID).At(p, retained)
 		if err != nil {
 			return errors.Join(notFound, err)
 		}
@@ -199,7 +199,7 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + Label(v, f.ID, retained))
 	}
 	var first meta.Version
-	err = v.History(f.ID, p, func(x meta.Version) error { first = x; return nil })
+	err = v.In(f.ID).History(p, func(x meta.Version) error { first = x; return nil })
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 	}
 	notFound := fmt.Errorf("%s does not exist at revision %s: it first appears in revision %s",
 		name, at, Label(v, f.ID, first.Revision))
-	prev, err := v.PathAt(f.ID, p, r, ^id.Revision(0))
+	prev, err := v.In(f.ID).PathAt(p, r, ^id.Revision(0))
 	if err != nil {
 		return err
 	}
@@ -229,7 +229,7 @@ func LastKind(v *meta.View, f id.Folder, p id.Path) (k entry.Kind, err error) {
 	if p == "" {
 		return entry.Dir, nil
 	}
-	err = v.History(f, p, func(x meta.Version) error {
+	err = v.In(f).History(p, func(x meta.Version) error {
 		if k = x.Entry.Kind; k != entry.Absent {
 			return errStop
 		}
@@ -244,7 +244,7 @@ func CheckKnown(v *meta.View, f meta.Folder, p id.Path) error {
 	if p == "" {
 		return nil
 	}
-	err := v.History(f.ID, p, func(meta.Version) error { return errStop })
+	err := v.In(f.ID).History(p, func(meta.Version) error { return errStop })
 	if errors.Is(err, errStop) {
 		return nil
 	}
@@ -256,7 +256,7 @@ func CheckKnown(v *meta.View, f meta.Folder, p id.Path) error {
 
 // DescribeTag returns the tag t of folder f as clients see it.
 func (s Resolver) DescribeTag(v *meta.View, f meta.Folder, t meta.Tag) (api.Tag, error) {
-	c, _, err := v.Commit(f.ID, t.Revision)
+	c, _, err := v.In(f.ID).Commit(t.Revision)
 	return api.Tag{
 		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,
 		Node: s.NodeName(t.Node), RevisionTime: c.Time,

@@ -13,7 +13,7 @@ import (
 
 // includeLateSaves advances c, the last commit up to t, to what was saved by t but committed later.
 func (c *Resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) error {
-	last, err := v.NewestSaved(f, t)
+	last, err := v.In(f).Times().NewestSaved(t)
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (c *Resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) erro
 func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
 	passedTooNew := false
 	for r := c.Revision + 1; r <= last; r++ {
-		next, _, err := v.Commit(f, r)
+		next, _, err := v.In(f).Commit(r)
 		if err != nil {
 			return err
 		}
@@ -42,7 +42,7 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 		if err != nil {
 			return err
 		}
-		retained, _, _, err := v.Retained(f, r)
+		retained, _, _, err := v.In(f).Retained(r)
 		if err != nil {
 			return err
 		}
@@ -71,11 +71,11 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 // advanceFile selects the file's last save up to t, on any node.
 func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
 	asked := c.Path
-	current, _, err := v.At(f, asked, c.Revision)
+	current, _, err := v.In(f).At(asked, c.Revision)
 	if err != nil {
 		return err
 	}
-	selected, _, err := v.Commit(f, current.Revision)
+	selected, _, err := v.In(f).Commit(current.Revision)
 	if err != nil {
 		return err
 	}
@@ -83,15 +83,15 @@ func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 	// Saves that were made offline are committed late and out of order, so a save that is too new does not
 	// end the search.
 	for r := c.Revision + 1; r <= last; r++ {
-		next, _, err := v.Commit(f, r)
+		next, _, err := v.In(f).Commit(r)
 		if err != nil {
 			return err
 		}
-		version, _, err := v.At(f, asked, r)
+		version, _, err := v.In(f).At(asked, r)
 		if err != nil {
 			return err
 		}
-		retained, _, _, err := v.Retained(f, r)
+		retained, _, _, err := v.In(f).Retained(r)
 		if err != nil {
 			return err
 		}
@@ -154,21 +154,21 @@ func divertedNotice(p, actual id.Path) string {
 // findSave returns where c put what its author saved at p, or "" if it saved nothing there. That is
 // another path if the save became a conflict copy or followed another node's move.
 func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error) {
-	at, _, err := v.At(c.Folder, p, c.Revision)
+	at, _, err := v.In(c.Folder).At(p, c.Revision)
 	if err != nil {
 		return p, err
 	}
 	if p == "" || at.Revision == c.Revision {
 		return p, nil
 	}
-	changed, _, err := v.Commit(c.Folder, at.Revision)
+	changed, _, err := v.In(c.Folder).Commit(at.Revision)
 	if err != nil {
 		return "", err
 	}
 	if changed.Node == c.Node && at.Revision != 0 {
 		return "", nil
 	}
-	err = v.Versions(c.Folder, "", c.Revision, c.Revision, func(x meta.Version) error {
+	err = v.In(c.Folder).Versions("", c.Revision, c.Revision, func(x meta.Version) error {
 		if x.ID == at.ID && changed.Time.After(c.SavedAt()) {
 			found = x.Path
 			return errStop
@@ -177,11 +177,11 @@ func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error)
 			return nil
 		}
 		// If the copy existed at the time of the save, the user edited it under its own name.
-		known, err := v.NewestUntil(c.Folder, c.SavedAt())
+		known, err := v.In(c.Folder).Times().NewestUntil(c.SavedAt())
 		if err != nil {
 			return err
 		}
-		before, _, err := v.At(c.Folder, x.Path, CommittedUpTo(v, c.Folder, min(known, c.Revision-1)))
+		before, _, err := v.In(c.Folder).At(x.Path, CommittedUpTo(v, c.Folder, min(known, c.Revision-1)))
 		if err != nil {
 			return err
 		}

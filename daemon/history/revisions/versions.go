@@ -5,13 +5,14 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // LastChange returns a newest version within p from the revisions in (after, last], or the zero
 // Version if there is none.
 func LastChange(v *meta.View, f id.Folder, p id.Path, after, last id.Revision) (found meta.Version, err error) {
-	err = v.Versions(f, p, last, after+1, func(x meta.Version) error {
+	err = v.In(f).Versions(p, last, after+1, func(x meta.Version) error {
 		found = x
 		return errStop
 	})
@@ -57,19 +58,19 @@ func DeletionOf(v *meta.View, f id.Folder, x meta.Version) (d Deletion, ok bool,
 	if x.Revision == 0 || x.Entry.Kind != entry.Absent || x.To != "" || x.Lost.Kind != entry.Absent {
 		return d, false, nil
 	}
-	c, _, err := v.Commit(f, x.Revision)
+	c, _, err := v.In(f).Commit(x.Revision)
 	if err != nil {
 		return d, false, err
 	}
-	if c.Origin == meta.OriginForget {
+	if c.Origin == command.OriginForget {
 		return d, false, nil
 	}
 	d.Commit = c
-	d.Discarded = c.Origin == meta.OriginResolve
+	d.Discarded = c.Origin == command.OriginResolve
 	if d.Until, err = RetainedBefore(v, f, x.Revision); err != nil {
 		return d, false, err
 	}
-	d.Last, _, err = v.At(f, x.Path, d.Until)
+	d.Last, _, err = v.In(f).At(x.Path, d.Until)
 	return d, d.Last.Entry.Kind != entry.Absent, err
 }
 

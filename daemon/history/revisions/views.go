@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -60,7 +61,7 @@ func (s *Views) For(r api.Rev, folders ...id.Folder) (*meta.View, error) {
 			waiting = r.Kind == api.RevNumber || !s.hasLeader()
 			if !waiting {
 				cmd, _ := propose.Decode(item.Body) // Queued reports an error.
-				commit, ok := cmd.(meta.CommitCmd)
+				commit, ok := cmd.(command.CommitCmd)
 				if !ok {
 					return nil
 				}
@@ -95,8 +96,8 @@ func (s *Views) Queued(folders ...id.Folder) (*meta.View, error) {
 		for _, f := range folders {
 			err := s.local.Queue(f, 0, func(it local.Item) error {
 				cmd, err := propose.Decode(it.Body)
-				if len(meta.Edits(cmd)) > 0 {
-					queue = append(queue, meta.QueuedCommit{Sequence: it.Sequence, CommitCmd: cmd.(meta.CommitCmd)})
+				if len(command.Edits(cmd)) > 0 {
+					queue = append(queue, meta.QueuedCommit{Sequence: it.Sequence, CommitCmd: cmd.(command.CommitCmd)})
 				}
 				return err
 			})

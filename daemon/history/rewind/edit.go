@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // saveChanges commits the folder's local changes, so that history preserves what a rollback replaces.
@@ -47,12 +48,12 @@ func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder
 		return 0, err
 	}
 	defer v.Close()
-	head, err := v.Head(f)
+	head, err := v.In(f).Head()
 	return revisions.PublicNumber(v, f, head.Revision), err
 }
 
 // submit proposes cmd and waits for its outcome, which may be a refusal. op describes it in errors.
-func (s *Service) submit(ctx context.Context, by author.Author, op string, cmd meta.Command) (meta.Outcome, error) {
+func (s *Service) submit(ctx context.Context, by author.Author, op string, cmd command.Command) (meta.Outcome, error) {
 	ctx, cancel := s.quorum.CommitContext(ctx)
 	defer cancel()
 	if err := s.quorum.WaitLeader(ctx); err != nil {

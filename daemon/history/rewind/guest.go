@@ -32,7 +32,7 @@ func (s *Service) guestLimits(v *meta.View, f id.Folder, e *folder.Engine) *gues
 	if s.guest == nil {
 		return nil
 	}
-	g := &guestLimits{view: v, folder: f, head: v.Entries(f), paths: s.guest.Paths(), left: map[id.Path]bool{}}
+	g := &guestLimits{view: v, folder: f, head: v.In(f).Entries(), paths: s.guest.Paths(), left: map[id.Path]bool{}}
 	if e != nil {
 		g.root = e.Root()
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -55,7 +56,7 @@ func (s *Service) rollback(
 	if err != nil {
 		return res, err
 	}
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return res, err
 	}
@@ -110,7 +111,7 @@ func (s *Service) rollback(
 		return res, err
 	}
 	// The command names the target, not the changes, which the state machine computes when it applies it.
-	cmd := meta.RollbackCmd{
+	cmd := command.RollbackCmd{
 		Folder: f.ID, Path: p, Target: target.Revision, TargetHash: target.Hash.Prefix(), Message: r.Message,
 		Reopen: true,
 	}
@@ -127,7 +128,7 @@ func (s *Service) rollback(
 	after := s.views.Committed()
 	defer after.Close()
 	// Count paths, as the dry run does, rather than entries.
-	err = after.Compare(f.ID, "", commit.Revision-1, commit.Revision, func(was, now meta.Version) error {
+	err = after.In(f.ID).Compare("", commit.Revision-1, commit.Revision, func(was, now meta.Version) error {
 		res.Changes++
 		warnIfRulesChange(&res.Warning, was.Path, was.Entry, now.Entry)
 		return nil
@@ -195,15 +196,15 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 	if p == "" {
 		return p, nil
 	}
-	then, _, err := v.At(f.ID, p, target)
+	then, _, err := v.In(f.ID).At(p, target)
 	if err != nil {
 		return p, err
 	}
-	now, _, err := v.At(f.ID, p, head)
+	now, _, err := v.In(f.ID).At(p, head)
 	if err != nil {
 		return p, err
 	}
-	old, err := v.PathAt(f.ID, p, target, head)
+	old, err := v.In(f.ID).PathAt(p, target, head)
 	if err != nil {
 		return p, err
 	}
@@ -225,11 +226,11 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 		return nil
 	}
 	if api.IsQueued(number) {
-		i := slices.IndexFunc(v.Queued(f.ID), func(c meta.Commit) bool { return revisions.SaveID(c) == number })
+		i := slices.IndexFunc(v.In(f.ID).Queued(), func(c meta.Commit) bool { return revisions.SaveID(c) == number })
 		if i < 0 { // Other nodes' changes may now precede it.
 			return reason.Errorf(reason.RollbackPreviewStale, "queued saves have been committed since your preview")
 		}
-		seen = v.Queued(f.ID)[i].Revision
+		seen = v.In(f.ID).Queued()[i].Revision
 	} else if seen > revisions.CommittedUpTo(v, f.ID, head) {
 		return reason.Errorf(reason.RollbackPreviewStale, "folder %q has no revision %d", f.Name, seen)
 	}
@@ -247,7 +248,7 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 // submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t
 // describe the request in errors.
 func (s *Service) submitRollback(
-	ctx context.Context, by author.Author, op string, t api.Target, cmd meta.RollbackCmd,
+	ctx context.Context, by author.Author, op string, t api.Target, cmd command.RollbackCmd,
 ) (meta.Commit, error) {
 	out, err := s.submit(ctx, by, op, cmd)
 	if err != nil {
@@ -258,7 +259,7 @@ func (s *Service) submitRollback(
 	}
 	v := s.views.Committed()
 	defer v.Close()
-	commit, _, err := v.Commit(cmd.Folder, out.Revision)
+	commit, _, err := v.In(cmd.Folder).Commit(out.Revision)
 	return commit, err
 }
 
@@ -293,11 +294,11 @@ func rollbackEdits(
 		return fn(folder.Edit{Path: path, Old: prev, New: cur})
 	}
 	if source != p {
-		then, _, err := v.At(f, source, target)
+		then, _, err := v.In(f).At(source, target)
 		if err != nil {
 			return err
 		}
-		now, _, err := v.At(f, p, head)
+		now, _, err := v.In(f).At(p, head)
 		if err != nil {
 			return err
 		}
@@ -310,8 +311,8 @@ func rollbackEdits(
 	if err := rollbackParents(v, f, p, head, target, report); err != nil {
 		return err
 	}
-	entries := v.Entries(f)
-	return v.Compare(f, p, target, head, func(then, now meta.Version) error {
+	entries := v.In(f).Entries()
+	return v.In(f).Compare(p, target, head, func(then, now meta.Version) error {
 		// A file stays if it existed at the target, but history does not have it.
 		old := entries.At(now.ID, target)
 		if err := entries.Err(); err != nil {
@@ -333,7 +334,7 @@ func rollbackParents(
 	if p == "" {
 		return nil
 	}
-	self, _, err := v.At(f, p, target)
+	self, _, err := v.In(f).At(p, target)
 	if err != nil {
 		return err
 	}
@@ -344,11 +345,11 @@ func rollbackParents(
 		if c != '/' {
 			continue
 		}
-		now, _, err := v.At(f, p[:i], head)
+		now, _, err := v.In(f).At(p[:i], head)
 		if err != nil {
 			return err
 		}
-		then, _, err := v.At(f, p[:i], target)
+		then, _, err := v.In(f).At(p[:i], target)
 		if err != nil {
 			return err
 		}
@@ -372,7 +373,7 @@ func countPurged(v *meta.View, f meta.Folder, p id.Path, target, head id.Revisio
 	if f.Purges == 0 {
 		return 0, nil
 	}
-	err = v.Compare(f.ID, p, target, head, func(then, _ meta.Version) error {
+	err = v.In(f.ID).Compare(p, target, head, func(then, _ meta.Version) error {
 		if !then.Purged {
 			return nil
 		}

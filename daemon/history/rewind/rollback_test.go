@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestRollbackOfRenamedFileKeepsItsName(t *testing.T) {
@@ -20,12 +21,12 @@ func TestRollbackOfRenamedFileKeepsItsName(t *testing.T) {
 	fx.CommitSample()
 	before := fx.Machine.View()
 	defer before.Close()
-	c, _, err1 := before.Commit(fx.Folder, 1)
-	want, _, err2 := before.At(fx.Folder, "d/a", 1)
-	out := fx.Do(meta.RollbackCmd{Folder: fx.Folder, Path: "last", Target: 1, TargetHash: c.Hash.Prefix()})
+	c, _, err1 := before.In(fx.Folder).Commit(1)
+	want, _, err2 := before.In(fx.Folder).At("d/a", 1)
+	out := fx.Do(command.RollbackCmd{Folder: fx.Folder, Path: "last", Target: 1, TargetHash: c.Hash.Prefix()})
 	after := fx.Machine.View()
 	defer after.Close()
-	got, _, err3 := after.At(fx.Folder, "last", out.Revision)
+	got, _, err3 := after.In(fx.Folder).At("last", out.Revision)
 	if err := errors.Join(err1, err2, err3); err != nil || got.ID != want.ID || got.Entry != want.Entry {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
@@ -49,15 +50,15 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 				t.Errorf("not in path order: %q", listed)
 			}
 			v := fx.Machine.View()
-			c, _, err := v.Commit(fx.Folder, id.Revision(target))
+			c, _, err := v.In(fx.Folder).Commit(id.Revision(target))
 			v.Close()
 			if err != nil {
 				t.Fatal(err)
 			}
-			fx.Do(meta.RollbackCmd{Folder: fx.Folder, Path: path, Target: c.Revision, TargetHash: c.Hash.Prefix()})
+			fx.Do(command.RollbackCmd{Folder: fx.Folder, Path: path, Target: c.Revision, TargetHash: c.Hash.Prefix()})
 			var done []string
 			v = fx.Machine.View()
-			err = v.Compare(fx.Folder, "", id.Revision(res.Previous), id.Revision(res.Previous+1), func(_, x meta.Version) error {
+			err = v.In(fx.Folder).Compare("", id.Revision(res.Previous), id.Revision(res.Previous+1), func(_, x meta.Version) error {
 				done = append(done, string(x.Path))
 				return nil
 			})
@@ -113,7 +114,7 @@ func TestPrunedRevisionIsRejected(t *testing.T) {
 			v := fx.Machine.View()
 			defer v.Close()
 			f, _, _ := v.Folder(fx.Folder)
-			_, err := fx.prepareTag(f, api.TagRequest{Name: "t", Rev: r}, new(meta.TagCmd))
+			_, err := fx.prepareTag(f, api.TagRequest{Name: "t", Rev: r}, new(command.TagCmd))
 			return err
 		},
 	} {

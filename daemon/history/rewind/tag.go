@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // tagStoreTimeout limits how long a new tag waits for the content of its revision to be stored.
@@ -60,7 +61,7 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 			return none, author.NamePausedFolder(err, f.Name)
 		}
 	}
-	cmd := meta.TagCmd{Folder: f.ID, Name: r.Name, Remove: r.Remove}
+	cmd := command.TagCmd{Folder: f.ID, Name: r.Name, Remove: r.Remove}
 	tag, err := s.prepareTag(f, r, &cmd)
 	if err != nil {
 		return none, err
@@ -90,7 +91,7 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 	}
 	v := s.views.Committed()
 	defer v.Close()
-	set, ok, err := v.Tag(f.ID, r.Name)
+	set, ok, err := v.In(f.ID).Tag(r.Name)
 	if err == nil && !ok {
 		err = errors.New("the tag was created, but another command has already removed it")
 	}
@@ -105,10 +106,10 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 
 // prepareTag validates r and sets cmd.Revision. For a removal it returns the existing tag;
 // otherwise only the result's Notice is set.
-func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *meta.TagCmd) (api.Tag, error) {
+func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *command.TagCmd) (api.Tag, error) {
 	v := s.views.Committed()
 	defer v.Close()
-	old, ok, err := v.Tag(f.ID, r.Name)
+	old, ok, err := v.In(f.ID).Tag(r.Name)
 	switch {
 	case err != nil:
 		return api.Tag{}, err

@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -67,17 +68,17 @@ func (s *Service) Undelete(
 		return plan.res, err
 	}
 	defer v.Close()
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return plan.res, err
 	}
 	plan.offline = offline
 	plan.view = v
-	plan.saves = saves.NewFinder(v, f.ID, v.Entries(f.ID))
+	plan.saves = saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
 	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision
 	plan.res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
-	self, _, err := v.At(f.ID, p, head.Revision)
+	self, _, err := v.In(f.ID).At(p, head.Revision)
 	if err != nil {
 		return plan.res, err
 	}
@@ -87,7 +88,7 @@ func (s *Service) Undelete(
 	if err := plan.add(self); err != nil {
 		return plan.res, err
 	}
-	err = v.List(f.ID, meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
+	err = v.In(f.ID).List(meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -136,7 +137,7 @@ func (s *Service) commitUndelete(
 	res := plan.res
 	res.Changes = 0
 	for _, cmd := range undeleteCommands(plan.paths) {
-		target, _, err := plan.view.Commit(plan.folder, cmd.Target)
+		target, _, err := plan.view.In(plan.folder).Commit(cmd.Target)
 		if err != nil {
 			return res, err
 		}
@@ -157,14 +158,14 @@ func (s *Service) commitUndelete(
 
 // undeleteCommands sorts paths and groups them into few commands, of which it sets only Target and
 // Undelete. Each version is visible in an interval of revisions, so this is greedy interval stabbing.
-func undeleteCommands(paths []revisions.Deletion) (cmds []meta.RollbackCmd) {
+func undeleteCommands(paths []revisions.Deletion) (cmds []command.RollbackCmd) {
 	slices.SortStableFunc(paths, func(a, b revisions.Deletion) int { return cmp.Compare(a.Until, b.Until) })
-	var cmd *meta.RollbackCmd
+	var cmd *command.RollbackCmd
 	size := 0
 	for _, d := range paths {
 		fits := cmd != nil && size < maxUndeleteBytes && len(cmd.Undelete) < maxUndeletePaths
 		if !fits || d.Last.Revision > cmd.Target {
-			cmds = append(cmds, meta.RollbackCmd{Target: d.Until})
+			cmds = append(cmds, command.RollbackCmd{Target: d.Until})
 			cmd, size = &cmds[len(cmds)-1], 0
 		}
 		cmd.Undelete = append(cmd.Undelete, d.Last.Path)
@@ -287,7 +288,7 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 	if parent.occupied {
 		return parent, nil
 	}
-	x, _, err := u.view.At(u.folder, p, u.head)
+	x, _, err := u.view.In(u.folder).At(p, u.head)
 	if err != nil {
 		return nil, err
 	}
@@ -301,7 +302,7 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 	d.occupied = fileInHead || fileOnDisk
 	renamedTarget := p == u.target && x.To != ""
 	if x.Entry.Kind == entry.Absent && p.Within(u.target) && !renamedTarget {
-		c, _, err := u.view.Commit(u.folder, x.Revision)
+		c, _, err := u.view.In(u.folder).Commit(x.Revision)
 		if err != nil {
 			return nil, err
 		}
@@ -322,7 +323,7 @@ func (u *undeletePlan) createDir(p id.Path, at id.Revision) error {
 		return nil
 	}
 	d.exists = true
-	then, _, err := u.view.At(u.folder, p, at)
+	then, _, err := u.view.In(u.folder).At(p, at)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -70,17 +71,17 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		return res, nil, err
 	}
 	defer v.Close()
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return res, nil, err
 	}
 	res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
-	selector := undoSelector{view: v, tree: v.Entries(f.ID), folder: f, head: head.Revision}
+	selector := undoSelector{view: v, tree: v.In(f.ID).Entries(), folder: f, head: head.Revision}
 	changes, err := s.selectUndo(selector, e, p, r)
 	if err != nil {
 		return res, nil, err
 	}
-	undone, _, err := v.Commit(f.ID, changes[0].after.Revision)
+	undone, _, err := v.In(f.ID).Commit(changes[0].after.Revision)
 	if err != nil {
 		return res, nil, err
 	}
@@ -120,8 +121,8 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if err := s.checkUndoContent(ctx, selector, plan); err != nil {
 		return res, nil, err
 	}
-	cmd := meta.CommitCmd{
-		Folder: f.ID, Origin: meta.OriginTransaction, Undoes: undone.Revision,
+	cmd := command.CommitCmd{
+		Folder: f.ID, Origin: command.OriginTransaction, Undoes: undone.Revision,
 		Changes: plan.changes(entry.TimeOf(time.Now())),
 	}
 	if err := plan.tree.Err(); err != nil {
@@ -180,7 +181,7 @@ func (s *Service) selectUndo(u undoSelector, e *folder.Engine, p id.Path, r api.
 // checkNoPendingDeletion fails if the last change to p may be a deletion that is not in history, because
 // the undo would then take back the change before it.
 func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
-	now, _, err := u.view.At(u.folder.ID, p, u.head)
+	now, _, err := u.view.In(u.folder.ID).At(p, u.head)
 	if err != nil {
 		return err
 	}
@@ -241,9 +242,9 @@ func (s *Service) checkUndoContent(ctx context.Context, u undoSelector, plan *un
 func fitsOneCommit(changes []entry.Change) bool {
 	size := 0
 	for _, c := range changes {
-		size += meta.ChangeSize(c)
+		size += command.ChangeSize(c)
 	}
-	return len(changes) <= meta.MaxChanges && size <= meta.MaxChangeBytes
+	return len(changes) <= command.MaxChanges && size <= command.MaxChangeBytes
 }
 
 func (s *Service) undoLocally(
@@ -271,7 +272,7 @@ func (s *Service) undoLocally(
 	return nil
 }
 
-func (s *Service) commitUndo(ctx context.Context, by author.Author, cmd meta.CommitCmd, res *api.UndoResult) error {
+func (s *Service) commitUndo(ctx context.Context, by author.Author, cmd command.CommitCmd, res *api.UndoResult) error {
 	out, err := s.submit(ctx, by, "undo", cmd)
 	switch {
 	case err != nil:

@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -58,7 +58,7 @@ func (fx *fixture) wantAfterUndo(arg, want string) {
 		fx.T.Fatal(err)
 	}
 	changes := plan.changes(entry.TimeOf(fx.Now))
-	fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginTransaction, Changes: changes})
+	fx.Do(command.CommitCmd{Folder: fx.Folder, Origin: command.OriginTransaction, Changes: changes})
 	if got := formatFiles(fx.files()); got != want {
 		fx.T.Errorf("after undoing %q: got %q, want %q", arg, got, want)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -32,7 +33,7 @@ func (u undoSelector) name(p id.Path) string {
 
 // revision returns what r changed within p.
 func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
-	retained, _, _, err := u.view.Retained(u.folder.ID, r)
+	retained, _, _, err := u.view.In(u.folder.ID).Retained(r)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +82,7 @@ func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 			}
 			return u.wholeDeletion(p, changes)
 		}
-		then, _, err := u.view.At(u.folder.ID, p, x.Revision)
+		then, _, err := u.view.In(u.folder.ID).At(p, x.Revision)
 		if err != nil {
 			return nil, err
 		}
@@ -111,12 +112,12 @@ func (u undoSelector) wholeDeletion(p id.Path, changes []pastChange) ([]pastChan
 		return changes, nil
 	}
 	elsewhere := func(c pastChange) bool { return !withinAny(c.oldPath, dirs) && !withinAny(c.newPath, dirs) }
-	first, _, err := u.view.Commit(u.folder.ID, changes[0].after.Revision) // of the run, so far
+	first, _, err := u.view.In(u.folder.ID).Commit(changes[0].after.Revision) // of the run, so far
 	if err != nil {
 		return nil, err
 	}
 	for r := first.Revision - 1; r > 0; r-- {
-		commit, _, err := u.view.Commit(u.folder.ID, r)
+		commit, _, err := u.view.In(u.folder.ID).Commit(r)
 		if err != nil {
 			return nil, err
 		}
@@ -174,7 +175,7 @@ func (u undoSelector) arrival(p id.Path, changes []pastChange) (*api.DirectoryAr
 // holdsEntryFrom reports whether p is or contains an entry that had another path at the retained
 // revision r. Nothing may have been at p then.
 func (u undoSelector) holdsEntryFrom(p id.Path, r id.Revision) (bool, error) {
-	oldName, err := u.view.PathAt(u.folder.ID, p, r, u.head)
+	oldName, err := u.view.In(u.folder.ID).PathAt(p, r, u.head)
 	if err != nil {
 		return false, err
 	}
@@ -197,7 +198,7 @@ func (u undoSelector) holdsEntryFrom(p id.Path, r id.Revision) (bool, error) {
 // creationLeadingUpTo follows the changes within p back from last, and returns the revision in which p
 // appeared. It returns 0 if it meets a pause or another author first.
 func (u undoSelector) creationLeadingUpTo(p id.Path, last id.Revision) (id.Revision, error) {
-	first, _, err := u.view.Commit(u.folder.ID, last) // of the run, so far
+	first, _, err := u.view.In(u.folder.ID).Commit(last) // of the run, so far
 	if err != nil {
 		return 0, err
 	}
@@ -213,7 +214,7 @@ func (u undoSelector) creationLeadingUpTo(p id.Path, last id.Revision) (id.Revis
 		if err != nil {
 			return 0, err
 		}
-		commit, _, err := u.view.Commit(u.folder.ID, x.Revision)
+		commit, _, err := u.view.In(u.folder.ID).Commit(x.Revision)
 		if err != nil {
 			return 0, err
 		}
@@ -266,7 +267,7 @@ func (u undoSelector) changesIn(p id.Path, r id.Revision) ([]pastChange, error) 
 		if c.newPath == p && !before.SameContent(after) {
 			written = after
 		}
-		if len(changes) > meta.MaxChanges {
+		if len(changes) > command.MaxChanges {
 			return nil, errUndoTooLarge(u.name(p), base)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
 )
@@ -19,7 +20,7 @@ func (fx *fixture) planUndo(arg string) (*undoPlan, error) {
 	v := fx.Machine.View()
 	fx.T.Cleanup(func() { v.Close() })
 	f, _, _ := v.Folder(fx.Folder)
-	head, _ := v.Head(fx.Folder)
+	head, _ := v.In(fx.Folder).Head()
 	path, revision, hasRevision := strings.Cut(arg, "@")
 	var r api.UndoRequest
 	if hasRevision {
@@ -27,7 +28,7 @@ func (fx *fixture) planUndo(arg string) (*undoPlan, error) {
 		fmt.Sscan(revision, &n)
 		r.Rev = new(number(n))
 	}
-	u := undoSelector{view: v, tree: v.Entries(f.ID), folder: f, head: head.Revision}
+	u := undoSelector{view: v, tree: v.In(f.ID).Entries(), folder: f, head: head.Revision}
 	changes, err := fx.selectUndo(u, nil, id.Path(path), r)
 	if err != nil {
 		return nil, err
@@ -40,7 +41,7 @@ func (fx *fixture) files() map[id.Path]entry.Entry {
 	v := fx.Machine.View()
 	defer v.Close()
 	files := map[id.Path]entry.Entry{}
-	err := v.Tree(fx.Folder, "", ^id.Revision(0), func(x meta.Version) error {
+	err := v.In(fx.Folder).Tree("", ^id.Revision(0), func(x meta.Version) error {
 		files[x.Path] = x.Entry
 		return nil
 	})
@@ -121,7 +122,7 @@ func TestUndo(t *testing.T) {
 			if got := formatFiles(disk); got != c.want {
 				t.Errorf("without a quorum: got %q, want %q", got, c.want)
 			}
-			fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginTransaction, Changes: plan.changes(entry.TimeOf(fx.Now))})
+			fx.Do(command.CommitCmd{Folder: fx.Folder, Origin: command.OriginTransaction, Changes: plan.changes(entry.TimeOf(fx.Now))})
 			if got := formatFiles(fx.files()); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -188,7 +189,7 @@ func TestUndoCannotReplaceConcurrentEdit(t *testing.T) {
 	fx.Commit("put a 3")
 	v := fx.Machine.View()
 	defer v.Close()
-	if _, err := rules.Transact(v.Entries(fx.Folder), rules.Commit{Changes: plan.changes(entry.TimeOf(fx.Now))}); err == nil {
+	if _, err := rules.Transact(v.In(fx.Folder).Entries(), rules.Commit{Changes: plan.changes(entry.TimeOf(fx.Now))}); err == nil {
 		t.Error("the undo replaced a later edit")
 	}
 }
@@ -209,7 +210,7 @@ func TestUndoErrors(t *testing.T) {
 	fx.Commit("put a 3", "put secret 2")                       // 3
 	fx.Commit("mv d e")                                        // 4
 	fx.Prune(2, 2)
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, meta.PurgeCmd{Folder: fx.Folder, Path: "secret", Versions: []meta.Position{fx.Position("secret", 1)}})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, command.PurgeCmd{Folder: fx.Folder, Path: "secret", Versions: []meta.Position{fx.Position("secret", 1)}})
 	for want, r := range map[string]api.UndoRequest{
 		"before revision 3 was pruned":   {Target: docs("a")},
 		"before revision 3 was purged":   {Target: docs("secret")},

@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -60,8 +61,8 @@ type Service struct{ opts Options }
 func New(opts Options) *Service { return &Service{opts} }
 
 // findMember looks up a member by name or ID prefix.
-func (s *Service) findMember(action, name string) (meta.NodeRecord, error) {
-	var found []meta.NodeRecord
+func (s *Service) findMember(action, name string) (command.NodeRecord, error) {
+	var found []command.NodeRecord
 	for _, r := range s.opts.Members.Records() {
 		if r.Name == name {
 			return r, nil
@@ -74,13 +75,13 @@ func (s *Service) findMember(action, name string) (meta.NodeRecord, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return meta.NodeRecord{}, reason.Errorf(reason.NodeChangeRefused, "%s: there is no machine %q", action, name)
+		return command.NodeRecord{}, reason.Errorf(reason.NodeChangeRefused, "%s: there is no machine %q", action, name)
 	}
-	return meta.NodeRecord{}, reason.Errorf(reason.AmbiguousNode, "%s: %q matches the IDs of %d machines", action, name, len(found))
+	return command.NodeRecord{}, reason.Errorf(reason.AmbiguousNode, "%s: %q matches the IDs of %d machines", action, name, len(found))
 }
 
 // commit commits a membership change and refreshes the member list.
-func (s *Service) commit(ctx context.Context, action string, cmd meta.NodeCmd) error {
+func (s *Service) commit(ctx context.Context, action string, cmd command.NodeCmd) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	out, err := s.opts.Proposer.Do(ctx, cmd)

@@ -12,7 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // sendTimeout limits how long a departure waits for the changes in one folder to be sent.
@@ -51,7 +51,7 @@ func (s *Service) Leave(ctx context.Context, r api.LeaveRequest) (api.LeaveResul
 // and then removes this node if there is anyone to tell.
 func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.LeaveResult) (err error) {
 	const action = "leave"
-	self := meta.NodeRecord{ID: s.opts.Members.Self(), Name: res.Name}
+	self := command.NodeRecord{ID: s.opts.Members.Self(), Name: res.Name}
 	alone := len(s.opts.Members.Nodes()) == 0
 	res.Last = alone
 	res.CutOff = !alone && !s.reachesOthers(ctx)
@@ -128,7 +128,7 @@ func (s *Service) awaitSent(ctx context.Context, f id.Folder) bool {
 
 // commitOwnRemoval is like commit for the command that removes this node. The others disconnect
 // as soon as they apply it, so their refusal may be the only confirmation.
-func (s *Service) commitOwnRemoval(ctx context.Context, action string, cmd meta.NodeCmd) error {
+func (s *Service) commitOwnRemoval(ctx context.Context, action string, cmd command.NodeCmd) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -65,7 +66,7 @@ func (b *Backend) Objects() peers.ObjectReader {
 func (b *Backend) Head(f id.Folder) id.Revision {
 	v := b.Machine.View()
 	defer v.Close()
-	c, err := v.Head(f)
+	c, err := v.In(f).Head()
 	if err != nil {
 		return 0
 	}
@@ -74,7 +75,7 @@ func (b *Backend) Head(f id.Folder) id.Revision {
 
 // Propose commits a proposal forwarded by its author. It also returns the leader's ID, so that
 // the author can retry there if this node is not the leader.
-func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, body meta.Body) (meta.Outcome, id.Node, error) {
+func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, body command.Body) (meta.Outcome, id.Node, error) {
 	if env.Node != from {
 		return meta.Outcome{}, id.Node{}, fmt.Errorf("proposal by %s was sent by %s", env.Node.Short(), from.Short())
 	}

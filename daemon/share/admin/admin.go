@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Folders finds the cluster's folders. It is implemented by *manager.Registry.
@@ -27,7 +28,7 @@ type Folders interface {
 // Host knows how guests reach this cluster. It is implemented by *host.Server.
 type Host interface {
 	TokenContacts() []protocol.Contact
-	LastContact(meta.ShareID) (last time.Time, online bool)
+	LastContact(command.ShareID) (last time.Time, online bool)
 	Condition(meta.Share) protocol.Condition
 }
 
@@ -75,7 +76,7 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 	if err != nil {
 		return none, err
 	}
-	if exists && earlier.Kind != meta.ShareWithGuest {
+	if exists && earlier.Kind != command.ShareWithGuest {
 		return none, nameInUse(action, folder.Name, earlier)
 	}
 	if exists && !earlier.Guest.IsZero() {
@@ -90,12 +91,12 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 		return none, fmt.Errorf("%s: this machine has no network address to put in the invitation", action)
 	}
 	if exists {
-		if _, err := s.commit(ctx, action, meta.ShareCmd{Op: meta.ShareRevoke, ID: earlier.ID}); err != nil {
+		if _, err := s.commit(ctx, action, command.ShareCmd{Op: command.ShareRevoke, ID: earlier.ID}); err != nil {
 			return none, err
 		}
 	}
-	cmd := meta.ShareCmd{
-		Op: meta.ShareAdd, Folder: folder.ID, Name: r.Name, Invitation: token.Secret.Hash(),
+	cmd := command.ShareCmd{
+		Op: command.ShareAdd, Folder: folder.ID, Name: r.Name, Invitation: token.Secret.Hash(),
 		Write: r.Write, AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
 	}
 	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
@@ -140,22 +141,22 @@ func (s *Service) Set(ctx context.Context, r api.ShareSetRequest) (api.Guest, er
 	return s.change(ctx, action, r.Folder, r.Name, cmd)
 }
 
-func setCommand(r api.ShareSetRequest) meta.ShareCmd {
-	cmd := meta.ShareCmd{Op: meta.ShareSet, Resume: r.Resume}
+func setCommand(r api.ShareSetRequest) command.ShareCmd {
+	cmd := command.ShareCmd{Op: command.ShareSet, Resume: r.Resume}
 	if r.Write != nil {
-		cmd.Set |= meta.SetWrite
+		cmd.Set |= command.SetWrite
 		cmd.Write = *r.Write
 	}
 	if r.AllowHooks != nil {
-		cmd.Set |= meta.SetAllowHooks
+		cmd.Set |= command.SetAllowHooks
 		cmd.AllowHooks = *r.AllowHooks
 	}
 	if r.Quota != nil {
-		cmd.Set |= meta.SetQuota
+		cmd.Set |= command.SetQuota
 		cmd.Quota = *r.Quota
 	}
 	if r.NeverExpires || !r.Expires.IsZero() {
-		cmd.Set |= meta.SetExpires
+		cmd.Set |= command.SetExpires
 		cmd.Expires = r.Expires
 	}
 	return cmd
@@ -163,7 +164,7 @@ func setCommand(r api.ShareSetRequest) meta.ShareCmd {
 
 // Remove handles api.OpShareRemove.
 func (s *Service) Remove(ctx context.Context, r api.ShareRemoveRequest) (api.Guest, error) {
-	return s.change(ctx, "revoke share", r.Folder, r.Name, meta.ShareCmd{Op: meta.ShareRevoke})
+	return s.change(ctx, "revoke share", r.Folder, r.Name, command.ShareCmd{Op: command.ShareRevoke})
 }
 
 // List handles api.OpShares, except for the shares that this machine has accepted. It needs no quorum.
@@ -220,7 +221,7 @@ func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Fold
 }
 
 // change commits cmd for the share of the named folder and guest.
-func (s *Service) change(ctx context.Context, action, folderName, guest string, cmd meta.ShareCmd) (api.Guest, error) {
+func (s *Service) change(ctx context.Context, action, folderName, guest string, cmd command.ShareCmd) (api.Guest, error) {
 	folder, share, exists, err := s.find(ctx, folderName, guest)
 	if err != nil {
 		return api.Guest{}, err
@@ -228,10 +229,10 @@ func (s *Service) change(ctx context.Context, action, folderName, guest string, 
 	if !exists {
 		return api.Guest{}, reason.Errorf(reason.NoSuchGuest, "%s: %s is not shared with %q", action, folder.Name, guest)
 	}
-	if cmd.Write && share.Kind == meta.ShareLink && !share.UploadOnly {
+	if cmd.Write && share.Kind == command.ShareLink && !share.UploadOnly {
 		return api.Guest{}, reason.Errorf(reason.InvalidRequest, "%s: a link that shows files cannot change them; make an upload-only link or a login", action)
 	}
-	neverChangesFiles := share.Kind == meta.ShareLink || share.UploadOnly
+	neverChangesFiles := share.Kind == command.ShareLink || share.UploadOnly
 	if cmd.AllowHooks && neverChangesFiles {
 		return api.Guest{}, hooksNeedWriter(action)
 	}
@@ -244,14 +245,14 @@ func (s *Service) change(ctx context.Context, action, folderName, guest string, 
 }
 
 // commit commits cmd and returns its share.
-func (s *Service) commit(ctx context.Context, action string, cmd meta.ShareCmd) (meta.Share, error) {
+func (s *Service) commit(ctx context.Context, action string, cmd command.ShareCmd) (meta.Share, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	out, err := s.opts.Proposer.Do(ctx, cmd)
 	switch {
-	case err != nil && cmd.Kind != meta.ShareWithGuest:
+	case err != nil && cmd.Kind != command.ShareWithGuest:
 		return meta.Share{}, s.opts.Quorum.CommitError(action, err, "nobody was given access; try again later")
-	case err != nil && cmd.Op == meta.ShareAdd:
+	case err != nil && cmd.Op == command.ShareAdd:
 		return meta.Share{}, s.opts.Quorum.CommitError(action, err, "no invitation was issued; try again later")
 	case err != nil:
 		return meta.Share{}, s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
@@ -262,7 +263,7 @@ func (s *Service) commit(ctx context.Context, action string, cmd meta.ShareCmd) 
 	}
 	v := s.opts.Machine.View()
 	defer v.Close()
-	share, _, err := v.Share(cmd.ID)
+	share, _, err := v.Shares().Get(cmd.ID)
 	return share, err
 }
 
@@ -273,7 +274,7 @@ func (s *Service) describe(folder string, share meta.Share) api.Guest {
 		Created: share.Created, CreatedBy: s.opts.Members.NameInHistory(share.CreatedBy),
 		Kind: kinds[share.Kind], UploadOnly: share.UploadOnly, AllowHooks: share.AllowHooks,
 	}
-	if share.Kind == meta.ShareLink {
+	if share.Kind == command.ShareLink {
 		s.describeLink(&guest, share)
 	}
 	if guest.Accepted {

@@ -223,7 +223,7 @@ func (b *backupJob) describe() error {
 		Program: version.Version, Created: time.Now().UTC(), Cluster: s.config.Cluster, Listen: s.config.Listen,
 		Node: archive.Member{ID: s.self, Name: s.members.Name(s.self), Address: s.config.Advertise, Addresses: s.addresses.Lookup(s.self)},
 	}
-	nodes, err := b.v.Nodes()
+	nodes, err := b.v.Members().All()
 	if err != nil {
 		return err
 	}
@@ -237,7 +237,7 @@ func (b *backupJob) describe() error {
 		if f.Removed {
 			return nil
 		}
-		t, err := b.v.Totals(f.ID)
+		t, err := b.v.In(f.ID).Totals()
 		x := archive.Folder{Name: f.Name, Revision: head.Revision, Files: int64(t.Files), Bytes: int64(t.Bytes)}
 		if e := engines[f.ID]; e != nil {
 			x.Path = e.Root()
@@ -257,7 +257,7 @@ func eachFolder(v *meta.View, fn func(f meta.Folder, head meta.Commit) error) er
 		if f.Destroyed() {
 			continue
 		}
-		head, err := v.Head(f.ID)
+		head, err := v.In(f.ID).Head()
 		if err == nil {
 			err = fn(f, head)
 		}

@@ -88,7 +88,7 @@ func (u *Usage) covers(name string, f meta.Folder) bool {
 // measure returns the usage of f, and adds its older versions to largest. It counts the current files
 // first, so that an older version is charged only for chunks that no newer one has.
 func (u *Usage) measure(ctx context.Context, v *meta.View, f meta.Folder, largest ranking) (api.FolderSpace, error) {
-	head, err := v.Head(f.ID)
+	head, err := v.In(f.ID).Head()
 	if err != nil {
 		return api.FolderSpace{}, err
 	}
@@ -106,15 +106,15 @@ func (u *Usage) measure(ctx context.Context, v *meta.View, f meta.Folder, larges
 
 	var current meta.Totals // zero for a removed folder
 	if !f.Removed {
-		if current, err = v.Totals(f.ID); err != nil {
+		if current, err = v.In(f.ID).Totals(); err != nil {
 			return api.FolderSpace{}, err
 		}
-		if err := v.Tree(f.ID, "", head.Revision, add); err != nil {
+		if err := v.In(f.ID).Tree("", head.Revision, add); err != nil {
 			return api.FolderSpace{}, err
 		}
 		tally.Files = 0 // They are among the versions below.
 	}
-	err = v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error {
+	err = v.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error {
 		before := tally.Stored
 		if err := add(x); err != nil {
 			return err

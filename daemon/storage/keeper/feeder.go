@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -97,7 +98,7 @@ func (f *feeder) storeArrivals(ctx context.Context, j *job, limit id.Revision) e
 		return nil
 	}
 	if f.local != nil && j.hasBacklog() {
-		if _, _, err := f.storeBatch(ctx, j.folder, meta.SpanOf(j.newest, limit)); err != nil {
+		if _, _, err := f.storeBatch(ctx, j.folder, command.SpanOf(j.newest, limit)); err != nil {
 			return err
 		}
 	}
@@ -146,13 +147,13 @@ func (f *feeder) storeNext(ctx context.Context, j *job, limit id.Revision) error
 }
 
 // storeFrom stores a batch that starts at first and ends at or before limit. next follows the batch.
-func (f *feeder) storeFrom(ctx context.Context, folder id.Folder, first meta.Position, limit id.Revision) (next meta.Position, missing []meta.Span, err error) {
+func (f *feeder) storeFrom(ctx context.Context, folder id.Folder, first meta.Position, limit id.Revision) (next meta.Position, missing []command.Span, err error) {
 	rest, missing, err := f.storeBatch(ctx, folder, spanUpTo(first, limit))
 	return continueAt(rest, limit), missing, err
 }
 
 // storeBatch stores the first versions in s. rest is the first one that did not fit, or zero.
-func (f *feeder) storeBatch(ctx context.Context, folder id.Folder, s meta.Span) (rest meta.Position, missing []meta.Span, err error) {
+func (f *feeder) storeBatch(ctx context.Context, folder id.Folder, s command.Span) (rest meta.Position, missing []command.Span, err error) {
 	f.storing.Lock()
 	defer f.storing.Unlock()
 	var batch []meta.Content
@@ -177,16 +178,16 @@ func (f *feeder) storeBatch(ctx context.Context, folder id.Folder, s meta.Span) 
 	}
 	for _, i := range unavailable {
 		c := batch[i]
-		missing = append(missing, meta.Span{First: c.Position, Last: c.Position, Lost: f.isLost(ctx, folder, c, s.Lost)})
+		missing = append(missing, command.Span{First: c.Position, Last: c.Position, Lost: f.isLost(ctx, folder, c, s.Lost)})
 	}
 	return rest, missing, nil
 }
 
 // takeWhile passes the versions in s to take until it returns false. rest is the version that it did
 // not take, or zero.
-func (f *feeder) takeWhile(folder id.Folder, s meta.Span, take func(meta.Content) bool) (rest meta.Position, err error) {
+func (f *feeder) takeWhile(folder id.Folder, s command.Span, take func(meta.Content) bool) (rest meta.Position, err error) {
 	view := f.machine.View()
-	err = view.ContentsIn(folder, s, func(c meta.Content) error {
+	err = view.In(folder).ContentsIn(s, func(c meta.Content) error {
 		if take(c) {
 			return nil
 		}
@@ -200,8 +201,8 @@ func (f *feeder) takeWhile(folder id.Folder, s meta.Span, take func(meta.Content
 }
 
 // spanUpTo returns the versions from first to the end of revision limit.
-func spanUpTo(first meta.Position, limit id.Revision) meta.Span {
-	return meta.Span{First: first, Last: meta.SpanOf(0, limit).Last}
+func spanUpTo(first meta.Position, limit id.Revision) command.Span {
+	return command.Span{First: first, Last: command.SpanOf(0, limit).Last}
 }
 
 // continueAt returns rest, or the first position after limit if there is no rest.

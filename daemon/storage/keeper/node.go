@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -26,7 +27,7 @@ type nodeTarget struct {
 
 var _ localTarget = nodeTarget{}
 
-func (t nodeTarget) Offer(f id.Folder) meta.Offer { return t.folders.Offer(f) }
+func (t nodeTarget) Offer(f id.Folder) command.Offer { return t.folders.Offer(f) }
 
 func (t nodeTarget) checkPacks(f id.Folder) error { return t.chunks.Verifier().CheckFolder(f) }
 

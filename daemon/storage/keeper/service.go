@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -163,7 +164,7 @@ func (s *Service) void(ctx context.Context, keeper id.Node) error {
 		if !r.Keeper(keeper).Active {
 			return nil
 		}
-		_, err := s.opts.Proposer.Do(ctx, meta.KeeperCmd{Op: meta.KeeperVoid, Folder: f.ID, Keeper: meta.Keeper{ID: keeper}})
+		_, err := s.opts.Proposer.Do(ctx, command.KeeperCmd{Op: command.KeeperVoid, Folder: f.ID, Keeper: command.Keeper{ID: keeper}})
 		if errors.Is(err, context.Canceled) {
 			return nil
 		}
@@ -177,7 +178,7 @@ func (s *Service) Err(f id.Folder) error { return s.node.failure(f) }
 // Unstored returns the number of versions of f that no keeper holds, if this node fails to store them.
 func (s *Service) Unstored(v *meta.View, f id.Folder, r meta.Replication) (n int, err error) {
 	if s.Err(f) != nil {
-		err = v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
+		err = v.In(f).Contents(r.Durable(1), r.Head, func(c meta.Content) error {
 			if !r.Covered(c.Position, 1) {
 				n++
 			}
@@ -196,7 +197,7 @@ func (s *Service) eachFolder(only id.Folder, fn func(meta.Folder, meta.Replicati
 	}
 	for _, f := range slices.DeleteFunc(all, func(f meta.Folder) bool { return !only.IsZero() && f.ID != only }) {
 		v := s.opts.Machine.View()
-		r, err := v.Replication(f.ID)
+		r, err := v.Keepers(f.ID).Replication()
 		if err := errors.Join(err, v.Close()); err != nil {
 			return err
 		}
@@ -210,12 +211,12 @@ func (s *Service) eachFolder(only id.Folder, fn func(meta.Folder, meta.Replicati
 func (s *Service) hasLeader() bool { return !s.opts.Raft.Leader().IsZero() }
 
 // propose commits a command. Without a quorum, it blocks until ctx is done.
-func (s *Service) propose(ctx context.Context, op meta.KeeperOp, f id.Folder, k meta.Keeper) (meta.Outcome, error) {
+func (s *Service) propose(ctx context.Context, op command.KeeperOp, f id.Folder, k command.Keeper) (meta.Outcome, error) {
 	if err := s.proposing.Acquire(ctx, 1); err != nil {
 		return meta.Outcome{}, err
 	}
 	defer s.proposing.Release(1)
-	return s.opts.Proposer.Do(ctx, meta.KeeperCmd{Op: op, Folder: f, Keeper: k})
+	return s.opts.Proposer.Do(ctx, command.KeeperCmd{Op: op, Folder: f, Keeper: k})
 }
 
 // never is the delay of a loop that has nothing to do.

@@ -35,6 +35,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Options holds the dependencies of a Service.
@@ -105,13 +106,13 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if err != nil {
 		return res, err
 	}
-	if _, known, err := v.At(f.ID, p, ^id.Revision(0)); err != nil {
+	if _, known, err := v.In(f.ID).At(p, ^id.Revision(0)); err != nil {
 		return res, err
 	} else if !known && pruned.Revisions == 0 {
 		return res, reason.Errorf(reason.PurgeNoHistory, "purge: %q has no history in folder %q", string(p), f.Name).
 			WithFolder(f.Name)
 	}
-	plan, err := v.PlanPurge(f.ID, p)
+	plan, err := v.In(f.ID).PlanPurge(p)
 	if err != nil {
 		return res, err
 	}
@@ -137,12 +138,12 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if res.Identical, err = identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
 		return res, err
 	}
-	var commands []meta.Command
-	for part := range slices.Chunk(plan.Versions, meta.MaxPurge) {
-		commands = append(commands, meta.PurgeCmd{Folder: f.ID, Path: p, Versions: part})
+	var commands []command.Command
+	for part := range slices.Chunk(plan.Versions, command.MaxPurge) {
+		commands = append(commands, command.PurgeCmd{Folder: f.ID, Path: p, Versions: part})
 	}
 	if len(commands) == 0 { // The packs and checkpoints may still hold pruned versions.
-		commands = append(commands, meta.PurgeCmd{Folder: f.ID, Path: p})
+		commands = append(commands, command.PurgeCmd{Folder: f.ID, Path: p})
 	}
 	return res, s.commitAndRelease(ctx, "purge", selected, commands...)
 }
@@ -203,13 +204,13 @@ func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.Pu
 		return nil, err
 	}
 	for _, f := range all {
-		head, err := v.Head(f.ID)
+		head, err := v.In(f.ID).Head()
 		if err != nil {
 			return nil, err
 		}
-		tree := v.Entries(f.ID)
+		tree := v.In(f.ID).Entries()
 		found := map[id.Path]int{}
-		err = v.Contents(f.ID, 0, head.Revision, func(c meta.Content) error {
+		err = v.In(f.ID).Contents(0, head.Revision, func(c meta.Content) error {
 			inPlan := f.ID == purged && selected[c.Position]
 			if !inPlan && plan.Contents[c.Hash] != 0 {
 				p := tree.Path(c.ID)
@@ -261,7 +262,7 @@ func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, e
 		if r.Folder != "" && !named {
 			continue
 		}
-		records, err := v.Purges(f.ID)
+		records, err := v.In(f.ID).Purges()
 		if err != nil {
 			return nil, err
 		}
@@ -302,7 +303,7 @@ func (s *Service) catchUp(ctx context.Context, action string, f id.Folder, e *fo
 	return nil
 }
 
-func (s *Service) commit(ctx context.Context, action string, cmd meta.Command) error {
+func (s *Service) commit(ctx context.Context, action string, cmd command.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	out, err := s.opts.Proposer.Do(ctx, cmd)

@@ -28,6 +28,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Clock resists jumps of the system clock.
@@ -97,7 +98,7 @@ func (s *Service) Run(ctx context.Context) error {
 		r.start(ctx)
 	}
 	// A bucket whose key is gone must not count as a copy.
-	err := s.change(ctx, meta.KeeperDrop, meta.Keeper{}, func(k meta.Keeper) bool {
+	err := s.change(ctx, command.KeeperDrop, command.Keeper{}, func(k command.Keeper) bool {
 		return k.Writer == s.self && s.find(func(r *remote) bool { return r.ID == k.ID }) == nil
 	})
 	if err != nil && ctx.Err() == nil {
@@ -140,7 +141,7 @@ type folder struct {
 func foldersOf(v *meta.View) (out []folder, err error) {
 	all, err := v.Folders()
 	for _, f := range slices.DeleteFunc(all, meta.Folder.Destroyed) {
-		r, err := v.Replication(f.ID)
+		r, err := v.Keepers(f.ID).Replication()
 		if err != nil {
 			return nil, err
 		}
@@ -158,7 +159,7 @@ func view[T any](m *meta.Machine, read func(*meta.View) (T, error)) (T, error) {
 
 // change applies op with the fields of arg to the matching records of buckets. A refusal means that
 // the record has gone or has another writer. Without a quorum, change blocks until ctx is done.
-func (s *Service) change(ctx context.Context, op meta.KeeperOp, arg meta.Keeper, match func(meta.Keeper) bool) error {
+func (s *Service) change(ctx context.Context, op command.KeeperOp, arg command.Keeper, match func(command.Keeper) bool) error {
 	all, err := view(s.opts.Machine, foldersOf)
 	if err != nil {
 		return err
@@ -169,7 +170,7 @@ func (s *Service) change(ctx context.Context, op meta.KeeperOp, arg meta.Keeper,
 				continue
 			}
 			arg.ID = k.ID
-			if _, err := s.opts.Proposer.Do(ctx, meta.KeeperCmd{Op: op, Folder: f.ID, Keeper: arg}); err != nil {
+			if _, err := s.opts.Proposer.Do(ctx, command.KeeperCmd{Op: op, Folder: f.ID, Keeper: arg}); err != nil {
 				return err
 			}
 		}

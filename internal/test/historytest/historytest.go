@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -77,16 +78,16 @@ func NewIn(t testing.TB, db meta.DBs) *Fixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = f.Local.Close() })
-	self := meta.NodeRecord{ID: f.Self, Name: "a", Address: "a:1"}
-	if f.Members, err = cluster.NewMembers(f.Self, f.Machine, f.Local, []meta.NodeRecord{self}); err != nil {
+	self := command.NodeRecord{ID: f.Self, Name: "a", Address: "a:1"}
+	if f.Members, err = cluster.NewMembers(f.Self, f.Machine, f.Local, []command.NodeRecord{self}); err != nil {
 		t.Fatal(err)
 	}
 	f.Folders = manager.NewRegistry(manager.RegistryOptions{Machine: f.Machine, Local: f.Local})
 	env := meta.Envelope{Node: f.Self, Session: f.Session}
-	f.Apply(env, meta.ClusterCmd{ID: f.Cluster, First: self})
-	f.Apply(env, meta.Session{})
+	f.Apply(env, command.ClusterCmd{ID: f.Cluster, First: self})
+	f.Apply(env, command.Session{})
 	env.Sequence = 1
-	f.Apply(env, meta.FolderCmd{Op: meta.FolderCreate, ID: f.Folder, Name: "docs"})
+	f.Apply(env, command.FolderCmd{Op: command.FolderCreate, ID: f.Folder, Name: "docs"})
 	return f
 }
 
@@ -111,9 +112,9 @@ func (f *Fixture) OpenChunks() (put func(text string) chunks.File) {
 }
 
 // Apply applies c as if Raft had committed it.
-func (f *Fixture) Apply(env meta.Envelope, c meta.Command) meta.Outcome {
+func (f *Fixture) Apply(env meta.Envelope, c command.Command) meta.Outcome {
 	f.T.Helper()
-	b, err := meta.EncodeCommand(c)
+	b, err := command.Encode(c)
 	if err != nil {
 		f.T.Fatal(err)
 	}
@@ -135,7 +136,7 @@ func (f *Fixture) Apply(env meta.Envelope, c meta.Command) meta.Outcome {
 }
 
 // Do applies c as the next command for the folder.
-func (f *Fixture) Do(c meta.Command) meta.Outcome {
+func (f *Fixture) Do(c command.Command) meta.Outcome {
 	f.T.Helper()
 	f.seq++
 	return f.Apply(meta.Envelope{Node: f.Self, Session: f.Session, Lane: f.Folder, Sequence: f.seq}, c)
@@ -156,7 +157,7 @@ func (f *Fixture) CommitNow(lines ...string) {
 }
 
 // PlanLines is like CommitNow, but returns the command instead of applying it.
-func (f *Fixture) PlanLines(lines ...string) meta.CommitCmd {
+func (f *Fixture) PlanLines(lines ...string) command.CommitCmd {
 	return f.Plan(func(e *pathedit.Editor) {
 		for _, l := range lines {
 			w := strings.Fields(l)
@@ -185,13 +186,13 @@ func (f *Fixture) Edit(edit func(*pathedit.Editor)) meta.Outcome {
 }
 
 // Plan is like Edit, but returns the command instead of applying it.
-func (f *Fixture) Plan(edit func(*pathedit.Editor)) meta.CommitCmd {
+func (f *Fixture) Plan(edit func(*pathedit.Editor)) command.CommitCmd {
 	v := f.Machine.View()
 	defer v.Close()
 	f.plans++
-	e := pathedit.New(v.Entries(f.Folder), fmt.Sprint(f.plans))
+	e := pathedit.New(v.In(f.Folder).Entries(), fmt.Sprint(f.plans))
 	edit(e)
-	return meta.CommitCmd{Folder: f.Folder, Origin: meta.OriginEdit, Changes: e.Changes()}
+	return command.CommitCmd{Folder: f.Folder, Origin: command.OriginEdit, Changes: e.Changes()}
 }
 
 // Write commits a revision that creates or updates the file at path.
@@ -205,7 +206,7 @@ func (f *Fixture) Position(p id.Path, r id.Revision) meta.Position {
 	f.T.Helper()
 	v := f.Machine.View()
 	defer v.Close()
-	x, _, err := v.At(f.Folder, p, ^id.Revision(0))
+	x, _, err := v.In(f.Folder).At(p, ^id.Revision(0))
 	if err != nil {
 		f.T.Fatal(err)
 	}
@@ -215,7 +216,7 @@ func (f *Fixture) Position(p id.Path, r id.Revision) meta.Position {
 // Prune prunes the revisions from first to last inclusive.
 func (f *Fixture) Prune(first, last uint64) {
 	f.T.Helper()
-	f.Do(meta.PruneCmd{Folder: f.Folder, Drop: []meta.RevisionRange{{First: id.Revision(first), Last: id.Revision(last)}}})
+	f.Do(command.PruneCmd{Folder: f.Folder, Drop: []command.RevisionRange{{First: id.Revision(first), Last: id.Revision(last)}}})
 }
 
 // Put returns a change that creates the file f in the root directory.

@@ -323,10 +323,10 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	committed := map[*save]id.Revision{}
 	var previous map[*save]id.Path
 	for r := id.Revision(1); r <= head.Revision; r++ {
-		commit, _, err := v.Commit(w.folder, r)
+		commit, _, err := v.In(w.folder).Commit(r)
 		w.must(err)
 		current := map[*save]id.Path{}
-		w.must(v.Tree(w.folder, "", r, func(x meta.Version) error {
+		w.must(v.In(w.folder).Tree("", r, func(x meta.Version) error {
 			s := bySum[x.Entry.Hash]
 			if s == nil {
 				return nil
@@ -353,7 +353,7 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	l.checkReplaced(committed, previous)
 	l.revisions = head.Revision
 	checked := l.conflicts
-	w.must(v.Conflicts(w.folder, func(x meta.Conflict) error {
+	w.must(v.In(w.folder).Conflicts(func(x meta.Conflict) error {
 		if x.Number > checked && !l.isContested(documentAt(x.Path)) {
 			w.failf("there is a conflict without concurrent changes: %+v", x)
 		}
