@@ -88,7 +88,7 @@ func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, 
 	}
 	var all []Explanation
 	for _, q := range append([]id.Path{p}, paths[:min(len(paths), maxBelow)]...) {
-		x, err := in.explainPath(v, q, pending)
+		x, err := in.explainPath(v.In(in.ws.ID), q, pending)
 		if err != nil {
 			return x, nil, 0, err
 		}
@@ -199,7 +199,7 @@ func waitingRepository(waiting []tentative.Waiting, p id.Path) *reason.Reason {
 	return nil
 }
 
-func (in *Inspector) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explanation) (x Explanation, err error) {
+func (in *Inspector) explainPath(folder *meta.FolderView, p id.Path, pending map[id.Path]Explanation) (x Explanation, err error) {
 	if p == "" {
 		return Explanation{Step: InSync}, nil
 	}
@@ -215,7 +215,7 @@ func (in *Inspector) explainPath(v *meta.View, p id.Path, pending map[id.Path]Ex
 	}
 	x = in.withProgress(p, x)
 	x.Path = p
-	if x.Head, _, err = v.In(in.ws.ID).At(p, math.MaxUint64); err != nil {
+	if x.Head, _, err = folder.At(p, math.MaxUint64); err != nil {
 		return x, err
 	}
 	if x.Step == "" {

@@ -30,7 +30,7 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 	if err != nil {
 		return err
 	}
-	if err := revisions.CheckKnown(v, f, p); err != nil {
+	if err := revisions.CheckKnown(v.In(f.ID), f, p); err != nil {
 		return err
 	}
 	tags, err := v.In(f.ID).Tags()
@@ -55,7 +55,7 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 		return err
 	}
 	if save != nil { // As in the log, since the last step alone may only delete a backup.
-		old, saved, err := versionsOf(v, f.ID, save)
+		old, saved, err := versionsOf(v.In(f.ID), save)
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 	}
 	out := &api.PathState{
 		Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode),
-		Revision: revisions.PublicNumber(v, f, x.Revision),
+		Revision: revisions.PublicNumber(v.In(f), x.Revision),
 	}
 	out.Provisional = v.IsProvisional(x)
 	out.User = e.User
@@ -187,17 +187,17 @@ func (s *reader) diff(ctx context.Context, r api.DiffRequest, emit func(api.Diff
 		return err
 	}
 	info.Folder = old.folder.Name
-	info.OldRevision = revisions.PublicNumber(v, old.folder.ID, old.rev)
+	info.OldRevision = revisions.PublicNumber(v.In(old.folder.ID), old.rev)
 	info.NewFolder = cur.folder.Name
-	info.NewRevision = revisions.PublicNumber(v, cur.folder.ID, cur.rev)
+	info.NewRevision = revisions.PublicNumber(v.In(cur.folder.ID), cur.rev)
 	info.Notices = slices.DeleteFunc([]string{old.notice, cur.notice}, func(s string) bool { return s == "" })
 	info.OldPath, info.OldPathB64 = api.EncodePath(string(old.path))
 	info.NewPath, info.NewPathB64 = api.EncodePath(string(cur.path))
-	oldKind, err := old.kind(v)
+	oldKind, err := old.kind(v.In(old.folder.ID))
 	if err != nil {
 		return err
 	}
-	newKind, err := cur.kind(v)
+	newKind, err := cur.kind(v.In(cur.folder.ID))
 	if err != nil {
 		return err
 	}
@@ -279,11 +279,11 @@ func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Re
 	return s.resolver.Resolve(v, f, p, r)
 }
 
-func (x diffSide) kind(v *meta.View) (entry.Kind, error) {
+func (x diffSide) kind(folder *meta.FolderView) (entry.Kind, error) {
 	if x.path == "" {
 		return entry.Dir, nil
 	}
-	y, _, err := v.In(x.folder.ID).At(x.path, x.rev)
+	y, _, err := folder.At(x.path, x.rev)
 	return y.Entry.Kind, err
 }
 

@@ -110,7 +110,7 @@ func (ls *Leases) allHistory() (scopes []readScope, err error) {
 		if f.Removed {
 			continue
 		}
-		state, err := PruneStateOf(v, f.ID)
+		state, err := PruneStateOf(v.In(f.ID))
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func (x readScope) pruned(v *meta.View) (bool, error) {
 		retained, _, _, err := v.In(x.Folder).Retained(x.Revision)
 		return !retained, err
 	}
-	now, err := PruneStateOf(v, x.Folder)
+	now, err := PruneStateOf(v.In(x.Folder))
 	return now != x.state, err
 }
 

@@ -56,5 +56,5 @@ func (s *Service) OpenRevision(f meta.Folder, r api.Rev) (v *meta.View, c meta.C
 	if err != nil {
 		return nil, c, 0, errors.Join(err, v.Close())
 	}
-	return v, found.Commit, revisions.PublicNumber(v, f.ID, found.Revision), nil
+	return v, found.Commit, revisions.PublicNumber(v.In(f.ID), found.Revision), nil
 }

@@ -67,7 +67,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		return page, s.resolver.NotExistError(v, f, p, c.Revision)
 	}
 	page = api.ListPage{
-		Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, c.Revision), Notice: c.Notice,
+		Folder: f.Name, Revision: revisions.PublicNumber(v.In(f.ID), c.Revision), Notice: c.Notice,
 		List: []api.ListEntry{},
 	}
 	page.Path, page.PathB64 = api.EncodePath(string(p))
@@ -88,7 +88,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		}
 		var deleted *api.Deletion
 		if r.Deleted {
-			d, ok, err := revisions.DeletionOf(v, f.ID, x)
+			d, ok, err := revisions.DeletionOf(v.In(f.ID), x)
 			if err != nil {
 				return err
 			}
@@ -98,9 +98,9 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 				return ctx.Err()
 			}
 			deleted = &api.Deletion{
-				Revision: revisions.PublicNumber(v, f.ID, x.Revision), Time: d.Commit.Time,
+				Revision: revisions.PublicNumber(v.In(f.ID), x.Revision), Time: d.Commit.Time,
 				Node: s.source.nodeName(d.Commit.Node),
-				Save: s.saveOf(v, d.Commit), LastRevision: revisions.PublicNumber(v, f.ID, d.Until),
+				Save: s.saveOf(v, d.Commit), LastRevision: revisions.PublicNumber(v.In(f.ID), d.Until),
 			}
 			x = d.Last
 		}

@@ -51,7 +51,7 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 		return emit(e)
 	}}
 	l.saves = saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
-	k, err := revisions.LastKind(v, f.ID, p)
+	k, err := revisions.LastKind(v.In(f.ID), p)
 	switch {
 	case err != nil:
 	case p == "" && len(r.Match) == 0:
@@ -170,7 +170,7 @@ func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 			return api.LogEntry{Commit: x}, err
 		}
 		x.Changes = 1
-		old, saved, err := versionsOf(l.v, l.f.ID, save)
+		old, saved, err := versionsOf(l.v.In(l.f.ID), save)
 		if l.req.Sample > 0 {
 			x.Sample = []api.PathChange{pathChange(l.v, l.f.ID, l.f.ID, old, saved, "")}
 		}
@@ -179,12 +179,12 @@ func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 }
 
 // versionsOf returns the file before and after a save.
-func versionsOf(v *meta.View, f id.Folder, save *saves.Save) (old, saved meta.Version, err error) {
-	old, err = revisions.PreviousVersion(v, f, save.Path, save.Ended.Revision)
+func versionsOf(folder *meta.FolderView, save *saves.Save) (old, saved meta.Version, err error) {
+	old, err = revisions.PreviousVersion(folder, save.Path, save.Ended.Revision)
 	if err != nil {
 		return old, saved, err
 	}
-	saved, _, err = v.In(f).At(save.Path, save.Revision)
+	saved, _, err = folder.At(save.Path, save.Revision)
 	saved.Entry.Attributes = save.After.Attributes
 	return old, saved, err
 }
@@ -199,22 +199,22 @@ func (l *logQuery) emitStep(save *saves.Save, x meta.Version) error {
 		return err
 	}
 	return l.emit(c, func() (api.LogEntry, error) {
-		old, saved, err := versionsOf(l.v, l.f.ID, save)
+		old, saved, err := versionsOf(l.v.In(l.f.ID), save)
 		out := l.s.logVersion(l.v, c, saved, old)
-		out.Revision = revisions.PublicNumber(l.v, l.f.ID, c.Revision)
+		out.Revision = revisions.PublicNumber(l.v.In(l.f.ID), c.Revision)
 		return api.LogEntry{Version: out}, err
 	})
 }
 
 func (s *reader) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
 	out := &api.LogCommit{
-		Revision: revisions.PublicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node),
+		Revision: revisions.PublicNumber(v.In(c.Folder), c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node),
 		Origin:  c.Origin.String(),
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: s.saveOf(v, c),
 	}
 	if out.Queued != "" {
 		out.Hash = ""
-		out.Previous = revisions.PublicNumber(v, c.Folder, c.Revision-1)
+		out.Previous = revisions.PublicNumber(v.In(c.Folder), c.Revision-1)
 	}
 	return out
 }
@@ -237,7 +237,7 @@ func (l *logQuery) emitVersion(x meta.Version) error {
 		return err
 	}
 	return l.emit(c, func() (api.LogEntry, error) {
-		old, err := revisions.PreviousVersion(l.v, l.f.ID, x.Path, x.Revision)
+		old, err := revisions.PreviousVersion(l.v.In(l.f.ID), x.Path, x.Revision)
 		if err != nil {
 			return api.LogEntry{}, err
 		}
@@ -257,7 +257,7 @@ func (l *logQuery) renamedAndEdited(x, old meta.Version) (bool, error) {
 	var err error
 	switch {
 	case x.From != "":
-		before, err = revisions.PreviousVersion(l.v, l.f.ID, x.From, x.Revision)
+		before, err = revisions.PreviousVersion(l.v.In(l.f.ID), x.From, x.Revision)
 	case x.To != "":
 		after, _, err = l.v.In(l.f.ID).At(x.To, x.Revision)
 	default:
@@ -295,7 +295,7 @@ func (l *logQuery) newest() (id.Revision, error) {
 	for excluded, n := range []uint64{l.req.Through, l.req.Before} {
 		limit := id.Revision(n)
 		if err == nil && api.IsQueued(n) {
-			limit, err = revisions.LookupSave(l.v, l.f, n)
+			limit, err = revisions.LookupSave(l.v.In(l.f.ID), l.f, n)
 		}
 		if limit != 0 {
 			r = min(r, limit-id.Revision(excluded))
@@ -320,7 +320,7 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 	}
 	nextListed := last + 1
 	continuesPage := l.joinsSteps() && last < head.Revision &&
-		revisions.PublicNumber(l.v, l.f.ID, nextListed) == l.req.Before
+		revisions.PublicNumber(l.v.In(l.f.ID), nextListed) == l.req.Before
 	return l.v.In(l.f.ID).Lineage(p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
 		if continuesPage {
 			// A save is found by its content, which can be older than the number that ended the previous page.
@@ -396,7 +396,7 @@ func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version)
 		x.Entry = x.Lost
 	}
 	out := &api.LogVersion{
-		Revision: revisions.PublicNumber(v, c.Folder, x.Revision), Save: s.saveOf(v, c), Time: c.Time,
+		Revision: revisions.PublicNumber(v.In(c.Folder), x.Revision), Save: s.saveOf(v, c), Time: c.Time,
 		Node:   s.source.nodeName(c.Node),
 		Action: revisions.Action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode), Provisional: v.IsProvisional(x),

@@ -257,7 +257,7 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, count int) (stamps []time.Time,
 	v.Close()
 	v = fx.Machine.View()
 	for path := range seen {
-		kind, err := revisions.LastKind(v, fx.Folder, id.Path(path))
+		kind, err := revisions.LastKind(v.In(fx.Folder), id.Path(path))
 		if err != nil {
 			fx.T.Fatal(err)
 		}

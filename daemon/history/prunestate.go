@@ -1,7 +1,6 @@
 package history
 
 import (
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -14,12 +13,12 @@ type PruneState struct {
 }
 
 // PruneStateOf returns the prune state of folder f.
-func PruneStateOf(v *meta.View, f id.Folder) (PruneState, error) {
-	dropped, err := v.In(f).PrunedRanges()
+func PruneStateOf(folder *meta.FolderView) (PruneState, error) {
+	dropped, err := folder.PrunedRanges()
 	if err != nil {
 		return PruneState{}, err
 	}
-	next, _, err := v.In(f).Unswept(1)
+	next, _, err := folder.Unswept(1)
 	return PruneState{CountRevisions(dropped), next}, err
 }
 

@@ -35,10 +35,10 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	}
 	defer v.Close()
 	if r.Lease {
-		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v, f.ID, c.Revision)))
+		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v.In(f.ID), c.Revision)))
 	}
 	info := api.TreeInfo{
-		Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, c.Revision), Kind: entry.Dir.String(),
+		Folder: f.Name, Revision: revisions.PublicNumber(v.In(f.ID), c.Revision), Kind: entry.Dir.String(),
 		Notice: c.Notice,
 	}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
@@ -141,7 +141,7 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		return err
 	}
 	if r.Lease == "" {
-		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v, f.ID, c.Revision)))
+		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v.In(f.ID), c.Revision)))
 	} else {
 		lease.declare() // the Tree call's lease covers this read
 	}
@@ -161,7 +161,7 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		return revisions.PurgedError(f.Name, x)
 	}
 	info := api.CatInfo{
-		Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh,
+		Folder: f.Name, Revision: revisions.PublicNumber(v.In(f.ID), x.Revision), Size: x.Entry.Size, Fresh: fresh,
 		Notice: c.Notice,
 	}
 	info.Path, info.PathB64 = api.EncodePath(string(p))

@@ -145,7 +145,7 @@ func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 	if c.Time.Sub(c.SavedAt()) >= time.Second {
 		save.Saved = c.SavedAt()
 	}
-	if n := revisions.PublicNumber(v, c.Folder, c.Revision); api.IsQueued(n) {
+	if n := revisions.PublicNumber(v.In(c.Folder), c.Revision); api.IsQueued(n) {
 		save.Queued = api.FormatRevision(n)
 	}
 	if c.Carrier.IsZero() {

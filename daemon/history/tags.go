@@ -29,7 +29,7 @@ func (s *reader) tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error)
 			return nil, err
 		}
 		for _, t := range tags {
-			x, err := s.resolver.DescribeTag(v, f, t)
+			x, err := s.resolver.DescribeTag(v.In(f.ID), f, t)
 			if err != nil {
 				return nil, err
 			}

@@ -142,7 +142,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		if fst.UnstoredVersions, err = r.Unstored(v, f, copies); err != nil {
 			return st, err
 		}
-		if fst.Transfers, err = r.Cluster.transfers(v, f, copies); err != nil {
+		if fst.Transfers, err = r.Cluster.transfers(v.In(f), copies); err != nil {
 			return st, err
 		}
 		if fst.Share == nil {
@@ -321,7 +321,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	if err != nil {
 		return res, err
 	}
-	if res.WhyPath, err = r.whyPath(v, rec, c, st, target); err != nil {
+	if res.WhyPath, err = r.whyPath(v.In(rec.ID), rec, c, st, target); err != nil {
 		return res, err
 	}
 	if res.Step == "in_sync" || res.Step == "unknown" {
@@ -335,7 +335,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	}
 	res.Waiting = waiting
 	for _, x := range below {
-		w, err := r.whyPath(v, rec, c, st, x)
+		w, err := r.whyPath(v.In(rec.ID), rec, c, st, x)
 		if err != nil {
 			return res, err
 		}
@@ -349,7 +349,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 }
 
 // whyPath combines an engine's explanation with the relevant cluster state.
-func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, st api.FolderStatus, x folder.Explanation) (api.WhyPath, error) {
+func (r *Reporter) whyPath(v *meta.FolderView, rec meta.Folder, c api.ClusterStatus, st api.FolderStatus, x folder.Explanation) (api.WhyPath, error) {
 	w := api.WhyPath{
 		Step: string(x.Step), Cause: summary.PathCause(st, x.Reason.InFolder(rec.Name)), Since: optionalTime(x.Since),
 		DoneBytes: x.Work.Done, SizeBytes: x.Work.Size, Rate: x.Work.Rate,
@@ -359,7 +359,7 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, s
 	if x.Head.Revision != 0 {
 		w.Kind = x.Head.Entry.Kind.String()
 		w.Revision = uint64(x.Head.Revision)
-		commit, ok, err := v.In(rec.ID).Commit(x.Head.Revision)
+		commit, ok, err := v.Commit(x.Head.Revision)
 		if err != nil {
 			return w, err
 		}

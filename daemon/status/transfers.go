@@ -5,17 +5,16 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // transfers names the files of folder f that are using the network. copies has the names of its buckets.
-func (c *ClusterReporter) transfers(v *meta.View, f id.Folder, copies meta.Replication) (out []api.Transfer, err error) {
-	running := c.Objects.Transfers(f)
+func (c *ClusterReporter) transfers(folder *meta.FolderView, copies meta.Replication) (out []api.Transfer, err error) {
+	running := c.Objects.Transfers(folder.ID())
 	if len(running) == 0 {
 		return nil, nil
 	}
-	tree := v.In(f).Entries()
+	tree := folder.Entries()
 	for _, t := range running {
 		path := tree.Path(t.Entry)
 		if path == "" { // It is not in this node's history yet.

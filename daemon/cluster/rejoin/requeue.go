@@ -124,7 +124,7 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 		return plan, err
 	}
 	for _, f := range folders {
-		forked, err := forkedCommits(v, f, n.self, remote)
+		forked, err := forkedCommits(v.In(f), n.self, remote)
 		if err != nil {
 			return plan, err
 		}
@@ -269,8 +269,7 @@ func enqueue(db *local.DB, b *local.Batch, commits []proposal, restart bool) err
 
 // forkedCommits returns the commits of author in a folder after the last revision that the cluster
 // shares, in order.
-func forkedCommits(v *meta.View, f id.Folder, author id.Node, remote remoteHistory) (out []proposal, err error) {
-	folder := v.In(f)
+func forkedCommits(folder *meta.FolderView, author id.Node, remote remoteHistory) (out []proposal, err error) {
 	head, err := folder.Head()
 	if err != nil {
 		return nil, err

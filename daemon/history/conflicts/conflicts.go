@@ -121,7 +121,7 @@ func (s *Service) List(ctx context.Context, r api.ConflictsRequest, emit func(ap
 			continue
 		}
 		found = true
-		all, err := s.list(ctx, v, f.ID, r.All)
+		all, err := s.list(ctx, v.In(f.ID), r.All)
 		if err != nil {
 			return err
 		}
@@ -140,9 +140,9 @@ func (s *Service) List(ctx context.Context, r api.ConflictsRequest, emit func(ap
 // list returns the folder's conflicts in the view committed, oldest first. Those that queued saves resolve
 // count as closed.
 func (s *Service) list(
-	ctx context.Context, committed *meta.View, f id.Folder, withClosed bool,
+	ctx context.Context, folder *meta.FolderView, withClosed bool,
 ) (all []meta.Conflict, err error) {
-	err = committed.In(f).Conflicts(func(x meta.Conflict) error {
+	err = folder.Conflicts(func(x meta.Conflict) error {
 		if withClosed || x.State == meta.ConflictOpen {
 			all = append(all, x)
 		}
@@ -151,13 +151,13 @@ func (s *Service) list(
 	if err != nil || len(all) == 0 || !s.quorum.Leader().IsZero() {
 		return all, err
 	}
-	v, err := s.view(f)
+	v, err := s.view(folder.ID())
 	if err != nil {
 		return nil, err
 	}
 	defer v.Close()
 	for i := range all {
-		if all[i], _, err = v.In(f).Conflict(all[i].Number); err != nil {
+		if all[i], _, err = v.In(folder.ID()).Conflict(all[i].Number); err != nil {
 			return nil, err
 		}
 	}
@@ -166,7 +166,7 @@ func (s *Service) list(
 
 // CountOpen returns how many of a folder's open conflicts in v no queued save resolves.
 func (s *Service) CountOpen(ctx context.Context, v *meta.View, f id.Folder) (int, error) {
-	open, err := s.list(ctx, v, f, false)
+	open, err := s.list(ctx, v.In(f), false)
 	return len(open), err
 }
 
@@ -234,13 +234,13 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 		return d, err
 	}
 	// A committed revision stays valid when the quorum returns, so a queued one is used only if a side needs it.
-	shown := max(revisions.CommittedUpTo(v, f.ID, head.Revision), sides.Current.Revision, sides.Other.Revision)
+	shown := max(revisions.CommittedUpTo(v.In(f.ID), head.Revision), sides.Current.Revision, sides.Other.Revision)
 	d = api.ConflictDetail{Conflict: s.describe(f.Name, x)}
-	d.Revision = revisions.PublicNumber(v, f.ID, shown)
-	d.Resolved = revisions.PublicNumber(v, f.ID, x.ResolvedAt)
+	d.Revision = revisions.PublicNumber(v.In(f.ID), shown)
+	d.Resolved = revisions.PublicNumber(v.In(f.ID), x.ResolvedAt)
 	d.ThisMachine = s.members.Name(s.self)
 	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
-		if *to, err = s.conflictSide(v, f.ID, y); err != nil {
+		if *to, err = s.conflictSide(v.In(f.ID), y); err != nil {
 			return d, err
 		}
 	}
@@ -248,16 +248,16 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 	return d, nil
 }
 
-func (s *Service) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*api.ConflictSide, error) {
+func (s *Service) conflictSide(folder *meta.FolderView, y meta.Version) (*api.ConflictSide, error) {
 	if y.Entry.Kind == entry.Absent {
 		return nil, nil
 	}
-	c, _, err := v.In(f).Commit(y.Revision)
+	c, _, err := folder.Commit(y.Revision)
 	if err != nil {
 		return nil, err
 	}
 	out := &api.ConflictSide{
-		Revision: revisions.PublicNumber(v, f, y.Revision), Time: c.Time, Node: s.members.NameInHistory(c.Node),
+		Revision: revisions.PublicNumber(folder, y.Revision), Time: c.Time, Node: s.members.NameInHistory(c.Node),
 		Kind: y.Entry.Kind.String(), Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
 	}
 	out.Path, out.PathB64 = api.EncodePath(string(y.Path))
@@ -347,7 +347,7 @@ func (s *Service) checkOpen(v *meta.View, x meta.Conflict, r api.ConflictRequest
 	switch x.State {
 	case meta.ConflictResolved:
 		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: already resolved by %s at revision %s: %s",
-			r.ID(), s.members.NameInHistory(x.ResolvedBy), revisions.Label(v, x.Folder, x.ResolvedAt), x.Resolution).
+			r.ID(), s.members.NameInHistory(x.ResolvedBy), revisions.Label(v.In(x.Folder), x.ResolvedAt), x.Resolution).
 			WithDetail(r.ID())
 	case meta.ConflictAutomatic:
 		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically",
@@ -384,7 +384,7 @@ func (s *Service) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, c
 		return err
 	}
 	if shown := cmp.Or(r.IfUnchangedSince, s.lastShown.get(conflictKey{cmd.Folder, cmd.Conflict})); shown != 0 {
-		rev, err := shownRevision(v, x, r, shown)
+		rev, err := shownRevision(v.In(x.Folder), r, shown)
 		if err != nil {
 			return err
 		}
@@ -410,14 +410,14 @@ func (s *Service) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, c
 
 // shownRevision returns the revision in v with the public number n. A save that has been committed since it
 // was shown does not qualify, because changes that the user has not seen may now precede it.
-func shownRevision(v *meta.View, x meta.Conflict, r api.ResolveRequest, n uint64) (id.Revision, error) {
+func shownRevision(folder *meta.FolderView, r api.ResolveRequest, n uint64) (id.Revision, error) {
 	if !api.IsQueued(n) {
-		if rev := id.Revision(n); revisions.CommittedUpTo(v, x.Folder, rev) == rev {
+		if rev := id.Revision(n); revisions.CommittedUpTo(folder, rev) == rev {
 			return rev, nil
 		}
 		return 0, fmt.Errorf("resolve %s: there is no revision %d", r.ID(), n)
 	}
-	for _, c := range v.In(x.Folder).Queued() {
+	for _, c := range folder.Queued() {
 		if revisions.SaveID(c) == n {
 			return c.Revision, nil
 		}
@@ -455,7 +455,7 @@ func (s *Service) baseCommit(
 			return c, reason.Errorf(reason.ConflictChanged,
 				"resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
 				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node),
-				revisions.Label(v, x.Folder, at.Revision)).
+				revisions.Label(v.In(x.Folder), at.Revision)).
 				WithDetail(r.ID())
 		}
 		c = head

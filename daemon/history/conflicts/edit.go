@@ -64,7 +64,7 @@ func (s *Service) resolveByEditing(
 	if err != nil {
 		return res, err
 	}
-	res = api.ResolveResult{Conflict: s.describe(f.Name, x), Revision: revisions.PublicNumber(v, f.ID, head.Revision)}
+	res = api.ResolveResult{Conflict: s.describe(f.Name, x), Revision: revisions.PublicNumber(v.In(f.ID), head.Revision)}
 	res.OnDisk = true
 	res.Local = api.IsQueued(res.Revision)
 	if cmd.Keep == command.KeepBoth {

@@ -26,12 +26,12 @@ func SaveID(c meta.Commit) uint64 {
 }
 
 // LookupSave returns the revision with the given SaveID, which may have been committed since.
-func LookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err error) {
-	newest, err := v.In(f.ID).Times().NewestSaved(time.Unix(int64((n-api.FirstQueued)/savesPerSecond+1), 0))
+func LookupSave(folder *meta.FolderView, f meta.Folder, n uint64) (found id.Revision, err error) {
+	newest, err := folder.Times().NewestSaved(time.Unix(int64((n-api.FirstQueued)/savesPerSecond+1), 0))
 	if err != nil {
 		return 0, err
 	}
-	err = v.In(f.ID).Commits(newest, 1, func(c meta.Commit) error {
+	err = folder.Commits(newest, 1, func(c meta.Commit) error {
 		if SaveID(c) != n {
 			return nil
 		}
@@ -47,8 +47,8 @@ func LookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err e
 }
 
 // CommittedUpTo returns the newest revision up to r that is not queued.
-func CommittedUpTo(v *meta.View, f id.Folder, r id.Revision) id.Revision {
-	if queued := v.In(f).Queued(); len(queued) > 0 {
+func CommittedUpTo(folder *meta.FolderView, r id.Revision) id.Revision {
+	if queued := folder.Queued(); len(queued) > 0 {
 		return min(r, queued[0].Revision-1)
 	}
 	return r
@@ -56,14 +56,14 @@ func CommittedUpTo(v *meta.View, f id.Folder, r id.Revision) id.Revision {
 
 // PublicNumber returns the number by which clients know r. The position of a queued revision must
 // never reach them, because another node's commit can take it.
-func PublicNumber(v *meta.View, f id.Folder, r id.Revision) uint64 {
-	if n := r - CommittedUpTo(v, f, r); n > 0 {
-		return SaveID(v.In(f).Queued()[n-1])
+func PublicNumber(folder *meta.FolderView, r id.Revision) uint64 {
+	if n := r - CommittedUpTo(folder, r); n > 0 {
+		return SaveID(folder.Queued()[n-1])
 	}
 	return uint64(r)
 }
 
 // Label formats r for a message.
-func Label(v *meta.View, f id.Folder, r id.Revision) string {
-	return api.FormatRevision(PublicNumber(v, f, r))
+func Label(folder *meta.FolderView, r id.Revision) string {
+	return api.FormatRevision(PublicNumber(folder, r))
 }

@@ -14,12 +14,12 @@ import (
 // substitute returns a retained revision to use in place of a pruned one, and a notice for the
 // user. It prefers a revision with the same version of p. For a time it falls back to the
 // preceding retained revision. Otherwise the error names the nearest retained revisions.
-func substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
-	_, before, after, err := v.In(f.ID).Retained(pruned)
+func substitute(folder *meta.FolderView, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
+	_, before, after, err := folder.Retained(pruned)
 	if err != nil {
 		return 0, "", err
 	}
-	same, err := sameAt(v, f.ID, p, pruned, before, after)
+	same, err := sameAt(folder, p, pruned, before, after)
 	if err != nil {
 		return 0, "", err
 	}
@@ -28,7 +28,7 @@ func substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Rev
 			"using revision %d, where %s is identical", pruned, f.Name, same, api.DisplayPath(p)), nil
 	}
 	if r.Kind == api.RevTime && before != 0 {
-		c, _, err := v.In(f.ID).Commit(before)
+		c, _, err := folder.Commit(before)
 		return before,
 			fmt.Sprintf("revision %d of folder %q, the latest at that time, was pruned by its retention policy; using the preceding retained revision, %d from %s",
 				pruned, f.Name, before, c.Time.Local().Format(time.DateTime)), err
@@ -45,11 +45,11 @@ func substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Rev
 // sameAt returns whichever of before and after has the version of p that the pruned revision
 // had, or 0 if neither is known to. Directories always yield 0, because their contents at a
 // pruned revision are unknown.
-func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revision) (id.Revision, error) {
+func sameAt(folder *meta.FolderView, p id.Path, pruned, before, after id.Revision) (id.Revision, error) {
 	if p == "" {
 		return 0, nil
 	}
-	prev, ok, err := v.In(f).At(p, pruned)
+	prev, ok, err := folder.At(p, pruned)
 	if err != nil {
 		return 0, err
 	}
@@ -59,7 +59,7 @@ func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revis
 	if prev.Revision <= before {
 		return before, nil
 	}
-	cur, _, err := v.In(f).At(p, after)
+	cur, _, err := folder.At(p, after)
 	if err != nil {
 		return 0, err
 	}
@@ -70,31 +70,31 @@ func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revis
 }
 
 // RetainedBefore returns the newest retained revision before r, or 0.
-func RetainedBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, error) {
+func RetainedBefore(folder *meta.FolderView, r id.Revision) (id.Revision, error) {
 	if r <= 1 {
 		return 0, nil
 	}
-	_, retained, _, err := v.In(f).Retained(r - 1)
+	_, retained, _, err := folder.Retained(r - 1)
 	return retained, err
 }
 
 // PreviousVersion returns the version of p at the newest retained revision before r.
-func PreviousVersion(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.Version, error) {
-	retained, err := RetainedBefore(v, f, r)
+func PreviousVersion(folder *meta.FolderView, p id.Path, r id.Revision) (meta.Version, error) {
+	retained, err := RetainedBefore(folder, r)
 	if err != nil {
 		return meta.Version{}, err
 	}
 	if retained == 0 {
 		return meta.Version{}, nil
 	}
-	old, _, err := v.In(f).At(p, retained)
+	old, _, err := folder.At(p, retained)
 	return old, err
 }
 
 // filterRetained returns the revisions in list that have not been pruned.
-func filterRetained(v *meta.View, f id.Folder, list []id.Revision) (out []id.Revision, err error) {
+func filterRetained(folder *meta.FolderView, list []id.Revision) (out []id.Revision, err error) {
 	for _, r := range list {
-		ok, _, _, err := v.In(f).Retained(r)
+		ok, _, _, err := folder.Retained(r)
 		if err != nil {
 			return nil, err
 		}

@@ -53,7 +53,7 @@ func (s Resolver) Resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (Re
 	if retained {
 		return c, nil
 	}
-	other, notice, err := substitute(v, f, c.Path, r, c.Revision)
+	other, notice, err := substitute(v.In(f.ID), f, c.Path, r, c.Revision)
 	if err != nil {
 		return Resolved{}, err
 	}
@@ -82,10 +82,10 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 	case api.RevNumber:
 		n := id.Revision(r.Number)
 		if api.IsQueued(r.Number) {
-			if want, err = LookupSave(v, f, r.Number); err != nil {
+			if want, err = LookupSave(v.In(f.ID), f, r.Number); err != nil {
 				return head, err
 			}
-		} else if CommittedUpTo(v, f.ID, n) == n {
+		} else if CommittedUpTo(v.In(f.ID), n) == n {
 			want = n
 		}
 	case api.RevHead:
@@ -98,7 +98,7 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 		if want, later, err = v.In(f.ID).Times().RevisionAt(r.Time); err != nil {
 			return head, err
 		}
-		if later, err = filterRetained(v, f.ID, later); err != nil {
+		if later, err = filterRetained(v.In(f.ID), later); err != nil {
 			return head, err
 		}
 		if len(later) > 0 {
@@ -120,7 +120,7 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 	c, ok, err := v.In(f.ID).Commit(want)
 	if err == nil && !ok && r.Kind != api.RevTime {
 		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s",
-			f.Name, r.Text, Label(v, f.ID, head.Revision)).
+			f.Name, r.Text, Label(v.In(f.ID), head.Revision)).
 			WithDetail(f.Name)
 	}
 	return c, err
@@ -157,7 +157,7 @@ func (s Resolver) ambiguousTimeError(
 			return err
 		}
 		paths = append(paths, reason.Item{
-			Path: fmt.Sprintf("%s@%s", f.Name, Label(v, f.ID, x.r)),
+			Path: fmt.Sprintf("%s@%s", f.Name, Label(v.In(f.ID), x.r)),
 			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.NodeName(c.Node), x.reason),
 		})
 	}
@@ -168,7 +168,7 @@ func (s Resolver) ambiguousTimeError(
 
 // NotExistError explains why p does not exist at revision r.
 func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
-	name, at := f.Name+":"+api.DisplayPath(p), Label(v, f.ID, r)
+	name, at := f.Name+":"+api.DisplayPath(p), Label(v.In(f.ID), r)
 	x, ok, err := v.In(f.ID).At(p, r)
 	if err != nil {
 		return err
@@ -181,11 +181,11 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		author := s.NodeName(c.Node)
 		if x.To != "" {
 			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s",
-				name, at, f.Name, api.DisplayPath(x.To), Label(v, f.ID, x.Revision), author)
+				name, at, f.Name, api.DisplayPath(x.To), Label(v.In(f.ID), x.Revision), author)
 		}
 		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s",
-			name, at, Label(v, f.ID, x.Revision), author)
-		retained, err := RetainedBefore(v, f.ID, x.Revision)
+			name, at, Label(v.In(f.ID), x.Revision), author)
+		retained, err := RetainedBefore(v.In(f.ID), x.Revision)
 		if err != nil {
 			return err
 		}
@@ -196,7 +196,7 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		if old.Entry.Kind == entry.Absent {
 			return notFound
 		}
-		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + Label(v, f.ID, retained))
+		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + Label(v.In(f.ID), retained))
 	}
 	var first meta.Version
 	err = v.In(f.ID).History(p, func(x meta.Version) error { first = x; return nil })
@@ -207,7 +207,7 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		return NoHistoryError(f, p)
 	}
 	notFound := fmt.Errorf("%s does not exist at revision %s: it first appears in revision %s",
-		name, at, Label(v, f.ID, first.Revision))
+		name, at, Label(v.In(f.ID), first.Revision))
 	prev, err := v.In(f.ID).PathAt(p, r, ^id.Revision(0))
 	if err != nil {
 		return err
@@ -225,11 +225,11 @@ func NoHistoryError(f meta.Folder, p id.Path) error {
 }
 
 // LastKind returns the kind that p had when it last existed, or entry.Absent if it never did.
-func LastKind(v *meta.View, f id.Folder, p id.Path) (k entry.Kind, err error) {
+func LastKind(folder *meta.FolderView, p id.Path) (k entry.Kind, err error) {
 	if p == "" {
 		return entry.Dir, nil
 	}
-	err = v.In(f).History(p, func(x meta.Version) error {
+	err = folder.History(p, func(x meta.Version) error {
 		if k = x.Entry.Kind; k != entry.Absent {
 			return errStop
 		}
@@ -240,11 +240,11 @@ func LastKind(v *meta.View, f id.Folder, p id.Path) (k entry.Kind, err error) {
 
 // CheckKnown returns an error if p has no history. That is probably a typo, which an empty
 // result would hide.
-func CheckKnown(v *meta.View, f meta.Folder, p id.Path) error {
+func CheckKnown(folder *meta.FolderView, f meta.Folder, p id.Path) error {
 	if p == "" {
 		return nil
 	}
-	err := v.In(f.ID).History(p, func(meta.Version) error { return errStop })
+	err := folder.History(p, func(meta.Version) error { return errStop })
 	if errors.Is(err, errStop) {
 		return nil
 	}
@@ -255,8 +255,8 @@ func CheckKnown(v *meta.View, f meta.Folder, p id.Path) error {
 }
 
 // DescribeTag returns the tag t of folder f as clients see it.
-func (s Resolver) DescribeTag(v *meta.View, f meta.Folder, t meta.Tag) (api.Tag, error) {
-	c, _, err := v.In(f.ID).Commit(t.Revision)
+func (s Resolver) DescribeTag(folder *meta.FolderView, f meta.Folder, t meta.Tag) (api.Tag, error) {
+	c, _, err := folder.Commit(t.Revision)
 	return api.Tag{
 		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,
 		Node: s.NodeName(t.Node), RevisionTime: c.Time,

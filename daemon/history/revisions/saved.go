@@ -20,7 +20,7 @@ func (c *Resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) erro
 	if last <= c.Revision {
 		return nil
 	}
-	kind, err := LastKind(v, f, c.Path)
+	kind, err := LastKind(v.In(f), c.Path)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 		if err != nil {
 			return err
 		}
-		change, err := LastChange(v, f, c.Path, r-1, r)
+		change, err := LastChange(v.In(f), c.Path, r-1, r)
 		if err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 			// This change belongs to the time t, but no revision has it without the newer one.
 			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time "+
 				"but committed after newer ones, from revision %s on; name a single file to get them",
-				Label(v, f, c.Revision), Label(v, f, r))
+				Label(v.In(f), c.Revision), Label(v.In(f), r))
 			return nil
 		default:
 			c.Commit = next
@@ -101,7 +101,7 @@ func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 			}
 			continue
 		}
-		path, err := findSave(v, asked, next)
+		path, err := findSave(v.In(next.Folder), asked, next)
 		if err != nil {
 			return err
 		}
@@ -124,11 +124,11 @@ func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 
 // followSave adjusts c, which the user selected by the name that it had in the queue.
 func (c *Resolved) followSave(v *meta.View) error {
-	path, err := findSave(v, c.Path, c.Commit)
+	path, err := findSave(v.In(c.Commit.Folder), c.Path, c.Commit)
 	if err != nil {
 		return err
 	}
-	kind, err := LastKind(v, c.Folder, c.Path)
+	kind, err := LastKind(v.In(c.Folder), c.Path)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (c *Resolved) followSave(v *meta.View) error {
 		c.Notice = divertedNotice(c.Path, path)
 		c.Path = path
 	}
-	if c.Notice == "" && CommittedUpTo(v, c.Folder, c.Revision) == c.Revision {
+	if c.Notice == "" && CommittedUpTo(v.In(c.Folder), c.Revision) == c.Revision {
 		c.Notice = fmt.Sprintf("%s is now revision %d, which includes anything that other machines committed first",
 			api.FormatRevision(SaveID(c.Commit)), c.Revision)
 	}
@@ -153,22 +153,22 @@ func divertedNotice(p, actual id.Path) string {
 
 // findSave returns where c put what its author saved at p, or "" if it saved nothing there. That is
 // another path if the save became a conflict copy or followed another node's move.
-func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error) {
-	at, _, err := v.In(c.Folder).At(p, c.Revision)
+func findSave(folder *meta.FolderView, p id.Path, c meta.Commit) (found id.Path, err error) {
+	at, _, err := folder.At(p, c.Revision)
 	if err != nil {
 		return p, err
 	}
 	if p == "" || at.Revision == c.Revision {
 		return p, nil
 	}
-	changed, _, err := v.In(c.Folder).Commit(at.Revision)
+	changed, _, err := folder.Commit(at.Revision)
 	if err != nil {
 		return "", err
 	}
 	if changed.Node == c.Node && at.Revision != 0 {
 		return "", nil
 	}
-	err = v.In(c.Folder).Versions("", c.Revision, c.Revision, func(x meta.Version) error {
+	err = folder.Versions("", c.Revision, c.Revision, func(x meta.Version) error {
 		if x.ID == at.ID && changed.Time.After(c.SavedAt()) {
 			found = x.Path
 			return errStop
@@ -177,11 +177,11 @@ func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error)
 			return nil
 		}
 		// If the copy existed at the time of the save, the user edited it under its own name.
-		known, err := v.In(c.Folder).Times().NewestUntil(c.SavedAt())
+		known, err := folder.Times().NewestUntil(c.SavedAt())
 		if err != nil {
 			return err
 		}
-		before, _, err := v.In(c.Folder).At(x.Path, CommittedUpTo(v, c.Folder, min(known, c.Revision-1)))
+		before, _, err := folder.At(x.Path, CommittedUpTo(folder, min(known, c.Revision-1)))
 		if err != nil {
 			return err
 		}

@@ -11,8 +11,8 @@ import (
 
 // LastChange returns a newest version within p from the revisions in (after, last], or the zero
 // Version if there is none.
-func LastChange(v *meta.View, f id.Folder, p id.Path, after, last id.Revision) (found meta.Version, err error) {
-	err = v.In(f).Versions(p, last, after+1, func(x meta.Version) error {
+func LastChange(folder *meta.FolderView, p id.Path, after, last id.Revision) (found meta.Version, err error) {
+	err = folder.Versions(p, last, after+1, func(x meta.Version) error {
 		found = x
 		return errStop
 	})
@@ -54,11 +54,11 @@ type Deletion struct {
 
 // DeletionOf reports whether x is the tombstone of a path that can be recovered. Renamed and
 // forgotten paths also leave tombstones, but their files still exist.
-func DeletionOf(v *meta.View, f id.Folder, x meta.Version) (d Deletion, ok bool, err error) {
+func DeletionOf(folder *meta.FolderView, x meta.Version) (d Deletion, ok bool, err error) {
 	if x.Revision == 0 || x.Entry.Kind != entry.Absent || x.To != "" || x.Lost.Kind != entry.Absent {
 		return d, false, nil
 	}
-	c, _, err := v.In(f).Commit(x.Revision)
+	c, _, err := folder.Commit(x.Revision)
 	if err != nil {
 		return d, false, err
 	}
@@ -67,10 +67,10 @@ func DeletionOf(v *meta.View, f id.Folder, x meta.Version) (d Deletion, ok bool,
 	}
 	d.Commit = c
 	d.Discarded = c.Origin == command.OriginResolve
-	if d.Until, err = RetainedBefore(v, f, x.Revision); err != nil {
+	if d.Until, err = RetainedBefore(folder, x.Revision); err != nil {
 		return d, false, err
 	}
-	d.Last, _, err = v.In(f).At(x.Path, d.Until)
+	d.Last, _, err = folder.At(x.Path, d.Until)
 	return d, d.Last.Entry.Kind != entry.Absent, err
 }
 

@@ -49,7 +49,7 @@ func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder
 	}
 	defer v.Close()
 	head, err := v.In(f).Head()
-	return revisions.PublicNumber(v, f, head.Revision), err
+	return revisions.PublicNumber(v.In(f), head.Revision), err
 }
 
 // submit proposes cmd and waits for its outcome, which may be a refusal. op describes it in errors.

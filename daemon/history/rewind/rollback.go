@@ -60,10 +60,10 @@ func (s *Service) rollback(
 	if err != nil {
 		return res, err
 	}
-	res.Target = revisions.PublicNumber(v, f.ID, target.Revision)
-	res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
+	res.Target = revisions.PublicNumber(v.In(f.ID), target.Revision)
+	res.Previous = revisions.PublicNumber(v.In(f.ID), head.Revision)
 	res.Notice = target.Notice
-	if err := revisions.CheckKnown(v, f, p); err != nil {
+	if err := revisions.CheckKnown(v.In(f.ID), f, p); err != nil {
 		return res, err
 	}
 	if err := checkSeen(v, f, p, r.IfUnchangedSince, head.Revision); err != nil {
@@ -74,14 +74,14 @@ func (s *Service) rollback(
 	if err != nil {
 		return res, err
 	}
-	purged, err := countPurged(v, f, source, target.Revision, head.Revision)
+	purged, err := countPurged(v.In(f.ID), f, source, target.Revision, head.Revision)
 	if err != nil {
 		return res, err
 	}
 	res.Purged = purged
 	res.Notice = revisions.NotePurged(res.Notice, purged, s.hasCheckpoints)
 	changes := func(fn func(folder.Edit) error) error {
-		return rollbackEdits(v, f.ID, p, source, target.Revision, head.Revision, fn)
+		return rollbackEdits(v.In(f.ID), p, source, target.Revision, head.Revision, fn)
 	}
 	if limits := s.guestLimits(v, f.ID, engine); limits != nil {
 		if changes, err = limits.limitRollback(changes, target.Revision); err != nil {
@@ -137,7 +137,7 @@ func (s *Service) rollback(
 		return res, err
 	}
 	// A change that was committed after planning has been rolled back too, which the user may not expect.
-	unplanned, err := revisions.LastChange(after, f.ID, p, head.Revision, commit.Revision-1)
+	unplanned, err := revisions.LastChange(after.In(f.ID), p, head.Revision, commit.Revision-1)
 	if unplanned.Revision != 0 {
 		const text = "%s changed in revision %d, just before the rollback, and was also rolled back to revision %d"
 		res.Notice = fmt.Sprintf(text, api.DisplayPath(unplanned.Path), unplanned.Revision, res.Target)
@@ -213,8 +213,8 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 	}
 	if now.Entry.Kind == entry.Dir {
 		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s",
-			api.DisplayPath(p), api.DisplayPath(old), revisions.Label(v, f.ID, target)).
-			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(old), revisions.Label(v, f.ID, target)))
+			api.DisplayPath(p), api.DisplayPath(old), revisions.Label(v.In(f.ID), target)).
+			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(old), revisions.Label(v.In(f.ID), target)))
 	}
 	return old, nil
 }
@@ -231,10 +231,10 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 			return reason.Errorf(reason.RollbackPreviewStale, "queued saves have been committed since your preview")
 		}
 		seen = v.In(f.ID).Queued()[i].Revision
-	} else if seen > revisions.CommittedUpTo(v, f.ID, head) {
+	} else if seen > revisions.CommittedUpTo(v.In(f.ID), head) {
 		return reason.Errorf(reason.RollbackPreviewStale, "folder %q has no revision %d", f.Name, seen)
 	}
-	x, err := revisions.LastChange(v, f.ID, p, seen, head)
+	x, err := revisions.LastChange(v.In(f.ID), p, seen, head)
 	if err != nil {
 		return err
 	}
@@ -242,7 +242,7 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 		return nil
 	}
 	return reason.Errorf(reason.RollbackPreviewStale, "%s changed in revision %s, after your preview at revision %s",
-		api.DisplayPath(x.Path), revisions.Label(v, f.ID, x.Revision), revisions.Label(v, f.ID, seen))
+		api.DisplayPath(x.Path), revisions.Label(v.In(f.ID), x.Revision), revisions.Label(v.In(f.ID), seen))
 }
 
 // submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t
@@ -288,17 +288,17 @@ func previewRollback(
 
 // rollbackEdits lists the changes that give p the state that source had at target.
 func rollbackEdits(
-	v *meta.View, f id.Folder, p, source id.Path, target, head id.Revision, fn func(folder.Edit) error,
+	v *meta.FolderView, p, source id.Path, target, head id.Revision, fn func(folder.Edit) error,
 ) error {
 	report := func(path id.Path, prev, cur entry.Entry) error {
 		return fn(folder.Edit{Path: path, Old: prev, New: cur})
 	}
 	if source != p {
-		then, _, err := v.In(f).At(source, target)
+		then, _, err := v.At(source, target)
 		if err != nil {
 			return err
 		}
-		now, _, err := v.In(f).At(p, head)
+		now, _, err := v.At(p, head)
 		if err != nil {
 			return err
 		}
@@ -308,11 +308,11 @@ func rollbackEdits(
 		}
 		return report(p, now.Entry, then.Entry)
 	}
-	if err := rollbackParents(v, f, p, head, target, report); err != nil {
+	if err := rollbackParents(v, p, head, target, report); err != nil {
 		return err
 	}
-	entries := v.In(f).Entries()
-	return v.In(f).Compare(p, target, head, func(then, now meta.Version) error {
+	entries := v.Entries()
+	return v.Compare(p, target, head, func(then, now meta.Version) error {
 		// A file stays if it existed at the target, but history does not have it.
 		old := entries.At(now.ID, target)
 		if err := entries.Err(); err != nil {
@@ -328,13 +328,13 @@ func rollbackEdits(
 
 // rollbackParents reports the parent directories that a rollback of p would recreate.
 func rollbackParents(
-	v *meta.View, f id.Folder, p id.Path, head, target id.Revision,
+	folder *meta.FolderView, p id.Path, head, target id.Revision,
 	report func(id.Path, entry.Entry, entry.Entry) error,
 ) error {
 	if p == "" {
 		return nil
 	}
-	self, _, err := v.In(f).At(p, target)
+	self, _, err := folder.At(p, target)
 	if err != nil {
 		return err
 	}
@@ -345,11 +345,11 @@ func rollbackParents(
 		if c != '/' {
 			continue
 		}
-		now, _, err := v.In(f).At(p[:i], head)
+		now, _, err := folder.At(p[:i], head)
 		if err != nil {
 			return err
 		}
-		then, _, err := v.In(f).At(p[:i], target)
+		then, _, err := folder.At(p[:i], target)
 		if err != nil {
 			return err
 		}
@@ -369,11 +369,11 @@ func rollbackParents(
 }
 
 // countPurged counts the purged files that a rollback of p skips. It fails if p itself is one.
-func countPurged(v *meta.View, f meta.Folder, p id.Path, target, head id.Revision) (files int, err error) {
+func countPurged(folder *meta.FolderView, f meta.Folder, p id.Path, target, head id.Revision) (files int, err error) {
 	if f.Purges == 0 {
 		return 0, nil
 	}
-	err = v.In(f.ID).Compare(p, target, head, func(then, _ meta.Version) error {
+	err = folder.Compare(p, target, head, func(then, _ meta.Version) error {
 		if !then.Purged {
 			return nil
 		}

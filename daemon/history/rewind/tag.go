@@ -99,7 +99,7 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 		return none, err
 	}
 	notice := tag.Notice
-	tag, err = s.resolver.DescribeTag(v, f, set)
+	tag, err = s.resolver.DescribeTag(v.In(f.ID), f, set)
 	tag.Notice = notice
 	return tag, err
 }
@@ -116,7 +116,7 @@ func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *command.TagCm
 	case r.Remove && !ok:
 		return api.Tag{}, reason.Errorf(reason.TagRefused, "folder %q has no tag %q", f.Name, r.Name).WithFolder(f.Name)
 	case r.Remove:
-		return s.resolver.DescribeTag(v, f, old)
+		return s.resolver.DescribeTag(v.In(f.ID), f, old)
 	case ok:
 		return api.Tag{}, reason.Errorf(reason.TagExists, "folder %q already has a tag %q, at revision %d",
 			f.Name, r.Name, old.Revision).

@@ -77,7 +77,7 @@ func (s *Service) Undelete(
 	plan.saves = saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
 	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision
-	plan.res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
+	plan.res.Previous = revisions.PublicNumber(v.In(f.ID), head.Revision)
 	self, _, err := v.In(f.ID).At(p, head.Revision)
 	if err != nil {
 		return plan.res, err
@@ -205,7 +205,7 @@ type plannedDir struct {
 
 // add considers the newest version of a path. Parents must be added before their children.
 func (u *undeletePlan) add(newest meta.Version) error {
-	deletion, ok, err := revisions.DeletionOf(u.view, u.folder, newest)
+	deletion, ok, err := revisions.DeletionOf(u.view.In(u.folder), newest)
 	if err != nil {
 		return err
 	}

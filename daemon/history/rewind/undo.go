@@ -75,7 +75,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if err != nil {
 		return res, nil, err
 	}
-	res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
+	res.Previous = revisions.PublicNumber(v.In(f.ID), head.Revision)
 	selector := undoSelector{view: v, tree: v.In(f.ID).Entries(), folder: f, head: head.Revision}
 	changes, err := s.selectUndo(selector, e, p, r)
 	if err != nil {
@@ -85,10 +85,10 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if err != nil {
 		return res, nil, err
 	}
-	res.Undone = revisions.PublicNumber(v, f.ID, undone.Revision)
+	res.Undone = revisions.PublicNumber(v.In(f.ID), undone.Revision)
 	res.Node = s.resolver.NodeName(undone.Node)
 	if first := changes[len(changes)-1].revision; first != undone.Revision {
-		res.FirstUndone = revisions.PublicNumber(v, f.ID, first)
+		res.FirstUndone = revisions.PublicNumber(v.In(f.ID), first)
 	}
 	if r.Rev == nil { // A rollback would also take back what came after a named revision.
 		if res.Arrival, err = selector.arrival(p, changes); err != nil {
@@ -153,7 +153,7 @@ func (s *Service) prepareUndo(
 
 // selectUndo returns the changes that r asks to take back. e may be nil.
 func (s *Service) selectUndo(u undoSelector, e *folder.Engine, p id.Path, r api.UndoRequest) ([]pastChange, error) {
-	if err := revisions.CheckKnown(u.view, u.folder, p); err != nil {
+	if err := revisions.CheckKnown(u.view.In(u.folder.ID), u.folder, p); err != nil {
 		return nil, err
 	}
 	if err := checkSeen(u.view, u.folder, p, r.IfUnchangedSince, u.head); err != nil {

@@ -51,7 +51,7 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 	}
 	if len(changes) == 0 {
 		return nil, reason.Errorf(reason.NotInHistory, "revision %s changed no files in %s",
-			revisions.Label(u.view, u.folder.ID, r), u.name(p)).
+			revisions.Label(u.view.In(u.folder.ID), r), u.name(p)).
 			WithDetail(u.name(p))
 	}
 	if others := withoutScratch(p, changes); len(others) > 0 {
@@ -65,7 +65,7 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 	asked := p
 	for newest := u.head; newest > 0; {
-		x, err := revisions.LastChange(u.view, u.folder.ID, p, 0, newest)
+		x, err := revisions.LastChange(u.view.In(u.folder.ID), p, 0, newest)
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +88,7 @@ func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 		}
 		if then.To != "" {
 			return nil, fmt.Errorf("%s moved to %s with its directory in revision %s; undo that revision, or use the new name",
-				u.name(p), api.DisplayPath(then.To), revisions.Label(u.view, u.folder.ID, x.Revision))
+				u.name(p), api.DisplayPath(then.To), revisions.Label(u.view.In(u.folder.ID), x.Revision))
 		}
 		newest = x.Revision - 1
 		if x.Path == p && x.From != "" {
@@ -155,7 +155,7 @@ func (u undoSelector) arrival(p id.Path, changes []pastChange) (*api.DirectoryAr
 	if first == 0 || first == changes[0].revision {
 		return nil, nil
 	}
-	before, err := revisions.RetainedBefore(u.view, u.folder.ID, first)
+	before, err := revisions.RetainedBefore(u.view.In(u.folder.ID), first)
 	if err != nil {
 		return nil, err
 	}
@@ -167,8 +167,8 @@ func (u undoSelector) arrival(p id.Path, changes []pastChange) (*api.DirectoryAr
 		return nil, nil // Removing the directory would delete what was there before it.
 	}
 	return &api.DirectoryArrival{
-		First:  revisions.PublicNumber(u.view, u.folder.ID, first),
-		Before: revisions.PublicNumber(u.view, u.folder.ID, before),
+		First:  revisions.PublicNumber(u.view.In(u.folder.ID), first),
+		Before: revisions.PublicNumber(u.view.In(u.folder.ID), before),
 	}, nil
 }
 
@@ -203,14 +203,14 @@ func (u undoSelector) creationLeadingUpTo(p id.Path, last id.Revision) (id.Revis
 		return 0, err
 	}
 	for {
-		was, err := revisions.PreviousVersion(u.view, u.folder.ID, p, first.Revision)
+		was, err := revisions.PreviousVersion(u.view.In(u.folder.ID), p, first.Revision)
 		if err != nil {
 			return 0, err
 		}
 		if !was.Entry.Exists() {
 			return first.Revision, nil
 		}
-		x, err := revisions.LastChange(u.view, u.folder.ID, p, 0, first.Revision-1)
+		x, err := revisions.LastChange(u.view.In(u.folder.ID), p, 0, first.Revision-1)
 		if err != nil {
 			return 0, err
 		}
@@ -237,7 +237,7 @@ func withinAny(p id.Path, dirs map[id.Path]bool) bool {
 // changesIn returns the changes of revision r that begin or end within p, apart from the times of
 // directories. If a file was moved over p, that includes its deletion under the old name.
 func (u undoSelector) changesIn(p id.Path, r id.Revision) ([]pastChange, error) {
-	base, err := revisions.RetainedBefore(u.view, u.folder.ID, r)
+	base, err := revisions.RetainedBefore(u.view.In(u.folder.ID), r)
 	if err != nil {
 		return nil, err
 	}

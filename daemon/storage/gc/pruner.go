@@ -211,7 +211,7 @@ func (p *Pruner) duePolicies(now time.Time) (due []meta.Folder, err error) {
 			continue
 		}
 		if policy == "" {
-			if t, err := history.PruneStateOf(v, f.ID); err != nil {
+			if t, err := history.PruneStateOf(v.In(f.ID)); err != nil {
 				return nil, err
 			} else if t.SweepPending() {
 				due = append(due, f)

@@ -100,7 +100,7 @@ func (c *Collector) collectPruned(ctx context.Context) error {
 	all, err := v.Folders()
 	pruned, swept := uint64(0), true
 	for _, f := range all {
-		state, stateErr := history.PruneStateOf(v, f.ID)
+		state, stateErr := history.PruneStateOf(v.In(f.ID))
 		err = errors.Join(err, stateErr)
 		pruned += state.Revisions
 		if !f.Removed && state.SweepPending() {

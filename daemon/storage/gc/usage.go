@@ -56,7 +56,7 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 		if !u.covers(r.Folder, f) {
 			continue
 		}
-		space, err := u.measure(ctx, v, f, largest)
+		space, err := u.measure(ctx, v.In(f.ID), f, largest)
 		if err != nil {
 			return out, err
 		}
@@ -87,8 +87,8 @@ func (u *Usage) covers(name string, f meta.Folder) bool {
 
 // measure returns the usage of f, and adds its older versions to largest. It counts the current files
 // first, so that an older version is charged only for chunks that no newer one has.
-func (u *Usage) measure(ctx context.Context, v *meta.View, f meta.Folder, largest ranking) (api.FolderSpace, error) {
-	head, err := v.In(f.ID).Head()
+func (u *Usage) measure(ctx context.Context, folder *meta.FolderView, f meta.Folder, largest ranking) (api.FolderSpace, error) {
+	head, err := folder.Head()
 	if err != nil {
 		return api.FolderSpace{}, err
 	}
@@ -106,15 +106,15 @@ func (u *Usage) measure(ctx context.Context, v *meta.View, f meta.Folder, larges
 
 	var current meta.Totals // zero for a removed folder
 	if !f.Removed {
-		if current, err = v.In(f.ID).Totals(); err != nil {
+		if current, err = folder.Totals(); err != nil {
 			return api.FolderSpace{}, err
 		}
-		if err := v.In(f.ID).Tree("", head.Revision, add); err != nil {
+		if err := folder.Tree("", head.Revision, add); err != nil {
 			return api.FolderSpace{}, err
 		}
 		tally.Files = 0 // They are among the versions below.
 	}
-	err = v.In(f.ID).Versions("", head.Revision, 1, func(x meta.Version) error {
+	err = folder.Versions("", head.Revision, 1, func(x meta.Version) error {
 		before := tally.Stored
 		if err := add(x); err != nil {
 			return err

@@ -102,7 +102,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	}
 	v := s.opts.Machine.View()
 	defer v.Close()
-	pruned, err := history.PruneStateOf(v, f.ID)
+	pruned, err := history.PruneStateOf(v.In(f.ID))
 	if err != nil {
 		return res, err
 	}
