@@ -103,10 +103,11 @@ func (c *census) countIgnoredHere(ctx context.Context) {
 	}
 	view := c.ws.Machine.View()
 	defer view.Close()
-	head, err := view.In(c.ws.ID).Head()
+	folder := view.In(c.ws.ID)
+	head, err := folder.Head()
 	count := 0
 	if err == nil {
-		err = view.In(c.ws.ID).Tree("", head.Revision, func(v meta.Version) error {
+		err = folder.Tree("", head.Revision, func(v meta.Version) error {
 			isDir := v.Entry.Kind == entry.Dir
 			if c.scope.only.Includes(v.Path, isDir) && !c.scope.includes(v.Path, isDir) {
 				count++

@@ -19,7 +19,8 @@ import (
 func (e *Engine) DropPurged(ctx context.Context) error {
 	v := e.ws.Machine.View()
 	defer v.Close()
-	purges, err := v.In(e.ws.ID).Purges()
+	folder := v.In(e.ws.ID)
+	purges, err := folder.Purges()
 	if err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (e *Engine) DropPurged(ctx context.Context) error {
 	if err := e.board.awaitPurge(ctx, purges[len(purges)-1].Revision); err != nil {
 		return err
 	}
-	remote := v.In(e.ws.ID).Entries()
+	remote := folder.Entries()
 	purged := purgedContent(remote)
 	// Rows come first, because a file is displaced before its row changes.
 	rowsErr := purged.checkRowsReplaced(ctx, e.ws, remote)

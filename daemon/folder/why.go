@@ -64,7 +64,8 @@ func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, 
 	pending, backlog := in.pendingPaths(p)
 	v := in.ws.Machine.View()
 	defer v.Close()
-	remote := v.In(in.ws.ID).Entries()
+	folder := v.In(in.ws.ID)
+	remote := folder.Entries()
 
 	// The backlog can be most of a large folder, so its paths are looked up here and not on the loop.
 	unlisted := 0
@@ -88,7 +89,7 @@ func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, 
 	}
 	var all []Explanation
 	for _, q := range append([]id.Path{p}, paths[:min(len(paths), maxBelow)]...) {
-		x, err := in.explainPath(v.In(in.ws.ID), q, pending)
+		x, err := in.explainPath(folder, q, pending)
 		if err != nil {
 			return x, nil, 0, err
 		}
@@ -199,7 +200,9 @@ func waitingRepository(waiting []tentative.Waiting, p id.Path) *reason.Reason {
 	return nil
 }
 
-func (in *Inspector) explainPath(folder *meta.FolderView, p id.Path, pending map[id.Path]Explanation) (x Explanation, err error) {
+func (in *Inspector) explainPath(
+	folder *meta.FolderView, p id.Path, pending map[id.Path]Explanation,
+) (x Explanation, err error) {
 	if p == "" {
 		return Explanation{Step: InSync}, nil
 	}

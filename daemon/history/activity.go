@@ -24,15 +24,16 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 		return res, err
 	}
 	defer v.Close()
-	pruned, err := v.In(f.ID).PrunedRanges()
+	folder := v.In(f.ID)
+	pruned, err := folder.PrunedRanges()
 	if err != nil {
 		return res, err
 	}
-	_, _, oldest, err := v.In(f.ID).Retained(1)
+	_, _, oldest, err := folder.Retained(1)
 	if err != nil {
 		return res, err
 	}
-	first, _, err := v.In(f.ID).Commit(oldest)
+	first, _, err := folder.Commit(oldest)
 	if err != nil {
 		return res, err
 	}
@@ -40,14 +41,14 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 	if res.Buckets, err = emptyBuckets(r, res.First, time.Now().Round(0)); err != nil {
 		return res, err
 	}
-	newest, err := v.In(f.ID).Times().NewestUntil(res.Buckets[len(res.Buckets)-1].End)
+	newest, err := folder.Times().NewestUntil(res.Buckets[len(res.Buckets)-1].End)
 	if err != nil {
 		return res, err
 	}
 	for i := len(res.Buckets) - 1; i >= 0 && newest > 0; i-- {
 		b := &res.Buckets[i]
 		var before id.Revision // the newest revision before the bucket
-		err := v.In(f.ID).CommitsBetween(newest, 1, time.Time{}, b.Start.Add(-time.Nanosecond), func(c meta.Commit) error {
+		err := folder.CommitsBetween(newest, 1, time.Time{}, b.Start.Add(-time.Nanosecond), func(c meta.Commit) error {
 			before = c.Revision
 			return errStop
 		})

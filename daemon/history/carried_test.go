@@ -24,7 +24,9 @@ func TestCarriedSave(t *testing.T) {
 	env := meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}
 	fx.Apply(env, command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{1}})
 	env.Sequence++
-	fx.Apply(env, command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{1}, Record: command.NodeRecord{ID: laptop, Name: "laptop"}})
+	fx.Apply(env, command.NodeCmd{
+		Op: command.NodeAdmit, Invite: id.Digest{1}, Record: command.NodeRecord{ID: laptop, Name: "laptop"},
+	})
 	if err := fx.Members.Refresh(); err != nil {
 		t.Fatal(err)
 	}

@@ -30,10 +30,11 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 	if err != nil {
 		return err
 	}
-	if err := revisions.CheckKnown(v.In(f.ID), f, p); err != nil {
+	folder := v.In(f.ID)
+	if err := revisions.CheckKnown(folder, f, p); err != nil {
 		return err
 	}
-	tags, err := v.In(f.ID).Tags()
+	tags, err := folder.Tags()
 	if err != nil {
 		return err
 	}
@@ -43,7 +44,7 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 			head.Tags = append(head.Tags, t.Name)
 		}
 	}
-	finder := saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
+	finder := saves.NewFinder(v, f.ID, folder.Entries())
 	save := finder.ListedAs(c.Revision, p)
 	if err := finder.Err(); err != nil {
 		return err
@@ -55,7 +56,7 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 		return err
 	}
 	if save != nil { // As in the log, since the last step alone may only delete a backup.
-		old, saved, err := versionsOf(v.In(f.ID), save)
+		old, saved, err := versionsOf(folder, save)
 		if err != nil {
 			return err
 		}
@@ -63,7 +64,7 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 		return emit(api.ShowItem{Change: &change})
 	}
 	remaining := r.Limit
-	err = v.In(f.ID).Log(p, c.Revision, c.Revision, command.MaxChanges, func(before, after meta.Version) error {
+	err = folder.Log(p, c.Revision, c.Revision, command.MaxChanges, func(before, after meta.Version) error {
 		x := pathChange(v, f.ID, f.ID, before, after, after.From)
 		if err := ctx.Err(); err != nil {
 			return err
@@ -187,17 +188,19 @@ func (s *reader) diff(ctx context.Context, r api.DiffRequest, emit func(api.Diff
 		return err
 	}
 	info.Folder = old.folder.Name
-	info.OldRevision = revisions.PublicNumber(v.In(old.folder.ID), old.rev)
+	oldView := v.In(old.folder.ID)
+	info.OldRevision = revisions.PublicNumber(oldView, old.rev)
 	info.NewFolder = cur.folder.Name
-	info.NewRevision = revisions.PublicNumber(v.In(cur.folder.ID), cur.rev)
+	newView := v.In(cur.folder.ID)
+	info.NewRevision = revisions.PublicNumber(newView, cur.rev)
 	info.Notices = slices.DeleteFunc([]string{old.notice, cur.notice}, func(s string) bool { return s == "" })
 	info.OldPath, info.OldPathB64 = api.EncodePath(string(old.path))
 	info.NewPath, info.NewPathB64 = api.EncodePath(string(cur.path))
-	oldKind, err := old.kind(v.In(old.folder.ID))
+	oldKind, err := old.kind(oldView)
 	if err != nil {
 		return err
 	}
-	newKind, err := cur.kind(v.In(cur.folder.ID))
+	newKind, err := cur.kind(newView)
 	if err != nil {
 		return err
 	}
@@ -232,7 +235,7 @@ func (s *reader) diff(ctx context.Context, r api.DiffRequest, emit func(api.Diff
 		return diffByName(v, old, cur, report)
 	}
 	then, now := min(old.rev, cur.rev), max(old.rev, cur.rev)
-	return v.In(old.folder.ID).Diff(old.path, then, now, func(x, y meta.Version) error {
+	return oldView.Diff(old.path, then, now, func(x, y meta.Version) error {
 		if old.rev > cur.rev {
 			x, y = y, x
 		}
@@ -262,9 +265,10 @@ func (s *reader) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.Di
 // resolveOrEmpty is like resolve, but returns revision 0 if r refers to a point
 // before the folder's first commit.
 func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (revisions.Resolved, error) {
+	folder := v.In(f.ID)
 	switch {
 	case r.Kind == api.RevTime:
-		rev, err := v.In(f.ID).Times().NewestSaved(r.Time)
+		rev, err := folder.Times().NewestSaved(r.Time)
 		if err != nil {
 			return revisions.Resolved{}, err
 		}
@@ -273,7 +277,7 @@ func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Re
 			return revisions.Resolved{Notice: fmt.Sprintf(text, r.Text, f.Name)}, nil
 		}
 	case r.Kind == api.RevHead && r.Back == 0:
-		head, err := v.In(f.ID).Head()
+		head, err := folder.Head()
 		return revisions.Resolved{Commit: head}, err
 	}
 	return s.resolver.Resolve(v, f, p, r)
@@ -289,12 +293,14 @@ func (x diffSide) kind(folder *meta.FolderView) (entry.Kind, error) {
 
 // diffByName compares two different paths or folders entry by entry, without detecting renames.
 func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, from id.Path) error) error {
-	err := v.In(old.folder.ID).Tree(old.path, old.rev, func(x meta.Version) error {
+	oldView := v.In(old.folder.ID)
+	newView := v.In(cur.folder.ID)
+	err := oldView.Tree(old.path, old.rev, func(x meta.Version) error {
 		p := x.Path.Rebase(old.path, cur.path)
 		y := meta.Version{}
 		if p != "" {
 			var err error
-			if y, _, err = v.In(cur.folder.ID).At(p, cur.rev); err != nil {
+			if y, _, err = newView.At(p, cur.rev); err != nil {
 				return err
 			}
 		}
@@ -315,9 +321,9 @@ func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, 
 	if err != nil {
 		return err
 	}
-	return v.In(cur.folder.ID).Tree(cur.path, cur.rev, func(y meta.Version) error {
+	return newView.Tree(cur.path, cur.rev, func(y meta.Version) error {
 		if p := y.Path.Rebase(cur.path, old.path); p != "" {
-			x, _, err := v.In(old.folder.ID).At(p, old.rev)
+			x, _, err := oldView.At(p, old.rev)
 			if err != nil {
 				return err
 			}

@@ -128,11 +128,12 @@ func (x readScope) pruned(v *meta.View) (bool, error) {
 	if !ok || f.Removed {
 		return true, nil
 	}
+	folder := v.In(x.Folder)
 	if x.Revision != 0 {
-		retained, _, _, err := v.In(x.Folder).Retained(x.Revision)
+		retained, _, _, err := folder.Retained(x.Revision)
 		return !retained, err
 	}
-	now, err := PruneStateOf(v.In(x.Folder))
+	now, err := PruneStateOf(folder)
 	return now != x.state, err
 }
 

@@ -20,7 +20,8 @@ func (s *Service) Committed(t api.Target, r api.Rev) (meta.Folder, meta.Version,
 	}
 	v := s.current.views.Committed()
 	defer v.Close()
-	head, err := v.In(f.ID).Head()
+	folder := v.In(f.ID)
+	head, err := folder.Head()
 	if err != nil {
 		return f, meta.Version{}, 0, err
 	}
@@ -38,7 +39,7 @@ func (s *Service) Committed(t api.Target, r api.Rev) (meta.Folder, meta.Version,
 	if at.Path == "" {
 		return f, meta.Version{Entry: entry.Entry{Kind: entry.Dir}}, fixed, nil
 	}
-	x, _, err := v.In(f.ID).At(at.Path, at.Revision)
+	x, _, err := folder.At(at.Path, at.Revision)
 	if err == nil && !x.Entry.Exists() {
 		err = s.current.resolver.NotExistError(v, f, at.Path, at.Revision)
 	}

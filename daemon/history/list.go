@@ -49,8 +49,9 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	defer v.Close()
 	var c revisions.Resolved
 	isHead := r.Rev.Kind == api.RevHead && r.Rev.Back == 0
+	folder := v.In(f.ID)
 	if r.Rev.Kind == "" || isHead {
-		c.Commit, err = v.In(f.ID).Head() // unlike resolve, this accepts a folder without commits
+		c.Commit, err = folder.Head() // unlike resolve, this accepts a folder without commits
 	} else {
 		c, err = s.resolver.Resolve(v, f, p, r.Rev)
 		p = c.Path
@@ -58,7 +59,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	if err != nil {
 		return page, err
 	}
-	self, _, err := v.In(f.ID).At(p, c.Revision)
+	self, _, err := folder.At(p, c.Revision)
 	if err != nil {
 		return page, err
 	}
@@ -67,7 +68,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		return page, s.resolver.NotExistError(v, f, p, c.Revision)
 	}
 	page = api.ListPage{
-		Folder: f.Name, Revision: revisions.PublicNumber(v.In(f.ID), c.Revision), Notice: c.Notice,
+		Folder: f.Name, Revision: revisions.PublicNumber(folder, c.Revision), Notice: c.Notice,
 		List: []api.ListEntry{},
 	}
 	page.Path, page.PathB64 = api.EncodePath(string(p))
@@ -75,7 +76,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	search := strings.ToLower(r.Search)
 	scanned := 0
 	origins := make(map[id.Revision]origin)
-	finder := saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
+	finder := saves.NewFinder(v, f.ID, folder.Entries())
 	visit := func(x meta.Version) error {
 		if len(page.List) == limit || scanned == maxListScan {
 			page.Next = formatCursor(page.Revision, after)
@@ -88,7 +89,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		}
 		var deleted *api.Deletion
 		if r.Deleted {
-			d, ok, err := revisions.DeletionOf(v.In(f.ID), x)
+			d, ok, err := revisions.DeletionOf(folder, x)
 			if err != nil {
 				return err
 			}
@@ -98,9 +99,9 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 				return ctx.Err()
 			}
 			deleted = &api.Deletion{
-				Revision: revisions.PublicNumber(v.In(f.ID), x.Revision), Time: d.Commit.Time,
+				Revision: revisions.PublicNumber(folder, x.Revision), Time: d.Commit.Time,
 				Node: s.source.nodeName(d.Commit.Node),
-				Save: s.saveOf(v, d.Commit), LastRevision: revisions.PublicNumber(v.In(f.ID), d.Until),
+				Save: s.saveOf(v, d.Commit), LastRevision: revisions.PublicNumber(folder, d.Until),
 			}
 			x = d.Last
 		}
@@ -120,7 +121,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 			return page, err
 		}
 	}
-	err = v.In(f.ID).List(meta.ListRange{Dir: p, Prefix: string(r.Prefix), After: after, Recursive: r.Recursive}, c.Revision, visit)
+	err = folder.List(meta.ListRange{Dir: p, Prefix: string(r.Prefix), After: after, Recursive: r.Recursive}, c.Revision, visit)
 	if err := ignoreStop(err); err != nil {
 		return page, err
 	}

@@ -50,8 +50,9 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 		}
 		return emit(e)
 	}}
-	l.saves = saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
-	k, err := revisions.LastKind(v.In(f.ID), p)
+	l.folder = v.In(f.ID)
+	l.saves = saves.NewFinder(v, f.ID, l.folder.Entries())
+	k, err := revisions.LastKind(l.folder, p)
 	switch {
 	case err != nil:
 	case p == "" && len(r.Match) == 0:
@@ -73,6 +74,7 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 type logQuery struct {
 	s         *reader
 	v         *meta.View
+	folder    *meta.FolderView
 	f         meta.Folder
 	saves     *saves.Finder
 	match     patterns
@@ -109,7 +111,7 @@ func (l *logQuery) listCommits() error {
 	if err != nil {
 		return err
 	}
-	pruned, err := l.v.In(l.f.ID).PrunedRanges()
+	pruned, err := l.folder.PrunedRanges()
 	if err != nil {
 		return err
 	}
@@ -121,7 +123,7 @@ func (l *logQuery) listCommits() error {
 		if run.First > newest {
 			continue
 		}
-		err := l.v.In(l.f.ID).CommitsBetween(newest, run.Last+1, l.req.Since, time.Time{}, func(c meta.Commit) error {
+		err := l.folder.CommitsBetween(newest, run.Last+1, l.req.Since, time.Time{}, func(c meta.Commit) error {
 			if c.Revision == run.Last+1 && i >= 0 {
 				return l.emitCommit(c, uint64(run.Last-run.First+1))
 			}
@@ -170,7 +172,7 @@ func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 			return api.LogEntry{Commit: x}, err
 		}
 		x.Changes = 1
-		old, saved, err := versionsOf(l.v.In(l.f.ID), save)
+		old, saved, err := versionsOf(l.folder, save)
 		if l.req.Sample > 0 {
 			x.Sample = []api.PathChange{pathChange(l.v, l.f.ID, l.f.ID, old, saved, "")}
 		}
@@ -199,22 +201,23 @@ func (l *logQuery) emitStep(save *saves.Save, x meta.Version) error {
 		return err
 	}
 	return l.emit(c, func() (api.LogEntry, error) {
-		old, saved, err := versionsOf(l.v.In(l.f.ID), save)
+		old, saved, err := versionsOf(l.folder, save)
 		out := l.s.logVersion(l.v, c, saved, old)
-		out.Revision = revisions.PublicNumber(l.v.In(l.f.ID), c.Revision)
+		out.Revision = revisions.PublicNumber(l.folder, c.Revision)
 		return api.LogEntry{Version: out}, err
 	})
 }
 
 func (s *reader) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
+	folder := v.In(c.Folder)
 	out := &api.LogCommit{
-		Revision: revisions.PublicNumber(v.In(c.Folder), c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node),
+		Revision: revisions.PublicNumber(folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node),
 		Origin:  c.Origin.String(),
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: s.saveOf(v, c),
 	}
 	if out.Queued != "" {
 		out.Hash = ""
-		out.Previous = revisions.PublicNumber(v.In(c.Folder), c.Revision-1)
+		out.Previous = revisions.PublicNumber(folder, c.Revision-1)
 	}
 	return out
 }
@@ -223,7 +226,7 @@ func (l *logQuery) commit(r id.Revision) (meta.Commit, error) {
 	if l.last.Revision == r {
 		return l.last, nil
 	}
-	c, ok, err := l.v.In(l.f.ID).Commit(r)
+	c, ok, err := l.folder.Commit(r)
 	if err == nil && !ok {
 		err = fmt.Errorf("read revision %d of folder %q: commit not found", r, l.f.Name)
 	}
@@ -237,7 +240,7 @@ func (l *logQuery) emitVersion(x meta.Version) error {
 		return err
 	}
 	return l.emit(c, func() (api.LogEntry, error) {
-		old, err := revisions.PreviousVersion(l.v.In(l.f.ID), x.Path, x.Revision)
+		old, err := revisions.PreviousVersion(l.folder, x.Path, x.Revision)
 		if err != nil {
 			return api.LogEntry{}, err
 		}
@@ -257,9 +260,9 @@ func (l *logQuery) renamedAndEdited(x, old meta.Version) (bool, error) {
 	var err error
 	switch {
 	case x.From != "":
-		before, err = revisions.PreviousVersion(l.v.In(l.f.ID), x.From, x.Revision)
+		before, err = revisions.PreviousVersion(l.folder, x.From, x.Revision)
 	case x.To != "":
-		after, _, err = l.v.In(l.f.ID).At(x.To, x.Revision)
+		after, _, err = l.folder.At(x.To, x.Revision)
 	default:
 		return false, nil
 	}
@@ -278,7 +281,7 @@ func (l *logQuery) oldest() (id.Revision, error) {
 	if l.req.Since.IsZero() {
 		return 1, nil
 	}
-	r, err := l.v.In(l.f.ID).Times().OldestSince(l.req.Since)
+	r, err := l.folder.Times().OldestSince(l.req.Since)
 	if r == 0 {
 		r = ^r // nothing matches, so return the maximum revision
 	}
@@ -287,15 +290,15 @@ func (l *logQuery) oldest() (id.Revision, error) {
 
 // newest returns the newest revision that can match the request's Until, Before and Through, or 0.
 func (l *logQuery) newest() (id.Revision, error) {
-	head, err := l.v.In(l.f.ID).Head()
+	head, err := l.folder.Head()
 	r := head.Revision
 	if err == nil && !l.req.Until.IsZero() {
-		r, err = l.v.In(l.f.ID).Times().NewestSaved(l.req.Until)
+		r, err = l.folder.Times().NewestSaved(l.req.Until)
 	}
 	for excluded, n := range []uint64{l.req.Through, l.req.Before} {
 		limit := id.Revision(n)
 		if err == nil && api.IsQueued(n) {
-			limit, err = revisions.LookupSave(l.v.In(l.f.ID), l.f, n)
+			limit, err = revisions.LookupSave(l.folder, l.f, n)
 		}
 		if limit != 0 {
 			r = min(r, limit-id.Revision(excluded))
@@ -314,14 +317,14 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 	if err != nil {
 		return err
 	}
-	head, err := l.v.In(l.f.ID).Head()
+	head, err := l.folder.Head()
 	if err != nil {
 		return err
 	}
 	nextListed := last + 1
 	continuesPage := l.joinsSteps() && last < head.Revision &&
-		revisions.PublicNumber(l.v.In(l.f.ID), nextListed) == l.req.Before
-	return l.v.In(l.f.ID).Lineage(p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
+		revisions.PublicNumber(l.folder, nextListed) == l.req.Before
+	return l.folder.Lineage(p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
 		if continuesPage {
 			// A save is found by its content, which can be older than the number that ended the previous page.
 			if save := l.saves.ListedAs(nextListed, p); save != nil {
@@ -342,7 +345,7 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 var errSegmentEnd = errors.New("end of segment")
 
 func (l *logQuery) listFile(p id.Path, newest, oldest id.Revision) error {
-	err := l.v.In(l.f.ID).HistoryUpTo(p, newest, func(x meta.Version) error {
+	err := l.folder.HistoryUpTo(p, newest, func(x meta.Version) error {
 		if x.Revision < oldest {
 			return errSegmentEnd
 		}
@@ -360,7 +363,7 @@ func (l *logQuery) listFile(p id.Path, newest, oldest id.Revision) error {
 // listDir emits the changes in a directory that match the request's patterns.
 func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
 	matches := func(p id.Path) bool { return p.Within(dir) && l.match.match(p, dir) }
-	return l.v.In(l.f.ID).Log(dir, newest, oldest, command.MaxChanges, func(before, after meta.Version) error {
+	return l.folder.Log(dir, newest, oldest, command.MaxChanges, func(before, after meta.Version) error {
 		if save := l.saveAt(after.Revision); save != nil && save.Path.Within(dir) {
 			return l.emitStep(save, after)
 		}

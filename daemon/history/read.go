@@ -34,11 +34,12 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 		return err
 	}
 	defer v.Close()
+	folder := v.In(f.ID)
 	if r.Lease {
-		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v.In(f.ID), c.Revision)))
+		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(folder, c.Revision)))
 	}
 	info := api.TreeInfo{
-		Folder: f.Name, Revision: revisions.PublicNumber(v.In(f.ID), c.Revision), Kind: entry.Dir.String(),
+		Folder: f.Name, Revision: revisions.PublicNumber(folder, c.Revision), Kind: entry.Dir.String(),
 		Notice: c.Notice,
 	}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
@@ -47,7 +48,7 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	revision := history.Open(v.Rows(), f.ID, c.Revision)
 	defer revision.Close()
 	withholding := s.guest.Withholding(revision)
-	err = v.In(f.ID).Tree(p, c.Revision, func(x meta.Version) error {
+	err = folder.Tree(p, c.Revision, func(x meta.Version) error {
 		if withholding.Covers(x.Path, x.Entry.Kind) {
 			withheld++
 			if x.Path == p {
@@ -98,7 +99,7 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	if err := emit(api.TreeItem{Info: &info}); err != nil {
 		return err
 	}
-	err = v.In(f.ID).Tree(p, c.Revision, func(x meta.Version) error {
+	err = folder.Tree(p, c.Revision, func(x meta.Version) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -140,13 +141,14 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 	if err != nil {
 		return err
 	}
+	folder := v.In(f.ID)
 	if r.Lease == "" {
-		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v.In(f.ID), c.Revision)))
+		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(folder, c.Revision)))
 	} else {
 		lease.declare() // the Tree call's lease covers this read
 	}
 	p = c.Path
-	x, ok, err := v.In(f.ID).At(p, c.Revision)
+	x, ok, err := folder.At(p, c.Revision)
 	if err != nil {
 		return err
 	}
@@ -161,7 +163,7 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		return revisions.PurgedError(f.Name, x)
 	}
 	info := api.CatInfo{
-		Folder: f.Name, Revision: revisions.PublicNumber(v.In(f.ID), x.Revision), Size: x.Entry.Size, Fresh: fresh,
+		Folder: f.Name, Revision: revisions.PublicNumber(folder, x.Revision), Size: x.Entry.Size, Fresh: fresh,
 		Notice: c.Notice,
 	}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
@@ -171,7 +173,7 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		return err
 	}
 	info.Content = x.Entry.Hash.String()
-	commit, _, err := v.In(f.ID).Commit(x.Revision)
+	commit, _, err := folder.Commit(x.Revision)
 	if err != nil {
 		return err
 	}

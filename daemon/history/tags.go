@@ -24,12 +24,13 @@ func (s *reader) tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error)
 			continue
 		}
 		found = true
-		tags, err := v.In(f.ID).Tags()
+		folder := v.In(f.ID)
+		tags, err := folder.Tags()
 		if err != nil {
 			return nil, err
 		}
 		for _, t := range tags {
-			x, err := s.resolver.DescribeTag(v.In(f.ID), f, t)
+			x, err := s.resolver.DescribeTag(folder, f, t)
 			if err != nil {
 				return nil, err
 			}

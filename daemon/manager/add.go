@@ -331,7 +331,10 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopte
 	ctx, cancel := s.opts.Quorum.CommitContext(ctx)
 	defer cancel()
 	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) command.Command {
-		return command.CommitCmd{Folder: f, Origin: command.OriginEdit, Message: api.Message(reason.New(reason.SavedBeforeJoining)), Changes: parts[i]}
+		return command.CommitCmd{
+			Folder: f, Origin: command.OriginEdit, Message: api.Message(reason.New(reason.SavedBeforeJoining)),
+			Changes: parts[i],
+		}
 	})
 	if err != nil {
 		return nil, s.opts.Quorum.CommitError("add folder", err, "no local files were changed; try again later")

@@ -310,5 +310,6 @@ func (m *Manager) keptElsewhere(f id.Folder) bool {
 	v := m.machine.View()
 	defer v.Close()
 	r, err := v.Keepers(f).Replication()
-	return err == nil && slices.ContainsFunc(r.Keepers, func(k command.Keeper) bool { return k.ID != m.self && k.Complete() >= r.Head })
+	isOtherAndComplete := func(k command.Keeper) bool { return k.ID != m.self && k.Complete() >= r.Head }
+	return err == nil && slices.ContainsFunc(r.Keepers, isOtherAndComplete)
 }

@@ -168,11 +168,12 @@ func (r *Registry) Measure(ctx context.Context, f id.Folder, only *ignore.Only, 
 func (r *Registry) walkHead(ctx context.Context, f id.Folder, p id.Path, fn func(meta.Version) error) error {
 	v := r.machine.View()
 	defer v.Close()
-	head, err := v.In(f).Head()
+	folder := v.In(f)
+	head, err := folder.Head()
 	if err != nil || head.Revision == 0 {
 		return err
 	}
-	return v.In(f).Tree(p, head.Revision, func(x meta.Version) error {
+	return folder.Tree(p, head.Revision, func(x meta.Version) error {
 		if ctx.Err() != nil || x.Path == "" {
 			return context.Cause(ctx)
 		}
@@ -189,7 +190,8 @@ func (s *Service) Excluded(_ context.Context, r api.ExcludedRequest) (api.Exclud
 	}
 	v := s.machine.View()
 	defer v.Close()
-	head, err := v.In(f.ID).Head()
+	folder := v.In(f.ID)
+	head, err := folder.Head()
 	if err != nil {
 		return res, err
 	}
@@ -198,7 +200,7 @@ func (s *Service) Excluded(_ context.Context, r api.ExcludedRequest) (api.Exclud
 		if err != nil {
 			return res, err
 		}
-		x, _, err := v.In(f.ID).At(p, head.Revision)
+		x, _, err := folder.At(p, head.Revision)
 		if err != nil {
 			return res, err
 		}

@@ -85,11 +85,12 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 		if r.Removed {
 			continue
 		}
-		head, err := v.In(r.ID).Head()
+		folder := v.In(r.ID)
+		head, err := folder.Head()
 		if err != nil {
 			return nil, err
 		}
-		tot, err := v.In(r.ID).Totals()
+		tot, err := folder.Totals()
 		if err != nil {
 			return nil, err
 		}

@@ -206,11 +206,12 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	if err != nil {
 		return st, err
 	}
-	totals, err := v.In(f).Totals()
+	folderView := v.In(f)
+	totals, err := folderView.Totals()
 	if err != nil {
 		return st, err
 	}
-	conflicts, err := v.In(f).OpenConflicts()
+	conflicts, err := folderView.OpenConflicts()
 	if err != nil {
 		return st, err
 	}
@@ -321,7 +322,8 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	if err != nil {
 		return res, err
 	}
-	if res.WhyPath, err = r.whyPath(v.In(rec.ID), rec, c, st, target); err != nil {
+	folderView := v.In(rec.ID)
+	if res.WhyPath, err = r.whyPath(folderView, rec, c, st, target); err != nil {
 		return res, err
 	}
 	if res.Step == "in_sync" || res.Step == "unknown" {
@@ -335,7 +337,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	}
 	res.Waiting = waiting
 	for _, x := range below {
-		w, err := r.whyPath(v.In(rec.ID), rec, c, st, x)
+		w, err := r.whyPath(folderView, rec, c, st, x)
 		if err != nil {
 			return res, err
 		}
@@ -349,7 +351,9 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 }
 
 // whyPath combines an engine's explanation with the relevant cluster state.
-func (r *Reporter) whyPath(v *meta.FolderView, rec meta.Folder, c api.ClusterStatus, st api.FolderStatus, x folder.Explanation) (api.WhyPath, error) {
+func (r *Reporter) whyPath(
+	v *meta.FolderView, rec meta.Folder, c api.ClusterStatus, st api.FolderStatus, x folder.Explanation,
+) (api.WhyPath, error) {
 	w := api.WhyPath{
 		Step: string(x.Step), Cause: summary.PathCause(st, x.Reason.InFolder(rec.Name)), Since: optionalTime(x.Since),
 		DoneBytes: x.Work.Done, SizeBytes: x.Work.Size, Rate: x.Work.Rate,

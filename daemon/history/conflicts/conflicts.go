@@ -221,7 +221,8 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 		return d, err
 	}
 	defer v.Close()
-	x, _, err := v.In(f.ID).Conflict(r.Number)
+	folder := v.In(f.ID)
+	x, _, err := folder.Conflict(r.Number)
 	if err != nil {
 		return d, err
 	}
@@ -229,18 +230,18 @@ func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.Conflict
 	if err != nil {
 		return d, err
 	}
-	head, err := v.In(f.ID).Head()
+	head, err := folder.Head()
 	if err != nil {
 		return d, err
 	}
 	// A committed revision stays valid when the quorum returns, so a queued one is used only if a side needs it.
-	shown := max(revisions.CommittedUpTo(v.In(f.ID), head.Revision), sides.Current.Revision, sides.Other.Revision)
+	shown := max(revisions.CommittedUpTo(folder, head.Revision), sides.Current.Revision, sides.Other.Revision)
 	d = api.ConflictDetail{Conflict: s.describe(f.Name, x)}
-	d.Revision = revisions.PublicNumber(v.In(f.ID), shown)
-	d.Resolved = revisions.PublicNumber(v.In(f.ID), x.ResolvedAt)
+	d.Revision = revisions.PublicNumber(folder, shown)
+	d.Resolved = revisions.PublicNumber(folder, x.ResolvedAt)
 	d.ThisMachine = s.members.Name(s.self)
 	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
-		if *to, err = s.conflictSide(v.In(f.ID), y); err != nil {
+		if *to, err = s.conflictSide(folder, y); err != nil {
 			return d, err
 		}
 	}
@@ -383,8 +384,9 @@ func (s *Service) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, c
 	if err != nil {
 		return err
 	}
+	folder := v.In(x.Folder)
 	if shown := cmp.Or(r.IfUnchangedSince, s.lastShown.get(conflictKey{cmd.Folder, cmd.Conflict})); shown != 0 {
-		rev, err := shownRevision(v.In(x.Folder), r, shown)
+		rev, err := shownRevision(folder, r, shown)
 		if err != nil {
 			return err
 		}
@@ -396,7 +398,7 @@ func (s *Service) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, c
 	if cmd.Keep != command.KeepWith {
 		return nil
 	}
-	sides, err := v.In(x.Folder).Sides(x)
+	sides, err := folder.Sides(x)
 	if err != nil {
 		return err
 	}
@@ -432,7 +434,8 @@ func shownRevision(folder *meta.FolderView, r api.ResolveRequest, n uint64) (id.
 func (s *Service) baseCommit(
 	v *meta.View, x meta.Conflict, r api.ResolveRequest, head meta.Commit, rev id.Revision,
 ) (meta.Commit, error) {
-	c, ok, err := v.In(x.Folder).Commit(rev)
+	folder := v.In(x.Folder)
+	c, ok, err := folder.Commit(rev)
 	if err != nil {
 		return c, err
 	}
@@ -440,14 +443,14 @@ func (s *Service) baseCommit(
 		return c, fmt.Errorf("resolve %s: there is no revision %d; the latest is %d", r.ID(), rev, head.Revision)
 	}
 	for _, p := range []id.Path{x.Path, x.CopyPath} {
-		at, _, err := v.In(x.Folder).At(p, head.Revision)
+		at, _, err := folder.At(p, head.Revision)
 		if err != nil {
 			return c, err
 		}
 		if at.Revision <= rev {
 			continue
 		}
-		commit, _, err := v.In(x.Folder).Commit(at.Revision)
+		commit, _, err := folder.Commit(at.Revision)
 		if err != nil {
 			return c, err
 		}
@@ -455,7 +458,7 @@ func (s *Service) baseCommit(
 			return c, reason.Errorf(reason.ConflictChanged,
 				"resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
 				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node),
-				revisions.Label(v.In(x.Folder), at.Revision)).
+				revisions.Label(folder, at.Revision)).
 				WithDetail(r.ID())
 		}
 		c = head

@@ -56,15 +56,18 @@ func (s *Service) resolveByEditing(
 		return res, err
 	}
 	defer v.Close()
-	x, _, err := v.In(f.ID).Conflict(cmd.Conflict)
+	folderView := v.In(f.ID)
+	x, _, err := folderView.Conflict(cmd.Conflict)
 	if err != nil {
 		return res, err
 	}
-	head, err := v.In(f.ID).Head()
+	head, err := folderView.Head()
 	if err != nil {
 		return res, err
 	}
-	res = api.ResolveResult{Conflict: s.describe(f.Name, x), Revision: revisions.PublicNumber(v.In(f.ID), head.Revision)}
+	res = api.ResolveResult{
+		Conflict: s.describe(f.Name, x), Revision: revisions.PublicNumber(folderView, head.Revision),
+	}
 	res.OnDisk = true
 	res.Local = api.IsQueued(res.Revision)
 	if cmd.Keep == command.KeepBoth {
@@ -133,7 +136,8 @@ func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd command.Res
 		return nil, err
 	}
 	defer v.Close()
-	x, _, err := v.In(f.ID).Conflict(cmd.Conflict)
+	folder := v.In(f.ID)
+	x, _, err := folder.Conflict(cmd.Conflict)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +167,7 @@ func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd command.Res
 		return nil, refuse("one side is inside the other; move it out and try again")
 	}
 
-	t := v.In(f.ID).Entries()
+	t := folder.Entries()
 	plan := &editPlan{moveFrom: x.CopyPath}
 	switch {
 	case cmd.Keep == command.KeepBoth:

@@ -14,7 +14,9 @@ import (
 // substitute returns a retained revision to use in place of a pruned one, and a notice for the
 // user. It prefers a revision with the same version of p. For a time it falls back to the
 // preceding retained revision. Otherwise the error names the nearest retained revisions.
-func substitute(folder *meta.FolderView, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
+func substitute(
+	folder *meta.FolderView, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision,
+) (id.Revision, string, error) {
 	_, before, after, err := folder.Retained(pruned)
 	if err != nil {
 		return 0, "", err

@@ -46,19 +46,20 @@ func (s Resolver) Resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (Re
 	if err != nil {
 		return c, err
 	}
-	retained, _, _, err := v.In(f.ID).Retained(c.Revision)
+	folder := v.In(f.ID)
+	retained, _, _, err := folder.Retained(c.Revision)
 	if err != nil {
 		return c, err
 	}
 	if retained {
 		return c, nil
 	}
-	other, notice, err := substitute(v.In(f.ID), f, c.Path, r, c.Revision)
+	other, notice, err := substitute(folder, f, c.Path, r, c.Revision)
 	if err != nil {
 		return Resolved{}, err
 	}
 	c.Notice = JoinNotices(c.Notice, notice)
-	c.Commit, _, err = v.In(f.ID).Commit(other)
+	c.Commit, _, err = folder.Commit(other)
 	return c, err
 }
 
@@ -73,7 +74,8 @@ func JoinNotices(a, b string) string {
 // Lookup returns the commit that r refers to, even if it was pruned. For a time, that is the
 // last commit by then, and is zero if there is none.
 func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, error) {
-	head, err := v.In(f.ID).Head()
+	folder := v.In(f.ID)
+	head, err := folder.Head()
 	if err != nil {
 		return head, err
 	}
@@ -82,10 +84,10 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 	case api.RevNumber:
 		n := id.Revision(r.Number)
 		if api.IsQueued(r.Number) {
-			if want, err = LookupSave(v.In(f.ID), f, r.Number); err != nil {
+			if want, err = LookupSave(folder, f, r.Number); err != nil {
 				return head, err
 			}
-		} else if CommittedUpTo(v.In(f.ID), n) == n {
+		} else if CommittedUpTo(folder, n) == n {
 			want = n
 		}
 	case api.RevHead:
@@ -95,17 +97,17 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 		want = head.Revision - id.Revision(r.Back)
 	case api.RevTime:
 		var later []id.Revision
-		if want, later, err = v.In(f.ID).Times().RevisionAt(r.Time); err != nil {
+		if want, later, err = folder.Times().RevisionAt(r.Time); err != nil {
 			return head, err
 		}
-		if later, err = filterRetained(v.In(f.ID), later); err != nil {
+		if later, err = filterRetained(folder, later); err != nil {
 			return head, err
 		}
 		if len(later) > 0 {
 			return head, s.ambiguousTimeError(v, f, r, want, later)
 		}
 	case api.RevTag:
-		t, ok, err := v.In(f.ID).Tag(r.Text)
+		t, ok, err := folder.Tag(r.Text)
 		if err != nil {
 			return head, err
 		}
@@ -117,10 +119,10 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 	default:
 		return head, reason.Errorf(reason.InvalidRequest, "revision %q: unknown kind %q", r.Text, string(r.Kind))
 	}
-	c, ok, err := v.In(f.ID).Commit(want)
+	c, ok, err := folder.Commit(want)
 	if err == nil && !ok && r.Kind != api.RevTime {
 		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s",
-			f.Name, r.Text, Label(v.In(f.ID), head.Revision)).
+			f.Name, r.Text, Label(folder, head.Revision)).
 			WithDetail(f.Name)
 	}
 	return c, err
@@ -152,12 +154,13 @@ func (s Resolver) ambiguousTimeError(
 			paths = append(paths, reason.Item{Path: f.Name, Note: fmt.Sprintf("%d more, back to revision %d", len(list)-i, later[0])})
 			break
 		}
-		c, _, err := v.In(f.ID).Commit(x.r)
+		folder := v.In(f.ID)
+		c, _, err := folder.Commit(x.r)
 		if err != nil {
 			return err
 		}
 		paths = append(paths, reason.Item{
-			Path: fmt.Sprintf("%s@%s", f.Name, Label(v.In(f.ID), x.r)),
+			Path: fmt.Sprintf("%s@%s", f.Name, Label(folder, x.r)),
 			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.NodeName(c.Node), x.reason),
 		})
 	}
@@ -168,38 +171,39 @@ func (s Resolver) ambiguousTimeError(
 
 // NotExistError explains why p does not exist at revision r.
 func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
-	name, at := f.Name+":"+api.DisplayPath(p), Label(v.In(f.ID), r)
-	x, ok, err := v.In(f.ID).At(p, r)
+	folder := v.In(f.ID)
+	name, at := f.Name+":"+api.DisplayPath(p), Label(folder, r)
+	x, ok, err := folder.At(p, r)
 	if err != nil {
 		return err
 	}
 	if ok {
-		c, _, err := v.In(f.ID).Commit(x.Revision)
+		c, _, err := folder.Commit(x.Revision)
 		if err != nil {
 			return err
 		}
 		author := s.NodeName(c.Node)
 		if x.To != "" {
 			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s",
-				name, at, f.Name, api.DisplayPath(x.To), Label(v.In(f.ID), x.Revision), author)
+				name, at, f.Name, api.DisplayPath(x.To), Label(folder, x.Revision), author)
 		}
 		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s",
-			name, at, Label(v.In(f.ID), x.Revision), author)
-		retained, err := RetainedBefore(v.In(f.ID), x.Revision)
+			name, at, Label(folder, x.Revision), author)
+		retained, err := RetainedBefore(folder, x.Revision)
 		if err != nil {
 			return err
 		}
-		old, _, err := v.In(f.ID).At(p, retained)
+		old, _, err := folder.At(p, retained)
 		if err != nil {
 			return errors.Join(notFound, err)
 		}
 		if old.Entry.Kind == entry.Absent {
 			return notFound
 		}
-		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + Label(v.In(f.ID), retained))
+		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + Label(folder, retained))
 	}
 	var first meta.Version
-	err = v.In(f.ID).History(p, func(x meta.Version) error { first = x; return nil })
+	err = folder.History(p, func(x meta.Version) error { first = x; return nil })
 	if err != nil {
 		return err
 	}
@@ -207,8 +211,8 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		return NoHistoryError(f, p)
 	}
 	notFound := fmt.Errorf("%s does not exist at revision %s: it first appears in revision %s",
-		name, at, Label(v.In(f.ID), first.Revision))
-	prev, err := v.In(f.ID).PathAt(p, r, ^id.Revision(0))
+		name, at, Label(folder, first.Revision))
+	prev, err := folder.PathAt(p, r, ^id.Revision(0))
 	if err != nil {
 		return err
 	}

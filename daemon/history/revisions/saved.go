@@ -13,14 +13,15 @@ import (
 
 // includeLateSaves advances c, the last commit up to t, to what was saved by t but committed later.
 func (c *Resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) error {
-	last, err := v.In(f).Times().NewestSaved(t)
+	folder := v.In(f)
+	last, err := folder.Times().NewestSaved(t)
 	if err != nil {
 		return err
 	}
 	if last <= c.Revision {
 		return nil
 	}
-	kind, err := LastKind(v.In(f), c.Path)
+	kind, err := LastKind(folder, c.Path)
 	if err != nil {
 		return err
 	}
@@ -34,15 +35,16 @@ func (c *Resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) erro
 func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
 	passedTooNew := false
 	for r := c.Revision + 1; r <= last; r++ {
-		next, _, err := v.In(f).Commit(r)
+		folder := v.In(f)
+		next, _, err := folder.Commit(r)
 		if err != nil {
 			return err
 		}
-		change, err := LastChange(v.In(f), c.Path, r-1, r)
+		change, err := LastChange(folder, c.Path, r-1, r)
 		if err != nil {
 			return err
 		}
-		retained, _, _, err := v.In(f).Retained(r)
+		retained, _, _, err := folder.Retained(r)
 		if err != nil {
 			return err
 		}
@@ -59,7 +61,7 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 			// This change belongs to the time t, but no revision has it without the newer one.
 			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time "+
 				"but committed after newer ones, from revision %s on; name a single file to get them",
-				Label(v.In(f), c.Revision), Label(v.In(f), r))
+				Label(folder, c.Revision), Label(folder, r))
 			return nil
 		default:
 			c.Commit = next
@@ -71,11 +73,12 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 // advanceFile selects the file's last save up to t, on any node.
 func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
 	asked := c.Path
-	current, _, err := v.In(f).At(asked, c.Revision)
+	folder := v.In(f)
+	current, _, err := folder.At(asked, c.Revision)
 	if err != nil {
 		return err
 	}
-	selected, _, err := v.In(f).Commit(current.Revision)
+	selected, _, err := folder.Commit(current.Revision)
 	if err != nil {
 		return err
 	}
@@ -83,15 +86,15 @@ func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 	// Saves that were made offline are committed late and out of order, so a save that is too new does not
 	// end the search.
 	for r := c.Revision + 1; r <= last; r++ {
-		next, _, err := v.In(f).Commit(r)
+		next, _, err := folder.Commit(r)
 		if err != nil {
 			return err
 		}
-		version, _, err := v.In(f).At(asked, r)
+		version, _, err := folder.At(asked, r)
 		if err != nil {
 			return err
 		}
-		retained, _, _, err := v.In(f).Retained(r)
+		retained, _, _, err := folder.Retained(r)
 		if err != nil {
 			return err
 		}
@@ -128,7 +131,8 @@ func (c *Resolved) followSave(v *meta.View) error {
 	if err != nil {
 		return err
 	}
-	kind, err := LastKind(v.In(c.Folder), c.Path)
+	folder := v.In(c.Folder)
+	kind, err := LastKind(folder, c.Path)
 	if err != nil {
 		return err
 	}
@@ -136,7 +140,7 @@ func (c *Resolved) followSave(v *meta.View) error {
 		c.Notice = divertedNotice(c.Path, path)
 		c.Path = path
 	}
-	if c.Notice == "" && CommittedUpTo(v.In(c.Folder), c.Revision) == c.Revision {
+	if c.Notice == "" && CommittedUpTo(folder, c.Revision) == c.Revision {
 		c.Notice = fmt.Sprintf("%s is now revision %d, which includes anything that other machines committed first",
 			api.FormatRevision(SaveID(c.Commit)), c.Revision)
 	}

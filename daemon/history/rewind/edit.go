@@ -48,8 +48,9 @@ func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder
 		return 0, err
 	}
 	defer v.Close()
-	head, err := v.In(f).Head()
-	return revisions.PublicNumber(v.In(f), head.Revision), err
+	folderView := v.In(f)
+	head, err := folderView.Head()
+	return revisions.PublicNumber(folderView, head.Revision), err
 }
 
 // submit proposes cmd and waits for its outcome, which may be a refusal. op describes it in errors.

@@ -56,14 +56,15 @@ func (s *Service) rollback(
 	if err != nil {
 		return res, err
 	}
-	head, err := v.In(f.ID).Head()
+	folderView := v.In(f.ID)
+	head, err := folderView.Head()
 	if err != nil {
 		return res, err
 	}
-	res.Target = revisions.PublicNumber(v.In(f.ID), target.Revision)
-	res.Previous = revisions.PublicNumber(v.In(f.ID), head.Revision)
+	res.Target = revisions.PublicNumber(folderView, target.Revision)
+	res.Previous = revisions.PublicNumber(folderView, head.Revision)
 	res.Notice = target.Notice
-	if err := revisions.CheckKnown(v.In(f.ID), f, p); err != nil {
+	if err := revisions.CheckKnown(folderView, f, p); err != nil {
 		return res, err
 	}
 	if err := checkSeen(v, f, p, r.IfUnchangedSince, head.Revision); err != nil {
@@ -74,14 +75,14 @@ func (s *Service) rollback(
 	if err != nil {
 		return res, err
 	}
-	purged, err := countPurged(v.In(f.ID), f, source, target.Revision, head.Revision)
+	purged, err := countPurged(folderView, f, source, target.Revision, head.Revision)
 	if err != nil {
 		return res, err
 	}
 	res.Purged = purged
 	res.Notice = revisions.NotePurged(res.Notice, purged, s.hasCheckpoints)
 	changes := func(fn func(folder.Edit) error) error {
-		return rollbackEdits(v.In(f.ID), p, source, target.Revision, head.Revision, fn)
+		return rollbackEdits(folderView, p, source, target.Revision, head.Revision, fn)
 	}
 	if limits := s.guestLimits(v, f.ID, engine); limits != nil {
 		if changes, err = limits.limitRollback(changes, target.Revision); err != nil {
@@ -196,15 +197,16 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 	if p == "" {
 		return p, nil
 	}
-	then, _, err := v.In(f.ID).At(p, target)
+	folder := v.In(f.ID)
+	then, _, err := folder.At(p, target)
 	if err != nil {
 		return p, err
 	}
-	now, _, err := v.In(f.ID).At(p, head)
+	now, _, err := folder.At(p, head)
 	if err != nil {
 		return p, err
 	}
-	old, err := v.In(f.ID).PathAt(p, target, head)
+	old, err := folder.PathAt(p, target, head)
 	if err != nil {
 		return p, err
 	}
@@ -213,8 +215,8 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 	}
 	if now.Entry.Kind == entry.Dir {
 		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s",
-			api.DisplayPath(p), api.DisplayPath(old), revisions.Label(v.In(f.ID), target)).
-			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(old), revisions.Label(v.In(f.ID), target)))
+			api.DisplayPath(p), api.DisplayPath(old), revisions.Label(folder, target)).
+			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(old), revisions.Label(folder, target)))
 	}
 	return old, nil
 }
@@ -225,16 +227,17 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 	if seen == 0 {
 		return nil
 	}
+	folder := v.In(f.ID)
 	if api.IsQueued(number) {
-		i := slices.IndexFunc(v.In(f.ID).Queued(), func(c meta.Commit) bool { return revisions.SaveID(c) == number })
+		i := slices.IndexFunc(folder.Queued(), func(c meta.Commit) bool { return revisions.SaveID(c) == number })
 		if i < 0 { // Other nodes' changes may now precede it.
 			return reason.Errorf(reason.RollbackPreviewStale, "queued saves have been committed since your preview")
 		}
-		seen = v.In(f.ID).Queued()[i].Revision
-	} else if seen > revisions.CommittedUpTo(v.In(f.ID), head) {
+		seen = folder.Queued()[i].Revision
+	} else if seen > revisions.CommittedUpTo(folder, head) {
 		return reason.Errorf(reason.RollbackPreviewStale, "folder %q has no revision %d", f.Name, seen)
 	}
-	x, err := revisions.LastChange(v.In(f.ID), p, seen, head)
+	x, err := revisions.LastChange(folder, p, seen, head)
 	if err != nil {
 		return err
 	}
@@ -242,7 +245,7 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 		return nil
 	}
 	return reason.Errorf(reason.RollbackPreviewStale, "%s changed in revision %s, after your preview at revision %s",
-		api.DisplayPath(x.Path), revisions.Label(v.In(f.ID), x.Revision), revisions.Label(v.In(f.ID), seen))
+		api.DisplayPath(x.Path), revisions.Label(folder, x.Revision), revisions.Label(folder, seen))
 }
 
 // submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t

@@ -91,7 +91,8 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 	}
 	v := s.views.Committed()
 	defer v.Close()
-	set, ok, err := v.In(f.ID).Tag(r.Name)
+	folder := v.In(f.ID)
+	set, ok, err := folder.Tag(r.Name)
 	if err == nil && !ok {
 		err = errors.New("the tag was created, but another command has already removed it")
 	}
@@ -99,7 +100,7 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 		return none, err
 	}
 	notice := tag.Notice
-	tag, err = s.resolver.DescribeTag(v.In(f.ID), f, set)
+	tag, err = s.resolver.DescribeTag(folder, f, set)
 	tag.Notice = notice
 	return tag, err
 }
@@ -109,14 +110,15 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *command.TagCmd) (api.Tag, error) {
 	v := s.views.Committed()
 	defer v.Close()
-	old, ok, err := v.In(f.ID).Tag(r.Name)
+	folder := v.In(f.ID)
+	old, ok, err := folder.Tag(r.Name)
 	switch {
 	case err != nil:
 		return api.Tag{}, err
 	case r.Remove && !ok:
 		return api.Tag{}, reason.Errorf(reason.TagRefused, "folder %q has no tag %q", f.Name, r.Name).WithFolder(f.Name)
 	case r.Remove:
-		return s.resolver.DescribeTag(v.In(f.ID), f, old)
+		return s.resolver.DescribeTag(folder, f, old)
 	case ok:
 		return api.Tag{}, reason.Errorf(reason.TagExists, "folder %q already has a tag %q, at revision %d",
 			f.Name, r.Name, old.Revision).

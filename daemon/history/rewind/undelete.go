@@ -45,7 +45,7 @@ func (s *Service) Undelete(
 	if err != nil {
 		return api.UndeleteResult{}, err
 	}
-	plan := undeletePlan{req: r, folder: f.ID, target: p, emit: emit, dirs: map[id.Path]*plannedDir{"": {exists: true}}}
+	plan := undeletePlan{req: r, target: p, emit: emit, dirs: map[id.Path]*plannedDir{"": {exists: true}}}
 	plan.res = api.UndeleteResult{Folder: f.Name, DryRun: r.DryRun}
 	plan.res.Path, plan.res.PathB64 = api.EncodePath(string(p))
 	by, err := s.authors.Of(f, e)
@@ -68,17 +68,18 @@ func (s *Service) Undelete(
 		return plan.res, err
 	}
 	defer v.Close()
-	head, err := v.In(f.ID).Head()
+	folderView := v.In(f.ID)
+	head, err := folderView.Head()
 	if err != nil {
 		return plan.res, err
 	}
 	plan.offline = offline
-	plan.view = v
-	plan.saves = saves.NewFinder(v, f.ID, v.In(f.ID).Entries())
+	plan.folder = v.In(f.ID)
+	plan.saves = saves.NewFinder(v, f.ID, folderView.Entries())
 	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision
-	plan.res.Previous = revisions.PublicNumber(v.In(f.ID), head.Revision)
-	self, _, err := v.In(f.ID).At(p, head.Revision)
+	plan.res.Previous = revisions.PublicNumber(folderView, head.Revision)
+	self, _, err := folderView.At(p, head.Revision)
 	if err != nil {
 		return plan.res, err
 	}
@@ -88,7 +89,7 @@ func (s *Service) Undelete(
 	if err := plan.add(self); err != nil {
 		return plan.res, err
 	}
-	err = v.In(f.ID).List(meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
+	err = folderView.List(meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -137,11 +138,11 @@ func (s *Service) commitUndelete(
 	res := plan.res
 	res.Changes = 0
 	for _, cmd := range undeleteCommands(plan.paths) {
-		target, _, err := plan.view.In(plan.folder).Commit(cmd.Target)
+		target, _, err := plan.folder.Commit(cmd.Target)
 		if err != nil {
 			return res, err
 		}
-		cmd.Folder = plan.folder
+		cmd.Folder = plan.folder.ID()
 		cmd.TargetHash = target.Hash.Prefix()
 		cmd.Message = "(undelete)"
 		cmd.Reopen = true
@@ -177,9 +178,8 @@ func undeleteCommands(paths []revisions.Deletion) (cmds []command.RollbackCmd) {
 // undeletePlan selects the paths that an undelete recovers.
 type undeletePlan struct {
 	req    api.UndeleteRequest
-	view   *meta.View
 	saves  *saves.Finder
-	folder id.Folder
+	folder *meta.FolderView
 	head   id.Revision
 	target id.Path
 	root   string // the folder's directory, or "" if this node does not sync it
@@ -205,7 +205,7 @@ type plannedDir struct {
 
 // add considers the newest version of a path. Parents must be added before their children.
 func (u *undeletePlan) add(newest meta.Version) error {
-	deletion, ok, err := revisions.DeletionOf(u.view.In(u.folder), newest)
+	deletion, ok, err := revisions.DeletionOf(u.folder, newest)
 	if err != nil {
 		return err
 	}
@@ -288,7 +288,7 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 	if parent.occupied {
 		return parent, nil
 	}
-	x, _, err := u.view.In(u.folder).At(p, u.head)
+	x, _, err := u.folder.At(p, u.head)
 	if err != nil {
 		return nil, err
 	}
@@ -302,7 +302,7 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 	d.occupied = fileInHead || fileOnDisk
 	renamedTarget := p == u.target && x.To != ""
 	if x.Entry.Kind == entry.Absent && p.Within(u.target) && !renamedTarget {
-		c, _, err := u.view.In(u.folder).Commit(x.Revision)
+		c, _, err := u.folder.Commit(x.Revision)
 		if err != nil {
 			return nil, err
 		}
@@ -323,7 +323,7 @@ func (u *undeletePlan) createDir(p id.Path, at id.Revision) error {
 		return nil
 	}
 	d.exists = true
-	then, _, err := u.view.In(u.folder).At(p, at)
+	then, _, err := u.folder.At(p, at)
 	if err != nil {
 		return err
 	}

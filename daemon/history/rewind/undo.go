@@ -71,24 +71,25 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		return res, nil, err
 	}
 	defer v.Close()
-	head, err := v.In(f.ID).Head()
+	folder := v.In(f.ID)
+	head, err := folder.Head()
 	if err != nil {
 		return res, nil, err
 	}
-	res.Previous = revisions.PublicNumber(v.In(f.ID), head.Revision)
-	selector := undoSelector{view: v, tree: v.In(f.ID).Entries(), folder: f, head: head.Revision}
+	res.Previous = revisions.PublicNumber(folder, head.Revision)
+	selector := undoSelector{view: v, folderView: folder, tree: folder.Entries(), folder: f, head: head.Revision}
 	changes, err := s.selectUndo(selector, e, p, r)
 	if err != nil {
 		return res, nil, err
 	}
-	undone, _, err := v.In(f.ID).Commit(changes[0].after.Revision)
+	undone, _, err := folder.Commit(changes[0].after.Revision)
 	if err != nil {
 		return res, nil, err
 	}
-	res.Undone = revisions.PublicNumber(v.In(f.ID), undone.Revision)
+	res.Undone = revisions.PublicNumber(folder, undone.Revision)
 	res.Node = s.resolver.NodeName(undone.Node)
 	if first := changes[len(changes)-1].revision; first != undone.Revision {
-		res.FirstUndone = revisions.PublicNumber(v.In(f.ID), first)
+		res.FirstUndone = revisions.PublicNumber(folder, first)
 	}
 	if r.Rev == nil { // A rollback would also take back what came after a named revision.
 		if res.Arrival, err = selector.arrival(p, changes); err != nil {
@@ -153,7 +154,7 @@ func (s *Service) prepareUndo(
 
 // selectUndo returns the changes that r asks to take back. e may be nil.
 func (s *Service) selectUndo(u undoSelector, e *folder.Engine, p id.Path, r api.UndoRequest) ([]pastChange, error) {
-	if err := revisions.CheckKnown(u.view.In(u.folder.ID), u.folder, p); err != nil {
+	if err := revisions.CheckKnown(u.folderView, u.folder, p); err != nil {
 		return nil, err
 	}
 	if err := checkSeen(u.view, u.folder, p, r.IfUnchangedSince, u.head); err != nil {
@@ -181,7 +182,7 @@ func (s *Service) selectUndo(u undoSelector, e *folder.Engine, p id.Path, r api.
 // checkNoPendingDeletion fails if the last change to p may be a deletion that is not in history, because
 // the undo would then take back the change before it.
 func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
-	now, _, err := u.view.In(u.folder.ID).At(p, u.head)
+	now, _, err := u.folderView.At(p, u.head)
 	if err != nil {
 		return err
 	}

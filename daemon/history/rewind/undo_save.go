@@ -17,7 +17,7 @@ func (u undoSelector) wholeSave(p id.Path, changes []pastChange) ([]pastChange, 
 	if save == nil || !save.Path.Within(p) {
 		return changes, u.tree.Err()
 	}
-	base, err := revisions.RetainedBefore(u.view.In(u.folder.ID), save.Ended.Revision)
+	base, err := revisions.RetainedBefore(u.folderView, save.Ended.Revision)
 	if err != nil {
 		return nil, err
 	}

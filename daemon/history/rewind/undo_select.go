@@ -17,10 +17,11 @@ import (
 
 // undoSelector finds the changes that an undo takes back. Its methods return at least one, newest first.
 type undoSelector struct {
-	view   *meta.View
-	tree   *history.Tree
-	folder meta.Folder
-	head   id.Revision
+	view       *meta.View
+	folderView *meta.FolderView
+	tree       *history.Tree
+	folder     meta.Folder
+	head       id.Revision
 }
 
 // name formats p as an argument of a command.
@@ -33,7 +34,7 @@ func (u undoSelector) name(p id.Path) string {
 
 // revision returns what r changed within p.
 func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
-	retained, _, _, err := u.view.In(u.folder.ID).Retained(r)
+	retained, _, _, err := u.folderView.Retained(r)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +52,7 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 	}
 	if len(changes) == 0 {
 		return nil, reason.Errorf(reason.NotInHistory, "revision %s changed no files in %s",
-			revisions.Label(u.view.In(u.folder.ID), r), u.name(p)).
+			revisions.Label(u.folderView, r), u.name(p)).
 			WithDetail(u.name(p))
 	}
 	if others := withoutScratch(p, changes); len(others) > 0 {
@@ -65,7 +66,7 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 	asked := p
 	for newest := u.head; newest > 0; {
-		x, err := revisions.LastChange(u.view.In(u.folder.ID), p, 0, newest)
+		x, err := revisions.LastChange(u.folderView, p, 0, newest)
 		if err != nil {
 			return nil, err
 		}
@@ -82,13 +83,13 @@ func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 			}
 			return u.wholeDeletion(p, changes)
 		}
-		then, _, err := u.view.In(u.folder.ID).At(p, x.Revision)
+		then, _, err := u.folderView.At(p, x.Revision)
 		if err != nil {
 			return nil, err
 		}
 		if then.To != "" {
 			return nil, fmt.Errorf("%s moved to %s with its directory in revision %s; undo that revision, or use the new name",
-				u.name(p), api.DisplayPath(then.To), revisions.Label(u.view.In(u.folder.ID), x.Revision))
+				u.name(p), api.DisplayPath(then.To), revisions.Label(u.folderView, x.Revision))
 		}
 		newest = x.Revision - 1
 		if x.Path == p && x.From != "" {
@@ -112,12 +113,12 @@ func (u undoSelector) wholeDeletion(p id.Path, changes []pastChange) ([]pastChan
 		return changes, nil
 	}
 	elsewhere := func(c pastChange) bool { return !withinAny(c.oldPath, dirs) && !withinAny(c.newPath, dirs) }
-	first, _, err := u.view.In(u.folder.ID).Commit(changes[0].after.Revision) // of the run, so far
+	first, _, err := u.folderView.Commit(changes[0].after.Revision) // of the run, so far
 	if err != nil {
 		return nil, err
 	}
 	for r := first.Revision - 1; r > 0; r-- {
-		commit, _, err := u.view.In(u.folder.ID).Commit(r)
+		commit, _, err := u.folderView.Commit(r)
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +156,7 @@ func (u undoSelector) arrival(p id.Path, changes []pastChange) (*api.DirectoryAr
 	if first == 0 || first == changes[0].revision {
 		return nil, nil
 	}
-	before, err := revisions.RetainedBefore(u.view.In(u.folder.ID), first)
+	before, err := revisions.RetainedBefore(u.folderView, first)
 	if err != nil {
 		return nil, err
 	}
@@ -167,15 +168,15 @@ func (u undoSelector) arrival(p id.Path, changes []pastChange) (*api.DirectoryAr
 		return nil, nil // Removing the directory would delete what was there before it.
 	}
 	return &api.DirectoryArrival{
-		First:  revisions.PublicNumber(u.view.In(u.folder.ID), first),
-		Before: revisions.PublicNumber(u.view.In(u.folder.ID), before),
+		First:  revisions.PublicNumber(u.folderView, first),
+		Before: revisions.PublicNumber(u.folderView, before),
 	}, nil
 }
 
 // holdsEntryFrom reports whether p is or contains an entry that had another path at the retained
 // revision r. Nothing may have been at p then.
 func (u undoSelector) holdsEntryFrom(p id.Path, r id.Revision) (bool, error) {
-	oldName, err := u.view.In(u.folder.ID).PathAt(p, r, u.head)
+	oldName, err := u.folderView.PathAt(p, r, u.head)
 	if err != nil {
 		return false, err
 	}
@@ -198,23 +199,23 @@ func (u undoSelector) holdsEntryFrom(p id.Path, r id.Revision) (bool, error) {
 // creationLeadingUpTo follows the changes within p back from last, and returns the revision in which p
 // appeared. It returns 0 if it meets a pause or another author first.
 func (u undoSelector) creationLeadingUpTo(p id.Path, last id.Revision) (id.Revision, error) {
-	first, _, err := u.view.In(u.folder.ID).Commit(last) // of the run, so far
+	first, _, err := u.folderView.Commit(last) // of the run, so far
 	if err != nil {
 		return 0, err
 	}
 	for {
-		was, err := revisions.PreviousVersion(u.view.In(u.folder.ID), p, first.Revision)
+		was, err := revisions.PreviousVersion(u.folderView, p, first.Revision)
 		if err != nil {
 			return 0, err
 		}
 		if !was.Entry.Exists() {
 			return first.Revision, nil
 		}
-		x, err := revisions.LastChange(u.view.In(u.folder.ID), p, 0, first.Revision-1)
+		x, err := revisions.LastChange(u.folderView, p, 0, first.Revision-1)
 		if err != nil {
 			return 0, err
 		}
-		commit, _, err := u.view.In(u.folder.ID).Commit(x.Revision)
+		commit, _, err := u.folderView.Commit(x.Revision)
 		if err != nil {
 			return 0, err
 		}
@@ -237,7 +238,7 @@ func withinAny(p id.Path, dirs map[id.Path]bool) bool {
 // changesIn returns the changes of revision r that begin or end within p, apart from the times of
 // directories. If a file was moved over p, that includes its deletion under the old name.
 func (u undoSelector) changesIn(p id.Path, r id.Revision) ([]pastChange, error) {
-	base, err := revisions.RetainedBefore(u.view.In(u.folder.ID), r)
+	base, err := revisions.RetainedBefore(u.folderView, r)
 	if err != nil {
 		return nil, err
 	}

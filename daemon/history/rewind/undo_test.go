@@ -28,7 +28,7 @@ func (fx *fixture) planUndo(arg string) (*undoPlan, error) {
 		fmt.Sscan(revision, &n)
 		r.Rev = new(number(n))
 	}
-	u := undoSelector{view: v, tree: v.In(f.ID).Entries(), folder: f, head: head.Revision}
+	u := undoSelector{view: v, folderView: v.In(f.ID), tree: v.In(f.ID).Entries(), folder: f, head: head.Revision}
 	changes, err := fx.selectUndo(u, nil, id.Path(path), r)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,9 @@ func TestUndo(t *testing.T) {
 			if got := formatFiles(disk); got != c.want {
 				t.Errorf("without a quorum: got %q, want %q", got, c.want)
 			}
-			fx.Do(command.CommitCmd{Folder: fx.Folder, Origin: command.OriginTransaction, Changes: plan.changes(entry.TimeOf(fx.Now))})
+			fx.Do(command.CommitCmd{
+				Folder: fx.Folder, Origin: command.OriginTransaction, Changes: plan.changes(entry.TimeOf(fx.Now)),
+			})
 			if got := formatFiles(fx.files()); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -210,7 +212,9 @@ func TestUndoErrors(t *testing.T) {
 	fx.Commit("put a 3", "put secret 2")                       // 3
 	fx.Commit("mv d e")                                        // 4
 	fx.Prune(2, 2)
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, command.PurgeCmd{Folder: fx.Folder, Path: "secret", Versions: []meta.Position{fx.Position("secret", 1)}})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, command.PurgeCmd{
+		Folder: fx.Folder, Path: "secret", Versions: []meta.Position{fx.Position("secret", 1)},
+	})
 	for want, r := range map[string]api.UndoRequest{
 		"before revision 3 was pruned":   {Target: docs("a")},
 		"before revision 3 was purged":   {Target: docs("secret")},

@@ -77,7 +77,8 @@ func (s *Service) findMember(action, name string) (command.NodeRecord, error) {
 	case 0:
 		return command.NodeRecord{}, reason.Errorf(reason.NodeChangeRefused, "%s: there is no machine %q", action, name)
 	}
-	return command.NodeRecord{}, reason.Errorf(reason.AmbiguousNode, "%s: %q matches the IDs of %d machines", action, name, len(found))
+	return command.NodeRecord{}, reason.Errorf(reason.AmbiguousNode,
+		"%s: %q matches the IDs of %d machines", action, name, len(found))
 }
 
 // commit commits a membership change and refreshes the member list.

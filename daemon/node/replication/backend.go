@@ -75,7 +75,9 @@ func (b *Backend) Head(f id.Folder) id.Revision {
 
 // Propose commits a proposal forwarded by its author. It also returns the leader's ID, so that
 // the author can retry there if this node is not the leader.
-func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, body command.Body) (meta.Outcome, id.Node, error) {
+func (b *Backend) Propose(
+	ctx context.Context, from id.Node, env meta.Envelope, body command.Body,
+) (meta.Outcome, id.Node, error) {
 	if env.Node != from {
 		return meta.Outcome{}, id.Node{}, fmt.Errorf("proposal by %s was sent by %s", env.Node.Short(), from.Short())
 	}

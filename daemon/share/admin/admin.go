@@ -221,7 +221,9 @@ func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Fold
 }
 
 // change commits cmd for the share of the named folder and guest.
-func (s *Service) change(ctx context.Context, action, folderName, guest string, cmd command.ShareCmd) (api.Guest, error) {
+func (s *Service) change(
+	ctx context.Context, action, folderName, guest string, cmd command.ShareCmd,
+) (api.Guest, error) {
 	folder, share, exists, err := s.find(ctx, folderName, guest)
 	if err != nil {
 		return api.Guest{}, err

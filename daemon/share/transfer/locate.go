@@ -36,8 +36,9 @@ type locator struct {
 func (p *Puller) locate(ctx context.Context, want []fetch.Want) (_ []protocol.Part, err error) {
 	v := p.Machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
+	folder := v.In(p.Folder)
 	l := locator{
-		folder: v.In(p.Folder), entries: v.In(p.Folder).Entries(), trees: fetch.StoredTrees(p.Chunks),
+		folder: folder, entries: folder.Entries(), trees: fetch.StoredTrees(p.Chunks),
 		parts: make([]protocol.Part, len(want)), sought: make(map[objectKey][]int),
 	}
 	versions := make(map[chunks.File]protocol.VersionRef)

@@ -55,22 +55,40 @@ func TestMarkFindsAllReferences(t *testing.T) {
 
 	fx.Commit("put f old")
 	fx.Commit("put f head")
-	fx.Do(command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put("large", large)}})
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, command.FolderCmd{Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{"conflicts": "history"}})
+	fx.Do(command.CommitCmd{
+		Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put("large", large)},
+	})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, command.FolderCmd{
+		Op: command.FolderSet, ID: fx.Folder, Options: map[string]string{"conflicts": "history"},
+	})
 	fx.Commit("put g winner")
 	other, session := id.Node{0xb}, id.Session{2}
 	invite := id.Sum([]byte("invite"))
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 3}, command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: fx.Now.Add(time.Hour)})
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 4}, command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: other, Name: "b", Address: "b:1", AdmittedBy: fx.Self}})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 3}, command.InviteCmd{
+		Op: command.InviteAdd, Hash: invite, Expires: fx.Now.Add(time.Hour),
+	})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 4}, command.NodeCmd{
+		Op: command.NodeAdmit, Invite: invite,
+		Record: command.NodeRecord{ID: other, Name: "b", Address: "b:1", AdmittedBy: fx.Self},
+	})
 	fx.Apply(meta.Envelope{Node: other, Session: session}, command.Session{})
 	fx.Apply(meta.Envelope{Node: other, Session: session, Lane: fx.Folder, Sequence: 1},
-		command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put("g", keep["hidden"])}})
+		command.CommitCmd{
+			Folder: fx.Folder, Origin: command.OriginEdit,
+			Changes: []entry.Change{historytest.Put("g", keep["hidden"])},
+		})
 
 	removed := id.Folder{0xf1}
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 5}, command.FolderCmd{Op: command.FolderCreate, ID: removed, Name: "gone"})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 5}, command.FolderCmd{
+		Op: command.FolderCreate, ID: removed, Name: "gone",
+	})
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: removed, Sequence: 1},
-		command.CommitCmd{Folder: removed, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put("x", keep["removed"])}})
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 6}, command.FolderCmd{Op: command.FolderRemove, ID: removed})
+		command.CommitCmd{
+			Folder: removed, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put("x", keep["removed"])},
+		})
+	fx.Apply(meta.Envelope{
+		Node: fx.Self, Session: fx.Session, Sequence: 6,
+	}, command.FolderCmd{Op: command.FolderRemove, ID: removed})
 
 	st, err := store.Open(fx.Home.BranchDir("0a0a"), store.Options{})
 	if err != nil {
@@ -85,8 +103,14 @@ func TestMarkFindsAllReferences(t *testing.T) {
 
 	b := fx.Local.NewBatch()
 	for i, cmd := range []command.Command{
-		command.CommitCmd{Folder: fx.Folder, Origin: command.OriginEdit, Changes: []entry.Change{historytest.Put("q", need("queued"))}},
-		command.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: command.KeepWith, Entry: historytest.Put("", need("given")).New.WithoutLocation()},
+		command.CommitCmd{
+			Folder: fx.Folder, Origin: command.OriginEdit,
+			Changes: []entry.Change{historytest.Put("q", need("queued"))},
+		},
+		command.ResolveCmd{
+			Folder: fx.Folder, Conflict: 1, Keep: command.KeepWith,
+			Entry: historytest.Put("", need("given")).New.WithoutLocation(),
+		},
 	} {
 		body, err := command.Encode(cmd)
 		if err != nil {

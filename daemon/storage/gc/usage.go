@@ -87,7 +87,9 @@ func (u *Usage) covers(name string, f meta.Folder) bool {
 
 // measure returns the usage of f, and adds its older versions to largest. It counts the current files
 // first, so that an older version is charged only for chunks that no newer one has.
-func (u *Usage) measure(ctx context.Context, folder *meta.FolderView, f meta.Folder, largest ranking) (api.FolderSpace, error) {
+func (u *Usage) measure(
+	ctx context.Context, folder *meta.FolderView, f meta.Folder, largest ranking,
+) (api.FolderSpace, error) {
 	head, err := folder.Head()
 	if err != nil {
 		return api.FolderSpace{}, err

@@ -147,13 +147,17 @@ func (f *feeder) storeNext(ctx context.Context, j *job, limit id.Revision) error
 }
 
 // storeFrom stores a batch that starts at first and ends at or before limit. next follows the batch.
-func (f *feeder) storeFrom(ctx context.Context, folder id.Folder, first meta.Position, limit id.Revision) (next meta.Position, missing []command.Span, err error) {
+func (f *feeder) storeFrom(
+	ctx context.Context, folder id.Folder, first meta.Position, limit id.Revision,
+) (next meta.Position, missing []command.Span, err error) {
 	rest, missing, err := f.storeBatch(ctx, folder, spanUpTo(first, limit))
 	return continueAt(rest, limit), missing, err
 }
 
 // storeBatch stores the first versions in s. rest is the first one that did not fit, or zero.
-func (f *feeder) storeBatch(ctx context.Context, folder id.Folder, s command.Span) (rest meta.Position, missing []command.Span, err error) {
+func (f *feeder) storeBatch(
+	ctx context.Context, folder id.Folder, s command.Span,
+) (rest meta.Position, missing []command.Span, err error) {
 	f.storing.Lock()
 	defer f.storing.Unlock()
 	var batch []meta.Content
@@ -178,14 +182,18 @@ func (f *feeder) storeBatch(ctx context.Context, folder id.Folder, s command.Spa
 	}
 	for _, i := range unavailable {
 		c := batch[i]
-		missing = append(missing, command.Span{First: c.Position, Last: c.Position, Lost: f.isLost(ctx, folder, c, s.Lost)})
+		missing = append(missing, command.Span{
+			First: c.Position, Last: c.Position, Lost: f.isLost(ctx, folder, c, s.Lost),
+		})
 	}
 	return rest, missing, nil
 }
 
 // takeWhile passes the versions in s to take until it returns false. rest is the version that it did
 // not take, or zero.
-func (f *feeder) takeWhile(folder id.Folder, s command.Span, take func(meta.Content) bool) (rest meta.Position, err error) {
+func (f *feeder) takeWhile(
+	folder id.Folder, s command.Span, take func(meta.Content) bool,
+) (rest meta.Position, err error) {
 	view := f.machine.View()
 	err = view.In(folder).ContentsIn(s, func(c meta.Content) error {
 		if take(c) {

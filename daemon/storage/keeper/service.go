@@ -164,7 +164,9 @@ func (s *Service) void(ctx context.Context, keeper id.Node) error {
 		if !r.Keeper(keeper).Active {
 			return nil
 		}
-		_, err := s.opts.Proposer.Do(ctx, command.KeeperCmd{Op: command.KeeperVoid, Folder: f.ID, Keeper: command.Keeper{ID: keeper}})
+		_, err := s.opts.Proposer.Do(ctx, command.KeeperCmd{
+			Op: command.KeeperVoid, Folder: f.ID, Keeper: command.Keeper{ID: keeper},
+		})
 		if errors.Is(err, context.Canceled) {
 			return nil
 		}
@@ -211,7 +213,9 @@ func (s *Service) eachFolder(only id.Folder, fn func(meta.Folder, meta.Replicati
 func (s *Service) hasLeader() bool { return !s.opts.Raft.Leader().IsZero() }
 
 // propose commits a command. Without a quorum, it blocks until ctx is done.
-func (s *Service) propose(ctx context.Context, op command.KeeperOp, f id.Folder, k command.Keeper) (meta.Outcome, error) {
+func (s *Service) propose(
+	ctx context.Context, op command.KeeperOp, f id.Folder, k command.Keeper,
+) (meta.Outcome, error) {
 	if err := s.proposing.Acquire(ctx, 1); err != nil {
 		return meta.Outcome{}, err
 	}

@@ -88,11 +88,12 @@ func (s *Service) resolve(verb string, t api.Target) (target, error) {
 func (s *Service) checkExists(t target) error {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	head, err := v.In(t.folder.ID).Head()
+	folder := v.In(t.folder.ID)
+	head, err := folder.Head()
 	if err != nil || t.path == "" {
 		return err
 	}
-	x, _, err := v.In(t.folder.ID).At(t.path, head.Revision)
+	x, _, err := folder.At(t.path, head.Revision)
 	if err == nil && x.Entry.Kind == entry.Absent {
 		err = reason.Errorf(reason.Failed, "%s: the folder has no synced file or directory of that name", t.action)
 	}
@@ -249,8 +250,9 @@ func (s *Service) selectVersions(plan *freeing) error {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	inside := map[entry.ID]bool{}
+	folder := v.In(f)
 	if plan.path != "" {
-		past, err := v.In(f).PlanPurge(plan.path) // It also finds the files that were deleted there.
+		past, err := folder.PlanPurge(plan.path) // It also finds the files that were deleted there.
 		if err != nil {
 			return err
 		}
@@ -259,7 +261,7 @@ func (s *Service) selectVersions(plan *freeing) error {
 		}
 	}
 	unheld := map[id.Digest]id.Path{}
-	err := v.In(f).Tree(plan.path, plan.withdrawal.Head, func(x meta.Version) error {
+	err := folder.Tree(plan.path, plan.withdrawal.Head, func(x meta.Version) error {
 		inside[x.ID] = true
 		if x.Entry.Kind == entry.File && x.Entry.Size > 0 {
 			unheld[x.Entry.Hash] = x.Path
@@ -270,7 +272,7 @@ func (s *Service) selectVersions(plan *freeing) error {
 		return err
 	}
 	plan.versions = meta.Selection{Folder: f, Versions: map[meta.VersionKey]bool{}}
-	err = v.In(f).EachContent(func(c meta.Content) error {
+	err = folder.EachContent(func(c meta.Content) error {
 		isInside := plan.path == "" || inside[c.ID]
 		if isInside && plan.withdrawal.Held(c.Position) {
 			plan.versions.Versions[meta.VersionKey{Position: c.Position, Hash: c.Hash}] = true

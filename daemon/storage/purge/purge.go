@@ -102,17 +102,18 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	}
 	v := s.opts.Machine.View()
 	defer v.Close()
-	pruned, err := history.PruneStateOf(v.In(f.ID))
+	folder := v.In(f.ID)
+	pruned, err := history.PruneStateOf(folder)
 	if err != nil {
 		return res, err
 	}
-	if _, known, err := v.In(f.ID).At(p, ^id.Revision(0)); err != nil {
+	if _, known, err := folder.At(p, ^id.Revision(0)); err != nil {
 		return res, err
 	} else if !known && pruned.Revisions == 0 {
 		return res, reason.Errorf(reason.PurgeNoHistory, "purge: %q has no history in folder %q", string(p), f.Name).
 			WithFolder(f.Name)
 	}
-	plan, err := v.In(f.ID).PlanPurge(p)
+	plan, err := folder.PlanPurge(p)
 	if err != nil {
 		return res, err
 	}
@@ -204,13 +205,14 @@ func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.Pu
 		return nil, err
 	}
 	for _, f := range all {
-		head, err := v.In(f.ID).Head()
+		folder := v.In(f.ID)
+		head, err := folder.Head()
 		if err != nil {
 			return nil, err
 		}
-		tree := v.In(f.ID).Entries()
+		tree := folder.Entries()
 		found := map[id.Path]int{}
-		err = v.In(f.ID).Contents(0, head.Revision, func(c meta.Content) error {
+		err = folder.Contents(0, head.Revision, func(c meta.Content) error {
 			inPlan := f.ID == purged && selected[c.Position]
 			if !inPlan && plan.Contents[c.Hash] != 0 {
 				p := tree.Path(c.ID)

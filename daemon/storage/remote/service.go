@@ -159,7 +159,9 @@ func view[T any](m *meta.Machine, read func(*meta.View) (T, error)) (T, error) {
 
 // change applies op with the fields of arg to the matching records of buckets. A refusal means that
 // the record has gone or has another writer. Without a quorum, change blocks until ctx is done.
-func (s *Service) change(ctx context.Context, op command.KeeperOp, arg command.Keeper, match func(command.Keeper) bool) error {
+func (s *Service) change(
+	ctx context.Context, op command.KeeperOp, arg command.Keeper, match func(command.Keeper) bool,
+) error {
 	all, err := view(s.opts.Machine, foldersOf)
 	if err != nil {
 		return err

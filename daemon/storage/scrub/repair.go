@@ -419,7 +419,8 @@ func (p *repairPass) affectedVersions(ctx context.Context, limit int) (out []str
 		return nil, err
 	}
 	for _, f := range all {
-		head, err := v.In(f.ID).Head()
+		folder := v.In(f.ID)
+		head, err := folder.Head()
 		if err != nil {
 			return nil, err
 		}
@@ -427,7 +428,7 @@ func (p *repairPass) affectedVersions(ctx context.Context, limit int) (out []str
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
-			err := v.In(f.ID).Changes(rev, func(x meta.Version) error {
+			err := folder.Changes(rev, func(x meta.Version) error {
 				if x.Entry.Kind == entry.File && len(out) < limit && p.affects(ctx, workspace.FileOf(x.Entry.Content)) {
 					out = append(out, fmt.Sprintf("%s:%s@%d", f.Name, x.Path, rev))
 				}

@@ -216,7 +216,9 @@ func (f *Fixture) Position(p id.Path, r id.Revision) meta.Position {
 // Prune prunes the revisions from first to last inclusive.
 func (f *Fixture) Prune(first, last uint64) {
 	f.T.Helper()
-	f.Do(command.PruneCmd{Folder: f.Folder, Drop: []command.RevisionRange{{First: id.Revision(first), Last: id.Revision(last)}}})
+	f.Do(command.PruneCmd{
+		Folder: f.Folder, Drop: []command.RevisionRange{{First: id.Revision(first), Last: id.Revision(last)}},
+	})
 }
 
 // Put returns a change that creates the file f in the root directory.

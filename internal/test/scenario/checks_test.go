@@ -329,11 +329,12 @@ func (c *cluster) dumpHistory(b *strings.Builder) {
 	v := c.leader.View()
 	defer v.Close()
 	const maxCommits = 50
-	for r := range min(value(v.In(folderID).Head()).Revision, maxCommits) {
-		commit, _, err := v.In(folderID).Commit(r + 1)
+	folder := v.In(folderID)
+	for r := range min(value(folder.Head()).Revision, maxCommits) {
+		commit, _, err := folder.Commit(r + 1)
 		must(err)
 		fmt.Fprintf(b, "r%d by %s:", r+1, c.nameOf(commit.Node))
-		must(v.In(folderID).Changes(r+1, func(x meta.Version) error {
+		must(folder.Changes(r+1, func(x meta.Version) error {
 			fmt.Fprintf(b, " %q", string(x.Path)+c.itemOf(x.Entry).value)
 			if x.From != "" {
 				fmt.Fprintf(b, " (from %s)", x.From)
@@ -342,7 +343,7 @@ func (c *cluster) dumpHistory(b *strings.Builder) {
 		}))
 		b.WriteByte('\n')
 	}
-	must(v.In(folderID).Conflicts(func(x meta.Conflict) error {
+	must(folder.Conflicts(func(x meta.Conflict) error {
 		fmt.Fprintf(b, "conflict %d: %v, %v, %q, copy %q\n", x.Number, x.Kind, x.State, x.Path, x.CopyPath)
 		return nil
 	}))

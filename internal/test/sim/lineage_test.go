@@ -322,11 +322,12 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	defer v.Close()
 	committed := map[*save]id.Revision{}
 	var previous map[*save]id.Path
+	folder := v.In(w.folder)
 	for r := id.Revision(1); r <= head.Revision; r++ {
-		commit, _, err := v.In(w.folder).Commit(r)
+		commit, _, err := folder.Commit(r)
 		w.must(err)
 		current := map[*save]id.Path{}
-		w.must(v.In(w.folder).Tree("", r, func(x meta.Version) error {
+		w.must(folder.Tree("", r, func(x meta.Version) error {
 			s := bySum[x.Entry.Hash]
 			if s == nil {
 				return nil
@@ -353,7 +354,7 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	l.checkReplaced(committed, previous)
 	l.revisions = head.Revision
 	checked := l.conflicts
-	w.must(v.In(w.folder).Conflicts(func(x meta.Conflict) error {
+	w.must(folder.Conflicts(func(x meta.Conflict) error {
 		if x.Number > checked && !l.isContested(documentAt(x.Path)) {
 			w.failf("there is a conflict without concurrent changes: %+v", x)
 		}

@@ -184,7 +184,9 @@ func (w *world) bootstrap(n int) {
 	first := w.machines[0]
 	first.start()
 	w.eventually("the cluster is created", func() error {
-		body, err := command.Encode(command.ClusterCmd{ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: first.id, Name: first.name, Address: first.name}})
+		body, err := command.Encode(command.ClusterCmd{
+			ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: first.id, Name: first.name, Address: first.name},
+		})
 		if err != nil {
 			return err
 		}
@@ -211,7 +213,9 @@ func (w *world) commit(cmd command.Command) {
 func (w *world) join(m *machine) {
 	secret := id.Digest(m.id)
 	w.commit(command.InviteCmd{Op: command.InviteAdd, Hash: secret, Expires: time.Now().Add(100 * year)})
-	w.commit(command.NodeCmd{Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: m.id, Name: m.name, Address: m.name}})
+	w.commit(command.NodeCmd{
+		Op: command.NodeAdmit, Invite: secret, Record: command.NodeRecord{ID: m.id, Name: m.name, Address: m.name},
+	})
 	m.start()
 }
 
