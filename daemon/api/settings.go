@@ -46,11 +46,11 @@ they touch the same or adjacent lines. The default is none.`,
 		Key: "retention", Scope: ScopeCluster,
 		Values: "all|RULES, such as all=30d,daily=1y", Placeholder: "all|RULES", Default: "all",
 		Effect: `
-Keep every revision (the default), or only those that RULES select. See
-"lockstep folder retention --help".`,
+Keep every revision, or only those that RULES select. A new folder has
+all=30d,daily=1y,monthly=all. See "lockstep folder retention --help".`,
 	})
 	SettingCopies = folderSetting(FolderSettingSpec{
-		Key: "copies", Scope: ScopeCluster,
+		Key: "copies", Scope: ScopeCluster, MayBeEmpty: true,
 		Values: "a number from 1 to 256", Placeholder: "N", // The default depends on the cluster.
 		Effect: `
 Store every retained version on at least N machines or buckets. The
