@@ -74,7 +74,7 @@ func (s *Service) Undelete(
 		return plan.res, err
 	}
 	plan.offline = offline
-	plan.folder = v.In(f.ID)
+	plan.folder = folderView
 	plan.saves = saves.NewFinder(v, f.ID, folderView.Entries())
 	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision

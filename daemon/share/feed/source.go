@@ -18,7 +18,7 @@ type source struct {
 	share  meta.Share
 	head   id.Revision
 	tree   *history.Tree
-	// purges caches View.Purges. It is nil until it is needed.
+	// purges caches FolderView.Purges. It is nil until it is needed.
 	purges []meta.Purge
 }
 
