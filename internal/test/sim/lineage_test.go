@@ -30,8 +30,8 @@ type save struct {
 	at       time.Time
 	// parent is the save that the user saw and replaced, or nil.
 	parent *save
-	// moved is true if a user has renamed it.
-	moved bool
+	// moved is true if a user has renamed it, and justMoved if that was since the cluster last converged.
+	moved, justMoved bool
 	// racedWithMove is true if it, or a save that it descends from, was renamed while another user changed
 	// the document. A move survives a removal, and a move that was recorded as a new file survives an edit;
 	// see "Concurrent renames and deletions" in docs/design/architecture.md.
@@ -61,10 +61,10 @@ func (s *save) descendsFrom(older *save) bool {
 	return false
 }
 
-// lineMoved reports whether a user has renamed s or a save that it descends from.
+// lineMoved reports whether s or a save that it descends from was renamed since the cluster last converged.
 func (s *save) lineMoved() bool {
 	for older := s; older != nil; older = older.parent {
-		if older.moved {
+		if older.justMoved {
 			return true
 		}
 	}
@@ -160,6 +160,7 @@ func (l *lineage) willVacate(m *machine, p id.Path, moves bool) {
 	s := l.act(m, p)
 	if s != nil && moves {
 		s.moved = true
+		s.justMoved = true
 	}
 	// The node cannot tell this from damage, and puts the file back; see docs/reference/machines.md.
 	if m.lostPower {
@@ -365,6 +366,9 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	defer l.mu.Unlock()
 	clear(l.contested)
 	clear(l.overwritten)
+	for _, s := range l.saves {
+		s.justMoved = false
+	}
 }
 
 // checkReplaced verifies that the head has no save that a committed one has replaced. That would be a
