@@ -41,6 +41,8 @@ type uploader struct {
 	last    entry.ID // the file of the last object that was put
 	buf     []byte
 	between func(meta.Position) error
+	// flushFailed must end the upload whatever the error was, because the window had earlier versions too.
+	flushFailed bool
 }
 
 // upload puts the versions in span, and returns those that no node could supply. It does not flush the bucket.
@@ -59,7 +61,7 @@ func (t *target) upload(
 	}
 	err = folder.ContentsIn(span, func(c meta.Content) error {
 		err := u.repo.Walk(ctx, workspace.FileOf(c.Content), func(o bucket.Object, length int) error { return u.add(ctx, c.Position, o, length) })
-		if unusable(err) {
+		if unusable(err) && !u.flushFailed {
 			u.failed[c.Position] = true
 			err = nil
 		}
@@ -141,6 +143,7 @@ func (u *uploader) flush(ctx context.Context) error {
 		},
 		PutPulled: func(w fetch.Want, data []byte) error { return u.put(ctx, w, data, false) },
 	})
+	u.flushFailed = err != nil
 	for _, object := range missing {
 		for _, version := range object.NeededBy {
 			u.failed[version] = true
