@@ -103,7 +103,7 @@ type Options struct {
 	IsKeeper  func() bool
 	HeldBack  func() bool
 	Log       *slog.Logger
-	// CheckDatabase is described at workspace.Workspace.
+	// CheckDatabase examines snapshots of SQLite databases. It is required if the folder can contain one.
 	CheckDatabase sqlite.Checker
 
 	Mode Mode

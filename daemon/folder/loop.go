@@ -68,7 +68,7 @@ type loop struct {
 	jobs      *jobQueue
 	dirTimes  *dirtime.Setter
 	tentative *tentative.Tree
-	git       *gitrepo.Guard
+	git       *gitrepo.Guard // except for its Run, which reaches the state through the inbox
 	reserved  *reservations
 	gate      *guestgate.Gate // nil unless the folder is another person's
 	newID     func() [16]byte

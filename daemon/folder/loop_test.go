@@ -15,6 +15,7 @@ import (
 )
 
 // The loop's state has no lock. That is safe as long as no chain of fields leads to it from the engine.
+// This follows declared types only, so it would miss a closure or an interface that holds the loop.
 func TestEngineCannotReachTheLoop(t *testing.T) {
 	owned := []reflect.Type{
 		reflect.TypeFor[loop](), reflect.TypeFor[jobQueue](), reflect.TypeFor[reservation](),

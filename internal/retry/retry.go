@@ -1,4 +1,4 @@
-// Package retry has the one schedule by which Lockstep spaces out repeated attempts.
+// Package retry spaces out repeated attempts.
 package retry
 
 import (

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/internal/slowclock"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
@@ -77,9 +77,7 @@ func (t *quietTransport) AppendEntries(to raft.ServerID, addr raft.ServerAddress
 	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	follower := nodeOf(string(to))
-	delays := backoff.ExponentialBackOff{
-		InitialInterval: 10 * time.Millisecond, Multiplier: 2, MaxInterval: t.heartbeat / 4,
-	}
+	delays := retry.Doubling(10*time.Millisecond, t.heartbeat/4)
 	for {
 		if t.holdWhileRedundant(follower, req) {
 			*resp = raft.AppendEntriesResponse{Term: req.Term, LastLog: req.PrevLogEntry, Success: true}

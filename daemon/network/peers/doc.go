@@ -73,7 +73,7 @@
 // named by the request's Heard. /v1/delta is the same, but the request is a delta
 // too. It is declined unless its Base is the last heartbeat that the peer received.
 //
-// /v1/log fetches committed Raft entries or a snapshot. Package raftnode defines
+// /v1/log fetches committed Raft entries or a snapshot. Package catchup defines
 // both the request and the response.
 //
 // /v1/reads asks whether the peer is reading history pruned up to a log index.

@@ -463,10 +463,11 @@ func (s *search) stop() {
 	s.found = nil
 }
 
-// spreadPauses returns doubling pauses that vary by an eighth, so that the guests of a machine that returns
-// do not all call at once.
+// spreadPauses returns doubling pauses that are up to a quarter longer, so that the guests of a machine that
+// returns do not all call at once.
 func spreadPauses(first, limit time.Duration) *retry.Backoff {
-	pauses := retry.Doubling(first, limit)
-	pauses.RandomizationFactor = 0.125
+	// The library varies a pause in both directions, so start from the middle of that range.
+	pauses := retry.Doubling(first*9/8, limit*9/8)
+	pauses.RandomizationFactor = 1.0 / 9
 	return pauses
 }
