@@ -10,6 +10,7 @@ import (
 )
 
 func TestPurgeNeedsAttentionOnOtherMachines(t *testing.T) {
+	t.Parallel()
 	ctx := testContext(t)
 	a, b, _ := sharedByTwo(t, ctx)
 	folder, err := a.folders.ByName("docs")

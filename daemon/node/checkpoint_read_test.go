@@ -56,6 +56,7 @@ func halt(t *testing.T, n *node) *api.Client {
 }
 
 func TestReadCheckpoint(t *testing.T) {
+	t.Parallel()
 	ctx := testContext(t)
 	a, b, root := sharedByTwo(t, ctx)
 	victim, attacker := a.api(), b.api()
@@ -150,6 +151,7 @@ func TestHaltedNodeReadsHistory(t *testing.T) {
 
 // Reading keeps the stores open, and a remedy needs them.
 func TestRecoverAfterReadingStoppedHistory(t *testing.T) {
+	t.Parallel()
 	ctx := testContext(t)
 	a, b, root := sharedByTwo(t, ctx)
 	c := api.NewClient(string(a.home))

@@ -266,6 +266,7 @@ func (f *keptFolder) waitErased(n *node, x keptVersion) {
 
 // G11: whatever a hostile leader sends, each keeper can read what it held until the erase delay has passed.
 func TestHostileMember(t *testing.T) {
+	t.Parallel()
 	const day = 24 * time.Hour
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -335,6 +336,7 @@ func TestHostileMember(t *testing.T) {
 
 // A log entry that no daemon can apply must not put history out of reach.
 func TestMalformedEntryLeavesHistoryReadable(t *testing.T) {
+	t.Parallel()
 	ctx := testContext(t)
 	nodes := voterCluster(t)
 	attacker, victim := &hostile{t: t, ctx: ctx, leader: nodes[0]}, nodes[1]
@@ -360,6 +362,7 @@ func TestMalformedEntryLeavesHistoryReadable(t *testing.T) {
 
 // Only commands on a machine end its checkpoints' hold early, and a purge ends it only for its own content.
 func TestLocalCommandsRelease(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	nodes := voterCluster(t)
@@ -401,6 +404,7 @@ func TestLocalCommandsRelease(t *testing.T) {
 }
 
 func TestCheckpointsExpireByThemselves(t *testing.T) {
+	t.Parallel()
 	ctx := testContext(t)
 	nodes := voterCluster(t, func(n *node) { n.settings.EraseDelay = time.Second })
 	a, b := nodes[0], nodes[1]
