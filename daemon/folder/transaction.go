@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/lockfile"
+	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -294,7 +295,8 @@ func (ts *Transactions) isInPlace(tx *transaction) bool {
 // whenInstalled runs fn on the loop as soon as p is not reserved and has nothing left to pull.
 func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func(*loop) error) error {
 	head, _, err := ts.inspector.Progress()
-	for pause := time.Millisecond; err == nil; pause = min(2*pause, time.Second/4) {
+	pauses := retry.Doubling(time.Millisecond, time.Second/4)
+	for err == nil {
 		var awaited *Blocked
 		err = ts.inbox.do(ctx, func(l *loop) (err error) {
 			if awaited, err = l.awaited(p, head.Revision); awaited != nil || err != nil {
@@ -306,7 +308,7 @@ func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func(*l
 			break
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(pauses.NextBackOff()):
 		case <-ctx.Done():
 			return fmt.Errorf("%q is not ready: %w: %w", cmp.Or(string(awaited.Path), "."), reason.Because(reason.Failed, awaited.Reason), context.Cause(ctx))
 		}

@@ -223,6 +223,7 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 	return reason.Errorf(reason.NotInHistory, "%w", notFound).WithDetail(name)
 }
 
+// NoHistoryError reports that no revision of f has the path p.
 func NoHistoryError(f meta.Folder, p id.Path) error {
 	return reason.Errorf(reason.PathNeverTracked, "folder %q has no history of %q", f.Name, string(p)).
 		WithFolder(f.Name)
