@@ -179,6 +179,10 @@ func TestFolderRemoveLeavesForeignMarker(t *testing.T) {
 	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root), Name: "f"}); err != nil {
 		t.Fatal(err)
 	}
+	// A folder rewrites its marker once as it starts.
+	if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Timeout: time.Minute}); err != nil {
+		t.Fatal(err)
+	}
 	other := id.NewFolder().String() + "\n"
 	if err := os.WriteFile(folder.MarkerPath(root), []byte(other), 0o600); err != nil {
 		t.Fatal(err)
