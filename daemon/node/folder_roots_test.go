@@ -179,9 +179,16 @@ func TestFolderRemoveLeavesForeignMarker(t *testing.T) {
 	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root), Name: "f"}); err != nil {
 		t.Fatal(err)
 	}
-	// A folder rewrites its marker once as it starts.
-	if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Timeout: time.Minute}); err != nil {
-		t.Fatal(err)
+	// Soon after it starts, a folder replaces the newline of its marker. That must not overwrite the other one.
+	for {
+		data, err := os.ReadFile(folder.MarkerPath(root))
+		if err == nil && strings.HasSuffix(string(data), " ") {
+			break
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("the marker was never stamped: %q, %v", data, err)
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
 	other := id.NewFolder().String() + "\n"
 	if err := os.WriteFile(folder.MarkerPath(root), []byte(other), 0o600); err != nil {
