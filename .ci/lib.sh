@@ -15,6 +15,9 @@ export LOCKSTEP_REQUIRE_S3=1
 
 readonly E2E=./internal/test/e2e
 
+# Without -run, these packages run only their smoke tests.
+readonly INTEGRATION_PACKAGES=("$E2E" ./daemon/node ./internal/test/scenario)
+
 # The extended end-to-end tests that .ci/run runs. .ci/soak runs the others.
 readonly GATE_TESTS=(
   TestBrowserManageFoldersAndMachines TestBrowserHistory TestBrowserFiles TestFreeAndKeep TestBrowserAttacks

@@ -56,3 +56,4 @@ jobs:
         with:
           go-version: 1.26.x
       - run: go test ./...
+      - run: go test -run . ./daemon/node ./internal/test/scenario

@@ -24,16 +24,8 @@ const folderName = "docs"
 // binary is the path of the lockstep executable under test.
 var binary string
 
-// smokeTests are the only tests that run unless -run names others or the extended suite is enabled.
-const smokeTests = "^(TestUpAndJoin|TestSyncFileTypesAndAttributes|TestResolveConflicts|TestUndo)$"
-
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if f := flag.Lookup("test.run"); f.Value.String() == "" && !testutil.Extended() {
-		if err := flag.Set(f.Name, smokeTests); err != nil {
-			panic(err)
-		}
-	}
+	testutil.DefaultToSmokeTests("^(TestUpAndJoin|TestSyncFileTypesAndAttributes|TestResolveConflicts|TestUndo)$")
 	if f := flag.Lookup("test.parallel"); f.Value.String() == f.DefValue {
 		// The tests spend much of their time waiting for elections and timeouts.
 		if err := flag.Set(f.Name, strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {

@@ -32,6 +32,7 @@ var (
 func TestMain(m *testing.M) {
 	// Scenarios spend most of their time waiting. The command line overrides this default.
 	must(flag.Set("test.parallel", "8"))
+	testutil.DefaultToSmokeTests("^TestScenarios$/^(files|conflicts)$")
 	syscall.Umask(0o022)
 	os.Exit(m.Run())
 }

@@ -3,6 +3,7 @@
 package testutil
 
 import (
+	"flag"
 	"os"
 	"testing"
 )
@@ -36,4 +37,18 @@ func Scale[T any](quick, extended T) T {
 		return extended
 	}
 	return quick
+}
+
+// DefaultToSmokeTests limits a slow package to the tests that match pattern, unless -run names others or the
+// extended suite is enabled. Call it from TestMain, and list the package under INTEGRATION_PACKAGES in
+// .ci/lib.sh. It parses the command line.
+func DefaultToSmokeTests(pattern string) {
+	flag.Parse()
+	selection := flag.Lookup("test.run")
+	if selection.Value.String() != "" || Extended() {
+		return
+	}
+	if err := flag.Set(selection.Name, pattern); err != nil {
+		panic(err)
+	}
 }
