@@ -23,7 +23,7 @@ readonly GATE_TESTS=(
   TestBrowserManageFoldersAndMachines TestBrowserHistory TestBrowserFiles TestFreeAndKeep TestBrowserAttacks
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestKillDuringGC
   TestMergeText TestLaggingNodePreservesLocalWrites
-  TestQuorumLossAndReturn TestRemovedNodeLosesAccess TestRecover TestBackupAndRestore TestUpgradeToNewRules
+  TestQuorumLossAndReturn TestRemovedNodeLosesAccess TestRecover TestBackupAndRestore TestUpgradeToLaterRelease
   TestGitRepository TestNetworkNAT TestSyncWithoutQuorum
 )
 

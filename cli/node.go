@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
@@ -27,7 +28,7 @@ automatically to the machines that are online the most.`,
 	cmd.AddCommand(
 		&cobra.Command{
 			Use:   "ls",
-			Short: "List the machines with their roles, addresses and connections",
+			Short: "List the machines with their roles, connections and versions",
 			Args:  cobra.NoArgs,
 			RunE:  func(cmd *cobra.Command, _ []string) error { return runNodeLs(cmd.Context(), a) },
 		},
@@ -54,15 +55,17 @@ func runNodeLs(ctx context.Context, a *app) error {
 	if err := writeNodes(&sb, nodes, tableStyle{colour: a.out.colour(a.out.stdout), roles: true}); err != nil {
 		return err
 	}
-	if summary.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil {
-		// The voters also appear offline to a removed node, and the notice tells the two apart.
-		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
-		if err != nil {
-			return err
-		}
-		if st.Cluster.Notice != "" {
-			wrapPhrase(&sb, "\n", 0, oneLine(st.Cluster.Notice))
-		}
+	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	// The voters also appear offline to a removed node, and the notice tells the two apart.
+	votersOffline := summary.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil
+	if votersOffline && st.Cluster.Notice != "" {
+		wrapPhrase(&sb, "\n", 0, oneLine(st.Cluster.Notice))
+	}
+	if st.Cluster.Upgrade != nil {
+		wrapPhrase(&sb, "\n", 0, oneLine(render.Text(st.Cluster.Upgrade)))
 	}
 	_, err = fmt.Fprint(a.out.stdout, sb.String())
 	return err

@@ -220,6 +220,9 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	if st.Cluster.Notice != "" && !isExchanging(st) {
 		wrapPhrase(w, "         ", 9, oneLine(st.Cluster.Notice))
 	}
+	if st.Cluster.Upgrade != nil {
+		wrapPhrase(w, "         ", 9, oneLine(render.Text(st.Cluster.Upgrade)))
+	}
 	for _, n := range st.Notices {
 		wrapPhrase(w, "         ", 9, oneLine(n))
 	}
@@ -444,12 +447,27 @@ func connectionLabel(c *api.Connection) string {
 	return label
 }
 
+// versionsDiffer reports whether the machines are known to run more than one version.
+func versionsDiffer(nodes []api.ClusterMember) bool {
+	versions := make(map[string]bool)
+	for _, n := range nodes {
+		if n.Version != "" {
+			versions[n.Version] = true
+		}
+	}
+	return len(versions) > 1
+}
+
 func nodeTable(nodes []api.ClusterMember, style tableStyle) *table {
 	columns := []string{"MACHINE", "ONLINE", "ADDRESS", "ID", "CONNECTION"}
 	if style.roles {
 		columns = slices.Insert(columns, 1, "ROLE")
 	}
 	onlineColumn := slices.Index(columns, "ONLINE")
+	showVersions := style.roles || versionsDiffer(nodes) // Otherwise the first line of the status says it all.
+	if showVersions {
+		columns = append(columns, "VERSION")
+	}
 	if slices.ContainsFunc(nodes, func(n api.ClusterMember) bool { return n.InvitedBy != "" }) {
 		columns = append(columns, "INVITED BY")
 	}
@@ -470,7 +488,11 @@ func nodeTable(nodes []api.ClusterMember, style tableStyle) *table {
 		if !n.Online {
 			online = "no"
 		}
-		row := []string{n.Name, online, n.Address, short(n.ID), connectionLabel(n.Connection), cmp.Or(n.InvitedBy, "-")}
+		row := []string{n.Name, online, n.Address, short(n.ID), connectionLabel(n.Connection)}
+		if showVersions {
+			row = append(row, cmp.Or(n.Version, "-"))
+		}
+		row = append(row, cmp.Or(n.InvitedBy, "-"))
 		if style.roles {
 			row = slices.Insert(row, 1, roleLabel(n))
 		}

@@ -15,19 +15,6 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
-// RulesVersion identifies the rules by which this program applies the log. Increment it with every
-// change that could make an existing log produce different rows, or that writes entries which the
-// previous version cannot read. Nodes with different rules refuse each other's connections. After
-// such an upgrade, each node takes a snapshot and compacts its log, so that new members never apply
-// old entries under new rules.
-//
-// A node that lags or has crashed can still apply old entries after an upgrade. So put new behavior
-// behind a new command field whose zero value keeps the old behavior, as RollbackCmd.Reopen does.
-//
-// The exception is an added row that no rule reads and no hash covers, such as recordRemoval's. Nodes
-// may then differ in whether they have it, so its readers must cope with its absence.
-const RulesVersion = 18
-
 // refusalError refuses a command. Any other error stops the state machine.
 type refusalError string
 

@@ -48,6 +48,7 @@
 // # Compatibility
 //
 // An unknown format version or field stops the node with [wire.ErrNewer]. New commands, fields and format
-// limits need a new [RulesVersion], as does any change to the result of applying an existing log.
-// Members with different rules refuse to connect, so they must be upgraded together. See docs/design/formats.md.
+// limits need a new level; see [command.Requires]. Members may run different releases, so the result of applying
+// an existing command must never change. Put new behavior behind a new field whose zero value keeps the old
+// behavior, as RollbackCmd.Reopen does. See docs/design/upgrades.md.
 package meta

@@ -15,7 +15,7 @@ import (
 const (
 	// GuestChangeOverhead is the usage in bytes that each change of a save costs, apart from its content. It pays
 	// for the change's record, and for the disk block that a directory or the last bytes of a file take.
-	// Proposers put it into GuestCommitCmd.Charge. No rule reads it, so it can change without a new RulesVersion.
+	// Proposers put it into GuestCommitCmd.Charge. No rule reads it, so it can change without a new level.
 	GuestChangeOverhead = leastChangeOverhead + 4096
 	// leastChangeOverhead is the part that the state machine insists on. Existing logs have saves that paid no more.
 	leastChangeOverhead = 1024

@@ -104,6 +104,10 @@ type ClusterStatus struct {
 	// Unreported names the members that have been unreachable since this daemon started. It is not
 	// known which folders they sync.
 	Unreported []string `json:"unreported,omitempty"`
+	// Level is the level at which this node works. It is omitted while the node is halted.
+	Level int `json:"level,omitempty"`
+	// Upgrade says what an upgrade that is under way waits for. It is not a problem.
+	Upgrade *reason.Reason `json:"upgrade,omitempty"`
 	// Tolerance reports how many more voters can fail.
 	Tolerance *reason.Reason `json:"tolerance,omitempty"`
 	// Removed is true if this node believes that it was removed from the cluster.
@@ -132,6 +136,8 @@ type ClusterMember struct {
 	Vote     string     `json:"vote"` // "always", "auto" or "never"
 	Version  string     `json:"version,omitempty"`
 	LastSeen *time.Time `json:"last_seen,omitempty"`
+	// MaxLevel is the highest level that its Version supports. Both are as it last reported them.
+	MaxLevel int `json:"max_level,omitempty"`
 	// Addresses lists all known addresses. Address is the one in use, or else the most reliable.
 	Addresses []string `json:"addresses,omitempty"`
 	// InvitedBy names the machine that invited it. Only OpNodes sets it.

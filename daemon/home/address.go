@@ -45,12 +45,10 @@ func (h Dir) Listen(c *Config, log *slog.Logger) (net.Listener, error) {
 		return l, nil
 	}
 	c.Advertise = DetectAddress(host, port, c.Advertise)
-	saved, err := h.LoadConfig()
-	if err == nil {
+	err = h.UpdateConfig(func(saved *Config) {
 		saved.Listen = c.Listen
 		saved.Advertise = c.Advertise
-		err = h.SaveConfig(saved)
-	}
+	})
 	if err != nil {
 		log.Warn("cannot save the new port", "error", err)
 	}

@@ -9,22 +9,32 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// configVersion is the format version of node.json and of the stores next to it.
-const configVersion = 2
+// floorVersion is the format version of node.json, and of the stores next to it, at level.Floor.
+const floorVersion = 2
+
+// storedConfig is the form of Config on disk. It must not gain keys: release 0.3.1 would complain about those
+// instead of saying that it is too old.
+type storedConfig struct {
+	Version int `json:"version"`
+	Config
+}
 
 // Config is the content of node.json, which records how the node was set up.
 type Config struct {
-	Version int        `json:"version"`
-	Cluster id.Cluster `json:"cluster"`
-	Name    string     `json:"name"`
+	// Level is the level at which the node works. It is stored as the format version. Zero means level.Floor.
+	Level   level.Level `json:"-"`
+	Cluster id.Cluster  `json:"cluster"`
+	Name    string      `json:"name"`
 	// Listen is the address to bind. A requested port 0 is replaced by a real port at setup.
 	Listen string `json:"listen"`
 	// AutoPort is true if the user did not choose Listen. The node then moves to another port if
@@ -55,6 +65,18 @@ var ErrNoNode = errors.New("home directory is not initialized")
 // ErrOldFormat means that the home directory is from before version 0.2.0, and cannot be used.
 var ErrOldFormat = errors.New("home directory is from before Lockstep 0.2.0")
 
+// ErrNewFormat means that the home directory has a level that this program does not support.
+var ErrNewFormat = errors.New("home directory needs a newer version of Lockstep")
+
+// CheckFormat returns an error that wraps ErrOldFormat or ErrNewFormat if this program must leave h alone.
+func (h Dir) CheckFormat() error {
+	_, err := h.LoadConfig()
+	if errors.Is(err, ErrOldFormat) || errors.Is(err, ErrNewFormat) {
+		return err
+	}
+	return nil
+}
+
 // LoadConfig reads node.json. It returns ErrNoNode if the file does not exist.
 func (h Dir) LoadConfig() (c Config, err error) {
 	data, err := atomicfile.ReadSmall(h.ConfigFile())
@@ -66,22 +88,41 @@ func (h Dir) LoadConfig() (c Config, err error) {
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&c); err != nil {
+	var stored storedConfig
+	err = d.Decode(&stored) // An unknown key does not keep it from reading the version.
+	l, supported := level.OfFormat(stored.Version, floorVersion)
+	switch {
+	case stored.Version > floorVersion && !supported:
+		return c, reason.Errorf(reason.HomeTooNew, "%w: %s", ErrNewFormat, h)
+	case err != nil:
 		return c, fmt.Errorf("read machine configuration %s: %w", h.ConfigFile(), err)
-	}
-	if c.Version < configVersion && c.Version != 0 {
+	case stored.Version == 0:
+		return c, fmt.Errorf("read machine configuration %s: the format version is missing", h.ConfigFile())
+	case !supported:
 		return c, reason.Errorf(reason.HomeTooOld, "%w: %s", ErrOldFormat, h)
 	}
-	if c.Version != configVersion {
-		return c, fmt.Errorf("read machine configuration %s: unsupported format version %d; upgrade Lockstep", h.ConfigFile(), c.Version)
-	}
-	return c, nil
+	stored.Level = l
+	return stored.Config, nil
 }
 
-// SaveConfig writes node.json atomically.
+// configMu serializes UpdateConfig. Other processes are kept out by the home directory's lock.
+var configMu sync.Mutex
+
+// UpdateConfig changes node.json atomically and durably. It is safe for concurrent use.
+func (h Dir) UpdateConfig(change func(*Config)) error {
+	configMu.Lock()
+	defer configMu.Unlock()
+	c, err := h.LoadConfig()
+	if err != nil {
+		return err
+	}
+	change(&c)
+	return h.SaveConfig(c)
+}
+
+// SaveConfig writes node.json atomically. While the node runs, use UpdateConfig.
 func (h Dir) SaveConfig(c Config) error {
-	c.Version = configVersion
-	data, err := json.MarshalIndent(c, "", "  ")
+	data, err := json.MarshalIndent(storedConfig{Version: c.Level.Format(floorVersion), Config: c}, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode machine configuration: %w", err)
 	}

@@ -31,7 +31,7 @@ func (h Dir) Create() error {
 		return reason.Errorf(reason.HomeNotCreated, "create home directory: %w", err)
 	}
 	if _, err := os.Lstat(h.ConfigFile()); err == nil {
-		if _, err := h.LoadConfig(); errors.Is(err, ErrOldFormat) {
+		if err := h.CheckFormat(); err != nil {
 			return err
 		}
 		return reason.Errorf(reason.HomeHasNode, "%s is already set up", h)
@@ -119,9 +119,12 @@ func (h Dir) Locked() (bool, error) {
 	return !free, l.Unlock()
 }
 
-// LockExisting is like Lock, but first checks for ErrNoNode and ErrOldFormat.
+// LockExisting is like Lock, but first checks for ErrNoNode and calls CheckFormat.
 func (h Dir) LockExisting() (func(), error) {
-	if _, err := h.LoadConfig(); errors.Is(err, ErrNoNode) || errors.Is(err, ErrOldFormat) {
+	if _, err := h.LoadConfig(); errors.Is(err, ErrNoNode) {
+		return nil, err
+	}
+	if err := h.CheckFormat(); err != nil {
 		return nil, err
 	}
 	return h.Lock()

@@ -3,6 +3,7 @@ package home
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -52,10 +54,10 @@ func TestLockIsExclusive(t *testing.T) {
 
 func goldenConfigs() map[string]Config {
 	return map[string]Config{
-		"node_first.golden":  {Version: 2, Cluster: id.Cluster{0xcc, 15: 1}, Name: "desk", Listen: "0.0.0.0:7417", Advertise: "192.0.2.1:7417", First: true},
-		"node_follow.golden": {Version: 2, Cluster: id.Cluster{0xcc, 15: 1}, Name: "desk", Listen: ":7417", Advertise: "192.0.2.1:7417", First: true, Follow: true},
+		"node_first.golden":  {Level: level.Floor, Cluster: id.Cluster{0xcc, 15: 1}, Name: "desk", Listen: "0.0.0.0:7417", Advertise: "192.0.2.1:7417", First: true},
+		"node_follow.golden": {Level: level.Floor, Cluster: id.Cluster{0xcc, 15: 1}, Name: "desk", Listen: ":7417", Advertise: "192.0.2.1:7417", First: true, Follow: true},
 		"node_joined.golden": {
-			Version: 2, Cluster: id.Cluster{0xcc, 15: 1}, Name: "laptop-2", Listen: "[::]:7417", Advertise: "[2001:db8::1]:7417",
+			Level: level.Floor, Cluster: id.Cluster{0xcc, 15: 1}, Name: "laptop-2", Listen: "[::]:7417", Advertise: "[2001:db8::1]:7417",
 			Members: []command.NodeRecord{
 				{
 					ID: id.Node{1}, Name: "desk", Address: "192.0.2.1:7417", Role: command.RoleVoter,
@@ -164,11 +166,29 @@ func FuzzHomeFiles(f *testing.F) {
 		if err := os.WriteFile(h.ConfigFile(), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if c, err := h.LoadConfig(); err == nil && c.Version != configVersion {
-			t.Errorf("accepted node.json version %d", c.Version)
+		if c, err := h.LoadConfig(); err == nil && (c.Level < level.Floor || c.Level > level.Latest) {
+			t.Errorf("accepted node.json version %d", c.Level)
 		}
 		if err := ReadJSON(h.ConfigFile(), new(any)); err == nil && len(data) > 0 && !json.Valid(data) {
 			t.Error("ReadJSON accepted malformed JSON")
 		}
 	})
+}
+
+func TestHomeOfALaterReleaseIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	h := Dir(t.TempDir())
+	later := fmt.Sprintf(`{"new_key": 1, "version": %d}`, level.Latest+1)
+	if err := os.WriteFile(h.ConfigFile(), []byte(later), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := h.LockExisting(); !errors.Is(err, ErrNewFormat) {
+		t.Errorf("LockExisting: %v", err)
+	}
+	if err := h.Create(); !errors.Is(err, ErrNewFormat) {
+		t.Errorf("Create: %v", err)
+	}
+	if entries, _ := os.ReadDir(string(h)); len(entries) != 1 {
+		t.Errorf("the directory has %v", entries)
+	}
 }

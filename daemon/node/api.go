@@ -106,6 +106,7 @@ func (n *node) api() api.Handlers {
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
 	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)
 	api.OpRecover.Handle(h, memberAdmin.Recover)
+	api.OpUpgradeFinish.Handle(h, n.upgrades.Finish)
 
 	api.OpShareAdd.Handle(h, n.diagnostics.AdviseShare(shares.Add))
 	api.OpShareLink.Handle(h, shares.Link)

@@ -68,6 +68,9 @@ func Run(ctx context.Context, o RunOptions) error {
 		return err
 	}
 	h := home.Dir(o.Home)
+	if err := h.CheckFormat(); err != nil {
+		return err
+	}
 	lock := h.LockExisting
 	if o.AwaitSetUp {
 		lock = h.Lock

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/upgrade"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
@@ -106,6 +107,7 @@ type node struct {
 	follower   *cluster.LogFollower
 	standings  *cluster.Standings
 	introducer *cluster.Introducer
+	upgrades   *upgrade.Service
 	// previousAddresses are this node's own addresses at the end of its last run.
 	previousAddresses []string
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -35,13 +34,8 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	return backup.Recover(ctx, o)
 }
 
-// CheckFormat returns an error if the home directory dir is from before version 0.2.0.
-func CheckFormat(dir string) error {
-	if _, err := home.Dir(dir).LoadConfig(); errors.Is(err, home.ErrOldFormat) {
-		return err
-	}
-	return nil
-}
+// CheckFormat returns an error if the home directory dir is too old or too new for this program.
+func CheckFormat(dir string) error { return home.Dir(dir).CheckFormat() }
 
 // Doctor runs the checks that do not need a running daemon on the home directory dir.
 func Doctor(dir string) api.DoctorReport { return status.DoctorOffline(dir) }

@@ -69,5 +69,5 @@ func (n *node) memberRole() role {
 }
 
 func (n *node) memberServices() []func(context.Context) error {
-	return []func(context.Context) error{n.keepers.Run, n.host.Run, n.gateway.Run}
+	return []func(context.Context) error{n.keepers.Run, n.host.Run, n.gateway.Run, n.upgrades.Run}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/version"
 )
 
@@ -57,6 +58,7 @@ func Init(o InitOptions) error {
 	}
 	c.Cluster = id.NewCluster()
 	c.First = true
+	c.Level = level.Max()
 	return h.Finalize(c)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/upgrade"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/history"
@@ -36,6 +37,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/scrub"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/sqlite/dbcheck"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -53,8 +55,13 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Local: n.local, Log: n.log,
 		HasLeader: func() bool { return !n.quorum.Leader().IsZero() }, // the transport runs only once n.quorum is set
 	})
+	identity, err := n.ident.AtLevel(n.cfg.Level)
+	if err != nil {
+		return err
+	}
 	n.transport = transport.New(transport.Options{
-		Identity: n.ident, Listener: listener, Members: cluster.Trusted{Members: n.members}, Proofs: proofs, Addresses: n.addresses, Log: n.log,
+		Identity: identity, SaveLevel: n.saveLevel,
+		Listener: listener, Members: cluster.Trusted{Members: n.members}, Proofs: proofs, Addresses: n.addresses, Log: n.log,
 		IsGuest: func(key id.Node) bool { return n.host.IsGuest(key) },
 	})
 	n.previousAddresses = n.addresses.Get(n.self, addrbook.Announced) // discovery replaces them
@@ -82,6 +89,18 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	})
 	n.members.OnChange = n.membersChanged
 	n.membersChanged()
+	return nil
+}
+
+// saveLevel makes the programs that do not support l refuse the home directory.
+func (n *node) saveLevel(l level.Level) error {
+	if err := n.home.UpdateConfig(func(c *home.Config) { c.Level = l }); err != nil {
+		return err
+	}
+	if !n.quorum.LogEmpty() { // A node that has just joined only learns its cluster's level.
+		n.log.Info("the upgrade is finished; older versions can no longer sync with this machine", "new_level", int(l))
+	}
+	n.changes.Notify()
 	return nil
 }
 
@@ -170,7 +189,7 @@ func (n *node) wireCluster() error {
 		return err
 	}
 	n.proposer = propose.New(propose.Options{
-		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Log: n.log,
+		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Level: n.transport.Level, Log: n.log,
 		Sender: n.role.sender(replication.Sender{Self: n.self, Raft: n.raft, Requests: n.peers.Requests}),
 		OnDurable: func(f id.Folder) {
 			n.exchange.QueueGrew(f)
@@ -186,6 +205,9 @@ func (n *node) wireCluster() error {
 		Peers: n.peers.Presence, Proposer: n.proposer, Log: n.log, Now: n.now, Addresses: n.addresses,
 		Fail:    n.failed.send,
 		Answers: n.transport.Answers,
+	})
+	n.upgrades = upgrade.New(upgrade.Options{
+		Members: n.members, Quorum: n.quorum, Transport: n.transport, Local: n.local, Now: n.now, Log: n.log,
 	})
 	n.introducer = &cluster.Introducer{
 		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Addresses: n.addresses, Log: n.log,
@@ -281,6 +303,7 @@ func (n *node) wireStorage() (err error) {
 	n.backup = backup.New(backup.Options{
 		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.metaStore, Chunks: n.chunks, Members: n.members,
 		Quorum: n.quorum, Folders: n.folders, Leases: n.leases, Puller: puller, Fatal: n.fatal, Log: n.log,
+		Level: n.transport.Level,
 	})
 	return nil
 }
@@ -355,7 +378,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers.Presence, Objects: n.peers.Objects,
 		Transport: n.transport, Addresses: n.addresses, Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
-		Keepers: n.keepers, Superseded: n.remotes.Superseded, Standings: n.standings,
+		Keepers: n.keepers, Superseded: n.remotes.Superseded, Standings: n.standings, Upgrades: n.upgrades,
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Local: n.local, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List, Share: n.role.share,
@@ -379,6 +402,7 @@ func (n *node) wireBackend() {
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Detector: n.detector, Follower: n.follower, Exchange: n.exchange, Remotes: n.remotes, Purger: n.purger,
 		Keeper: n.keepers, HistoryReader: n.leases, Quorum: n.quorum, Uptime: n.uptime, Guests: n.host,
+		Upgrades: n.upgrades,
 	}
 }
 

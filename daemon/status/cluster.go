@@ -11,11 +11,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/upgrade"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
@@ -32,6 +32,7 @@ type ClusterReporter struct {
 	Addresses *addrbook.Book
 	Keepers   Keepers
 	Standings *cluster.Standings
+	Upgrades  *upgrade.Service
 	// Interruptions is informed of each observed loss or return of the leader.
 	Interruptions *Interruptions
 	// Notice describes recent changes to the cluster. See Notices.Cluster.
@@ -111,6 +112,8 @@ func (c *ClusterReporter) connected(m id.Node) bool {
 // snapshot is like connectivity but adds notices.
 func (c *ClusterReporter) snapshot() api.ClusterStatus {
 	st := c.connectivity()
+	st.Level = int(c.Transport.Level())
+	st.Upgrade = c.Upgrades.Progress()
 	voters := slices.DeleteFunc(slices.Clone(st.Nodes), func(m api.ClusterMember) bool { return m.Role != "voter" })
 	leaderOnline := slices.ContainsFunc(st.Nodes, func(m api.ClusterMember) bool { return m.Name == st.Leader && m.Online })
 	c.Interruptions.observeCluster(leaderOnline, voters)
@@ -125,8 +128,8 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 		st.Reasons = []*reason.Reason{st.Split}
 	case len(missing) > 0:
 		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
-		if upgrade := summary.UpgradeNeeded(st); upgrade != nil {
-			st.Reasons = append(st.Reasons, upgrade)
+		if needed := summary.UpgradeNeeded(st); needed != nil {
+			st.Reasons = append(st.Reasons, needed)
 		} else if advice := summary.QuorumAdvice(st); advice != nil {
 			st.Reasons = append(st.Reasons, advice)
 		}
@@ -151,16 +154,15 @@ func (c *ClusterReporter) member(rec command.NodeRecord) api.ClusterMember {
 	m := api.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}
 	m.Address = c.Addresses.Best(rec.ID)
 	m.Addresses = c.Addresses.Lookup(rec.ID)
+	program := c.Upgrades.Program(rec.ID)
+	m.Version = program.Version
+	m.MaxLevel = int(program.MaxLevel)
 	if rec.ID == c.Members.Self() {
 		m.Online = true
-		m.Version = version.Version
 		return m
 	}
 	m.Online = c.Peers.Online(rec.ID)
 	m.LastSeen = optionalTime(c.Peers.LastSeen(rec.ID))
-	if h, ok := c.Peers.Last(rec.ID); ok {
-		m.Version = h.Version
-	}
 	link := c.Transport.Link(rec.ID)
 	conn := api.Connection{Route: api.Route(link.Route.String()), RTTS: link.RTT.Seconds(), Cause: connectionCause(link.Err)}
 	switch {

@@ -339,6 +339,9 @@ components:
         last_seen:
           format: date-time
           type: string
+        max_level:
+          format: int64
+          type: integer
         name:
           type: string
         online:
@@ -361,6 +364,9 @@ components:
           type: string
         leader:
           type: string
+        level:
+          format: int64
+          type: integer
         nodes:
           items:
             $ref: "#/components/schemas/ClusterMember"
@@ -397,6 +403,8 @@ components:
           type:
             - array
             - "null"
+        upgrade:
+          $ref: "#/components/schemas/Reason"
       type: object
     CompareRequest:
       additionalProperties: false
@@ -2154,6 +2162,14 @@ components:
         token:
           type: string
       type: object
+    MachineVersion:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        version:
+          type: string
+      type: object
     MergeRequest:
       additionalProperties: false
       properties:
@@ -3692,6 +3708,10 @@ components:
           anyOf:
             - $ref: "#/components/schemas/Text"
             - type: "null"
+        upgrade:
+          anyOf:
+            - $ref: "#/components/schemas/Text"
+            - type: "null"
       type: object
     StatusRequest:
       additionalProperties: false
@@ -4104,6 +4124,36 @@ components:
           type: integer
         warning:
           type: string
+      type: object
+    UpgradeFinishRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+      type: object
+    UpgradeFinishResult:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        left_out:
+          items:
+            $ref: "#/components/schemas/MachineVersion"
+          type:
+            - array
+            - "null"
+        level:
+          format: int64
+          type: integer
+        offline:
+          items:
+            $ref: "#/components/schemas/MachineVersion"
+          type:
+            - array
+            - "null"
+        previous_level:
+          format: int64
+          type: integer
       type: object
     UploadCheckRequest:
       additionalProperties: false
@@ -5669,6 +5719,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Take back one change and keep the later ones, or preview that
+  /api/v1/upgrade/finish:
+    post:
+      operationId: upgrade-finish
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpgradeFinishRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UpgradeFinishResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Start using this version's new features, and shut out older versions
   /api/v1/upload:
     post:
       operationId: upload

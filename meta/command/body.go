@@ -17,7 +17,7 @@ import (
 var ErrTooLarge = errors.New("command too large")
 
 // MaxCommand is the maximum size in bytes of an encoded command before compression. It bounds
-// the memory needed to apply a command. Raising it requires a new meta.RulesVersion.
+// the memory needed to apply a command. Raising it requires a new level.
 const MaxCommand = wire.MaxValue
 
 const (

@@ -6,7 +6,8 @@
 // # Compatibility
 //
 // Each command is followed by the wire struct that defines its encoding. Never reuse a tag or change its meaning.
-// A new command or tag requires a new meta.RulesVersion. Make the tag omitempty, so that old data keeps its encoding.
+// A new command or tag requires a new level; see [Requires]. Make the tag omitempty, so that old data keeps its
+// encoding.
 // Decoding an unknown version, kind or tag fails with [wire.ErrNewer].
 package command
 

@@ -53,7 +53,7 @@
 //
 // # Upgrades
 //
-// When [meta.RulesVersion] changes, the node takes a snapshot and compacts the older entries, so that
+// After an upgrade from before 0.3.1, the node takes a snapshot and compacts the older entries, so that
 // new members do not apply them under the new rules. A node that crashed just before the upgrade
 // still replays its unflushed entries under the new rules, and a node that was behind may receive old
 // entries before the leader has compacted them. If that makes it diverge, it rejoins.

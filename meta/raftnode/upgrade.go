@@ -7,16 +7,19 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
 )
 
-// keyRules is the stable store key for the meta.RulesVersion under which the log was applied.
+// keyRules is the stable store key for the rules version under which the log was applied.
 // Old logs do not have it.
 var keyRules = []byte("LockstepRules")
 
-// rulesUpgrade removes the log entries that were applied under another meta.RulesVersion. It is safe for
+// stableRules is the rules version of release 0.3.1. Since then, no release has changed the effect of an entry.
+const stableRules = uint64(level.Floor)
+
+// rulesUpgrade removes the log entries that were applied by a release before 0.3.1. It is safe for
 // concurrent use once detect has returned.
 type rulesUpgrade struct {
 	m     machine
@@ -35,7 +38,7 @@ type rulesUpgrade struct {
 // must run before anything is written to the log, so that it can recognize a new log and mark
 // it with the current version.
 func (u *rulesUpgrade) detect() error {
-	if rules, err := u.disk.GetUint64(keyRules); err == nil && rules == meta.RulesVersion {
+	if rules, err := u.disk.GetUint64(keyRules); err == nil && rules == stableRules {
 		return nil
 	}
 	first, last, err := raftlog.Bounds(u.disk)
@@ -62,7 +65,7 @@ func (u *rulesUpgrade) detect() error {
 }
 
 func (u *rulesUpgrade) storeVersion() error {
-	if err := u.disk.SetUint64(keyRules, meta.RulesVersion); err != nil {
+	if err := u.disk.SetUint64(keyRules, stableRules); err != nil {
 		return fmt.Errorf("store the rules version: %w", err)
 	}
 	return nil

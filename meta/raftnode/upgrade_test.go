@@ -3,8 +3,6 @@ package raftnode
 import (
 	"testing"
 	"testing/synctest"
-
-	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // After an upgrade that changes the rules version, old entries are compacted. A new member then
@@ -15,7 +13,7 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 		name      string
 		rules     uint64 // 0 for a log that predates the version key
 		truncated bool
-	}{{"same version", meta.RulesVersion, false}, {"no version", 0, true}, {"different version", meta.RulesVersion + 1, true}} {
+	}{{"same version", stableRules, false}, {"no version", 0, true}, {"different version", stableRules + 1, true}} {
 		t.Run(tt.name, func(t *testing.T) {
 			runCluster(t, 4, Timings{}, func(t *testing.T, c *cluster) {
 				old, late := c.hosts[:3], c.hosts[3]
@@ -43,7 +41,7 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 					first, _ := h.log.FirstIndex()
 					rules, _ := h.log.GetUint64(keyRules)
 					truncated := first == lastOld && h.node.snaps.Newest() > lastOld
-					if truncated != tt.truncated || !truncated && first != 1 || rules != meta.RulesVersion {
+					if truncated != tt.truncated || !truncated && first != 1 || rules != stableRules {
 						t.Errorf("log starts at %d; last old entry %d, newest snapshot %d, rules version %d", first, lastOld, h.node.snaps.Newest(), rules)
 					}
 					if h.node.fsm.restored.Load() != 0 {

@@ -439,7 +439,15 @@ const (
 	RemoteFailed      Code = "remote_failed"
 )
 
-// Machines cannot sync because their versions have different rules. The first two fail "status --check".
+// An upgrade is under way. None of these fails "status --check".
+const (
+	UpgradeAwaitsOlder   Code = "upgrade_awaits_older"   // Nodes
+	UpgradeAwaitsUnheard Code = "upgrade_awaits_unheard" // Nodes
+	UpgradeGracePeriod   Code = "upgrade_grace_period"   // Count (days left)
+	UpgradeLeftOut       Code = "upgrade_left_out"       // Nodes
+)
+
+// Machines cannot sync because they have no level in common. The first two fail "status --check".
 const (
 	UpgradeThisNode   Code = "upgrade_this_node"   // Nodes (the newer ones)
 	UpgradeOtherNodes Code = "upgrade_other_nodes" // Nodes (the older ones)

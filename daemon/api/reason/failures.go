@@ -394,6 +394,10 @@ var (
 		"run `lockstep folder pause` on it and try again, or use --force to remove it anyway")
 	NoReplacementVoter = failure("no_replacement_voter", ClassFailed,
 		"start another machine, or let one vote with `lockstep node set NAME vote=auto`; see `lockstep node ls`")
+	UpgradeTooEarly = failure("upgrade_too_early", ClassFailed,
+		"start the new version on {nodes:any} first; nothing was changed")
+	UpgradeUnfinished = failure("upgrade_unfinished", ClassFailed,
+		"run `lockstep upgrade finish`, which first says what that means for your other machines")
 	TokenMalformed = failure("token_malformed", ClassFailed,
 		"copy the whole token that `lockstep invite` printed")
 	TokenIsForShare = failure("token_is_for_share", ClassFailed,
@@ -433,6 +437,8 @@ var (
 		"run `lockstep init` to create a cluster or `lockstep join TOKEN` to join one")
 	HomeTooOld = failure("home_too_old", ClassFailed,
 		"convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew")
+	HomeTooNew = failure("home_too_new", ClassFailed,
+		"install the version that last used it, or a later one; nothing was changed")
 	HomeNotCreated = failure("home_not_created", ClassFailed,
 		"choose another one with --home")
 	HomeHasNode = failure("home_has_node", ClassFailed,

@@ -73,6 +73,26 @@ var clusterMessages = table{
 
 	reason.OlderVersion: {text: "it runs an older version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on that machine"},
 	reason.NewerVersion: {text: "it runs a newer version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on this machine"},
+	reason.UpgradeAwaitsOlder: {
+		text: "{nodes:all} run an older version; syncing continues, and new features wait until they are upgraded",
+		one:  "{nodes:all} runs an older version; syncing continues, and new features wait until it is upgraded",
+	},
+	reason.UpgradeAwaitsUnheard: {
+		text: "new features wait until {nodes:all} have been online with this version",
+		one:  "new features wait until {nodes:all} has been online with this version",
+		hint: "to start them now, run `lockstep upgrade finish`",
+	},
+	reason.UpgradeGracePeriod: {
+		text: "all machines are upgraded; new features start in about {count} days, " +
+			"and until then you can go back to the previous version",
+		one: "all machines are upgraded; new features start within a day, " +
+			"and until then you can go back to the previous version",
+		hint: "to start them now, run `lockstep upgrade finish`",
+	},
+	reason.UpgradeLeftOut: {
+		text: "{nodes:all} last ran a version that is now too old to sync",
+		hint: "upgrade Lockstep there; changes made meanwhile are kept",
+	},
 	reason.UpgradeThisNode: {
 		text: "not syncing with {nodes}, which run a newer version of Lockstep",
 		one:  "not syncing with {nodes}, which runs a newer version of Lockstep",

@@ -152,14 +152,14 @@ func roundTrip(ctx context.Context, identity *transport.Identity, w wireRequest,
 		}
 		members = slices.DeleteFunc(slices.Clone(members), m.is)
 	}
-	rules, otherRules := errors.AsType[*transport.RulesError](failed)
+	levelError, incompatible := errors.AsType[*transport.LevelError](failed)
 	cutOff := errors.Is(refused, ErrBehind) || errors.Is(refused, ErrUnavailable)
 	var err error
 	switch {
 	case ctx.Err() != nil:
 		err = ctx.Err()
-	case cutOff && otherRules: // Only an upgrade can reconnect the member that answered.
-		err = fmt.Errorf("%w: %w", ErrUnreachable, rules)
+	case cutOff && incompatible: // Only an upgrade can reconnect the member that answered.
+		err = fmt.Errorf("%w: %w", ErrUnreachable, levelError)
 	case refused != nil:
 		err = refused
 	default:

@@ -25,6 +25,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -289,6 +290,7 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 	if err := staged.Addresses().Set(next.ID(), addrbook.Manual, j.addresses.Get(a.ident.ID(), addrbook.Manual)...); err != nil {
 		return res, err
 	}
+	cfg.Level = level.Floor // The new node has empty stores, and must not raise the level of the cluster that it joins.
 	cfg.Cluster = resp.Cluster
 	cfg.Name = resp.Name
 	cfg.Members = resp.Nodes

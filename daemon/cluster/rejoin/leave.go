@@ -20,12 +20,8 @@ func BeginLeave(h home.Dir) (previous home.Dir, err error) {
 	if err != nil {
 		return "", err
 	}
-	c, err := h.LoadConfig()
-	if err != nil {
-		return "", err
-	}
-	c.LeftTo = home.PreviousPrefix + "left-" + ident.ID().Short()
-	return home.Dir(h.Path(c.LeftTo)), h.SaveConfig(c)
+	name := home.PreviousPrefix + "left-" + ident.ID().Short()
+	return home.Dir(h.Path(name)), h.UpdateConfig(func(c *home.Config) { c.LeftTo = name })
 }
 
 // FinishLeave archives the node if it has left its cluster, so that h can be set up again. It can

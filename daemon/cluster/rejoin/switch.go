@@ -106,7 +106,7 @@ func archiveNode(h, to home.Dir) error {
 		return err
 	}
 	return to.SaveConfig(home.Config{
-		Cluster: c.Cluster, Name: c.Name, First: c.First, Members: c.Members,
+		Level: c.Level, Cluster: c.Cluster, Name: c.Name, First: c.First, Members: c.Members,
 		Listen: "127.0.0.1:0", Advertise: c.Advertise,
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
@@ -39,6 +40,8 @@ type Heartbeat struct {
 	Format int `json:"format,omitempty"`
 	// Version is the sender's program version.
 	Version string `json:"version,omitempty"`
+	// MaxLevel is the highest level that the sender's program supports, or zero for level.Floor.
+	MaxLevel level.Level `json:"max_level,omitempty"`
 	// Uptime is the share of recent weeks in which the sender was available, in percent.
 	Uptime int `json:"uptime,omitempty"`
 	// AppliedIndex is the last Raft index that the sender has applied.

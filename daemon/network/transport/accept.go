@@ -103,7 +103,8 @@ func (t *Transport) serveGuest(c *Conn) error {
 func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.timeout)
 	defer cancel()
-	tc := tls.Server(raw, t.server)
+	identity := t.presented.Load()
+	tc := tls.Server(raw, serverConfig(identity, t.admit))
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, "", fmt.Errorf("TLS handshake: %w", err)
 	}
@@ -111,13 +112,15 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	if err := t.identity.checkRules(tc.ConnectionState()); err != nil {
-		t.links.noteRules(node, err)
+	common, err := identity.commonLevel(tc.ConnectionState())
+	if err != nil {
+		t.links.noteLevelError(node, err)
 		return nil, "", err
 	}
-	c := &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState())}
+	c := &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState()), level: common}
 	if proto == ProtoMember {
 		c.members = t.members
+		c.localLevel = t.Level
 	}
 	return c, proto, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // Conn is an authenticated connection or stream to another node.
@@ -18,6 +19,9 @@ type Conn struct {
 	node    id.Node
 	run     runID   // of the remote node; zero for a stream
 	members Members // nil if the remote node need not be a member
+
+	level      level.Level        // agreed in the handshake; zero for a stream
+	localLevel func() level.Level // nil for a stream, and if the remote node need not be a member
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
@@ -48,6 +52,16 @@ func (c *Conn) Read(b []byte) (int, error) {
 		err = wrapAlert(err)
 	}
 	return n, err
+}
+
+// Write implements net.Conn. Between members, it fails as soon as this node has a higher level than the
+// connection, because the remote node might be unable to read b.
+func (c *Conn) Write(b []byte) (int, error) {
+	if c.localLevel != nil && c.localLevel() > c.level {
+		_ = c.Close()
+		return 0, errLevelRaised
+	}
+	return c.Conn.Write(b)
 }
 
 // Close closes the connection without sending a TLS close_notify, which could block on a

@@ -16,7 +16,7 @@ import (
 const dialTimeout = 6 * time.Second
 
 // DialKey connects to addr and verifies that the remote node has the key want. The error
-// matches ErrWrongKey if it has another key, and is a *RulesError if it has other rules. A refusal
+// matches ErrWrongKey if it has another key, and is a *LevelError if it has no level in common. A refusal
 // is reported by the first read.
 // DialKey does not check membership, so a joining node can use it.
 func DialKey(ctx context.Context, i *Identity, addr string, want id.Node, proto Proto) (*Conn, error) {
@@ -44,7 +44,8 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 		}
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
-	if err := i.checkRules(tc.ConnectionState()); err != nil {
+	common, err := i.commonLevel(tc.ConnectionState())
+	if err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
@@ -53,7 +54,7 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
-	return &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState())}, nil
+	return &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState()), level: common}, nil
 }
 
 // carrier is the kind of connection that carries an exchange with a member.
@@ -77,12 +78,13 @@ func (t *Transport) dialMember(ctx context.Context, node id.Node, route candidat
 	} else if raw, err = t.openDirect(ctx, route.via, header{purposeRelay, node}, on); err != nil {
 		return nil, fmt.Errorf("use relay %s: %w", route.via.Short(), err)
 	}
-	c, err := clientHandshake(ctx, raw, t.identity, node, ProtoMember)
+	c, err := clientHandshake(ctx, raw, t.presented.Load(), node, ProtoMember)
 	if err != nil {
-		t.links.noteRules(node, err)
+		t.links.noteLevelError(node, err)
 		return nil, err
 	}
 	c.members = t.members
+	c.localLevel = t.Level
 	return c, nil
 }
 

@@ -23,9 +23,9 @@
 // resumption. Each side presents exactly one self-signed certificate, whose names, dates and
 // issuer are ignored. The client pins the key it expects and sends nothing to any other node.
 //
-// The certificate also states the node's rules version, as the organizational unit "rules N". If the
-// two differ, both sides close the connection right after the handshake; see [RulesError].
-// Guests are exempt.
+// The certificate also states the levels at which the node is willing to work. If two nodes have none in common,
+// both close the connection right after the handshake; see [LevelError]. Guests are exempt. Of two members,
+// the one with the lower level takes on the other's; see [Transport.RaiseLevel].
 //
 // ALPN selects the [Proto]. Only the join, meet and guest protocols are open to non-members, and
 // they are never relayed. Membership is checked during the handshake and again on every read.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // dialGuest returns both ends of a guest connection.
@@ -22,8 +22,8 @@ func dialGuest(t *testing.T, from *Identity, to *Transport) (*Conn, net.Conn) {
 func TestGuestsMayHaveOtherRulesAndUseNothingElse(t *testing.T) {
 	t.Parallel()
 	member := start(t, new(members), func(o *Options) { o.IsGuest = func(id.Node) bool { return true } })
-	for _, rules := range []int{meta.RulesVersion - 1, meta.RulesVersion + 1} {
-		c, s := dialGuest(t, identityWithRules(t, rules), member)
+	for _, rules := range []level.Level{level.Floor - 1, level.Latest + 1} {
+		c, s := dialGuest(t, identityOnlyAt(t, rules), member)
 		exchange(t, c, s)
 	}
 

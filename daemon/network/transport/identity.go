@@ -16,11 +16,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 const (
@@ -44,11 +44,11 @@ var (
 // Identity is a node's key pair. The public key is the node's ID. Each Identity that is loaded from
 // one key is a separate run of that node.
 type Identity struct {
-	node  id.Node
-	key   ed25519.PrivateKey
-	rules int // see RulesError
-	run   runID
-	cert  tls.Certificate
+	node   id.Node
+	key    ed25519.PrivateKey
+	levels level.Range // as stated in cert
+	run    runID
+	cert   tls.Certificate
 }
 
 // NewIdentity generates a key pair.
@@ -61,7 +61,7 @@ func NewIdentity() (*Identity, error) {
 }
 
 func newIdentity(key ed25519.PrivateKey) (*Identity, error) {
-	i := &Identity{key: key, rules: localRules(), run: runID(mathrand.Uint64())}
+	i := &Identity{key: key, levels: level.Range{Min: level.Floor, Max: level.Max()}, run: runID(mathrand.Uint64())}
 	copy(i.node[:], key.Public().(ed25519.PublicKey))
 	cert, err := i.selfSign()
 	if err != nil {
@@ -78,7 +78,7 @@ func (i *Identity) selfSign() (tls.Certificate, error) {
 		SerialNumber: new(big.Int).SetUint64(uint64(i.run)),
 		Subject: pkix.Name{
 			CommonName:         "lockstep " + i.node.Short(),
-			OrganizationalUnit: []string{rulesPrefix + strconv.Itoa(i.rules)},
+			OrganizationalUnit: levelUnits(i.levels),
 		},
 		NotBefore:   time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC),
 		NotAfter:    time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),

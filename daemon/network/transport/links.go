@@ -26,9 +26,9 @@ const (
 	minSessionGap = time.Second
 	// drainTime lets requests finish on a relayed session that a direct one has replaced.
 	drainTime = 2 * time.Second
-	// rulesMemory is how long a RulesError is reported. A running member causes another one sooner,
+	// levelErrorMemory is how long a LevelError is reported. A running member causes another one sooner,
 	// whichever node can dial.
-	rulesMemory = 2*slowRetry + handshakeTimeout
+	levelErrorMemory = 2*slowRetry + handshakeTimeout
 )
 
 // Route is the way in which a member is connected.
@@ -60,7 +60,7 @@ type LinkStatus struct {
 	// LastHeard is when data last arrived, or zero if none has since startup.
 	LastHeard time.Time
 	// Err is the reason why there is no direct connection. It is nil if there is one, or if the
-	// first attempts are still running. It is a *RulesError if the member recently had other rules.
+	// first attempts are still running. It is a *LevelError if the member recently had no level in common.
 	Err error
 	// RefusedFor is how long the member has kept refusing this node with ErrCopy, or zero.
 	RefusedFor time.Duration
@@ -93,8 +93,8 @@ type link struct {
 	since     time.Time // see LinkStatus
 	previous  *session  // the last session that ended
 
-	otherRules     *RulesError // why the member was last refused; nil once it has connected
-	otherRulesSeen time.Time
+	levelError     *LevelError // why the member was last refused; nil once it has connected
+	levelErrorSeen time.Time
 	refusals       refusals // since the last session started
 
 	attempts    map[candidate]*attempts
@@ -330,8 +330,8 @@ func (l *link) firstAttempt(c candidate, now time.Time) time.Time {
 func (a *attempts) finish(started time.Time, err error, urgent bool) {
 	limit := slowRetry
 	// A node that answered will probably answer the same again, and a handshake costs 5 kB.
-	_, otherRules := errors.AsType[*RulesError](err)
-	answered := otherRules || errors.Is(err, ErrRefused) || errors.Is(err, ErrWrongKey)
+	_, incompatible := errors.AsType[*LevelError](err)
+	answered := incompatible || errors.Is(err, ErrRefused) || errors.Is(err, ErrWrongKey)
 	if urgent && !answered {
 		limit = fastRetry
 	}
@@ -370,9 +370,9 @@ func (t *linkTable) add(s *session) {
 			old.close(errReplaced)
 		}
 		l.session = s
-		l.otherRules = nil
+		l.levelError = nil
 		l.refusals = refusals{}
-		l.forgetRulesErrors()
+		l.forgetLevelErrors()
 		l.neighbors = nil
 		if s.direct() {
 			l.resetDials(t.ctx)
@@ -389,23 +389,23 @@ func (t *linkTable) add(s *session) {
 	})
 }
 
-// noteRules records that a member has other rules, if the error from a handshake with it says so.
-func (t *linkTable) noteRules(node id.Node, err error) {
-	otherRules, ok := errors.AsType[*RulesError](err)
+// noteLevelError records that a member has no level in common, if the error from a handshake with it says so.
+func (t *linkTable) noteLevelError(node id.Node, err error) {
+	levelError, ok := errors.AsType[*LevelError](err)
 	if !ok || node == t.self || !t.members.IsMember(node) {
 		return
 	}
 	t.update(func() {
 		l := t.link(node)
-		l.otherRules = otherRules
-		l.otherRulesSeen = time.Now()
+		l.levelError = levelError
+		l.levelErrorSeen = time.Now()
 	})
 }
 
-// forgetRulesErrors clears the results of the attempts that failed before the member was upgraded.
-func (l *link) forgetRulesErrors() {
+// forgetLevelErrors clears the results of the attempts that failed before the member was upgraded.
+func (l *link) forgetLevelErrors() {
 	for _, a := range l.attempts {
-		if _, ok := errors.AsType[*RulesError](a.err); ok {
+		if _, ok := errors.AsType[*LevelError](a.err); ok {
 			a.err = nil
 		}
 	}
@@ -478,8 +478,8 @@ func (t *linkTable) status(node id.Node) (st LinkStatus) {
 				st.Err = context.Cause(l.previous.ctx)
 			}
 		}
-		if l.otherRules != nil && time.Since(l.otherRulesSeen) < rulesMemory {
-			st.Err = l.otherRules
+		if l.levelError != nil && time.Since(l.levelErrorSeen) < levelErrorMemory {
+			st.Err = l.levelError
 		}
 		return st
 	}

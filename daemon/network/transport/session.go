@@ -134,11 +134,15 @@ func (s *session) openStream(h header) (*Conn, error) {
 }
 
 // attach makes the bulk connection c end with the session. It closes c if there are too many, or
-// if c leads to another run.
+// if c leads to another run or has another level.
 func (s *session) attach(c *Conn) error {
 	if c.run != s.conn.run {
 		_ = c.Close()
 		return errOtherRun
+	}
+	if c.level != s.conn.level {
+		_ = c.Close()
+		return errLevelRaised
 	}
 	open := s.bulk.Add(1)
 	stop := context.AfterFunc(s.ctx, func() { _ = c.Close() })

@@ -35,7 +35,7 @@ var (
 	// ErrWrongKey is matched by a *WrongKeyError.
 	ErrWrongKey = errors.New("another machine answers at this address")
 	// ErrIncompatible means that the remote end rejected the handshake before it was authenticated.
-	// A *RulesError also matches it.
+	// A *LevelError also matches it.
 	ErrIncompatible = errors.New("an incompatible version of Lockstep or another program answers at this address")
 	// ErrBadPeer means that the remote certificate is not a valid node certificate, or that
 	// protocol negotiation failed.

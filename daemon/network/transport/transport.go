@@ -3,7 +3,6 @@ package transport
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 const (
@@ -38,7 +38,10 @@ type Members interface {
 
 // Options configures a Transport. Identity, Listener and Members are required.
 type Options struct {
+	// Identity also gives the level at which the node starts; see Identity.AtLevel.
 	Identity *Identity
+	// SaveLevel durably records a higher level before the node works at it. Calls do not overlap. It may be nil.
+	SaveLevel func(level.Level) error
 	// Listener becomes the transport's property. Run closes it.
 	Listener net.Listener
 	Members  Members
@@ -66,8 +69,11 @@ type Transport struct {
 	isGuest  func(id.Node) bool
 	book     *addrbook.Book
 	log      *slog.Logger
-	server   *tls.Config
 	timeout  time.Duration
+
+	presented atomic.Pointer[Identity] // identity, at the node's present level
+	saveLevel func(level.Level) error
+	raiseMu   sync.Mutex // serializes RaiseLevel
 
 	links             *linkTable
 	handshakes, joins connLimiter
@@ -90,6 +96,7 @@ func New(o Options) *Transport {
 	self := o.Identity.ID()
 	t := &Transport{
 		identity:      o.Identity,
+		saveLevel:     o.SaveLevel,
 		listener:      o.Listener,
 		members:       o.Members,
 		proofs:        o.Proofs,
@@ -110,7 +117,10 @@ func New(o Options) *Transport {
 	if t.proofs == nil {
 		t.proofs = noProofs{}
 	}
-	t.server = serverConfig(o.Identity, t.admit)
+	if t.saveLevel == nil {
+		t.saveLevel = func(level.Level) error { return nil }
+	}
+	t.presented.Store(o.Identity)
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	t.links = &linkTable{
 		ctx: t.ctx, self: self, members: t.members, book: t.book,
@@ -146,6 +156,10 @@ func (t *Transport) Run(ctx context.Context) error {
 
 // startSession makes c the session with its node and serves it in the background.
 func (t *Transport) startSession(c *Conn, frames *frameConn, via id.Node, outbound bool) error {
+	// Each node has now accepted the other as a member, and has received nothing else from it.
+	if err := t.RaiseLevel(c.level); err != nil {
+		return err
+	}
 	s, err := newSession(t.ctx, c, frames, via, outbound)
 	if err != nil {
 		return err

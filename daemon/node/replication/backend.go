@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/upgrade"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -18,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -44,6 +46,7 @@ type Backend struct {
 	Remotes  *remote.Service
 	Purger   *purge.Service
 	Guests   *host.Server
+	Upgrades *upgrade.Service
 
 	// Requests about keepers and leases go to the components that own that state.
 	peers.Keeper
@@ -92,6 +95,7 @@ func (b *Backend) Propose(
 // Heartbeat processes a peer's heartbeat and returns the reply.
 func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
 	b.Detector.Observe(from, h)
+	b.Upgrades.Observe(from, h)
 	b.Follower.Heard()
 	b.Exchange.Observe()
 	b.Remotes.ObserveSupersession(h.Supersession)
@@ -108,6 +112,7 @@ func (b *Backend) State() peers.Heartbeat {
 		AppliedIndex: b.Machine.AppliedIndex(),
 		Uptime:       b.Uptime.Percent(),
 		Version:      version.Version,
+		MaxLevel:     level.Max(),
 		Raft:         b.Raft.View(),
 		Learner:      !b.Quorum.IsVoter(b.Self),
 		Folders:      b.Folders.States(),

@@ -122,6 +122,7 @@ type statusMessages struct {
 	Problems     []*text            `json:"problems" doc:"The text of each of the status's problems."`
 	Tolerance    *text              `json:"tolerance"`
 	QuorumAdvice *text              `json:"quorum_advice"`
+	Upgrade      *text              `json:"upgrade"`
 	Folders      map[string][]*text `json:"folders" doc:"The text of each folder's reasons, by folder name."`
 }
 
@@ -154,7 +155,7 @@ func (h handlers) status(ctx context.Context, r api.StatusRequest) (statusRespon
 		return statusResponse{}, err
 	}
 	messages := statusMessages{
-		Problems: textsOf(st.Problems), Tolerance: textOf(st.Cluster.Tolerance),
+		Problems: textsOf(st.Problems), Tolerance: textOf(st.Cluster.Tolerance), Upgrade: textOf(st.Cluster.Upgrade),
 		QuorumAdvice: textOf(summary.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
 	}
 	for i := range st.Folders {

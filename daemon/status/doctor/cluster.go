@@ -111,7 +111,7 @@ func checkVersion(f Facts) []api.Finding {
 			out = append(out, about(m.Name, withFix(problem("%s", render.Message(m.Connection.Cause)), "%s", render.Hint(upgrade))))
 		} else if m.Version != "" && m.Version != f.Node.Version {
 			x := note("it runs version %s, but this machine runs version %s", m.Version, f.Node.Version)
-			out = append(out, about(m.Name, withFix(x, "upgrade all machines together, because not all versions can sync with each other")))
+			out = append(out, about(m.Name, withFix(x, "upgrade the older one when it suits you")))
 		}
 	}
 	return orDefault(out, ok("all known machines run version %s", f.Node.Version))

@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
@@ -45,6 +46,7 @@ const maxNamed = 5
 type Options struct {
 	Home      home.Dir
 	Config    home.Config
+	Level     func() level.Level // returns the level at which the node works
 	Addresses *addrbook.Book
 	MetaStore *store.Store
 	Chunks    *chunks.Store
@@ -62,6 +64,7 @@ type Service struct {
 	self      id.Node
 	home      home.Dir
 	config    home.Config
+	level     func() level.Level
 	addresses *addrbook.Book
 	metaStore *store.Store
 	chunks    *chunks.Store
@@ -80,6 +83,7 @@ func New(o Options) *Service {
 		self:      o.Members.Self(),
 		home:      o.Home,
 		config:    o.Config,
+		level:     o.Level,
 		addresses: o.Addresses,
 		metaStore: o.MetaStore,
 		chunks:    o.Chunks,
@@ -223,6 +227,7 @@ func (b *backupJob) describe() error {
 		Program: version.Version, Created: time.Now().UTC(), Cluster: s.config.Cluster, Listen: s.config.Listen,
 		Node: archive.Member{ID: s.self, Name: s.members.Name(s.self), Address: s.config.Advertise, Addresses: s.addresses.Lookup(s.self)},
 	}
+	b.info.Level = s.level() // It is read after the checkpoint, which therefore has nothing of a higher one.
 	nodes, err := b.v.Members().All()
 	if err != nil {
 		return err
@@ -270,7 +275,7 @@ func eachFolder(v *meta.View, fn func(f meta.Folder, head meta.Commit) error) er
 
 // write writes the state, all objects, and a second copy of the state.
 func (b *backupJob) write(ctx context.Context, out io.Writer) (err error) {
-	if b.w, err = archive.NewWriter(out); err != nil {
+	if b.w, err = archive.NewWriter(out, b.info.Level); err != nil {
 		return err
 	}
 	if err := b.writeState(ctx); err != nil {

@@ -236,6 +236,7 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 		return nil, err
 	}
 	r.info = archive.Info{Created: snapshot.Created, Cluster: repo.Owner().Cluster, Node: archive.Member{Name: snapshot.Node}}
+	r.info.Level = snapshot.Level
 	r.result.Created = snapshot.Created
 	r.result.Node = snapshot.Node
 	r.result.SoleMember = true

@@ -84,6 +84,7 @@ func (r *restoreJob) install() error {
 	if err != nil {
 		return err
 	}
+	c.Level = r.info.Level
 	c.Cluster = r.info.Cluster
 	c.Members = r.membership.nodes
 	identity, metadata := "identity", h.MetaDir()

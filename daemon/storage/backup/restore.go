@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // RestoreOptions configures Restore.
@@ -190,6 +191,9 @@ func (r *restoreJob) readInfo(payload []byte) error {
 	}
 	if err := json.Unmarshal(payload, &r.info); err != nil {
 		return fmt.Errorf("decode backup info: %w", err)
+	}
+	if r.info.Level > level.Max() {
+		return fmt.Errorf("%w %d; upgrade Lockstep to read this file", archive.ErrVersion, r.info.Level)
 	}
 	r.result.Created = r.info.Created
 	r.result.Node = r.info.Node.Name

@@ -14,11 +14,12 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 const (
-	format    = 1
-	ownerName = "owner"
+	floorFormat = 1 // see level.Level.Format
+	ownerName   = "owner"
 )
 
 // Owner says whose history a repository holds and who may write it.
@@ -47,7 +48,8 @@ type document struct {
 
 func decodeDocument(name string, b []byte) (d document, err error) {
 	err = json.Unmarshal(b, &d)
-	if d.Format > format {
+	_, supported := level.OfFormat(d.Format, floorFormat)
+	if d.Format > floorFormat && !supported {
 		return d, fmt.Errorf("the bucket has format %d, which needs a newer version of Lockstep", d.Format)
 	}
 	lacksSnapshot := name != ownerName && d.Snapshot == nil
@@ -58,7 +60,10 @@ func decodeDocument(name string, b []byte) (d document, err error) {
 }
 
 func (c *client) writeDocument(ctx context.Context, d document) error {
-	d.Format = format
+	d.Format = floorFormat
+	if d.Snapshot != nil {
+		d.Format = d.Snapshot.Level.Format(floorFormat)
+	}
 	var b bytes.Buffer
 	w, err := age.Encrypt(&b, c.key.Recipient())
 	if err != nil {

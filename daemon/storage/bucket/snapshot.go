@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // Info describes the node that wrote a snapshot, and its history.
@@ -21,6 +22,8 @@ type Info struct {
 	Node  string            `json:"node"`  // its name
 	Paths map[string]string `json:"paths"` // its root directories, by folder name
 	Heads Heads             `json:"heads"`
+	// Level is that of the node, or zero for level.Floor. Programs that do not support it refuse the snapshot.
+	Level level.Level `json:"level,omitempty"`
 }
 
 // Snapshot describes a copy of the cluster's metadata.

@@ -225,6 +225,7 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 	}
 	now.Generation = t.repo.Generation()
 	info := bucket.Info{Node: t.opts.Members.Name(r.self), Paths: map[string]string{}, Heads: bucket.Heads{}}
+	info.Level = t.opts.Proposer.Level() // It is read after v was taken, so v has nothing of a higher one.
 	saved := map[id.Folder]id.Revision{}
 	for _, f := range all {
 		var after id.Revision

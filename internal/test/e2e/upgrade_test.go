@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -16,12 +15,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// newerRules makes a process pose as a release with other rules.
-const newerRules = failpoint.Env + "=transport/newer-rules=error"
+// laterRelease makes a process pose as a release that supports one more level.
+const laterRelease = failpoint.Env + "=level/later-release=error"
 
-// Nodes with different rules exchange nothing and say which one to upgrade. They sync again once
-// both are upgraded.
-func TestUpgradeToNewRules(t *testing.T) {
+// Different releases sync until the upgrade is finished. Then they exchange nothing and say which one to
+// upgrade. They sync again once both are upgraded.
+func TestUpgradeToLaterRelease(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
@@ -30,27 +29,46 @@ func TestUpgradeToNewRules(t *testing.T) {
 	waitIdle(t, ctx, c)
 
 	must(t, b.Stop(ctx))
-	must(t, b.Start(ctx, newerRules))
+	must(t, b.Start(ctx, laterRelease))
+	writeFile(t, b, "mixed", []byte("b"))
+	must(t, c.WaitEqual(ctx))
+	waitIdle(t, ctx, c)
+	for _, n := range c.Nodes {
+		if r := lockstep(t, ctx, n, 0, "status", "--check"); !containsWords(r.Stdout, `"a" runs an older version`) {
+			t.Errorf("status on %s does not say what the upgrade waits for:\n%s", n.Name, r.Stdout)
+		}
+	}
+	if r := lockstep(t, ctx, b, 1, "upgrade", "finish", "--yes"); !containsWords(r.Stderr, `new version on "a" first`) {
+		t.Errorf("finishing without the only voter: %s", r.Stderr)
+	}
+
+	must(t, c.Stop(ctx))
+	must(t, a.Start(ctx, laterRelease))
+	must(t, b.Start(ctx)) // It goes back.
+	waitIdle(t, ctx, c)
+	if r := lockstep(t, ctx, a, 2, "upgrade", "finish"); !containsWords(r.Stderr, "would stop syncing") {
+		t.Errorf("finishing without confirmation: %s", r.Stderr)
+	}
+	lockstep(t, ctx, a, 0, "upgrade", "finish", "--yes")
 	writeFile(t, a, "from-a", []byte("a"))
 	writeFile(t, b, "from-b", []byte("b"))
-	checkUpgradeAdvice(t, ctx, a, "upgrade Lockstep on this machine")
-	checkUpgradeAdvice(t, ctx, b, fmt.Sprintf("upgrade Lockstep on %q", a.Name))
-	if len(contents(t, a)) != 1 || len(contents(t, b)) != 1 {
+	checkUpgradeAdvice(t, ctx, b, "upgrade Lockstep on this machine")
+	checkUpgradeAdvice(t, ctx, a, fmt.Sprintf("upgrade Lockstep on %q", b.Name))
+	if len(contents(t, a)) != 2 || len(contents(t, b)) != 2 {
 		t.Errorf("files were exchanged: %v, %v", contents(t, a), contents(t, b))
 	}
 
 	token := decode[api.Invite](t, lockstep(t, ctx, a, 0, "invite", "--json").Stdout).Token
 	join := exec.CommandContext(ctx, binary, "--home", t.TempDir(), "join", token, "--listen", "127.0.0.1:0")
-	join.Env = append(os.Environ(), newerRules)
-	if out, err := join.CombinedOutput(); err == nil || !containsWords(string(out), "upgrade Lockstep on that machine") {
-		t.Errorf("join: got %v and %q, want advice to upgrade the inviting machine", err, out)
+	if out, err := join.CombinedOutput(); err == nil || !containsWords(string(out), "upgrade Lockstep on this machine") {
+		t.Errorf("join: got %v and %q, want advice to upgrade the new machine", err, out)
 	}
 
-	must(t, a.Stop(ctx))
-	must(t, a.Start(ctx, newerRules))
+	must(t, b.Stop(ctx))
+	must(t, b.Start(ctx, laterRelease))
 	must(t, c.WaitEqual(ctx))
 	waitIdle(t, ctx, c)
-	if files := contents(t, a); len(files) != 2 {
+	if files := contents(t, a); len(files) != 3 {
 		t.Errorf("after the upgrade, the files are %v", files)
 	}
 	lockstep(t, ctx, a, 0, "status", "--check")
@@ -66,7 +84,7 @@ func checkUpgradeAdvice(t *testing.T, ctx context.Context, n *harness.Node, advi
 			return err
 		}
 		// While the new file is being read, the summary says that instead.
-		if f.Files == 0 && f.QueuedSaves == 0 {
+		if f.Files == 1 && f.QueuedSaves == 0 {
 			return errors.New("the new file has not been saved")
 		}
 		if f.InSync || !strings.Contains(f.Summary, advice) {

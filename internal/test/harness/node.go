@@ -32,6 +32,8 @@ type Node struct {
 	// Wrap is a command prefix used by Init and Start, for example to enter a namespace. The
 	// wrapper must exec its arguments so that the process ID stays the same.
 	Wrap []string
+	// Binary replaces Options.Binary for this node, from its next command or start.
+	Binary string
 	// Listen is the address to listen on. The default is an unused loopback address.
 	Listen string
 
@@ -66,7 +68,7 @@ func (n *Node) Run(ctx context.Context, args ...string) (Result, error) {
 
 // command returns the command line for running lockstep on this node, including n.Wrap.
 func (n *Node) command(args ...string) []string {
-	return slices.Concat(n.Wrap, []string{n.cluster.opts.Binary, "--home", n.Home}, args)
+	return slices.Concat(n.Wrap, []string{cmp.Or(n.Binary, n.cluster.opts.Binary), "--home", n.Home}, args)
 }
 
 // LogPath returns the path of the file that collects the daemon's output across restarts.

@@ -58,7 +58,7 @@ func (p *Proposer) Append(folder id.Folder, message string, changes []entry.Chan
 		cmd.Acked = oldest.Sequence - 1
 	}
 	l.acked = cmd.Acked
-	body, err := command.Encode(cmd)
+	body, err := p.encode(cmd)
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func (t *Tx) Hash() id.Digest { return t.hash }
 // ends the Tx. After an error the sequence number remains unused.
 func (t *Tx) Commit(b *local.Batch, cmd command.Command) error {
 	defer t.Abort()
-	body, err := command.Encode(cmd)
+	body, err := t.lane.proposer.encode(cmd)
 	if err != nil {
 		b.Discard()
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -54,6 +55,8 @@ type Options struct {
 	Session id.Session // random if zero
 	// OnDurable is called when Extent.Durable of a lane has grown. It must not block.
 	OnDurable func(id.Folder)
+	// Level returns the level at which the node works. The default is level.Max.
+	Level func() level.Level
 }
 
 // Proposer sends a node's proposals for the duration of one session. It is safe for concurrent
@@ -77,6 +80,9 @@ type Proposer struct {
 func New(o Options) *Proposer {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.Level == nil {
+		o.Level = level.Max
 	}
 	if o.Session.IsZero() {
 		o.Session = id.NewSession()
@@ -374,6 +380,20 @@ func (p *Proposer) waitUntil(ctx context.Context, cond func(*meta.View) (bool, e
 		case <-changed:
 		}
 	}
+}
+
+// Level returns the level at which the node works. A command that requires more is not queued, and fails with
+// reason.UpgradeUnfinished.
+func (p *Proposer) Level() level.Level { return p.opts.Level() }
+
+// encode prepares a command for the queue. This is the one place that keeps new commands from older programs:
+// a level is never lowered, and whoever receives the command, however indirectly, has taken on that level.
+func (p *Proposer) encode(cmd command.Command) (command.Body, error) {
+	if command.Requires(cmd) > p.Level() {
+		return command.Body{}, reason.Errorf(reason.UpgradeUnfinished,
+			"this feature is new, and starts when the upgrade of your machines is finished")
+	}
+	return command.Encode(cmd)
 }
 
 // Decode decodes the body of a queued proposal.

@@ -10,6 +10,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -26,7 +27,7 @@ type parts struct {
 func sample(t testing.TB) ([]byte, parts) {
 	t.Helper()
 	var out bytes.Buffer
-	w, err := NewWriter(&out)
+	w, err := NewWriter(&out, level.Floor)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +164,7 @@ func TestResyncSkipsNestedArchive(t *testing.T) {
 	t.Parallel()
 	inner, _ := sample(t)
 	var out bytes.Buffer
-	w, err := NewWriter(&out)
+	w, err := NewWriter(&out, level.Floor)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +183,7 @@ func TestResyncSkipsNestedArchive(t *testing.T) {
 func TestFormat(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	w, err := newWriter(&out, 0x0123456789abcdef)
+	w, err := newWriter(&out, 0x0123456789abcdef, level.Floor)
 	info := Info{Program: "0.1.0", Created: time.Unix(1_800_000_000, 0).UTC(), Node: Member{Name: "a"}, Folders: []Folder{{Name: "docs", Revision: 3}}}
 	err = errors.Join(err, w.Info(info), w.File("a", 3, bytes.NewReader([]byte("abc"))), w.Object([]byte("x")), w.Close(Trailer{Incomplete: 1, Names: []string{"f"}}))
 	if err != nil {
@@ -197,7 +198,7 @@ func TestFormat(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	var out bytes.Buffer
-	w, err := NewWriter(&out)
+	w, err := NewWriter(&out, level.Floor)
 	if err := errors.Join(err, w.Info(Info{}), w.File("a", 3, bytes.NewReader([]byte("abc"))), w.Object([]byte("x")), w.Close(Trailer{})); err != nil {
 		f.Fatal(err)
 	}

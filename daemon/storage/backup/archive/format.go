@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // Kind identifies the payload of a frame. The values are part of the format.
@@ -23,13 +24,13 @@ const (
 )
 
 const (
-	headerLen   = 24
-	frameLen    = 36
-	version     = 2
-	fileMagic   = "LSBACKUP"
-	frameMagic  = "LsB1"
-	pieceLen    = 1 << 20 // files are split into pieces of this size
-	objectBytes = 1 << 20 // buffered objects are flushed at this size
+	headerLen    = 24
+	frameLen     = 36
+	floorVersion = 2 // see level.Level.Format
+	fileMagic    = "LSBACKUP"
+	frameMagic   = "LsB1"
+	pieceLen     = 1 << 20 // files are split into pieces of this size
+	objectBytes  = 1 << 20 // buffered objects are flushed at this size
 	// maxPayload leaves room for a nearly full object buffer plus the largest possible object,
 	// 4 MiB.
 	maxPayload = 8 << 20
@@ -61,6 +62,8 @@ type Info struct {
 	// Members lists the other cluster members at the time of the backup.
 	Members []Member `json:"members"`
 	Folders []Folder `json:"folders"`
+	// Level is that of the node, or zero for level.Floor. The header has it too, but may be damaged.
+	Level level.Level `json:"level,omitempty"`
 }
 
 // Member identifies a cluster member.
@@ -110,10 +113,10 @@ type frame struct {
 	sum       uint32
 }
 
-func appendHeader(b []byte, archiveID uint64) []byte {
+func appendHeader(b []byte, archiveID uint64, l level.Level) []byte {
 	i := len(b)
 	b = append(b, fileMagic...)
-	b = binary.LittleEndian.AppendUint32(b, version)
+	b = binary.LittleEndian.AppendUint32(b, uint32(l.Format(floorVersion)))
 	b = binary.LittleEndian.AppendUint64(b, archiveID)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[i:], castagnoli))
 }
@@ -126,9 +129,11 @@ func parseHeader(b []byte) (uint64, error) {
 	if crc32.Checksum(b[:headerLen-4], castagnoli) != binary.LittleEndian.Uint32(b[headerLen-4:]) {
 		return 0, fmt.Errorf("%w: bytes 0 to %d", ErrCorrupt, headerLen)
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v < version {
+	v := binary.LittleEndian.Uint32(b[8:])
+	if v < floorVersion {
 		return 0, reason.Errorf(reason.BackupTooOld, "%w %d", ErrVersion, v)
-	} else if v > version {
+	}
+	if _, supported := level.OfFormat(int(v), floorVersion); !supported {
 		return 0, fmt.Errorf("%w %d; upgrade Lockstep to read this file", ErrVersion, v)
 	}
 	return binary.LittleEndian.Uint64(b[12:]), nil

@@ -11,6 +11,8 @@ import (
 	"io"
 
 	"github.com/zeebo/blake3"
+
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // Writer writes an archive sequentially. It is not safe for concurrent use and must not be used
@@ -25,16 +27,17 @@ type Writer struct {
 	count     uint64
 }
 
-// NewWriter writes an archive header to w and returns a Writer for the rest.
-func NewWriter(w io.Writer) (*Writer, error) {
+// NewWriter writes an archive header to w and returns a Writer for the rest. Programs that do not support
+// level l refuse the archive.
+func NewWriter(w io.Writer, l level.Level) (*Writer, error) {
 	var archiveID [8]byte
 	rand.Read(archiveID[:]) // never fails
-	return newWriter(w, binary.LittleEndian.Uint64(archiveID[:]))
+	return newWriter(w, binary.LittleEndian.Uint64(archiveID[:]), l)
 }
 
-func newWriter(w io.Writer, archiveID uint64) (*Writer, error) {
+func newWriter(w io.Writer, archiveID uint64, l level.Level) (*Writer, error) {
 	out := &Writer{w: w, hash: blake3.New(), archiveID: archiveID}
-	return out, out.write(appendHeader(nil, archiveID))
+	return out, out.write(appendHeader(nil, archiveID, l))
 }
 
 func (w *Writer) write(b []byte) error {

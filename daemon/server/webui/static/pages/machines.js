@@ -2,6 +2,7 @@ import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { Invites } from "../components/invites.js";
+import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
 import { bytes, count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
@@ -33,6 +34,7 @@ export function Machines({ status }) {
   return html`<${PageHeader} title="Machines" subtitle="Every machine here can read and change every folder."
       ><${InviteButton} class="primary"
     /><//>
+    <${Upgrade} status=${status} />
     <${Card}
       ><ul class="rows">
         ${cluster.nodes.map(row)}

@@ -10,6 +10,7 @@ import { PauseButton, Problems } from "../components/problems.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
 import { Stranded } from "../components/selection.js";
 import { StillSynced } from "../components/stillsynced.js";
+import { Upgrade } from "../components/upgrade.js";
 import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
@@ -37,6 +38,7 @@ export function Overview({ status }) {
       <${Stranded} status=${status} />
       <${StillSynced} status=${status} />
       ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
+      <${Upgrade} status=${status} />
       <${Alerts} status=${status} news />
     <//>
     ${folders.length === 0 && unsubscribed.length > 0 && html`<${Notice}>Your other machines have the folders below. Choose Sync here for each one that you want on this machine.<//>`}

@@ -1,0 +1,40 @@
+import { call } from "../lib/api.js";
+import { useLoad } from "../lib/hooks.js";
+import { html } from "../lib/view.js";
+import { Dialog, notify, openDialog } from "./actions.js";
+import { ErrorNotice, Notice, Sentence } from "./basic.js";
+
+// Upgrade says what an upgrade waits for, and offers to finish it.
+export function Upgrade({ status }) {
+  const { cluster, messages, node } = status;
+  if (!messages.upgrade) return null;
+  const self = cluster.nodes.find((member) => member.id === node.id);
+  const canFinish = self?.max_level > cluster.level;
+  const next = canFinish
+    ? html`<button onClick=${() => openDialog(FinishDialog)}>Finish the upgrade…</button>`
+    : html`<${Sentence} text=${messages.upgrade.hint} />`;
+  return html`<${Notice}>
+    <p><${Sentence} text=${messages.upgrade.message} /></p>
+    <p>${next}</p>
+  <//>`;
+}
+
+function FinishDialog() {
+  const preview = useLoad((signal) => call("upgrade/finish", { dry_run: true }, signal));
+  async function finish() {
+    await call("upgrade/finish", {});
+    notify("The upgrade is finished");
+  }
+  function leftOut({ name, version }) {
+    const why = version ? `last ran version ${version}, so` : "has not reported its version. If that is older,";
+    return html`<${Notice} tone="warn"
+      >${name} ${why} it stops syncing. It keeps its changes, and catches up once you upgrade it.<//
+    >`;
+  }
+  const offline = ({ name }) => html`<p>${name} is offline but already upgraded, so it follows when it returns.</p>`;
+  return html`<${Dialog} title="Finish the upgrade?" submit="Finish" danger action=${finish} disabled=${!preview.data}>
+    <p>This starts the new features. No machine can go back to an older version afterwards.</p>
+    <${ErrorNotice} error=${preview.error} retry=${preview.reload} />
+    ${preview.data?.left_out.map(leftOut)} ${preview.data?.offline.map(offline)}
+  <//>`;
+}

@@ -1,0 +1,23 @@
+package command
+
+import "github.com/lockstep-sync/lockstep/internal/level"
+
+// addition is a command, a field or a value that machines below some level cannot read, or would misunderstand.
+type addition struct {
+	level  level.Level
+	usedBy func(Command) bool
+}
+
+// additions lists all that commands have gained since level.Floor.
+var additions = []addition{}
+
+// Requires returns the lowest level at which c may be queued or sent.
+func Requires(c Command) level.Level {
+	required := level.Floor
+	for _, a := range additions {
+		if a.usedBy(c) {
+			required = max(required, a.level)
+		}
+	}
+	return required
+}
