@@ -63,7 +63,8 @@ func (n *Node) Run(ctx context.Context, args ...string) (Result, error) {
 	if _, err := os.Stat(dir); err != nil {
 		dir = ""
 	}
-	return n.cluster.Run(ctx, dir, append([]string{"--home", n.Home}, args...)...)
+	binary := cmp.Or(n.Binary, n.cluster.opts.Binary)
+	return n.cluster.run(ctx, dir, append([]string{binary, "--home", n.Home}, args...))
 }
 
 // command returns the command line for running lockstep on this node, including n.Wrap.
