@@ -96,7 +96,7 @@ func describeUpgradeFinish(res api.UpgradeFinishResult) string {
 		say("%q %s it %s syncing; it keeps its changes, and catches up once you upgrade it", m.Name, why, stops)
 	}
 	for _, m := range res.Offline {
-		say("%q is offline but already upgraded, so it follows when it returns", m.Name)
+		say("%q is offline; it last ran version %s, so it follows when it returns", m.Name, m.Version)
 	}
 	return text.String()
 }

@@ -34,7 +34,7 @@ func (e *Engine) assemble() {
 		ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
 		DirCTimes:    o.SharedAttrs != 0 && !receiveOnly,
 		Installing:   func(p id.Path) (installing, skip bool) { return e.puller.Installing(p) },
-		RulesChanged: func() { e.census.noteLevelError() },
+		RulesChanged: func() { e.census.noteRules() },
 	})
 	e.scope = newScope(ws, e.watch, o)
 	e.census = newCensus(ws, e.watch, e.scope, e.board)

@@ -44,7 +44,7 @@ func newCensus(ws *workspace.Workspace, watch *watcher.Watcher, scope *scope, bo
 	}
 }
 
-func (c *census) noteLevelError() { raise(c.rulesChanged) }
+func (c *census) noteRules() { raise(c.rulesChanged) }
 
 func (c *census) noteTree() { raise(c.treeChanged) }
 

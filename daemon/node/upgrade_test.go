@@ -8,6 +8,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
@@ -87,5 +89,42 @@ func TestJoiningDoesNotRaiseTheLevel(t *testing.T) {
 	waitUntil(t, "b to connect", func() bool { return a.peers.Presence.Online(b.self) })
 	if got := storedLevel(t, a.home); got != level.Floor {
 		t.Errorf("the cluster has level %d", got)
+	}
+}
+
+func TestVersionsAreForgottenAfterGoingBack(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t)
+	_, h := newHome(t)
+	var n *node
+	start := func() (stop func()) {
+		stop = startNode(t, ctx, h, func(m *node) { n = m })
+		if err := n.quorum.Barrier(ctx); err != nil {
+			t.Fatal(err)
+		}
+		return stop
+	}
+	laptop := id.Node{1}
+	stop := start()
+	n.upgrades.Observe(laptop, peers.Heartbeat{Version: "9", MaxLevel: level.Latest})
+	note, err := n.local.Note("upgrade")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop()
+
+	stop = start()
+	if n.upgrades.Program(laptop).Version != "9" {
+		t.Error("a restart has lost the version")
+	}
+	// Release 0.3.1 leaves the note as it was.
+	if err := n.local.SetNote("upgrade", note, true); err != nil {
+		t.Fatal(err)
+	}
+	stop()
+
+	defer start()()
+	if got := n.upgrades.Program(laptop); got.Version != "" {
+		t.Errorf("the node still believes in %+v", got)
 	}
 }

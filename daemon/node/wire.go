@@ -93,12 +93,13 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 }
 
 // saveLevel makes the programs that do not support l refuse the home directory.
-func (n *node) saveLevel(l level.Level) error {
+func (n *node) saveLevel(l level.Level, from id.Node) error {
 	if err := n.home.UpdateConfig(func(c *home.Config) { c.Level = l }); err != nil {
 		return err
 	}
 	if !n.quorum.LogEmpty() { // A node that has just joined only learns its cluster's level.
-		n.log.Info("the upgrade is finished; older versions can no longer sync with this machine", "new_level", int(l))
+		n.log.Info("the upgrade is finished; older versions can no longer sync with this machine",
+			"new_level", int(l), "from", n.members.Name(from))
 	}
 	n.changes.Notify()
 	return nil
@@ -206,9 +207,13 @@ func (n *node) wireCluster() error {
 		Fail:    n.failed.send,
 		Answers: n.transport.Answers,
 	})
-	n.upgrades = upgrade.New(upgrade.Options{
+	n.upgrades, err = upgrade.New(upgrade.Options{
+		Session: session,
 		Members: n.members, Quorum: n.quorum, Transport: n.transport, Local: n.local, Now: n.now, Log: n.log,
 	})
+	if err != nil {
+		return err
+	}
 	n.introducer = &cluster.Introducer{
 		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Addresses: n.addresses, Log: n.log,
 	}

@@ -113,7 +113,9 @@ func (c *ClusterReporter) connected(m id.Node) bool {
 func (c *ClusterReporter) snapshot() api.ClusterStatus {
 	st := c.connectivity()
 	st.Level = int(c.Transport.Level())
-	st.Upgrade = c.Upgrades.Progress()
+	if summary.UpgradeNeeded(st) == nil { // That is a problem, and is reported as one.
+		st.Upgrade = c.Upgrades.Progress()
+	}
 	voters := slices.DeleteFunc(slices.Clone(st.Nodes), func(m api.ClusterMember) bool { return m.Role != "voter" })
 	leaderOnline := slices.ContainsFunc(st.Nodes, func(m api.ClusterMember) bool { return m.Name == st.Leader && m.Online })
 	c.Interruptions.observeCluster(leaderOnline, voters)

@@ -204,7 +204,12 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 		return api.JoinResult{Outcome: api.JoinUnchanged, ID: self.String()}, nil
 	}
 	a.token.Others = slices.DeleteFunc(a.token.Others, func(m join.Member) bool { return m.ID == self || a.former[m.ID] })
-	st, err := a.token.QueryStatus(ctx, a.ident)
+	// A node that rejoins keeps its level, so find out now whether the others are too old for that.
+	atLevel, err := a.ident.AtLevel(a.cfg.Level)
+	if err != nil {
+		return none, err
+	}
+	st, err := a.token.QueryStatus(ctx, atLevel)
 	switch _, rejoining := pendingRejoin(j.home); {
 	case err != nil:
 		return none, cluster.JoinError(string(j.home), err)

@@ -93,6 +93,10 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	if err != nil {
 		return r, err
 	}
+	// The node keeps its level, so a member that is too old for that must not admit it.
+	if old, err = old.AtLevel(n.cfg.Level); err != nil {
+		return r, err
+	}
 	type answer struct {
 		join.Member
 		join.MemberStatus

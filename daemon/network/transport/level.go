@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
@@ -112,7 +113,9 @@ func (t *Transport) Level() level.Level { return t.presented.Load().levels.Min }
 // RaiseLevel makes this node work at l, unless it is there already. It calls Options.SaveLevel, and then
 // disconnects from the members. Those that support l take it on as they reconnect, and pass it on in the same way.
 // The others are refused from then on.
-func (t *Transport) RaiseLevel(l level.Level) error {
+func (t *Transport) RaiseLevel(l level.Level) error { return t.takeOnLevel(l, t.Self()) }
+
+func (t *Transport) takeOnLevel(l level.Level, from id.Node) error {
 	t.raiseMu.Lock()
 	defer t.raiseMu.Unlock()
 	if l <= t.Level() {
@@ -122,7 +125,7 @@ func (t *Transport) RaiseLevel(l level.Level) error {
 	if err != nil {
 		return err
 	}
-	if err := t.saveLevel(l); err != nil {
+	if err := t.saveLevel(l, from); err != nil {
 		return fmt.Errorf("record level %d: %w", l, err)
 	}
 	t.presented.Store(raised)

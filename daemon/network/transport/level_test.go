@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
@@ -120,7 +121,7 @@ func TestLevelSpreadsToMembersThatSupportIt(t *testing.T) {
 	var saved atomic.Int64
 	a := start(t, m)
 	b := start(t, m, behindNAT, func(o *Options) {
-		o.SaveLevel = func(l level.Level) error { saved.Store(int64(l)); return nil }
+		o.SaveLevel = func(l level.Level, _ id.Node) error { saved.Store(int64(l)); return nil }
 	})
 	old := start(t, m, withIdentity(identityOnlyAt(t, level.Floor)))
 	waitRoute(t, a, b, Direct)
@@ -153,7 +154,7 @@ func TestLevelIsNotRaisedUnlessItIsSaved(t *testing.T) {
 	m := new(members)
 	errDisk := errors.New("the disk is full")
 	raised := start(t, m, withIdentity(identityOnlyAt(t, level.Latest)))
-	full := start(t, m, behindNAT, func(o *Options) { o.SaveLevel = func(level.Level) error { return errDisk } })
+	full := start(t, m, behindNAT, func(o *Options) { o.SaveLevel = func(level.Level, id.Node) error { return errDisk } })
 	eventually(t, "a failure", func() bool { return errors.Is(full.Link(raised.Self()).Err, errDisk) })
 	if full.Level() != level.Floor || full.Link(raised.Self()).Route != Unreachable {
 		t.Error("the node works at a level that it has not saved")

@@ -40,8 +40,9 @@ type Members interface {
 type Options struct {
 	// Identity also gives the level at which the node starts; see Identity.AtLevel.
 	Identity *Identity
-	// SaveLevel durably records a higher level before the node works at it. Calls do not overlap. It may be nil.
-	SaveLevel func(level.Level) error
+	// SaveLevel durably records a higher level before the node works at it. from is the member that it came
+	// from, or this node. Calls do not overlap. It may be nil.
+	SaveLevel func(l level.Level, from id.Node) error
 	// Listener becomes the transport's property. Run closes it.
 	Listener net.Listener
 	Members  Members
@@ -72,7 +73,7 @@ type Transport struct {
 	timeout  time.Duration
 
 	presented atomic.Pointer[Identity] // identity, at the node's present level
-	saveLevel func(level.Level) error
+	saveLevel func(level.Level, id.Node) error
 	raiseMu   sync.Mutex // serializes RaiseLevel
 
 	links             *linkTable
@@ -118,7 +119,7 @@ func New(o Options) *Transport {
 		t.proofs = noProofs{}
 	}
 	if t.saveLevel == nil {
-		t.saveLevel = func(level.Level) error { return nil }
+		t.saveLevel = func(level.Level, id.Node) error { return nil }
 	}
 	t.presented.Store(o.Identity)
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
@@ -157,7 +158,7 @@ func (t *Transport) Run(ctx context.Context) error {
 // startSession makes c the session with its node and serves it in the background.
 func (t *Transport) startSession(c *Conn, frames *frameConn, via id.Node, outbound bool) error {
 	// Each node has now accepted the other as a member, and has received nothing else from it.
-	if err := t.RaiseLevel(c.level); err != nil {
+	if err := t.takeOnLevel(c.level, c.node); err != nil {
 		return err
 	}
 	s, err := newSession(t.ctx, c, frames, via, outbound)

@@ -31,7 +31,8 @@ function FinishDialog() {
       >${name} ${why} it stops syncing. It keeps its changes, and catches up once you upgrade it.<//
     >`;
   }
-  const offline = ({ name }) => html`<p>${name} is offline but already upgraded, so it follows when it returns.</p>`;
+  const offline = ({ name, version }) =>
+    html`<p>${name} is offline. It last ran version ${version}, so it follows when it returns.</p>`;
   return html`<${Dialog} title="Finish the upgrade?" submit="Finish" danger action=${finish} disabled=${!preview.data}>
     <p>This starts the new features. No machine can go back to an older version afterwards.</p>
     <${ErrorNotice} error=${preview.error} retry=${preview.reload} />
