@@ -62,6 +62,7 @@ func newWorld(t testing.TB) *world {
 	}
 	w := &world{t: t, db: db, m: m, seqs: make(map[id.Node]map[id.Folder]id.Sequence), session: make(map[id.Node]id.Session),
 		now: time.Unix(1_800_000_000, 0).UTC(), folder: id.Folder{0xf0}}
+	t.Cleanup(func() { recorder.add(t.Name(), w.log) })
 	w.propose(Envelope{Node: nodeA, Session: id.Session{1}}, command.ClusterCmd{
 		ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: nodeA, Name: "a", Address: "a:1"},
 	})
