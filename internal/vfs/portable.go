@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -130,14 +129,19 @@ func (r *rootFS) Lstat(p id.Path) (s Stat, err error) {
 		if err != nil {
 			return Stat{}, rootError("lstat", p, err)
 		}
-		return statOf(fi), nil
+		s, err = widenEntryTimes(r.root, ".", statOf(fi))
+		return s, rootError("lstat", p, err)
 	}
 	err = r.inParent("lstat", p, func(dir *os.Root, name string) error {
 		fi, err := dir.Lstat(name)
 		if err != nil {
 			return err
 		}
-		if s = statOf(fi); s.Kind == Dir && s.Dev != r.dev {
+		s, err = widenEntryTimes(dir, name, statOf(fi))
+		if err != nil {
+			return err
+		}
+		if s.Kind == Dir && s.Dev != r.dev {
 			return ErrMount
 		}
 		return nil
@@ -216,7 +220,7 @@ func (r *rootFS) open(p id.Path, access int) (Handle, error) {
 func (r *rootFS) Create(p id.Path, mode uint32) (Handle, error) {
 	var h Handle
 	err := r.inParent("create", p, func(dir *os.Root, name string) error {
-		f, err := dir.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, os.FileMode(mode&0o777))
+		f, err := dir.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL|openFlags, os.FileMode(mode&0o777))
 		if err == nil {
 			h = &rootHandle{f, r, p}
 		}
@@ -275,7 +279,11 @@ func (r *rootFS) Chmod(p id.Path, mode uint32) error {
 
 func (r *rootFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
 	return chmodSameError(r.onEntry("chmod", p, func(dir *os.Root, name string, fi fs.FileInfo) error {
-		if !statOf(fi).Same(was) {
+		now, err := widenEntryTimes(dir, name, statOf(fi))
+		if err != nil {
+			return err
+		}
+		if !now.Same(was) {
 			return ErrChanged
 		}
 		return chmodAt(dir, name, mode)
@@ -296,7 +304,7 @@ func chmodAt(dir *os.Root, name string, mode uint32) error {
 
 func (r *rootFS) SetMTime(p id.Path, t filetime.Time) error {
 	return r.onEntry("setmtime", p, func(dir *os.Root, name string, _ fs.FileInfo) error {
-		return dir.Chtimes(name, time.Time{}, t.Time())
+		return setEntryMTime(dir, name, t)
 	})
 }
 
@@ -441,7 +449,7 @@ func (h *rootHandle) Stat() (Stat, error) {
 	if err != nil {
 		return Stat{}, err
 	}
-	return statOf(fi), nil
+	return widenFileTimes(h.File, statOf(fi))
 }
 
 func (h *rootHandle) Chmod(mode uint32) error { return h.File.Chmod(fileMode(mode)) }

@@ -31,6 +31,10 @@ func probeOpenat2(root int) bool {
 }
 
 func openat2(dir int, path string, flags uint64) (fd int, err error) {
+	// A 32-bit kernel opens files above 2 GiB only with O_LARGEFILE, which is invalid with O_PATH.
+	if flags&unix.O_PATH == 0 {
+		flags |= unix.O_LARGEFILE
+	}
 	how := unix.OpenHow{Flags: flags | unix.O_CLOEXEC, Resolve: confined}
 	err = retry(func() error {
 		fd, err = unix.Openat2(dir, path, &how)
@@ -93,7 +97,15 @@ func statAt(dir int, name string, dev uint64) (Stat, error) {
 	if x.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
 		return Stat{}, unix.EXDEV
 	}
-	s := Stat{
+	s := statOfStatx(&x)
+	if s.Kind == Dir && s.Dev != dev {
+		return Stat{}, unix.EXDEV
+	}
+	return s, nil
+}
+
+func statOfStatx(x *unix.Statx_t) Stat {
+	return Stat{
 		Kind:  kindOf(uint32(x.Mode)),
 		Mode:  uint32(x.Mode) & 0o7777,
 		Size:  int64(x.Size),
@@ -107,10 +119,6 @@ func statAt(dir int, name string, dev uint64) (Stat, error) {
 
 		Allocated: x.Blocks * 512,
 	}
-	if s.Kind == Dir && s.Dev != dev {
-		return Stat{}, unix.EXDEV
-	}
-	return s, nil
 }
 
 func fstat(fd int) (Stat, error) {
@@ -118,7 +126,7 @@ func fstat(fd int) (Stat, error) {
 	if err := retry(func() error { return unix.Fstat(fd, &st) }); err != nil {
 		return Stat{}, err
 	}
-	return Stat{
+	return widenTimes(fd, Stat{
 		Kind:  kindOf(st.Mode),
 		Mode:  st.Mode & 0o7777,
 		Size:  st.Size,
@@ -131,7 +139,7 @@ func fstat(fd int) (Stat, error) {
 		GID:   st.Gid,
 
 		Allocated: uint64(max(0, st.Blocks)) * 512,
-	}, nil
+	})
 }
 
 func kindOf(mode uint32) Kind {
@@ -176,12 +184,17 @@ func chmodPathFD(fd int, mode uint32) error {
 
 // setMTime sets the mtime of fd, which may be an O_PATH descriptor.
 func setMTime(fd int, t filetime.Time) error {
+	return setMTimeAt(fd, "", t, unix.AT_EMPTY_PATH) // Linux 5.8
+}
+
+// setNativeMTime calls utimensat with the nearest time that it can express.
+func setNativeMTime(dir int, name string, t filetime.Time, flags int) error {
 	mtime, err := unix.TimeToTimespec(time.Unix(t.Seconds, int64(t.Nanos)))
 	if err != nil { // The system has 32-bit times.
 		mtime = unix.NsecToTimespec(min(max(t.Seconds, math.MinInt32), math.MaxInt32) * 1e9)
 	}
-	ts := []unix.Timespec{{Nsec: unix.UTIME_NOW}, mtime}     // libfuse 2 ignores a request that omits the atime.
-	return unix.UtimesNanoAt(fd, "", ts, unix.AT_EMPTY_PATH) // Linux 5.8
+	ts := []unix.Timespec{{Nsec: unix.UTIME_NOW}, mtime} // libfuse 2 ignores a request that omits the atime.
+	return unix.UtimesNanoAt(dir, name, ts, flags)
 }
 
 // retry calls f again while it is interrupted by a signal.

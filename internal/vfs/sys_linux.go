@@ -13,8 +13,9 @@ import (
 
 // This file contains the platform hooks for rootFS.
 
-// openFlags prevents open from blocking on a FIFO.
-const openFlags = syscall.O_NONBLOCK
+// openFlags prevents open from blocking on a FIFO. It also allows files above 2 GiB on 32-bit
+// systems, which os.Root does not do by itself.
+const openFlags = syscall.O_NONBLOCK | unix.O_LARGEFILE
 
 func statOf(fi fs.FileInfo) Stat {
 	s := basicStat(fi)
