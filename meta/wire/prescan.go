@@ -11,7 +11,7 @@ import (
 // declare, and that no array or map has more than limit elements. A map has two for each entry. This guards
 // a decoder against input that would make it allocate far more than the input's size.
 func Prescan(b []byte, limit int) error {
-	for left := 1; left > 0; left-- {
+	for left := uint64(1); left > 0; left-- {
 		if len(b) == 0 {
 			return fmt.Errorf("%w: truncated msgpack value", history.ErrCorrupt)
 		}
@@ -23,7 +23,7 @@ func Prescan(b []byte, limit int) error {
 			return fmt.Errorf("%w: truncated msgpack value", history.ErrCorrupt)
 		}
 		b = b[uint64(head)+payload:]
-		left += int(elements)
+		left += elements
 	}
 	return nil
 }
