@@ -24,17 +24,12 @@ func serveAt(dir string, root fs.InodeEmbedder, options *fs.Options) (*fuse.Serv
 }
 
 // writebackMarker gives the writes from the kernel's cache writebackCaller as their caller, because package fs
-// passes on the caller of a write, but not its flags.
+// passes on the caller of a write, but not its flags. From go-fuse v2.12 on, it must also wrap Writev.
 type writebackMarker struct{ fuse.RawFileSystem }
 
 func (w writebackMarker) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	markWriteback(in)
 	return w.RawFileSystem.Write(cancel, in, data)
-}
-
-func (w writebackMarker) Writev(cancel <-chan struct{}, in *fuse.WriteIn, data [][]byte) (uint32, fuse.Status) {
-	markWriteback(in)
-	return w.RawFileSystem.Writev(cancel, in, data)
 }
 
 func markWriteback(in *fuse.WriteIn) {
