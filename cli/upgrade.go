@@ -95,6 +95,9 @@ func describeUpgradeFinish(res api.UpgradeFinishResult) string {
 		}
 		say("%q %s it %s syncing; it keeps its changes, and catches up once you upgrade it", m.Name, why, stops)
 	}
+	if len(res.LeftOut) > 0 {
+		say("until then, the other machines must do without an older one, and report a problem while it is on")
+	}
 	for _, m := range res.Offline {
 		say("%q is offline; it last ran version %s, so it follows when it returns", m.Name, m.Version)
 	}

@@ -80,7 +80,6 @@ var clusterMessages = table{
 	reason.UpgradeAwaitsUnheard: {
 		text: "new features wait until {nodes:all} have been online with this version",
 		one:  "new features wait until {nodes:all} has been online with this version",
-		hint: "to start them now, run `lockstep upgrade finish`",
 	},
 	reason.UpgradeGracePeriod: {
 		text: "all machines are upgraded; new features start in about {count} days, " +

@@ -10,12 +10,16 @@ export function Upgrade({ status }) {
   if (!messages.upgrade) return null;
   const self = cluster.nodes.find((member) => member.id === node.id);
   const canFinish = self?.max_level > cluster.level;
+  const waitsFor = cluster.upgrade.nodes?.join(", ");
+  const label = waitsFor ? `Go on without ${waitsFor}…` : "Finish the upgrade…";
   const next = canFinish
-    ? html`<button onClick=${() => openDialog(FinishDialog)}>Finish the upgrade…</button>`
+    ? html`<button onClick=${() => openDialog(FinishDialog)}>${label}</button>`
     : html`<${Sentence} text=${messages.upgrade.hint} />`;
   return html`<${Notice}>
-    <p><${Sentence} text=${messages.upgrade.message} /></p>
-    <p>${next}</p>
+    <div class="inline">
+      <p class="grow"><${Sentence} text=${messages.upgrade.message} /></p>
+      ${next}
+    </div>
   <//>`;
 }
 
@@ -28,7 +32,8 @@ function FinishDialog() {
   function leftOut({ name, version }) {
     const why = version ? `last ran version ${version}, so` : "has not reported its version. If that is older,";
     return html`<${Notice} tone="warn"
-      >${name} ${why} it stops syncing. It keeps its changes, and catches up once you upgrade it.<//
+      >${name} ${why} it stops syncing. It keeps its changes, and catches up once you upgrade it. Until then, the others
+      must do without it, and report a problem while it is on.<//
     >`;
   }
   const offline = ({ name, version }) =>

@@ -80,6 +80,7 @@ function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revis
 }
 
 function describeConnection({ connection, online, last_seen }) {
+  if (connection?.cause?.code === "older_version") return "Upgrade Lockstep on that machine to sync with it";
   if (!online) return last_seen ? `Last seen ${dateTime(last_seen)}` : "Not connected";
   const route = connection?.route === "relayed" ? `Relayed through ${connection.via}` : "Direct connection";
   return connection?.rtt_s ? `${route} · ${Math.ceil(connection.rtt_s * 1000)} ms` : route;
