@@ -27,6 +27,9 @@ jobs:
       SCRIPT: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 'run' || 'soak' }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          # .ci/soak builds an earlier release from the history.
+          fetch-depth: ${{ env.SCRIPT == 'soak' && '0' || '1' }}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -1,0 +1,186 @@
+package e2e
+
+import (
+	"maps"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/s3test"
+)
+
+func TestOldReleaseRefusesHome(t *testing.T) {
+	r := newReleaseTest(t, 3*time.Minute)
+	owner := r.start(binary).Nodes[0]
+	guest := r.addGuest(owner, "guest", r.old)
+	r.install(guest, binary)
+	r.checkSyncs("before", owner, guest)
+	for _, n := range []*harness.Node{guest, owner} {
+		r.finish(n)
+		must(t, n.Stop(r.ctx))
+		writeFile(t, n, "unsent by "+n.Name, []byte("kept"))
+		n.Binary = r.old
+		r.checkRefusesHome(n, "upgrade Lockstep", "doctor")
+		r.checkRefusesHome(n, "is already set up", "init")
+		r.checkRefusesHome(n, "is not running", "status")
+		r.checkRefusesHome(n, "is not running", "leave", "--yes")
+		r.checkRefusesHome(n, "upgrade Lockstep", "daemon")
+		r.checkRefusesHome(n, "upgrade Lockstep", "up", n.Tree)
+		n.Binary = binary
+		must(t, n.Start(r.ctx))
+	}
+	waitContent(t, r.ctx, treePath(owner, "unsent by guest"), "kept")
+	waitContent(t, r.ctx, treePath(guest, "unsent by a"), "kept")
+}
+
+// checkRefusesHome checks that a command fails with the message, and changes neither n's home nor its folder.
+func (r releaseTest) checkRefusesHome(n *harness.Node, message string, args ...string) {
+	r.t.Helper()
+	var exempt []string
+	if startsDaemon := args[0] == "daemon" || args[0] == "up"; startsDaemon {
+		exempt = r.touchedByOldDaemon(n)
+	}
+	root := filepath.Dir(n.Home)
+	files := func() harness.Tree {
+		tree, err := harness.Snapshot(root)
+		must(r.t, err)
+		for _, dir := range exempt {
+			maps.DeleteFunc(tree, func(path string, _ harness.Entry) bool {
+				return strings.HasPrefix(filepath.Join(root, path)+"/", dir+"/")
+			})
+		}
+		return tree
+	}
+
+	before := files()
+	res, err := n.Run(testContext(r.t, time.Minute), args...)
+	if err != nil || res.Code == 0 || !containsWords(res.Stdout+res.Stderr, message) {
+		r.t.Errorf("%q on %s: got %+v, %v; want a failure that says %q", args, n.Name, res, err, message)
+	}
+	if diff := harness.Diff(before, files()); len(diff) > 0 {
+		r.t.Errorf("%q on %s changed files: %q", args, n.Name, diff)
+	}
+}
+
+// touchedByOldDaemon lists the directories that release 0.3.1 changes before it looks at the level. It removes
+// temporary files, and starts the nodes of accepted shares. That is harmless only while those are at its level.
+func (r releaseTest) touchedByOldDaemon(n *harness.Node) []string {
+	r.t.Helper()
+	dirs := []string{home.Dir(n.Home).ScratchDir()}
+	shares, err := filepath.Glob(filepath.Join(n.Home, home.SharesDir, "*"))
+	must(r.t, err)
+	for _, share := range shares {
+		config, err := home.Dir(share).LoadConfig()
+		must(r.t, err)
+		if config.Level == level.Floor {
+			dirs = append(dirs, share, treePath(n, ".lockstep"))
+		}
+	}
+	return dirs
+}
+
+func TestOldReleaseBackup(t *testing.T) {
+	r := newReleaseTest(t, 3*time.Minute)
+	a := r.start(r.old).Nodes[0]
+	saved := make(versionSet)
+	saved.fill(t, r.ctx, a)
+	backUp := func() string {
+		file := filepath.Join(t.TempDir(), "backup")
+		r.run(a, "backup", file)
+		return file
+	}
+	byOld := backUp()
+	r.install(a, binary)
+	r.checkSyncs("upgraded", a)
+	r.run(a, "wait")
+	unfinished := backUp()
+	r.finish(a)
+	finished := backUp()
+	must(t, a.Stop(r.ctx))
+
+	const alone = "--i-know-the-others-are-gone"
+	restore := func(file, program string, want level.Level) {
+		t.Helper()
+		n := r.newNode(newCluster(t), "restored", program)
+		must(t, n.Init(r.ctx, "restore-backup", file, alone))
+		must(t, n.Start(r.ctx))
+		addFolder(t, r.ctx, n)
+		saved.check(t, r.ctx, n)
+		must(t, n.Stop(r.ctx))
+		r.checkLevel(want, n)
+	}
+	restore(byOld, binary, level.Floor)
+	restore(unfinished, r.old, level.Floor)
+	restore(unfinished, binary, level.Floor)
+	restore(finished, binary, level.Latest)
+	tooOld := r.newNode(newCluster(t), "old", r.old)
+	checkRestoreFails(t, r.ctx, tooOld, "upgrade Lockstep", "restore-backup", finished, alone)
+	checkRestoreFails(t, r.ctx, tooOld, "upgrade Lockstep", "restore-backup", finished, alone, "--partial")
+}
+
+func TestOldReleaseBucket(t *testing.T) {
+	r := newReleaseTest(t, 5*time.Minute)
+	remote := &remoteTest{Cluster: r.start(binary), t: t, ctx: r.ctx, s3: s3test.New(t)}
+	a := remote.Nodes[0]
+	key := remote.add(a, "created")
+	saved := make(versionSet)
+	upload := func(content string) {
+		t.Helper()
+		saved.write(t, r.ctx, a, "f", content)
+		r.run(a, "wait", "--copies", "2")
+	}
+	recoverWith := func(program string, flags ...string) (*harness.Node, string, error) {
+		n := r.newNode(newCluster(t, withoutProxies), "a", program)
+		cmd := exec.CommandContext(r.ctx, program, "--home", n.Home, "remote", "recover", remote.s3.URL("p"),
+			"--endpoint", remote.s3.Endpoint, "--to", n.Tree, "--listen", "127.0.0.1:0")
+		cmd.Args = append(cmd.Args, flags...)
+		cmd.Env = append(remote.s3.Env(), "LOCKSTEP_RECOVERY_KEY="+key)
+		out, err := cmd.CombinedOutput()
+		return n, string(out), err
+	}
+	checkRecovers := func(program string, want level.Level, flags ...string) {
+		t.Helper()
+		n, out, err := recoverWith(program, flags...)
+		if err != nil {
+			t.Fatalf("remote recover: %v: %s", err, out)
+		}
+		must(t, n.Start(r.ctx))
+		saved.check(t, r.ctx, n)
+		must(t, n.Stop(r.ctx))
+		r.checkLevel(want, n)
+	}
+	// The bucket still has snapshots that the old release can read. It must not quietly fall back to one.
+	checkRefused := func(flags ...string) {
+		t.Helper()
+		before, _ := remote.objects()
+		_, out, err := recoverWith(r.old, flags...)
+		if err == nil || !strings.Contains(out, "needs a newer version of Lockstep") {
+			t.Errorf("remote recover %q: got %v and %q, want advice to upgrade", flags, err, out)
+		}
+		if after, _ := remote.objects(); !reflect.DeepEqual(before, after) {
+			t.Errorf("remote recover %q changed the bucket", flags)
+		}
+	}
+
+	upload("by the new release")
+	checkRecovers(r.old, level.Floor, "--read-only")
+	checkRecovers(binary, level.Floor, "--read-only")
+	r.install(a, r.old)
+	upload("by the old release")
+	checkRecovers(binary, level.Floor, "--read-only")
+
+	r.install(a, binary)
+	r.finish(a)
+	upload("after the upgrade")
+	must(t, a.Stop(r.ctx))
+	checkRefused("--read-only")
+	checkRefused()
+	checkRecovers(binary, level.Latest)
+	checkRefused()
+}
