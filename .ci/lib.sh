@@ -83,6 +83,24 @@ need_miniupnpd() {
     install miniupnpd/usr/sbin/miniupnpd /usr/local/bin/)
 }
 
+# need_qemu installs the ARM emulators. Their package would register them with the kernel for the
+# whole machine, so only the two programs are extracted.
+need_qemu() {
+  command -v qemu-arm-static >/dev/null && command -v qemu-aarch64-static >/dev/null && return
+  if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
+    echo "qemu-user-static is missing; install it, or run this script as root on Debian" >&2
+    return 1
+  fi
+  [ -e "$tmp/updated" ] || { apt-get update -q && touch "$tmp/updated"; }
+  (
+    cd "$tmp" && apt-get download -q qemu-user-static && dpkg-deb -x qemu-user-static_*.deb qemu || exit
+    if [ -L qemu/usr/bin/qemu-arm-static ]; then # Since Debian 13, they are links into another package.
+      apt-get download -q qemu-user && dpkg-deb -x qemu-user_*.deb qemu || exit
+    fi
+    install qemu/usr/bin/qemu-{arm,aarch64}-static /usr/local/bin/
+  )
+}
+
 # need_test_tools installs what both scripts need.
 need_test_tools() {
   go version
