@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -37,6 +38,15 @@ is offline. A machine with never syncs without voting. This setting applies to
 the whole cluster and needs a quorum.`,
 		put: func(r *api.NodeSetRequest, value string) { r.Vote = value },
 		get: func(res api.NodeSetResult) string { return res.Vote },
+	},
+	{
+		key: "server", values: "true|false",
+		effect: `
+A server is a machine that stays on. If there is exactly one, it records all
+changes, so it works alone while the others are off. While it is off, files
+still sync, but history waits. This setting applies to the whole cluster.`,
+		put: func(r *api.NodeSetRequest, value string) { r.Server = value },
+		get: func(res api.NodeSetResult) string { return strconv.FormatBool(res.Server) },
 	},
 	{
 		key: "address", values: "HOST:PORT", isList: true,

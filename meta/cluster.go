@@ -67,6 +67,7 @@ func (w memberWriter) clusterCmd(e logEntry, c command.ClusterCmd) (Outcome, err
 		return refused("%s", reason), nil
 	}
 	first := c.First
+	first.Server = false
 	first.Added = e.timestamp()
 	first.AdmittedBy = first.ID
 	w.txn.set([]byte{keyCluster}, packRow(&rowCluster{
@@ -118,6 +119,9 @@ func (w memberWriter) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
 		return w.updateNode(r, old, member)
 	case command.NodeSetRole:
 		old.Role = r.Role
+		return w.updateNode(command.NodeRecord{}, old, member)
+	case command.NodeSetServer:
+		old.Server = r.Server
 		return w.updateNode(command.NodeRecord{}, old, member)
 	case command.NodeRemove:
 		if c.Limit != 0 {
@@ -257,6 +261,7 @@ func (w memberWriter) admitCopy(
 // addMember admits r, and stores inv as used by it.
 func (w memberWriter) addMember(e logEntry, r command.NodeRecord, inv Invite) (out Outcome, err error) {
 	r.Role = inv.Role
+	r.Server = false
 	r.Added = e.timestamp()
 	if reason := checkNode(r); reason != "" {
 		return refused("%s", reason), nil
@@ -382,6 +387,7 @@ func (w memberWriter) replaceNode(e logEntry, c command.NodeCmd, member bool) (O
 	r := c.Record
 	r.Name = old.Name
 	r.Role = old.Role
+	r.Server = old.Server
 	r.Added = e.timestamp()
 	if r.Address == "" {
 		r.Address = old.Address

@@ -31,6 +31,7 @@ type rowNode struct {
 	AdmittedBy []byte `codec:"b,omitempty"`
 	Signature  []byte `codec:"s,omitempty"`
 	Added      int64  `codec:"t,omitempty"`
+	Server     bool   `codec:"v,omitempty"`
 }
 
 // rowFormerIDs lists a node's previous IDs, newest first.
@@ -253,14 +254,14 @@ func decodeNode(b []byte) (command.NodeRecord, error) {
 	by, e2 := wire.GetFixed[id.Node](w.AdmittedBy)
 	return command.NodeRecord{
 		ID: n, Name: w.Name, Address: w.Address, Role: command.Role(w.Role),
-		AdmittedBy: by, Signature: w.Signature, Added: wire.FromNanos(w.Added),
+		AdmittedBy: by, Signature: w.Signature, Added: wire.FromNanos(w.Added), Server: w.Server,
 	}, errors.Join(e1, e2)
 }
 
 func packNode(r command.NodeRecord) []byte {
 	return packRow(&rowNode{
 		ID: wire.PutFixed(r.ID), Name: r.Name, Address: r.Address, Role: uint8(r.Role),
-		AdmittedBy: wire.PutFixed(r.AdmittedBy), Signature: r.Signature, Added: wire.Nanos(r.Added),
+		AdmittedBy: wire.PutFixed(r.AdmittedBy), Signature: r.Signature, Added: wire.Nanos(r.Added), Server: r.Server,
 	})
 }
 

@@ -81,6 +81,8 @@ type NodeSetRequest struct {
 	Name string `json:"name"`
 	// Vote is "always", "auto" or "never". Setting it needs a quorum.
 	Vote string `json:"vote,omitempty"`
+	// Server is "true" for a machine that stays on, or "false". Setting it needs a quorum.
+	Server string `json:"server,omitempty"`
 	// Addresses replaces the HOST:PORT addresses that the user has set for the node on this
 	// machine. An empty list clears them.
 	Addresses *[]string `json:"addresses,omitempty"`
@@ -96,6 +98,7 @@ type NodeSetResult struct {
 	Addresses []string `json:"addresses"`
 	// Voters names the cluster's voters.
 	Voters []string `json:"voters"`
+	Server bool     `json:"server"`
 }
 
 // NodeLeadRequest transfers leadership to the voter To, or to any voter if To is empty.

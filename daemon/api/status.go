@@ -136,6 +136,8 @@ type ClusterMember struct {
 	Vote     string     `json:"vote"` // "always", "auto" or "never"
 	Version  string     `json:"version,omitempty"`
 	LastSeen *time.Time `json:"last_seen,omitempty"`
+	// Server is true if the user has said that the machine stays on.
+	Server bool `json:"server,omitempty"`
 	// MaxLevel is the highest level that its Version supports. Both are as it last reported them.
 	MaxLevel int `json:"max_level,omitempty"`
 	// Addresses lists all known addresses. Address is the one in use, or else the most reliable.

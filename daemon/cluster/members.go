@@ -345,7 +345,7 @@ func (m *Members) dropIntroduced(hasLapsed func(introduction) bool) (lapsed []id
 }
 
 func sameRecord(a, b command.NodeRecord) bool {
-	return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Role == b.Role
+	return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Role == b.Role && a.Server == b.Server
 }
 
 // Run refreshes the membership on every change until ctx is done.

@@ -156,6 +156,7 @@ func (c *ClusterReporter) member(rec command.NodeRecord) api.ClusterMember {
 	m := api.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}
 	m.Address = c.Addresses.Best(rec.ID)
 	m.Addresses = c.Addresses.Lookup(rec.ID)
+	m.Server = rec.Server
 	program := c.Upgrades.Program(rec.ID)
 	m.Version = program.Version
 	m.MaxLevel = int(program.MaxLevel)

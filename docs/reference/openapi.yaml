@@ -348,6 +348,8 @@ components:
           type: boolean
         role:
           type: string
+        server:
+          type: boolean
         version:
           type: string
         vote:
@@ -2283,6 +2285,8 @@ components:
           type: array
         name:
           type: string
+        server:
+          type: string
         vote:
           type: string
       type: object
@@ -2301,6 +2305,8 @@ components:
           type: string
         role:
           type: string
+        server:
+          type: boolean
         vote:
           type: string
         voters:

@@ -13,11 +13,11 @@ type Level int
 const (
 	// Floor is the only level of release 0.3.1, which calls it its rules version.
 	Floor Level = 18
-	// Rolling is the first level that is recorded in home directories, backups and buckets.
-	Rolling Level = 19
+	// Household adds servers.
+	Household Level = 19
 
 	// Latest is the highest level that has been defined.
-	Latest = Rolling
+	Latest = Household
 )
 
 // Max returns the highest level at which this program can work. That is Latest, unless a failpoint makes the

@@ -9,7 +9,19 @@ type addition struct {
 }
 
 // additions lists all that commands have gained since level.Floor.
-var additions = []addition{}
+var additions = []addition{
+	{level.Household, setsServer},
+}
+
+func setsServer(c Command) bool {
+	switch c := c.(type) {
+	case NodeCmd:
+		return c.Op == NodeSetServer || c.Record.Server
+	case ClusterCmd:
+		return c.First.Server
+	}
+	return false
+}
 
 // Requires returns the lowest level at which c may be queued or sent.
 func Requires(c Command) level.Level {

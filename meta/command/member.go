@@ -53,6 +53,9 @@ type NodeRecord struct {
 	AdmittedBy id.Node
 	Signature  []byte
 	Added      time.Time
+	// Server is true if the user has said that the machine stays on. Only NodeSetServer changes it. It is left
+	// out of node.json.
+	Server bool `json:"-"`
 }
 
 type wireNode struct {
@@ -63,18 +66,20 @@ type wireNode struct {
 	AdmittedBy []byte `codec:"b,omitempty"`
 	Signature  []byte `codec:"s,omitempty"`
 	Added      int64  `codec:"t,omitempty"`
+	Server     bool   `codec:"v,omitempty"`
 }
 
 func toWireNode(r NodeRecord) wireNode {
 	return wireNode{
 		wire.PutFixed(r.ID), r.Name, r.Address, uint8(r.Role), wire.PutFixed(r.AdmittedBy), r.Signature,
-		wire.Nanos(r.Added),
+		wire.Nanos(r.Added), r.Server,
 	}
 }
 
 func fromWireNode(w wireNode) (r NodeRecord, err error) {
 	r = NodeRecord{
 		Name: w.Name, Address: w.Address, Role: Role(w.Role), Signature: w.Signature, Added: wire.FromNanos(w.Added),
+		Server: w.Server,
 	}
 	if r.ID, err = wire.GetFixed[id.Node](w.ID); err != nil {
 		return r, err
@@ -110,6 +115,8 @@ const (
 	NodeSetRole NodeOp = 5
 	// NodeAdmitCopy admits Record without an invite, as a copy of the member Old.
 	NodeAdmitCopy NodeOp = 6
+	// NodeSetServer sets a member's Server to that of Record.
+	NodeSetServer NodeOp = 7
 )
 
 // NodeCmd admits, updates, removes or replaces a member.
@@ -121,7 +128,7 @@ const (
 // NodeUpdate copies the non-zero values of Name, Address and Role.
 //
 // NodeReplace gives an existing machine a new key. The new record inherits the old one's name,
-// role and lanes, so queued proposals keep their sequence numbers.
+// settings and lanes, so queued proposals keep their sequence numbers.
 // The proposer must verify that the old key authorized the replacement, and that the new key is unknown.
 //
 // NodeAdmitCopy refuses a key that the cluster has ever known. The proposer must verify that Old

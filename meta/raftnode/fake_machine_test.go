@@ -215,11 +215,11 @@ func (m *fakeMachine) Outcome(env meta.Envelope) (out meta.Outcome, ok bool, err
 	return out, ok, err
 }
 
-func (m *fakeMachine) Members() (map[id.Node]command.Role, error) {
-	out := map[id.Node]command.Role{}
+func (m *fakeMachine) Members() (map[id.Node]command.NodeRecord, error) {
+	out := map[id.Node]command.NodeRecord{}
 	err := m.scan("member/", func(k string, v []byte) error {
 		n, err := id.ParseNode(k)
-		out[n] = command.Role(v[0])
+		out[n] = command.NodeRecord{ID: n, Role: command.Role(v[0])}
 		return err
 	})
 	return out, err

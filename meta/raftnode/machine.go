@@ -29,7 +29,7 @@ type machine interface {
 	// Outcome returns the stored result of a proposal.
 	Outcome(env meta.Envelope) (meta.Outcome, bool, error)
 	// Members returns the nodes that belong to the cluster.
-	Members() (map[id.Node]command.Role, error)
+	Members() (map[id.Node]command.NodeRecord, error)
 	// LogEntries validates a proposal and returns its log entries.
 	LogEntries(env meta.Envelope, body command.Body, now time.Time) ([][]byte, error)
 }
@@ -54,8 +54,8 @@ func (a machineAdapter) Outcome(env meta.Envelope) (out meta.Outcome, ok bool, e
 
 // Members implements machine. A member that has never started may be left over from a failed join,
 // so it is not allowed to vote.
-func (a machineAdapter) Members() (map[id.Node]command.Role, error) {
-	out := map[id.Node]command.Role{}
+func (a machineAdapter) Members() (map[id.Node]command.NodeRecord, error) {
+	out := map[id.Node]command.NodeRecord{}
 	err := a.read(func(v *meta.View) error {
 		nodes, err := v.Members().All()
 		for _, n := range nodes {
@@ -63,10 +63,10 @@ func (a machineAdapter) Members() (map[id.Node]command.Role, error) {
 			if err != nil {
 				return err
 			}
-			out[n.ID] = n.Role
 			if !started {
-				out[n.ID] = command.RoleLearner
+				n.Role = command.RoleLearner
 			}
+			out[n.ID] = n
 		}
 		return err
 	})

@@ -186,12 +186,12 @@ func (m *membership) plan(ctx context.Context, t *tenure) (voters.Step, []voters
 
 // observe describes all members and Raft servers, and updates t.presence.
 func (m *membership) observe(t *tenure, online func(id.Node) bool) ([]voters.Node, error) {
-	roles, err := m.machine.Members()
+	records, err := m.machine.Members()
 	if err != nil {
 		return nil, err
 	}
 	suffrages := make(map[id.Node]voters.Suffrage)
-	for node := range roles {
+	for node := range records {
 		suffrages[node] = voters.Unlisted
 	}
 	for _, s := range m.peers.servers(configurationOf(m.raft)) {
@@ -205,7 +205,10 @@ func (m *membership) observe(t *tenure, online func(id.Node) bool) ([]voters.Nod
 	var nodes []voters.Node
 	for node, suffrage := range suffrages {
 		x := voters.Node{ID: node, Suffrage: suffrage, Leader: node == m.peers.self}
-		x.Role, x.Member = roles[node]
+		record, isMember := records[node]
+		x.Member = isMember
+		x.Role = record.Role
+		x.Server = record.Server
 		x.Online = x.Leader || online(node)
 		x.CaughtUp = m.peers.applied == nil || m.peers.applied(node)+maxLag >= m.machine.AppliedIndex()
 		if m.peers.uptime != nil {

@@ -277,7 +277,10 @@ type wireNode struct {
 func encodeNodes(nodes []command.NodeRecord) []wireNode {
 	out := make([]wireNode, len(nodes))
 	for i, n := range nodes {
-		out[i] = wireNode(n)
+		out[i] = wireNode{
+			ID: n.ID, Name: n.Name, Address: n.Address, Role: n.Role,
+			AdmittedBy: n.AdmittedBy, Signature: n.Signature, Added: n.Added,
+		}
 	}
 	return out
 }
@@ -301,7 +304,10 @@ func decodeNodes(in []wireNode) ([]command.NodeRecord, error) {
 				return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
 			}
 		}
-		out[i] = command.NodeRecord(n)
+		out[i] = command.NodeRecord{
+			ID: n.ID, Name: n.Name, Address: n.Address, Role: n.Role,
+			AdmittedBy: n.AdmittedBy, Signature: n.Signature, Added: n.Added,
+		}
 	}
 	return out, nil
 }

@@ -309,7 +309,7 @@ func (n *stoppedNode) Join(ctx context.Context, r api.JoinRequest) (api.JoinResu
 
 // NodeSet handles api.OpNodeSet. It can only set addresses, which a rejoin may need.
 func (n *stoppedNode) NodeSet(_ context.Context, r api.NodeSetRequest) (none api.NodeSetResult, _ error) {
-	if r.Vote != "" || r.Addresses == nil {
+	if r.Vote != "" || r.Server != "" || r.Addresses == nil {
 		return none, n.Why()
 	}
 	for _, rec := range n.nodes {

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"slices"
+	"strconv"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -28,6 +29,9 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 		}
 		role = roles[i]
 	}
+	if !slices.Contains([]string{"", "true", "false"}, r.Server) {
+		return none, reason.Errorf(reason.InvalidRequest, "invalid server %q: use true or false", r.Server)
+	}
 	// Set the addresses first, because they may restore the quorum that the vote needs.
 	if r.Addresses != nil {
 		if err := cluster.SetAddresses(s.opts.Addresses, rec.ID, *r.Addresses); err != nil {
@@ -39,14 +43,31 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 			return none, err
 		}
 	}
+	if r.Server != "" {
+		rec.Server = r.Server == "true"
+		if err := s.setServer(ctx, rec.ID, rec.Server); err != nil {
+			return none, err
+		}
+	}
 	res := api.NodeSetResult{
-		Name: rec.Name, ID: rec.ID.String(), Role: "learner", Vote: role.Vote(),
+		Name: rec.Name, ID: rec.ID.String(), Role: "learner", Vote: role.Vote(), Server: rec.Server,
 		Addresses: s.opts.Addresses.Get(rec.ID, addrbook.Manual), Voters: s.voterNames(),
 	}
 	if slices.Contains(res.Voters, rec.Name) {
 		res.Role = "voter"
 	}
 	return res, nil
+}
+
+func (s *Service) setServer(ctx context.Context, node id.Node, server bool) error {
+	action := "set server=" + strconv.FormatBool(server)
+	wait, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	if err := s.opts.Quorum.WaitLeader(wait); err != nil {
+		return s.opts.Quorum.CommitError(action, err, "")
+	}
+	cmd := command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: node, Server: server}}
+	return s.commit(ctx, action, cmd)
 }
 
 func (s *Service) setVote(ctx context.Context, rec command.NodeRecord, role command.Role) error {

@@ -3,8 +3,9 @@
 // The leader calls [Policy.Next], commits the step, and repeats until there is none. The policy
 // has no state, so a new leader can finish a change that its predecessor started.
 //
-// Between changes there are one, three or five voters. Nodes are ranked by the user's preference
-// and then by [Uptime]. A configuration change is committed by a majority of the new voters
+// Between changes there are one, three or five voters. A cluster's only server is its only voter.
+// Otherwise nodes are ranked: servers first, then by the user's preference, and then by [Uptime].
+// A configuration change is committed by a majority of the new voters
 // (Ongaro's dissertation, section 4.1), so no step may leave the online voters in a minority.
 package voters
 
@@ -41,6 +42,7 @@ type Node struct {
 	ID       id.Node
 	Member   bool         // the node has a member record
 	Role     command.Role // the user's preference
+	Server   bool         // the user has said that it stays on
 	Suffrage Suffrage
 	Leader   bool
 	Online   bool
@@ -122,6 +124,7 @@ func (p Policy) compare(a, b Node) int {
 	return cmp.Or(
 		trueFirst(a.Online, b.Online),
 		trueFirst(!p.absent(a), !p.absent(b)),
+		trueFirst(a.Server, b.Server),
 		trueFirst(a.preferred(), b.preferred()),
 		cmp.Compare(b.Uptime, a.Uptime),
 		trueFirst(a.Leader, b.Leader),
@@ -133,6 +136,11 @@ func (p Policy) compare(a, b Node) int {
 // ranked is ordered by compare, and has the given number of voters.
 func (p Policy) choose(ranked []Node, voters int) []Node {
 	eligible := filter(ranked, Node.mayVote)
+	// A second voter would keep the server from committing while it is alone.
+	servers := filter(eligible, func(n Node) bool { return n.Server })
+	if len(servers) == 1 && p.Ready(servers[0]) {
+		return servers
+	}
 	// Votes go to current voters first, and then to learners that are ready. An absent learner
 	// completes the set if nothing else can. Otherwise, three nodes that are never all online
 	// would depend on a single voter.
@@ -168,7 +176,7 @@ func (p Policy) usuallyOnline(n Node, voters int) bool {
 	switch {
 	case !n.Online:
 		return voters >= 5 && !p.absent(n) // a restart changes nothing
-	case n.preferred():
+	case n.Server, n.preferred():
 		return true
 	case voters >= 5:
 		return n.Uptime >= keepUptime
@@ -183,6 +191,8 @@ func (p Policy) displaces(challenger, holder Node) bool {
 		return false
 	case p.absent(holder):
 		return true
+	case challenger.Server != holder.Server:
+		return challenger.Server
 	case challenger.preferred() != holder.preferred():
 		return challenger.preferred()
 	}
