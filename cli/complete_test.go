@@ -103,7 +103,7 @@ func TestCompletion(t *testing.T) {
 		"node promote d":              {"desk", noFiles},
 		"node set d":                  {"desk", noFiles},
 		"node set desk vote=a":        {"vote=always", "vote=auto", noFiles},
-		"node set desk vote=auto ":    {"address=", ":6"},
+		"node set desk vote=auto ":    {"address=", "server=", ":6"},
 		"node demote x":               {noFiles},
 		"node transfer-leadership ":   {"desk", noFiles},
 	} {

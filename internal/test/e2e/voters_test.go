@@ -62,7 +62,7 @@ func TestNodeSet(t *testing.T) {
 	writeFile(t, laptop, "x", []byte("1"))
 	waitSynced(t, ctx, c, laptop)
 	got := strings.Split(lockstep(t, ctx, laptop, 0, "node", "set", "b").Stdout, "\n")
-	if want := []string{"vote=auto", "address=127.0.0.1:1", "b is a voter", ""}; !slices.Equal(got, want) {
+	if want := []string{"vote=auto", "server=false", "address=127.0.0.1:1", "b is a voter", ""}; !slices.Equal(got, want) {
 		t.Errorf("node set printed %q, want %q", got, want)
 	}
 }
