@@ -164,7 +164,7 @@ func checkOptions(o map[string]string) string {
 	if v := o[optionConflicts]; v != "" && v != "copy" && v != conflictsHistory {
 		return fmt.Sprintf("invalid option conflicts=%s: use copy or history", v)
 	}
-	if _, ok := ParseCopies(o[OptionCopies]); !ok && o[OptionCopies] != "" {
+	if !IsValidCopies(o[OptionCopies]) {
 		return fmt.Sprintf("invalid option copies=%s: use a number from 1 to %d", o[OptionCopies], MaxCopies)
 	}
 	if v := o[OptionMerge]; v != "" && v != "none" && v != MergeText {

@@ -28,7 +28,7 @@ func voidWatermark(k *command.Keeper, now int64) {
 
 func isWriterOnly(op command.KeeperOp) bool {
 	switch op {
-	case command.KeeperOffer, command.KeeperAdvance, command.KeeperVoid, command.KeeperDrop:
+	case command.KeeperOffer, command.KeeperDescribe, command.KeeperAdvance, command.KeeperVoid, command.KeeperDrop:
 		return true
 	}
 	return false
@@ -78,10 +78,19 @@ func (v KeeperView) Replication() (Replication, error) {
 	}
 	r.Head = id.Revision(state.Revision)
 	r.Keepers = keepers
+	r.Auto = folder.Options[OptionCopies] == CopiesAuto
+	for _, member := range members {
+		if member.Server {
+			r.Servers = append(r.Servers, member.ID)
+		}
+	}
 	if n, ok := ParseCopies(folder.Options[OptionCopies]); ok {
 		r.Copies = n
 	} else if len(members) == 1 && !slices.ContainsFunc(keepers, command.Keeper.IsBucket) {
 		r.Copies = 1
+	} else if server, ok := r.SufficientServer(); ok && r.Auto {
+		r.Copies = 1
+		r.SoleServer = server
 	}
 	return r, nil
 }
@@ -157,8 +166,11 @@ func changeKeeper(k *command.Keeper, op command.KeeperOp, arg command.Keeper, r 
 		k.Name = arg.Name
 		k.Offer = arg.Offer
 		k.NoRoom = arg.NoRoom
+		k.Disk = arg.Disk
 		k.Leaving = false
 		k.Active = k.Active || k.Offer == command.OfferFull
+	case command.KeeperDescribe:
+		k.Disk = arg.Disk
 	case command.KeeperAdvance:
 		if !k.Active || arg.Epoch != k.Epoch || arg.Watermark > r.Head || !hasValidMissing(arg) {
 			return "the watermark is outdated or invalid"

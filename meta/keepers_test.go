@@ -112,3 +112,53 @@ func TestGoneKeeperDoesNotCount(t *testing.T) {
 		w.equal("covered, durable, can resign", []bool{r.Covered(p, 2), r.Durable(2) == 3, r.CanResign(nodeA)}, []bool{!gone, !gone, !gone})
 	}
 }
+
+func TestAutoCopies(t *testing.T) {
+	t.Parallel()
+	w := keptWorld(t)
+	describe := func(by, n id.Node, costly bool) Outcome {
+		disk := command.Disk{DiskBytes: 1 << 40, Costly: costly, Reflinks: !costly, Fits: !costly}
+		return w.keeper(by, command.KeeperDescribe, command.Keeper{ID: n, Disk: disk})
+	}
+	offer := func(n id.Node, offer command.Offer, noRoom bool) {
+		k := command.Keeper{ID: n, Offer: offer, NoRoom: noRoom, Disk: command.Disk{Costly: true}}
+		w.must(w.keeper(n, command.KeeperOffer, k))
+	}
+	do := func(c command.Command) { w.must(w.propose(w.next(nodeA, id.Folder{}), c)) }
+	setCopies := func(value string) {
+		do(command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{OptionCopies: value}})
+	}
+	expect := func(when string, copies int) {
+		t.Helper()
+		w.equal(when, w.replication().Copies, copies)
+		w.equal("the expected copies "+when, w.replication().Expected(), 2)
+	}
+
+	setCopies(CopiesAuto)
+	w.must(describe(nodeB, nodeB, true))
+	w.must(describe(nodeC, nodeC, true))
+	expect("without a server", 2)
+	do(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: nodeA, Server: true}})
+	expect("beside a server", 1)
+	w.equal("the sole server", w.replication().SoleServer, nodeA)
+	setCopies("")
+	expect("in an existing folder", 2)
+	setCopies(CopiesAuto)
+
+	w.must(describe(nodeC, nodeC, false))
+	w.equal("describing another machine", describe(nodeA, nodeC, true).Kind, Refused)
+	expect("with a machine that is not costly", 2)
+	offer(nodeC, command.OfferFull, false)
+	expect("with history=full", 2)
+	offer(nodeC, command.OfferAuto, false)
+	offer(nodeA, command.OfferAuto, true)
+	expect("while the server is full", 2)
+	offer(nodeA, command.OfferAuto, false)
+	expect("once it has room", 1)
+	w.must(w.keeper(nodeB, command.KeeperGone, command.Keeper{ID: nodeA, Gone: true}))
+	expect("while it is gone", 2)
+	w.must(w.keeper(nodeB, command.KeeperGone, command.Keeper{ID: nodeA}))
+	w.must(w.keeper(nodeB, command.KeeperLeave, command.Keeper{ID: nodeA, Leaving: true}))
+	w.must(describe(nodeA, nodeA, false))
+	expect("while it is leaving", 2)
+}

@@ -9,9 +9,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// OptionCopies is the folder option that sets the minimum number of keepers, from 1 to MaxCopies.
+// OptionCopies is the folder option that sets the minimum number of keepers: CopiesAuto, or 1 to MaxCopies.
 const (
-	OptionCopies = "copies"
+	OptionCopies = command.OptionCopies
+	CopiesAuto   = command.CopiesAuto
 	MaxCopies    = maxMembers
 )
 
@@ -22,6 +23,12 @@ const DefaultCopies = 2
 type Replication struct {
 	// Copies is the minimum number of keepers. The default is 2, or 1 for a single node without a bucket.
 	Copies int
+	// Auto is true for CopiesAuto. Copies is then the default, or 1 if there is a SoleServer.
+	Auto bool
+	// SoleServer is the server to which Auto leaves the history, or zero. It may still be catching up.
+	SoleServer id.Node
+	// Servers has the members that stay on.
+	Servers []id.Node
 	// Head is the folder's newest revision.
 	Head id.Revision
 	// Keepers is sorted by ID. It includes inactive records, whose watermark is 0.
@@ -32,10 +39,49 @@ type Replication struct {
 // it has sent.
 var OwnerKeeper = id.Node(id.Sum([]byte("lockstep owner of a mirror")))
 
-// ParseCopies parses a value of OptionCopies, and reports whether it is valid.
+// ParseCopies parses a value of OptionCopies, and reports whether it is a valid number.
 func ParseCopies(s string) (n int, ok bool) {
 	n, err := strconv.Atoi(s)
 	return n, err == nil && n >= 1 && n <= MaxCopies
+}
+
+// IsValidCopies reports whether s is a value of OptionCopies. An empty one unsets the option.
+func IsValidCopies(s string) bool {
+	_, isNumber := ParseCopies(s)
+	return isNumber || s == CopiesAuto || s == ""
+}
+
+// IsServer reports whether n is a member that stays on.
+func (r Replication) IsServer(n id.Node) bool { return slices.Contains(r.Servers, n) }
+
+// IsCostly reports whether k is a machine that should be spared the history. One that asks for it is not.
+func (r Replication) IsCostly(k command.Keeper) bool {
+	return k.Costly && k.Offer != command.OfferFull && !r.IsServer(k.ID)
+}
+
+// SufficientServer returns the server that keeps the history, if every other candidate is costly. It is the
+// SoleServer that the folder has, or would have with CopiesAuto.
+func (r Replication) SufficientServer() (server id.Node, ok bool) {
+	var cheap []command.Keeper
+	for _, k := range r.Keepers {
+		if k.Willing() && !r.IsCostly(k) {
+			cheap = append(cheap, k)
+		}
+	}
+	if len(cheap) != 1 {
+		return id.Node{}, false
+	}
+	k := cheap[0]
+	return k.ID, r.IsServer(k.ID) && k.Active && !k.NoRoom && !k.Gone
+}
+
+// Expected returns how many copies of the current files the user counts on. Beside a SoleServer that is more than
+// Copies, because the working files of another machine stand in for the second keeper.
+func (r Replication) Expected() int {
+	if r.SoleServer.IsZero() {
+		return r.Copies
+	}
+	return DefaultCopies
 }
 
 // Keeper returns the record of a member or bucket, or the zero Keeper.

@@ -8,6 +8,9 @@ type Replication struct {
 	// Copies is the minimum number of keepers. CompleteCopies counts those that hold every retained version.
 	Copies         int `json:"copies"`
 	CompleteCopies int `json:"complete_copies"`
+	// Auto is true for copies=auto. SoleServer names the server if that makes it the only keeper.
+	Auto       bool   `json:"auto,omitempty"`
+	SoleServer string `json:"sole_server,omitempty"`
 	// UnderReplicated is true if CompleteCopies is less than Copies.
 	UnderReplicated bool `json:"under_replicated"`
 	// DurableRevision is the revision up to which Copies keepers hold everything.

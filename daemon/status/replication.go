@@ -36,6 +36,10 @@ func describeReplication(
 	folder string, r meta.Replication, name func(id.Node) string, obstacle func(command.Keeper) reason.Code,
 ) api.Replication {
 	out := api.Replication{Copies: r.Copies, DurableRevision: uint64(r.Durable(r.Copies)), Keepers: []api.Keeper{}}
+	out.Auto = r.Auto
+	if !r.SoleServer.IsZero() {
+		out.SoleServer = name(r.SoleServer)
+	}
 	var complete, lacking []string
 	behind := make(map[reason.Code][]string)
 	candidates := 0

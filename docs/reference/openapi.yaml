@@ -2770,6 +2770,8 @@ components:
     Replication:
       additionalProperties: false
       properties:
+        auto:
+          type: boolean
         complete_copies:
           format: int64
           type: integer
@@ -2792,6 +2794,8 @@ components:
           type:
             - array
             - "null"
+        sole_server:
+          type: string
         summary:
           type: string
         under_replicated:

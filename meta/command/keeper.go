@@ -19,6 +19,12 @@ const (
 	OfferFull Offer = 2
 )
 
+// OptionCopies is the folder option that sets the number of keepers. With CopiesAuto, that follows from their records.
+const (
+	OptionCopies = "copies"
+	CopiesAuto   = "auto"
+)
+
 // MaxMissing limits the length of Keeper.Missing.
 const MaxMissing = 128
 
@@ -46,6 +52,20 @@ type Keeper struct {
 	// Missing lists, in order, the versions that could not be obtained. To stay within MaxMissing,
 	// a span may include versions that the keeper does hold.
 	Missing []Span `codec:"m,omitempty"`
+	Disk
+}
+
+// Disk is what a member says about the disk that would receive a folder's history. It is zero for a bucket, and
+// below level.Household.
+type Disk struct {
+	// DiskBytes is its approximate size, or 0 if that is unknown.
+	DiskBytes int64 `codec:"ds,omitempty"`
+	// Reflinks is true if history can share blocks with the folder's files.
+	Reflinks bool `codec:"dr,omitempty"`
+	// Costly is true if a copy of the current files takes a noticeable part of it. That is ignored for a server.
+	Costly bool `codec:"dc,omitempty"`
+	// Fits is true if the member asks to relieve a keeper, and has found that it has room for the history.
+	Fits bool `codec:"df,omitempty"`
 }
 
 // IsBucket reports whether k describes a bucket.
@@ -91,9 +111,9 @@ func (s Span) Contains(p history.Position) bool {
 // KeeperOp is the operation of a KeeperCmd. The values are part of the stored format.
 type KeeperOp uint8
 
-// Keeper operations. Only a record's writer may offer, advance, void or drop it.
+// Keeper operations. Only a record's writer may offer, describe, advance, void or drop it.
 const (
-	// KeeperOffer creates the record if necessary, sets Name, Offer and NoRoom, and clears Leaving.
+	// KeeperOffer creates the record if necessary, sets Name, Offer, NoRoom and Disk, and clears Leaving.
 	KeeperOffer KeeperOp = 1
 	// KeeperAdvance sets Watermark and Missing. It is refused unless Epoch is the record's.
 	KeeperAdvance KeeperOp = 2
@@ -111,6 +131,8 @@ const (
 	KeeperClaim KeeperOp = 8
 	// KeeperGone sets or clears Gone.
 	KeeperGone KeeperOp = 9
+	// KeeperDescribe sets Disk. Unlike KeeperOffer, it does not interrupt a handover.
+	KeeperDescribe KeeperOp = 10
 )
 
 // KeeperCmd changes a keeper record. It is proposed in the cluster lane, so that it never queues

@@ -11,6 +11,8 @@ type addition struct {
 // additions lists all that commands have gained since level.Floor.
 var additions = []addition{
 	{level.Household, setsServer},
+	{level.Household, setsAutoCopies},
+	{level.Household, describesDisk},
 }
 
 func setsServer(c Command) bool {
@@ -21,6 +23,19 @@ func setsServer(c Command) bool {
 		return c.First.Server
 	}
 	return false
+}
+
+func setsAutoCopies(c Command) bool {
+	folder, ok := c.(FolderCmd)
+	return ok && folder.Options[OptionCopies] == CopiesAuto
+}
+
+func describesDisk(c Command) bool {
+	keeper, ok := c.(KeeperCmd)
+	if !ok {
+		return false
+	}
+	return keeper.Op == KeeperDescribe || keeper.Keeper.Disk != Disk{}
 }
 
 // Requires returns the lowest level at which c may be queued or sent.
