@@ -25,6 +25,9 @@ func (e *Engine) Verify(ctx context.Context, o integrity.VerifyOptions) error {
 	return e.checker.Verify(ctx, o)
 }
 
+// CanReflink reports whether stored copies can share their blocks with the files. The answer is cached.
+func (e *Engine) CanReflink() bool { return e.ws.CanReflink() }
+
 // Thin returns Options.Thin.
 func (e *Engine) Thin() bool { return e.opts.Thin }
 

@@ -69,6 +69,7 @@ type Workspace struct {
 
 	capabilities atomic.Pointer[vfs.Capabilities]
 	probed       atomic.Bool
+	reflinks     atomic.Pointer[bool] // nil until CanReflink knows
 	syncer       attrs.Syncer
 }
 
@@ -115,6 +116,7 @@ func (w *Workspace) CheckRoot() error {
 
 // Probe measures the filesystem's capabilities. If the disk is full or read-only, they stay as they were.
 func (w *Workspace) Probe() {
+	w.reflinks.Store(nil)
 	f, err := w.OpenRoot(w.Root)
 	if err != nil {
 		return
