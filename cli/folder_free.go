@@ -25,7 +25,8 @@ Pending changes are sent first. Ignored files, open conflicts and changes that
 cannot be sent stay on disk, and are listed.
 
 This machine then stops storing the folder's whole history. If that leaves fewer
-copies than the folder's "copies" setting, you are asked first.`,
+copies than the folder's "copies" setting, or than two with copies=auto, you are
+asked first.`,
 		Example: `  lockstep folder free ~/docs/videos`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

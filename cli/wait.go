@@ -29,7 +29,7 @@ Even with --all, this covers only this machine's changes and what the others
 have already committed, so run it on the machine where you edited.
 
 With --copies N, also wait until N machines or buckets have durably stored all
-history up to that revision.
+history up to that revision. That fails at once if fewer are planned.
 
 With --peers, wait instead until the reachable machines that sync the folder have
 this machine's saves. That also works while too few machines are online to add

@@ -51,11 +51,11 @@ all=30d,daily=1y,monthly=all. See "lockstep folder retention --help".`,
 	})
 	SettingCopies = folderSetting(FolderSettingSpec{
 		Key: "copies", Scope: ScopeCluster, MayBeEmpty: true,
-		Values: "a number from 1 to 256", Placeholder: "N", // The default depends on the cluster.
+		Values: "auto or a number from 1 to 256", Placeholder: "auto|N", // The default depends on the cluster.
 		Effect: `
-Store every retained version on at least N machines or buckets. The
-default is 2, or 1 on a single machine. An empty value restores the
-default.`,
+Store every retained version on at least N machines or buckets. A new
+folder has auto: two, or only the server if the folder is large for the
+other machines' disks. An empty value means 2, or 1 on a single machine.`,
 	})
 	SettingXattrs = folderSetting(FolderSettingSpec{
 		Key: "xattrs", Scope: ScopeCluster,

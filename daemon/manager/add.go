@@ -254,7 +254,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	defer func() {
-		if err != nil && !res.DryRun && !s.folders.mapped(f) {
+		if err != nil && !res.DryRun && !s.folders.Mapped(f) {
 			err = withCleanup(err, content.Forget(s.local, s.chunks, f))
 		}
 		err = withCleanup(err, a.Close())

@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -206,6 +207,9 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 	f := id.NewFolder()
 	options := map[string]string{retention.Option: retention.Default}
+	if m.proposer.Level() >= level.Household {
+		options[meta.OptionCopies] = meta.CopiesAuto
+	}
 	out, err := m.proposer.Do(ctx, command.FolderCmd{Op: command.FolderCreate, ID: f, Name: name, Options: options})
 	if err != nil {
 		return f, err

@@ -80,7 +80,7 @@ func (m *Manager) dismissRestored(f id.Folder) error {
 // or "" if there are none.
 func (r *Registry) HistoryLeft(f id.Folder) string {
 	root, _ := r.local.Note(mappings.FormerRootNote(f))
-	if len(root) == 0 || !r.chunks.UsesFolder(f) || r.mapped(f) {
+	if len(root) == 0 || !r.chunks.UsesFolder(f) || r.Mapped(f) {
 		return ""
 	}
 	return packsDir(string(root))

@@ -159,8 +159,8 @@ func (r *Registry) States() []peers.FolderState {
 	return out
 }
 
-// mapped reports whether the folder is in the local store. It assumes so on error.
-func (r *Registry) mapped(f id.Folder) bool {
+// Mapped reports whether the folder is in the local store. It assumes so on error.
+func (r *Registry) Mapped(f id.Folder) bool {
 	mappings, err := r.local.Folders()
 	return err != nil || slices.ContainsFunc(mappings, func(mapping local.Folder) bool { return mapping.ID == f })
 }

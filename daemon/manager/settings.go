@@ -56,7 +56,7 @@ func invalidValue(key, value string) error {
 
 // normalizeCopies also accepts an empty value, which restores the default.
 func normalizeCopies(v string) (string, error) {
-	if _, ok := meta.ParseCopies(v); !ok && v != "" {
+	if !meta.IsValidCopies(v) {
 		return "", invalidValue(api.SettingCopies, v)
 	}
 	return v, nil

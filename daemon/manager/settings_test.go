@@ -59,6 +59,7 @@ func TestSplitSettings(t *testing.T) {
 		{"retention", "all=30d,monthly=all,last=9", api.ScopeCluster},
 		{"retention", "daily=30", ""},
 		{"copies", "3", api.ScopeCluster},
+		{"copies", "auto", api.ScopeCluster},
 		{"copies", "0", ""},
 		{"history", "auto", api.ScopeNode},
 		{"", "x", ""},

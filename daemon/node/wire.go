@@ -162,6 +162,7 @@ func (n *node) wireCluster() error {
 	n.alerts = alerts.Open(alerts.Options{
 		Home: n.home, Self: n.self, Machine: n.machine, Changed: n.changes.Notify, Now: time.Now, Log: n.log,
 		Proposed:  func(f id.Folder, hash id.Digest) bool { return propose.Queued(n.local, f, hash) },
+		HeldUntil: n.checkpoints.KeepsUntil,
 		KeepsFull: func(f id.Folder) bool { return manager.KeepsFull(n.local, f) },
 	})
 	remote.ObserveSnapshots(n.machine, n.local, n.log)

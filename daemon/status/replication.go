@@ -21,6 +21,9 @@ import (
 // or have just reconnected.
 const flushInterval = time.Second
 
+// offerTimeout limits how long a wait looks for new keepers before it finds that too few are planned.
+const offerTimeout = 5 * time.Second
+
 // flushFunc asks all keepers of a folder to catch up now. See keeper.Service.Flush.
 type flushFunc = func(context.Context, id.Folder) <-chan error
 
@@ -118,18 +121,19 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 	return out
 }
 
-// waitCopies waits until n keepers hold every retained version up to rev.
+// waitCopies waits until n keepers hold every retained version up to rev. It fails if fewer are planned.
 func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n int) (*api.Replication, error) {
 	name := w.folders.Name(f)
 	changed, stop := w.reporter.Machine.Watch()
 	defer stop()
+	offersKnown := false
 	for flush := time.NewTimer(0); ; {
 		v := w.reporter.Machine.View()
 		r, err := v.Keepers(f).Replication()
 		if err = errors.Join(err, v.Close()); err != nil {
 			return nil, err
 		}
-		configured := r.Copies
+		planned := plannedCopies(r)
 		r.Copies = n
 		r.Head = rev
 		for i, k := range r.Keepers {
@@ -140,6 +144,14 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 		state := w.cluster.replication(f, name, r)
 		if !state.UnderReplicated {
 			return &state, nil
+		}
+		if n > planned && ctx.Err() == nil {
+			if offersKnown {
+				return nil, api.NewError(unplanned(name, r, planned))
+			}
+			w.awaitOffers(ctx, f)
+			offersKnown = true
+			continue
 		}
 		select {
 		case <-changed:
@@ -155,10 +167,47 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 			causes := state.Reasons[1:]
 			if c := w.cluster.snapshot(); !c.HasQuorum {
 				causes = []*reason.Reason{{Code: reason.CannotCommit, Cause: summary.QuorumCause(c)}}
-			} else if len(causes) == 0 && n > configured {
-				causes = []*reason.Reason{{Code: reason.CopiesTooLow, Folder: name, Count: configured, Total: n}}
+			} else if n > planned {
+				causes = []*reason.Reason{unplanned(name, r, planned)}
 			}
 			return nil, waitTimedOut(name, state.Reasons[0]).WithHint("%s", render.Text(causes...))
 		}
 	}
+}
+
+// plannedCopies returns how many keepers a folder has or is meant to get.
+func plannedCopies(r meta.Replication) int {
+	active := 0
+	for _, k := range r.Keepers {
+		if k.Active {
+			active++
+		}
+	}
+	return max(r.Copies, active)
+}
+
+// unplanned says what it takes to have r.Copies keepers instead of the planned number.
+func unplanned(folder string, r meta.Replication, planned int) *reason.Reason {
+	candidates := 0
+	for _, k := range r.Keepers {
+		if k.Willing() {
+			candidates++
+		}
+	}
+	code := reason.CopiesTooLow
+	if candidates < r.Copies {
+		code = reason.CopiesImpossible
+	}
+	return &reason.Reason{Code: code, Folder: folder, Count: planned, Total: r.Copies}
+}
+
+// awaitOffers lets a machine or a remote that was just added make its offer, which may change the plan.
+func (w *Waiter) awaitOffers(ctx context.Context, f id.Folder) {
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	results := w.flush(ctx, f)
+	for range cap(results) {
+		<-results
+	}
+	_ = w.cluster.Quorum.Barrier(ctx) // Without a quorum, the plan cannot change.
 }

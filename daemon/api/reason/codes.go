@@ -159,6 +159,7 @@ const (
 	UnderReplicated   Code = "under_replicated"   // Revision, Count, Total
 	TooFewKeepers     Code = "too_few_keepers"    // Folder, Count
 	CopiesTooLow      Code = "copies_too_low"     // Folder, Count, Total
+	CopiesImpossible  Code = "copies_impossible"  // Folder, Count, Total
 	KeepersCopying    Code = "keepers_copying"    // Nodes
 	KeepersOffline    Code = "keepers_offline"    // Nodes
 	KeepersPaused     Code = "keepers_suspended"  // Nodes
@@ -501,6 +502,7 @@ const (
 	TagDeleted         Code = "tag_deleted"         // Folder, Detail (the tag), Revision
 	RetentionShortened Code = "retention_shortened" // Folder, Detail (the former policy)
 	CopiesLowered      Code = "copies_lowered"      // Folder, Count, Total (the former number)
+	LeftToServer       Code = "left_to_server"      // Folder, Detail (its name)
 	RemovedEverywhere  Code = "removed_everywhere"  // Folder
 	MachineRemoved     Code = "machine_removed"     // Detail (its name)
 	MachineLeft        Code = "machine_left"        // Detail (its name)
@@ -525,6 +527,7 @@ const (
 	SincePolicyRestored  Code = "since_policy_restored"
 	SinceTagMoved        Code = "since_tag_moved"
 	SinceOthersCommitted Code = "since_others_committed"
+	SinceCheckpoint      Code = "since_checkpoint" // Time (when it expires)
 	SincePruned          Code = "since_pruned"
 	SinceRemoved         Code = "since_removed"
 	SinceDestroyed       Code = "since_destroyed"

@@ -51,6 +51,10 @@ var alertMessages = table{
 		text: "{author} stopped this machine from keeping the history of {folder} {when}, although it is set to history=full",
 		hint: hintCheckpoints,
 	},
+	reason.LeftToServer: {
+		text: "to save space, the history of {folder} was left to the server {detail:quoted} alone {when}",
+		hint: "to store it on two machines, run `lockstep folder set {folder} copies=2`",
+	},
 	reason.CopiesLowered: {
 		text: "{author} lowered the copies of {folder} from {total} to {count} {when}",
 		hint: "to undo that, run `lockstep folder set {folder} copies={total}`",
@@ -118,6 +122,10 @@ var alertMessages = table{
 		text: "other machines have also made changes since revision {revision}",
 		hint: "if that was not intended, stop that machine and run `lockstep rollback {folder}@{revision}`; " +
 			"that undoes the other machines' changes too, so first check `lockstep rollback {folder}@{revision} --dry-run`" + hintOutsideRollback,
+	},
+	reason.SinceCheckpoint: {
+		text: "this machine keeps its copy in a checkpoint until {time:date}, and then frees the space",
+		hint: "to store it on two machines, run `lockstep folder set {folder} copies=2`",
 	},
 	reason.SincePruned: {text: "revision {revision} has since been pruned", hint: hintCheckpoints},
 	reason.SinceRemoved: {

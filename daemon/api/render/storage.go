@@ -32,8 +32,14 @@ var storageMessages = table{
 		hint: "to add a copy, sync the whole folder on another machine or add a bucket with `lockstep remote add`; " +
 			"to accept fewer, run `lockstep folder set {folder} copies={count:plain}`",
 	},
+	reason.CopiesImpossible: {
+		text: "too few machines can store {total} copies of the history of {folder}",
+		hint: "to add a copy, sync the whole folder on another machine or run `lockstep remote add`; " +
+			"then run `lockstep folder set {folder} copies={total}`",
+	},
 	reason.CopiesTooLow: {
-		text: "the folder is set to copies={count}",
+		text: "only {count} copies of the history of {folder} are planned",
+		one:  "only one copy of the history of {folder} is planned",
 		hint: "run `lockstep folder set {folder} copies={total}`",
 	},
 	reason.KeepersCopying: {text: "copying it to {nodes}"},

@@ -184,6 +184,16 @@ func (s *Store) Keeps(f id.Folder) bool {
 	})
 }
 
+// KeepsUntil returns when the last checkpoint that Keeps a folder expires. It is zero if none will.
+func (s *Store) KeepsUntil(f id.Folder) (last time.Time) {
+	for _, c := range s.List() {
+		if _, kept := c.Kept[f]; kept && c.Expires.After(last) {
+			last = c.Expires
+		}
+	}
+	return last
+}
+
 // Watch returns a channel that is signalled when checkpoints change. Signals are coalesced.
 func (s *Store) Watch() (changed <-chan struct{}, cancel func()) {
 	c := make(chan struct{}, 1)

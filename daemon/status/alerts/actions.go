@@ -58,7 +58,7 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		return retentionShortened(a.Old, a.New), nil
 	case meta.ActionCopies:
 		before, err := v.Keepers(a.Folder).Replication()
-		return copiesLowered(before.Copies, a.New), err
+		return copiesLowered(before.Expected(), a.New), err
 	case meta.ActionFolderRemove:
 		return reason.New(reason.RemovedEverywhere), nil
 	case meta.ActionFolderDestroy:
@@ -68,6 +68,7 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		if s.mustKeep(a.Folder, a.Node) {
 			return reason.New(reason.KeeperEnded), nil
 		}
+		return leftToServer(v, a.Folder, a.Node)
 	case meta.ActionShareAdd:
 		if a.Author != s.opts.Self || !s.opts.Proposed(a.Folder, a.Proposal) {
 			return folderShared(a.Share, a.NodeName), nil

@@ -7,6 +7,7 @@
 package alerts
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -37,6 +38,8 @@ type Options struct {
 	Proposed func(folder id.Folder, hash id.Digest) bool
 	// KeepsFull reports whether this node's own settings ask it to keep all history of a folder.
 	KeepsFull func(id.Folder) bool
+	// HeldUntil returns when the last checkpoint with a folder's history expires, or zero.
+	HeldUntil func(id.Folder) time.Time
 	// Changed is called when the list has changed. It must not block.
 	Changed func()
 	Now     func() time.Time
@@ -165,7 +168,10 @@ func (s *Service) List() []api.Alert {
 			cause.Code = reason.AccessAdded
 			cause.Count = a.Joined + 1
 		}
-		cause.Since, _ = a.since(v) // Failures of the store are reported elsewhere.
+		cause.Since, _ = a.since(v)            // Failures of the store are reported elsewhere.
+		if cause.Code == reason.LeftToServer { // The deadline comes first, because a second keeper can be false too.
+			cause.Since = cmp.Or(s.stillHeld(a, v), cause.Since)
+		}
 		if a.Folded > 0 {
 			cause = &reason.Reason{Code: reason.AlertsFolded, Folder: cause.Folder, Count: a.Folded, Cause: cause}
 		}

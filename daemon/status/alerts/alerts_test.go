@@ -55,6 +55,7 @@ func (w *world) open() {
 	w.service = Open(Options{
 		Home: w.dir, Self: nodeB, Machine: w.Machine, Changed: func() {}, Log: slog.New(slog.DiscardHandler),
 		Proposed:  func(id.Folder, id.Digest) bool { return false },
+		HeldUntil: func(id.Folder) time.Time { return w.Now.Add(day) },
 		KeepsFull: func(id.Folder) bool { return true },
 		Now:       func() time.Time { return w.Now },
 	})
@@ -170,6 +171,17 @@ func TestActions(t *testing.T) {
 			Op: command.KeeperOffer, Folder: w.Folder, Keeper: command.Keeper{ID: nodeB, Offer: command.OfferFull},
 		})
 	}
+	besideServer := func(w *world) {
+		keeper(w)
+		w.set(meta.OptionCopies, meta.CopiesAuto)
+		w.command(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: nodeB, Server: true}})
+		laptop := command.Keeper{ID: w.Self, Offer: command.OfferAuto, Disk: command.Disk{Costly: true}}
+		w.command(command.KeeperCmd{Op: command.KeeperOffer, Folder: w.Folder, Keeper: laptop})
+		w.command(command.KeeperCmd{Op: command.KeeperAssign, Folder: w.Folder, Keeper: laptop})
+	}
+	resign := func(w *world) {
+		w.command(command.KeeperCmd{Op: command.KeeperResign, Folder: w.Folder, Keeper: command.Keeper{ID: w.Self}})
+	}
 	admitCopy := func(w *world) {
 		w.command(command.NodeCmd{
 			Op: command.NodeAdmitCopy, Old: nodeC, Record: command.NodeRecord{ID: id.Node{0xd}, Name: "clone"},
@@ -201,6 +213,7 @@ func TestActions(t *testing.T) {
 			w.command(command.KeeperCmd{Op: command.KeeperResign, Folder: w.Folder, Keeper: command.Keeper{ID: nodeB}})
 		}, "stopped this machine from keeping the history of docs", false},
 		{"fewer copies", nothing, func(w *world) { w.set(meta.OptionCopies, "1") }, "`lockstep folder set docs copies=2`", false},
+		{"auto falls to one", besideServer, resign, `docs was left to the server "b" alone`, false},
 		{"more copies", nothing, func(w *world) { w.set(meta.OptionCopies, "3") }, "", false},
 		{"remove folder", nothing, remove, "`lockstep folder restore docs`", false},
 		{"destroy", remove, func(w *world) { w.destroy(removed) }, "destroyed the folder docs", true},

@@ -61,7 +61,7 @@ func (a alert) repeats(earlier alert) bool {
 	case reason.CopyJoined, reason.KeyReplaced: // The second may be a thief's.
 		return false
 	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.FolderShared,
-		reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles:
+		reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.LeftToServer:
 		return a.Cause.Detail == earlier.Cause.Detail && a.Cause.Revision == earlier.Cause.Revision
 	}
 	return true

@@ -14,7 +14,8 @@ func (a alert) since(v *meta.View) (*reason.Reason, error) {
 	case reason.CopyJoined, reason.KeyReplaced:
 		return a.sinceAdmission(v)
 	case reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.TagDeleted, reason.RetentionShortened,
-		reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded:
+		reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded,
+		reason.LeftToServer:
 	default:
 		return nil, nil // The hint does not depend on the state.
 	}
@@ -58,6 +59,12 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 		}
 		if a.isAboutLoginOrLink() { // The alert stays, because a thief would revoke a link after using it.
 			return reason.SinceRevoked, nil
+		}
+		return reason.SinceUndone, nil
+	case reason.LeftToServer:
+		r, err := v.Keepers(f.ID).Replication()
+		if err != nil || r.Copies == 1 {
+			return "", err
 		}
 		return reason.SinceUndone, nil
 	case reason.CopiesLowered:

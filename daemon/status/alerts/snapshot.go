@@ -162,7 +162,7 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 	newPolicy := f.Options[meta.OptionRetention]
 	out := []*reason.Reason{
 		retentionShortened(oldPolicy, newPolicy),
-		copiesLowered(before.replication.Copies, f.Options[meta.OptionCopies]),
+		copiesLowered(before.replication.Expected(), f.Options[meta.OptionCopies]),
 	}
 	if f.Removed && !before.record.Removed {
 		out = append(out, &reason.Reason{Code: reason.RemovedEverywhere, Nodes: nameOf(f.RemovedBy, names), Time: f.RemovedAt})
@@ -174,9 +174,17 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 		out = append(out, cause)
 	}
 	for _, k := range before.replication.Keepers {
-		if k.Active && !after.replication.Keeper(k.ID).Active && mustKeep(f.ID, k.ID) {
+		if !k.Active || after.replication.Keeper(k.ID).Active {
+			continue
+		}
+		if mustKeep(f.ID, k.ID) {
 			out = append(out, reason.New(reason.KeeperEnded))
 		}
+		cause, err := leftToServer(v, f.ID, k.ID)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, cause)
 	}
 	folder := v.In(f.ID)
 	for _, tag := range before.tags {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -30,10 +31,35 @@ type health struct {
 	uptime    int  // percent
 }
 
-// choose returns the keepers to assign, and those that can resign now. Uptime and short outages
-// never displace an active keeper, so the choice is stable.
+// choose returns the keepers to assign, and those that can resign now.
 func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.Node) {
-	usable := func(k command.Keeper) bool { return !k.NoRoom && !k.Gone }
+	chosen := map[id.Node]bool{}
+	var machines []command.Keeper
+	for place, k := range rank(r, of) {
+		// Only a machine takes checkpoints, so buckets alone do not provide G11.
+		firstMachine := r.Auto && !k.IsBucket() && len(machines) == 0
+		chosen[k.ID] = place < r.Copies || k.Offer == command.OfferFull || firstMachine
+		if chosen[k.ID] && !k.IsBucket() {
+			machines = append(machines, k)
+		}
+	}
+	for _, k := range r.Keepers {
+		switch {
+		case chosen[k.ID] && !k.Active:
+			assign = append(assign, k.ID)
+		case chosen[k.ID] || !k.Active:
+		case r.Auto && k.Willing() && !hasSuccessor(k, machines):
+			// CanResign would also count buckets, and a second laptop that is about to resign too.
+		case r.CanResign(k.ID):
+			resign = append(resign, k.ID)
+		}
+	}
+	return assign, resign
+}
+
+// rank returns the candidates, best first. A usable keeper is displaced only by history=full, or by a server or a
+// machine that is not costly and on which the history fits. Uptime and short outages never do that.
+func rank(r meta.Replication, of func(id.Node) health) []command.Keeper {
 	ranked := slices.DeleteFunc(slices.Clone(r.Keepers), func(k command.Keeper) bool {
 		if !k.Willing() {
 			return true
@@ -41,28 +67,33 @@ func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.No
 		canStart := !k.NoRoom && of(k.Writer).online
 		return !k.Active && !canStart
 	})
+	usable := func(k command.Keeper) bool { return !k.NoRoom && !k.Gone }
+	running := func(k command.Keeper) bool { return !of(k.Writer).suspended }
+	// Between disks of a similar size, uptime decides.
+	sizeClass := func(k command.Keeper) int { return bits.Len64(uint64(k.DiskBytes)) }
 	slices.SortStableFunc(ranked, func(a, b command.Keeper) int {
 		return cmp.Or(
 			prefer(usable(a), usable(b)),
 			prefer(a.Offer == command.OfferFull, b.Offer == command.OfferFull),
+			prefer(a.Active || running(a), b.Active || running(b)),
+			prefer(a.Active || a.Fits, b.Active || b.Fits),
+			prefer(r.IsServer(a.ID), r.IsServer(b.ID)),
+			prefer(!r.IsCostly(a), !r.IsCostly(b)),
 			prefer(a.Active, b.Active),
-			prefer(!of(a.Writer).suspended, !of(b.Writer).suspended),
+			prefer(running(a), running(b)),
+			prefer(a.Reflinks, b.Reflinks),
+			cmp.Compare(sizeClass(b), sizeClass(a)),
 			cmp.Compare(of(b.Writer).uptime, of(a.Writer).uptime),
 			cmp.Compare(b.Watermark, a.Watermark),
 		)
 	})
-	for _, k := range r.Keepers {
-		rank := slices.IndexFunc(ranked, func(other command.Keeper) bool { return other.ID == k.ID })
-		hasPlace := rank < r.Copies || k.Offer == command.OfferFull
-		chosen := rank >= 0 && hasPlace
-		switch {
-		case chosen && !k.Active:
-			assign = append(assign, k.ID)
-		case !chosen && k.Active && r.CanResign(k.ID):
-			resign = append(resign, k.ID)
-		}
-	}
-	return assign, resign
+	return ranked
+}
+
+// hasSuccessor reports whether one of the others holds all that k holds.
+func hasSuccessor(k command.Keeper, others []command.Keeper) bool {
+	group := meta.Replication{Copies: 1, Keepers: append(slices.Clip(others), k)}
+	return group.CanResign(k.ID)
 }
 
 // prefer sorts true before false.

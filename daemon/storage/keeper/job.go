@@ -36,6 +36,7 @@ type job struct {
 	// anticipated is the first version that has not been stored in the state anticipating.
 	anticipated meta.Position
 	pacer       pacer
+	candidate   candidate
 	// err is why the last attempt failed. The next attempt clears it.
 	err     error
 	backoff backoff
@@ -58,8 +59,10 @@ type observation struct {
 	replication meta.Replication
 	// record is the keeper's record, or zero if it has none.
 	record command.Keeper
-	// offer is the target's current offer.
+	totals meta.Totals
+	// offer is the target's current offer, and disk goes with it.
 	offer command.Offer
+	disk  command.Disk
 	// proposing is true if record may be about to change because of the job's last proposal.
 	proposing bool
 	// request is a new request, or nil.
@@ -88,6 +91,7 @@ func (j *job) observe(keeper Config, o observation, now time.Time) {
 	j.want.ID = keeper.ID
 	j.want.Name = keeper.Name
 	j.want.Offer = o.offer
+	j.want.Disk = o.disk
 	if o.folder.Removed { // Its history is kept for as long as it can be restored.
 		j.want.Name = o.record.Name
 		j.want.Offer = o.record.Offer
@@ -223,6 +227,8 @@ func (j *job) recordChange(record command.Keeper) (op command.KeeperOp, differs 
 		return command.KeeperOffer, true
 	case j.want.Offer != command.OfferNone && detailsDiffer:
 		return command.KeeperOffer, true
+	case j.want.Offer != command.OfferNone && record.Disk != j.want.Disk:
+		return command.KeeperDescribe, true
 	case record.Watermark != j.want.Watermark || !slices.Equal(record.Missing, j.want.Missing):
 		return command.KeeperAdvance, true
 	}

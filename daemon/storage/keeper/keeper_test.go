@@ -33,6 +33,28 @@ func TestChoose(t *testing.T) {
 		"active, active full bucket gone, new": "+c",
 		"active thin, thin, thin":              "",
 		"active thin, active, thin":            "-a",
+
+		"active, reliable large, reflinks":     "+c",
+		"active, reliable, large":              "+c",
+		"active, reflinks, server":             "+c",
+		"active, new, server fits paused":      "+b",
+		"active, active, reflinks large fits":  "",
+		"active, active, server":               "",
+		"active, active, server fits":          "+c",
+		"active, active costly, new":           "",
+		"active, active costly, fits":          "+c",
+		"active, active costly, costly large":  "",
+		"active costly, active, active server": "-a",
+
+		// The rest have copies=auto.
+		"auto: active costly, active costly, active server":                          "-a-b",
+		"auto: active costly, active costly, active server behind":                   "",
+		"auto: costly, active server":                                                "",
+		"auto: costly, active server noroom":                                         "+a",
+		"auto: costly, new, active server":                                           "+b",
+		"auto: new, active full bucket, active full bucket":                          "+a",
+		"auto: active, active full bucket, active full bucket":                       "",
+		"auto: active, active full bucket, active full bucket, active server behind": "",
 	} {
 		r, states := meta.Replication{Copies: 2, Head: 2}, map[id.Node]health{}
 		for i, words := range strings.Split(members, ",") {
@@ -44,9 +66,19 @@ func TestChoose(t *testing.T) {
 				ID: n, Writer: n, Offer: command.Offer(1 + count("full") - count("thin")), Gone: is("gone"),
 				NoRoom: is("noroom"), Active: is("active"), Watermark: id.Revision(2*count("active") - count("behind")),
 			})
+			r.Keepers[i].Disk = command.Disk{
+				DiskBytes: gigabyte << count("large"), Reflinks: is("reflinks"), Costly: is("costly"), Fits: is("fits"),
+			}
+			if is("server") {
+				r.Servers = append(r.Servers, n)
+			}
 			if is("bucket") {
 				r.Keepers[i].Writer = id.Node{'a'}
 			}
+		}
+		r.Auto = strings.HasPrefix(members, "auto")
+		if _, ok := r.SufficientServer(); ok && r.Auto {
+			r.Copies = 1
 		}
 		assign, resign := choose(r, func(n id.Node) health { return states[n] })
 		var got []byte

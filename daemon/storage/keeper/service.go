@@ -75,6 +75,9 @@ func New(o Options) *Service {
 	s := &Service{opts: o, self: o.Members.Self(), review: make(chan struct{}, 1), proposing: semaphore.NewWeighted(1)}
 	target := nodeTarget{chunks: o.Chunks, folders: o.Folders, puller: o.Objects}
 	s.node = newWorker(Config{ID: s.self, Target: target, Interval: nodeInterval}, o, s)
+	s.node.surveyor = &surveyor{
+		self: s.self, machine: o.Machine, chunks: o.Chunks, folders: o.Folders, level: o.Proposer.Level, log: o.Log,
+	}
 	s.workers = map[id.Node]*worker{s.self: s.node}
 	return s
 }

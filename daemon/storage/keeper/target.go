@@ -1,7 +1,9 @@
 // Package keeper stores each folder's history on enough nodes and buckets.
 //
-// A member offers to keep the folders that it syncs, and the leader chooses among the offers. A
-// keeper copies every retained version to its [Target] in the background, and commits a watermark:
+// A member offers to keep the folders that it syncs, and a server also the others that fit; see
+// candidate.go. The leader chooses among the offers; see choose.go.
+//
+// A keeper copies every retained version to its [Target] in the background, and commits a watermark:
 // "I hold everything up to this revision, except these versions". See [command.Keeper].
 //
 // Each keeper has a worker, with a job for each folder. A job makes the decisions and does no I/O;

@@ -28,7 +28,7 @@ type Withdrawal struct {
 	// Holders has the other keepers that have just confirmed that. At least one is a machine, and
 	// each has a Name.
 	Holders []command.Keeper
-	// Copies is how many keepers the folder should have.
+	// Copies is how many holders there should be.
 	Copies int
 	// WasKeeper is true if this node was an active keeper at the start.
 	WasKeeper bool
@@ -41,7 +41,7 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 		return nil, err
 	}
 	r := s.replicationOf(f.ID)
-	w := &Withdrawal{service: s, folder: f, Head: r.Head, Copies: r.Copies, WasKeeper: r.Keeper(s.self).Active}
+	w := &Withdrawal{service: s, folder: f, Head: r.Head, Copies: r.Expected(), WasKeeper: r.Keeper(s.self).Active}
 	if f.IsMirror() {
 		owner := r.Keeper(meta.OwnerKeeper)
 		name, err := s.opts.ConfirmOwner(ctx)
@@ -73,6 +73,11 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 	}
 	if len(available) == 0 {
 		return nil, reason.Errorf(reason.HolderUnavailable, "no other machine that stores %s is online and syncing (%s)", f.Name, strings.Join(machines, ", ")).
+			WithFolder(f.Name)
+	}
+	hasOtherKeeper := slices.ContainsFunc(asked, func(k command.Keeper) bool { return k.Active })
+	if r.SoleServer == s.self && !hasOtherKeeper { // Waiting would not help.
+		return nil, reason.Errorf(reason.NotHeldElsewhere, "only this machine stores the history of %s", f.Name).
 			WithFolder(f.Name)
 	}
 	w.Holders = s.thoseWhoCatchUp(ctx, f.ID, asked)

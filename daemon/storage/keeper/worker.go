@@ -42,6 +42,8 @@ type worker struct {
 	log         *slog.Logger
 	// local is the Target if that is this node's chunk store. It is nil for a bucket.
 	local localTarget
+	// surveyor is nil for a bucket too.
+	surveyor *surveyor
 
 	wake      chan struct{} // signaled when there may be work
 	dataLost  chan struct{} // signaled when all watermarks must be voided
@@ -147,6 +149,9 @@ func (w *worker) stepAll(ctx context.Context) (time.Duration, error) {
 		if err != nil {
 			return 0, err
 		}
+		if w.surveyor != nil {
+			o.offer, o.disk = w.surveyor.offer(ctx, j, o)
+		}
 		delay = min(delay, w.step(ctx, j, o))
 	}
 	return delay, nil
@@ -179,10 +184,12 @@ func (w *worker) observe(j *job, peerConnected bool) (observation, error) {
 	view := w.machine.View()
 	folder, _, folderErr := view.Folder(j.folder)
 	replication, replicationErr := view.Keepers(j.folder).Replication()
-	if err := errors.Join(folderErr, replicationErr, view.Close()); err != nil {
+	totals, totalsErr := view.In(j.folder).Totals()
+	if err := errors.Join(folderErr, replicationErr, totalsErr, view.Close()); err != nil {
 		return observation{}, err
 	}
 	o.folder = folder
+	o.totals = totals
 	o.replication = replication
 	o.record = replication.Keeper(w.ID)
 	return o, nil

@@ -15,7 +15,10 @@ const fields = {
     label: "Old versions",
     options: { auto: "Store them here if needed", full: "Always store them here", thin: "Leave them to other machines" },
   },
-  copies: { label: "Copies of history", help: "How many machines or buckets store every version." },
+  copies: {
+    label: "Copies of history",
+    help: "How many machines or buckets store every version. Automatic means two, or only your server if the folder is large for the other machines.",
+  },
   conflicts: {
     label: "On a conflict",
     options: { copy: "Keep a copy next to the file", history: "Keep the other version in history only" },
@@ -54,6 +57,9 @@ export function Settings({ folder: { name, share, guests }, query }) {
     <//>`;
 }
 
+// The command line can set a number that is not listed here.
+const copiesOptions = (current) => ({ [current]: current, 1: "1", 2: "2", 3: "3", 4: "4", 5: "5", auto: "Automatic" });
+
 const valuesOf = (settings) => Object.fromEntries(settings.map(({ key, value }) => [key, value]));
 
 function SettingsForm({ name, settings }) {
@@ -77,6 +83,7 @@ function SettingsForm({ name, settings }) {
   function field({ key, values }) {
     const control = { value: edits[key] ?? saved[key], onValue: (value) => setEdits({ ...edits, [key]: value }) };
     if (key === "retention") return html`<${RetentionField} ...${control} />`;
+    if (key === "copies") control.options = copiesOptions(saved.copies);
     return html`<${Field} ...${fields[key] ?? { label: key, help: values }} ...${control} />`;
   }
   return html`<${Form} submit="Save" action=${submit} disabled=${Object.keys(set).length === 0}>
