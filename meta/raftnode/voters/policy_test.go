@@ -30,6 +30,8 @@ func parse(t *testing.T, description string) (nodes []Node) {
 				n.Role = command.RoleVoter
 			case "never":
 				n.Role = command.RoleLearner
+			case "server":
+				n.Server = true
 			case "unlisted":
 				n.Suffrage = Unlisted
 			case "removed":
@@ -119,8 +121,8 @@ func TestNext(t *testing.T) {
 		{"interrupted growth is finished", "A B c", "promote c"},
 		{"interrupted growth is undone", "A B c:offline", "demote b"},
 
-		{"five servers", "A:80 B:80 C:80 d:80 e:80", "promote d, promote e"},
-		{"four servers and a laptop", "A:99 B:99 C:99 d:99 e:79", ""},
+		{"five reliable nodes", "A:80 B:80 C:80 d:80 e:80", "promote d, promote e"},
+		{"four reliable nodes and a laptop", "A:99 B:99 C:99 d:99 e:79", ""},
 		{"five by preference", "A:always B:always C:always d:always e:always", "promote d, promote e"},
 		{"never seven", "A:99 B:99 C:99 D:99 E:99 f:99 g:99", ""},
 		{"five with a small drop in uptime", "A:99 B:99 C:99 D:99 E:70", ""},
@@ -152,6 +154,24 @@ func TestNext(t *testing.T) {
 		{"never on one of four", "A B:never C d", "promote d, demote b"},
 		{"never while a voter is offline", "A B:never C:offline", "demote c, demote b"},
 
+		{"the leader becomes the server", "A:server B C", "demote b, demote c"},
+		{"a voter becomes the server", "A B:server C", "demote c, transfer b, demote a"},
+		{"a learner becomes the server", "A B C d:server", "promote d, demote b, demote c, transfer d, demote a"},
+		{"server while a voter is off", "A B:server C:offline", "demote c, transfer b, demote a"},
+		{"server outranks always and uptime", "A:server b:always:99 c:always:99", ""},
+		{"server is lagging", "A B:server:lagging C", ""},
+		{"server has just connected", "A B C d:server:connecting", ""},
+		{"server is off", "A B:server:absent C", ""},
+		{"server stops during the handover", "A B:server:offline c", "promote c"},
+		{"server of a pair stops during the handover", "A B:server:offline", "demote b"},
+		{"laptop stops during the handover", "A:server B:offline c", "demote b"},
+		{"never outranks server", "A:server:never b c", "promote b, transfer b, demote a"},
+		{"never on the other server", "A:server b:server:never c d", ""},
+		{"removed server", "A:server:removed b", "promote b, transfer b, demote a, remove a"},
+		{"second server", "A:server b:server c:99 d:always", "promote b, promote d"},
+		{"two servers outrank the others", "A:server B:always:99 C:always:90 d:server", "promote d, demote c"},
+		{"five servers", "A:server B:server C:server d:server e:server", "promote d, promote e"},
+
 		{"removed learner", "A b:removed", "remove b"},
 		{"removed leader", "A:removed B C d", "promote d, transfer b, demote a, remove a"},
 		{"the best of the last two votes", "A:30 B:99 C:removed", "demote c, remove c, transfer b, demote a"},
@@ -167,12 +187,14 @@ func TestNext(t *testing.T) {
 // drawCluster returns any cluster that has a leader, and a quorum if requested.
 func drawCluster(t *rapid.T, quorum bool) []Node {
 	nodes := make([]Node, rapid.IntRange(1, 9).Draw(t, "nodes"))
+	withServers := rapid.Bool().Draw(t, "with servers")
 	for i := range nodes {
 		n := &nodes[i]
 		*n = Node{
 			ID:       id.Node{byte('a' + i)},
 			Member:   rapid.IntRange(0, 9).Draw(t, "member") < 9,
 			Role:     command.Role(rapid.IntRange(0, 2).Draw(t, "role")),
+			Server:   withServers && rapid.Bool().Draw(t, "server"),
 			Suffrage: Suffrage(rapid.IntRange(0, 2).Draw(t, "suffrage")),
 			Online:   rapid.IntRange(0, 2).Draw(t, "online") < 2,
 			For:      rapid.SampledFrom([]time.Duration{policy.Replace, policy.Stable, 0}).Draw(t, "for"),
@@ -213,6 +235,12 @@ func TestNextProperties(t *testing.T) {
 			return
 		}
 		voters := filter(nodes, func(n Node) bool { return n.Suffrage == Voter })
+		if servers := filter(eligible, func(n Node) bool { return n.Server }); len(servers) == 1 && servers[0].Online {
+			if !slices.Equal(voters, servers) {
+				t.Fatalf("%+v vote instead of only the server", voters)
+			}
+			return
+		}
 		if n := len(voters); n%2 == 0 || n > 5 || n == 5 && len(online) < 5 || n == 1 && len(eligible) >= 3 && len(online) >= 2 {
 			t.Fatalf("%d voters for %d eligible nodes, of which %d are online", n, len(eligible), len(online))
 		}
@@ -222,6 +250,9 @@ func TestNextProperties(t *testing.T) {
 			}
 			for _, n := range online {
 				better := !v.Online || n.preferred() && !v.preferred() || n.Role == v.Role && n.Uptime >= v.Uptime+uptimeMargin
+				if v.Online && n.Server != v.Server {
+					better = n.Server
+				}
 				if better && n.Suffrage != Voter {
 					t.Fatalf("%+v votes instead of %+v", v, n)
 				}
@@ -232,6 +263,22 @@ func TestNextProperties(t *testing.T) {
 			if step := policy.Next(nodes); v.Online && step.Action != None {
 				t.Fatalf("another leader would take the step %v", step)
 			}
+		}
+	})
+}
+
+// Once the server has the only vote, nothing but a change of the settings moves it.
+func TestServerKeepsTheOnlyVote(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		nodes := drawCluster(t, true)
+		for i := range nodes {
+			nodes[i].Member, nodes[i].Server, nodes[i].Suffrage = true, false, Learner
+		}
+		server := &nodes[0] // It may just have restarted.
+		server.Server, server.Role, server.Suffrage = true, command.RoleAuto, Voter
+		server.CaughtUp = rapid.Bool().Draw(t, "server caught up")
+		if step := policy.Next(nodes); step.Action != None {
+			t.Fatalf("got the step %v", step)
 		}
 	})
 }
