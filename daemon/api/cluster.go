@@ -83,6 +83,8 @@ type NodeSetRequest struct {
 	Vote string `json:"vote,omitempty"`
 	// Server is "true" for a machine that stays on, or "false". Setting it needs a quorum.
 	Server string `json:"server,omitempty"`
+	// OnlyServer makes all other machines stop being servers. It requires that Server is "true".
+	OnlyServer bool `json:"only_server,omitempty"`
 	// Addresses replaces the HOST:PORT addresses that the user has set for the node on this
 	// machine. An empty list clears them.
 	Addresses *[]string `json:"addresses,omitempty"`
@@ -99,6 +101,8 @@ type NodeSetResult struct {
 	// Voters names the cluster's voters.
 	Voters []string `json:"voters"`
 	Server bool     `json:"server"`
+	// Servers names the cluster's servers, except for those that may not vote.
+	Servers []string `json:"servers,omitempty"`
 }
 
 // NodeLeadRequest transfers leadership to the voter To, or to any voter if To is empty.

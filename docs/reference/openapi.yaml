@@ -2285,6 +2285,8 @@ components:
           type: array
         name:
           type: string
+        only_server:
+          type: boolean
         server:
           type: string
         vote:
@@ -2307,6 +2309,12 @@ components:
           type: string
         server:
           type: boolean
+        servers:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         vote:
           type: string
         voters:

@@ -174,6 +174,7 @@ const (
 const (
 	FaultTolerant   Code = "fault_tolerant"  // Count, Total
 	VotersRequired  Code = "voters_required" // Nodes
+	ServerRequired  Code = "server_required" // Nodes
 	NoQuorum        Code = "no_quorum"
 	StartVoters     Code = "start_voters"      // Nodes, Count
 	StartSomeVoters Code = "start_some_voters" // Nodes, Count
@@ -506,6 +507,8 @@ const (
 	RemovedEverywhere  Code = "removed_everywhere"  // Folder
 	MachineRemoved     Code = "machine_removed"     // Detail (its name)
 	MachineLeft        Code = "machine_left"        // Detail (its name)
+	ServerMarked       Code = "server_marked"       // Detail (its name)
+	ServerUnmarked     Code = "server_unmarked"     // Detail (its name)
 	CopyJoined         Code = "copy_joined"         // Nodes (the original), Detail (the copy's name)
 	KeyReplaced        Code = "key_replaced"        // Detail (the machine's name)
 	RemovedAuthor      Code = "removed_author"      // Folder, Count (of revisions), Revision (the newest)

@@ -390,6 +390,8 @@ var (
 			"or history=auto without only=), or use --force to remove it anyway and lose those versions")
 	StillVoter = failure("still_voter", ClassTimeout,
 		"try again in a few seconds; `lockstep node ls` shows the voters")
+	OnlyServerLeads = failure("only_server_leads", ClassFailed,
+		"to let the others add to history while it is off, first run `lockstep node set {nodes:plain} server=false`")
 	StillCommitting = failure("still_committing", ClassFailed,
 		"run `lockstep folder pause` on it and try again, or use --force to remove it anyway")
 	NoReplacementVoter = failure("no_replacement_voter", ClassFailed,

@@ -72,6 +72,15 @@ var alertMessages = table{
 		text: "{author} removed the machine {detail:quoted} {when}",
 		hint: "if that was not intended, add it again with `lockstep invite`",
 	},
+	reason.ServerMarked: {
+		text: "{author} made the machine {detail:quoted} a server {when}",
+		hint: "history may now depend on that machine alone; " +
+			"if that was not intended, run `lockstep node set {detail:plain} server=false`",
+	},
+	reason.ServerUnmarked: {
+		text: "{author} stopped the machine {detail:quoted} from being a server {when}",
+		hint: "if that was not intended, run `lockstep node set {detail:plain} server=true`",
+	},
 	reason.CopyJoined: {
 		text: "the machine {detail:quoted} joined without an invite, as a copy of {author}, {when}",
 		hint: "if you did not clone {author}, someone else has its key: remove both machines, starting with `lockstep node rm {detail:plain} --force`",

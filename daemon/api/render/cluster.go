@@ -105,6 +105,7 @@ var clusterMessages = table{
 	reason.JoinNeedsUpgrade: {text: "join: a machine in the cluster answered, but {cause}"},
 
 	reason.FaultTolerant:  {text: "any {count} of the {total} machines that order changes can fail"},
+	reason.ServerRequired: {text: "history needs only the server {nodes} to be online"},
 	reason.VotersRequired: {text: "commits require {nodes} to be online"},
 	reason.NoQuorum: {
 		text: "too few machines are online",

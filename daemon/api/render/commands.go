@@ -21,6 +21,7 @@ const (
 	CommandCreateNode = "lockstep up PATH"
 	CommandStart      = "lockstep up"
 	CommandInvite     = "lockstep invite"
+	CommandSetServer  = "lockstep node set %s server=true"
 	CommandSetAddress = "lockstep node set %s address=HOST:PORT"
 )
 

@@ -281,11 +281,15 @@ func Tolerance(c api.ClusterStatus) *reason.Reason {
 	case margin < 0:
 		// Raft has not yet noticed that these voters are gone.
 		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
+	case voters == 1 && slices.ContainsFunc(c.Nodes, isVotingServer):
+		return &reason.Reason{Code: reason.ServerRequired, Nodes: online}
 	case margin == 0:
 		return &reason.Reason{Code: reason.VotersRequired, Nodes: online}
 	}
 	return &reason.Reason{Code: reason.FaultTolerant, Count: margin, Total: len(online)}
 }
+
+func isVotingServer(m api.ClusterMember) bool { return m.Server && m.Role == "voter" }
 
 // Problems returns the conditions that need action from the user on any online node. Work
 // in progress is not a problem. Neither is an offline member while there is a

@@ -146,6 +146,7 @@ func TestTolerance(t *testing.T) {
 	voter := func(name string, online bool) api.ClusterMember {
 		return api.ClusterMember{Name: name, Role: "voter", Online: online}
 	}
+	server := api.ClusterMember{Name: "s", Role: "voter", Online: true, Server: true}
 	learner := api.ClusterMember{Name: "z", Role: "learner", Online: true}
 	for _, c := range []struct {
 		nodes  []api.ClusterMember
@@ -153,6 +154,7 @@ func TestTolerance(t *testing.T) {
 		want   string
 	}{
 		{nil, true, ""},
+		{[]api.ClusterMember{server, learner}, true, `history needs only the server "s" to be online`},
 		{[]api.ClusterMember{voter("a", true), learner}, true, `commits require "a" to be online`},
 		{[]api.ClusterMember{voter("a", true), voter("b", true), voter("c", true)}, true, "any 1 of the 3 machines that order changes can fail"},
 		{[]api.ClusterMember{voter("a", true), voter("b", false), voter("c", true)}, true, `commits require "a" and "c" to be online`},

@@ -107,6 +107,9 @@ func (s *Service) NodeLead(ctx context.Context, r api.NodeLeadRequest) (api.Node
 	case leader != s.opts.Members.Self():
 		return none, reason.Errorf(reason.NotLeader, "%s: this machine is not the leader", action).
 			WithNodes(s.opts.Members.Name(leader))
+	case slices.Equal(s.servers(), []id.Node{leader}):
+		return none, reason.Errorf(reason.OnlyServerLeads, "%s: this machine is the only server, so no other votes", action).
+			WithNodes(s.opts.Members.Name(leader))
 	}
 	target, err := s.chooseLeader(action, r.To)
 	if err != nil {

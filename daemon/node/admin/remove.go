@@ -243,7 +243,7 @@ func (s *Service) checkHistory(
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.
 func (s *Service) demote(ctx context.Context, action string, rec command.NodeRecord) error {
-	if err := s.setRole(ctx, action, rec.ID, command.RoleLearner); err != nil {
+	if err := s.setRole(ctx, action, rec, command.RoleLearner); err != nil {
 		return err
 	}
 	if !s.opts.Quorum.IsVoter(rec.ID) {

@@ -32,6 +32,9 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 	if !slices.Contains([]string{"", "true", "false"}, r.Server) {
 		return none, reason.Errorf(reason.InvalidRequest, "invalid server %q: use true or false", r.Server)
 	}
+	if r.OnlyServer && r.Server != "true" {
+		return none, reason.Errorf(reason.InvalidRequest, "only a server can replace the other servers")
+	}
 	// Set the addresses first, because they may restore the quorum that the vote needs.
 	if r.Addresses != nil {
 		if err := cluster.SetAddresses(s.opts.Addresses, rec.ID, *r.Addresses); err != nil {
@@ -44,14 +47,16 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 		}
 	}
 	if r.Server != "" {
+		rec.Role = role
 		rec.Server = r.Server == "true"
-		if err := s.setServer(ctx, rec.ID, rec.Server); err != nil {
+		if err := s.setServer(ctx, rec, r.OnlyServer); err != nil {
 			return none, err
 		}
 	}
 	res := api.NodeSetResult{
 		Name: rec.Name, ID: rec.ID.String(), Role: "learner", Vote: role.Vote(), Server: rec.Server,
 		Addresses: s.opts.Addresses.Get(rec.ID, addrbook.Manual), Voters: s.voterNames(),
+		Servers: s.sortedNames(s.servers()),
 	}
 	if slices.Contains(res.Voters, rec.Name) {
 		res.Role = "voter"
@@ -59,15 +64,27 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 	return res, nil
 }
 
-func (s *Service) setServer(ctx context.Context, node id.Node, server bool) error {
-	action := "set server=" + strconv.FormatBool(server)
+// setServer commits rec.Server, and waits for the votes to move. If only is set, rec replaces the other servers.
+func (s *Service) setServer(ctx context.Context, rec command.NodeRecord, only bool) error {
+	action := "set server=" + strconv.FormatBool(rec.Server)
 	wait, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	if err := s.opts.Quorum.WaitLeader(wait); err != nil {
 		return s.opts.Quorum.CommitError(action, err, "")
 	}
-	cmd := command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: node, Server: server}}
-	return s.commit(ctx, action, cmd)
+	// The new server comes first, so that history does not start moving to the laptops in between.
+	changes := []command.NodeRecord{{ID: rec.ID, Server: rec.Server}}
+	for _, other := range s.opts.Members.Records() {
+		if only && other.Server && other.ID != rec.ID {
+			changes = append(changes, command.NodeRecord{ID: other.ID, Server: false})
+		}
+	}
+	for _, change := range changes {
+		if err := s.commit(ctx, action, command.NodeCmd{Op: command.NodeSetServer, Record: change}); err != nil {
+			return err
+		}
+	}
+	return s.awaitVotes(ctx, rec)
 }
 
 func (s *Service) setVote(ctx context.Context, rec command.NodeRecord, role command.Role) error {
@@ -80,18 +97,24 @@ func (s *Service) setVote(ctx context.Context, rec command.NodeRecord, role comm
 	if role == command.RoleLearner && s.opts.Quorum.IsVoter(rec.ID) && !s.hasSuccessor(rec.ID) {
 		return s.noSuccessorError(action, rec.Name)
 	}
-	return s.setRole(ctx, action, rec.ID, role)
+	return s.setRole(ctx, action, rec, role)
 }
 
-// setRole commits a member's role and waits up to voteTimeout for the leader to act on it.
-func (s *Service) setRole(ctx context.Context, action string, node id.Node, role command.Role) error {
-	setRole := command.NodeCmd{Op: command.NodeSetRole, Record: command.NodeRecord{ID: node, Role: role}}
+// setRole commits a member's role, and waits for the votes to move.
+func (s *Service) setRole(ctx context.Context, action string, rec command.NodeRecord, role command.Role) error {
+	setRole := command.NodeCmd{Op: command.NodeSetRole, Record: command.NodeRecord{ID: rec.ID, Role: role}}
 	if err := s.commit(ctx, action, setRole); err != nil {
 		return err
 	}
+	rec.Role = role
+	return s.awaitVotes(ctx, rec)
+}
+
+// awaitVotes waits up to voteTimeout for the leader to act on a member's new settings.
+func (s *Service) awaitVotes(ctx context.Context, changed command.NodeRecord) error {
 	wait, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
-	for s.changePending(node, role) {
+	for s.changePending(changed) {
 		if ctxutil.Sleep(wait, pollInterval) != nil {
 			break
 		}
@@ -99,28 +122,48 @@ func (s *Service) setRole(ctx context.Context, action string, node id.Node, role
 	return context.Cause(ctx)
 }
 
-// changePending reports whether the voters are expected to change soon, given node's new role.
-func (s *Service) changePending(node id.Node, role command.Role) bool {
+// changePending reports whether the voters are expected to change soon, given a member's new settings.
+func (s *Service) changePending(changed command.NodeRecord) bool {
 	voters := s.opts.Quorum.Voters()
 	if len(voters)%2 == 0 {
 		return true
 	}
-	if slices.Contains(voters, node) {
-		return role == command.RoleLearner
+	if servers := s.servers(); len(servers) == 1 && s.opts.Peers.Online(servers[0]) {
+		return !slices.Equal(voters, servers)
 	}
-	if role == command.RoleLearner || !s.opts.Peers.Online(node) {
-		return false
+	votes := slices.Contains(voters, changed.ID)
+	if changed.Role == command.RoleLearner {
+		return votes
 	}
+	seeksVote := !votes && s.canVote(changed)
 	candidates := 0
 	for _, r := range s.opts.Members.Records() {
-		if role == command.RoleVoter && r.Role != command.RoleVoter && slices.Contains(voters, r.ID) {
-			return true // node outranks this voter
+		if seeksVote && outranks(changed, r) && slices.Contains(voters, r.ID) {
+			return true
 		}
 		if s.canVote(r) {
 			candidates++
 		}
 	}
 	return len(voters) == 1 && candidates >= 3
+}
+
+// outranks reports whether their settings alone make a a better voter than b.
+func outranks(a, b command.NodeRecord) bool {
+	if a.Server != b.Server {
+		return a.Server
+	}
+	return a.Role == command.RoleVoter && b.Role != command.RoleVoter
+}
+
+// servers returns the servers that may vote.
+func (s *Service) servers() (nodes []id.Node) {
+	for _, r := range s.opts.Members.Records() {
+		if r.Server && r.Role != command.RoleLearner {
+			nodes = append(nodes, r.ID)
+		}
+	}
+	return nodes
 }
 
 func (s *Service) canVote(r command.NodeRecord) bool {
@@ -138,9 +181,11 @@ func (s *Service) noSuccessorError(action, name string) error {
 }
 
 // voterNames returns the sorted names of the voters.
-func (s *Service) voterNames() (names []string) {
-	for _, v := range s.opts.Quorum.Voters() {
-		names = append(names, s.opts.Members.Name(v))
+func (s *Service) voterNames() []string { return s.sortedNames(s.opts.Quorum.Voters()) }
+
+func (s *Service) sortedNames(nodes []id.Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, s.opts.Members.Name(n))
 	}
 	slices.Sort(names)
 	return names
