@@ -22,6 +22,8 @@ const (
 	ActionFolderDestroy ActionKind = "folder-destroy" // Folder
 	ActionNodeRemove    ActionKind = "node-remove"    // Node
 	ActionNodeReplace   ActionKind = "node-replace"   // Node is the old ID of a member that rejoins
+	ActionServerMark    ActionKind = "server-mark"    // Node
+	ActionServerUnmark  ActionKind = "server-unmark"  // Node
 	ActionKeeperResign  ActionKind = "keeper-resign"  // Folder; Node is an active keeper that others have replaced
 	ActionKeeperDrop    ActionKind = "keeper-drop"    // Folder; Node is an active keeper whose record is deleted
 	ActionRecover       ActionKind = "recover"        // none; it ends the role of every keeper

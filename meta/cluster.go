@@ -121,8 +121,7 @@ func (w memberWriter) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
 		old.Role = r.Role
 		return w.updateNode(command.NodeRecord{}, old, member)
 	case command.NodeSetServer:
-		old.Server = r.Server
-		return w.updateNode(command.NodeRecord{}, old, member)
+		return w.setServer(e, old, member, r.Server)
 	case command.NodeRemove:
 		if c.Limit != 0 {
 			if n, err := (reader{w.txn}).proposals(r.ID); err != nil || n >= c.Limit {
@@ -134,6 +133,21 @@ func (w memberWriter) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
 		return w.replaceNode(e, c, member)
 	}
 	return refused("unknown node operation %d", c.Op), nil
+}
+
+// setServer records whether the member r stays on.
+func (w memberWriter) setServer(e logEntry, r command.NodeRecord, member, server bool) (Outcome, error) {
+	if member && r.Server != server {
+		action := Action{Kind: ActionServerUnmark, Node: r.ID}
+		if server {
+			action.Kind = ActionServerMark
+		}
+		if err := w.actions.announce(e, action); err != nil {
+			return Outcome{}, err
+		}
+	}
+	r.Server = server
+	return w.updateNode(command.NodeRecord{}, r, member)
 }
 
 // removeNode removes a member, or the record of a member lost in a recovery.

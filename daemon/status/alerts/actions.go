@@ -73,6 +73,10 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		if a.Author != s.opts.Self || !s.opts.Proposed(a.Folder, a.Proposal) {
 			return folderShared(a.Share, a.NodeName), nil
 		}
+	case meta.ActionServerMark, meta.ActionServerUnmark:
+		if a.Author != s.opts.Self || !s.opts.Proposed(a.Folder, a.Proposal) {
+			return serverChanged(a.NodeName, a.Kind == meta.ActionServerMark), nil
+		}
 	case meta.ActionNodeRemove:
 		started, err := v.Members().HasStarted(a.Node)
 		if err != nil || !started { // Joins that never finished are removed automatically.

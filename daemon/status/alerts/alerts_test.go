@@ -187,6 +187,11 @@ func TestActions(t *testing.T) {
 			Op: command.NodeAdmitCopy, Old: nodeC, Record: command.NodeRecord{ID: id.Node{0xd}, Name: "clone"},
 		})
 	}
+	server := func(is bool) func(*world) {
+		return func(w *world) {
+			w.command(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: nodeC, Server: is}})
+		}
+	}
 	nothing := func(*world) {}
 	for _, tt := range []struct {
 		name         string
@@ -224,6 +229,9 @@ func TestActions(t *testing.T) {
 		{"remove machine", nothing, func(w *world) {
 			w.command(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeC}})
 		}, `removed the machine "c"`, false},
+		{"new server", nothing, server(true), "`lockstep node set c server=false`", false},
+		{"former server", server(true), server(false), "`lockstep node set c server=true`", false},
+		{"same server", server(true), server(true), "", false},
 		{"invited machine", nothing, func(w *world) { w.admit(id.Node{0xd}, "d") }, "", false},
 		{"copy", nothing, admitCopy, `"clone" joined without an invite, as a copy of "c"`, false},
 		{"copy that is gone again", nothing, func(w *world) {

@@ -15,6 +15,8 @@ import (
 type inventory struct {
 	folders []folderInventory
 	members []command.NodeRecord // those that have finished joining
+	// servers says of every member whether it is a server. It is nil in an inventory that was never taken.
+	servers map[id.Node]bool
 	// shares has the IDs of all shares. It is nil in an inventory that was never taken.
 	shares map[command.ShareID]bool
 }
@@ -48,7 +50,9 @@ func takeInventory(v *meta.View) (inventory, error) {
 	if err != nil {
 		return out, err
 	}
+	out.servers = make(map[id.Node]bool, len(members))
 	for _, member := range members {
+		out.servers[member.ID] = member.Server
 		started, err := v.Members().HasStarted(member.ID)
 		if err != nil {
 			return out, err
@@ -88,8 +92,8 @@ func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err 
 }
 
 // losses returns an alert for everything in the inventory that v lacks or protects less, and for each
-// new share. Where the state does not record who did it, the alert has no author, and its time is now.
-// The alerts are valid even if there is an error.
+// new share or changed server. Where the state does not record who did it, the alert has no author, and its
+// time is now. The alerts are valid even if there is an error.
 func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Folder, id.Node) bool) ([]alert, error) {
 	var out []alert
 	add := func(f id.Folder, cause *reason.Reason) {
@@ -119,6 +123,11 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 			failures = append(failures, err)
 			add(id.Folder{}, machineRemoved(member.Name, removal.By == member.ID))
 		}
+	}
+	serverChanges, err := before.serverChanges(v)
+	failures = append(failures, err)
+	for _, cause := range serverChanges {
+		add(id.Folder{}, cause)
 	}
 	shares, err := v.Shares().All()
 	failures = append(failures, err)
