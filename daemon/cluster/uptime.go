@@ -20,6 +20,21 @@ import (
 // last save counts as downtime.
 const uptimeSaveInterval = 6 * time.Hour
 
+// A node would make a good server if it is on for serverAwake percent of the time, and spends serverStranded
+// percent on without a quorum. The first condition rules out a laptop that travels.
+const (
+	serverAwake    = 80
+	serverStranded = 10
+)
+
+// measurements is the content of the file. Release 0.3.1 reads the embedded part, and ignores the rest.
+type measurements struct {
+	voters.Uptime
+	// Awake measures the time that the node ran, and Stranded the time that it ran without a quorum.
+	Awake    voters.Uptime `json:"awake"`
+	Stranded voters.Uptime `json:"stranded"`
+}
+
 // UptimeOptions holds the dependencies of an UptimeMeter.
 type UptimeOptions struct {
 	// Path is the file that keeps the measurement across restarts.
@@ -27,14 +42,17 @@ type UptimeOptions struct {
 	// Peers returns the other members.
 	Peers  func() []id.Node
 	Online func(id.Node) bool
-	Log    *slog.Logger
+	// HasQuorum reports whether this node can commit. Only Run calls it.
+	HasQuorum func() bool
+	Log       *slog.Logger
 }
 
 // UptimeMeter measures this node's uptime, which the leader uses to choose voters.
 type UptimeMeter struct {
-	opts    UptimeOptions
-	uptime  voters.Uptime // owned by Run
-	percent atomic.Int64
+	opts       UptimeOptions
+	uptime     measurements // owned by Run
+	percent    atomic.Int64
+	oftenAlone atomic.Bool
 }
 
 // NewUptimeMeter continues the saved measurement. It starts a new one if the file is missing or
@@ -48,20 +66,23 @@ func NewUptimeMeter(opts UptimeOptions) *UptimeMeter {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		opts.Log.Warn("ignoring the saved uptime", "path", opts.Path, "error", err)
 	}
-	m.sample(false)
+	m.sample(condition{})
 	return m
 }
 
-func decodeUptime(data []byte) (voters.Uptime, error) {
-	var u voters.Uptime
+func decodeUptime(data []byte) (measurements, error) {
+	var u measurements
 	if err := json.Unmarshal(data, &u); err != nil {
-		return voters.Uptime{}, err
+		return measurements{}, err
 	}
 	return u, nil
 }
 
 // Percent returns the uptime, from 0 to 100. It is safe for concurrent use.
 func (m *UptimeMeter) Percent() int { return int(m.percent.Load()) }
+
+// OftenAlone reports whether the node is nearly always on, but often has no quorum. It is safe for concurrent use.
+func (m *UptimeMeter) OftenAlone() bool { return m.oftenAlone.Load() }
 
 // Run measures until ctx is done. It must be called at most once, and always returns nil.
 func (m *UptimeMeter) Run(ctx context.Context) error {
@@ -74,7 +95,8 @@ func (m *UptimeMeter) Run(ctx context.Context) error {
 			// A node that reaches none of several peers is of no use as a voter. With a single
 			// peer, it cannot tell which of the two is away.
 			peers := m.opts.Peers()
-			m.sample(len(peers) < 2 || slices.ContainsFunc(peers, m.opts.Online))
+			available := len(peers) < 2 || slices.ContainsFunc(peers, m.opts.Online)
+			m.sample(condition{awake: true, available: available, stranded: !m.opts.HasQuorum()})
 		case <-save:
 			m.save()
 		case <-ctx.Done():
@@ -84,13 +106,20 @@ func (m *UptimeMeter) Run(ctx context.Context) error {
 	}
 }
 
-func (m *UptimeMeter) sample(available bool) {
-	m.uptime.Observe(time.Now(), available)
+// condition describes the time since the last sample. The zero value means that the node was off.
+type condition struct{ awake, available, stranded bool }
+
+func (m *UptimeMeter) sample(c condition) {
+	now := time.Now()
+	m.uptime.Observe(now, c.available)
+	m.uptime.Awake.Observe(now, c.awake)
+	m.uptime.Stranded.Observe(now, c.stranded)
+	m.oftenAlone.Store(m.uptime.Awake.Percent() >= serverAwake && m.uptime.Stranded.Percent() >= serverStranded)
 	m.percent.Store(int64(m.uptime.Percent()))
 }
 
 func (m *UptimeMeter) save() {
-	if m.Percent() == 0 {
+	if m.Percent() == 0 && m.uptime.Awake.Percent() == 0 {
 		return // no different from a new node
 	}
 	data, err := json.Marshal(m.uptime)

@@ -28,6 +28,7 @@ func TestUptimeMeter(t *testing.T) {
 			opts := UptimeOptions{
 				Path: filepath.Join(t.TempDir(), "uptime.json"), Log: slog.New(slog.DiscardHandler),
 				Peers: func() []id.Node { return tc.peers }, Online: func(n id.Node) bool { return n == id.Node{1} },
+				HasQuorum: func() bool { return true },
 			}
 			if err := os.WriteFile(opts.Path, []byte("corrupt"), 0o600); err != nil {
 				t.Fatal(err)
@@ -44,6 +45,40 @@ func TestUptimeMeter(t *testing.T) {
 				time.Sleep(7 * 24 * time.Hour)
 				if got := NewUptimeMeter(opts).Percent(); got > tc.want/2 {
 					t.Errorf("uptime after a week switched off is still %d%%", got)
+				}
+			})
+		})
+	}
+}
+
+func TestOftenAlone(t *testing.T) {
+	for _, tc := range []struct {
+		name                string
+		hoursOn, hoursAlone int // each day, from midnight
+		want                bool
+	}{
+		{"alone every night", 24, 8, true},
+		{"hardly ever alone", 24, 1, false},
+		{"a laptop on holiday", 10, 10, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			opts := UptimeOptions{
+				Path: filepath.Join(t.TempDir(), "uptime.json"), Log: slog.New(slog.DiscardHandler),
+				Peers:     func() []id.Node { return nil },
+				HasQuorum: func() bool { return time.Now().UTC().Hour() >= tc.hoursAlone },
+			}
+			synctest.Test(t, func(t *testing.T) {
+				for range 5 {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(tc.hoursOn)*time.Hour)
+					err := NewUptimeMeter(opts).Run(ctx)
+					cancel()
+					if err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(time.Duration(24-tc.hoursOn) * time.Hour)
+				}
+				if got := NewUptimeMeter(opts).OftenAlone(); got != tc.want {
+					t.Errorf("OftenAlone is %t, want %t", got, tc.want)
 				}
 			})
 		})

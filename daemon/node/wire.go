@@ -177,6 +177,7 @@ func (n *node) wireCluster() error {
 	}
 	n.uptime = cluster.NewUptimeMeter(cluster.UptimeOptions{
 		Path: n.home.Path(home.UptimeFile), Peers: n.members.Nodes, Online: n.peers.Presence.Online, Log: n.log,
+		HasQuorum: func() bool { return !n.raft.Leader().IsZero() },
 	})
 	n.raft, err = raftnode.Open(raftnode.Options{
 		Dir: n.home.RaftDir(), Self: n.self, Machine: n.machine, Store: n.metaStore,
@@ -394,7 +395,10 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)
 	n.waiter = status.NewWaiter(reporter, n.keepers.Flush, n.exchange)
-	n.diagnostics = &status.Diagnostics{Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Remotes: n.remotes.List}
+	n.diagnostics = &status.Diagnostics{
+		Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,
+		Remotes: n.remotes.List, OftenAlone: n.uptime.OftenAlone,
+	}
 }
 
 // newPuller returns a puller for callers that do not retry.

@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // maxClashes limits the name clashes reported for one folder.
@@ -32,6 +33,8 @@ type Diagnostics struct {
 	Machine *meta.Machine
 	Folders Folders
 	Remotes func() ([]api.Remote, error)
+	// OftenAlone is that of cluster.UptimeMeter.
+	OftenAlone func() bool
 }
 
 // Doctor handles api.OpDoctor.
@@ -94,6 +97,12 @@ func (d *Diagnostics) nodeFacts() doctor.Node {
 		LocalIPs: localIPs(), Removed: d.Cluster.Quorum.Removed(), Leader: d.Cluster.Members.Name(rs.Leader), Quorum: rs.HasQuorum,
 		Addresses: d.Cluster.Addresses.Lookup(d.Cluster.Members.Self()), Superseded: d.Cluster.Superseded(),
 		PortMapping: d.Process.portMapping(), OutsideAdvice: d.outsideAdvice(), WebDAV: d.Process.webDAV(),
+		OftenAlone: d.OftenAlone(),
+	}
+	for _, rec := range d.Cluster.Members.Records() {
+		if rec.Server && rec.Role != command.RoleLearner {
+			facts.Servers = append(facts.Servers, rec.Name)
+		}
 	}
 	for _, x := range rs.Servers {
 		if !x.Voter {

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -136,6 +137,16 @@ func checkQuorum(f Facts) []api.Finding {
 	if f.Node.Removed {
 		return []api.Finding{skipped("this machine was removed from the cluster")}
 	}
+	findings := describeVoters(f)
+	if f.Node.OftenAlone && len(f.Node.Servers) == 0 {
+		x := note("this machine is nearly always on, but often without a quorum, and then refuses uploads")
+		x = withFix(x, "as a server it works alone, but history waits while it is off; while the others are on, run:")
+		findings = append(findings, withCommand(x, render.CommandSetServer, f.Node.Name))
+	}
+	return findings
+}
+
+func describeVoters(f Facts) []api.Finding {
 	n := f.Node
 	need := n.Voters/2 + 1
 	spare := n.VotersOnline - need
@@ -149,6 +160,9 @@ func checkQuorum(f Facts) []api.Finding {
 		return append([]api.Finding{withFix(x, "%s", render.Text(summary.VotersNeeded(n.VotersOnline, n.Offline)))}, awaitingQuorum(f.Folders)...)
 	case n.Voters == 1 && len(f.Members) == 0:
 		return []api.Finding{withCommand(withFix(note("this is the only machine, so losing its disk would lose the history"), "add a second and a third machine"), render.CommandInvite)}
+	case n.Voters == 1 && slices.Equal(n.Servers, []string{n.Leader}):
+		return []api.Finding{ok("the server %s is the only voter: it works alone, and history waits while it is off",
+			n.Leader)}
 	case n.Voters == 1 && len(f.Members) > 1:
 		return []api.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "leave another machine online with it for a minute; three machines must have been started and must not have vote=never")}
 	case n.Voters == 1:

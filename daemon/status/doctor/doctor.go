@@ -64,6 +64,8 @@ type Node struct {
 	Voters, VotersOnline int
 	Offline              []string // names of the voters that are offline
 	Quorum               bool
+	Servers              []string // names of the servers that may vote
+	OftenAlone           bool     // it is nearly always on, but often without a quorum
 	// PortMapping is nil if it is off. OutsideAdvice is the result of portmap.Advice.
 	PortMapping   *api.PortMapping
 	OutsideAdvice *reason.Reason

@@ -190,3 +190,19 @@ func TestOffline(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestAdviceAboutServers(t *testing.T) {
+	t.Parallel()
+	f := Facts{
+		Node:    Node{Name: "nas", Leader: "nas", Voters: 3, VotersOnline: 3, Quorum: true, OftenAlone: true},
+		Members: []Member{{Name: "b"}, {Name: "c"}},
+	}
+	if got := checkQuorum(f); len(got) != 2 || got[1].Command != "lockstep node set nas server=true" {
+		t.Errorf("a machine that is often alone: %+v", got)
+	}
+	f.Node.Servers = []string{"nas"}
+	f.Node.Voters, f.Node.VotersOnline = 1, 1
+	if got := checkQuorum(f); len(got) != 1 || got[0].Level != api.LevelOK {
+		t.Errorf("after following the advice: %+v", got)
+	}
+}
