@@ -23,7 +23,8 @@ func newNodeCommand(a *app) *cobra.Command {
 is committed once a majority of the voters, called a quorum, has recorded it.
 The voters elect a leader to order the commits. The remaining machines are
 learners, which can be offline without delaying commits. Votes move
-automatically to the machines that are online the most.`,
+automatically to the machines that are online the most. If exactly one machine
+is a server, it is the only voter.`,
 	}
 	cmd.AddCommand(
 		&cobra.Command{
@@ -189,7 +190,8 @@ func newNodeTransferCommand(a *app) *cobra.Command {
 		Use:   "transfer-leadership [NAME]",
 		Short: "Make another voter the leader",
 		Long: `Hand leadership to NAME, or to any other online voter, for example before
-maintenance. Run this on the current leader.`,
+maintenance. Run this on the current leader. The only server has no other voter
+to hand over to, so set server=false first.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runNodeTransfer(cmd.Context(), a, strings.Join(args, ""))

@@ -44,7 +44,10 @@ the whole cluster and needs a quorum.`,
 		effect: `
 A server is a machine that stays on. If there is exactly one, it records all
 changes, so it works alone while the others are off. While it is off, files
-still sync, but history waits. This setting applies to the whole cluster.`,
+still sync, but history waits, and losing it calls for "lockstep recover".
+Several servers are only the first choice as voters; on a terminal, you are
+asked whether a second replaces the first. vote=never takes precedence. This
+setting applies to the whole cluster and needs a quorum.`,
 		put: func(r *api.NodeSetRequest, value string) { r.Server = value },
 		get: func(res api.NodeSetResult) string { return strconv.FormatBool(res.Server) },
 	},
@@ -78,9 +81,9 @@ func nodeSettingsHelp() string {
 func newNodeSetCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set NAME [KEY=VALUE...]",
-		Short: "Show or change a machine's vote and addresses",
+		Short: "Show or change a machine's settings",
 		Long:  "Change the settings of machine NAME, or show them if you give none." + nodeSettingsHelp(),
-		Example: `  lockstep node set nas vote=always
+		Example: `  lockstep node set nas server=true
   lockstep node set nas address=nas.example.com:7417`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -164,7 +167,7 @@ func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	if err != nil {
 		return err
 	}
-	res, err := api.OpNodeSet.Call(ctx, svc, r)
+	res, err := setNode(ctx, a, svc, r)
 	if err != nil {
 		return err
 	}
@@ -174,16 +177,23 @@ func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	for _, s := range nodeSettings {
 		fmt.Fprintf(a.out.stdout, "%s=%s\n", s.key, s.get(res))
 	}
+	if r.Server == "true" {
+		explainServer(a.out.stdout, res)
+		return nil
+	}
+	hasOtherServer := len(res.Servers) == 1 && !res.Server
 	switch {
 	case res.Role == "": // the node is halted
+	case res.Vote == "always" && res.Role != "voter" && hasOtherServer:
+		fmt.Fprintf(a.out.stdout, "%s does not vote while %s is the only server\n", res.Name, res.Servers[0])
 	case res.Vote == "always" && res.Role != "voter":
-		fmt.Fprintf(a.out.stdout, "%s will become a voter when it is online and up to date, unless all voters have vote=always too\n", res.Name)
+		fmt.Fprintf(a.out.stdout, "%s will become a voter when it is online and up to date, unless all voters have vote=always too or are servers\n", res.Name)
 	case res.Vote == "never" && res.Role == "voter":
 		fmt.Fprintf(a.out.stdout, "%s will become a learner when another machine can take over its vote\n", res.Name)
 	default:
 		fmt.Fprintf(a.out.stdout, "%s is a %s\n", res.Name, res.Role)
 	}
-	if r.Vote != "" {
+	if r.Vote != "" || r.Server != "" {
 		noteSoleVoter(a.out.stdout, res.Voters)
 	}
 	return nil
@@ -195,10 +205,17 @@ func noteSoleVoter(w io.Writer, voters []string) {
 	}
 }
 
-// roleLabel returns a member's role, with its vote setting unless that is the default.
+// roleLabel returns a member's role, with those of its settings that are not the default.
 func roleLabel(m api.ClusterMember) string {
-	if m.Vote == "" || m.Vote == "auto" {
+	var settings []string
+	if m.Server {
+		settings = append(settings, "server")
+	}
+	if m.Vote != "" && m.Vote != "auto" {
+		settings = append(settings, "vote="+m.Vote)
+	}
+	if len(settings) == 0 {
 		return m.Role
 	}
-	return fmt.Sprintf("%s (vote=%s)", m.Role, m.Vote)
+	return fmt.Sprintf("%s (%s)", m.Role, strings.Join(settings, ", "))
 }

@@ -51,14 +51,17 @@ func (p *prompter) ask(ctx context.Context, question string) (string, error) {
 	}
 }
 
+// askYesNo reports whether the answer to a question is yes. The default is no.
+func (p *prompter) askYesNo(ctx context.Context, question string) (bool, error) {
+	answer, err := p.ask(ctx, question+" [y/N]")
+	return answer == "y" || answer == "yes", err
+}
+
 // confirm asks a question. It returns declined unless the answer is yes.
 func (p *prompter) confirm(ctx context.Context, question string, declined error) error {
-	answer, err := p.ask(ctx, question+" [y/N]")
-	if err != nil {
+	yes, err := p.askYesNo(ctx, question)
+	if err != nil || yes {
 		return err
-	}
-	if answer == "y" || answer == "yes" {
-		return nil
 	}
 	return declined
 }

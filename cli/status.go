@@ -495,6 +495,8 @@ func nodeTable(nodes []api.ClusterMember, style tableStyle) *table {
 		row = append(row, cmp.Or(n.InvitedBy, "-"))
 		if style.roles {
 			row = slices.Insert(row, 1, roleLabel(n))
+		} else if n.Server {
+			row[0] += " (server)"
 		}
 		t.add(row[:len(columns)]...)
 	}

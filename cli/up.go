@@ -35,6 +35,10 @@ It is safe to run this again.
 With --detach, the daemon runs in the background until "lockstep stop". To start
 it automatically after a reboot, run "lockstep service install".
 
+With --server, this machine becomes the one that stays on, and works while all
+others are off; see "lockstep node set --help". On a terminal, a new machine
+asks about that, unless you give --server, --server=false or --yes.
+
 With --join, the new machine joins an existing cluster, and --name selects the
 folder to sync. See "lockstep folder add --help" for what happens to files that
 are already in PATH. This also works if you have already run "lockstep up" here;
@@ -54,6 +58,7 @@ that Lockstep may not write, such as a camera's card, needs --mode send.`,
 			if len(args) == 1 {
 				o.path = args[0]
 			}
+			o.serverGiven = cmd.Flags().Changed("server")
 			return runUp(cmd.Context(), a, o)
 		},
 	}
@@ -62,6 +67,7 @@ that Lockstep may not write, such as a camera's card, needs --mode send.`,
 	a.prompt.yesFlag(cmd)
 	f := cmd.Flags()
 	f.BoolVarP(&o.detach, "detach", "d", false, "run the daemon in the background")
+	f.BoolVar(&o.server, "server", false, "this machine stays on, and should work alone")
 	f.StringVar(&o.token, "join", "", "join a cluster with a `TOKEN` from another machine, or - to read it")
 	f.StringVar(&o.folder, "name", "", "name of the `FOLDER` (default: the directory name)")
 	f.StringVar(&o.prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
@@ -76,12 +82,14 @@ type upOptions struct {
 	token, folder, prefer, path string
 	only, mode                  string
 	detach                      bool
+	server, serverGiven         bool
 }
 
 // upState records how up found or created the node.
 type upState struct {
 	home            string
 	created, joined bool           // created a new cluster, or joined an existing one
+	isNew           bool           // the home directory had no node
 	running         bool           // the daemon was already running
 	detached        bool           // the daemon was started in the background
 	join            api.JoinResult // what the token did to an existing node
@@ -159,6 +167,7 @@ func (u *upCommand) createNode(ctx context.Context) error {
 	if err := u.app.daemon.stopIfNotSetUp(ctx, u.state.home); err != nil {
 		return err
 	}
+	u.state.isNew = true
 	n := u.opts.node
 	if u.opts.token == "" {
 		u.state.created = true
@@ -273,6 +282,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 		Node:    st.Node.Name,
 		Address: st.Node.Address,
 		Join:    u.state.join,
+		Server:  isServer(st),
 	}
 	if u.state.detached {
 		rep.LogFile = node.Paths(u.state.home).LogFile
@@ -310,6 +320,10 @@ func (u *upCommand) ready(ctx context.Context) error {
 		if err := rep.printFolder(res, known); err != nil {
 			return err
 		}
+	}
+	// This follows the folder, because a failure there stops the daemon, and history would then wait for it.
+	if err := u.setUpServer(ctx, &rep); err != nil {
+		return err
 	}
 	if err := rep.printOtherFolders(ctx, u.app, u.svc); err != nil {
 		return err
@@ -416,6 +430,7 @@ type upReport struct {
 	Expires     time.Time      `json:"expires,omitzero"`
 	Join        api.JoinResult `json:"join,omitzero"`
 	LogFile     string         `json:"log_file,omitempty"`
+	Server      bool           `json:"server,omitempty"`
 }
 
 func (u *upReport) printLine(format string, args ...any) error {
@@ -564,7 +579,8 @@ func (u *upReport) MarshalJSON() ([]byte, error) {
 		Expires     time.Time      `json:"expires,omitzero"`
 		Join        api.JoinResult `json:"join,omitzero"`
 		LogFile     string         `json:"log_file,omitempty"`
-	}{u.Home, u.Node, u.Address, u.JoinCommand, u.Expires, u.Join, u.LogFile})
+		Server      bool           `json:"server,omitempty"`
+	}{u.Home, u.Node, u.Address, u.JoinCommand, u.Expires, u.Join, u.LogFile, u.Server})
 }
 
 // upPollInterval is the polling interval during the initial sync.

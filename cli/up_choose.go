@@ -90,6 +90,9 @@ func (u *upCommand) commandFor(name, root string) string {
 	if u.opts.detach {
 		words = append(words, "--detach")
 	}
+	if u.opts.server {
+		words = append(words, "--server")
+	}
 	if u.opts.prefer != "" {
 		words = append(words, "--prefer", u.opts.prefer)
 	}

@@ -23,9 +23,23 @@ func terminalOutput(cmd *exec.Cmd) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out bytes.Buffer
+	out := screen{keyboard: ptmx}
 	if _, err := io.Copy(&out, ptmx); err != nil && !errors.Is(err, syscall.EIO) { // EIO means that the child closed the terminal
-		return out.Bytes(), err
+		return out.shown, err
 	}
-	return out.Bytes(), cmd.Wait()
+	return out.shown, cmd.Wait()
+}
+
+// screen collects a terminal's output, and answers the question of set-up as the owner of a laptop does.
+type screen struct {
+	keyboard io.Writer
+	shown    []byte
+}
+
+func (s *screen) Write(p []byte) (n int, err error) {
+	s.shown = append(s.shown, p...)
+	if bytes.HasSuffix(s.shown, []byte("Does this machine stay on? [y/N] ")) {
+		_, err = io.WriteString(s.keyboard, "n\n")
+	}
+	return len(p), err
 }
