@@ -71,3 +71,34 @@ func TestBrowserJoinAndLeave(t *testing.T) {
 	b.see(`The machine "laptop" left the cluster`)
 	b.audit("machine-left")
 }
+
+// A new machine that stays on replaces the server, and the Machines page takes that back.
+func TestBrowserSetUpServer(t *testing.T) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	first := startCluster(t, ctx, 1, withoutProxies).Nodes[0]
+	lockstep(t, ctx, first, 0, "up", "--server")
+
+	nas := newUser(t, "b")
+	nas.write(t, ".local/share/lockstep/config.toml", "listen = \""+freeAddress(t)+"\"\n")
+	t.Cleanup(func() { _ = nas.shell(context.Background(), "lockstep stop").Run() })
+	url, _ := nas.run(t, ctx, 0, "lockstep ui --print")
+	b.do(chromedp.Navigate(strings.TrimSpace(url)))
+	b.click("I have an invite")
+	b.fill("Name of this machine", "nas")
+	b.fill("Invite", newToken(t, ctx, first))
+	b.fill("Does this machine stay on?", "yes")
+	b.click("Join")
+	b.fill("Does it replace a?", "yes")
+	b.click("Save")
+	b.seeNo("is already your server")
+	b.click("Machines")
+	b.see(`History needs only the server "nas"`)
+
+	b.click("Settings of a")
+	b.fill("Does this machine stay on?", "yes")
+	b.fill("Does it replace nas?", "yes")
+	b.audit("server-settings")
+	b.click("Save")
+	b.see(`History needs only the server "a"`)
+}

@@ -2,6 +2,7 @@ import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { Invites } from "../components/invites.js";
+import { ReplacesField, soleServer, StaysOnField } from "../components/server.js";
 import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
 import { bytes, count, dateTime } from "../lib/format.js";
@@ -14,6 +15,7 @@ export function Machines({ status }) {
   const { cluster, messages } = status;
   const mapping = status.node.port_mapping;
   const webdav = status.node.webdav;
+  const needed = soleServer(cluster)?.role === "voter" ? "the server is" : "most of the voting machines are";
   function row(member) {
     const role =
       member.name === cluster.leader ? "Voter and leader" : member.role === "voter" ? "Voter" : "Does not vote";
@@ -41,7 +43,7 @@ export function Machines({ status }) {
       </ul><//
     >
     <${Notice} tone=${cluster.has_quorum ? "info" : "warn"}>
-      <p>Any machines that reach each other sync. Their changes are added to history while most of the voting machines are online.</p>
+      <p>Any machines that reach each other sync. Their changes are added to history while ${needed} online.</p>
       <${Sentence} text=${(messages.quorum_advice ?? messages.tolerance)?.message} />
     <//>
     <${Invites} status=${status} />
@@ -92,6 +94,7 @@ export function MachineRow({ member, status, details, children }) {
     <div class="grow">
       <div class="inline">
         <span class="title">${member.name}</span>
+        ${member.server && html`<${Badge} label="Server" />`}
         <span class="live"
           ><${Badge} tone=${member.online ? "good" : "neutral"} label=${member.online ? "Online" : "Offline"}
         /></span>
@@ -136,8 +139,16 @@ const votes = { auto: "Automatic", always: "Prefer this machine", never: "Never"
 function MachineDialog({ member }) {
   const [vote, setVote] = useState(member.vote);
   const [address, setAddress] = useState("");
+  const [server, setServer] = useState(Boolean(member.server));
+  const [replaces, setReplaces] = useState(false);
+  const { cluster } = useStore(live).status;
+  const [first] = useState(soleServer(cluster));
+  const serverChanged = server !== Boolean(member.server);
+  const isSecondServer = server && serverChanged && first;
   async function save() {
     const request = { name: member.id };
+    if (serverChanged) request.server = String(server);
+    if (isSecondServer) request.only_server = replaces;
     if (vote !== member.vote) request.vote = vote;
     if (address) request.addresses = [address.trim()];
     await call("node/set", request);
@@ -147,14 +158,16 @@ function MachineDialog({ member }) {
     title="Settings of ${member.name}"
     submit="Save"
     action=${save}
-    disabled=${vote === member.vote && !address}
+    disabled=${vote === member.vote && !address && !serverChanged}
   >
+    <${StaysOnField} value=${server} onValue=${setServer} />
+    ${isSecondServer && html`<${ReplacesField} first=${first} value=${replaces} onValue=${setReplaces} />`}
     <${Field}
       label="Voting"
       options=${votes}
       value=${vote}
       onValue=${setVote}
-      help="Machines that are always on make the best voters."
+      help="If you have one server, only it votes, unless you choose Never for it."
     />
     ${member.connection && html`<${Field} label="New address" placeholder="host:7417" value=${address} onValue=${setAddress} help="Needed only if the machine is not found automatically." />`}
   <//>`;

@@ -2,6 +2,7 @@
 import { AcceptShareDialog, InvitationField, invitationIn } from "../components/acceptshare.js";
 import { Dialog, Form, openDialog } from "../components/actions.js";
 import { Card, Field, Loaded, Notice } from "../components/basic.js";
+import { becomeServer, StaysOnField } from "../components/server.js";
 import { call } from "../lib/api.js";
 import { Store, useLoad, useStore } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
@@ -21,6 +22,7 @@ export function SetUp() {
   const [way, setWay] = useState("begin");
   const [invite, setInvite] = useState("");
   const [name, setName] = useState("");
+  const [staysOn, setStaysOn] = useState(false);
   const left = useStore(departure);
   useEffect(() => {
     document.title = "Set up · Lockstep";
@@ -36,6 +38,7 @@ export function SetUp() {
       await call("setup", { name: name.trim(), token: way === "join" && !invitation ? tokenIn(invite) : "" });
       // If the machine cannot catch up, the overview says why.
       await call("status", { linearizable: true }).catch(() => {});
+      if (staysOn && !invitation) await becomeServer();
       live.set({ ...live.value, needsSetUp: false });
       departure.set(null);
       if (invitation) openDialog(AcceptShareDialog, { invitation });
@@ -71,6 +74,7 @@ export function SetUp() {
           onValue=${setName}
           help="Optional. The default is its host name."
         />
+        ${way !== "accept" && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
       <//>
     <//>`;
 }

@@ -1,0 +1,56 @@
+// The questions that make a machine a server, in set-up and in its settings.
+import { call } from "../lib/api.js";
+import { html, useState } from "../lib/view.js";
+import { Dialog, notify, openDialog } from "./actions.js";
+import { Field } from "./basic.js";
+
+/** soleServer returns the cluster's server, if exactly one may vote. */
+export function soleServer(cluster) {
+  const servers = cluster.nodes.filter(({ server, vote }) => server && vote !== "never");
+  return servers.length === 1 ? servers[0] : null;
+}
+
+const YesNoField = ({ yes, no, value, onValue, ...props }) =>
+  html`<${Field}
+    options=${{ no, yes }}
+    value=${value ? "yes" : "no"}
+    onValue=${(answer) => onValue(answer === "yes")}
+    ...${props}
+  />`;
+
+const PRICE =
+  "A server works while all your other machines are off. While it is off, files still sync, but history waits. " +
+  "If you lose it, you must recover on another machine.";
+
+export const StaysOnField = (props) =>
+  html`<${YesNoField} label="Does this machine stay on?" no="No" yes="Yes, it is a server" help=${PRICE} ...${props} />`;
+
+export const ReplacesField = ({ first, ...props }) =>
+  html`<${YesNoField}
+    label="Does it replace ${first.name}?"
+    no="No, both are servers"
+    yes="Yes, it is the only server"
+    help="With two servers, you cannot rely on either to work alone."
+    ...${props}
+  />`;
+
+function SecondServerDialog({ id, first }) {
+  const [replaces, setReplaces] = useState(false);
+  const save = () => call("node/set", { name: id, server: "true", only_server: replaces });
+  return html`<${Dialog} title="Make this machine a server" submit="Save" action=${save}>
+    <p>${first.name} is already your server.</p>
+    <${ReplacesField} first=${first} value=${replaces} onValue=${setReplaces} />
+  <//>`;
+}
+
+/** becomeServer marks a machine that has just been set up. It reports a failure itself, since set-up has succeeded. */
+export async function becomeServer() {
+  try {
+    const { node, cluster } = await call("status", { linearizable: true });
+    const first = soleServer(cluster);
+    if (first) openDialog(SecondServerDialog, { id: node.id, first });
+    else await call("node/set", { name: node.id, server: "true" });
+  } catch (error) {
+    notify(`This machine is not a server yet: ${error.message}. You can change that under Machines.`, { failed: true });
+  }
+}
