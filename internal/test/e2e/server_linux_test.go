@@ -1,0 +1,132 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/test/s3test"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// With both laptops off, and after a crash of its own, a server does all that needs a commit.
+func TestServerWorksAlone(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 5*time.Minute)
+	r := &remoteTest{t: t, ctx: ctx, s3: s3test.New(t), Cluster: startCluster(t, ctx, 3, withoutProxies)}
+	server := r.Nodes[2]
+	r.run(server, "up", "--server")
+	waitRoles(t, ctx, server, map[string]string{"a": "learner", "b": "learner", "c": "voter"})
+	for _, n := range r.Nodes {
+		must(t, n.Kill())
+	}
+	config := filepath.Join(server.Home, "config.toml")
+	settings, err := os.ReadFile(config)
+	must(t, err)
+	must(t, os.WriteFile(config, fmt.Appendf(settings, "\nwebdav_listen = %q\n", freeAddress(t)), 0o600))
+	must(t, server.Start(ctx))
+
+	t.Log("links and uploads")
+	writeFile(t, server, "inbox/plan", []byte("plan"))
+	r.run(server, "wait")
+	link := linkOwner{t, ctx, server}.link("inbox", "--upload-only")
+	if got := (visitor{t}).send(link.URL, "photo", "photo"); got.status >= 300 {
+		t.Fatalf("upload: status %d", got.status)
+	}
+	waitContent(t, ctx, treePath(server, "inbox/photo"), "photo")
+	r.run(server, "share", "rm", folderName, link.Name)
+	visitor{t}.get(link.URL, 410)
+
+	t.Log("guests")
+	guest := startCluster(t, ctx, 1, withoutProxies).Nodes[0]
+	share := &acceptedShare{t: t, ctx: ctx, owner: server, guest: guest, dir: guest.Tree + "-shared"}
+	token := strings.TrimSpace(r.run(server, "share", "add", folderName, "friend", "--write"))
+	r.run(guest, "share", "accept", token, share.dir)
+	share.checkSyncs()
+
+	t.Log("remotes")
+	r.add(server, "created")
+	r.await(server, "")
+
+	t.Log("the laptops catch up")
+	for _, laptop := range r.Nodes[:2] {
+		must(t, laptop.Start(ctx))
+	}
+	waitSynced(t, ctx, r.Cluster, server)
+}
+
+// The only voter can still step down or go, after which the laptop commits without it.
+func TestServerGivesUpItsVote(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	for _, tc := range []struct {
+		name    string
+		on      int
+		command string
+		want    map[string]string
+	}{
+		{"never", 0, "node set b vote=never", map[string]string{"a": "voter", "b": "learner"}},
+		{"rm", 0, "node rm b", map[string]string{"a": "voter"}},
+		{"leave", 1, "leave --yes", map[string]string{"a": "voter"}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 3*time.Minute)
+			c := startCluster(t, ctx, 2)
+			laptop := c.Nodes[0]
+			lockstep(t, ctx, laptop, 0, "node", "set", "b", "server=true")
+			waitRoles(t, ctx, laptop, map[string]string{"a": "learner", "b": "voter"})
+			lockstep(t, ctx, c.Nodes[tc.on], 0, strings.Fields(tc.command)...)
+			waitRoles(t, ctx, laptop, tc.want)
+			writeFile(t, laptop, "x", []byte("1"))
+			lockstep(t, ctx, laptop, 0, "wait")
+		})
+	}
+}
+
+func TestServerHandsOverForMaintenance(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	server := startCluster(t, ctx, 3).Nodes[0]
+	lockstep(t, ctx, server, 0, "node", "set", "a", "server=true")
+	waitRoles(t, ctx, server, map[string]string{"a": "voter", "b": "learner", "c": "learner"})
+	checkFails(t, ctx, server, 1, []string{"server=false"}, "node", "transfer-leadership")
+	lockstep(t, ctx, server, 0, "node", "set", "a", "server=false")
+	waitRoles(t, ctx, server, map[string]string{"a": "voter", "b": "voter", "c": "voter"})
+	lockstep(t, ctx, server, 0, "node", "transfer-leadership")
+}
+
+func TestServerWaitsForTheUpgrade(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	nas := newUser(t, "a")
+	t.Cleanup(func() { _ = nas.shell(context.Background(), "lockstep stop").Run() })
+	nas.run(t, ctx, 0, "lockstep init --name nas --listen "+freeAddress(t))
+	dir := home.Dir(filepath.Join(nas.dir, ".local/share/lockstep"))
+	must(t, dir.UpdateConfig(func(c *home.Config) { c.Level = level.Floor }))
+
+	checkOffer := func(code int, command string) {
+		t.Helper()
+		if _, stderr := nas.run(t, ctx, code, command); !containsWords(stderr, "lockstep upgrade finish") {
+			t.Errorf("%s does not offer to finish the upgrade: %s", command, stderr)
+		}
+	}
+	checkOffer(0, "lockstep up --detach --server") // The daemon starts all the same.
+	checkOffer(1, "lockstep up --server")
+	checkOffer(1, "lockstep node set nas server=true")
+	nas.run(t, ctx, 0, "lockstep upgrade finish --yes")
+	out, _ := nas.run(t, ctx, 0, "lockstep node set nas server=true --json")
+	if !decode[api.NodeSetResult](t, out).Server {
+		t.Errorf("after the upgrade: %s", out)
+	}
+}
