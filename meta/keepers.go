@@ -77,7 +77,13 @@ func (v KeeperView) Replication() (Replication, error) {
 		return r, err
 	}
 	r.Head = id.Revision(state.Revision)
-	r.Keepers = keepers
+	for _, k := range keepers {
+		if k.Removable {
+			r.Removable = append(r.Removable, k)
+		} else {
+			r.Keepers = append(r.Keepers, k)
+		}
+	}
 	r.Auto = folder.Options[OptionCopies] == CopiesAuto
 	for _, member := range members {
 		if member.Server {
@@ -86,7 +92,7 @@ func (v KeeperView) Replication() (Replication, error) {
 	}
 	if n, ok := ParseCopies(folder.Options[OptionCopies]); ok {
 		r.Copies = n
-	} else if len(members) == 1 && !slices.ContainsFunc(keepers, command.Keeper.IsBucket) {
+	} else if len(members) == 1 && !slices.ContainsFunc(r.Keepers, command.Keeper.IsBucket) {
 		r.Copies = 1
 	} else if server, ok := r.SufficientServer(); ok && r.Auto {
 		r.Copies = 1
@@ -120,7 +126,7 @@ func (w keeperWriter) keeperCmd(e logEntry, c command.KeeperCmd) (Outcome, error
 		return refused("no such folder"), nil
 	}
 	k := r.Keeper(c.Keeper.ID)
-	if k.ID.IsZero() && c.Op == command.KeeperOffer && len(r.Keepers) < 2*maxMembers {
+	if k.ID.IsZero() && c.Op == command.KeeperOffer && len(r.Records()) < 2*maxMembers {
 		k = command.Keeper{ID: c.Keeper.ID, Writer: e.env.Node}
 		voidWatermark(&k, e.time)
 	}
@@ -163,6 +169,7 @@ func changeKeeper(k *command.Keeper, op command.KeeperOp, arg command.Keeper, r 
 		if arg.Offer > command.OfferFull || invalidName {
 			return "invalid offer or bucket name"
 		}
+		k.Removable = arg.Removable && k.IsBucket()
 		k.Name = arg.Name
 		k.Offer = arg.Offer
 		k.NoRoom = arg.NoRoom
@@ -185,6 +192,9 @@ func changeKeeper(k *command.Keeper, op command.KeeperOp, arg command.Keeper, r 
 		}
 		k.Active = true
 	case command.KeeperResign:
+		if k.Removable { // The leader would never assign it again.
+			return "a removable disk does not resign"
+		}
 		if !r.CanResign(k.ID) {
 			return "too few other keepers have caught up"
 		}

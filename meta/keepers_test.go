@@ -70,6 +70,27 @@ func TestInvalidWatermarks(t *testing.T) {
 	w.equal("durable revision", w.replication().Durable(1), id.Revision(0))
 }
 
+func TestRemovableDiskIsNoCopy(t *testing.T) {
+	t.Parallel()
+	w := keptWorld(t)
+	disk := command.Keeper{ID: id.Node{0xb0}, Name: "usb", Offer: command.OfferFull, Removable: true}
+	resign := func(n id.Node) OutcomeKind { return w.keeper(nodeB, command.KeeperResign, command.Keeper{ID: n}).Kind }
+	w.must(w.keeper(nodeA, command.KeeperOffer, disk))
+	disk.Epoch = w.replication().Keeper(disk.ID).Epoch
+	disk.Watermark = 3
+	w.must(w.keeper(nodeA, command.KeeperAdvance, disk))
+	w.equal("holders", w.replication().Holders(Position{Revision: 3}), 0)
+	w.equal("claimed", w.replication().Claimed(Position{Revision: 3}), true)
+	w.must(w.advance(nodeA, 3))
+	w.must(w.advance(nodeB, 3))
+	w.equal("resigning in its favour", resign(nodeA), Refused)
+	w.equal("making it resign", resign(disk.ID), Refused)
+
+	disk.Removable = false
+	w.must(w.keeper(nodeA, command.KeeperOffer, disk))
+	w.equal("once it stays attached", resign(nodeA), Accepted)
+}
+
 func TestClaimBucket(t *testing.T) {
 	t.Parallel()
 	w, bucket := keptWorld(t), id.Node{0xb0}

@@ -33,7 +33,13 @@ type Replication struct {
 	Head id.Revision
 	// Keepers is sorted by ID. It includes inactive records, whose watermark is 0.
 	Keepers []command.Keeper
+	// Removable has the records of disks that may be unplugged. They are not in Keepers, so that no rule
+	// counts them as copies.
+	Removable []command.Keeper
 }
+
+// Records returns Keepers and Removable.
+func (r Replication) Records() []command.Keeper { return slices.Concat(r.Keepers, r.Removable) }
 
 // OwnerKeeper is the ID of a mirror's only keeper. It stands for the owner's cluster, which holds all that
 // it has sent.
@@ -89,6 +95,9 @@ func (r Replication) Keeper(n id.Node) command.Keeper {
 	if i := slices.IndexFunc(r.Keepers, func(k command.Keeper) bool { return k.ID == n }); i >= 0 {
 		return r.Keepers[i]
 	}
+	if i := slices.IndexFunc(r.Removable, func(k command.Keeper) bool { return k.ID == n }); i >= 0 {
+		return r.Removable[i]
+	}
 	return command.Keeper{}
 }
 
@@ -118,9 +127,9 @@ func (r Replication) Holders(p Position) (n int) {
 	return n
 }
 
-// Claimed reports whether any keeper holds the version at p, even one that is gone.
+// Claimed reports whether any keeper holds the version at p, even one that is gone or removable.
 func (r Replication) Claimed(p Position) bool {
-	return slices.ContainsFunc(r.Keepers, func(k command.Keeper) bool { return k.Holds(p) })
+	return slices.ContainsFunc(r.Records(), func(k command.Keeper) bool { return k.Holds(p) })
 }
 
 // Covered reports whether the version at p has at least n Holders.

@@ -52,6 +52,8 @@ type Keeper struct {
 	// Missing lists, in order, the versions that could not be obtained. To stay within MaxMissing,
 	// a span may include versions that the keeper does hold.
 	Missing []Span `codec:"m,omitempty"`
+	// Removable is true for a bucket on a disk that may be unplugged. It never counts as a copy.
+	Removable bool `codec:"u,omitempty"`
 	Disk
 }
 

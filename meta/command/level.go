@@ -13,6 +13,7 @@ var additions = []addition{
 	{level.Household, setsServer},
 	{level.Household, setsAutoCopies},
 	{level.Household, describesDisk},
+	{level.Household, setsRemovable},
 }
 
 func setsServer(c Command) bool {
@@ -36,6 +37,11 @@ func describesDisk(c Command) bool {
 		return false
 	}
 	return keeper.Op == KeeperDescribe || keeper.Keeper.Disk != Disk{}
+}
+
+func setsRemovable(c Command) bool {
+	cmd, ok := c.(KeeperCmd)
+	return ok && cmd.Keeper.Removable
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

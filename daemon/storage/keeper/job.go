@@ -89,6 +89,7 @@ func (j *job) observe(keeper Config, o observation, now time.Time) {
 	j.handle(onRecordRead)
 
 	j.want.ID = keeper.ID
+	j.want.Removable = keeper.Removable
 	j.want.Name = keeper.Name
 	j.want.Offer = o.offer
 	j.want.Disk = o.disk
@@ -229,6 +230,8 @@ func (j *job) recordChange(record command.Keeper) (op command.KeeperOp, differs 
 		return command.KeeperOffer, true
 	case j.want.Offer != command.OfferNone && record.Disk != j.want.Disk:
 		return command.KeeperDescribe, true
+	case j.want.Offer != command.OfferNone && record.Removable != j.want.Removable:
+		return command.KeeperOffer, true
 	case record.Watermark != j.want.Watermark || !slices.Equal(record.Missing, j.want.Missing):
 		return command.KeeperAdvance, true
 	}

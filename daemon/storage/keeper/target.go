@@ -55,4 +55,6 @@ type Config struct {
 	Target Target
 	// Interval is how long stored versions wait for Target.Commit, unless someone is waiting for them.
 	Interval time.Duration
+	// Removable is as in command.Keeper.
+	Removable bool
 }
