@@ -36,11 +36,17 @@ func (p *prompter) shouldAsk() bool {
 
 // ask returns the answer to a question, in lower case. It is empty at the end of the input.
 func (p *prompter) ask(ctx context.Context, question string) (string, error) {
+	answer, err := p.askText(ctx, question)
+	return strings.ToLower(answer), err
+}
+
+// askText is like ask, but keeps the answer's case.
+func (p *prompter) askText(ctx context.Context, question string) (string, error) {
 	fmt.Fprintf(p.stderr, "%s ", question)
 	answer := make(chan string, 1)
 	go func() { // the read cannot be canceled, but cancellation ends the process
 		line, _ := bufio.NewReader(p.stdin).ReadString('\n')
-		answer <- strings.ToLower(strings.TrimSpace(line))
+		answer <- strings.TrimSpace(line)
 	}()
 	select {
 	case <-ctx.Done():

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -19,12 +21,16 @@ type recoverOptions struct{ confirmed, removeOthers, dryRun bool }
 func newRecoverCommand(a *app) *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{
-		Use:   "recover --i-know-the-others-are-gone",
-		Short: "Continue with this machine alone after losing the others",
-		Long: `Make this machine the cluster's only member, so that it can commit changes
-again. Use this when so many voters are permanently lost that a majority can
-never be online. Run it on one machine only: the one that was online most
-recently. It is refused while a majority is online.
+		Use:   "recover",
+		Short: "Carry on after losing the server, or most of your machines",
+		Long: `Carry on without machines that are gone for good, so that changes are added to
+history again. Switch on all that are left, and run this on any one of them. It
+first takes the newer history of those that it can reach, and they then follow
+by themselves. It is refused while enough machines are online.
+
+On a terminal, it has you type the lost machine's name, offers to resume each
+share, and asks for the location and keys of that machine's remotes. With
+--i-know-the-others-are-gone, it asks nothing.
 
 If an excluded machine comes back, it rejoins automatically and keeps its files.
 If it has a quorum or newer history, both sides report a split instead, and you
@@ -39,22 +45,34 @@ Resume those that you still want with "lockstep share set".`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(cmd.Context(), a, o) },
 	}
-	cmd.Flags().BoolVar(&o.confirmed, "i-know-the-others-are-gone", false, "confirm that the other voters are lost")
+	cmd.Flags().BoolVar(&o.confirmed, "i-know-the-others-are-gone", false, "confirm the loss, and ask no questions")
 	cmd.Flags().BoolVar(&o.removeOthers, "remove-others", false, "keep all other machines out until they get new invites")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the machines that would be excluded")
 	return cmd
 }
 
+func unconfirmedRecovery() error {
+	return badUsage("recover excludes other machines from the cluster; " +
+		"confirm with --i-know-the-others-are-gone, or preview with --dry-run")
+}
+
 func runRecover(ctx context.Context, a *app, o recoverOptions) error {
-	if !o.confirmed && !o.dryRun {
-		return badUsage("recover excludes all other machines from the cluster; confirm with --i-know-the-others-are-gone, or preview with --dry-run")
+	guided := !o.confirmed && !o.dryRun
+	canGuide := a.prompt.shouldAsk() && !a.out.json && !o.removeOthers
+	if guided && !canGuide {
+		return unconfirmedRecovery()
 	}
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
+	if guided {
+		if err := confirmRecovery(ctx, a, svc); err != nil {
+			return err
+		}
+	}
 	began := time.Now()
-	res, err := api.OpRecover.Call(ctx, svc, api.RecoverRequest{RemoveOthers: o.removeOthers, DryRun: o.dryRun})
+	res, err := requestRecovery(ctx, a, svc, api.RecoverRequest{RemoveOthers: o.removeOthers, DryRun: o.dryRun})
 	if err != nil {
 		return err
 	}
@@ -69,25 +87,60 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		}
 		return printJSON(a.out.stdout, res)
 	}
-	others := "none"
-	if len(res.Others) > 0 {
-		others = strings.Join(res.Others, ", ")
+	printRecoveredMembers(a.out.stdout, res)
+	if guided {
+		if res.Suspended, err = offerShares(ctx, a, svc); err != nil {
+			return err
+		}
+		if res.LostRemotes, err = offerRemotes(ctx, a, svc, res.LostRemotes); err != nil {
+			return err
+		}
 	}
-	format := "this machine is now the only member; excluded machines: %s\n"
-	if o.dryRun {
-		format = "this machine would become the only member; excluded machines: %s\n"
+	return printRecoveryAdvice(a.out.stdout, res)
+}
+
+func requestRecovery(ctx context.Context, a *app, svc api.Service, r api.RecoverRequest) (api.RecoverResult, error) {
+	defer a.out.progress("asking the other machines").stop()
+	return api.OpRecover.Call(ctx, svc, r)
+}
+
+func printRecoveredMembers(w io.Writer, res api.RecoverResult) {
+	excluded := res.Others
+	outcome := "this machine is now the only member"
+	if res.DryRun {
+		outcome = "this machine would become the only member"
 	}
-	_, err = fmt.Fprintf(a.out.stdout, format, others)
-	printSuspendedShares(a.out.stdout, res.Suspended, o.dryRun)
-	if err != nil || o.dryRun || len(res.Others) == 0 {
-		return err
+	if len(res.Following) > 0 {
+		excluded = res.Unreachable
+		format := "this machine carries on; leave %s on, to follow within a minute"
+		if res.DryRun {
+			format = "this machine would carry on, and %s would follow"
+		}
+		outcome = fmt.Sprintf(format, strings.Join(res.Following, ", "))
+	}
+	fmt.Fprintf(w, "%s; excluded machines: %s\n", outcome, cmp.Or(strings.Join(excluded, ", "), "none"))
+}
+
+// printRecoveryAdvice says what is left to do.
+func printRecoveryAdvice(w io.Writer, res api.RecoverResult) error {
+	printSuspendedShares(w, res.Suspended, res.DryRun)
+	if res.DryRun || len(res.Others) == 0 {
+		return nil
+	}
+	for _, remote := range res.LostRemotes {
+		writeParagraph(w, "%s", lostRemoteAdvice(remote))
 	}
 	advice := "an excluded machine can rejoin if it comes back; use `lockstep node rm NAME` to prevent that"
 	if res.OthersRemoved {
 		advice = "to bring back each machine that you trust, run `lockstep invite` here and `lockstep join TOKEN` there"
 	}
-	_, err = fmt.Fprintln(a.out.stdout, advice)
+	_, err := fmt.Fprintln(w, advice)
 	return err
+}
+
+func lostRemoteAdvice(r api.LostRemote) string {
+	return fmt.Sprintf("the backup to remote %[1]s has stopped, because %[2]s wrote it; to continue it here, "+
+		"run `lockstep remote add %[1]s LOCATION` with its recovery key", printable(r.Name), r.Writer)
 }
 
 // waitForRecovery waits until the node has restarted since began as a single-node cluster with a quorum.

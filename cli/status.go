@@ -226,6 +226,9 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	for _, n := range st.Notices {
 		wrapPhrase(w, "         ", 9, oneLine(n))
 	}
+	for _, remote := range st.LostRemotes {
+		wrapPhrase(w, "         ", 9, lostRemoteAdvice(remote))
+	}
 	writeScrub(w, st.Scrub)
 	if !isExchanging(st) {
 		writeFreshness(w, "         ", st.Freshness)

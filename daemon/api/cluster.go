@@ -33,10 +33,18 @@ var (
 		Name: "node/lead", Timeout: quickTimeout,
 		Summary: "Transfer this node's leadership",
 	})
-	// OpRecover returns before the node restarts to recover.
+	// OpRecover first catches up with the members that answer. It returns before the node restarts to recover.
 	OpRecover = unary[RecoverRequest, RecoverResult](Operation{
-		Name: "recover", Timeout: quickTimeout,
+		Name: "recover", Timeout: storeTimeout,
 		Summary: "Make this node the only member of its cluster",
+		Web:     true,
+	})
+	// OpRemoteReconnect is OpRemoteAdd for one of Status.LostRemotes. It needs the recovery key, so it
+	// reveals no secret, and cannot redirect a remote that is in use.
+	OpRemoteReconnect = unary[RemoteAddRequest, RemoteAddResult](Operation{
+		Name: "remote/reconnect", Timeout: scanTimeout,
+		Summary: "Take over a remote whose writer was lost",
+		Web:     true,
 	})
 )
 
@@ -149,4 +157,18 @@ type RecoverResult struct {
 	DryRun        bool `json:"dry_run"`
 	// Suspended lists the shares, all of which a recovery suspends.
 	Suspended []ShareName `json:"suspended_shares,omitempty"`
+	// Following and Unreachable divide Others into those that answered, and so rejoin by themselves, and the
+	// rest. Lost is the missing server, or else a missing voter, whose name the user types to confirm. All
+	// three are omitted if the others are removed or this node has stopped.
+	Following   []string `json:"following,omitempty"`
+	Unreachable []string `json:"unreachable,omitempty"`
+	Lost        string   `json:"lost,omitempty"`
+	// LostRemotes lists the remotes whose writers do not follow.
+	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
+}
+
+// LostRemote is a remote that a recovery leaves without a writer. Only that machine knew its location and keys.
+type LostRemote struct {
+	Name   string `json:"name"`
+	Writer string `json:"writer"`
 }

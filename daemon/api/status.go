@@ -43,6 +43,8 @@ type Status struct {
 	Cluster ClusterStatus  `json:"cluster"`
 	Folders []FolderStatus `json:"folders"`
 	Remotes []Remote       `json:"remotes,omitempty"`
+	// LostRemotes lists the remotes that nobody has written since this node recovered the cluster.
+	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
 	// Unsubscribed names the cluster's folders that this node does not sync.
 	Unsubscribed []string  `json:"unsubscribed"`
 	Freshness    Freshness `json:"freshness"`

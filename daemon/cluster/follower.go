@@ -155,12 +155,29 @@ func chooseSource(ahead map[id.Node]uint64, sources map[id.Node]logSource, now t
 	return best, retryAt
 }
 
-// catchUp follows a peer that has reported an applied index, and returns the peer's new state.
-func (f *LogFollower) catchUp(ctx context.Context, peer id.Node, reported uint64, s logSource) logSource {
-	err := f.opts.Raft.CatchUp(ctx, func(ctx context.Context, request []byte) (io.ReadCloser, error) {
+// CatchUpWith returns once this node has applied as much as the peer's last heartbeat reported.
+func (f *LogFollower) CatchUpWith(ctx context.Context, peer id.Node) error {
+	h, _ := f.opts.Peers.Last(peer)
+	if h.AppliedIndex <= f.opts.Raft.AppliedIndex() {
+		return nil
+	}
+	if err := f.opts.Lineage.Check(ctx, peer); err != nil {
+		return err
+	}
+	return f.fetch(ctx, peer)
+}
+
+// fetch applies what the peer has applied.
+func (f *LogFollower) fetch(ctx context.Context, peer id.Node) error {
+	defer f.opts.Peers.Kick() // others may follow this node
+	return f.opts.Raft.CatchUp(ctx, func(ctx context.Context, request []byte) (io.ReadCloser, error) {
 		return f.opts.Requests.FetchLog(ctx, peer, request)
 	})
-	f.opts.Peers.Kick() // others may follow this node
+}
+
+// catchUp follows a peer that has reported an applied index, and returns the peer's new state.
+func (f *LogFollower) catchUp(ctx context.Context, peer id.Node, reported uint64, s logSource) logSource {
+	err := f.fetch(ctx, peer)
 	name := f.opts.Members.Name(peer)
 	if err == nil {
 		f.opts.Log.Info("caught up without a leader", "from", name, "index", f.opts.Raft.AppliedIndex())

@@ -159,6 +159,25 @@ var ErrNoQuorum = errors.New("too few machines are online")
 // or nil if there is a quorum.
 func (q *Quorum) MissingVoters() []string { return q.Attendance().Offline }
 
+// MostMissed returns the first of MissingVoters that is a server, or else the first of them. It returns the
+// zero record if there are none.
+func (q *Quorum) MostMissed() (first command.NodeRecord) {
+	byName := make(map[string]command.NodeRecord)
+	for _, r := range q.opts.Members.Records() {
+		byName[r.Name] = r
+	}
+	for _, name := range q.MissingVoters() {
+		r := byName[name]
+		if r.Server {
+			return r
+		}
+		if first.ID.IsZero() {
+			first = r
+		}
+	}
+	return first
+}
+
 // Attendance says which voters are online. It is zero if there is a quorum.
 func (q *Quorum) Attendance() (a join.Voters) {
 	rs := q.opts.Raft.Status()

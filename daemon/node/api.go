@@ -105,7 +105,8 @@ func (n *node) api() api.Handlers {
 	api.OpSetUp.Handle(h, refuseSetUp)
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
 	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)
-	api.OpRecover.Handle(h, memberAdmin.Recover)
+	api.OpRecover.Handle(h, n.recovery().Recover)
+	api.OpRemoteReconnect.Handle(h, n.recovery().Reconnect)
 	api.OpUpgradeFinish.Handle(h, n.upgrades.Finish)
 
 	api.OpShareAdd.Handle(h, n.diagnostics.AdviseShare(shares.Add))

@@ -100,6 +100,7 @@ type node struct {
 	peers      *peers.Peers
 	detector   *rejoin.Detector
 	uptime     *cluster.UptimeMeter
+	absence    *cluster.Absence
 	raft       *raftnode.Node
 	proposer   *propose.Proposer
 	quorum     *cluster.Quorum
@@ -265,6 +266,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.repairer.Run,
 		n.scrubber.Run,
 		n.uptime.Run,
+		n.absence.Run,
 		n.collector.Run,
 		n.forecast.Run,
 		n.purger.Run,

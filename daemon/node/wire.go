@@ -25,6 +25,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
@@ -223,6 +224,9 @@ func (n *node) wireCluster() error {
 		Members: n.members, Raft: n.raft, Lineage: n.detector, Log: n.log,
 		Peers: n.peers.Presence, Requests: n.peers.Requests,
 	})
+	n.absence = cluster.NewAbsence(cluster.AbsenceOptions{
+		Members: n.members, Quorum: n.quorum, Raft: n.raft, Peers: n.peers.Presence, Local: n.local, Log: n.log,
+	})
 	n.standings, err = cluster.NewStandings(cluster.StandingsOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Admission: n.admission, Members: n.members, Quorum: n.quorum, Machine: n.machine,
 		Local: n.local, Peers: n.peers.Presence, Transport: n.transport, Proposer: n.proposer,
@@ -383,7 +387,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Quorum: n.quorum,
-		Peers: n.peers.Presence, Objects: n.peers.Objects,
+		Peers: n.peers.Presence, Objects: n.peers.Objects, Absence: n.absence,
 		Transport: n.transport, Addresses: n.addresses, Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
 		Keepers: n.keepers, Superseded: n.remotes.Superseded, Standings: n.standings, Upgrades: n.upgrades,
 	}
@@ -391,6 +395,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Process: process, Cluster: members, Machine: n.machine, Local: n.local, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List, Share: n.role.share,
 		Exchange: n.exchange, Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 		Home: string(n.home), CheckNetwork: n.discovery.Check, CountConflicts: n.conflicts.CountOpen,
+		LostRemotes: n.recovery().LostRemotes,
 	}
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)
@@ -398,6 +403,14 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	n.diagnostics = &status.Diagnostics{
 		Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,
 		Remotes: n.remotes.List, OftenAlone: n.uptime.OftenAlone,
+	}
+}
+
+// recovery returns the service that carries on without lost machines.
+func (n *node) recovery() *admin.Recovery {
+	return &admin.Recovery{
+		Members: n.members, Quorum: n.quorum, Follower: n.follower, Machine: n.machine, Local: n.local, Raft: n.raft,
+		Remotes: n.remotes, Online: n.peers.Presence.Online, Fail: n.failed.send,
 	}
 }
 

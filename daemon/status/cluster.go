@@ -32,6 +32,7 @@ type ClusterReporter struct {
 	Addresses *addrbook.Book
 	Keepers   Keepers
 	Standings *cluster.Standings
+	Absence   *cluster.Absence
 	Upgrades  *upgrade.Service
 	// Interruptions is informed of each observed loss or return of the leader.
 	Interruptions *Interruptions
@@ -132,6 +133,8 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
 		if needed := summary.UpgradeNeeded(st); needed != nil {
 			st.Reasons = append(st.Reasons, needed)
+		} else if offer := c.Absence.Offer(); offer != nil {
+			st.Reasons = append(st.Reasons, offer)
 		} else if advice := summary.QuorumAdvice(st); advice != nil {
 			st.Reasons = append(st.Reasons, advice)
 		}

@@ -74,6 +74,8 @@ type Reporter struct {
 	Changes  *Notifier
 	Scrub    func() api.ScrubStatus
 	Remotes  func() ([]api.Remote, error)
+	// LostRemotes is admin.Recovery.LostRemotes.
+	LostRemotes func(current []api.Remote) []api.LostRemote
 	// LacksRecords reports whether a keeper is a bucket that has yet to store a tag or setting.
 	LacksRecords func(command.Keeper) bool
 	// Unstored is keeper.Service.Unstored.
@@ -122,6 +124,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	if st.Remotes, err = r.Remotes(); err != nil {
 		return st, err
 	}
+	st.LostRemotes = r.LostRemotes(st.Remotes)
 	v := r.Machine.View()
 	defer v.Close()
 	engines := r.Folders.Engines()

@@ -2164,6 +2164,14 @@ components:
         token:
           type: string
       type: object
+    LostRemote:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        writer:
+          type: string
+      type: object
     MachineVersion:
       additionalProperties: false
       properties:
@@ -2691,6 +2699,54 @@ components:
           format: int64
           type: integer
       type: object
+    RecoverRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        remove_others:
+          type: boolean
+      type: object
+    RecoverResult:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        following:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        lost:
+          type: string
+        lost_remotes:
+          items:
+            $ref: "#/components/schemas/LostRemote"
+          type:
+            - array
+            - "null"
+        others:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        others_removed:
+          type: boolean
+        suspended_shares:
+          items:
+            $ref: "#/components/schemas/ShareName"
+          type:
+            - array
+            - "null"
+        unreachable:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
     RejoinRequest:
       additionalProperties: false
       properties:
@@ -2732,6 +2788,42 @@ components:
           type: string
         writer:
           type: string
+      type: object
+    RemoteAddRequest:
+      additionalProperties: false
+      properties:
+        access_key:
+          type: string
+        endpoint:
+          type: string
+        name:
+          type: string
+        profile:
+          type: string
+        recovery_key:
+          type: string
+        region:
+          type: string
+        secret_key:
+          type: string
+        session_token:
+          type: string
+        url:
+          type: string
+      type: object
+    RemoteAddResult:
+      additionalProperties: false
+      properties:
+        action:
+          type: string
+        name:
+          type: string
+        recovery_key:
+          type: string
+        url:
+          type: string
+        versioned:
+          type: boolean
       type: object
     RemovedFolder:
       additionalProperties: false
@@ -3764,6 +3856,12 @@ components:
             - "null"
         freshness:
           $ref: "#/components/schemas/Freshness"
+        lost_remotes:
+          items:
+            $ref: "#/components/schemas/LostRemote"
+          type:
+            - array
+            - "null"
         messages:
           $ref: "#/components/schemas/StatusMessages"
         mounts:
@@ -5323,6 +5421,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Draw a text as a QR code
+  /api/v1/recover:
+    post:
+      operationId: recover
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RecoverRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RecoverResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Make this node the only member of its cluster
   /api/v1/rejoin:
     post:
       operationId: rejoin
@@ -5346,6 +5467,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Bring this machine back into its cluster
+  /api/v1/remote/reconnect:
+    post:
+      operationId: remote-reconnect
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteAddRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteAddResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Take over a remote whose writer was lost
   /api/v1/restore:
     post:
       operationId: restore

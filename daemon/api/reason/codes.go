@@ -357,6 +357,7 @@ const (
 	VotersUnreachable   Code = "voters_unreachable" // Nodes
 	Rejoined            Code = "rejoined"           // Time, Detail
 	VersionsArchived    Code = "versions_archived"
+	ServerAbsent        Code = "server_absent"         // Detail (its name), Time, Nodes (all that are unreachable)
 	RecoveredAlone      Code = "recovered_alone"       // Time, Detail
 	RecoveredWithout    Code = "recovered_without"     // Nodes
 	FolderRestored      Code = "folder_restored"       // Folder, Path

@@ -160,6 +160,13 @@ var clusterMessages = table{
 		hint: "they can rejoin when they return, unless you run `lockstep node rm NAME`; " +
 			"after a recovery from a bucket, they must join as new machines instead",
 	},
+	reason.ServerAbsent: {
+		text: "the server {detail:quoted} has been out of reach since {time:date}, " +
+			"and this machine cannot reach {nodes:any}",
+		one: "the server {detail:quoted} has been out of reach since {time:date}",
+		hint: "this machine may merely be away, and then there is nothing to do; " +
+			"if the server is gone for good, run `lockstep recover` to carry on without it",
+	},
 	reason.FolderPending:      {text: "folder {folder:quoted} is being merged into the cluster"},
 	reason.FolderAwaitsQuorum: {text: "folder {folder:quoted} will start syncing when enough machines are back"},
 	reason.FolderPendingFailed: {

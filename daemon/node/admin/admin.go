@@ -179,28 +179,3 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 	}
 	return target, nil
 }
-
-// Recover restarts this node as the only member of a cluster that has lost its quorum.
-func (s *Service) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
-	const action = "recover"
-	res := api.RecoverResult{DryRun: r.DryRun, OthersRemoved: r.RemoveOthers || s.opts.Quorum.Removed()}
-	for _, m := range s.opts.Members.Nodes() {
-		res.Others = append(res.Others, s.opts.Members.Name(m))
-	}
-	slices.Sort(res.Others)
-	switch {
-	case s.opts.Raft.Status().HasQuorum && !res.OthersRemoved: // a hostile member may be the leader
-		return res, reason.Errorf(reason.RecoveryNotNeeded, "%s: the cluster has a quorum and does not need recovery", action)
-	case s.opts.Quorum.LogEmpty():
-		return res, reason.Errorf(reason.NothingToRecover, "%s: this machine has not received any cluster data yet", action)
-	}
-	suspended, err := cluster.ShareNames(s.opts.Machine, func(meta.Share) bool { return true })
-	if err != nil {
-		return res, err
-	}
-	res.Suspended = suspended
-	if !r.DryRun {
-		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested)), RemoveOthers: res.OthersRemoved})
-	}
-	return res, nil
-}

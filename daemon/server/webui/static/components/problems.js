@@ -8,6 +8,7 @@ import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Badge, Field, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
+import { recoveryOffer } from "./recover.js";
 
 export function PauseButton({ folder }) {
   const paused = folder.state === "paused";
@@ -134,6 +135,8 @@ function remedy(problem, status) {
     if (["owner_suspended", "owner_share_expired"].includes(cause.code)) return {};
     return { hint: "Your files stay on this machine", actions: link(folderURL(folder.name, "settings"), "Open settings") };
   }
+  const offer = cause.code === "no_quorum" && recoveryOffer(status);
+  if (offer) return offer;
   switch (cause.code) {
     case "paused":
       return { hint: "", actions: html`<${PauseButton} folder=${folder} />` };

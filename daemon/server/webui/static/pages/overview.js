@@ -7,6 +7,7 @@ import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../compo
 import { ThroughputChart } from "../components/charts.js";
 import { Mounts } from "../components/mounts.js";
 import { PauseButton, Problems } from "../components/problems.js";
+import { LostRemotes } from "../components/recover.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
 import { Stranded } from "../components/selection.js";
 import { StillSynced } from "../components/stillsynced.js";
@@ -34,6 +35,7 @@ export function Overview({ status }) {
     <${Banners}>
       <${Alerts} status=${status} />
       <${Problems} status=${status} />
+      <${LostRemotes} status=${status} />
       <${Waiting} status=${status} />
       <${Stranded} status=${status} />
       <${StillSynced} status=${status} />

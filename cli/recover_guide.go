@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// writeParagraph prints wrapped text.
+func writeParagraph(w io.Writer, format string, args ...any) {
+	var sb strings.Builder
+	wrapPhrase(&sb, "", 0, printable(fmt.Sprintf(format, args...)))
+	fmt.Fprint(w, sb.String())
+}
+
+// confirmRecovery explains what a recovery would do, and has the user type the lost machine's name.
+func confirmRecovery(ctx context.Context, a *app, svc api.Service) error {
+	plan, err := requestRecovery(ctx, a, svc, api.RecoverRequest{DryRun: true})
+	if err != nil {
+		return err
+	}
+	if plan.Lost == "" { // This machine has stopped or was removed, so there is no name to type.
+		return unconfirmedRecovery()
+	}
+	w := a.prompt.stderr
+	writeParagraph(w, "This machine cannot reach: %s.", strings.Join(plan.Unreachable, ", "))
+	writeParagraph(w, "It may merely be away from them, as on a holiday. If so, stop here: your changes are kept "+
+		"until it is back. Otherwise, first switch on every machine that still works. Files and older versions "+
+		"that only the unreachable machines have will be missing.")
+	if len(plan.Following) > 0 {
+		writeParagraph(w, "These machines will follow by themselves: %s.", strings.Join(plan.Following, ", "))
+	}
+	if len(plan.Suspended) > 0 {
+		writeParagraph(w, "All shares will be suspended, and you can then resume each.")
+	}
+	for _, remote := range plan.LostRemotes {
+		writeParagraph(w, "If %s received files while it was alone, the remote %s may have them. "+
+			"Only `lockstep remote recover` brings those back.", remote.Writer, remote.Name)
+	}
+	answer, err := a.prompt.askText(ctx, fmt.Sprintf("If %s is gone for good, type its name:", plan.Lost))
+	if err != nil {
+		return err
+	}
+	if !strings.EqualFold(answer, plan.Lost) {
+		return errors.New("recover: that is not its name; nothing was changed")
+	}
+	return nil
+}
+
+// offerShares asks about each suspended share, and returns those that stay suspended.
+func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.ShareName, _ error) {
+	shares, err := api.OpShares.Call(ctx, svc, api.SharesRequest{})
+	if err != nil {
+		return nil, err
+	}
+	declined := errors.New("declined")
+	for _, g := range shares.Guests {
+		if g.State != api.GuestSuspended {
+			continue
+		}
+		question := fmt.Sprintf("Resume the %s %q of %s (%s)? Say no if you had revoked it.",
+			g.Kind, g.Name, g.Folder, shareTerms(g))
+		err := a.prompt.confirm(ctx, question, declined)
+		if err == nil {
+			err = runShareSet(ctx, a, api.ShareSetRequest{Folder: g.Folder, Name: g.Name, Resume: true})
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if err == nil {
+			continue
+		}
+		left = append(left, api.ShareName{Folder: g.Folder, Name: g.Name})
+		if !errors.Is(err, declined) {
+			a.out.notice(api.ErrorText(err))
+		}
+	}
+	return left, nil
+}
+
+// offerRemotes asks for the location and keys of each lost remote, and returns those that the user skips.
+func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostRemote) ([]api.LostRemote, error) {
+	var skipped []api.LostRemote
+	for _, remote := range lost {
+		writeParagraph(a.prompt.stderr, "%s kept a backup in the remote %s. This machine can continue it.",
+			remote.Writer, remote.Name)
+		for {
+			location, err := a.prompt.askText(ctx, "Its directory or URL (leave empty to skip):")
+			if err != nil {
+				return nil, err
+			}
+			if location == "" {
+				skipped = append(skipped, remote)
+				break
+			}
+			err = reconnectRemote(ctx, a, svc, api.RemoteAddRequest{Name: remote.Name, URL: location})
+			if err == nil {
+				break
+			}
+			a.out.notice(api.ErrorText(err))
+		}
+	}
+	return skipped, nil
+}
+
+// reconnectRemote asks for the keys of the remote that r names and locates, and makes this machine its writer.
+func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteAddRequest) (err error) {
+	if strings.HasPrefix(r.URL, "s3://") {
+		readAWSEnvironment(a.env, &r)
+		if err := askBucketAccess(ctx, a, &r); err != nil {
+			return err
+		}
+	}
+	if r.Key, err = recoveryKey(ctx, a, ""); err != nil {
+		return err
+	}
+	progress := a.out.progress("checking the remote")
+	_, err = api.OpRemoteReconnect.Call(ctx, svc, r)
+	progress.stop()
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(a.out.stdout, "this machine now writes remote %s\n", r.Name)
+	return err
+}
+
+// askBucketAccess asks for the S3 settings that r lacks.
+func askBucketAccess(ctx context.Context, a *app, r *api.RemoteAddRequest) (err error) {
+	if r.Endpoint == "" {
+		if r.Endpoint, err = a.prompt.askText(ctx, "URL of the S3 server (leave empty for AWS):"); err != nil {
+			return err
+		}
+	}
+	if r.AccessKey != "" {
+		return nil
+	}
+	r.AccessKey, err = a.prompt.askText(ctx, "Access key ID (leave empty to use this machine's AWS settings):")
+	if err != nil || r.AccessKey == "" {
+		return err
+	}
+	secret, err := a.prompt.askSecret(ctx, "Secret access key: ")
+	r.SecretKey = strings.TrimSpace(string(secret))
+	return err
+}

@@ -1,0 +1,123 @@
+// Carrying on after the server is lost: the offer, the confirmation, and then its shares and remotes.
+import { call } from "../lib/api.js";
+import { dateTime } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { html, useState } from "../lib/view.js";
+import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { Field, Loaded, Notice } from "./basic.js";
+
+const mayBeAway =
+  "This machine may merely be away, as on a holiday. If so, do nothing: your changes are kept until it is back";
+
+/** recoveryOffer returns the remedy for a server that has been absent for a day, if there is one. */
+export function recoveryOffer(status) {
+  const offer = status.cluster.reasons?.find(({ code }) => code === "server_absent");
+  if (!offer) return undefined;
+  return {
+    message: `The server ${offer.detail} has been out of reach since ${dateTime(offer.time)}`,
+    hint: `${mayBeAway}. It cannot reach ${offer.nodes.join(", ")}`,
+    actions: html`<button onClick=${() => openDialog(RecoverDialog, {})}>Carry on without ${offer.detail}…</button>`,
+  };
+}
+
+// recovered waits until the node has restarted without the lost machine. Requests fail meanwhile.
+async function recovered(lost) {
+  for (const deadline = Date.now() + 120_000; Date.now() < deadline; ) {
+    const status = await call("status").catch(() => null);
+    if (status?.cluster.has_quorum && !status.cluster.nodes.some(({ name }) => name === lost)) return;
+    await new Promise((resolve) => setTimeout(resolve, 250));
+  }
+  throw new Error("this machine has not restarted yet; the overview shows its progress");
+}
+
+function RecoverDialog() {
+  const [typed, setTyped] = useState("");
+  const preview = useLoad((signal) => call("recover", { dry_run: true }, signal));
+  const lost = preview.data?.lost;
+  async function recover() {
+    const result = await call("recover");
+    await recovered(lost);
+    openDialog(RecoveredDialog, { result });
+    return false;
+  }
+  const mayBeNewer = ({ name, writer }) =>
+    html`<p>
+      If ${writer} received files while it was alone, the remote ${name} may have them. To bring those back, you need to
+      run <code>lockstep remote recover</code>.
+    </p>`;
+  const describe = ({ unreachable = [], following, suspended_shares, lost_remotes }) =>
+    html`<p><strong>This machine cannot reach ${unreachable.join(", ")}.</strong></p>
+      <p>${mayBeAway}.</p>
+      <p>
+        Otherwise, first switch on every machine that still works. Files and older versions that only the unreachable
+        machines have will be missing.
+      </p>
+      ${following && html`<p>These machines will follow by themselves: ${following.join(", ")}.</p>`}
+      ${suspended_shares && html`<p>All shares will be suspended, and you can then resume each.</p>`}
+      ${lost_remotes?.map(mayBeNewer)}
+      <${Field} label="If ${lost} is gone for good, type its name" value=${typed} onValue=${setTyped} required />`;
+  const confirmed = typed.trim().toLowerCase() === lost?.toLowerCase();
+  return html`<${Dialog} title="Is the server gone?" submit="Recover" danger action=${recover} disabled=${!confirmed}>
+    <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}
+
+function RecoveredDialog({ result }) {
+  const shares = useLoad((signal) => call("shares", {}, signal));
+  const status = useLoad((signal) => call("status", {}, signal));
+  function shareRow({ folder, name, kind, write, upload_only }) {
+    const resume = () => call("share/set", { folder, name, resume: true }).then(shares.reload);
+    const rights = upload_only ? "upload to" : write ? "change" : "read";
+    return html`<div class="inline" key="${folder}/${name}">
+      <span class="push">The ${kind} <strong>${name}</strong> could ${rights} ${folder}.</span>
+      <${Button} aria-label="Resume ${name} in ${folder}" action=${resume}>Resume<//>
+    </div>`;
+  }
+  function listShares({ guests }) {
+    const suspended = guests.filter(({ state }) => state === "suspended");
+    if (suspended.length === 0) return null;
+    return html`<p>These shares are suspended. Resume those that you still want, but none that you had revoked.</p>
+      ${suspended.map(shareRow)}`;
+  }
+  const comeBack = () => openDialog(RecoveredDialog, { result });
+  return html`<${Dialog} title="Carrying on without ${result.lost}">
+    <p>Changes are added to history again.</p>
+    ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
+    <${Loaded} from=${shares}>${listShares}<//>
+    <${Loaded} from=${status}>${(data) => html`<${LostRemotes} status=${data} next=${comeBack} />`}<//>
+  <//>`;
+}
+
+/** LostRemotes offers to continue the backups that a lost machine wrote. next opens the dialog to show afterwards. */
+export function LostRemotes({ status, next }) {
+  return (status.lost_remotes ?? []).map(({ name, writer }) => {
+    const open = () => openDialog(ReconnectDialog, { name, next });
+    const button = html`<button type="button" aria-label="Reconnect ${name}" onClick=${open}>Reconnect</button>`;
+    return html`<${Notice} key=${name} tone="warn" actions=${button}>
+      <strong>The backup to ${name} has stopped, because ${writer} wrote it.</strong>
+      <p>This machine can continue it, if you have its recovery key.</p>
+    <//>`;
+  });
+}
+
+function ReconnectDialog({ name, next }) {
+  const [form, setForm] = useState({ url: "", recovery_key: "", endpoint: "", access_key: "", secret_key: "" });
+  const bind = (key) => ({ value: form[key], onValue: (value) => setForm((old) => ({ ...old, [key]: value })) });
+  const isBucket = form.url.trim().startsWith("s3://");
+  async function reconnect() {
+    const keys = isBucket ? Object.keys(form) : ["url", "recovery_key"];
+    await call("remote/reconnect", { name, ...Object.fromEntries(keys.map((key) => [key, form[key].trim()])) });
+    notify(`This machine now writes ${name}`);
+    next?.();
+    return !next;
+  }
+  const bucketFields = html`<${Field} label="S3 server" help="Leave it empty for AWS." ...${bind("endpoint")} />
+    <${Field} label="Access key ID" ...${bind("access_key")} />
+    <${Field} label="Secret access key" type="password" ...${bind("secret_key")} />`;
+  const places = "The full path of a directory on this machine, sftp://USER@HOST/PATH or s3://BUCKET/PREFIX.";
+  return html`<${Dialog} title="Reconnect ${name}" submit="Continue the backup" action=${reconnect}>
+    <${Field} label="Location" help=${places} required ...${bind("url")} />
+    ${isBucket && bucketFields}
+    <${Field} label="Recovery key" type="password" required ...${bind("recovery_key")} />
+  <//>`;
+}

@@ -1,0 +1,261 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/s3test"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// untilStatus waits until the status of n satisfies ok.
+func untilStatus(t *testing.T, ctx context.Context, n *harness.Node, what string, ok func(api.Status) bool) {
+	t.Helper()
+	must(t, harness.Until(ctx, what+" on "+n.Name, func() error {
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
+		if err == nil && !ok(st) {
+			err = fmt.Errorf("status is %+v", st)
+		}
+		return err
+	}))
+}
+
+// dependOnServer makes a node the only voter, and the only keeper of the test folder.
+func dependOnServer(t *testing.T, ctx context.Context, c *harness.Cluster, server *harness.Node) {
+	t.Helper()
+	lockstep(t, ctx, server, 0, "node", "set", server.Name, "server=true")
+	lockstep(t, ctx, server, 0, "folder", "set", folderName, "copies=1", "history=full")
+	for _, n := range c.Nodes {
+		untilStatus(t, ctx, n, "the server to have every role", func(st api.Status) bool {
+			votesDiffer := slices.ContainsFunc(st.Cluster.Nodes, func(m api.ClusterMember) bool {
+				return m.Server != (m.Role == "voter")
+			})
+			keepers := st.Folders[0].Replication.Keepers
+			return !votesDiffer && len(keepers) == 1 && keepers[0].Name == server.Name
+		})
+	}
+}
+
+// passDayWithoutServer restarts n, after moving the start of the absence that it has stored back by a day.
+func passDayWithoutServer(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	waitNotice(t, ctx, n, "to add to history again")
+	if out := lockstep(t, ctx, n, 0, "status").Stdout; strings.Contains(out, "merely") {
+		t.Errorf("recovery is offered at once: %s", out)
+	}
+	must(t, n.Stop(ctx))
+	options := local.Options{Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }}
+	db, err := local.Open(home.Dir(n.Home).LocalDir(), options)
+	must(t, err)
+	var since time.Time
+	_, err = db.ReadNote(cluster.AbsenceNote, &since)
+	must(t, err)
+	if since.IsZero() {
+		t.Error("the absence was not stored")
+	}
+	note, err := json.Marshal(since.Add(-24 * time.Hour))
+	must(t, err)
+	must(t, errors.Join(db.SetNote(cluster.AbsenceNote, note, true), db.Close()))
+	must(t, n.Start(ctx))
+	waitNotice(t, ctx, n, "may merely be away")
+}
+
+// recoverOnTerminal runs `recover` with the answers to its questions, and returns what it showed on one line.
+func recoverOnTerminal(t *testing.T, ctx context.Context, n *harness.Node, code int, answers ...string) string {
+	t.Helper()
+	ptmx, tty, err := testutil.OpenTerminal(100)
+	must(t, err)
+	defer ptmx.Close()
+	cmd := exec.CommandContext(ctx, binary, "--home", n.Home, "recover")
+	cmd.Env = []string{"TERM=dumb"}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
+	must(t, errors.Join(cmd.Start(), tty.Close()))
+	// An unexpected question gets an empty answer, so that the test fails instead of hanging.
+	_, err = ptmx.WriteString(strings.Join(answers, "\n") + "\n\n\n\n")
+	must(t, err)
+	shown, _ := io.ReadAll(ptmx) // ends with EIO
+	t.Logf("%s", shown)
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != code {
+		t.Fatalf("recover: %v, want exit code %d", err, code)
+	}
+	return strings.Join(strings.Fields(string(shown)), " ")
+}
+
+// The only voter and keeper is lost, and the user recovers on the laptop that is behind.
+func TestLostServer(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 6*time.Minute)
+	c := startCluster(t, ctx, 3)
+	server, behind, ahead := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	dependOnServer(t, ctx, c, server)
+	want := map[string]string{}
+	write := func(n *harness.Node, name, text string) {
+		writeFile(t, n, name, []byte(text))
+		want[name] = text
+	}
+	write(server, "old", "everyone has it")
+	write(server, "edited", "draft")
+	lockstep(t, ctx, server, 0, "wait", "--all")
+	must(t, behind.Stop(ctx))
+	write(server, "missed", "one laptop has it")
+	lockstep(t, ctx, server, 0, "tag", "late", folderName)
+	lockstep(t, ctx, ahead, 0, "wait", "--linearizable")
+	must(t, ahead.Stop(ctx))
+	writeFile(t, server, "night", []byte("only the server has it"))
+	lockstep(t, ctx, server, 0, "wait")
+	must(t, server.Kill())
+
+	t.Log("after a day, a laptop offers to recover")
+	must(t, behind.Start(ctx))
+	passDayWithoutServer(t, ctx, behind)
+	waitNotice(t, ctx, behind, `cannot reach "a" or "c"`)
+	if shown := recoverOnTerminal(t, ctx, behind, 1, "yes"); !strings.Contains(shown, "cannot reach: a, c.") {
+		t.Error("recover does not name the unreachable machines")
+	}
+
+	t.Log("it takes what the other has, which follows")
+	write(behind, "queued", "saved during the outage")
+	write(ahead, "edited", "also saved during the outage")
+	must(t, ahead.Start(ctx))
+	untilStatus(t, ctx, behind, "contact", func(st api.Status) bool { return st.Cluster.Nodes[2].Online })
+	if shown := recoverOnTerminal(t, ctx, behind, 0, "a"); !strings.Contains(shown, "by themselves: c.") {
+		t.Error("recover does not name the machine that follows")
+	}
+	waitNotice(t, ctx, ahead, "rejoined as a new member")
+	for _, n := range []*harness.Node{ahead, behind} {
+		lockstep(t, ctx, n, 0, "wait", "--all", "--copies", "1", "--timeout", "90s")
+		checkContents(t, n, want)
+		lockstep(t, ctx, n, 0, "cat", folderName+":missed@late")
+		lockstep(t, ctx, n, 0, "status", "--check")
+	}
+
+	t.Log("the current files are protected again")
+	lockstep(t, ctx, behind, 0, "tag", "safe", folderName)
+	lockstep(t, ctx, ahead, 0, "wait", "--linearizable")
+	must(t, errors.Join(ahead.Stop(ctx), behind.Stop(ctx)))
+	originals := map[string]string{}
+	for name, text := range want {
+		originals[name] = text
+		write(ahead, name, "overwritten")
+		write(behind, name, "overwritten")
+	}
+	must(t, errors.Join(behind.Start(ctx), ahead.Start(ctx)))
+	lockstep(t, ctx, ahead, 0, "wait", "--all", "--timeout", "60s")
+	for name, text := range originals {
+		if got := lockstep(t, ctx, behind, 0, "cat", folderName+":"+name+"@safe").Stdout; got != text {
+			t.Errorf("%s was %q, want %q", name, got, text)
+		}
+	}
+
+	t.Log("the server returns with other history, and loses nothing")
+	must(t, server.Start(ctx))
+	waitNotice(t, ctx, server, "the cluster has split")
+	waitNotice(t, ctx, behind, "the cluster has split")
+	lockstep(t, ctx, server, 0, "rejoin")
+	waitNotice(t, ctx, server, "rejoined as a new member")
+	lockstep(t, ctx, server, 0, "wait", "--all", "--timeout", "90s")
+	want["night"] = "only the server has it"
+	for _, n := range c.Nodes {
+		checkContents(t, n, want)
+	}
+}
+
+// loseServerWithBackup kills the first of two nodes, which has two guests and writes a remote. It returns the
+// remote's recovery key.
+func loseServerWithBackup(t *testing.T, ctx context.Context, c *harness.Cluster, r api.RemoteAddRequest) string {
+	t.Helper()
+	server, laptop := c.Nodes[0], c.Nodes[1]
+	dependOnServer(t, ctx, c, server)
+	for _, guest := range []string{"alice", "bob"} {
+		lockstep(t, ctx, server, 0, "share", "add", folderName, guest)
+	}
+	added, err := api.OpRemoteAdd.Call(ctx, server.Client(), r)
+	must(t, err)
+	writeFile(t, server, "photo", []byte("beach"))
+	lockstep(t, ctx, server, 0, "wait", "--all")
+	untilStatus(t, ctx, server, "the backup", isBackedUp)
+	lockstep(t, ctx, laptop, 0, "wait", "--linearizable")
+	must(t, server.Kill())
+	passDayWithoutServer(t, ctx, laptop)
+	return added.Key
+}
+
+func isBackedUp(st api.Status) bool {
+	return len(st.LostRemotes) == 0 && len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+}
+
+// checkTookOver checks that n continues the backup, and has resumed the first share only.
+func checkTookOver(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	writeFile(t, n, "next", []byte("mountains"))
+	lockstep(t, ctx, n, 0, "wait")
+	untilStatus(t, ctx, n, "the backup", isBackedUp)
+	shares, err := api.OpShares.Call(ctx, n.Client(), api.SharesRequest{})
+	must(t, err)
+	if shares.Guests[0].State != api.GuestInvited || shares.Guests[1].State != api.GuestSuspended {
+		t.Errorf("shares: %+v", shares.Guests)
+	}
+}
+
+func bucketOn(s3 *s3test.Server) api.RemoteAddRequest {
+	return api.RemoteAddRequest{
+		Name: "backup", URL: s3.URL("Home"), Endpoint: s3.Endpoint, AccessKey: s3.AccessKey, SecretKey: s3.SecretKey,
+	}
+}
+
+func TestLostServerWithBucket(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	r := bucketOn(s3test.New(t))
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2)
+	key := loseServerWithBackup(t, ctx, c, r)
+	recoverOnTerminal(t, ctx, c.Nodes[1], 0, "a", "y", "n", r.URL, r.Endpoint, r.AccessKey, r.SecretKey, key)
+	checkTookOver(t, ctx, c.Nodes[1])
+}
+
+func TestBrowserLostServer(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	u := newUITest(t)
+	r := bucketOn(s3test.New(t))
+	must(t, u.cluster.Share(u.ctx, folderName))
+	key := loseServerWithBackup(t, u.ctx, u.cluster, r)
+	u.signIn(u.laptop)
+	u.see("may merely be away")
+	u.click("Carry on without desktop…")
+	u.fill("If desktop is gone for good, type its name", "desktop")
+	u.audit("recover")
+	u.click("Recover", "Resume alice in "+folderName)
+	u.seeNo("The guest alice")
+	u.audit("recovered")
+
+	// The operation that the browser may call cannot create a remote, which would reveal its key.
+	_, err := api.OpRemoteReconnect.Call(u.ctx, u.laptop.Client(), r)
+	if !strings.Contains(fmt.Sprint(err), "required") {
+		t.Errorf("reconnecting without a key: %v", err)
+	}
+	u.click("Reconnect backup")
+	u.fill("Location", r.URL)
+	u.fill("S3 server", r.Endpoint)
+	u.fill("Access key ID", r.AccessKey)
+	u.fill("Secret access key", r.SecretKey)
+	u.fill("Recovery key", key)
+	u.click("Continue the backup")
+	u.see("The guest bob")
+	checkTookOver(t, u.ctx, u.laptop)
+}
