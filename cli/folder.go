@@ -174,7 +174,7 @@ func newFolderPauseCommand(a *app) *cobra.Command {
 machines keep syncing.
 
 Transfers that are under way stop too, including those of history and those to
-guests and buckets. Files that only this machine has wait until you resume.`,
+guests and remotes. Files that only this machine has wait until you resume.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runFolderPause(cmd.Context(), a, args[0], true) },
 	}

@@ -32,7 +32,7 @@ var waysBack = []struct{ situation, command string }{
 	{"This machine was split from the others, or is a clone", "rejoin"},
 	{"The other machines are gone for good", "recover"},
 	{"A machine is gone, and you have its backup file", "restore-backup"},
-	{"Every machine is gone, and you have a bucket", "remote recover"},
+	{"Every machine is gone, and you have a remote", "remote recover"},
 }
 
 // addHelp makes root's help list only the everyday commands, and adds "help all".

@@ -19,7 +19,7 @@ func newPurgeCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge PATH",
 		Short: "Erase a file's content from all history",
-		Long: `Erase the content of a file or directory from history, on every machine and bucket.
+		Long: `Erase the content of a file or directory from history, on every machine and remote.
 It covers every file that has been at or below PATH,
 including versions under other names, conflict copies and tagged revisions.
 
@@ -27,7 +27,7 @@ Purge never deletes a current file. Delete it or move it out of the folder
 first, or use --keep-current. Names, sizes and hashes stay in history, and
 existing backups keep the content.
 
-This machine erases the content in the background. Other machines and buckets
+This machine erases the content in the background. Other machines and remotes
 first keep it for their erase_delay, which is seven days by default. To end that
 wait, run "lockstep gc --now" on each machine. The command says who still holds
 the content and until when, and so does "lockstep purge --list [FOLDER]".`,
@@ -150,7 +150,7 @@ func printCheckpointVersions(w io.Writer, res api.PurgeResult) error {
 	return printPurgePaths(w, res.CheckpointList, res.CheckpointPaths)
 }
 
-// printRemaining says which machines and buckets hold content that was purged or, in a dry run, would be.
+// printRemaining says which machines and remotes hold content that was purged or, in a dry run, would be.
 func printRemaining(w io.Writer, r api.Remaining, dryRun bool) error {
 	var b strings.Builder
 	if dryRun {
@@ -174,7 +174,7 @@ func holderList(holders []api.Holder) string {
 	for _, h := range holders {
 		name := printable(h.Name)
 		if h.Bucket {
-			name = "bucket " + name
+			name = "remote " + name
 		}
 		note := string(h.State)
 		if h.State == api.HolderHolding && !h.Until.IsZero() {

@@ -109,6 +109,9 @@ func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostR
 
 // reconnectRemote asks for the keys of the remote that r names and locates, and makes this machine its writer.
 func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteAddRequest) (err error) {
+	if err := resolveLocation(a.env, &r); err != nil {
+		return err
+	}
 	if strings.HasPrefix(r.URL, "s3://") {
 		readAWSEnvironment(a.env, &r)
 		if err := askBucketAccess(ctx, a, &r); err != nil {

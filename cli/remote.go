@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,11 +20,11 @@ import (
 func newRemoteCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remote",
-		Short: "Store an encrypted copy of all history in an S3 bucket",
-		Long: `A remote is an S3-compatible bucket that stores every folder with its history,
-and counts as one of its copies. One machine, the writer, has the credentials
-and encrypts everything before uploading it. Other machines read through that
-machine.`,
+		Short: "Store an encrypted copy of all history on a disk or a server",
+		Long: `A remote stores every folder with its history, in a directory such as one on a
+USB disk, on an SFTP server or in an S3-compatible bucket. One machine, the
+writer, encrypts everything before storing it there. Other machines read through
+that machine.`,
 	}
 	cmd.AddCommand(newRemoteAddCommand(a), newRemoteRmCommand(a), newRemoteRecoverCommand(a), &cobra.Command{
 		Use:   "ls",
@@ -37,32 +39,74 @@ func newRemoteAddCommand(a *app) *cobra.Command {
 	var r api.RemoteAddRequest
 	var keyFile string
 	cmd := &cobra.Command{
-		Use:   "add NAME s3://BUCKET/PREFIX",
-		Short: "Add a bucket, or replace its credentials",
-		Long: `Check access to a bucket and start uploading to it from this machine. The
-command prints a recovery key once. Without that key, nobody can read the
-bucket.
+		Use:   "add NAME LOCATION",
+		Short: "Add a disk, an SFTP server or a bucket, or change its settings",
+		Long: `Check access to LOCATION and start copying to it from this machine. The command
+prints a recovery key once. Without that key, nobody can read the remote. To
+change its credentials or the path of a disk, run the command again.
 
-If AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set, they are saved in the
-machine's home directory. Otherwise the daemon uses its own environment, its
-user's ~/.aws files or the machine's IAM role. To replace the credentials, run
-the command again.
+A directory, such as /media/usb/backup or ./backup, may be unplugged, and
+catches up when it returns. It counts towards a folder's copies only with
+--stays-attached.
 
-If the bucket already holds this cluster's history, this machine takes over as
+For sftp://USER@HOST[:PORT]/PATH, the daemon uses the keys in its user's ~/.ssh
+or your SSH agent. The server must be in ~/.ssh/known_hosts. Write /~/PATH for a
+path in the home directory on the server.
+
+For s3://BUCKET/PREFIX, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are saved in
+the machine's home directory if they are set. Otherwise the daemon uses its own
+environment, its user's ~/.aws files or the machine's IAM role.
+
+If the remote already holds this cluster's history, this machine takes over as
 its writer. That needs the recovery key, which is read from --key-file,
 $LOCKSTEP_RECOVERY_KEY or the terminal.`,
+		Example: `  lockstep remote add usb /media/usb/backup
+  lockstep remote add sam sftp://me@sam.example.org/~/backup
+  lockstep remote add cloud s3://my-bucket/lockstep`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name = args[0]
 			r.URL = args[1]
+			if err := resolveLocation(a.env, &r); err != nil {
+				return err
+			}
 			return runRemoteAdd(cmd.Context(), a, r, keyFile)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&r.Endpoint, "endpoint", "", "`URL` of the S3 server (default: $AWS_ENDPOINT_URL or AWS)")
 	f.StringVar(&r.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
-	f.StringVar(&keyFile, "key-file", "", "read the bucket's existing recovery key from `FILE`")
+	f.StringVar(&keyFile, "key-file", "", "read the remote's existing recovery key from `FILE`")
+	addLocationFlags(cmd, &r)
 	return cmd
+}
+
+// addLocationFlags adds the flags for directories and SFTP servers.
+func addLocationFlags(cmd *cobra.Command, r *api.RemoteAddRequest) {
+	f := cmd.Flags()
+	f.StringVar(&r.SSHKey, "ssh-key", "", "log in with the private key in `FILE`")
+	f.BoolVar(&r.StaysAttached, "stays-attached", false, "count the directory as a copy of history")
+}
+
+// resolveLocation completes r for a daemon, which has neither the user's working directory nor their agent.
+func resolveLocation(env *environment, r *api.RemoteAddRequest) (err error) {
+	// Other relative paths are more likely a bucket's name or HOST:PATH, so the daemon refuses them.
+	if strings.HasPrefix(r.URL, ".") {
+		if r.URL, err = env.absolute(r.URL); err != nil {
+			return err
+		}
+	}
+	if r.StaysAttached && !filepath.IsAbs(r.URL) {
+		return badUsage("--stays-attached needs the full path of a directory")
+	}
+	if r.SSHKey != "" && !strings.HasPrefix(r.URL, "sftp://") {
+		return badUsage("--ssh-key needs an sftp:// location")
+	}
+	r.SSHAgent = env.getenv("SSH_AUTH_SOCK")
+	if r.SSHKey != "" {
+		r.SSHKey, err = env.absolute(r.SSHKey)
+	}
+	return err
 }
 
 // readAWSEnvironment sets the credentials in r, and the settings that no flag has given.
@@ -88,7 +132,7 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 				return res, err
 			}
 		}
-		defer a.out.progress("checking the bucket").stop()
+		defer a.out.progress("checking the remote").stop()
 		return api.OpRemoteAdd.Call(ctx, svc, r)
 	}
 	res, err := add(keyFile != "" || a.env.getenv("LOCKSTEP_RECOVERY_KEY") != "")
@@ -102,7 +146,15 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 	if res.Versioned {
 		a.out.notice("this bucket keeps deleted objects, so retention and purge free nothing unless a lifecycle rule expires noncurrent versions")
 	}
-	if r.SessionToken != "" {
+	if res.SameDisk {
+		a.out.notice("this directory is on the same disk as your files or their history, and would be lost with " +
+			"it; if you meant another disk, run `lockstep remote rm " + res.Name + "`, mount the disk and add it again")
+	}
+	if res.Removable {
+		a.out.notice("this disk may be unplugged, so it is an extra copy; to count it towards a folder's copies, " +
+			"run this command again with --stays-attached")
+	}
+	if r.SessionToken != "" && strings.HasPrefix(r.URL, "s3://") {
 		a.out.notice("these credentials are temporary; when they expire, run this command again with new ones")
 	}
 	if a.out.json {
@@ -110,7 +162,7 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 	}
 	format := "added remote %s (%s); follow the upload with `lockstep remote ls`\n"
 	if res.Action == "updated" {
-		format = "updated the credentials of remote %s (%s)\n"
+		format = "updated remote %s (%s)\n"
 	}
 	if _, err := fmt.Fprintf(a.out.stdout, format, res.Name, res.URL); err != nil {
 		return err
@@ -124,7 +176,7 @@ Recovery key:
   %s
 
 It is not shown again. Store it away from this machine, for example in a
-password manager. Without it, nobody can recover anything from the bucket.
+password manager. Without it, nobody can recover anything from the remote.
 `, res.Key)
 	return err
 }
@@ -133,12 +185,12 @@ func newRemoteRmCommand(a *app) *cobra.Command {
 	var r api.RemoteRemoveRequest
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
-		Short: "Stop using a bucket, without deleting its objects",
-		Long: `Stop using a bucket, and delete its credentials and recovery key from this
-machine. Run this on the remote's writer. The objects stay in the bucket. The
-command fails if the bucket has the only copy of some versions.
+		Short: "Stop using a remote, without deleting its objects",
+		Long: `Stop using a remote, and delete its credentials and recovery key from this
+machine. Run this on the remote's writer. The objects stay in the remote. The
+command fails if the remote has the only copy of some versions.
 
-If another cluster was recovered from the bucket, --force makes this cluster
+If another cluster was recovered from the remote, --force makes this cluster
 continue separately and stop reporting that. This works on any member.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -176,7 +228,7 @@ func runRemoteLs(ctx context.Context, a *app) error {
 	}
 	var sb strings.Builder
 	if len(st.Remotes) == 0 {
-		sb.WriteString("no remotes: add one with `lockstep remote add NAME s3://BUCKET/PREFIX`\n")
+		sb.WriteString("no remotes: add one with `lockstep remote add NAME LOCATION`\n")
 	} else if err := writeRemotes(&sb, st.Remotes); err != nil {
 		return err
 	}
@@ -202,6 +254,9 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 	}
 	err := t.print(w)
 	for _, r := range remotes {
+		if r.State == api.RemoteUnplugged {
+			wrapPhrase(w, "", 2, printable("remote "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
+		}
 		if p := summary.RemoteProblem(r); p != nil {
 			wrapPhrase(w, "", 2, printable(oneLine(render.Text(p))))
 		}

@@ -21,33 +21,36 @@ func newRemoteRecoverCommand(a *app) *cobra.Command {
 	var keyFile, before string
 	var list bool
 	cmd := &cobra.Command{
-		Use:   "recover s3://BUCKET/PREFIX",
-		Short: "Get all folders and their history back from a bucket",
-		Long: `Set up this machine in an empty home directory from a bucket, after every
+		Use:   "recover LOCATION",
+		Short: "Get all folders and their history back from a remote",
+		Long: `Set up this machine in an empty home directory from a remote, after every
 machine has been lost. The command brings back all folders with their files,
-history and tags. The machine becomes its cluster's only member and the bucket's
+history and tags. The machine becomes its cluster's only member and the remote's
 writer. If the command is interrupted, run it again.
 
 The recovery key is read from --key-file, $LOCKSTEP_RECOVERY_KEY or the
-terminal. Credentials are found as for "lockstep remote add".
+terminal. LOCATION and its credentials are as for "lockstep remote add".
 
-If the bucket is damaged or an upload was unfinished, everything else is
+If the remote is damaged or an upload was unfinished, everything else is
 recovered, the lost versions are listed and the exit code is 5.
 
 If a former member returns, run "lockstep invite" on the new machine and
 "lockstep join TOKEN" on that member. It keeps its files and edits.
 
-The bucket keeps earlier snapshots for the writer's erase_delay, which is seven
+The remote keeps earlier snapshots for the writer's erase_delay, which is seven
 days by default. To get back what was purged or destroyed, use --list to see
 their times and --before to choose one.
 
 To test a recovery while the cluster still exists, use --read-only.`,
-		Example: `  lockstep remote recover s3://backups/lockstep --to ~/Sync
+		Example: `  lockstep remote recover /media/usb/backup --to ~/Sync
   lockstep remote recover s3://backups/lockstep --list
   lockstep remote recover s3://backups/lockstep --to ~/Sync --before 2d`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Remote.URL = args[0]
+			if err := resolveLocation(a.env, &o.Remote); err != nil {
+				return err
+			}
 			if o.Before, err = a.env.parseTimeFlag("before", before); err != nil {
 				return err
 			}
@@ -70,9 +73,10 @@ To test a recovery while the cluster still exists, use --read-only.`,
 	f.StringVar(&o.Remote.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
 	f.StringVar(&keyFile, "key-file", "", "read the recovery key from `FILE`")
 	f.StringVar(&o.To, "to", "", "put each folder in `DIR`/NAME (default: its former path)")
-	f.BoolVar(&o.ReadOnly, "read-only", false, "do not change the bucket or become its writer")
+	f.BoolVar(&o.ReadOnly, "read-only", false, "do not change the remote or become its writer")
 	f.StringVar(&before, "before", "", "use the newest snapshot that is older than `TIME`")
-	f.BoolVar(&list, "list", false, "only list the times of the bucket's snapshots")
+	f.BoolVar(&list, "list", false, "only list the times of the remote's snapshots")
+	addLocationFlags(cmd, &o.Remote)
 	return cmd
 }
 
@@ -135,10 +139,10 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 	}
 	switch {
 	case res.Incomplete > 0:
-		return api.Errorf(api.CodeProblems, "remote recover: the bucket is missing %s", plural(res.Incomplete, "version", "versions")).
+		return api.Errorf(api.CodeProblems, "remote recover: the remote is missing %s", plural(res.Incomplete, "version", "versions")).
 			WithHint("everything else was recovered; if a file's newest version is lost, go back to an older one with `lockstep rollback`")
 	case len(res.Corruption) > 0:
-		return api.Errorf(api.CodeProblems, "remote recover: the bucket has corrupt objects").
+		return api.Errorf(api.CodeProblems, "remote recover: the remote has corrupt objects").
 			WithHint("everything up to %s was recovered", formatTime(res.Created))
 	}
 	return nil
@@ -195,7 +199,7 @@ func printRecovered(out *printer, res node.RestoreResult, readOnly bool) error {
 	}
 	next := "next: run `lockstep up` to start syncing and to add other machines"
 	if readOnly {
-		next = "the bucket is unchanged; if this was a test, delete the folders and " + printable(res.Home)
+		next = "the remote is unchanged; if this was a test, delete the folders and " + printable(res.Home)
 	}
 	_, err := fmt.Fprintln(out.stdout, b.String()+next)
 	return err

@@ -20,7 +20,7 @@ and check that every version is available on some machine. With FOLDER, check
 only that folder. Files that are being modified are skipped. It is safe to
 interrupt the command.
 
-Without FOLDER, the buckets that this machine writes are downloaded and checked.
+Without FOLDER, the remotes that this machine writes are downloaded and checked.
 
 With --repair, corrupt data is replaced from an intact copy on this or another
 machine. Corrupt files are saved in .lockstep/damaged in their folder.
@@ -157,6 +157,9 @@ func verifySummary(v api.VerifyResult) string {
 		} else {
 			line("skipped the content of %s from machine %s (offline), which this machine does not keep", versions, e.Node)
 		}
+	}
+	for _, name := range v.Unplugged {
+		line("skipped remote %s, whose disk is not plugged in", name)
 	}
 	if v.InRemotes > 0 {
 		line("skipped the content of %s that a remote keeps", plural(uint64(v.InRemotes), "version", "versions"))

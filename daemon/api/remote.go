@@ -24,7 +24,7 @@ var (
 // RemoteAddRequest describes a bucket.
 type RemoteAddRequest struct {
 	Name     string `json:"name"`
-	URL      string `json:"url"` // s3://BUCKET/PREFIX
+	URL      string `json:"url"` // an absolute path, sftp://USER@HOST/PATH or s3://BUCKET/PREFIX
 	Endpoint string `json:"endpoint,omitempty"`
 	Region   string `json:"region,omitempty"`
 	Profile  string `json:"profile,omitempty"`
@@ -34,6 +34,12 @@ type RemoteAddRequest struct {
 	AccessKey    string `json:"access_key,omitempty"`
 	SecretKey    string `json:"secret_key,omitempty"`
 	SessionToken string `json:"session_token,omitempty"`
+	// SSHKey is the absolute path of the private key for an SFTP server. Without it, the daemon tries its user's
+	// keys, the agent whose socket is SSHAgent, and its own agent.
+	SSHKey   string `json:"ssh_key,omitempty"`
+	SSHAgent string `json:"ssh_agent,omitempty"`
+	// StaysAttached makes a directory count as a copy, and its absence a failure.
+	StaysAttached bool `json:"stays_attached,omitempty"`
 }
 
 // RemoteAddResult describes a remote that was added.
@@ -44,6 +50,9 @@ type RemoteAddResult struct {
 	Action string `json:"action"`
 	// Versioned is true if the server is known to keep deleted objects.
 	Versioned bool `json:"versioned,omitempty"`
+	// Removable is as in Remote. SameDisk is true for a directory on the disk of the home or of a folder.
+	Removable bool `json:"removable,omitempty"`
+	SameDisk  bool `json:"same_disk,omitempty"`
 	// Key is set only if the request generated it.
 	Key string `json:"recovery_key,omitempty"`
 }
@@ -67,10 +76,11 @@ type RemoteState string
 
 // Remote states.
 const (
-	RemoteCurrent RemoteState = "current" // it holds all history and tags
-	RemoteBehind  RemoteState = "behind"  // an upload or a collection is waiting or running
-	RemoteFailed  RemoteState = "failed"  // see Remote.Cause
-	RemoteOffline RemoteState = "offline" // its writer is offline
+	RemoteCurrent   RemoteState = "current"   // it holds all history and tags
+	RemoteBehind    RemoteState = "behind"    // an upload or a collection is waiting or running
+	RemoteFailed    RemoteState = "failed"    // see Remote.Cause
+	RemoteOffline   RemoteState = "offline"   // its writer is offline
+	RemoteUnplugged RemoteState = "unplugged" // it is removable, and its disk is absent
 )
 
 // Remote describes a bucket that stores the cluster's history.
@@ -81,6 +91,8 @@ type Remote struct {
 	URL   string         `json:"url,omitempty"`
 	State RemoteState    `json:"state"`
 	Cause *reason.Reason `json:"cause,omitempty"`
+	// Removable is true for a disk that may be unplugged. It does not count as a copy.
+	Removable bool `json:"removable,omitempty"`
 	// Behind is the number of revisions, over all folders, since the last that it holds completely.
 	Behind uint64 `json:"revisions_behind"`
 	// Bytes is the size of the stored content, and Saved is when metadata was last uploaded. They

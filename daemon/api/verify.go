@@ -74,6 +74,8 @@ type VerifyResult struct {
 	// OnPeers counts, by member, the versions whose content is stored there but is incomplete
 	// on this node.
 	OnPeers []VerifyPeer `json:"on_peers"`
+	// Unplugged names the remotes that were skipped because their disks are not plugged in.
+	Unplugged []string `json:"unplugged_remotes,omitempty"`
 	// InRemotes counts the other incomplete versions, which a bucket holds.
 	InRemotes int `json:"in_remotes,omitempty"`
 	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.

@@ -132,6 +132,9 @@ func checkPlace(h home.Dir, root string, others []local.Folder) error {
 			return fmt.Errorf("the synced folder %s is inside %s; folders cannot be nested", mapping.Root, root)
 		}
 	}
+	if err := checkNoRemoteIn(h, root); err != nil {
+		return err
+	}
 	// An ancestor may be synced by another node on this machine.
 	for dir := root; dir != filepath.Dir(dir); {
 		dir = filepath.Dir(dir)
@@ -140,6 +143,54 @@ func checkPlace(h home.Dir, root string, others []local.Folder) error {
 		}
 	}
 	return nil
+}
+
+// checkNoRemoteIn fails if root contains a remote, which would then store its own files without end.
+func checkNoRemoteIn(h home.Dir, root string) error {
+	var remotes []struct{ Name, URL string }
+	if err := home.ReadJSON(h.Path(home.RemotesFile), &remotes); err != nil {
+		return err
+	}
+	for _, r := range remotes {
+		if filepath.IsAbs(r.URL) && inside(resolveExisting(r.URL), root) {
+			return fmt.Errorf("%s contains the remote %s (%s); choose a separate directory", root, r.Name, r.URL)
+		}
+	}
+	return nil
+}
+
+// CheckOutside fails if dir, which need not exist, is in the home directory, a synced folder or a mounted one.
+func CheckOutside(h home.Dir, dir string, folders []local.Folder) error {
+	resolved := resolveExisting(dir)
+	if err := mounts.CheckApart(string(h), resolved); err != nil {
+		return err
+	}
+	if inside(resolved, string(h)) {
+		return fmt.Errorf("%s is inside Lockstep's home directory %s", dir, h)
+	}
+	for _, f := range folders {
+		if inside(resolved, f.Root) {
+			return fmt.Errorf("%s is inside the synced folder %s", dir, f.Root)
+		}
+	}
+	// An accepted share is synced by another node on this machine.
+	for up := resolved; up != filepath.Dir(up); up = filepath.Dir(up) {
+		if _, err := os.Lstat(folder.MarkerPath(up)); err == nil {
+			return fmt.Errorf("%s is inside the synced folder %s", dir, up)
+		}
+	}
+	return nil
+}
+
+// resolveExisting resolves the symlinks in the part of p that exists.
+func resolveExisting(p string) string {
+	if resolved, err := filepath.EvalSymlinks(p); err == nil {
+		return resolved
+	}
+	if p == filepath.Dir(p) {
+		return p
+	}
+	return filepath.Join(resolveExisting(filepath.Dir(p)), filepath.Base(p))
 }
 
 // findMarkerBelow returns a directory strictly below root that has a folder marker, or "" if

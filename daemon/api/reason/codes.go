@@ -439,6 +439,10 @@ const (
 	RemoteAhead       Code = "remote_ahead"
 	RemoteTakenOver   Code = "remote_taken_over"
 	RemoteInUse       Code = "remote_in_use"
+	RemoteUnplugged   Code = "remote_unplugged"
+	RemoteLoginFailed Code = "remote_login_failed"
+	RemoteHostUnknown Code = "remote_host_unknown"
+	RemoteHostChanged Code = "remote_host_changed"
 	RemoteFailed      Code = "remote_failed"
 )
 

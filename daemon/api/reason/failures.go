@@ -93,7 +93,7 @@ var (
 		"{detail:plain} committed this version, but it may now be stored only on a keeper; "+
 			"start {nodes:or} and try again")
 	ContentInBucket = failure("content_in_bucket", ClassFailed,
-		"{detail:plain} committed this version, but it may now be stored only in a bucket; see `lockstep remote ls`")
+		"{detail:plain} committed this version, but it may now be stored only in a remote; see `lockstep remote ls`")
 	AuthorRemoved = failure("author_removed", ClassFailed,
 		"{detail:plain} committed this version but is no longer a member")
 	AuthorIsSelf = failure("author_is_self", ClassFailed,
@@ -172,9 +172,9 @@ var (
 		"restore this file with the version of Lockstep that wrote it, then run `lockstep migrate` of version 0.2.0")
 	BackupCorrupt   = failure("backup_corrupt", ClassProblems, "")
 	RecoverWrongKey = failure("recover_wrong_key", ClassFailed,
-		"use the key that `lockstep remote add` printed for this bucket and prefix")
+		"use the key that `lockstep remote add` printed for this remote")
 	RecoverUnreachable = failure("recover_unreachable", ClassFailed,
-		"check --endpoint and the network, then run the command again")
+		"check the network and the address or --endpoint, then run the command again")
 	RecoverDenied = failure("recover_denied", ClassFailed,
 		"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; if they only allow reading, add --read-only")
 	RecoverNoBucket = failure("recover_no_bucket", ClassFailed,
@@ -182,7 +182,7 @@ var (
 	RecoverBucketChanged = failure("recover_bucket_changed", ClassFailed,
 		"its cluster wrote it during the download; join that cluster, or add --read-only")
 	RecoverNotFound = failure("recover_not_found", ClassFailed,
-		"check the prefix")
+		"check the location, and that its disk is plugged in")
 	RecoverTooEarly = failure("recover_too_early", ClassFailed,
 		"give --before a later time; --list shows all snapshots")
 	RecoverNoDirectory = failure("recover_no_directory", ClassFailed,
@@ -190,11 +190,15 @@ var (
 	RecoverClusterExists = failure("recover_cluster_exists", ClassFailed,
 		"join it with a token from `lockstep invite`, or add --read-only to test the recovery")
 	BucketOfOtherCluster = failure("bucket_of_other_cluster", ClassFailed,
-		"choose another prefix, or recover that cluster with `lockstep remote recover`")
+		"choose another location, or recover that cluster with `lockstep remote recover`")
 	BucketProfileInvalid = failure("bucket_profile_invalid", ClassFailed,
 		"check AWS_PROFILE and the ~/.aws files of the daemon's user")
 	BucketEmpty = failure("bucket_empty", ClassFailed,
-		"check the URL, and give a recovery key only for a prefix that is already in use")
+		"check the URL, and give a recovery key only for a location that is already in use")
+	RemoteMisplaced = failure("remote_misplaced", ClassFailed,
+		"choose a directory on another disk")
+	DirectoryUnusable = failure("directory_unusable", ClassFailed,
+		"check that the disk is plugged in and has room, and that the directory exists and may be written")
 	BucketUnusable = failure("bucket_unusable", ClassFailed,
 		"check the URL, --endpoint and --region")
 )

@@ -158,7 +158,7 @@ var clusterMessages = table{
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these machines: {nodes:plain}",
 		hint: "they can rejoin when they return, unless you run `lockstep node rm NAME`; " +
-			"after a recovery from a bucket, they must join as new machines instead",
+			"after a recovery from a remote, they must join as new machines instead",
 	},
 	reason.ServerAbsent: {
 		text: "the server {detail:quoted} has been out of reach since {time:date}, " +
@@ -187,7 +187,7 @@ var clusterMessages = table{
 	reason.ContentRemainsInBucket: {
 		text: "the content is not erased everywhere yet",
 		hint: "if this was not intended, get the content back with `lockstep checkpoints` on {nodes:all}, " +
-			"or from a bucket with `lockstep remote recover --before`; " + hintEraseNow,
+			"or from a remote with `lockstep remote recover --before`; " + hintEraseNow,
 	},
 	reason.HolderErasing:          {text: "{detail} erases it in the background"},
 	reason.HolderHolds:            {text: "{detail} keeps it until {time:date}"},

@@ -8,18 +8,37 @@ const hintShrinkHistory = "free some space, or see what takes it with `lockstep 
 // storageMessages describes the copies of history, buckets and damaged data.
 var storageMessages = table{
 	reason.RemoteProblem:     {text: "remote {detail:plain} on {nodes}: {cause}"},
-	reason.RemoteUnreachable: {text: "the bucket's server is not responding", hint: "check the network and the endpoint"},
+	reason.RemoteUnreachable: {text: "the remote's server is not responding", hint: "check the network and the server"},
 	reason.RemoteDenied: {
-		text: "access to the bucket was denied",
+		text: "access to the remote was denied",
 		hint: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run `lockstep remote add` again",
 	},
-	reason.RemoteWrongKey:  {text: "the recovery key does not match the bucket", hint: "use the key that `lockstep remote add` printed"},
-	reason.RemoteGone:      {text: "the bucket holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
-	reason.RemoteCorrupt:   {text: "data in the bucket is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
-	reason.RemoteAhead:     {text: "the bucket has history that this cluster lacks", hint: "get it back with `lockstep remote recover` in a new home directory, or use another prefix"},
-	reason.RemoteTakenOver: {text: "another machine has taken over the bucket", hint: "run `lockstep remote rm` on the former writer, or `lockstep remote add` to take it back"},
-	reason.RemoteInUse:     {text: "the prefix is not empty", hint: "give its recovery key with --key-file, or choose another prefix"},
-	reason.RemoteFailed:    {text: "the bucket cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
+	reason.RemoteUnplugged: {
+		text: "its disk is not there",
+		hint: "plug it in and mount it; if it was erased or replaced, run `lockstep remote rm NAME` and add it again",
+	},
+	reason.RemoteLoginFailed: {
+		text: "the SSH login failed",
+		hint: "have your public key added on the server; then load the key with ssh-add and repeat " +
+			"`lockstep remote add` or `recover`, or name a key that has no passphrase with --ssh-key",
+	},
+	reason.RemoteHostUnknown: {
+		text: "the server's host key is not known",
+		hint: "connect once with `sftp USER@HOST` as the user who runs Lockstep, " +
+			"and accept the key if the server's owner confirms its fingerprint",
+	},
+	reason.RemoteHostChanged: {
+		text: "the server's host key has changed",
+		hint: "someone may be posing as the server; if its owner confirms the new key, " +
+			"run `sftp USER@HOST`, which says how to replace the old one",
+	},
+	reason.RemoteWrongKey:  {text: "the recovery key does not match the remote", hint: "use the key that `lockstep remote add` printed"},
+	reason.RemoteGone:      {text: "the remote holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
+	reason.RemoteCorrupt:   {text: "data in the remote is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
+	reason.RemoteAhead:     {text: "the remote has history that this cluster lacks", hint: "get it back with `lockstep remote recover` in a new home directory, or use another location"},
+	reason.RemoteTakenOver: {text: "another machine has taken over the remote", hint: "run `lockstep remote rm` on the former writer, or `lockstep remote add` to take it back"},
+	reason.RemoteInUse:     {text: "the location is already in use", hint: "give its recovery key with --key-file, or choose another location"},
+	reason.RemoteFailed:    {text: "the remote cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
 
 	reason.Replicated: {
 		text: "history is stored on {nodes}",
@@ -29,7 +48,7 @@ var storageMessages = table{
 	reason.UnderReplicated: {text: "history from revision {revision} on has {count} of {total} confirmed copies"},
 	reason.TooFewKeepers: {
 		text: "too few machines can store it",
-		hint: "to add a copy, sync the whole folder on another machine or add a bucket with `lockstep remote add`; " +
+		hint: "to add a copy, sync the whole folder on another machine or add a remote with `lockstep remote add`; " +
 			"to accept fewer, run `lockstep folder set {folder} copies={count:plain}`",
 	},
 	reason.CopiesImpossible: {
@@ -52,13 +71,13 @@ var storageMessages = table{
 	reason.KeepersGone: {
 		text: "{nodes} have been unavailable for three days, so their copies of history do not count",
 		one:  "{nodes} has been unavailable for three days, so its copy of history does not count",
-		hint: "reconnect or resume what is unavailable, or add a machine or a bucket",
+		hint: "reconnect or resume what is unavailable, or add a machine or a remote",
 	},
 	reason.KeeperFailed: {text: "this machine cannot store history: {detail}"},
 	reason.KeepersFull: {
 		text: "{nodes} have no room for history",
 		one:  "{nodes} has no room for history",
-		hint: "free some space, or add a machine or a bucket",
+		hint: "free some space, or add a machine or a remote",
 	},
 	reason.KeepersIncomplete: {
 		text: "{nodes} could not obtain some versions",

@@ -30,6 +30,8 @@ type RemoteState struct {
 	Records    id.Digest `json:"records"`
 	Collecting bool      `json:"collecting,omitempty"`
 	Erasure    Erasure   `json:"erasure,omitzero"`
+	// Removable is as in command.Keeper.
+	Removable bool `json:"removable,omitempty"`
 	// Problem is empty while the bucket works.
 	Problem reason.Code `json:"problem,omitempty"`
 }

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -22,6 +23,8 @@ func checkRemotes(f Facts) (out []api.Finding) {
 			if r.Cause.Is(reason.RemoteFailed) && r.Writer == f.Node.Name {
 				x.Fix = "fix the cause; the upload is retried automatically"
 			}
+		case r.State == api.RemoteUnplugged:
+			x = note("%s", render.Unplugged(r.Writer, r.Saved, time.Now()))
 		case r.State == api.RemoteOffline:
 			x = withFix(note("its writer, %s, is offline", r.Writer), render.FixWriterOffline)
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -94,6 +95,9 @@ func interruptedRecovery(h home.Dir, url string) (note recoveryNote, found bool)
 // content is not an error; the result names it. In the result, paths are the folders' new roots.
 // After an interruption, the next call starts over or, if the node exists, calls o.WriteFiles again.
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
+	if err := remote.NewConfig(o.Remote).Access().Location.Validate(); err != nil {
+		return RestoreResult{}, reason.Errorf(reason.InvalidRequest, "recover: %w", err)
+	}
 	h := home.Dir(o.Home)
 	note, interrupted := interruptedRecovery(h, remote.NewConfig(o.Remote).URL)
 	if !interrupted {
@@ -142,13 +146,21 @@ func recoverError(url string, err error) error {
 	if early, ok := errors.AsType[*bucket.TooEarlyError](err); ok {
 		return reason.Errorf(reason.RecoverTooEarly, "recover from %s: %w; its snapshots are from %s", url, err, listTimes(early.Times))
 	}
+	if errors.Is(err, backend.ErrOtherStore) {
+		err = bucket.ErrWrongKey
+	}
 	for cause, code := range map[error]reason.Code{
-		bucket.ErrWrongKey:    reason.RecoverWrongKey,
-		bucket.ErrUnreachable: reason.RecoverUnreachable,
-		bucket.ErrDenied:      reason.RecoverDenied,
-		bucket.ErrNoBucket:    reason.RecoverNoBucket,
-		bucket.ErrAhead:       reason.RecoverBucketChanged,
-		bucket.ErrNotFound:    reason.RecoverNotFound,
+		backend.ErrUnplugged:   reason.RecoverNotFound,
+		backend.ErrNoDirectory: reason.RecoverNotFound,
+		backend.ErrLogin:       reason.RemoteLoginFailed,
+		backend.ErrHostUnknown: reason.RemoteHostUnknown,
+		backend.ErrHostChanged: reason.RemoteHostChanged,
+		bucket.ErrWrongKey:     reason.RecoverWrongKey,
+		backend.ErrUnreachable: reason.RecoverUnreachable,
+		backend.ErrDenied:      reason.RecoverDenied,
+		backend.ErrNoBucket:    reason.RecoverNoBucket,
+		bucket.ErrAhead:        reason.RecoverBucketChanged,
+		bucket.ErrNotFound:     reason.RecoverNotFound,
 	} {
 		if errors.Is(err, cause) {
 			return reason.Errorf(code, "recover from %s: %w", url, err)
@@ -282,7 +294,7 @@ func (b *bucketSource) createRoot(name, former string) (string, error) {
 		root, mkdir = filepath.Join(b.opts.To, name), os.MkdirAll
 	}
 	if !filepath.IsAbs(root) {
-		return "", errors.New("the bucket has no usable path for it")
+		return "", errors.New("the remote has no usable path for it")
 	}
 	if err := mkdir(root, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", err

@@ -19,6 +19,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -49,8 +50,8 @@ func TestRepository(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := &fixture{T: t, ctx: t.Context(), server: server, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 			f.opts = Options{
-				Location:    Location{URL: server.URL(t.Name()), Endpoint: server.Endpoint},
-				Credentials: Credentials{AccessKey: server.AccessKey, SecretKey: server.SecretKey},
+				Location:    backend.Location{URL: server.URL(t.Name()), Endpoint: server.Endpoint},
+				Credentials: backend.Credentials{AccessKey: server.AccessKey, SecretKey: server.SecretKey},
 				Key:         f.newKey(), Writer: "first", Dir: t.TempDir(), Now: func() time.Time { return f.now },
 			}
 			f.must(Create(f.ctx, f.opts, Owner{ID: id.Node{1}, Writer: "first"}))
@@ -243,14 +244,14 @@ func testAccess(f *fixture) {
 		want   error
 		change func(*Options)
 	}{
-		{nil, func(o *Options) { o.Credentials, o.Location.Profile = Credentials{}, "work" }},
+		{nil, func(o *Options) { o.Credentials, o.Location.Profile = backend.Credentials{}, "work" }},
 		{ErrWrongKey, func(o *Options) { o.Key = f.newKey() }},
 		{ErrWrongKey, func(o *Options) { o.Key = o.Key[:70] }},
-		{ErrDenied, func(o *Options) { o.Credentials.SecretKey = "wrong" }},
-		{ErrProfile, func(o *Options) { o.Credentials, o.Location.Profile = Credentials{}, "mistyped" }},
+		{backend.ErrDenied, func(o *Options) { o.Credentials.SecretKey = "wrong" }},
+		{backend.ErrProfile, func(o *Options) { o.Credentials, o.Location.Profile = backend.Credentials{}, "mistyped" }},
 		{ErrNotFound, func(o *Options) { o.Location.URL += "-other" }},
-		{ErrNoBucket, func(o *Options) { o.Location.URL = "s3://absent" }},
-		{ErrUnreachable, func(o *Options) {
+		{backend.ErrNoBucket, func(o *Options) { o.Location.URL = "s3://absent" }},
+		{backend.ErrUnreachable, func(o *Options) {
 			o.Location.Endpoint, o.stallTimeout = "http://"+silent.Addr().String(), 10*time.Millisecond
 		}},
 	} {
@@ -262,7 +263,7 @@ func testAccess(f *fixture) {
 			f.must(r.Close())
 		}
 	}
-	f.is(Create(f.ctx, f.opts, Owner{}), ErrExists)
+	f.is(Create(f.ctx, f.opts, Owner{}), backend.ErrExists)
 	o := f.opts
 	o.Location.URL = "s3://created"
 	f.must(Create(f.ctx, o, Owner{}))
@@ -320,8 +321,9 @@ func testFailedDeletion(f *fixture) {
 func testChecksum(f *fixture) {
 	data := blobs(1)[0]
 	last := data[len(data)-1]
-	f.r.client.throttle = func(context.Context, int) error { data[len(data)-1] = ^last; return nil }
-	if f.r.client.put(f.ctx, "damaged", data) == nil {
+	f.opts.Throttle = func(context.Context, int) error { data[len(data)-1] = ^last; return nil }
+	f.reopen()
+	if f.r.client.store.Put(f.ctx, "damaged", data) == nil {
 		f.Error("the server accepted data that changed during the upload")
 	}
 }
@@ -441,7 +443,7 @@ func testCollect(f *fixture) {
 }
 
 func TestLocation(t *testing.T) {
-	for l, valid := range map[Location]bool{
+	for l, valid := range map[backend.Location]bool{
 		{URL: "s3://bucket"}: true,
 		{URL: "s3://bucket/a/b/", Endpoint: "http://nas:9000/"}: true,
 		{URL: "bucket/a"}: false,

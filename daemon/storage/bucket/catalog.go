@@ -67,7 +67,7 @@ func parseCatalog(names []string) (all catalog) {
 
 // catalog lists the bucket's snapshots. It reads only those whose names have no time.
 func (c *client) catalog(ctx context.Context) (catalog, error) {
-	sizes, err := c.list(ctx, snapshotDir)
+	sizes, err := c.store.List(ctx, snapshotDir)
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}

@@ -127,6 +127,9 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 		if _, err := r.refresh(ctx); err != nil {
 			return err
 		}
+		if err := r.client.store.Clean(ctx); err != nil { // An upload that was cut off may hold purged content.
+			return err
+		}
 		defer func(before int64) { res.Freed = max(0, before-r.Bytes()) }(r.Bytes())
 		c := collection{r: r, packs: make(map[packID]*packUse)}
 		for p, row := range r.index.list() {

@@ -1,4 +1,5 @@
-// Package bucket stores content and metadata snapshots, encrypted, under a prefix of an S3 bucket.
+// Package bucket stores content and metadata snapshots, encrypted, in a [backend.Backend]. The code
+// calls each such store a bucket, whether it is on S3, in a directory or on an SFTP server.
 // docs/design/formats.md describes the objects.
 //
 // Every object is an age file for one X25519 identity, the recovery key. The matching recipient is

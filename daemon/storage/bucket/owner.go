@@ -8,11 +8,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"filippo.io/age"
-	"github.com/minio/minio-go/v7"
 
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 )
@@ -50,7 +49,7 @@ func decodeDocument(name string, b []byte) (d document, err error) {
 	err = json.Unmarshal(b, &d)
 	_, supported := level.OfFormat(d.Format, floorFormat)
 	if d.Format > floorFormat && !supported {
-		return d, fmt.Errorf("the bucket has format %d, which needs a newer version of Lockstep", d.Format)
+		return d, fmt.Errorf("the remote has format %d, which needs a newer version of Lockstep", d.Format)
 	}
 	lacksSnapshot := name != ownerName && d.Snapshot == nil
 	if err != nil || d.Object != name || lacksSnapshot {
@@ -72,21 +71,21 @@ func (c *client) writeDocument(ctx context.Context, d document) error {
 	if err := errors.Join(json.NewEncoder(w).Encode(d), w.Close()); err != nil {
 		return err
 	}
-	if err := c.put(ctx, d.Object, b.Bytes()); err != nil {
+	if err := c.store.Put(ctx, d.Object, b.Bytes()); err != nil {
 		return fmt.Errorf("upload %q: %w", d.Object, err)
 	}
 	return nil
 }
 
 func (c *client) readDocument(ctx context.Context, name string) (document, error) {
-	body, _, _, err := c.s3.GetObject(ctx, c.bucket, c.prefix+name, minio.GetObjectOptions{})
+	body, err := c.store.Get(ctx, name, 0, 0)
 	if err != nil {
-		return document{}, fmt.Errorf("download %q: %w", name, classify(ctx, err))
+		return document{}, fmt.Errorf("download %q: %w", name, err)
 	}
 	defer body.Close()
 	b, err := io.ReadAll(io.LimitReader(body, maxObject))
 	if err != nil {
-		return document{}, fmt.Errorf("download %q: %w", name, classify(ctx, err))
+		return document{}, fmt.Errorf("download %q: %w", name, interrupted(ctx, err))
 	}
 	plain, err := age.Decrypt(bytes.NewReader(b), c.key)
 	if err == nil {
@@ -115,7 +114,7 @@ func (c *client) readOwner(ctx context.Context) (o Owner, intact bool, err error
 		}
 	}
 	switch {
-	case errors.Is(cause, errAbsent):
+	case errors.Is(cause, backend.ErrAbsent):
 		cause = ErrNotFound
 	case errors.Is(cause, age.ErrIncorrectIdentity):
 		cause = ErrWrongKey
@@ -142,29 +141,15 @@ func (c *client) checkOwner(ctx context.Context) error {
 	return nil
 }
 
-// Create creates a repository, and the S3 bucket if necessary. It returns ErrExists if the prefix
-// holds a repository or other objects. It does not use o.Dir.
+// Create creates a repository. It returns backend.ErrExists if the location is in use. It does not use o.Dir.
 func Create(ctx context.Context, o Options, owner Owner) error {
 	c, err := newClient(o)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	for x := range c.s3.ListObjectsIter(ctx, c.bucket, minio.ListObjectsOptions{Prefix: c.prefix, Recursive: true}) {
-		if err = classify(ctx, x.Err); err != nil {
-			break
-		}
-		if !strings.HasSuffix(x.Key, "/") { // web consoles create these as directories
-			return ErrExists
-		}
-	}
-	if errors.Is(err, ErrNoBucket) {
-		if err = classify(ctx, c.s3.MakeBucket(ctx, c.bucket, minio.MakeBucketOptions{Region: o.Location.Region})); err != nil {
-			return fmt.Errorf("%w and cannot be created: %w", ErrNoBucket, err)
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("list bucket %q: %w", c.bucket, err)
+	if err := c.store.Create(ctx); err != nil {
+		return err
 	}
 	return c.writeDocument(ctx, document{Object: ownerName, Owner: owner})
 }

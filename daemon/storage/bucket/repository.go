@@ -16,14 +16,16 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
 // Options configures access to a repository.
 type Options struct {
-	Location    Location
-	Credentials Credentials
+	Location    backend.Location
+	Credentials backend.Credentials
+	SSH         backend.SSH
 	// Key is the recovery key; see NewKey.
 	Key string
 	// Writer must equal Owner.Writer, or writes fail with ErrNotOwner. Reads do not need it.
@@ -125,6 +127,9 @@ func (r *Repository) Owner() Owner { return r.owner }
 // for other calls.
 func (r *Repository) Ping(ctx context.Context) error { return r.client.checkOwner(ctx) }
 
+// Unplugged reports whether the repository is in a directory whose disk is absent. It is cheap.
+func (r *Repository) Unplugged() bool { return backend.Unplugged(r.client.store) }
+
 // Bytes returns the total size of the packs.
 func (r *Repository) Bytes() (n int64) {
 	for _, p := range r.index.list() {
@@ -194,7 +199,7 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	if err := r.uploader.flush(ctx); err != nil {
 		return nil, err
 	}
-	sizes, err := r.client.list(ctx, packDir)
+	sizes, err := r.client.store.List(ctx, packDir)
 	if err != nil {
 		return nil, fmt.Errorf("list packs: %w", err)
 	}

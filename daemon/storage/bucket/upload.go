@@ -140,7 +140,7 @@ func (u *uploader) send(p *packBuilder) error {
 	if err := u.client.checkOwner(u.ctx); err != nil {
 		return err
 	}
-	if err := u.client.put(u.ctx, p.id.name(), p.buf.Bytes()); err != nil {
+	if err := u.client.store.Put(u.ctx, p.id.name(), p.buf.Bytes()); err != nil {
 		return err
 	}
 	if err := failpoint.Hit("bucket/uploaded"); err != nil {

@@ -13,10 +13,13 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -90,6 +93,10 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res 
 	if (c.AccessKey == "") != (c.SecretKey == "") {
 		return res, reason.Errorf(reason.InvalidRequest, "add remote: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
 	}
+	if err := s.checkLocation(c); err != nil {
+		return res, err
+	}
+	res.Removable = c.removable()
 	res.Name = c.Name
 	res.URL = c.URL
 	err = s.administer(ctx, func(ctx, run context.Context) (err error) {
@@ -101,6 +108,7 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res 
 			return connectError(c, err)
 		}
 		res.Versioned = bucket.Versioned(ctx, s.bucketOptions(c))
+		res.SameDisk = c.isDirectory() && s.sharesDisk(c.URL)
 		if res.Action == "created" {
 			res.Key = c.Key
 		}
@@ -112,11 +120,42 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res 
 	return res, err
 }
 
+// checkLocation returns the reason why c cannot be used on this machine.
+func (s *Service) checkLocation(c Config) error {
+	if backend.KindOf(c.URL) != backend.S3 && s.opts.Proposer.Level() < level.Household {
+		return reason.Errorf(reason.UpgradeUnfinished,
+			"this kind of remote is new, and starts when the upgrade of your machines is finished")
+	}
+	if !c.isDirectory() {
+		return nil
+	}
+	folders, err := s.opts.Local.Folders()
+	if err != nil {
+		return err
+	}
+	if err := manager.CheckOutside(s.opts.Home, c.URL, folders); err != nil {
+		return reason.Errorf(reason.RemoteMisplaced, "add remote: %w", err)
+	}
+	return nil
+}
+
+// sharesDisk reports whether dir is on the disk of the home or of a folder, as an empty mount point may be.
+func (s *Service) sharesDisk(dir string) bool {
+	for _, e := range s.opts.Folders.Engines() {
+		if backend.SameDisk(dir, e.Root()) {
+			return true
+		}
+	}
+	return backend.SameDisk(dir, string(s.opts.Home))
+}
+
 // checkAdd returns the reason why c cannot be added or, if old is not nil, replace it.
 func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 	replacesCredentials := old != nil && old.Name == c.Name && old.URL == c.URL
+	// A disk can come back under another path. connect fails unless the same repository is there.
+	movesDisk := old != nil && old.Name == c.Name && old.isDirectory() && c.isDirectory()
 	switch {
-	case replacesCredentials:
+	case replacesCredentials, movesDisk:
 		return nil // That needs no quorum.
 	case old != nil:
 		return reason.Errorf(reason.RemoteExists, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
@@ -140,6 +179,7 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote) (action s
 		c.Key = old.Key
 		c.Endpoint = cmp.Or(c.Endpoint, old.Endpoint)
 		c.Region = cmp.Or(c.Region, old.Region)
+		c.SSHKey = cmp.Or(c.SSHKey, old.SSHKey)
 	}
 	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer, Node: s.self}
 	if c.Key == "" {
@@ -149,7 +189,7 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote) (action s
 		return "created", bucket.Create(ctx, s.bucketOptions(*c), owner)
 	}
 	claimed, err := bucket.Claim(ctx, s.bucketOptions(*c), owner)
-	if old != nil && old.Endpoint == c.Endpoint && codeOf(err) == reason.RemoteGone {
+	if old != nil && old.URL == c.URL && old.Endpoint == c.Endpoint && codeOf(err) == reason.RemoteGone {
 		return action, bucket.Create(ctx, s.bucketOptions(*c), owner)
 	}
 	c.ID = claimed.ID
@@ -158,18 +198,22 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote) (action s
 
 func connectError(c Config, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = bucket.ErrUnreachable
+		err = backend.ErrUnreachable
 	}
 	code := codeOf(err)
 	switch {
-	case errors.Is(err, bucket.ErrExists):
+	case errors.Is(err, backend.ErrExists):
 		return reason.Because(reason.Explained, reason.New(reason.RemoteInUse))
+	case errors.Is(err, backend.ErrOtherStore):
+		code = reason.RemoteWrongKey
 	case errors.Is(err, bucket.ErrOtherCluster):
 		code = reason.BucketOfOtherCluster
-	case errors.Is(err, bucket.ErrProfile):
+	case errors.Is(err, backend.ErrProfile):
 		code = reason.BucketProfileInvalid
 	case code == reason.RemoteGone:
 		code = reason.BucketEmpty
+	case code == reason.RemoteFailed && backend.KindOf(c.URL) != backend.S3:
+		code = reason.DirectoryUnusable
 	case code == reason.RemoteFailed, code == reason.RemoteCorrupt:
 		code = reason.BucketUnusable
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
 )
 
@@ -48,7 +49,7 @@ func testAttach(t *testing.T, p *prefix) {
 	denied := p.request("")
 	denied.SecretKey = "wrong"
 	_, err := try(a, api.OpRemoteAdd, denied)
-	mustFail(t, err, bucket.ErrDenied)
+	mustFail(t, err, backend.ErrDenied)
 	otherKey, err := bucket.NewKey()
 	must(t, err)
 	_, err = try(a, api.OpRemoteAdd, p.request(otherKey))
@@ -59,7 +60,7 @@ func testAttach(t *testing.T, p *prefix) {
 	p.create(a)
 	p.add(a, "", "updated")
 	_, err = try(a, api.OpRemoteAdd, denied)
-	mustFail(t, err, bucket.ErrDenied)
+	mustFail(t, err, backend.ErrDenied)
 	a.save("file", kib)
 	a.wait(2)
 

@@ -1,11 +1,13 @@
 package remote
 
 import (
+	"path/filepath"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -13,7 +15,7 @@ import (
 type Config struct {
 	ID       id.Node `json:"id"` // random; identifies the bucket in keeper records
 	Name     string  `json:"name"`
-	URL      string  `json:"url"` // s3://BUCKET/PREFIX
+	URL      string  `json:"url"` // see backend.Location
 	Endpoint string  `json:"endpoint,omitempty"`
 	Region   string  `json:"region,omitempty"`
 	Profile  string  `json:"profile,omitempty"`
@@ -25,21 +27,45 @@ type Config struct {
 	AccessKey    string `json:"access_key,omitempty"`
 	SecretKey    string `json:"secret_key,omitempty"`
 	SessionToken string `json:"session_token,omitempty"`
+
+	// These are as in api.RemoteAddRequest.
+	SSHKey        string `json:"ssh_key,omitempty"`
+	SSHAgent      string `json:"ssh_agent,omitempty"`
+	StaysAttached bool   `json:"stays_attached,omitempty"`
 }
 
 // NewConfig returns the remote that r describes, with its URL and key normalized. It has no ID or Writer yet.
 func NewConfig(r api.RemoteAddRequest) Config {
-	return Config{
-		Name: r.Name, URL: strings.TrimRight(r.URL, "/"), Endpoint: r.Endpoint, Region: r.Region, Profile: r.Profile,
-		Key: strings.ToUpper(strings.TrimSpace(r.Key)), AccessKey: r.AccessKey, SecretKey: r.SecretKey, SessionToken: r.SessionToken,
+	c := Config{Name: r.Name, URL: strings.TrimRight(r.URL, "/"), Key: strings.ToUpper(strings.TrimSpace(r.Key))}
+	switch backend.KindOf(r.URL) { // The request may have the user's credentials for other kinds too.
+	case backend.Directory:
+		c.URL = filepath.Clean(r.URL)
+		c.StaysAttached = r.StaysAttached
+	case backend.SFTP:
+		c.SSHKey = r.SSHKey
+		c.SSHAgent = r.SSHAgent
+	case backend.S3:
+		c.Endpoint = r.Endpoint
+		c.Region = r.Region
+		c.Profile = r.Profile
+		c.AccessKey = r.AccessKey
+		c.SecretKey = r.SecretKey
+		c.SessionToken = r.SessionToken
 	}
+	return c
 }
+
+func (r Config) isDirectory() bool { return backend.KindOf(r.URL) == backend.Directory }
+
+// removable reports whether the remote is a disk that may be unplugged, and so does not count as a copy.
+func (r Config) removable() bool { return r.isDirectory() && !r.StaysAttached }
 
 // Access returns the options that locate and unlock the bucket.
 func (r Config) Access() bucket.Options {
 	return bucket.Options{
-		Location:    bucket.Location{URL: r.URL, Endpoint: r.Endpoint, Region: r.Region, Profile: r.Profile},
-		Credentials: bucket.Credentials{AccessKey: r.AccessKey, SecretKey: r.SecretKey, SessionToken: r.SessionToken},
+		Location:    backend.Location{URL: r.URL, Endpoint: r.Endpoint, Region: r.Region, Profile: r.Profile},
+		Credentials: backend.Credentials{AccessKey: r.AccessKey, SecretKey: r.SecretKey, SessionToken: r.SessionToken},
+		SSH:         backend.SSH{KeyFile: r.SSHKey, Agent: r.SSHAgent},
 		Key:         r.Key, Writer: r.Writer,
 	}
 }

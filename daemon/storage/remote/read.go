@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
 
@@ -35,7 +36,7 @@ func (r *remote) read(ctx context.Context, want []peers.Want, got func(int, []by
 		objects[i] = objectOf(w)
 	}
 	r.awaitOpen(ctx)
-	if _, failure := r.state(); !errors.Is(failure, bucket.ErrUnreachable) {
+	if _, failure := r.state(); !errors.Is(failure, backend.ErrUnreachable) {
 		_ = r.use(ctx, func(ctx context.Context, x *session) error {
 			watched, stop := x.watch(ctx)
 			defer stop()
@@ -59,17 +60,17 @@ func (r *remote) read(ctx context.Context, want []peers.Want, got func(int, []by
 	return missing, context.Cause(ctx)
 }
 
-// watch returns a context that ends with bucket.ErrUnreachable if the server stops responding.
+// watch returns a context that ends with backend.ErrUnreachable if the server stops responding.
 func (x *session) watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	x.users.Go(func() {
 		for ctxutil.Sleep(ctx, pingInterval) == nil {
-			ping, done := context.WithTimeoutCause(ctx, pingTimeout, bucket.ErrUnreachable)
+			ping, done := context.WithTimeoutCause(ctx, pingTimeout, backend.ErrUnreachable)
 			err := x.repo.Ping(ping)
 			if err == nil {
 				peers.NoteProgress(ctx)
 			}
-			if errors.Is(err, bucket.ErrUnreachable) {
+			if errors.Is(err, backend.ErrUnreachable) {
 				cancel(err)
 			}
 			done()

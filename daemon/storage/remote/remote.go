@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -29,12 +30,14 @@ const (
 	maxRetry = time.Minute
 	// minErasureWait limits how often an erasure that is due is attempted, for example without a quorum.
 	minErasureWait = 15 * time.Second
+	// diskInterval is how often a directory is checked for having been unplugged or plugged in.
+	diskInterval = 5 * time.Second
 	// openWait is how long after startup reads wait for a bucket to open.
 	openWait = 5 * time.Second
 )
 
 // errClaimed ends a session so that the next one finds out who the writer is.
-var errClaimed = errors.New("another machine has claimed the bucket")
+var errClaimed = errors.New("another machine has claimed the remote")
 
 // progress is what a remote remembers in the local store. Losing it only repeats work.
 type progress struct {
@@ -134,11 +137,16 @@ func (r *remote) setFailure(err error) {
 		return
 	case err == nil:
 		r.opts.Log.Info("the remote works again", "remote", r.Name)
+	case r.isAway(err):
+		r.opts.Log.Info("the remote's disk is unplugged", "remote", r.Name)
 	default:
 		r.opts.Log.Warn("the remote has failed", "remote", r.Name, "error", err)
 	}
 	r.service.changed()
 }
+
+// isAway reports whether err only means that a removable disk is unplugged, which is no failure.
+func (r *remote) isAway(err error) bool { return r.removable() && errors.Is(err, backend.ErrUnplugged) }
 
 // owns matches this bucket's records, unless another node has taken them over.
 func (r *remote) owns(k command.Keeper) bool { return k.ID == r.ID && k.Writer == r.self }
@@ -159,7 +167,8 @@ func (r *remote) void(ctx context.Context, generation string) error {
 
 // isGone reports whether err means that nothing in the bucket can be read any more.
 func isGone(err error) bool {
-	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrNoBucket) || errors.Is(err, bucket.ErrWrongKey)
+	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, backend.ErrNoBucket) ||
+		errors.Is(err, backend.ErrNoDirectory) || errors.Is(err, bucket.ErrWrongKey)
 }
 
 func (r *remote) start(ctx context.Context) {
@@ -184,6 +193,9 @@ func (r *remote) run(ctx context.Context) {
 		r.setFailure(err)
 		// If one of these changes fails, the next round repeats it.
 		switch {
+		case errors.Is(err, backend.ErrUnplugged): // It still holds what its watermarks say.
+			_ = ctxutil.Sleep(ctx, diskInterval)
+			continue
 		case isGone(err), errors.Is(err, bucket.ErrAhead):
 			_ = r.void(ctx, "gone")
 		case errors.Is(err, bucket.ErrNotOwner):
@@ -226,8 +238,20 @@ func (r *remote) runSession(ctx context.Context) error {
 	r.setFailure(nil)
 	r.setTried()
 
+	if r.isDirectory() {
+		x.users.Go(x.watchDisk)
+	}
 	x.end(r.keep(x))
 	return context.Cause(x.ctx)
+}
+
+// watchDisk ends the session when the disk is unplugged, even if there is nothing to write.
+func (x *session) watchDisk() {
+	for ctxutil.Sleep(x.ctx, diskInterval) == nil {
+		if x.repo.Unplugged() {
+			_ = x.observe(x.ctx, backend.ErrUnplugged)
+		}
+	}
 }
 
 // keep claims the bucket's records and runs its keeper until the session ends.
@@ -240,7 +264,9 @@ func (r *remote) keep(x *session) error {
 	}
 	x.users.Go(func() { x.loop(x.wakeCheck, x.checkRecords) })
 	x.users.Go(x.runMaintenance)
-	return r.opts.Keepers.Keep(x.ctx, keeper.Config{ID: r.ID, Name: r.Name, Target: x.target, Interval: saveInterval})
+	return r.opts.Keepers.Keep(x.ctx, keeper.Config{
+		ID: r.ID, Name: r.Name, Target: x.target, Interval: saveInterval, Removable: r.removable(),
+	})
 }
 
 func (r *remote) setSession(x *session) {
@@ -262,7 +288,7 @@ func (r *remote) use(ctx context.Context, fn func(context.Context, *session) err
 		if failure != nil {
 			return failure
 		}
-		return errors.New("the bucket is still being opened")
+		return errors.New("the remote is still being opened")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -287,6 +313,9 @@ func (x *session) observe(ctx context.Context, err error) error {
 	x.remote.setFailure(err)
 	signal(x.wakeMaintain)
 	if isGone(err) || errors.Is(err, bucket.ErrNotOwner) || errors.Is(err, bucket.ErrAhead) || errors.Is(err, kv.ErrCorrupt) {
+		x.end(err)
+	}
+	if errors.Is(err, backend.ErrUnplugged) { // It may change while it is away, so it is opened anew.
 		x.end(err)
 	}
 	return err
@@ -327,7 +356,7 @@ func (x *session) checkRecords(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Keepers, x.remote.takenOver) }) {
+	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Records(), x.remote.takenOver) }) {
 		x.end(errClaimed)
 	}
 	generation := x.repo.Generation()
@@ -374,7 +403,7 @@ func (x *session) maintain(ctx context.Context, force bool) error {
 		if err := x.repo.Ping(ctx); err != nil {
 			return err
 		}
-		if errors.Is(failure, bucket.ErrUnreachable) { // Reads need not wait for the upload.
+		if errors.Is(failure, backend.ErrUnreachable) { // Reads need not wait for the upload.
 			x.remote.setFailure(nil)
 		}
 	}

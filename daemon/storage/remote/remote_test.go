@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
@@ -55,7 +56,7 @@ func TestRefusedRequestsLeaveNoRemote(t *testing.T) {
 
 	req := unreachable(t)
 	_, err := try(a, api.OpRemoteAdd, req)
-	mustFail(t, err, bucket.ErrUnreachable)
+	mustFail(t, err, backend.ErrUnreachable)
 	req.Key = "AGE-SECRET-KEY-1MISTYPED"
 	_, err = try(a, api.OpRemoteAdd, req)
 	mustFail(t, err, bucket.ErrWrongKey)

@@ -1,4 +1,5 @@
-// Package remote makes S3 buckets keepers of every folder in the cluster.
+// Package remote makes buckets keepers of every folder in the cluster. A bucket may be on S3, in a directory
+// or on an SFTP server.
 //
 // One member, the writer, has a bucket's key and credentials in its home directory. It uploads
 // content and metadata through package bucket, and serves other members' reads. The Raft log holds
@@ -167,7 +168,7 @@ func (s *Service) change(
 		return err
 	}
 	for _, f := range all {
-		for _, k := range f.Keepers {
+		for _, k := range f.Records() {
 			if !k.IsBucket() || !match(k) {
 				continue
 			}

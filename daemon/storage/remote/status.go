@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -18,10 +19,18 @@ func codeOf(err error) reason.Code {
 	switch {
 	case err == nil:
 		return ""
-	case errors.Is(err, bucket.ErrUnreachable):
+	case errors.Is(err, backend.ErrUnreachable):
 		return reason.RemoteUnreachable
-	case errors.Is(err, bucket.ErrDenied), errors.Is(err, bucket.ErrProfile):
+	case errors.Is(err, backend.ErrDenied), errors.Is(err, backend.ErrProfile):
 		return reason.RemoteDenied
+	case errors.Is(err, backend.ErrUnplugged):
+		return reason.RemoteUnplugged
+	case errors.Is(err, backend.ErrLogin):
+		return reason.RemoteLoginFailed
+	case errors.Is(err, backend.ErrHostUnknown):
+		return reason.RemoteHostUnknown
+	case errors.Is(err, backend.ErrHostChanged):
+		return reason.RemoteHostChanged
 	case errors.Is(err, bucket.ErrWrongKey):
 		return reason.RemoteWrongKey
 	case errors.Is(err, bucket.ErrAhead):
@@ -44,7 +53,7 @@ func (s *Service) States() (out []peers.RemoteState) {
 		p, failure := r.state()
 		out = append(out, peers.RemoteState{
 			ID: r.ID, Name: r.Name, Bytes: sizes[r], Saved: p.Saved, Records: p.Snapshot.Records, Collecting: p.collectNow(), Problem: codeOf(failure),
-			Erasure: p.Erasure.report(s.opts.EraseDelay),
+			Erasure: p.Erasure.report(s.opts.EraseDelay), Removable: r.removable(),
 		})
 	}
 	return out
@@ -106,6 +115,7 @@ func (s *Service) List() (out []api.Remote, err error) {
 	describe := func(k command.Keeper) api.Remote {
 		listed[k.ID] = true
 		r := api.Remote{Name: k.Name, Writer: s.opts.Members.Name(k.Writer), State: api.RemoteOffline}
+		r.Removable = k.Removable
 		for _, f := range all {
 			if !f.Removed {
 				r.Behind += uint64(f.Head - f.Keeper(k.ID).Complete())
@@ -115,12 +125,14 @@ func (s *Service) List() (out []api.Remote, err error) {
 	}
 	for _, m := range s.opts.Members.Records() {
 		for _, st := range s.statesOf(m.ID) {
-			k := command.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID}
+			k := command.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID, Removable: st.Removable}
 			r := describe(k)
 			r.State = api.RemoteCurrent
 			r.Bytes = st.Bytes
 			r.Saved = st.Saved
-			if st.Problem != "" {
+			if st.Problem == reason.RemoteUnplugged && st.Removable {
+				r.State = api.RemoteUnplugged
+			} else if st.Problem != "" {
 				r.State = api.RemoteFailed
 				r.Cause = reason.New(st.Problem)
 			} else if now, _ := view(s.opts.Machine, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records || slices.ContainsFunc(all, s.hasQueued) {
@@ -136,7 +148,7 @@ func (s *Service) List() (out []api.Remote, err error) {
 		}
 	}
 	for _, f := range all {
-		for _, k := range f.Keepers {
+		for _, k := range f.Records() {
 			if k.IsBucket() && !listed[k.ID] {
 				out = append(out, describe(k))
 			}

@@ -79,7 +79,9 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 			found, err = x.verify(ctx, req.Repair)
 			return err
 		})
-		if err != nil {
+		if r.isAway(err) {
+			res.Unplugged = append(res.Unplugged, r.Name)
+		} else if err != nil {
 			found = append(found, api.VerifyProblem{
 				Message: "it cannot be checked: " + err.Error(),
 				Note:    api.Message(reason.New(reason.RemoteUnchecked)),

@@ -49,7 +49,7 @@ export function Machines({ status }) {
     <${Invites} status=${status} />
     ${
       status.remotes &&
-      html`<${Card} title="Buckets"
+      html`<${Card} title="Remotes"
         ><ul class="rows">
           ${status.remotes.map(remoteRow)}
         </ul><//
@@ -62,15 +62,20 @@ const remoteStates = {
   behind: { label: "Catching up" },
   failed: { tone: "bad", label: "Failed" },
   offline: { label: "Its machine is offline" },
+  unplugged: { label: "Unplugged" },
 };
 
-function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revisions_behind }) {
+function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revisions_behind, removable }) {
+  const days = Math.floor((Date.now() - new Date(saved)) / 86_400_000);
+  const age = days > 0 ? `, ${count(days, "day")} ago` : "";
   const facts = [
     `Written by ${writer}`,
     url,
     stored_bytes && bytes(stored_bytes),
-    saved && `Last saved ${dateTime(saved)}`,
+    saved && `Last saved ${dateTime(saved)}${age}`,
     revisions_behind && `${count(revisions_behind, "revision")} behind`,
+    removable && "An extra copy on a disk that may be unplugged",
+    state === "unplugged" && `It catches up when you plug it into ${writer}`,
   ];
   return html`<li key="${name} ${writer}">
     <div class="grow">

@@ -1,0 +1,19 @@
+package render
+
+import (
+	"time"
+
+	"github.com/dustin/go-humanize"
+)
+
+// Unplugged describes a remote whose disk is absent. saved is when it was last written, or zero.
+func Unplugged(writer string, saved, now time.Time) string {
+	age := "it has no copy yet"
+	if !saved.IsZero() {
+		age = "its copy was last updated just now"
+	}
+	if !saved.IsZero() && now.Sub(saved) >= time.Minute {
+		age = "its copy was last updated " + humanize.RelTime(saved, now, "ago", "")
+	}
+	return "the disk is unplugged, and " + age + "; it catches up when you plug it into " + writer
+}

@@ -1,0 +1,309 @@
+package backend
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"os"
+	"path"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/pkg/sftp"
+)
+
+const (
+	// Servers commonly allow ten connections.
+	quickConnections = 2
+	bulkConnections  = 4
+	// These limit the replies to one operation, which package sftp would collect without end. A listing of
+	// maxNames full packs stands for 8 TB.
+	maxReplyBytes = 2 * maxRead
+	maxNames      = 500_000
+	// packetName is SSH_FXP_NAME in draft-ietf-secsh-filexfer-02.
+	packetName = 104
+)
+
+var (
+	errConnectionLost = errors.New("the connection was lost or has stalled")
+	errReplyTooLarge  = errors.New("its reply is too large")
+)
+
+// sftpURL is a parsed sftp://USER@HOST[:PORT]/PATH.
+type sftpURL struct{ user, address, dir string }
+
+func parseSFTP(text string) (sftpURL, error) {
+	// The message leaves out the URL, which may hold a password.
+	invalid := errors.New("invalid SFTP URL: use sftp://USER@HOST[:PORT]/PATH without a password, " +
+		"and /~/PATH for a path in the user's home directory")
+	u, err := url.Parse(text)
+	if err != nil || strings.ContainsAny(text, "?#") {
+		return sftpURL{}, invalid
+	}
+	_, hasPassword := u.User.Password()
+	if hasPassword || u.User.Username() == "" || u.Hostname() == "" || u.Path == "" {
+		return sftpURL{}, invalid
+	}
+	dir := path.Clean(u.Path)
+	if inHome, ok := strings.CutPrefix(dir+"/", "/~/"); ok {
+		dir = path.Clean(inHome)
+	}
+	address := net.JoinHostPort(strings.ToLower(u.Hostname()), cmp.Or(u.Port(), "22"))
+	return sftpURL{user: u.User.Username(), address: address, dir: dir}, nil
+}
+
+// sftpServer is a pool of connections. Each serves one operation at a time, because closing it is the only
+// way to cancel a request.
+type sftpServer struct {
+	url   sftpURL
+	opts  Options
+	turns map[lane]chan struct{}
+	idle  chan *sftpConn
+}
+
+func newSFTP(o Options) (Backend, error) {
+	u, err := parseSFTP(o.Location.URL)
+	if err != nil {
+		return nil, err
+	}
+	server := &sftpServer{
+		url:  u,
+		opts: o,
+		turns: map[lane]chan struct{}{
+			quick: make(chan struct{}, quickConnections),
+			bulk:  make(chan struct{}, bulkConnections),
+		},
+		idle: make(chan *sftpConn, quickConnections+bulkConnections),
+	}
+	return newFileStore(server, u.dir, o.ID, ErrNoDirectory), nil
+}
+
+func (s *sftpServer) use(ctx context.Context, l lane, fn func(fileSystem) error) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	select {
+	case s.turns[l] <- struct{}{}:
+		defer func() { <-s.turns[l] }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	select {
+	case c := <-s.idle:
+		// An idle connection ends after the stall timeout, so its loss says nothing about the server.
+		if err := s.run(ctx, c, fn); !errors.Is(err, errConnectionLost) {
+			return err
+		}
+	default:
+	}
+	c, err := s.dial(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return s.run(ctx, c, fn)
+}
+
+// run calls fn, and then closes c or returns it to the pool.
+func (s *sftpServer) run(ctx context.Context, c *sftpConn, fn func(fileSystem) error) error {
+	c.stream.begin()
+	stop := context.AfterFunc(ctx, func() { _ = c.stream.Close() })
+	err := fn(c)
+	if !stop() {
+		_ = c.Close()
+		return context.Cause(ctx)
+	}
+	if c.stream.closed.Load() { // Whatever fn has concluded may rest on half a reply.
+		_ = c.Close()
+		return fmt.Errorf("%w: %w", ErrUnreachable, c.stream.failure())
+	}
+	s.idle <- c
+	if status, ok := errors.AsType[*sftp.StatusError](err); ok { // The protocol has no code for a full disk.
+		return fmt.Errorf("the server refused a request, and may be full: %.200s", status.Error())
+	}
+	return err
+}
+
+func (s *sftpServer) dial(ctx context.Context) (_ *sftpConn, err error) {
+	tcp, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", s.url.address)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	stream := &sftpStream{tcp: tcp, timeout: cmp.Or(s.opts.StallTimeout, stallTimeout)}
+	defer context.AfterFunc(ctx, func() { _ = stream.Close() })()
+	defer func() {
+		if err != nil {
+			_ = stream.Close()
+		}
+	}()
+	stream.begin()
+	client, err := s.opts.SSH.login(ctx, tcp, s.url)
+	if err != nil {
+		return nil, err
+	}
+	replies, requests, err := startSubsystem(client, "sftp")
+	if err != nil {
+		return nil, fmt.Errorf("%w: start SFTP: %.200q", ErrUnreachable, err.Error())
+	}
+	stream.replies = bufio.NewReader(replies)
+	stream.requests = requests
+	files, err := sftp.NewClientPipe(stream, stream)
+	if err != nil {
+		return nil, fmt.Errorf("%w: start SFTP: %w", ErrUnreachable, err)
+	}
+	return &sftpConn{Client: files, stream: stream, upload: s.opts.upload}, nil
+}
+
+func (s *sftpServer) Close() {
+	for len(s.idle) > 0 {
+		c := <-s.idle
+		_ = c.Close()
+	}
+}
+
+// sftpStream carries SFTP packets, and ends the connection if the server sends too much or nothing. Measuring
+// that on the socket would take SSH's keepalives for progress.
+type sftpStream struct {
+	tcp      net.Conn
+	timeout  time.Duration
+	requests io.Writer
+	replies  *bufio.Reader
+	unread   int64 // bytes of the current reply
+
+	bytes, names atomic.Int64 // received since begin
+	closed       atomic.Bool
+}
+
+// begin starts an operation.
+func (s *sftpStream) begin() {
+	s.bytes.Store(0)
+	s.names.Store(0)
+	s.extendDeadline()
+}
+
+func (s *sftpStream) extendDeadline() { _ = s.tcp.SetDeadline(time.Now().Add(s.timeout)) }
+
+func (s *sftpStream) overLimit() bool {
+	return s.bytes.Load() > maxReplyBytes || s.names.Load() > maxNames
+}
+
+// failure returns the reason why s is closed.
+func (s *sftpStream) failure() error {
+	if s.overLimit() {
+		return errReplyTooLarge
+	}
+	return errConnectionLost
+}
+
+func (s *sftpStream) Read(p []byte) (int, error) {
+	if s.unread == 0 {
+		if err := s.countReply(); err != nil {
+			return 0, s.observe(err)
+		}
+	}
+	n, err := s.replies.Read(p[:min(int64(len(p)), s.unread)])
+	s.unread -= int64(n)
+	return n, s.observe(err)
+}
+
+// countReply charges the next packet to the limits. A packet starts with its length (4 bytes) and type (1).
+// A list of names continues with the request's ID (4) and their number (4).
+func (s *sftpStream) countReply() error {
+	header, err := s.replies.Peek(5)
+	if err != nil {
+		return err
+	}
+	s.unread = 4 + int64(binary.BigEndian.Uint32(header))
+	s.bytes.Add(s.unread)
+	if header[4] == packetName {
+		if header, err = s.replies.Peek(13); err != nil {
+			return err
+		}
+		s.names.Add(int64(binary.BigEndian.Uint32(header[9:])))
+	}
+	if s.overLimit() {
+		return errReplyTooLarge
+	}
+	return nil
+}
+
+func (s *sftpStream) Write(p []byte) (int, error) {
+	n, err := s.requests.Write(p)
+	return n, s.observe(err)
+}
+
+// observe handles the result of a transfer. It never returns io.EOF, which could pass for the end of a listing.
+func (s *sftpStream) observe(err error) error {
+	if err != nil {
+		_ = s.Close()
+		return s.failure()
+	}
+	s.extendDeadline()
+	return nil
+}
+
+func (s *sftpStream) Close() error {
+	s.closed.Store(true)
+	return s.tcp.Close()
+}
+
+// sftpConn is the fileSystem of one connection.
+type sftpConn struct {
+	*sftp.Client
+	stream *sftpStream
+	upload func(context.Context, []byte) io.ReadSeeker
+}
+
+func (c *sftpConn) readAt(name string, b []byte, offset int64) error {
+	f, err := c.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = f.ReadAt(b, offset)
+	return err
+}
+
+func (c *sftpConn) create(ctx context.Context, name string, data []byte) (err error) {
+	f, err := c.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if _, err := f.ReadFromWithConcurrency(c.upload(ctx, data), 0); err != nil {
+		return err
+	}
+	if _, canSync := c.HasExtension("fsync@openssh.com"); !canSync {
+		return nil
+	}
+	return f.Sync()
+}
+
+func (c *sftpConn) replace(from, to string) error {
+	if _, ok := c.HasExtension("posix-rename@openssh.com"); ok {
+		return c.PosixRename(from, to)
+	}
+	// The plain protocol cannot replace a file. A repository survives the gap: it only ever changes its
+	// owner object, for which the newest snapshot stands in.
+	_ = c.Remove(to) // If the file stays, Rename fails.
+	return c.Rename(from, to)
+}
+
+// syncDir does what it can. OpenSSH flushes a directory that is opened as a file, but the protocol does not
+// promise that.
+func (c *sftpConn) syncDir(name string) error {
+	if dir, err := c.Open(name); err == nil {
+		_ = dir.Sync()
+		_ = dir.Close()
+	}
+	return nil
+}
