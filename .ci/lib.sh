@@ -10,8 +10,8 @@ exec </dev/null
 readonly conda="${XDG_CACHE_HOME:-$HOME/.cache}/lockstep-ci"
 export PATH="$PATH:$conda/weed/bin:$conda/syncthing/bin:$conda/rclone/bin:$conda/golangci-lint/bin:$conda/actionlint/bin"
 
-# Tests that need an S3 server fail instead of skipping if none is installed.
-export LOCKSTEP_REQUIRE_S3=1
+# Tests that need an S3 or SSH server fail instead of skipping if none is installed.
+export LOCKSTEP_REQUIRE_S3=1 LOCKSTEP_REQUIRE_SSHD=1
 
 readonly E2E=./internal/test/e2e
 
@@ -81,6 +81,22 @@ need_miniupnpd() {
   [ -e "$tmp/updated" ] || { apt-get update -q && touch "$tmp/updated"; }
   (cd "$tmp" && apt-get download -q miniupnpd-nftables && dpkg-deb -x miniupnpd-nftables_*.deb miniupnpd &&
     install miniupnpd/usr/sbin/miniupnpd /usr/local/bin/)
+}
+
+# need_sshd installs OpenSSH's server. Its package would start a service that answers on the real
+# network, so only the programs are extracted. Apart from libwrap, its libraries are the client's.
+need_sshd() {
+  command -v sshd >/dev/null && return
+  need_debian openssh-client command -v ssh
+  need_debian libwrap0 false # This also checks for root, and updates the package lists.
+  (
+    cd "$tmp" && apt-get download -q openssh-server && dpkg-deb -x openssh-server_*.deb sshd || exit
+    if [ -e sshd/usr/lib/openssh/sshd-session ]; then # Since Debian 13, it has several programs.
+      need_debian libwtmpdb0 false
+      install sshd/usr/lib/openssh/sshd-* /usr/lib/openssh/
+    fi
+    install sshd/usr/sbin/sshd /usr/local/bin/
+  )
 }
 
 # need_qemu installs the ARM emulators. Their package would register them with the kernel for the

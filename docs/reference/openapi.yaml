@@ -2772,6 +2772,8 @@ components:
           $ref: "#/components/schemas/Reason"
         name:
           type: string
+        removable:
+          type: boolean
         revisions_behind:
           format: int64
           minimum: 0

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
@@ -37,14 +38,8 @@ func (disk) ReadDir(name string) ([]fs.FileInfo, error) {
 	return dir.Readdir(0)
 }
 
-func (disk) readAt(name string, b []byte, offset int64) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = f.ReadAt(b, offset)
-	return err
+func (disk) open(name string) (file, error) {
+	return os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // A FIFO must not block the caller.
 }
 
 func (disk) create(_ context.Context, name string, data []byte) error {

@@ -35,13 +35,19 @@ type fileSystem interface {
 	// Mkdir does not create parents.
 	Mkdir(name string) error
 	Remove(name string) error
-	// readAt fills b.
-	readAt(name string, b []byte, offset int64) error
+	open(name string) (file, error)
 	// create writes and flushes a new file.
 	create(ctx context.Context, name string, data []byte) error
 	// replace renames a file, even if the target exists.
 	replace(from, to string) error
 	syncDir(name string) error
+}
+
+// file is a file that is open for reading.
+type file interface {
+	io.ReaderAt
+	io.Closer
+	Stat() (fs.FileInfo, error)
 }
 
 // lane separates quick operations from transfers, behind which they must not wait.
@@ -230,10 +236,15 @@ func (s *fileStore) Get(ctx context.Context, name string, offset, length int64) 
 	}
 	var data []byte
 	err := s.do(ctx, l, func(f fileSystem) error {
-		info, err := f.Stat(s.path(name))
+		object, err := f.open(s.path(name))
 		if errors.Is(err, fs.ErrNotExist) {
 			return ErrAbsent
 		}
+		if err != nil {
+			return err
+		}
+		defer object.Close()
+		info, err := object.Stat()
 		if err != nil {
 			return err
 		}
@@ -247,7 +258,8 @@ func (s *fileStore) Get(ctx context.Context, name string, offset, length int64) 
 			return errTruncated
 		}
 		data = make([]byte, length)
-		return f.readAt(s.path(name), data, offset)
+		_, err = object.ReadAt(data, offset)
+		return err
 	})
 	if err != nil {
 		return nil, err

@@ -263,15 +263,7 @@ type sftpConn struct {
 	upload func(context.Context, []byte) io.ReadSeeker
 }
 
-func (c *sftpConn) readAt(name string, b []byte, offset int64) error {
-	f, err := c.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = f.ReadAt(b, offset)
-	return err
-}
+func (c *sftpConn) open(name string) (file, error) { return c.Open(name) }
 
 func (c *sftpConn) create(ctx context.Context, name string, data []byte) (err error) {
 	f, err := c.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL)

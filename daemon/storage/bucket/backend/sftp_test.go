@@ -1,0 +1,169 @@
+package backend
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/pem"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/agent"
+
+	"github.com/lockstep-sync/lockstep/internal/test/sshtest"
+)
+
+func newSFTPFixture(t *testing.T, server *sshtest.Server) *fixture {
+	t.Setenv("HOME", server.Home)
+	t.Setenv("SSH_AUTH_SOCK", "")
+	name := rand.Text()
+	return newFixture(t, Options{Location: Location{URL: server.URL(name)}}, filepath.Join(server.Dir, name))
+}
+
+func TestSFTP(t *testing.T) {
+	server := sshtest.New(t)
+	create := func(t *testing.T) *fixture { return newSFTPFixture(t, server) }
+	conformance.run(t, create)
+	unplugging.run(t, create)
+}
+
+func TestSFTPReconnects(t *testing.T) {
+	server := sshtest.New(t)
+	f := newSFTPFixture(t, server)
+	data := f.put("packs/a", 100)
+	server.Disconnect()
+	f.checkObject("packs/a", data)
+
+	calls := 0
+	f.opts.Throttle = func(context.Context, int) error {
+		if calls++; calls == 10 {
+			server.Disconnect()
+		}
+		return nil
+	}
+	f.opts.Location.URL = strings.Replace(f.opts.Location.URL, server.Dir, "/~", 1)
+	f.store = f.open(f.opts)
+	f.is(f.store.Put(t.Context(), "packs/a", make([]byte, 1<<20)), ErrUnreachable)
+	f.checkObject("packs/a", data)
+	f.checkObject("packs/a", f.put("packs/a", 1<<20))
+	f.checkFiles("*/*"+partSuffix, 0)
+}
+
+func TestSFTPLogin(t *testing.T) {
+	server := sshtest.New(t)
+	f := newSFTPFixture(t, server)
+	login := func(s SSH) error {
+		f.opts.SSH = s
+		return f.open(f.opts).Clean(t.Context())
+	}
+	keyFile, hostsFile := server.Home+"/.ssh/id_ed25519", server.Home+"/.ssh/known_hosts"
+	text, err := os.ReadFile(keyFile)
+	f.must(err)
+	key, err := ssh.ParseRawPrivateKey(text)
+	f.must(err)
+	f.must(os.Rename(keyFile, keyFile+".moved"))
+	f.is(login(SSH{}), ErrLogin)
+	f.is(login(SSH{KeyFile: server.Dir + "/host_ecdsa"}), ErrLogin)
+	f.must(login(SSH{KeyFile: keyFile + ".moved"}))
+
+	t.Log("a key with a passphrase works only through an agent")
+	locked, err := ssh.MarshalPrivateKeyWithPassphrase(key, "", []byte("secret"))
+	f.must(err)
+	f.must(os.WriteFile(keyFile, pem.EncodeToMemory(locked), 0o600))
+	if err := login(SSH{}); !errors.Is(err, ErrLogin) || !strings.Contains(err.Error(), "passphrase") {
+		t.Errorf("got %v, want an error about the passphrase", err)
+	}
+	keyring := agent.NewKeyring()
+	f.must(keyring.Add(agent.AddedKey{PrivateKey: key}))
+	socket, err := net.Listen("unix", server.Dir+"/agent")
+	f.must(err)
+	defer socket.Close()
+	go func() {
+		if conn, err := socket.Accept(); err == nil {
+			agent.ServeAgent(keyring, conn)
+			conn.Close()
+		}
+	}()
+	f.must(login(SSH{Agent: socket.Addr().String()}))
+
+	t.Log("the host key must be known")
+	known, err := os.ReadFile(hostsFile)
+	f.must(err)
+	otherKey, err := os.ReadFile(server.Dir + "/authorized_keys")
+	f.must(err)
+	host, _, _ := strings.Cut(string(known), " ")
+	for hosts, want := range map[string]error{
+		"":                            ErrHostUnknown,
+		host + " " + string(otherKey): ErrHostChanged,
+		string(known) + "@revoked " + string(known): ErrHostChanged,
+	} {
+		f.must(os.WriteFile(hostsFile, []byte(hosts), 0o600))
+		f.is(login(SSH{KeyFile: keyFile + ".moved"}), want)
+	}
+	f.must(os.Remove(hostsFile))
+	f.is(login(SSH{KeyFile: keyFile + ".moved"}), ErrHostUnknown)
+}
+
+func TestSFTPSilentServer(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("SSH_AUTH_SOCK", "")
+	f := &fixture{T: t}
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	f.must(err)
+	defer silent.Close()
+	url := "sftp://me@" + silent.Addr().String() + "/backup"
+	f.store = f.open(Options{Location: Location{URL: url}, StallTimeout: 10 * time.Millisecond})
+	f.checkAllFail(t.Context(), ErrUnreachable)
+}
+
+func TestSFTPRepliesAreLimited(t *testing.T) {
+	names := []byte{0, 0, 0, 9, packetName, 0, 0, 0, 1, 0, 0, 1, 0} // It announces 256.
+	for replies, want := range map[string]error{
+		string(names): errConnectionLost,
+		string(bytes.Repeat(names, maxNames/256+1)): errReplyTooLarge,
+		"\xff\xff\xff\xff\x67":                      errReplyTooLarge,
+	} {
+		tcp, _ := net.Pipe()
+		stream := &sftpStream{tcp: tcp, replies: bufio.NewReader(strings.NewReader(replies))}
+		if _, err := io.Copy(io.Discard, stream); !errors.Is(err, want) {
+			t.Errorf("after %d bytes: got %v, want %v", len(replies), err, want)
+		}
+	}
+}
+
+func TestParseSFTP(t *testing.T) {
+	for text, want := range map[string]sftpURL{
+		"sftp://me@Host/a/b/":      {"me", "host:22", "/a/b"},
+		"sftp://me@[::1]:2222/~/a": {"me", "[::1]:2222", "a"},
+		"sftp://me@host/~":         {"me", "host:22", "."},
+		"sftp://me:secret@host/a":  {},
+		"sftp://host/a":            {},
+		"sftp://me@host":           {},
+		"sftp://me@host:backup":    {},
+		"sftp://me@host/a#b":       {},
+	} {
+		got, err := parseSFTP(text)
+		if got != want || (err != nil) != (want == sftpURL{}) {
+			t.Errorf("%s: got %+v, %v", text, got, err)
+		}
+	}
+}
+
+func FuzzParseSFTP(f *testing.F) {
+	f.Add("sftp://me@[::1]:2222/~/a")
+	f.Fuzz(func(t *testing.T, text string) {
+		u, err := parseSFTP(text)
+		incomplete := u.user == "" || u.address == "" || u.dir == ""
+		if err == nil && incomplete {
+			t.Errorf("%q was accepted as %+v", text, u)
+		}
+	})
+}

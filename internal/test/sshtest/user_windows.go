@@ -1,0 +1,5 @@
+package sshtest
+
+import "os/exec"
+
+func runAs(*exec.Cmd, int) {}
