@@ -2810,6 +2810,12 @@ components:
           type: string
         session_token:
           type: string
+        ssh_agent:
+          type: string
+        ssh_key:
+          type: string
+        stays_attached:
+          type: boolean
         url:
           type: string
       type: object
@@ -2822,6 +2828,10 @@ components:
           type: string
         recovery_key:
           type: string
+        removable:
+          type: boolean
+        same_disk:
+          type: boolean
         url:
           type: string
         versioned:
