@@ -76,6 +76,8 @@ func TestProgressOfDownload(t *testing.T) {
 	}
 	source := newScreen(t, 80)
 	source.start("--home", t.TempDir(), "up", dir, "--name", "docs", "--node-name", "a", "--listen", "127.0.0.1:0")
+	source.await("Does this machine stay on")
+	source.ptmx.WriteString("\n")
 	source.await("in sync")
 	home, token := t.TempDir(), regexp.MustCompile(`lockstep1-\S+`).Find(source.output)
 	if out, err := exec.Command("lockstep", "--home", home, "join", string(token), "--name", "b", "--listen", "127.0.0.1:0").CombinedOutput(); err != nil {
