@@ -133,7 +133,11 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 		if err = errors.Join(err, v.Close()); err != nil {
 			return nil, err
 		}
-		planned := plannedCopies(r)
+		remotes, err := w.reporter.Remotes()
+		if err != nil {
+			return nil, err
+		}
+		planned := plannedCopies(r) + openingRemotes(r, remotes)
 		r.Copies = n
 		r.Head = rev
 		for i, k := range r.Keepers {
@@ -184,6 +188,18 @@ func plannedCopies(r meta.Replication) int {
 		}
 	}
 	return max(r.Copies, active)
+}
+
+// openingRemotes counts the remotes that become keepers once their writers have opened them, which takes a while.
+func openingRemotes(r meta.Replication, remotes []api.Remote) (n int) {
+	for _, remote := range remotes {
+		works := remote.State == api.RemoteBehind || remote.State == api.RemoteCurrent
+		recorded := slices.ContainsFunc(r.Keepers, func(k command.Keeper) bool { return k.Name == remote.Name })
+		if works && !remote.Removable && !recorded {
+			n++
+		}
+	}
+	return n
 }
 
 // unplanned says what it takes to have r.Copies keepers instead of the planned number.
