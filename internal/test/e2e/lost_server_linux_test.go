@@ -229,6 +229,19 @@ func TestLostServerWithBucket(t *testing.T) {
 	checkTookOver(t, ctx, c.Nodes[1])
 }
 
+// The user first names the wrong directory, and is asked again.
+func TestLostServerWithDisk(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	wrong := t.TempDir()
+	r := api.RemoteAddRequest{Name: "backup", URL: t.TempDir()}
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2)
+	key := loseServerWithBackup(t, ctx, c, r)
+	recoverOnTerminal(t, ctx, c.Nodes[1], 0, "a", "y", "n", wrong, key, r.URL, key)
+	checkTookOver(t, ctx, c.Nodes[1])
+}
+
 func TestBrowserLostServer(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	u := newUITest(t)
