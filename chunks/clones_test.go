@@ -507,3 +507,32 @@ func TestDropClonesChecksSpace(t *testing.T) {
 		r.checkContent(f, b)
 	}
 }
+
+// A collection removes a clone only if it is unwanted and no live version shares a chunk with it.
+func TestCollectRemovesDeadClones(t *testing.T) {
+	r := newTestStore(t, withClones)
+	var files []File
+	for seed := range 3 {
+		content := noise(seed+1, 1<<20)
+		files = append(files, r.ingest(content, Pack))
+		r.clone(files[seed], content)
+	}
+	dead, wanted := files[0], files[1]
+	edited := changed(noise(3, 1<<20), 9)
+	live := r.ingest(edited, Pack)
+	r.sync()
+	_, err := r.Collect(t.Context(), CollectOptions{
+		Mark:      func(ctx context.Context, m *Marker) error { return m.File(ctx, live) },
+		KeepClone: func(f File) (bool, error) { return f == wanted, nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.reopen()
+	for i, f := range files {
+		if has, err := r.Clones().Has(f); has != (f != dead) || err != nil {
+			t.Errorf("clone %d exists: %v, %v", i, has, err)
+		}
+	}
+	r.checkContent(live, edited)
+}

@@ -393,6 +393,11 @@ func (s *cloneSet) unregister(ns ...uint64) error {
 func (s *cloneSet) remove(numbers []uint64, names []id.Path) (removed int, err error) {
 	s.changeMu.Lock()
 	defer s.changeMu.Unlock()
+	return s.removeLocked(numbers, names)
+}
+
+// removeLocked is like remove, for a caller that holds changeMu.
+func (s *cloneSet) removeLocked(numbers []uint64, names []id.Path) (removed int, err error) {
 	dir, err := s.ensureDir()
 	if err != nil {
 		return 0, err

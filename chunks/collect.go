@@ -35,6 +35,8 @@ type CollectOptions struct {
 	GiveUp bool
 	// Exhaustive rewrites every pack that has any dead record. Collect fails if one must be kept.
 	Exhaustive bool
+	// KeepClone, if set, reports whether to keep a clone that has no live chunk. By default all are kept.
+	KeepClone func(File) (bool, error)
 }
 
 // CollectStats describes what a garbage collection did or, in a dry run, would do.
@@ -180,7 +182,7 @@ func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep
 	if err := failpoint.Hit("chunks.gc.marked"); err != nil {
 		return nil, err
 	}
-	w := &sweep{gc: gc, live: live, dry: o.DryRun, exhaustive: o.Exhaustive}
+	w := &sweep{gc: gc, live: live, dry: o.DryRun, exhaustive: o.Exhaustive, keepClone: o.KeepClone}
 	if o.LostOnly {
 		return w, w.dropLost(ctx)
 	}

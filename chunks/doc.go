@@ -27,7 +27,8 @@
 // watermarks and truncates torn tails. It never truncates below a watermark.
 //
 // A clone is verified, fsynced, renamed, indexed and finally registered. Before
-// one is dropped, its unique chunks are packed and synced.
+// one is dropped, its unique chunks are packed and synced, unless a collection
+// finds that none of them is live.
 //
 // # Garbage collection
 //

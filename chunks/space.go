@@ -63,7 +63,9 @@ type allocator struct {
 
 // A grant lets a folder write a limited amount without measuring the disks again.
 type grant struct {
-	written atomic.Int64 // bytes since Open
+	written  atomic.Int64                 // bytes since Open
+	incoming atomic.Pointer[func() int64] // see Imports.Expect
+	current  currentImport
 
 	mu       sync.Mutex
 	to       destination

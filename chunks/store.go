@@ -306,6 +306,26 @@ func (s *Store) IsStored(ctx context.Context, f File) bool {
 	return true
 }
 
+// SeemsStored is like IsStored, but trusts the index and reads no chunks. It is for planning.
+func (s *Store) SeemsStored(ctx context.Context, f File) bool {
+	if cloned, _ := s.clones.Has(f); cloned {
+		return true
+	}
+	for row, err := range s.objects.rows(ctx, f, nil) {
+		if err != nil {
+			return false
+		}
+		_, packed, _ := s.index.find(key{Chunk, row.ID})
+		if packed || IsZero(row.ID, row.Len) {
+			continue
+		}
+		if clones, _ := s.cloneSet.locationsOf(row.ID); len(clones) == 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // Sync makes all completed writes durable. Concurrent callers share one round of
 // fsyncs, which continues even if a waiting caller's ctx is canceled. If the
 // round fails, the store becomes read-only; see ErrBroken.

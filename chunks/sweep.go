@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // sweepBatch is the number of rows deleted at a time. Each batch blocks lookups for a few
@@ -24,6 +25,7 @@ type sweep struct {
 	count int64 // dead objects found
 
 	exhaustive bool
+	keepClone  func(File) (bool, error) // see CollectOptions.KeepClone
 }
 
 type sweptRow struct {
@@ -34,6 +36,9 @@ type sweptRow struct {
 
 func (w *sweep) run(ctx context.Context) error {
 	if err := w.gc.cloneSet.checkPresent(ctx); err != nil {
+		return err
+	}
+	if err := w.dropDeadClones(ctx); err != nil {
 		return err
 	}
 	marks, err := w.gc.index.watermarks()
@@ -67,6 +72,44 @@ func (w *sweep) run(ctx context.Context) error {
 		err = w.dropLost(ctx)
 	}
 	return err
+}
+
+// dropDeadClones removes the unwanted clones that have no live chunk. Unlike Clones.Drop, that needs no room.
+func (w *sweep) dropDeadClones(ctx context.Context) error {
+	if w.dry || w.keepClone == nil {
+		return nil
+	}
+	return w.gc.cloneSet.each(ctx, func(n uint64, f File) error {
+		if keep, err := w.keepClone(f); keep || err != nil {
+			return err
+		}
+		return w.dropCloneIfDead(n, f)
+	})
+}
+
+func (w *sweep) dropCloneIfDead(n uint64, f File) error {
+	clones := w.gc.cloneSet
+	clones.changeMu.Lock()
+	defer clones.changeMu.Unlock()
+	if dead, err := w.hideCloneIfDead(n); !dead || err != nil {
+		return err
+	}
+	_, err := clones.removeLocked([]uint64{n}, []id.Path{cloneName(f)})
+	return err
+}
+
+// hideCloneIfDead keeps lookups from finding clone n, unless one of its chunks is live. A concurrent
+// lookup either pins its chunk first, or misses and stores it again.
+func (w *sweep) hideCloneIfDead(n uint64) (dead bool, err error) {
+	defer w.gc.pins.block()()
+	for row, err := range w.gc.cloneSet.locations.inFile(n) {
+		if err != nil || w.live.has(key{Chunk, row.ID}) {
+			return false, err
+		}
+	}
+	b := w.gc.db.NewBatch()
+	b.Delete(cloneKey(n))
+	return true, b.Commit(false)
 }
 
 // keep counts a record as live.

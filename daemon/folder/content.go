@@ -28,6 +28,11 @@ func (e *Engine) Verify(ctx context.Context, o integrity.VerifyOptions) error {
 // CanReflink reports whether stored copies can share their blocks with the files. The answer is cached.
 func (e *Engine) CanReflink() bool { return e.ws.CanReflink() }
 
+// incomingBytes returns the size of the files that have yet to be downloaded.
+func (e *Engine) incomingBytes() int64 {
+	return max(0, e.board.get().pulls.Bytes-e.puller.StagedBytes())
+}
+
 // Thin returns Options.Thin.
 func (e *Engine) Thin() bool { return e.opts.Thin }
 

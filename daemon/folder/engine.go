@@ -95,12 +95,13 @@ type Options struct {
 	AskKeepers func(context.Context)
 	// Moved is called when the applied revision changes.
 	Moved func()
-	// Room, Reserve, CacheRoom, Online, IsKeeper and HeldBack are described at workspace.Workspace.
+	// Room, Reserve, CacheRoom, Online, IsKeeper, Household and HeldBack are described at workspace.Workspace.
 	Room      func() error
 	Reserve   vfs.Reserve
 	CacheRoom func() int64
 	Online    func(id.Node) bool
 	IsKeeper  func() bool
+	Household func() bool
 	HeldBack  func() bool
 	Log       *slog.Logger
 	// CheckDatabase examines snapshots of SQLite databases. It is required if the folder can contain one.
@@ -137,7 +138,7 @@ func (o Options) workspace() *workspace.Workspace {
 		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
 		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve, CacheRoom: o.CacheRoom, Online: o.Online,
 		IsKeeper: o.IsKeeper, HeldBack: o.HeldBack, SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
-		CheckDatabase: o.CheckDatabase,
+		CheckDatabase: o.CheckDatabase, Household: o.Household,
 	}
 	if o.Guest != nil {
 		ws.Guest = true
@@ -257,6 +258,8 @@ func (e *Engine) runUnpaused(ctx context.Context, l *loop) error {
 		return err
 	}
 	defer e.recovery.Stop()
+	e.ws.Chunks.Imports().Expect(e.incomingBytes)
+	defer e.ws.Chunks.Imports().Expect(nil)
 	components := []func(context.Context) error{
 		e.packer.Run,
 		func(ctx context.Context) error { return e.transactions.run(ctx, open) },

@@ -300,7 +300,8 @@ func (n *node) wireStorage() (err error) {
 	n.usage = gc.NewUsage(n.machine, n.chunks, n.folders, n.checkpoints, n.readCache)
 	n.forecast = &gc.Forecast{Local: n.local, PackDirs: n.chunks.PackDirs, Path: n.packDirPath, Log: n.log}
 	n.collector = gc.New(gc.Options{
-		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
+		Household: func() bool { return n.proposer.Level() >= level.Household },
+		Machine:   n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
 		Peers: n.peers.Presence, Requests: n.peers.Requests, Folders: n.folders, Marker: marker, Pruner: n.pruner,
 		Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
 		CacheSize: n.settings.CacheSize, Checkpoints: n.checkpoints, ReadCache: n.readCache,

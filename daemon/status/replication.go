@@ -121,6 +121,34 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 	return out
 }
 
+// describeUnstored names the versions that no keeper holds, if none has room for them. Otherwise it returns nil.
+func describeUnstored(folder *meta.FolderView, r meta.Replication) (*reason.Reason, error) {
+	isFull := func(k command.Keeper) bool { return k.NoRoom }
+	mayStore := func(k command.Keeper) bool { return k.Active && !k.NoRoom && !k.Gone }
+	if !slices.ContainsFunc(r.Keepers, isFull) || slices.ContainsFunc(r.Keepers, mayStore) {
+		return nil, nil
+	}
+	out := &reason.Reason{Code: reason.VersionsUnstored}
+	var first meta.Position
+	err := folder.Contents(r.Durable(1), r.Head, func(c meta.Content) error {
+		if r.Covered(c.Position, 1) {
+			return nil
+		}
+		if out.Count == 0 {
+			first = c.Position
+		}
+		out.Count++
+		out.Bytes += c.Size
+		return nil
+	})
+	if err != nil || out.Count == 0 {
+		return nil, err
+	}
+	path, err := folder.PathOf(first)
+	out.Path = string(path)
+	return out, err
+}
+
 // waitCopies waits until n keepers hold every retained version up to rev. It fails if fewer are planned.
 func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n int) (*api.Replication, error) {
 	name := w.folders.Name(f)

@@ -145,11 +145,18 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		if fst.UnstoredVersions, err = r.Unstored(v, f, copies); err != nil {
 			return st, err
 		}
+		unstored, err := describeUnstored(v.In(f), copies)
+		if err != nil {
+			return st, err
+		}
 		if fst.Transfers, err = r.Cluster.transfers(v.In(f), copies); err != nil {
 			return st, err
 		}
 		if fst.Share == nil {
 			fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
+			if unstored != nil {
+				fst.Replication.Reasons = append(fst.Replication.Reasons, unstored)
+			}
 		}
 		st.Folders = append(st.Folders, fst)
 	}

@@ -166,6 +166,7 @@ const (
 	KeepersHalted     Code = "keepers_halted"     // Nodes
 	KeepersGone       Code = "keepers_gone"       // Nodes
 	KeeperFailed      Code = "keeper_failed"      // Detail
+	VersionsUnstored  Code = "versions_unstored"  // Count, Bytes, Path
 	KeepersFull       Code = "keepers_full"       // Nodes
 	KeepersIncomplete Code = "keepers_incomplete" // Folder, Nodes
 )

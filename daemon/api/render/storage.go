@@ -74,6 +74,10 @@ var storageMessages = table{
 		hint: "reconnect or resume what is unavailable, or add a machine or a remote",
 	},
 	reason.KeeperFailed: {text: "this machine cannot store history: {detail}"},
+	reason.VersionsUnstored: {
+		text: "{count} versions ({bytes}), starting with {path}, have no stored copy and are lost if you overwrite them",
+		one:  "a version of {path} ({bytes}) has no stored copy and is lost if you overwrite it",
+	},
 	reason.KeepersFull: {
 		text: "{nodes} have no room for history",
 		one:  "{nodes} has no room for history",

@@ -375,7 +375,8 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
 	if f.Replication != nil {
 		for _, r := range f.Replication.Reasons {
-			if r.Is(reason.KeepersFull) || r.Is(reason.KeepersGone) || r.Is(reason.KeeperFailed) {
+			switch r.Code {
+			case reason.KeepersFull, reason.KeepersGone, reason.KeeperFailed, reason.VersionsUnstored:
 				out = append(out, r)
 			}
 		}

@@ -80,6 +80,9 @@ func (t *task) writes() bool {
 	return t.Old.Size != t.New.Size || t.Old.Hash != t.New.Hash || t.Old.Target != t.New.Target
 }
 
+// awaitsClone reports whether t brings a new file that a keeper clones once it is installed.
+func (t *task) awaitsClone() bool { return t.Old.Size == 0 && t.job.ws.Reflinks(t.New.Size) }
+
 // changesInode reports whether t brings an inode to a path or takes one away from it.
 func (t *task) changesInode() bool {
 	return t.Kind == reconcile.Move || t.Kind == reconcile.Remove || t.writes()
@@ -317,7 +320,7 @@ func (j *Job) download(ctx context.Context) (err error) {
 	items := make([]materialize.Item, len(j.items))
 	var bytes int64
 	for i, t := range j.items {
-		if t.writes() {
+		if t.writes() && !t.awaitsClone() {
 			bytes += t.New.Size
 		}
 		old := &t.previous().Old
@@ -374,6 +377,9 @@ func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []e
 			Entry: t.New.ID, File: workspace.FileOf(t.New.Content), To: r.Handle, Resume: r.Resume, Source: t.source,
 			Meter: p.files.Begin(t.Path, t.New.Size), Original: r.Original,
 			Packer: packer, PackAll: j.packs && t.New.Size < largeFile && !r.Resume,
+		}
+		if t.awaitsClone() {
+			requests[i].Packer = nil
 		}
 	}
 	// A lease delays garbage collection, so large downloads have none, and nothing relies on their packing.

@@ -92,7 +92,36 @@ func (w *Workspace) PacksOnArrival(bytes int64) bool {
 	if w.IsKeeper == nil || !w.IsKeeper() {
 		return false
 	}
+	// An import is judged when it has arrived, because more of it may be on its way than is committed yet.
+	if w.isHousehold() && w.Chunks.Imports().Arriving() {
+		return false
+	}
+	if !w.AdmitImport(bytes) {
+		return false
+	}
 	return bytes <= w.Chunks.Space().Spare/2 && failpoint.Hit("keeper/arrival") == nil
+}
+
+// AdmitImport is chunks.Imports.Admit, at the levels that have that rule.
+func (w *Workspace) AdmitImport(bytes int64) bool {
+	return !w.isHousehold() || w.Chunks.Imports().Admit(bytes)
+}
+
+// ImportFits is the same for chunks.Imports.Fits.
+func (w *Workspace) ImportFits(bytes int64) bool {
+	return !w.isHousehold() || w.Chunks.Imports().Fits(bytes)
+}
+
+// IsEdited reports whether the file had other content before version c. If earlier versions were
+// pruned, it assumes so.
+func IsEdited(tree *history.Tree, c meta.Content) bool {
+	for x := range tree.Records(c.ID, c.Revision) {
+		differs := x.Size > 0 && x.Hash != c.Hash // Many programs create a file before they fill it.
+		if differs || x.Gap != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // PackBudget returns how many bytes of new files to pack. It is limited only if this node is not a

@@ -7,6 +7,16 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
+// minReflink is the size in bytes from which a clone is worth a file of its own.
+const minReflink = 1 << 20
+
+// Reflinks reports whether a file of the given size is stored as a clone, which takes no room.
+func (w *Workspace) Reflinks(size int64) bool {
+	return size >= minReflink && w.isHousehold() && w.CanReflink()
+}
+
+func (w *Workspace) isHousehold() bool { return w.Household != nil && w.Household() }
+
 // CanReflink reports whether the folder's files can share their blocks with the chunk store's clones. It
 // probes the disks until it has a definite answer, and is false while the folder is absent.
 func (w *Workspace) CanReflink() bool {

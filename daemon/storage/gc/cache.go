@@ -38,6 +38,12 @@ type cache struct {
 	kept, held map[id.Folder]bool
 }
 
+func (c *cache) add(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.used += bytes
+}
+
 // cacheState describes the folders of which this node is not a keeper.
 type cacheState struct {
 	used int64
@@ -156,7 +162,7 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 			if !c.running.TryAcquire(1) {
 				continue
 			}
-			vfs.WithLowIOPriority(func() { _, _, err = c.evict(ctx, api.GCRequest{}) })
+			vfs.WithLowIOPriority(func() { _, _, err = c.evict(ctx, api.GCRequest{}, false) })
 			c.running.Release(1)
 			last, _ = c.measureCache()
 			last.watermarks = s.watermarks
@@ -185,7 +191,9 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 
 // evict is like collect, but also frees what enough other keepers hold. That needs a leader, because
 // old watermarks may belong to keepers that have since lost their data.
-func (c *Collector) evict(ctx context.Context, r api.GCRequest) (chunks.CollectStats, []id.Digest, error) {
+//
+// The copies for undo stay, except those of thin folders if the user has asked for space.
+func (c *Collector) evict(ctx context.Context, r api.GCRequest, asked bool) (chunks.CollectStats, []id.Digest, error) {
 	s, err := c.measureCache()
 	if err != nil || len(s.evictable) == 0 || c.raft.Leader().IsZero() {
 		return c.collect(ctx, r)
@@ -211,6 +219,10 @@ func (c *Collector) evict(ctx context.Context, r api.GCRequest) (chunks.CollectS
 	for _, f := range s.evictable {
 		exempt[f] = liveset.Exemption{EvictFrom: c.self}
 	}
+	kept, err := c.undo.protect(ctx, exempt, asked)
+	if err != nil {
+		return chunks.CollectStats{}, nil, err
+	}
 	stats, lost, err := c.collectExcept(ctx, r, exempt)
 	if err == nil && !r.DryRun {
 		c.cache.mu.Lock()
@@ -218,7 +230,7 @@ func (c *Collector) evict(ctx context.Context, r api.GCRequest) (chunks.CollectS
 		if s.behind { // Otherwise all that can ever be evicted is gone.
 			s.used = min(s.used, max(0, stats.Freed))
 		}
-		c.cache.used = max(0, c.cache.used-s.used)
+		c.cache.used = max(kept, c.cache.used-s.used)
 	}
 	return stats, lost, err
 }
@@ -230,10 +242,27 @@ func (c *Collector) Free(ctx context.Context, selected meta.Selection) (int64, e
 		return 0, err
 	}
 	defer c.running.Release(1)
-	if _, err := c.updateClones(ctx); err != nil {
-		return 0, err
-	}
 	exempt := liveset.Exemptions{selected.Folder: {EvictFrom: c.self, Freed: selected.Versions}}
+	// This removes most clones of the freed files without copying them, and so makes room to take the rest apart.
+	freed, err := c.collectExhaustively(ctx, exempt)
+	if err != nil {
+		return freed, err
+	}
+	before := c.chunks.Space().Written
+	cloned, err := c.updateClones(ctx)
+	if err != nil {
+		return freed, err
+	}
+	packed := c.chunks.Space().Written - before
+	if cloned == 0 && packed == 0 {
+		return freed, nil
+	}
+	more, err := c.collectExhaustively(ctx, exempt)
+	return freed + max(0, more-packed), err
+}
+
+// collectExhaustively frees all that is unreferenced or exempt, and returns its size in bytes.
+func (c *Collector) collectExhaustively(ctx context.Context, exempt liveset.Exemptions) (int64, error) {
 	for {
 		stats, _, err := c.collectExcept(ctx, api.GCRequest{Exhaustive: true}, exempt)
 		if !errors.Is(err, chunks.ErrCollecting) {

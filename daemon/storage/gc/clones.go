@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -15,7 +15,7 @@ import (
 const thinnedKey = "thinned"
 
 // collectionDue reports whether a garbage collection could free space because of
-// thin history.
+// new clones.
 func (c *Collector) collectionDue() (bool, error) {
 	note, err := c.local.Note(thinnedKey)
 	return err == nil && len(note) > 0, err
@@ -24,40 +24,34 @@ func (c *Collector) collectionDue() (bool, error) {
 // collected records that a garbage collection has completed.
 func (c *Collector) collected() error { return c.local.SetNote(thinnedKey, nil, false) }
 
-// updateClones creates reflink clones of the files in thin folders and drops the clones of
+// updateClones creates reflink clones of the folders' stored files and drops the clones of
 // content that is no longer in any of them. It returns the number of packed bytes that new
 // clones made redundant.
 func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
-	var thin []*folder.Engine
-	for _, e := range c.folders.Engines() {
-		if e.Thin() {
-			thin = append(thin, e)
-		}
-	}
 	var errs []error
-	for _, e := range thin {
+	for _, e := range c.folders.Engines() {
 		vfs.WithLowIOPriority(func() {
-			got, err := e.Content().Clone(ctx)
+			got, err := e.Content().Clone(ctx, e.Thin())
 			bytes, errs = bytes+got, append(errs, err)
 		})
 	}
 	if bytes > 0 {
 		errs = append(errs, c.local.SetNote(thinnedKey, []byte{1}, false))
 	}
-	now := &contentSet{list: func(fn func(chunks.File) error) error {
-		for _, e := range thin {
-			if err := e.Content().Cloneable(ctx, fn); err != nil {
-				return err
-			}
-		}
-		return nil
-	}}
+	now := c.currentContent(ctx)
+	before := c.chunks.Space().Written
 	dropped := 0
 	vfs.WithLowIOPriority(func() { dropped, err = c.chunks.Clones().Drop(ctx, now.has, nil) })
+	c.cache.add(c.chunks.Space().Written - before) // Clones belong to no folder, so any of it may be cache.
 	if bytes > 0 || dropped > 0 {
-		c.log.Info("updated clones of thin folders", "cloned", bytes, "dropped", dropped)
+		c.log.Info("updated clones", "cloned", bytes, "dropped", dropped)
 	}
 	return bytes, errors.Join(append(errs, err)...)
+}
+
+// currentContent returns the contents whose clones share their blocks with a file.
+func (c *Collector) currentContent(ctx context.Context) *contentSet {
+	return &contentSet{list: func(fn func(chunks.File) error) error { return content.Cloneable(ctx, c.local, fn) }}
 }
 
 // contentSet is the set of file contents recorded as being on disk. It stores only hash

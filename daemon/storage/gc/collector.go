@@ -57,6 +57,8 @@ type Options struct {
 	Log         *slog.Logger
 	// CacheSize limits the bytes that are stored for folders of which this node is not a keeper.
 	CacheSize int64
+	// Household, if set, reports whether the node works at level.Household or above.
+	Household func() bool
 }
 
 // Collector frees unreferenced chunks. It is safe for concurrent use; the chunk
@@ -79,6 +81,7 @@ type Collector struct {
 	connect     func(context.Context)
 	log         *slog.Logger
 	cache       cache
+	undo        undoCopies
 	// running makes requests, erasures and evictions wait for each other instead of failing.
 	running *semaphore.Weighted
 }
@@ -104,6 +107,10 @@ func New(o Options) *Collector {
 		log:         o.Log,
 		running:     semaphore.NewWeighted(1),
 		cache:       cache{size: o.CacheSize},
+		undo: undoCopies{
+			self: o.Members.Self(), machine: o.Machine, local: o.Local, chunks: o.Chunks, folders: o.Folders,
+			enabled: o.Household, budget: o.CacheSize / 2,
+		},
 	}
 }
 
@@ -172,7 +179,7 @@ func (c *Collector) freeSpace(
 	// asked.
 	withoutLoss := request
 	withoutLoss.AcceptLoss = false
-	stats, lost, err := c.evict(ctx, withoutLoss)
+	stats, lost, err := c.evict(ctx, withoutLoss, true)
 	if request.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
 		stats, lost, err = c.collectAcceptingLoss(ctx, lost, withoutLoss)
 	}
@@ -222,7 +229,10 @@ func (c *Collector) collectExcept(ctx context.Context, r api.GCRequest, exempt l
 	defer func() { resumeRepair() }()
 	var leaseErr error
 	releases := c.checkpoints.Releases()
-	stats, err = c.chunks.Collect(ctx, chunks.CollectOptions{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Exhaustive: r.Exhaustive, Mark: func(ctx context.Context, live *chunks.Marker) error {
+	options := chunks.CollectOptions{
+		DryRun: r.DryRun, GiveUp: r.AcceptLoss, Exhaustive: r.Exhaustive, KeepClone: c.currentContent(ctx).has,
+	}
+	options.Mark = func(ctx context.Context, live *chunks.Marker) error {
 		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
 			resumeRepair = c.repairer.Pause()
 		}
@@ -248,7 +258,8 @@ func (c *Collector) collectExcept(ctx context.Context, r api.GCRequest, exempt l
 		}
 		leaseErr = c.checkPeerLeases(ctx) // after marking, so that it covers every prune the mark saw
 		return leaseErr
-	}})
+	}
+	stats, err = c.chunks.Collect(ctx, options)
 	if leaseErr != nil {
 		return stats, nil, leaseErr
 	}
@@ -287,7 +298,7 @@ func (c *Collector) exemptPrunable(ctx context.Context, request api.GCRequest, e
 		if err != nil || r.folder.Removed || len(r.plan.Drop) == 0 {
 			continue // applyPolicies reports policy errors
 		}
-		exempt[f] = liveset.Exemption{EvictFrom: exempt[f].EvictFrom, Drop: r.plan.Drop}
+		exempt[f] = liveset.Exemption{EvictFrom: exempt[f].EvictFrom, Keep: exempt[f].Keep, Drop: r.plan.Drop}
 	}
 	return nil
 }

@@ -49,6 +49,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	g.Go(func() error { return c.pruneLoop(ctx) })
 	g.Go(func() error { return c.thinLoop(ctx) })
 	g.Go(func() error { return c.evictLoop(ctx) })
+	g.Go(func() error { return c.undoLoop(ctx) })
 	g.Go(func() error { return c.expiryLoop(ctx) })
 	return g.Wait()
 }

@@ -31,6 +31,7 @@ var errStop = errors.New("stop iteration")
 type feeder struct {
 	target  Target
 	local   localTarget // nil for a bucket
+	imports importGate
 	machine *meta.Machine
 	folders *manager.Registry
 	peers   *peers.Presence
@@ -98,7 +99,7 @@ func (f *feeder) storeArrivals(ctx context.Context, j *job, limit id.Revision) e
 		return nil
 	}
 	if f.local != nil && j.hasBacklog() {
-		if _, _, err := f.storeBatch(ctx, j.folder, command.SpanOf(j.newest, limit)); err != nil {
+		if _, _, err := f.storeBatch(ctx, j.folder, command.SpanOf(j.newest, limit), new(verdict)); err != nil {
 			return err
 		}
 	}
@@ -130,33 +131,37 @@ func (f *feeder) skipStored(ctx context.Context, j *job, limit id.Revision) erro
 // storeNext stores a batch of new versions, and then a batch of those to retry.
 func (f *feeder) storeNext(ctx context.Context, j *job, limit id.Revision) error {
 	if j.next.Revision <= limit {
-		next, missing, err := f.storeFrom(ctx, j.folder, j.next, limit)
+		next, missing, err := f.storeFrom(ctx, j.folder, j.next, limit, &j.newVerdict)
 		if err != nil {
 			return err
 		}
 		j.tried(next, missing)
+		j.refusedImport = j.refusedImport || j.newVerdict.refused
 	}
 	if len(j.retry) > 0 {
-		rest, missing, err := f.storeBatch(ctx, j.folder, j.retry[0])
+		rest, missing, err := f.storeBatch(ctx, j.folder, j.retry[0], &j.retryVerdict)
 		if err != nil {
 			return err
 		}
 		j.retried(rest, missing)
+		if len(j.retry) == 0 {
+			j.refusedImport = j.retryVerdict.refused
+		}
 	}
 	return nil
 }
 
 // storeFrom stores a batch that starts at first and ends at or before limit. next follows the batch.
 func (f *feeder) storeFrom(
-	ctx context.Context, folder id.Folder, first meta.Position, limit id.Revision,
+	ctx context.Context, folder id.Folder, first meta.Position, limit id.Revision, v *verdict,
 ) (next meta.Position, missing []command.Span, err error) {
-	rest, missing, err := f.storeBatch(ctx, folder, spanUpTo(first, limit))
+	rest, missing, err := f.storeBatch(ctx, folder, spanUpTo(first, limit), v)
 	return continueAt(rest, limit), missing, err
 }
 
 // storeBatch stores the first versions in s. rest is the first one that did not fit, or zero.
 func (f *feeder) storeBatch(
-	ctx context.Context, folder id.Folder, s command.Span,
+	ctx context.Context, folder id.Folder, s command.Span, v *verdict,
 ) (rest meta.Position, missing []command.Span, err error) {
 	f.storing.Lock()
 	defer f.storing.Unlock()
@@ -175,6 +180,10 @@ func (f *feeder) storeBatch(
 	}
 	if len(batch) == 0 {
 		return rest, nil, nil
+	}
+	batch, missing, err = f.imports.filter(ctx, folder, batch, v)
+	if err != nil {
+		return rest, nil, err
 	}
 	unavailable, err := f.target.Store(ctx, folder, batch)
 	if err != nil {

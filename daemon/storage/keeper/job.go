@@ -37,6 +37,11 @@ type job struct {
 	anticipated meta.Position
 	pacer       pacer
 	candidate   candidate
+	// newVerdict is for the versions that have not been tried, and retryVerdict for this attempt at the others.
+	newVerdict, retryVerdict verdict
+	// refusedImport is true if some of the missing versions were left out for lack of room.
+	refusedImport bool
+	historySize   historySize
 	// err is why the last attempt failed. The next attempt clears it.
 	err     error
 	backoff backoff
@@ -112,6 +117,7 @@ func (j *job) tryAgain() {
 	j.backoff.cancel()
 	j.err = nil
 	j.retryMissing()
+	j.retryVerdict = verdict{isRetry: true}
 	j.handle(onRetry)
 }
 
@@ -176,6 +182,9 @@ func isNeeded(offer command.Offer, r meta.Replication) bool {
 	}
 	return active < r.Copies
 }
+
+// lacksImport reports whether versions that were left out for lack of room are still missing.
+func (j *job) lacksImport() bool { return j.refusedImport && len(j.missing)+len(j.retry) > 0 }
 
 // hasBacklog reports whether the job is behind by more than the versions that have just arrived.
 func (j *job) hasBacklog() bool { return j.next.Revision <= j.newest }

@@ -45,11 +45,26 @@ func (t nodeTarget) Store(ctx context.Context, f id.Folder, batch []meta.Content
 		return nil, err
 	}
 	c := copier{store: t.chunks.For(f), puller: t.puller, folder: f, missing: map[int]bool{}}
-	err := c.copyAll(ctx, batch)
+	err := t.clone(ctx, f, batch)
+	if err == nil {
+		err = c.copyAll(ctx, batch)
+	}
 	if workspace.IsDiskFull(err) {
 		err = fmt.Errorf("%w: %w", ErrNoRoom, err)
 	}
 	return slices.Sorted(maps.Keys(c.missing)), err
+}
+
+// clone stores versions as reflinks of this node's files where it can, so that they need not be copied.
+func (t nodeTarget) clone(ctx context.Context, f id.Folder, batch []meta.Content) error {
+	if t.folders == nil { // Queued saves are stored before they are installed.
+		return nil
+	}
+	engine := t.folders.Engine(f)
+	if engine == nil {
+		return nil
+	}
+	return engine.Content().CloneVersions(ctx, batch)
 }
 
 // QueuedStore stores versions that are not committed yet.

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -65,12 +66,14 @@ type source struct {
 
 func newWorker(c Config, o Options, shared coordinator) *worker {
 	local, _ := c.Target.(localTarget)
+	limitsImports := func() bool { return local != nil && o.Proposer.Level() >= level.Household }
 	return &worker{
 		Config:      c,
 		coordinator: shared,
 		feeder: &feeder{
 			target:  c.Target,
 			local:   local,
+			imports: importGate{machine: o.Machine, chunks: o.Chunks, folders: o.Folders, applies: limitsImports},
 			machine: o.Machine,
 			folders: o.Folders,
 			peers:   o.Peers,
@@ -248,8 +251,20 @@ func (w *worker) updateRole(j *job, o observation) {
 		return
 	}
 	w.failures.Delete(j.folder)
-	diskLow := func() bool { return w.chunks.For(j.folder).Space().Low }
+	diskLow := func() bool { return w.stillLacksRoom(j, o.replication) }
 	j.standBy(o.replication, w.local != nil, diskLow, time.Now())
+}
+
+// stillLacksRoom reports whether a keeper that was replaced for lack of room must go on saying so. Evicting
+// its history makes room, but if that brought its role back, it would fill and empty in cycles.
+func (w *worker) stillLacksRoom(j *job, r meta.Replication) bool {
+	if w.chunks.For(j.folder).Space().Low {
+		return true
+	}
+	if isNeeded(j.want.Offer, r) { // Nobody would replace it, and part of the history is better than none.
+		return false
+	}
+	return !w.feeder.imports.historyFits(j.folder, r.Head, &j.historySize, time.Now())
 }
 
 // anticipate stores a batch of received versions if the assignment is overdue. They count as cache,
@@ -258,7 +273,7 @@ func (w *worker) anticipate(ctx context.Context, j *job, head id.Revision) {
 	if time.Now().Before(j.due) {
 		return
 	}
-	next, _, err := w.feeder.storeFrom(ctx, j.folder, j.anticipated, head)
+	next, _, err := w.feeder.storeFrom(ctx, j.folder, j.anticipated, head, &j.newVerdict)
 	if err != nil {
 		j.due = time.Now().Add(maxRetry) // If the error persists, it is reported after the assignment.
 		return
@@ -277,7 +292,11 @@ func (w *worker) advance(ctx context.Context, j *job, o observation) time.Durati
 		j.fail(err, time.Now())
 		return never
 	}
-	if idle := delay == never && j.state == copying; idle {
+	idle := delay == never && j.state == copying
+	if j.lacksImport() {
+		w.failures.Store(j.folder, errImportRefused)
+		j.want.NoRoom = true
+	} else if idle {
 		w.failures.Delete(j.folder)
 		j.want.NoRoom = false
 	}
@@ -300,7 +319,9 @@ func (w *worker) storeAndCommit(ctx context.Context, j *job, head id.Revision) (
 	if err := w.Target.Commit(ctx, j.folder, watermark); err != nil {
 		return 0, err
 	}
-	w.failures.Delete(j.folder)
+	if !j.lacksImport() {
+		w.failures.Delete(j.folder)
+	}
 	j.finishCommit()
 	return delay, nil
 }

@@ -22,6 +22,8 @@ type Exemptions map[id.Folder]Exemption
 type Exemption struct {
 	// EvictFrom, if set, is this node. Unless it is a keeper, chunks that enough keepers hold are exempt.
 	EvictFrom id.Node
+	// Keep lists content that stays in spite of EvictFrom.
+	Keep []chunks.File
 	// Freed has versions that the user wants off this node. For them, one other keeper is enough.
 	Freed map[meta.VersionKey]bool
 	// Drop lists revisions to treat as already pruned, for a dry run.
@@ -48,6 +50,13 @@ func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine
 	}
 	if err := markRecords(ctx, live, l, m, exempt); err != nil {
 		return fmt.Errorf("scan local file records: %w", err)
+	}
+	for _, e := range exempt {
+		for _, file := range e.Keep {
+			if err := ignoreMissing(live.File(ctx, file)); err != nil {
+				return fmt.Errorf("scan cached files: %w", err)
+			}
+		}
 	}
 	return MarkHistory(ctx, live, m, exempt)
 }

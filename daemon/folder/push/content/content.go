@@ -84,7 +84,7 @@ func (c Files) Rescue(ctx context.Context) (lost int, err error) {
 		if ctx.Err() != nil || isStoreError(err) {
 			return err
 		}
-		if n, countErr := c.ws.Chunks.Unpacked(ctx, file); countErr != nil || n > 0 {
+		if !c.ws.Chunks.SeemsStored(ctx, file) {
 			lost++
 			if first == nil {
 				first = err

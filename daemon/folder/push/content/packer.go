@@ -23,6 +23,8 @@ const (
 	// maxOpenFiles limits the files that are held open while they wait.
 	maxOpenFiles = 16
 	packRetry    = 5 * time.Second
+	// refusedDelay is added for each file of an import that does not fit, because a pass looks at them all.
+	refusedDelay = 5 * time.Millisecond
 	// maxBypass is how long files wait for keepers that make no progress, before they exceed the cache size.
 	maxBypass = 10 * time.Minute
 	// Stored files are synced and recorded in batches of at most batchFiles, or about chunks.LocateBytes.
@@ -58,12 +60,15 @@ type Packer struct {
 	// keepers was last seen to change at the time progress. Both belong to Run.
 	keepers  keeperProgress
 	progress time.Time
+	// refused is the number of files in the import that the last pass left. It belongs to Run.
+	refused int
 	// loaded is closed once the files of earlier runs are pending.
 	loaded chan struct{}
 
 	mu      sync.Mutex
 	pending map[uint64]local.Row  // by file number
 	bytes   int64                 // total size of pending
+	edits   map[uint64]bool       // the pending files that replaced other content
 	hashed  map[uint64]hashedFile // by inode
 	// overwritten has the files that changed before they were stored, by file number.
 	overwritten map[uint64]trackedFile
@@ -80,6 +85,7 @@ func NewPacker(ws *workspace.Workspace, do workspace.Do, thin bool, upload func(
 	return &Packer{
 		ws: ws, do: do, thin: thin, upload: upload, wake: make(chan struct{}, 1),
 		open: map[uint64]vfs.Handle{}, pending: map[uint64]local.Row{}, hashed: map[uint64]hashedFile{},
+		edits:  map[uint64]bool{},
 		loaded: make(chan struct{}), overwritten: map[uint64]trackedFile{}, receipts: map[*Receipt]struct{}{},
 	}
 }
@@ -94,6 +100,9 @@ func (p *Packer) Add(updates ...reconcile.Update) {
 		}
 		p.bytes += u.New.Size - p.pending[u.New.File].Size
 		p.pending[u.New.File] = u.New
+		if u.Old.Size > 0 && u.Old.Hash != u.New.Hash {
+			p.edits[u.New.File] = true
+		}
 		for r := range p.receipts {
 			r.files[u.New.File] = track(u.New)
 		}
@@ -136,6 +145,7 @@ func (p *Packer) remove(r local.Row, stored bool) {
 	if stored || p.pending[r.File] == r {
 		p.bytes -= p.pending[r.File].Size
 		delete(p.pending, r.File)
+		delete(p.edits, r.File)
 	}
 }
 
@@ -152,7 +162,7 @@ func (p *Packer) Run(ctx context.Context) error {
 	for err == nil {
 		var retry <-chan time.Time
 		if p.PendingBytes() > 0 {
-			retry = time.After(packRetry)
+			retry = time.After(packRetry + time.Duration(p.refused)*refusedDelay)
 		} else {
 			p.keepers = keeperProgress{}
 			p.progress = time.Time{}
@@ -191,7 +201,14 @@ func (p *Packer) packAll(ctx context.Context) error {
 	}
 	var stored []local.Row
 	var size int64
-	for r := range p.queue {
+	files := slices.Collect(p.queue)
+	refused := p.refusedImport(ctx, files)
+	p.refused = len(refused)
+	for _, r := range files {
+		if refused[r.File] {
+			p.report(r.File, chunks.ErrNoSpace)
+			continue
+		}
 		switch err := p.pack(ctx, r); {
 		case ctx.Err() != nil, errors.Is(err, chunks.ErrBroken):
 			return err
@@ -216,6 +233,34 @@ func (p *Packer) packAll(ctx context.Context) error {
 		}
 	}
 	return p.finish(ctx, stored)
+}
+
+// refusedImport returns the numbers of the new files among files, if there is no room for them all.
+func (p *Packer) refusedImport(ctx context.Context, files []local.Row) map[uint64]bool {
+	if p.ws.ImportFits(p.PendingBytes()) {
+		return nil
+	}
+	imported := map[uint64]bool{}
+	var bytes int64
+	for _, r := range files {
+		if p.isEdit(r.File) || p.ws.Reflinks(r.Size) || p.isGone(r.File) {
+			continue
+		}
+		if !p.ws.Chunks.SeemsStored(ctx, workspace.FileOf(r.Content)) {
+			imported[r.File] = true
+			bytes += r.Size
+		}
+	}
+	if p.ws.ImportFits(bytes) {
+		return nil
+	}
+	return imported
+}
+
+func (p *Packer) isEdit(file uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.edits[file]
 }
 
 // leaveToKeepers finishes the files that enough keepers have stored. It reports whether the others
@@ -380,12 +425,11 @@ func (p *Packer) store(ctx context.Context, file chunks.File, h vfs.Handle) erro
 	if err := failpoint.Hit("packer/store"); err != nil {
 		return err
 	}
-	if p.thin {
-		err := p.ws.Chunks.Clones().Add(ctx, file, h)
-		if err == nil || ctx.Err() != nil {
-			return err
+	if p.thin || prefersClone(ctx, p.ws, file) {
+		// PackFile then copies only what no intact clone has.
+		if err := p.ws.Chunks.Clones().Add(ctx, file, h); err != nil {
+			p.ws.Log.Debug("cannot clone a large file; copying it instead", "error", err)
 		}
-		p.ws.Log.Debug("cannot clone a large file; copying it instead", "error", err)
 	}
 	var r io.ReaderAt = h
 	if file.Size >= chunks.LocateBytes && p.upload().Behind {

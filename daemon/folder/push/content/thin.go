@@ -26,19 +26,34 @@ func (c Files) CanClone() error {
 	return c.ws.Chunks.Clones().Probe(h)
 }
 
-// Cloneable calls fn with the content of each synced file that may have a clone.
-func (c Files) Cloneable(ctx context.Context, fn func(chunks.File) error) error {
-	return eachFile(ctx, c.ws, func(_ id.Path, r local.Row) error {
-		if r.Size < minCloneSize {
-			return nil
+// Cloneable calls fn with the content of each synced file that may have a clone. It includes the folders
+// that are not running, whose clones would otherwise be turned into copies.
+func Cloneable(ctx context.Context, db *local.DB, fn func(chunks.File) error) error {
+	folders, err := db.Folders()
+	if err != nil {
+		return err
+	}
+	for _, f := range folders {
+		err := db.Below(f.ID, "", func(_ id.Path, r local.Row) error {
+			if ctx.Err() != nil || r.Size < minCloneSize {
+				return context.Cause(ctx)
+			}
+			return fn(workspace.FileOf(r.Content))
+		})
+		if err != nil {
+			return err
 		}
-		return fn(workspace.FileOf(r.Content))
-	})
+	}
+	return nil
 }
 
 // Clone replaces packed copies of the folder's files with clones, and returns their size in bytes. It
 // skips files that have changed or are unreadable, and does nothing if clones are not supported.
-func (c Files) Clone(ctx context.Context) (cloned int64, err error) {
+// Small files are included only if thin is true.
+func (c Files) Clone(ctx context.Context, thin bool) (cloned int64, err error) {
+	if !thin && !c.ws.CanReflink() {
+		return 0, nil
+	}
 	if errors.Is(c.CanClone(), vfs.ErrNotSupported) {
 		return 0, nil
 	}
@@ -54,12 +69,15 @@ func (c Files) Clone(ctx context.Context) (cloned int64, err error) {
 		return err
 	}
 	err = eachFile(ctx, c.ws, func(p id.Path, r local.Row) error {
+		if !thin && !c.ws.Reflinks(r.Size) {
+			return nil
+		}
 		switch err := c.clone(ctx, clones, f, p, r); {
 		case err == nil, errors.Is(err, chunks.ErrChanged), errors.Is(err, chunks.ErrMissing), workspace.IsGone(err):
 		case ctx.Err() != nil, isStoreError(err), errors.Is(err, vfs.ErrNotSupported):
-			return fmt.Errorf("apply thin history to %q: %w", string(p), err)
+			return fmt.Errorf("clone %q into history: %w", string(p), err)
 		default:
-			c.ws.Log.Warn("failed to apply thin history to a file", "path", p, "error", err)
+			c.ws.Log.Warn("failed to clone a file into history", "path", p, "error", err)
 		}
 		if clones.Full() {
 			return flush()

@@ -127,7 +127,7 @@ func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 			return committed, reconcile.Storage{}, true
 		}
 	}
-	return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0, Overlay: r.overlay}, true
+	return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0 && !r.cloned, Overlay: r.overlay}, true
 }
 
 // Born implements reconcile.Local.

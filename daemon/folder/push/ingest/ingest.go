@@ -258,6 +258,11 @@ func (in *Ingester) StartReading(ctx context.Context) {
 
 func (in *Ingester) startRound(ctx context.Context, large bool, items ...*item) *Round {
 	round := &Round{large: large, release: in.ws.Chunks.Lease(), users: len(items)}
+	for _, it := range in.active {
+		if it.state == unread && !in.ws.Reflinks(it.Stat.Size) {
+			round.backlog += it.Stat.Size
+		}
+	}
 	for _, it := range items {
 		it.state = inRound
 		it.reading = &reading{Dirty: it.Dirty, round: round, installs: in.installs}

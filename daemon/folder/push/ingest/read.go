@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +42,10 @@ type Round struct {
 	err   error
 	// packAll stores even large files before their commit.
 	packAll bool
+	// backlog is the size of the unread files that would need room in the packs, including the round's own.
+	backlog int64
+	// admitted reports whether there is room for new files. It decides when the first one is read.
+	admitted func() bool
 	// budget is what remains of workspace.PackBudget.
 	budget atomic.Int64
 	// release ends the lease that protects the chunks from garbage collection. users counts the
@@ -62,7 +67,10 @@ type reading struct {
 	content   entry.Content
 	file      uint64 // see reconcile.Storage
 	database  bool
-	overlay   reconcile.Overlay
+	// clones is the worker's batch, and cloned is true once that has stored the file.
+	clones  *chunks.CloneBatch
+	cloned  bool
+	overlay reconcile.Overlay
 }
 
 // reader hashes files and stores their chunks. It is safe for concurrent use.
@@ -84,6 +92,7 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 	}
 	defer f.Close()
 	round.budget.Store(r.ws.PackBudget())
+	round.admitted = sync.OnceValue(func() bool { return r.ws.AdmitImport(round.backlog) })
 	deadline := time.Now().Add(roundTime)
 	var next atomic.Int64
 	var g errgroup.Group
@@ -91,9 +100,12 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 		g.Go(func() error {
 			dirs := vfs.NewDirCache(f)
 			defer dirs.Close()
+			clones := r.ws.Chunks.Clones().NewBatch()
+			defer r.flushClones(ctx, clones)
 			for i := next.Add(1) - 1; i < int64(len(round.files)); i = next.Add(1) - 1 {
 				file := round.files[i]
 				file.attempted = true
+				file.clones = clones
 				file.err = r.read(ctx, dirs, file)
 				if file.isFatal() {
 					return file.err
@@ -108,7 +120,20 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
+	for _, file := range round.files {
+		indexed := file.err == nil && file.file != 0
+		if indexed && !round.large && r.ws.Reflinks(file.content.Size) {
+			file.cloned = r.ws.Chunks.IsStored(ctx, workspace.FileOf(file.content))
+		}
+	}
 	return r.ws.Chunks.Sync(ctx)
+}
+
+// flushClones makes clones durable. If that fails, their files are stored after the commit, like large ones.
+func (r *reader) flushClones(ctx context.Context, clones *chunks.CloneBatch) {
+	if _, err := clones.Flush(ctx); err != nil {
+		r.ws.Log.Warn("failed to clone new files into history", "error", err)
+	}
 }
 
 // isFatal reports whether the error concerns the whole folder. Other files can still sync if there
@@ -210,7 +235,17 @@ func (r *reader) bypassesCache(file *reading) bool {
 		return false
 	}
 	remaining := file.round.budget.Add(-file.stat.Size)
-	if remaining >= 0 || file.Open {
+	return remaining < 0 && r.isNew(file)
+}
+
+// isRefusedImport reports whether a file is part of an import for whose stored copy there is no room.
+func (r *reader) isRefusedImport(file *reading) bool {
+	return file.stat.Size > 0 && r.isNew(file) && !file.round.admitted()
+}
+
+// isNew reports whether a file is complete and has no earlier version.
+func (r *reader) isNew(file *reading) bool {
+	if file.Open {
 		return false
 	}
 	_, known, err := r.ws.Local.Get(r.ws.ID, file.Path)
@@ -229,12 +264,37 @@ func (r *reader) store(ctx context.Context, h vfs.Handle, source io.ReaderAt, fi
 	if keepsChanging || file.round.packAll {
 		return r.pack(ctx, source, file)
 	}
-	if small && !r.bypassesCache(file) {
+	// An edit is packed, because that stores only what has changed, however the program wrote the file.
+	if small && !file.Overdue && r.ws.Reflinks(size) && r.isNew(file) {
+		return r.clone(ctx, h, source, file)
+	}
+	refused := r.isRefusedImport(file) // A large file asks too, so that the packer learns of the whole import.
+	if small && !refused && !r.bypassesCache(file) {
 		if err := r.pack(ctx, source, file); !errors.Is(err, chunks.ErrNoSpace) {
 			return err
 		}
 	}
 	return r.index(ctx, h, source, file)
+}
+
+// clone stores a file as a reflink, or packs it if this file cannot have one.
+func (r *reader) clone(ctx context.Context, h vfs.Handle, source io.ReaderAt, file *reading) error {
+	if err := r.index(ctx, h, source, file); err != nil {
+		return err
+	}
+	content := workspace.FileOf(file.content)
+	err := file.clones.Add(ctx, content, h)
+	if file.clones.Full() {
+		r.flushClones(ctx, file.clones)
+	}
+	if err == nil || errors.Is(err, chunks.ErrChanged) {
+		return err
+	}
+	err = r.ws.Chunks.PackFile(ctx, content, h)
+	if errors.Is(err, chunks.ErrNoSpace) {
+		return nil // It is stored after its commit.
+	}
+	return err
 }
 
 // pack copies a file's content into the chunk store.

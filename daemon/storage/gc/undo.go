@@ -1,0 +1,247 @@
+package gc
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// A file of smallFile bytes or more gets a copy for undo only once it has been edited. Most never are.
+	smallFile = 1 << 20
+	// minUndoCost is the least that a file takes of the budget, which bounds the number of files.
+	minUndoCost = 4 << 10
+	// undoDelay lets live sync install a change first. It has priority while it receives over busyFiles.
+	undoDelay = 2 * time.Second
+	busyFiles = 64
+)
+
+// errBudgetSpent ends the search for files.
+var errBudgetSpent = errors.New("the budget is spent")
+
+// undoCopies stores the current content of the files that are likely to be overwritten, in folders of which
+// this node is not a keeper. A mistake can then be undone while no keeper is reachable.
+type undoCopies struct {
+	self    id.Node
+	machine *meta.Machine
+	local   *local.DB
+	chunks  *chunks.Store
+	folders *manager.Registry
+	enabled func() bool // may be nil
+	// budget is in bytes. It is well below the size at which the cache is evicted, so that an eviction helps.
+	budget int64
+}
+
+// undoFile is the current version of a file.
+type undoFile struct {
+	meta.Content
+	folder id.Folder
+	saved  time.Time
+}
+
+func (f undoFile) cost() int64 { return max(f.Size, minUndoCost) }
+
+// engines returns the folders that get copies.
+func (u undoCopies) engines() map[id.Folder]*folder.Engine {
+	if u.enabled == nil || !u.enabled() {
+		return nil
+	}
+	v := u.machine.View()
+	defer v.Close()
+	engines := map[id.Folder]*folder.Engine{}
+	for f, e := range u.folders.Engines() {
+		if workspace.CoverageOf(v, f, u.self).IsCache() && !u.chunks.For(f).Space().Low {
+			engines[f] = e
+		}
+	}
+	return engines
+}
+
+// choose returns the files that fit in the budget, the most recent first. It considers the given folders,
+// each after the given revision.
+func (u undoCopies) choose(ctx context.Context, after map[id.Folder]id.Revision) ([]undoFile, error) {
+	var chosen []undoFile
+	for f, revision := range after {
+		files, err := u.recent(ctx, f, revision)
+		if err != nil {
+			return nil, err
+		}
+		chosen = mostRecent(append(chosen, files...), u.budget)
+	}
+	return chosen, nil
+}
+
+// mostRecent sorts files, and returns the newest that fit in budget.
+func mostRecent(files []undoFile, budget int64) []undoFile {
+	slices.SortStableFunc(files, func(a, b undoFile) int { return b.saved.Compare(a.saved) })
+	for i, file := range files {
+		budget -= file.cost()
+		if budget < 0 {
+			return files[:i]
+		}
+	}
+	return files
+}
+
+// recent returns enough of the newest candidates in f to spend the budget.
+func (u undoCopies) recent(ctx context.Context, f id.Folder, after id.Revision) (files []undoFile, err error) {
+	v := u.machine.View()
+	defer v.Close()
+	view := v.In(f)
+	head, err := view.Head()
+	if err != nil || head.Revision <= after {
+		return nil, err
+	}
+	tree := view.Entries()
+	synced := u.local.Tree(f)
+	isCandidate := func(c meta.Content) bool {
+		crowdsOutOthers := c.Size > u.budget/2
+		if crowdsOutOthers || tree.Revision(c.ID) != c.Revision || synced.Get(c.ID).Hash != c.Hash {
+			return false
+		}
+		return c.Size < smallFile || workspace.IsEdited(tree, c)
+	}
+	left := u.budget
+	err = view.Commits(head.Revision, after+1, func(commit meta.Commit) error {
+		return view.Contents(commit.Revision-1, commit.Revision, func(c meta.Content) error {
+			if left <= 0 {
+				return errBudgetSpent
+			}
+			if isCandidate(c) {
+				file := undoFile{Content: c, folder: f, saved: commit.Time}
+				files = append(files, file)
+				left -= file.cost()
+			}
+			return context.Cause(ctx)
+		})
+	})
+	if errors.Is(err, errBudgetSpent) {
+		err = nil
+	}
+	return files, errors.Join(err, tree.Err(), synced.Err())
+}
+
+// protect keeps an eviction from freeing the copies, and returns their size in bytes.
+func (u undoCopies) protect(ctx context.Context, exempt liveset.Exemptions, exceptThin bool) (int64, error) {
+	folders := map[id.Folder]id.Revision{}
+	for f, e := range u.engines() {
+		if !exceptThin || !e.Thin() {
+			folders[f] = 0
+		}
+	}
+	files, err := u.choose(ctx, folders)
+	var bytes int64
+	for _, file := range files {
+		exemption := exempt[file.folder]
+		exemption.Keep = append(exemption.Keep, workspace.FileOf(file.Content.Content))
+		exempt[file.folder] = exemption
+		bytes += file.Size
+	}
+	return bytes, err
+}
+
+// store copies up to room bytes of the files that have changed since the revisions in done, and advances
+// those. It reports whether nothing is left to do until the next change.
+func (u undoCopies) store(ctx context.Context, done map[id.Folder]id.Revision, room func() int64) (bool, error) {
+	engines := u.engines()
+	maps.DeleteFunc(done, func(f id.Folder, _ id.Revision) bool { return engines[f] == nil })
+	after := map[id.Folder]id.Revision{}
+	reached := map[id.Folder]id.Revision{}
+	complete := true
+	for f, e := range engines {
+		info, err := e.Inspect().Info()
+		if err != nil {
+			return false, err
+		}
+		if info.OnDisk < info.Head.Revision {
+			complete = false
+		}
+		busy := info.ReceiveRate > 0 && info.PendingFiles > busyFiles
+		if !busy && !e.Paused() && !e.Halted() {
+			after[f] = done[f]
+			reached[f] = info.OnDisk
+		}
+	}
+	files, err := u.choose(ctx, after)
+	if err != nil {
+		return false, err
+	}
+	files = slices.DeleteFunc(files, func(f undoFile) bool {
+		return u.chunks.SeemsStored(ctx, workspace.FileOf(f.Content.Content))
+	})
+	if len(files) > 0 {
+		if all, err := u.pack(ctx, engines, files, room()); !all || err != nil {
+			return false, err
+		}
+	}
+	maps.Copy(done, reached)
+	return complete, nil
+}
+
+// pack stores files in order, and reports whether there was room for all.
+func (u undoCopies) pack(
+	ctx context.Context, engines map[id.Folder]*folder.Engine, files []undoFile, room int64,
+) (all bool, err error) {
+	for _, file := range files {
+		room -= file.Size
+		// The copies are evicted when space is low. With this margin, they do not bring that about themselves.
+		space := u.chunks.For(file.folder).Space()
+		if room < 0 || space.Spare < u.budget {
+			return false, u.chunks.Sync(ctx)
+		}
+		if err := engines[file.folder].Content().PackVersion(ctx, file.Content); err != nil {
+			return false, err
+		}
+	}
+	return true, u.chunks.Sync(ctx)
+}
+
+// undoLoop keeps the copies for undo up to date.
+func (c *Collector) undoLoop(ctx context.Context) error {
+	applied, stop := c.machine.Watch()
+	defer stop()
+	if err := c.folders.WaitReady(ctx); err != nil {
+		return err
+	}
+	done := map[id.Folder]id.Revision{}
+	retry := undoDelay
+	for pause := undoDelay; ctxutil.Sleep(ctx, pause) == nil; {
+		if !c.running.TryAcquire(1) { // Otherwise a purged file could be packed just after its erasure.
+			continue
+		}
+		start := time.Now()
+		var complete bool
+		var err error
+		vfs.WithLowIOPriority(func() { complete, err = c.undo.store(ctx, done, c.CacheRoom) })
+		c.running.Release(1)
+		if err != nil && ctx.Err() == nil {
+			c.log.Warn("could not store copies of current files for undo", "error", err)
+		}
+		pause = undoDelay + min(evictPause*time.Since(start), thinInterval)
+		var again <-chan time.Time
+		if !complete {
+			again = time.After(retry)
+		}
+		select {
+		case <-ctx.Done():
+		case <-applied:
+			retry = undoDelay
+		case <-again:
+			retry = min(2*retry, thinInterval)
+		}
+	}
+	return nil
+}

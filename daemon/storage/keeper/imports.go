@@ -1,0 +1,158 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// errImportRefused is the failure of a keeper that has left out an import.
+var errImportRefused = fmt.Errorf("%w: a copy of the new files would leave too little of the disk free", ErrNoRoom)
+
+// A verdict says whether the new files in a span of history are stored. It holds for the whole span, or
+// the end of an import would be stored as soon as that alone fits.
+type verdict struct {
+	span command.Span
+	// bytes estimates what remains to be stored.
+	bytes   int64
+	refused bool
+	// isRetry is true if the versions have been tried before.
+	isRetry bool
+}
+
+// importGate keeps this node from storing imports for which it has no room; see chunks.Imports. Their
+// versions become missing ones, so they never count as held, are retried, and do not hold up later saves.
+type importGate struct {
+	machine *meta.Machine
+	chunks  *chunks.Store
+	folders *manager.Registry
+	// applies is false for a bucket, and below level.Household.
+	applies func() bool
+}
+
+// filter divides a batch, which must not be empty, into the versions to store and those to leave out.
+func (g importGate) filter(
+	ctx context.Context, f id.Folder, batch []meta.Content, v *verdict,
+) (admitted []meta.Content, refused []command.Span, err error) {
+	if !g.applies() {
+		return batch, nil, nil
+	}
+	view := g.machine.View()
+	defer view.Close()
+	folder := view.In(f)
+	tree := folder.Entries()
+	needsRoom := func(c meta.Content) bool { return g.needsRoom(ctx, f, tree, c) }
+	for i, c := range batch {
+		if i == 0 || !v.span.Contains(c.Position) {
+			if err := g.judge(folder, c.Position, v, needsRoom); err != nil {
+				return nil, nil, err
+			}
+		}
+		if v.refused && needsRoom(c) {
+			refused = append(refused, command.Span{First: c.Position, Last: c.Position})
+			continue
+		}
+		admitted = append(admitted, c)
+		v.bytes -= c.Size
+	}
+	return admitted, refused, tree.Err()
+}
+
+// judge brings v up to date for the versions from first on.
+func (g importGate) judge(
+	folder *meta.FolderView, first meta.Position, v *verdict, needsRoom func(meta.Content) bool,
+) (err error) {
+	if !v.span.Contains(first) {
+		head, err := folder.Head()
+		if err != nil {
+			return err
+		}
+		span := spanUpTo(first, head.Revision)
+		// This upper bound is cheap, and usually settles the matter.
+		bytes, err := sizeOf(folder, span, func(meta.Content) bool { return true })
+		if err != nil {
+			return err
+		}
+		*v = verdict{span: span, bytes: bytes, isRetry: v.isRetry}
+	}
+	imports := g.chunks.For(folder.ID()).Imports()
+	if v.refused || imports.Fits(v.bytes) {
+		return nil
+	}
+	v.bytes, err = sizeOf(folder, command.Span{First: first, Last: v.span.Last}, needsRoom)
+	if err != nil {
+		return err
+	}
+	if v.isRetry {
+		v.refused = !imports.Fits(v.bytes)
+	} else {
+		v.refused = !imports.Admit(v.bytes)
+	}
+	return nil
+}
+
+// needsRoom reports whether c is a new file that would have to be copied.
+func (g importGate) needsRoom(ctx context.Context, f id.Folder, tree *history.Tree, c meta.Content) bool {
+	if workspace.IsEdited(tree, c) || g.canClone(f, tree, c) {
+		return false
+	}
+	return !g.chunks.SeemsStored(ctx, workspace.FileOf(c.Content))
+}
+
+func (g importGate) canClone(f id.Folder, tree *history.Tree, c meta.Content) bool {
+	engine := g.folders.Engine(f)
+	if engine == nil || !engine.Whole() || !engine.Content().Reflinks(c.Size) {
+		return false
+	}
+	current := tree.Head(c.ID)
+	return current.IsLive() && current.Hash == c.Hash
+}
+
+// sizeOf returns the size of the selected versions in s. A file that was only renamed counts once.
+func sizeOf(folder *meta.FolderView, s command.Span, selected func(meta.Content) bool) (bytes int64, err error) {
+	tree := folder.Entries()
+	err = folder.ContentsIn(s, func(c meta.Content) error {
+		previous := tree.At(c.ID, c.Revision-1)
+		counted := previous.Hash == c.Hash && s.Contains(meta.Position{Revision: previous.Revision, ID: c.ID})
+		if !counted && selected(c) {
+			bytes += c.Size
+		}
+		return nil
+	})
+	return bytes, errors.Join(err, tree.Err())
+}
+
+// historySize is an upper bound of the room that a folder's history would take on this node.
+type historySize struct {
+	bytes    int64
+	measured time.Time
+}
+
+// historyFits reports whether there is room for all history of f. It reads that history only if size is old.
+func (g importGate) historyFits(f id.Folder, head id.Revision, size *historySize, now time.Time) bool {
+	if !g.applies() {
+		return true
+	}
+	if now.Sub(size.measured) >= maxRetry {
+		view := g.machine.View()
+		defer view.Close()
+		folder := view.In(f)
+		tree := folder.Entries()
+		bytes, err := sizeOf(folder, command.SpanOf(0, head), func(c meta.Content) bool { return !g.canClone(f, tree, c) })
+		if err != nil {
+			return false
+		}
+		*size = historySize{bytes: bytes, measured: now}
+	}
+	store := g.chunks.For(f)
+	return size.bytes <= store.Space().Spare && store.Imports().Fits(size.bytes)
+}

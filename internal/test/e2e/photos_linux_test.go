@@ -1,0 +1,208 @@
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// Ransomware overwrites every file in place, on both machines. Each can still restore the originals alone.
+func TestOverwriteEveryFileEverywhere(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	t.Run("copies", func(t *testing.T) { testOverwriteEverywhere(t, false) })
+	t.Run("reflinks", func(t *testing.T) { testOverwriteEverywhere(t, true) })
+}
+
+func testOverwriteEverywhere(t *testing.T, reflinks bool) {
+	disks := func(*harness.Options) {}
+	if reflinks {
+		disks = onXFS(t, "600M", "a", "b")
+	}
+	ctx := testContext(t, 5*time.Minute)
+	c := startCluster(t, ctx, 2, disks)
+	a := c.Nodes[0]
+	const photo = 2 << 20
+	sizes := []int{20_000, photo, photo, photo}
+	for i, size := range sizes {
+		moveIn(t, a, fmt.Sprint(i), map[string][]byte{"file": randomBytes(byte(i), size)})
+	}
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--copies", "2")
+	lockstep(t, ctx, a, 0, "tag", "before", folderName)
+	waitSynced(t, ctx, c, a)
+	before := snapshot(t, a)
+	for _, n := range c.Nodes {
+		packs := home.Dir(n.Home).PacksDir()
+		atFirst := bytesBelow(packs)
+		runGC(t, ctx, n)
+		if packed := max(atFirst, bytesBelow(packs)); reflinks && packed >= photo {
+			t.Errorf("%s has copied %d bytes", n.Name, packed)
+		}
+		lockstep(t, ctx, n, 0, "verify")
+	}
+	for _, n := range c.Nodes { // Neither daemon gets a chance to rescue anything.
+		must(t, n.Stop(ctx))
+		for i, size := range sizes {
+			writeAt(t, n, fmt.Sprint(i, "/file"), 0, randomBytes(byte(100+i), size))
+		}
+	}
+	for _, n := range c.Nodes {
+		must(t, n.Start(ctx))
+		checkRestore(t, ctx, n, "before", before)
+		backup := lockstep(t, ctx, n, 0, "backup", filepath.Join(t.TempDir(), "backup"), "--json")
+		if r := decode[api.BackupResult](t, lastLine(backup.Stdout)); r.Incomplete != 0 {
+			t.Errorf("the backup of %s lacks versions: %+v", n.Name, r)
+		}
+		must(t, n.Stop(ctx))
+	}
+	must(t, a.Start(ctx))
+	lockstep(t, ctx, a, 0, "wait", folderName)
+	runGC(t, ctx, a) // It moves the originals from the clones to the packs.
+	checkRestore(t, ctx, a, "before", before)
+}
+
+// A purge erases a clone at once on the machine that asks for it. Elsewhere, a checkpoint holds its content.
+func TestPurgeOfAReflink(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	disks := onXFS(t, "600M", "a", "b")
+	ctx := testContext(t, 5*time.Minute)
+	c := startCluster(t, ctx, 2, disks)
+	a, b := c.Nodes[0], c.Nodes[1]
+	const size = 2 << 20
+	moveIn(t, a, "secret", map[string][]byte{"file": randomBytes(1, size)})
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--copies", "2")
+	must(t, os.RemoveAll(treePath(a, "secret")))
+	waitSynced(t, ctx, c, a)
+	lockstep(t, ctx, a, 0, "purge", folderName+":secret", "--yes")
+	stored := func(n *harness.Node) int64 {
+		return bytesBelow(home.Dir(n.Home).PacksDir(), home.Dir(n.Home).ClonesDir())
+	}
+	must(t, harness.Until(ctx, "the erasure", func() error {
+		if left := stored(a); left > size/100 {
+			return fmt.Errorf("%d bytes remain", left)
+		}
+		return nil
+	}))
+	runGC(t, ctx, b)
+	if held := stored(b); held < size {
+		t.Errorf("the checkpoint holds only %d bytes", held)
+	}
+}
+
+// moveIn makes a directory of complete files appear in n's folder at once.
+func moveIn(t *testing.T, n *harness.Node, dir string, files map[string][]byte) {
+	t.Helper()
+	stage := n.Tree + "-new"
+	must(t, os.Mkdir(stage, 0o755))
+	for name, content := range files {
+		must(t, os.WriteFile(filepath.Join(stage, name), content, 0o644))
+	}
+	must(t, os.Rename(stage, treePath(n, dir)))
+}
+
+// halfADiskOfPhotos fits on a smallDisk once, but not twice.
+func halfADiskOfPhotos() map[string][]byte {
+	photos := map[string][]byte{}
+	for i := range 28 {
+		photos[fmt.Sprint(i)] = randomBytes(byte(i), 2<<20)
+	}
+	return photos
+}
+
+func TestPhotosArriveOnASmallDisk(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return filepath.Dir(n.Home) })
+	laptop, nas := c.Nodes[0], c.Nodes[1]
+	moveIn(t, nas, "photos", halfADiskOfPhotos())
+	addFolder(t, ctx, nas)
+	lockstep(t, ctx, nas, 0, "wait", folderName, "--copies", "1")
+	addFolder(t, ctx, laptop)
+	must(t, c.WaitEqual(ctx))
+	waitReplication(t, ctx, nas, func(r api.Replication) bool {
+		return r.CompleteCopies == 1 && strings.Contains(r.Summary, `"a" has no room`)
+	})
+	if packed := bytesBelow(home.Dir(laptop.Home).PacksDir()); packed > smallDisk/50 {
+		t.Errorf("history takes %d bytes", packed)
+	}
+}
+
+// An import that nobody stores is reported and not acknowledged. It does not hold up later saves, and is
+// stored once there is room.
+func TestImportThatNobodyStores(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return filepath.Dir(n.Home) })
+	a := c.Nodes[0]
+	moveIn(t, a, "photos", halfADiskOfPhotos())
+	lockstep(t, ctx, a, 0, "folder", "add", a.Tree, "--name", folderName)
+	waitReplication(t, ctx, a, func(r api.Replication) bool { return strings.Contains(r.Summary, "28 versions") })
+	for _, args := range [][]string{{"wait", folderName}, {"tag", "import", folderName}} {
+		if r := lockstep(t, ctx, a, 1, args...); !strings.Contains(r.Stderr, "no room") {
+			t.Errorf("%s says %q", args[0], r.Stderr)
+		}
+	}
+	if r := lockstep(t, ctx, a, 5, "status", "--check"); !strings.Contains(r.Stdout+r.Stderr, "photos/") {
+		t.Errorf("status does not say what is unprotected: %s%s", r.Stdout, r.Stderr)
+	}
+	if packed := bytesBelow(home.Dir(a.Home).PacksDir()); packed > smallDisk/50 {
+		t.Errorf("history takes %d bytes", packed)
+	}
+	for _, text := range []string{"first", "second"} {
+		writeFile(t, a, "note", []byte(text))
+		lockstep(t, ctx, a, 1, "wait", folderName)
+	}
+	first := fmt.Sprintf("%s:note@%d", folderName, versions(t, ctx, a, "note")[1].Revision)
+	if got := lockstep(t, ctx, a, 0, "cat", first).Stdout; got != "first" {
+		t.Errorf("a later save reads %q", got)
+	}
+
+	mustRun(t, "mount", "-o", fmt.Sprint("remount,size=", 4*smallDisk), filepath.Dir(a.Home))
+	lockstep(t, ctx, a, 0, "wait", folderName, "--copies", "1")
+	waitUnprotected(t, ctx, a, false)
+}
+
+// A machine that is not a keeper can undo its own mistakes while it is alone, even after an eviction.
+func TestUndoWithoutKeepers(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 5*time.Minute)
+	c := startCluster(t, ctx, 2, withoutCheckpoints)
+	keeper, laptop := c.Nodes[0], c.Nodes[1]
+	lockstep(t, ctx, keeper, 0, "folder", "set", folderName, "history=full")
+	lockstep(t, ctx, keeper, 0, "folder", "set", folderName, "copies=1")
+	waitKeepers(t, ctx, laptop, keeper.Name)
+	const small, large = 200_000, 2 << 20
+	moveIn(t, keeper, "d", map[string][]byte{"photo": randomBytes(1, large), "edited": []byte("draft")})
+	waitSynced(t, ctx, c, keeper)
+	documents := map[string][]byte{"d/small": randomBytes(2, small), "d/edited": randomBytes(3, large)}
+	for name, content := range documents {
+		writeFile(t, keeper, name, content)
+	}
+	lockstep(t, ctx, keeper, 0, "wait", folderName, "--all", "--copies", "1")
+	must(t, harness.Until(ctx, "the documents to be stored", func() error {
+		if bytesBelow(home.Dir(laptop.Home).PacksDir()) < small+large {
+			return errors.New("the packs are too small")
+		}
+		return nil
+	}))
+	if needed := runGC(t, ctx, laptop).Needed; needed >= 2*large {
+		t.Errorf("the laptop stores %d bytes, which includes the photo", needed)
+	}
+	must(t, errors.Join(keeper.Stop(ctx), laptop.Stop(ctx), laptop.Start(ctx)))
+	for name, content := range documents {
+		writeFile(t, laptop, name, []byte("oops"))
+		lockstep(t, ctx, laptop, 0, "undo", folderName+":"+name)
+		got, err := os.ReadFile(treePath(laptop, name))
+		if err != nil || !bytes.Equal(got, content) {
+			t.Errorf("%s has %d bytes after undo: %v", name, len(got), err)
+		}
+	}
+}
