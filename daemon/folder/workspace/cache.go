@@ -89,7 +89,7 @@ func (w *Workspace) Covered(e entry.ID, hash id.Digest) (covered bool) {
 // downloaded. A keeper has to pack them anyway, and this saves reading, verifying and compressing them
 // again. There must be room for both copies, because the packs may share a disk with the files.
 func (w *Workspace) PacksOnArrival(bytes int64) bool {
-	if w.IsKeeper == nil || !w.IsKeeper() {
+	if w.ImportUnderway() || w.IsKeeper == nil || !w.IsKeeper() {
 		return false
 	}
 	// An import is judged when it has arrived, because more of it may be on its way than is committed yet.

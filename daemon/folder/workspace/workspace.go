@@ -72,6 +72,7 @@ type Workspace struct {
 	capabilities atomic.Pointer[vfs.Capabilities]
 	probed       atomic.Bool
 	reflinks     atomic.Pointer[bool] // nil until CanReflink knows
+	growth       growth
 	syncer       attrs.Syncer
 }
 

@@ -66,6 +66,10 @@ func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Durat
 		return never, nil
 	}
 
+	if f.awaitsImport(j.folder) && !requested {
+		return minRetry, nil
+	}
+
 	limit, busy := head, false
 	if engine != nil && !suspended {
 		live, err := engine.Inspect().Info()
@@ -90,6 +94,12 @@ func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Durat
 		return settleDelay, nil
 	}
 	return settleDelay, f.skipStored(ctx, j, limit)
+}
+
+// awaitsImport reports whether this node must see the end of an import to know whether it has room for a copy.
+func (f *feeder) awaitsImport(folder id.Folder) bool {
+	engine := f.folders.Engine(folder)
+	return f.local != nil && engine != nil && engine.Content().ImportUnderway()
 }
 
 // storeArrivals stores the versions that have just arrived on this node ahead of a backlog, because

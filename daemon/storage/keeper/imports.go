@@ -147,7 +147,8 @@ func (g importGate) historyFits(f id.Folder, head id.Revision, size *historySize
 		defer view.Close()
 		folder := view.In(f)
 		tree := folder.Entries()
-		bytes, err := sizeOf(folder, command.SpanOf(0, head), func(c meta.Content) bool { return !g.canClone(f, tree, c) })
+		needsCopy := func(c meta.Content) bool { return !g.canClone(f, tree, c) }
+		bytes, err := sizeOf(folder, command.SpanOf(0, head), needsCopy)
 		if err != nil {
 			return false
 		}

@@ -273,6 +273,10 @@ func (w *worker) anticipate(ctx context.Context, j *job, head id.Revision) {
 	if time.Now().Before(j.due) {
 		return
 	}
+	if w.feeder.awaitsImport(j.folder) {
+		j.due = time.Now().Add(minRetry)
+		return
+	}
 	next, _, err := w.feeder.storeFrom(ctx, j.folder, j.anticipated, head, &j.newVerdict)
 	if err != nil {
 		j.due = time.Now().Add(maxRetry) // If the error persists, it is reported after the assignment.

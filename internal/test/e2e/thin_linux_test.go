@@ -114,8 +114,9 @@ func TestThinWithReflinks(t *testing.T) {
 	}
 	thin := diskUsage(t, a) - before
 	t.Logf("%d bytes of files take %d, thin %d", 15<<20, full, thin)
-	if full-thin < large {
-		t.Errorf("thin saves %d bytes of %d", full-thin, 15<<20)
+	// A keeper uses reflinks too, so there may have been nothing left to save.
+	if packed := bytesBelow(filepath.Join(a.Home, "packs")); packed > 1<<20 || thin > 15<<20+large {
+		t.Errorf("%d bytes of files take %d, of which %d are packs", 15<<20, thin, packed)
 	}
 
 	edit := func(n *harness.Node, name string, inPlace bool) {

@@ -12,6 +12,9 @@ import (
 // Reflinks is workspace.Workspace.Reflinks.
 func (c Files) Reflinks(size int64) bool { return c.ws.Reflinks(size) }
 
+// ImportUnderway is workspace.Workspace.ImportUnderway.
+func (c Files) ImportUnderway() bool { return c.ws.ImportUnderway() }
+
 // prefersClone reports whether to store a file as a clone now. If part of it is stored, as after an edit,
 // the rest is packed. A clone of each save would keep whole copies of a file that its program rewrites.
 func prefersClone(ctx context.Context, ws *workspace.Workspace, file chunks.File) bool {
