@@ -424,7 +424,9 @@ func (s *Store) PackBytes() (n int64, err error) {
 }
 
 // NewTally returns an empty Tally.
-func (s *Store) NewTally() *Tally { return &Tally{index: s.index, objects: s.objects} }
+func (s *Store) NewTally() *Tally {
+	return &Tally{index: s.index, clones: s.Clones().cloneSet, objects: s.objects}
+}
 
 // Export starts an export. dir must be an empty directory, preferably on the same
 // filesystem as the packs. The caller removes it afterwards.

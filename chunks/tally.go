@@ -12,6 +12,7 @@ import (
 // use.
 type Tally struct {
 	index     *index
+	clones    *cloneSet
 	objects   *objectReader
 	seen      []*bloomFilter // each twice the size of the previous one
 	remaining int64          // remaining capacity of the last filter
@@ -21,6 +22,8 @@ type Tally struct {
 	// Distinct is the size in bytes of their distinct chunks. Packed is the part of that in
 	// local packs, and Stored is its size after compression.
 	Distinct, Packed, Stored int64
+	// Cloned is the part of Distinct that is in clones and in no pack.
+	Cloned int64
 }
 
 // firstTallyFilter is the capacity of the first filter, in objects.
@@ -67,8 +70,13 @@ func (t *Tally) object(k key, n int64) error {
 	if ok {
 		t.Packed += n
 		t.Stored += int64(p.stored)
+		return nil
 	}
-	return nil
+	inClones, err := t.clones.locationsOf(k.id)
+	if len(inClones) > 0 {
+		t.Cloned += n
+	}
+	return err
 }
 
 func (t *Tally) node(ctx context.Context, d id.Digest) error {

@@ -25,6 +25,9 @@ directory. If the cluster already has a folder with the same name, PATH joins
 that folder. Otherwise a new folder is created. On a terminal, you are asked
 before a non-empty directory is merged into an existing folder.
 
+The command first says how much space this machine will need. If that does not
+fit, it warns you, and on a terminal it asks whether to go on.
+
 When joining, existing files are compared with the folder's history. Identical
 files are left alone, and outdated ones are updated. Files that the cluster has
 since deleted are deleted locally and remain in history. Files that exist on one
@@ -80,6 +83,10 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only, mode st
 // confirmAndAdd adds a folder, and asks first if that is a merge. Unless the output is JSON, the
 // result omits a plan that the user has just seen.
 func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r api.FolderAddRequest) (api.FolderAddResult, error) {
+	estimate, err := announceSpace(ctx, a, svc, r)
+	if err != nil {
+		return api.FolderAddResult{}, err
+	}
 	asked, err := confirmMerge(ctx, a, svc, r)
 	if err != nil {
 		return api.FolderAddResult{}, err
@@ -90,7 +97,31 @@ func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r
 	if asked && !a.out.json {
 		res.Plan = nil
 	}
+	res.Space = estimate
 	return res, err
+}
+
+// announceSpace says how much space r will need, and asks whether to go on if that does not fit.
+// It returns nil if there is no estimate.
+func announceSpace(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (*api.FolderEstimate, error) {
+	stop := a.out.syncProgress(ctx, svc, "measuring files", r.Name)
+	estimate, err := api.OpFolderEstimate.Call(ctx, svc, r)
+	stop()
+	if err != nil {
+		return nil, ctx.Err() // If the cause also prevents adding the folder, that explains it better.
+	}
+	if estimate.FilesFit && estimate.HistoryFits {
+		if estimate.Summary != "" && !a.out.json {
+			_, err = fmt.Fprintln(a.out.stdout, estimate.Summary)
+		}
+		return &estimate, err
+	}
+	fmt.Fprintf(a.out.stderr, "warning: %s\n", estimate.Summary)
+	if r.DryRun || !a.prompt.shouldAsk() {
+		return &estimate, nil
+	}
+	declined := errors.New("the directory was not added; to sync only part of it, use --only")
+	return &estimate, a.prompt.confirm(ctx, "Add it anyway?", declined)
 }
 
 func printAdded(a *app, res api.FolderAddResult) error {

@@ -116,3 +116,29 @@ saved your version of 1 file in history; to recover, run:
 		t.Errorf("%v, got:\n%s", err, out.String())
 	}
 }
+
+func TestFolderAddSaysWhatItNeedsFirst(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	estimate := api.FolderEstimate{Download: 7, FilesFit: true, HistoryFits: true, Summary: "the need"}
+	api.OpFolderEstimate.Handle(w.fake, func(context.Context, api.FolderAddRequest) (api.FolderEstimate, error) {
+		return estimate, nil
+	})
+	var before string
+	api.OpFolderAdd.Handle(w.fake, func(context.Context, api.FolderAddRequest) (api.FolderAddResult, error) {
+		before = w.out.String() + w.err.String()
+		return api.FolderAddResult{Name: "docs"}, nil
+	})
+	w.run(t, 0, "folder", "add", "d")
+	if before != "the need\n" {
+		t.Errorf("before adding, it printed %q", before)
+	}
+	estimate.FilesFit = false
+	var res api.FolderAddResult
+	if err := json.Unmarshal([]byte(w.run(t, 0, "folder", "add", "d", "--json")), &res); err != nil {
+		t.Fatal(err)
+	}
+	if before != "warning: the need\n" || res.Space == nil || res.Space.Download != 7 {
+		t.Errorf("it printed %q, and then %+v", before, res.Space)
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -104,12 +103,16 @@ func printHeldBack(w io.Writer, held *api.HeldBack) error {
 	if held == nil {
 		return nil
 	}
-	until := "until you drop them"
-	if !held.Until.IsZero() {
-		until = "until " + formatTime(held.Until)
-	}
-	_, err := fmt.Fprintf(w, "checkpoints hold back %s of that %s; %s\n", size(held.Bytes), until, hintHeldBack)
+	_, err := fmt.Fprintf(w, "checkpoints hold back %s of that %s; %s\n",
+		size(held.Bytes), heldUntil(held), hintHeldBack)
 	return err
+}
+
+func heldUntil(held *api.HeldBack) string {
+	if held.Until.IsZero() {
+		return "until you drop them"
+	}
+	return "until " + formatTime(held.Until)
 }
 
 func runGC(ctx context.Context, a *app, r api.GCRequest) error {
@@ -185,77 +188,5 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	case res.Kept > 0:
 		_, err = fmt.Fprintf(a.out.stdout, "%s of unused data remains in pack files that are not yet worth rewriting\n", size(res.Kept))
 	}
-	return err
-}
-
-// runSpace implements `status --space`.
-func runSpace(ctx context.Context, a *app, o statusOptions) error {
-	if o.watch || o.check || o.linearizable || o.ignored {
-		return badUsage("status: --space cannot be combined with --watch, --check, --ignored or --linearizable")
-	}
-	svc, err := a.daemon.service()
-	if err != nil {
-		return err
-	}
-	s, err := api.OpSpace.Call(ctx, svc, api.SpaceRequest{Folder: o.folder})
-	if err != nil {
-		return err
-	}
-	if a.out.json {
-		return printJSON(a.out.stdout, s)
-	}
-	defer a.out.notice(s.Warning)
-	t := newTable("FOLDER", "FILES", "OLDER VERSIONS", "SAVED BY DEDUP", "SAVED BY COMPRESSION", "STORED")
-	t.right = map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true}
-	ended := false
-	for _, f := range s.Folders {
-		name := f.Name
-		if f.Removed {
-			name, ended = name+" (removed)", true
-		}
-		t.add(name, size(f.Working), size(f.History), size(f.DedupSaved), size(f.CompressionSaved), size(f.Stored))
-	}
-	if err := t.print(a.out.stdout); err != nil {
-		return err
-	}
-	if ended {
-		if _, err := fmt.Fprintln(a.out.stdout, "removed folders are freed after 30 days, or by `lockstep folder destroy NAME`"); err != nil {
-			return err
-		}
-	}
-	if _, err := fmt.Fprintf(a.out.stdout, "total stored on this machine: %s\n", size(s.Packs)); err != nil {
-		return err
-	}
-	if s.Checkpoints > 0 {
-		count := plural(uint64(s.Checkpoints), "checkpoint", "checkpoints")
-		if _, err := fmt.Fprintf(a.out.stdout, "that includes any space held back by %s; %s\n", count, hintHeldBack); err != nil {
-			return err
-		}
-	}
-	if s.ReadCache > 0 {
-		if _, err := fmt.Fprintf(a.out.stdout, "cached for mounts, WebDAV and links: %s more, which `lockstep gc` frees\n", size(s.ReadCache)); err != nil {
-			return err
-		}
-	}
-	return printLargest(a.out.stdout, s.Largest)
-}
-
-// printLargest lists the files whose history takes the most room.
-func printLargest(w io.Writer, files []api.FileSpace) error {
-	if len(files) == 0 {
-		return nil
-	}
-	if _, err := fmt.Fprint(w, "\nthe files whose history takes the most room:\n"); err != nil {
-		return err
-	}
-	t := newTable("STORED", "OLDER VERSIONS", "FILE")
-	t.right = map[int]bool{0: true, 1: true}
-	for _, f := range files {
-		t.add(size(f.Stored), strconv.Itoa(f.Versions), f.Folder+":"+printable(f.Path))
-	}
-	if err := t.print(w); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintln(w, "to keep less, see `lockstep folder retention --help`; to erase one file's history, `lockstep purge --help`")
 	return err
 }

@@ -71,11 +71,14 @@ func TestGC(t *testing.T) {
 func TestStatusSpace(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	s := api.Space{Packs: 3 << 20, Folders: []api.FolderSpace{{Name: "docs", Working: 1 << 20, History: 9 << 20, DedupSaved: 6 << 20, Stored: 3 << 20, CompressionSaved: 1 << 20}}}
+	docs := api.FolderSpace{
+		Name: "docs", Working: 9 << 20, Local: 4 << 20, StoredCurrent: 2 << 20, StoredOlder: 1 << 20,
+	}
+	s := api.Space{Packs: 3 << 20, Folders: []api.FolderSpace{docs}}
 	api.OpSpace.Handle(w.fake, func(_ context.Context, r api.SpaceRequest) (api.Space, error) { return s, nil })
-	want := "FOLDER    FILES  OLDER VERSIONS  SAVED BY DEDUP  SAVED BY COMPRESSION   STORED\n" +
-		"docs    1.0 MiB         9.0 MiB         6.0 MiB               1.0 MiB  3.0 MiB\n" +
-		"total stored on this machine: 3.0 MiB\n"
+	want := "FOLDER  CURRENT FILES  THEIR STORED COPY  OLDER VERSIONS  TOTAL HERE\n" +
+		"docs          4.0 MiB            2.0 MiB         1.0 MiB     7.0 MiB\n" +
+		"stored on this machine for all folders, apart from files and reflinks: 3.0 MiB\n"
 	if got := w.run(t, 0, "status", "--space"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

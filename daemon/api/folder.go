@@ -95,6 +95,8 @@ type FolderAddResult struct {
 	ReadOnly bool `json:"read_only,omitempty"`
 	// Plan compares the directory with the existing folder. It is nil for a new folder.
 	Plan *FolderPlan `json:"plan,omitempty"`
+	// Space is the result of OpFolderEstimate. Only the CLI sets it.
+	Space *FolderEstimate `json:"space,omitempty"`
 	// Saved locates the local files replaced because of --prefer cluster.
 	Saved *SavedFiles `json:"saved,omitempty"`
 	// Stignore is set if the directory has Syncthing's ignore rules.

@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
 
 // Operations that maintain the node's stored data.
 var (
@@ -9,6 +13,12 @@ var (
 		Name: "space", Timeout: scanTimeout,
 		Summary: "Report disk usage",
 		Web:     true, Route: ByFolder, Guest: GuestAllowed,
+	})
+	// OpFolderEstimate changes nothing, and accepts a directory that does not exist yet.
+	OpFolderEstimate = unary[FolderAddRequest, FolderEstimate](Operation{
+		Name: "folder/estimate", Timeout: scanTimeout,
+		Summary: "Estimate the space that syncing a directory would need on this node",
+		Web:     true,
 	})
 	// OpRetention emits a decision for each revision, newest first, if the request has List.
 	OpRetention = stream[RetentionRequest, RevisionDecision, RetentionResult](Operation{
@@ -41,8 +51,54 @@ type Space struct {
 	ReadCache int64 `json:"read_cache_bytes,omitempty"`
 	// Checkpoints counts this node's checkpoints. What only they hold is in Packs, but not in Folders.
 	Checkpoints int `json:"checkpoints"`
-	// Warning names the accepted shares that could not be measured, if there are any.
+	// HeldBack is set if they keep part of Packs from being freed. It covers all folders.
+	HeldBack *HeldBack `json:"held_back,omitempty"`
+	// Advice explains the large parts, and says what would free them if anything would.
+	Advice []SpaceAdvice `json:"advice"`
+	// Losses has an element for each machine. It also covers the folders that are not on this node, but not
+	// accepted shares. LossNotice is set if one of them is an upper bound, and says why.
+	Losses     []Loss `json:"losses"`
+	LossNotice string `json:"loss_notice,omitempty"`
+	// Warning says what could not be measured, such as an accepted share.
 	Warning string `json:"warning,omitempty"`
+}
+
+// SpaceAdvice is a remark about a folder's disk usage. Summary puts Cause into words.
+type SpaceAdvice struct {
+	Cause   *reason.Reason `json:"cause"`
+	Summary string         `json:"summary"`
+}
+
+// Loss is what could no longer be read if one machine were destroyed. It leaves out ignored files.
+type Loss struct {
+	Machine string `json:"machine"`
+	// Files counts current files, and Versions the different contents of older versions and deleted files.
+	// The sizes are before deduplication.
+	Files        int   `json:"files"`
+	FileBytes    int64 `json:"files_bytes"`
+	Versions     int   `json:"versions"`
+	VersionBytes int64 `json:"versions_bytes"`
+	// AtMost is true if those are upper bounds, because others may have copies that they have not confirmed.
+	AtMost bool `json:"at_most"`
+	// Unsent is true if the machine may also have changes that are not committed, for example because it is offline.
+	Unsent bool `json:"unsent"`
+	// Reasons lists what would be lost, and Summary puts that into words.
+	Reasons []*reason.Reason `json:"reasons"`
+	Summary string           `json:"summary"`
+}
+
+// FolderEstimate is the additional space that a folder will need on this node, in bytes.
+type FolderEstimate struct {
+	// Download is the size of the files that are not here yet, and Room what their disk has above its reserve.
+	Download int64 `json:"download_bytes"`
+	Room     int64 `json:"room_bytes"`
+	// History is what this node is expected to store besides, before compression and deduplication.
+	History     int64 `json:"history_bytes"`
+	FilesFit    bool  `json:"files_fit"`
+	HistoryFits bool  `json:"history_fits"`
+	// Reasons is empty for a folder that is too small to matter. Summary is its text.
+	Reasons []*reason.Reason `json:"reasons,omitempty"`
+	Summary string           `json:"summary"`
 }
 
 // FileSpace is the room that the older versions of a path take on this node. The path may no longer exist.
@@ -72,6 +128,14 @@ type FolderSpace struct {
 	// would be uncompressed.
 	Stored           int64 `json:"stored_bytes"`
 	CompressionSaved int64 `json:"compression_saved_bytes"`
+
+	// The next three add up to what the folder takes on this node. Local is the part of Working that it syncs.
+	// StoredCurrent is the stored copy of current files, and StoredOlder what only older versions need.
+	Local         int64 `json:"local_bytes"`
+	StoredCurrent int64 `json:"stored_current_bytes"`
+	StoredOlder   int64 `json:"stored_older_bytes"`
+	// Reflinked is the stored copy that shares its blocks with current files, and so takes no space of its own.
+	Reflinked int64 `json:"reflinked_bytes"`
 }
 
 // RetentionRequest previews or applies a folder's retention policy.

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
 	shareadmin "github.com/lockstep-sync/lockstep/daemon/share/admin"
+	"github.com/lockstep-sync/lockstep/daemon/status/space"
 	"github.com/lockstep-sync/lockstep/daemon/storage/offload"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 )
@@ -29,6 +30,14 @@ func (n *node) api() api.Handlers {
 		Machine: n.machine, Quorum: n.quorum, Folders: n.folders, Manager: n.manager, Keepers: n.keepers,
 		Collector: n.collector, Checkpoints: n.checkpoints, WaitError: n.waiter.WaitError,
 	})
+	figures := &space.Reporter{
+		Usage: n.usage, Machine: n.machine, Members: n.members, Folders: n.folders, Peers: n.peers.Presence,
+		Chunks: n.chunks, Level: n.proposer.Level,
+	}
+	estimator := &space.Estimator{
+		Home: n.home, Machine: n.machine, Members: n.members, Quorum: n.quorum, Folders: n.folders,
+		Chunks: n.chunks, Level: n.proposer.Level,
+	}
 	shares := shareadmin.New(shareadmin.Options{
 		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders, Host: n.host,
 		Resolve: n.history.Committed, BaseURL: n.gateway.URL,
@@ -86,7 +95,8 @@ func (n *node) api() api.Handlers {
 	api.OpRemovedFolders.Handle(h, n.purger.RemovedFolders)
 	api.OpFolderRestore.Handle(h, n.purger.FolderRestore)
 	api.OpFolderDestroy.Handle(h, n.purger.FolderDestroy)
-	api.OpSpace.Handle(h, n.usage.Space)
+	api.OpSpace.Handle(h, figures.Space)
+	api.OpFolderEstimate.Handle(h, estimator.Estimate)
 	api.OpRetention.Handle(h, n.pruner.Retention)
 	api.OpGC.Handle(h, storage.GC)
 	api.OpVerify.Handle(h, storage.Verify)

@@ -193,8 +193,14 @@ func TestSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]api.FolderSpace{
-		"docs":  {Name: "docs", Working: 1_400_000, History: 300_000, DedupSaved: 700_000, Stored: 1_000_000},
-		"other": {Name: "other", Working: 710_500, Stored: 700_000 + packed, CompressionSaved: 10_500 - packed},
+		"docs": {
+			Name: "docs", Working: 1_400_000, History: 300_000, DedupSaved: 700_000, Stored: 1_000_000,
+			Local: 1_400_000, StoredCurrent: 700_000, StoredOlder: 300_000,
+		},
+		"other": {
+			Name: "other", Working: 710_500, Stored: 700_000 + packed, CompressionSaved: 10_500 - packed,
+			Local: 710_500, StoredCurrent: 700_000 + packed,
+		},
 	}
 	for _, f := range got.Folders {
 		if f != want[f.Name] {

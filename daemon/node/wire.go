@@ -297,7 +297,7 @@ func (n *node) wireStorage() (err error) {
 		Peers: n.peers.Presence, Folders: n.folders, Clock: n.clock, Log: n.log,
 	})
 	n.readCache = readcache.New(readcache.Options{Dir: n.home.ReadCacheDir(), Size: n.settings.CacheSize, Reserve: n.settings.Reserve, Log: n.log})
-	n.usage = gc.NewUsage(n.machine, n.chunks, n.folders, n.checkpoints, n.readCache)
+	n.usage = gc.NewUsage(n.self, n.machine, n.chunks, n.folders, n.checkpoints, n.readCache)
 	n.forecast = &gc.Forecast{Local: n.local, PackDirs: n.chunks.PackDirs, Path: n.packDirPath, Log: n.log}
 	n.collector = gc.New(gc.Options{
 		Household: func() bool { return n.proposer.Level() >= level.Household },

@@ -45,6 +45,8 @@ func fillNilLists(result any) {
 		fill(&r.Voters)
 	case *api.Space:
 		fill(&r.Folders)
+		fill(&r.Advice)
+		fill(&r.Losses)
 	case *api.RetentionResult:
 		fill(&r.Rules)
 	case *api.GCResult:

@@ -98,6 +98,14 @@ func describeReplication(
 	return out
 }
 
+// noteSoleKeeper says what is at stake if one machine stores the history, and that is as planned.
+func noteSoleKeeper(r *api.Replication, state meta.Replication) {
+	hasRemote := slices.ContainsFunc(state.Records(), command.Keeper.IsBucket)
+	if !r.UnderReplicated && len(r.Keepers) == 1 && !hasRemote {
+		r.Reasons = slices.Insert(r.Reasons, 1, reason.New(reason.SoleKeeper))
+	}
+}
+
 func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replication) api.Replication {
 	self, failure := c.Members.Self(), c.Keepers.Err(f)
 	out := describeReplication(folder, r, c.Members.Name, func(k command.Keeper) reason.Code {

@@ -157,6 +157,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 			if unstored != nil {
 				fst.Replication.Reasons = append(fst.Replication.Reasons, unstored)
 			}
+			noteSoleKeeper(fst.Replication, copies)
 		}
 		st.Folders = append(st.Folders, fst)
 	}

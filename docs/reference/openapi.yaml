@@ -947,6 +947,8 @@ components:
           type: boolean
         saved:
           $ref: "#/components/schemas/SavedFiles"
+        space:
+          $ref: "#/components/schemas/FolderEstimate"
         stignore:
           $ref: "#/components/schemas/TranslatedRules"
         unmatched:
@@ -991,6 +993,31 @@ components:
         suspect_files:
           format: int64
           type: integer
+      type: object
+    FolderEstimate:
+      additionalProperties: false
+      properties:
+        download_bytes:
+          format: int64
+          type: integer
+        files_fit:
+          type: boolean
+        history_bytes:
+          format: int64
+          type: integer
+        history_fits:
+          type: boolean
+        reasons:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
+        room_bytes:
+          format: int64
+          type: integer
+        summary:
+          type: string
       type: object
     FolderFreeRequest:
       additionalProperties: false
@@ -1330,11 +1357,23 @@ components:
         history_bytes:
           format: int64
           type: integer
+        local_bytes:
+          format: int64
+          type: integer
         name:
           type: string
+        reflinked_bytes:
+          format: int64
+          type: integer
         removed:
           type: boolean
         stored_bytes:
+          format: int64
+          type: integer
+        stored_current_bytes:
+          format: int64
+          type: integer
+        stored_older_bytes:
           format: int64
           type: integer
         working_bytes:
@@ -1639,6 +1678,19 @@ components:
         reason:
           type: string
         since:
+          format: date-time
+          type: string
+      type: object
+    HeldBack:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        checkpoints:
+          format: int64
+          type: integer
+        until:
           format: date-time
           type: string
       type: object
@@ -2163,6 +2215,36 @@ components:
       properties:
         token:
           type: string
+      type: object
+    Loss:
+      additionalProperties: false
+      properties:
+        at_most:
+          type: boolean
+        files:
+          format: int64
+          type: integer
+        files_bytes:
+          format: int64
+          type: integer
+        machine:
+          type: string
+        reasons:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
+        summary:
+          type: string
+        unsent:
+          type: boolean
+        versions:
+          format: int64
+          type: integer
+        versions_bytes:
+          format: int64
+          type: integer
       type: object
     LostRemote:
       additionalProperties: false
@@ -3771,6 +3853,12 @@ components:
     Space:
       additionalProperties: false
       properties:
+        advice:
+          items:
+            $ref: "#/components/schemas/SpaceAdvice"
+          type:
+            - array
+            - "null"
         checkpoints:
           format: int64
           type: integer
@@ -3780,9 +3868,19 @@ components:
           type:
             - array
             - "null"
+        held_back:
+          $ref: "#/components/schemas/HeldBack"
         largest:
           items:
             $ref: "#/components/schemas/FileSpace"
+          type:
+            - array
+            - "null"
+        loss_notice:
+          type: string
+        losses:
+          items:
+            $ref: "#/components/schemas/Loss"
           type:
             - array
             - "null"
@@ -3793,6 +3891,16 @@ components:
           format: int64
           type: integer
         warning:
+          type: string
+      type: object
+    SpaceAdvice:
+      additionalProperties: false
+      properties:
+        cause:
+          anyOf:
+            - $ref: "#/components/schemas/Reason"
+            - type: "null"
+        summary:
           type: string
       type: object
     SpaceRequest:
@@ -4771,6 +4879,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Erase the history of a removed folder
+  /api/v1/folder/estimate:
+    post:
+      operationId: folder-estimate
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderAddRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderEstimate"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Estimate the space that syncing a directory would need on this node
   /api/v1/folder/excluded:
     post:
       operationId: folder-excluded

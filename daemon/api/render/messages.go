@@ -30,6 +30,7 @@ var tables = []table{
 	portMappingMessages, driveMessages,
 	tentativeMessages,
 	mountMessages,
+	spaceMessages,
 	ownerMessages,
 	acceptedMessages,
 	failureMessages(),

@@ -2,8 +2,7 @@ package render
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
-const hintShrinkHistory = "free some space, or see what takes it with `lockstep status --space`, " +
-	"keep less with `lockstep folder set FOLDER retention=RULES` and run `lockstep gc --now`"
+const hintShrinkHistory = "free some space, or see what takes it and what would help with `lockstep status --space`"
 
 // storageMessages describes the copies of history, buckets and damaged data.
 var storageMessages = table{

@@ -7,12 +7,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// minReflink is the size in bytes from which a clone is worth a file of its own.
-const minReflink = 1 << 20
+// MinReflink is the size in bytes from which a clone is worth a file of its own.
+const MinReflink = 1 << 20
 
 // Reflinks reports whether a file of the given size is stored as a clone, which takes no room.
 func (w *Workspace) Reflinks(size int64) bool {
-	return size >= minReflink && w.isHousehold() && w.CanReflink()
+	return size >= MinReflink && w.isHousehold() && w.CanReflink()
 }
 
 func (w *Workspace) isHousehold() bool { return w.Household != nil && w.Household() }

@@ -58,6 +58,13 @@ func (h handlers) folderAdd(ctx context.Context, r api.FolderAddRequest) (res ap
 	return res, err
 }
 
+func (h handlers) folderEstimate(ctx context.Context, r api.FolderAddRequest) (res api.FolderEstimate, err error) {
+	if r.Path, err = localPath(r.Path); err != nil {
+		return res, err
+	}
+	return api.OpFolderEstimate.Call(ctx, h.node, r)
+}
+
 func (h handlers) folderMove(ctx context.Context, r api.FolderMoveRequest) (res api.FolderMoveResult, err error) {
 	if r.Path, err = localPath(r.Path); err != nil {
 		return res, err

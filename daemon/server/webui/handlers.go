@@ -70,6 +70,7 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpStatus.Operation:          adapt(h.status),
 		api.OpFolders.Operation:         asList(h.node, api.OpFolders),
 		api.OpRemovedFolders.Operation:  asList(h.node, api.OpRemovedFolders),
+		api.OpFolderEstimate.Operation:  adapt(h.folderEstimate),
 		api.OpFolderAdd.Operation:       adapt(h.folderAdd),
 		api.OpFolderMove.Operation:      adapt(h.folderMove),
 		api.OpShareAccept.Operation:     adapt(h.shareAccept),

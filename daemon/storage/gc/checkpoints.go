@@ -140,9 +140,14 @@ func (c *Collector) heldBack(ctx context.Context) (*api.HeldBack, error) {
 	if err != nil {
 		return nil, err
 	}
+	return sumHeldBack(c.checkpoints.List(), sizes), nil
+}
+
+// sumHeldBack sums up a result of liveset.HeldBack. It returns nil if nothing is held back.
+func sumHeldBack(list []checkpoint.Checkpoint, sizes map[string]int64) *api.HeldBack {
 	var held api.HeldBack
 	permanent := false
-	for _, x := range c.checkpoints.List() {
+	for _, x := range list {
 		if sizes[x.Name] == 0 {
 			continue
 		}
@@ -157,9 +162,9 @@ func (c *Collector) heldBack(ctx context.Context) (*api.HeldBack, error) {
 		held.Until = time.Time{}
 	}
 	if held.Checkpoints == 0 {
-		return nil, nil
+		return nil
 	}
-	return &held, nil
+	return &held
 }
 
 // wouldHold reports whether a checkpoint would hold what is pruned from f now.

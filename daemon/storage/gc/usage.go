@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/readcache"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -30,6 +31,7 @@ const (
 // Usage computes disk usage per folder. Each query reads the folder's whole history and all of its
 // manifests. It is safe for concurrent use.
 type Usage struct {
+	self        id.Node
 	machine     *meta.Machine
 	chunks      *chunks.Store
 	folders     *manager.Registry
@@ -38,12 +40,15 @@ type Usage struct {
 }
 
 // NewUsage returns a Usage.
-func NewUsage(m *meta.Machine, c *chunks.Store, f *manager.Registry, checkpoints *checkpoint.Store, readCache *readcache.Cache) *Usage {
-	return &Usage{machine: m, chunks: c, folders: f, checkpoints: checkpoints, readCache: readCache}
+func NewUsage(
+	self id.Node, m *meta.Machine, c *chunks.Store, f *manager.Registry,
+	checkpoints *checkpoint.Store, readCache *readcache.Cache,
+) *Usage {
+	return &Usage{self: self, machine: m, chunks: c, folders: f, checkpoints: checkpoints, readCache: readCache}
 }
 
-// Space reports the disk usage of the named folder. By default it covers all folders on this
-// node and removed folders that still take up space.
+// Space reports the disk usage of the named folder. By default it covers the folders that this
+// node syncs, and all others that take up space here.
 func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, err error) {
 	v := u.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
@@ -53,14 +58,18 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 	}
 	largest := ranking{}
 	for _, f := range all {
-		if !u.covers(r.Folder, f) {
+		named := r.Folder == f.Name
+		wanted := named || r.Folder == ""
+		if !wanted || f.Destroyed() {
 			continue
 		}
 		space, err := u.measure(ctx, v.In(f.ID), f, largest)
 		if err != nil {
 			return out, err
 		}
-		if !f.Removed || space.Stored > 0 {
+		expected := named || u.folders.Engine(f.ID) != nil
+		listIfEmpty := expected && !f.Removed
+		if listIfEmpty || space.Stored > 0 {
 			out.Folders = append(out.Folders, space)
 		}
 	}
@@ -68,21 +77,16 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 		return out, reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
 	}
 	out.Checkpoints = len(u.checkpoints.List())
+	// The report is needed most when something is wrong, so a damaged checkpoint does not prevent it.
+	if sizes, err := liveset.HeldBack(ctx, u.checkpoints, u.chunks, u.machine, u.self); err != nil {
+		out.Warning = "cannot measure the checkpoints: " + err.Error()
+	} else {
+		out.HeldBack = sumHeldBack(u.checkpoints.List(), sizes)
+	}
 	out.Largest = largest.report()
 	out.ReadCache = u.readCache.Size()
 	out.Packs, err = u.chunks.PackBytes()
 	return out, err
-}
-
-// covers reports whether the report for the named folder, or for all if name is empty, includes f.
-func (u *Usage) covers(name string, f meta.Folder) bool {
-	switch {
-	case f.Destroyed():
-		return false
-	case name != "":
-		return f.Name == name
-	}
-	return f.Removed || u.folders.Engine(f.ID) != nil
 }
 
 // measure returns the usage of f, and adds its older versions to largest. It counts the current files
@@ -106,22 +110,33 @@ func (u *Usage) measure(
 		return tally.Add(ctx, workspace.FileOf(e.Content))
 	}
 
+	var local int64
+	engine := u.folders.Engine(f.ID)
+	addCurrent := func(x meta.Version) error {
+		if engine != nil && x.Entry.Kind == entry.File && engine.Selection().Includes(x.Path, false) {
+			local += x.Entry.Size
+		}
+		return add(x)
+	}
 	var current meta.Totals // zero for a removed folder
 	if !f.Removed {
 		if current, err = folder.Totals(); err != nil {
 			return api.FolderSpace{}, err
 		}
-		if err := folder.Tree("", head.Revision, add); err != nil {
+		if err := folder.Tree("", head.Revision, addCurrent); err != nil {
 			return api.FolderSpace{}, err
 		}
 		tally.Files = 0 // They are among the versions below.
 	}
+	storedCurrent, reflinked := tally.Stored, tally.Cloned
+	// The reflink of an older version no longer shares its blocks with a file.
+	older := func() int64 { return tally.Stored - storedCurrent + tally.Cloned - reflinked }
 	err = folder.Versions("", head.Revision, 1, func(x meta.Version) error {
-		before := tally.Stored
+		before := older()
 		if err := add(x); err != nil {
 			return err
 		}
-		if stored := tally.Stored - before; stored > 0 && !f.Removed {
+		if stored := older() - before; stored > 0 && !f.Removed {
 			largest.add(rankedFile{f.Name, x.Path}, stored)
 		}
 		return nil
@@ -135,6 +150,10 @@ func (u *Usage) measure(
 		DedupSaved:       max(0, tally.Files-tally.Distinct),
 		CompressionSaved: tally.Packed - tally.Stored,
 		Stored:           tally.Stored,
+		Local:            local,
+		StoredCurrent:    storedCurrent,
+		StoredOlder:      older(),
+		Reflinked:        reflinked,
 	}, err
 }
 

@@ -17,9 +17,6 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// minReflink is the size in bytes from which a keeper shares blocks with a working file.
-const minReflink = 1 << 20
-
 // surveyor measures this machine's disks and folders for its candidates.
 type surveyor struct {
 	self    id.Node
@@ -80,7 +77,7 @@ func (s *surveyor) checkFits(ctx context.Context, f id.Folder, here situation, r
 	prefix := func(hash id.Digest) uint64 { return binary.BigEndian.Uint64(hash[:]) }
 	if here.reflinks {
 		err := folder.Tree("", here.replication.Head, func(current meta.Version) error {
-			if current.Entry.Size >= minReflink {
+			if current.Entry.Size >= workspace.MinReflink {
 				counted[prefix(current.Entry.Hash)] = true
 			}
 			return context.Cause(ctx)

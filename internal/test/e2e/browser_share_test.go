@@ -64,7 +64,7 @@ func TestBrowserSharing(t *testing.T) {
 	b.see("shortcut")
 	b.audit("share-guest-terms")
 	b.click("Space")
-	b.see("The history of " + folderName)
+	b.see(folderName + " takes ")
 	b.click("Settings")
 	b.see("Paths to sync")
 	b.seeNo("On every machine")

@@ -5,7 +5,7 @@ import { display, pathOf } from "../lib/path.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
-import { Field, Icon, Loaded, Notice } from "./basic.js";
+import { Field, Icon, Loaded, Notice, Sentence } from "./basic.js";
 
 /** DirectoryField asks for a directory on the daemon's machine. */
 export function DirectoryField({ value, onValue, help, placeholder = "~/Documents" }) {
@@ -107,15 +107,36 @@ function translated(stignore) {
   return `${text}. Matching files that the folder already has do not sync on this machine`;
 }
 
-/** AddFolderDialog creates a folder, or joins the existing one called name. It asks before merging. */
+const fits = (estimate) => estimate.files_fit && estimate.history_fits;
+
+function Estimate({ estimate }) {
+  return html`<${Notice} tone=${fits(estimate) ? "info" : "warn"} role="status">
+    <${Sentence} text=${estimate.summary} />
+  <//>`;
+}
+
+/**
+ * AddFolderDialog creates a folder, or joins the existing one called name. It first says how much space that needs,
+ * and asks before merging.
+ */
 export function AddFolderDialog({ name = "" }) {
   const [request, setRequest] = useState({ name, path: name && `~/${name}` });
   const [merge, setMerge] = useState(null);
   const [prefer, setPrefer] = useState("both");
+  const [measured, setMeasured] = useState(null);
+  const estimate = measured?.request === request ? measured : null;
   const mustChoose = merge && (merge.plan.needs_preference || merge.plan.different.count > 0);
   const edit = (field) => (value) => setRequest({ ...request, [field]: value });
 
   async function add() {
+    if (!merge && !estimate) {
+      // If the cause of a failure also prevents adding the folder, that explains it better.
+      const needed = await call("folder/estimate", request).catch(() => null);
+      if (needed?.summary) {
+        setMeasured({ ...needed, request });
+        return false;
+      }
+    }
     if (!merge) {
       const preview = await call("folder/add", { ...request, dry_run: true });
       if (preview.plan && Object.keys(localOutcomes).some((key) => preview.plan[key].count > 0)) {
@@ -171,9 +192,13 @@ export function AddFolderDialog({ name = "" }) {
       onValue=${edit("only")}
       help="To sync only part of the folder here, list it, as in /letters,/photos/2026. To leave out a directory, write *,!/videos."
     />`;
-  return html`<${Dialog} title="Add a folder" submit=${merge ? "Merge" : "Add"} action=${add}>
+  let submit = "Add";
+  if (merge) submit = "Merge";
+  else if (estimate) submit = fits(estimate) ? "Start syncing" : "Add anyway";
+  return html`<${Dialog} title="Add a folder" submit=${submit} action=${add}>
     ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status.cluster.notice}</p>`}
     ${merge ? html`<${MergePlan} ...${merge} />` : form}
+    ${estimate && html`<${Estimate} estimate=${estimate} />`}
     ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history." />`}
   <//>`;
 }

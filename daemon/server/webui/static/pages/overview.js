@@ -65,7 +65,8 @@ export function Overview({ status }) {
 }
 
 // Every edit is under-replicated for some seconds, so warn only if something prevents copying.
-const lacksCopies = (replication) => replication?.reasons.slice(1).some(({ code }) => code !== "keepers_copying");
+const harmless = ["keepers_copying", "sole_keeper"];
+const lacksCopies = (replication) => replication?.reasons.slice(1).some(({ code }) => !harmless.includes(code));
 
 function FolderRow({ folder, status }) {
   const { name, transferSize, replication } = folder;

@@ -1,5 +1,5 @@
-// What a folder's files and history take on this machine.
-import { Card, Empty, Loaded } from "../components/basic.js";
+// What a folder's files and history take on this machine, and what would be lost with each machine.
+import { Card, Empty, Loaded, Sentence, Warning } from "../components/basic.js";
 import { SelectionTree } from "../components/selection.js";
 import { call } from "../lib/api.js";
 import { bytes, count, number } from "../lib/format.js";
@@ -11,20 +11,68 @@ import { html } from "../lib/view.js";
 export function Space({ folder }) {
   const { name } = folder;
   const space = useLoad((signal) => call("space", { folder: name }, signal), "", folder.only ?? "");
-  const describe = ({ folders, largest, checkpoints }) =>
-    html`<p class="padded">
-        The history of ${name} takes <strong>${bytes(folders[0].stored_bytes)}</strong> on this
-        machine${!folder.only && `, beside ${bytes(folders[0].working_bytes)} of current files`}.
-        ${!folder.share && html` To keep less, change <a href=${folderURL(name, "settings")}>History to keep</a>.`}
-      </p>
-      ${checkpoints > 0 &&
-      html`<p class="padded">
-        This machine also has <a href="#/checkpoints">${count(checkpoints, "checkpoint")}</a>, which can hold back the
-        space of erased history. If you need nothing from there, free it with <code>lockstep gc --now</code>.
-      </p>`}
-      <${LargestFiles} folder=${name} files=${largest} />`;
-  return html`<${SelectionTree} folder=${folder} />
-    <${Card} title="Files whose history takes the most room"><${Loaded} from=${space}>${describe}<//><//>`;
+  const describe = (data) =>
+    html`<${Warning} text=${data.warning} />
+      <${Usage} ...${data} />
+      ${data.losses.length > 0 && html`<${Losses} ...${data} />`}
+      <${Card} title="Files whose history takes the most room">
+        <${LargestFiles} folder=${name} files=${data.largest} />
+      <//>`;
+  return html`<${SelectionTree} folder=${folder} /><${Loaded} from=${space}>${describe}<//>`;
+}
+
+function Usage({ folders: [used], advice, held_back }) {
+  const total = used.local_bytes + used.stored_current_bytes + used.stored_older_bytes;
+  const row = (label, size) =>
+    html`<tr>
+      <td>${label}</td>
+      <td class="numeric">${bytes(size)}</td>
+    </tr>`;
+  return html`<${Card} title="${used.name} takes ${bytes(total)} on this machine">
+    <table>
+      <tbody>
+        ${row("Current files", used.local_bytes)} ${row("Their stored copy", used.stored_current_bytes)}
+        ${row("Older versions", used.stored_older_bytes)}
+      </tbody>
+    </table>
+    ${(advice.length > 0 || held_back) &&
+    html`<div class="stack padded">
+      ${advice.map((item) => html`<${Advice} ...${item} />`)} ${held_back && html`<${HeldBack} held=${held_back} />`}
+    </div>`}
+  <//>`;
+}
+
+function Advice({ cause, summary }) {
+  const settings = folderURL(cause.folder, "settings");
+  if (cause.code === "space_older") {
+    return html`<p>
+      To keep fewer older versions, change <a href=${settings}>History to keep</a>. The space is freed when this
+      machine's checkpoint expires, by default after a week.
+    </p>`;
+  }
+  const inSettings = ["space_copy_auto", "space_copy_pinned"].includes(cause.code);
+  return html`<p>
+    <${Sentence} text=${summary} />
+    ${inSettings && html`You can also change this in the <a href=${settings}>folder's settings</a>.`}
+  </p>`;
+}
+
+function HeldBack({ held }) {
+  const until = held.until ? new Date(held.until).toLocaleDateString([], { dateStyle: "medium" }) : "you free it";
+  return html`<p>
+    For all folders, ${bytes(held.bytes)} is held back by${" "}
+    <a href="#/checkpoints">${count(held.checkpoints, "checkpoint")}</a> until ${until}. If you need nothing from there,
+    free it with <code>lockstep gc --now</code>.
+  </p>`;
+}
+
+function Losses({ losses, loss_notice }) {
+  return html`<${Card} title="If a machine is lost">
+    <div class="stack padded">
+      ${losses.map(({ machine, summary }) => html`<p>Losing <strong>${machine}</strong> would lose ${summary}.</p>`)}
+      ${loss_notice && html`<p class="muted"><${Sentence} text=${loss_notice} /></p>`}
+    </div>
+  <//>`;
 }
 
 function LargestFiles({ folder, files }) {

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// runSpace implements `status --space`.
+func runSpace(ctx context.Context, a *app, o statusOptions) error {
+	if o.watch || o.check || o.linearizable || o.ignored {
+		return badUsage("status: --space cannot be combined with --watch, --check, --ignored or --linearizable")
+	}
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	s, err := api.OpSpace.Call(ctx, svc, api.SpaceRequest{Folder: o.folder})
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, s)
+	}
+	defer a.out.notice(s.Warning)
+	var text strings.Builder
+	if err := writeUsage(&text, s); err != nil {
+		return err
+	}
+	for _, advice := range s.Advice {
+		text.WriteString("\n")
+		wrapPhrase(&text, "", 0, advice.Summary)
+	}
+	writeLosses(&text, s)
+	if err := printLargest(&text, s.Largest); err != nil {
+		return err
+	}
+	_, err = io.WriteString(a.out.stdout, text.String())
+	return err
+}
+
+// writeUsage says what each folder takes on this machine, and what else does.
+func writeUsage(w *strings.Builder, s api.Space) error {
+	t := newTable("FOLDER", "CURRENT FILES", "THEIR STORED COPY", "OLDER VERSIONS", "TOTAL HERE")
+	t.right = map[int]bool{1: true, 2: true, 3: true, 4: true}
+	anyRemoved := false
+	for _, f := range s.Folders {
+		name := f.Name
+		if f.Removed {
+			name += " (removed)"
+			anyRemoved = true
+		}
+		total := f.Local + f.StoredCurrent + f.StoredOlder
+		t.add(name, size(f.Local), size(f.StoredCurrent), size(f.StoredOlder), size(total))
+	}
+	if err := t.print(w); err != nil {
+		return err
+	}
+	if anyRemoved {
+		fmt.Fprintln(w, "removed folders are freed after 30 days, or by `lockstep folder destroy NAME`")
+	}
+	fmt.Fprintf(w, "stored on this machine for all folders, apart from files and reflinks: %s\n", size(s.Packs))
+	if held := s.HeldBack; held != nil {
+		checkpoints := plural(uint64(held.Checkpoints), "checkpoint", "checkpoints")
+		fmt.Fprintf(w, "%s is held back by %s %s; %s\n", size(held.Bytes), checkpoints, heldUntil(held), hintHeldBack)
+	}
+	if s.ReadCache > 0 {
+		fmt.Fprintf(w, "cached for mounts, WebDAV and links: %s more, which `lockstep gc` frees\n", size(s.ReadCache))
+	}
+	return nil
+}
+
+// writeLosses says what would be lost with each machine.
+func writeLosses(w *strings.Builder, s api.Space) {
+	if len(s.Losses) > 0 {
+		w.WriteString("\n")
+	}
+	for _, loss := range s.Losses {
+		fmt.Fprintf(w, "losing %s would lose %s\n", printable(loss.Machine), loss.Summary)
+	}
+	if s.LossNotice != "" {
+		wrapPhrase(w, "", 0, s.LossNotice)
+	}
+}
+
+// printLargest lists the files whose history takes the most room.
+func printLargest(w io.Writer, files []api.FileSpace) error {
+	if len(files) == 0 {
+		return nil
+	}
+	if _, err := fmt.Fprint(w, "\nthe files whose history takes the most room:\n"); err != nil {
+		return err
+	}
+	t := newTable("STORED", "OLDER VERSIONS", "FILE")
+	t.right = map[int]bool{0: true, 1: true}
+	for _, f := range files {
+		t.add(size(f.Stored), strconv.Itoa(f.Versions), f.Folder+":"+printable(f.Path))
+	}
+	return t.print(w)
+}

@@ -1,0 +1,91 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+const (
+	textStoredCopy  = "{bytes} is a stored copy of the current files of {folder}"
+	afterCheckpoint = "the space is freed when this machine's checkpoint expires, by default after a week"
+	hintSecondCopy  = "for a second copy, add a backup disk or a bucket with `lockstep remote add`"
+)
+
+// spaceMessages describes what takes space, what a folder will need, and what would be lost with a machine.
+var spaceMessages = table{
+	reason.SpaceReflinked: {
+		text: "{bytes} of {folder} is stored as reflinks, which take no extra space until the files change; " +
+			"they protect against overwriting, but not against a damaged disk",
+	},
+	reason.SpaceOlder: {
+		text: "older versions of {folder} take {bytes}",
+		hint: "to keep them for a shorter time, see `lockstep folder retention --help`, " +
+			"and to erase one file's, `lockstep purge --help`; " + afterCheckpoint,
+	},
+	reason.SpaceCached: {
+		text: "this machine leaves the history of {folder} to others, but still has {bytes} of it",
+		hint: "what exceeds cache_size is freed by itself, once they have it and no checkpoint holds it",
+	},
+	reason.SpaceCopy: {text: textStoredCopy + ", from which they can be restored if they are overwritten"},
+	reason.SpaceCopyAuto: {
+		text: textStoredCopy,
+		hint: "to leave it and the older versions to {nodes}, run `lockstep folder set {folder} copies=auto`; " +
+			afterCheckpoint,
+	},
+	reason.SpaceCopyPinned: {
+		text: textStoredCopy,
+		hint: "to leave it and the older versions to {nodes}, run `lockstep folder set {folder} history=auto`; " +
+			afterCheckpoint,
+	},
+	reason.SpaceCopyServer: {
+		text: textStoredCopy,
+		hint: "if {nodes} stays on, it can store that instead: run `lockstep node set {nodes:plain} server=true`, " +
+			"then look at `lockstep status --space` again",
+	},
+	reason.SpaceCopyUpgrade: {
+		text: textStoredCopy,
+		hint: "a machine that stays on can store that instead: upgrade all machines, run `lockstep upgrade finish`, " +
+			"then look at `lockstep status --space` again",
+	},
+	reason.SpaceCopyReflink: {
+		text: textStoredCopy,
+		hint: "to let it share its space with the large files, upgrade all machines and run `lockstep upgrade finish`",
+	},
+	reason.SpaceCopyHandover: {text: textStoredCopy + ", which is being handed over to {nodes}", hint: afterCheckpoint},
+
+	reason.LosesNothing:    {text: "nothing that has synced"},
+	reason.LosesEverything: {text: "all files and their history"},
+	reason.LosesFiles:      {text: "at most {count} current files ({bytes})", one: "at most 1 current file ({bytes})"},
+	reason.LosesVersions: {
+		text: "at most {count} older versions ({bytes})",
+		one:  "at most 1 older version ({bytes})",
+	},
+	reason.LosesUnsent: {text: "any changes that it has not sent yet"},
+	reason.LossIsBound: {
+		text: "less may be lost, because only confirmed copies count here, " +
+			"and other machines may have more in their caches",
+	},
+	reason.SoleKeeper: {
+		text: "losing that machine could lose older versions, and files that no other machine has",
+		hint: hintSecondCopy,
+	},
+
+	reason.NeedsNothing: {text: "this machine needs almost no more space for the folder's current files"},
+	reason.NeedsFiles:   {text: "this machine needs about {bytes} for the files, and has room for {total_bytes}"},
+	reason.NeedsCopy: {
+		text: "this machine needs up to {bytes} more to store the files' history, and has room for {total_bytes}",
+	},
+	reason.NeedsBoth: {
+		text: "this machine needs up to {bytes} for the files and their history, and has room for {total_bytes}",
+	},
+	reason.NeedsMeanwhile: {
+		text: "their history is expected to be stored on {nodes}; " +
+			"this machine may also use up to {bytes} for it, if it can spare that, usually for no more than a week",
+	},
+	reason.FilesDoNotFit: {
+		text: "the files do not fit: they need about {bytes}, and this disk has room for {total_bytes}",
+		hint: "free some space, choose another disk, or sync only some paths",
+	},
+	reason.CopyDoesNotFit: {
+		text: "the files will sync, but their history needs up to {bytes} more, which this machine cannot spare; " +
+			"a file that you overwrite can then be restored only if another machine or a remote has stored it",
+		hint: "`lockstep status` will say whether one has",
+	},
+}

@@ -1,0 +1,140 @@
+package space
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// A size is worth mentioning from minBytes on. A part of a folder must also be 1/minShare of what the folder takes.
+const (
+	minBytes = 1 << 20
+	minShare = 10
+)
+
+// An adviser finds what would free the space of one folder. It does no I/O.
+type adviser struct {
+	self        id.Node
+	name        func(id.Node) string
+	replication meta.Replication
+	// afterUpgrade is set below level.Household. It is how this machine would describe its disk at that level.
+	afterUpgrade *command.Disk
+	// largeFiles is true if the average file is large enough for a reflink.
+	largeFiles bool
+}
+
+// advise explains the parts of used that matter.
+func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
+	stored := used.StoredCurrent + used.StoredOlder
+	add := func(bytes int64, r *reason.Reason) {
+		if bytes >= max(minBytes, (used.Local+stored)/minShare) {
+			r.Folder = used.Name
+			r.Bytes = bytes
+			advice = append(advice, r)
+		}
+	}
+	add(used.Reflinked, reason.New(reason.SpaceReflinked))
+	if !a.replication.Keeper(a.self).Active {
+		add(stored, reason.New(reason.SpaceCached))
+		return advice
+	}
+	add(used.StoredCurrent, a.aboutCopy())
+	add(used.StoredOlder, reason.New(reason.SpaceOlder))
+	return advice
+}
+
+// aboutCopy tries out ever larger changes, and offers the first that would relieve this machine.
+func (a adviser) aboutCopy() *reason.Reason {
+	r := a.replication
+	if others := a.successors(r); others != nil {
+		return &reason.Reason{Code: reason.SpaceCopyHandover, Nodes: others}
+	}
+	if own := r.Keeper(a.self); own.Offer == command.OfferFull {
+		own.Offer = command.OfferAuto
+		if others := a.successors(with(r, own)); others != nil {
+			return &reason.Reason{Code: reason.SpaceCopyPinned, Nodes: others}
+		}
+	}
+	r.Auto = true
+	if a.afterUpgrade != nil {
+		return a.aboutUpgrade(r)
+	}
+	if others := a.successors(r); others != nil {
+		return &reason.Reason{Code: reason.SpaceCopyAuto, Nodes: others}
+	}
+	if server, ok := a.possibleServer(r); ok {
+		return &reason.Reason{Code: reason.SpaceCopyServer, Nodes: []string{a.name(server)}}
+	}
+	return reason.New(reason.SpaceCopy)
+}
+
+func (a adviser) aboutUpgrade(r meta.Replication) *reason.Reason {
+	if a.afterUpgrade.Reflinks && a.largeFiles {
+		return reason.New(reason.SpaceCopyReflink)
+	}
+	// The others do not describe their disks yet, so suppose that they are like this one.
+	for _, k := range r.Keepers {
+		if !k.IsBucket() {
+			k.Disk = *a.afterUpgrade
+			r = with(r, k)
+		}
+	}
+	if _, ok := a.possibleServer(r); ok {
+		return reason.New(reason.SpaceCopyUpgrade)
+	}
+	return reason.New(reason.SpaceCopy)
+}
+
+// possibleServer returns the machine with the largest disk that, as the first server, would relieve this one.
+func (a adviser) possibleServer(r meta.Replication) (id.Node, bool) {
+	own := r.Keeper(a.self)
+	if len(r.Servers) > 0 || !r.IsCostly(own) {
+		return id.Node{}, false
+	}
+	largestFirst := func(a, b command.Keeper) int { return cmp.Compare(b.DiskBytes, a.DiskBytes) }
+	for _, k := range slices.SortedStableFunc(slices.Values(r.Keepers), largestFirst) {
+		likelyFits := k.Active || k.DiskBytes > own.DiskBytes
+		if k.ID == a.self || k.IsBucket() || !likelyFits {
+			continue
+		}
+		k.Fits = true
+		r.Servers = []id.Node{k.ID}
+		if a.successors(with(r, k)) != nil {
+			return k.ID, true
+		}
+	}
+	return id.Node{}, false
+}
+
+// successors names those who would store the history, or returns nil if this machine is one of them.
+func (a adviser) successors(r meta.Replication) (names []string) {
+	for _, k := range keeper.Predict(r) {
+		switch {
+		case k.ID == a.self:
+			return nil
+		case k.IsBucket():
+			names = append(names, k.Name)
+		default:
+			names = append(names, a.name(k.ID))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// with returns a copy of r that has the record k, in the place of the old one if there is one.
+func with(r meta.Replication, k command.Keeper) meta.Replication {
+	r.Keepers = slices.Clone(r.Keepers)
+	if i := slices.IndexFunc(r.Keepers, func(old command.Keeper) bool { return old.ID == k.ID }); i >= 0 {
+		r.Keepers[i] = k
+	} else {
+		r.Keepers = append(r.Keepers, k)
+	}
+	return r
+}

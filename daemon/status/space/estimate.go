@@ -1,0 +1,250 @@
+package space
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// Estimator says what a folder will need before it is added. Set all fields before using it. It is then safe for
+// concurrent use.
+type Estimator struct {
+	Home    home.Dir
+	Machine *meta.Machine
+	Members *cluster.Members
+	Quorum  *cluster.Quorum
+	Folders *manager.Registry
+	Chunks  *chunks.Store
+	Level   func() level.Level
+}
+
+// Estimate handles api.OpFolderEstimate.
+func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out api.FolderEstimate, err error) {
+	only, err := ignore.ParseOnly(r.Only)
+	if err != nil {
+		return out, reason.Errorf(reason.InvalidRequest, "estimate space: %w", err)
+	}
+	dir, base, exists, err := openNearest(string(r.Path))
+	if err != nil {
+		return out, reason.Errorf(reason.DirectoryMissing, "estimate space: %w", err)
+	}
+	defer dir.Close()
+	free, total, err := dir.Space()
+	if err != nil {
+		return out, fmt.Errorf("measure the disk of %s: %w", r.Path, err)
+	}
+	if total == 0 {
+		return out, fmt.Errorf("the disk of %s does not report its size", r.Path)
+	}
+	files := survey{dir: dir, only: only}
+	if exists {
+		if err := files.scan(ctx); err != nil {
+			return out, err
+		}
+	}
+	p := plan{adviser: adviser{self: e.Members.Self(), name: e.Members.Name}, partial: only != nil}
+	p.household = e.Level() >= level.Household
+	e.catchUp(ctx)
+	if p.replication, err = e.readFolder(ctx, cmp.Or(r.Name, id.MakeName(base, "folder")), &files); err != nil {
+		return out, err
+	}
+	p.current = files.current()
+	p.older = files.older
+	p.download = files.download
+	switch r.Mode {
+	case "send":
+		p.download = 0
+		p.current.small = min(p.current.all, p.current.small+files.download) // What is not here has no reflink.
+	case "receive":
+		p.current = files.remote
+	}
+	p.added = p.current.all - files.remote.all
+	if p.room, err = e.Chunks.Prospect(free, total, p.download); err != nil {
+		return out, err
+	}
+	p.reflinks = p.household && e.canReflink(&files, p.room.SameDisk)
+	return p.estimate(), nil
+}
+
+// openNearest opens the directory at path, or its parent if it does not exist. base is its name.
+func openNearest(path string) (dir vfs.FS, base string, exists bool, err error) {
+	resolved, err := filepath.EvalSymlinks(path)
+	base = filepath.Base(resolved)
+	exists = !errors.Is(err, fs.ErrNotExist)
+	if !exists {
+		base = filepath.Base(path)
+		resolved, err = filepath.EvalSymlinks(filepath.Dir(path))
+	}
+	if err != nil {
+		return nil, "", false, err
+	}
+	dir, err = vfs.OpenReal(resolved)
+	return dir, base, exists, err
+}
+
+// catchUp lets a machine that has just joined learn of the folders. If it cannot, what it knows will have to do.
+func (e *Estimator) catchUp(ctx context.Context) {
+	justJoined := len(e.Members.Records()) == 0
+	if !justJoined && e.Quorum.Leader().IsZero() {
+		return // Adding the folder waits for a leader too, and the user should not wait twice.
+	}
+	ctx, cancel := e.Quorum.CommitContext(ctx)
+	defer cancel()
+	if e.Quorum.WaitLeader(ctx) == nil {
+		_ = e.Quorum.Barrier(ctx)
+	}
+}
+
+// readFolder adds the named folder to files, if it exists. It returns who offers to store its history, or will.
+func (e *Estimator) readFolder(ctx context.Context, name string, files *survey) (meta.Replication, error) {
+	v := e.Machine.View()
+	defer v.Close()
+	f, exists, err := v.FolderByName(name)
+	if err != nil {
+		return meta.Replication{}, err
+	}
+	if !exists {
+		return e.newFolder(), nil
+	}
+	if e.Folders.Engine(f.ID) != nil {
+		return meta.Replication{}, reason.Errorf(reason.FolderNameTaken, "%q is already on this machine", name)
+	}
+	r, err := v.Keepers(f.ID).Replication()
+	if err != nil {
+		return r, err
+	}
+	return r, files.compare(ctx, v.In(f.ID), r.Head)
+}
+
+// newFolder returns the offers for a new folder, supposing that the servers have room.
+func (e *Estimator) newFolder() meta.Replication {
+	r := meta.Replication{Copies: meta.DefaultCopies, Auto: e.Level() >= level.Household}
+	for _, m := range e.Members.Records() {
+		if m.Server {
+			r.Servers = append(r.Servers, m.ID)
+			offer := command.Keeper{ID: m.ID, Writer: m.ID, Offer: command.OfferAuto, Disk: command.Disk{Fits: true}}
+			r = with(r, offer)
+		}
+	}
+	return r
+}
+
+// canReflink tries to clone a file of the directory. It must not create one there, so for an empty directory on the
+// home's disk, one of the home's stands in.
+func (e *Estimator) canReflink(files *survey, onHomeDisk bool) bool {
+	if files.sample != "" {
+		return e.canClone(files.dir, files.sample)
+	}
+	if !onHomeDisk {
+		return false
+	}
+	dir, err := vfs.OpenReal(string(e.Home))
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	return e.canClone(dir, id.Path(filepath.Base(e.Home.ConfigFile())))
+}
+
+func (e *Estimator) canClone(dir vfs.FS, path id.Path) bool {
+	file, err := dir.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return e.Chunks.Clones().Probe(file) == nil
+}
+
+// A plan is all that an estimate depends on. Sizes are in bytes.
+type plan struct {
+	adviser
+	current         sizes
+	older, download int64
+	added           int64 // the part of current that is new to the folder
+	room            chunks.Prospect
+
+	household, reflinks, partial bool
+}
+
+func (p plan) estimate() api.FolderEstimate {
+	history := p.current.all + p.older
+	if p.reflinks && !p.partial {
+		history = p.current.small + p.older
+	}
+	historyRoom := p.room.History
+	if p.household {
+		historyRoom = p.room.Import
+	}
+	out := api.FolderEstimate{Download: p.download, Room: p.room.Files, FilesFit: p.download <= p.room.Files}
+	others := p.otherKeepers(history <= historyRoom)
+	alreadyStored := p.replication.Head > 0 && p.replication.Keeper(p.self).Complete() == p.replication.Head
+	switch {
+	case alreadyStored:
+		out.History = min(history, p.added)
+	case others == nil:
+		out.History = history
+	}
+	out.HistoryFits = out.History <= historyRoom
+
+	say := func(code reason.Code, bytes, room int64) {
+		out.Reasons = append(out.Reasons, &reason.Reason{Code: code, Bytes: bytes, TotalBytes: room})
+	}
+	switch {
+	case !out.FilesFit:
+		say(reason.FilesDoNotFit, out.Download, out.Room)
+	case out.HistoryFits && p.current.all+p.older < minBytes:
+		return out
+	case out.Download == 0 && out.History == 0:
+		say(reason.NeedsNothing, 0, 0)
+	case out.History == 0:
+		say(reason.NeedsFiles, out.Download, out.Room)
+	case !out.HistoryFits:
+		if out.Download > 0 {
+			say(reason.NeedsFiles, out.Download, out.Room)
+		}
+		say(reason.CopyDoesNotFit, out.History, historyRoom)
+	case out.Download == 0:
+		say(reason.NeedsCopy, out.History, historyRoom)
+	default:
+		say(reason.NeedsBoth, out.Download+out.History, out.Download+historyRoom)
+	}
+	if others != nil && out.FilesFit && p.added >= minBytes {
+		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.NeedsMeanwhile, Nodes: others, Bytes: p.added})
+	}
+	out.Summary = render.Text(out.Reasons...)
+	return out
+}
+
+// otherKeepers names those who are expected to store the history. It returns nil if this machine has to.
+func (p plan) otherKeepers(fits bool) []string {
+	if p.partial { // Such a machine makes no offer.
+		return p.successors(p.replication)
+	}
+	own := p.replication.Keeper(p.self)
+	own.ID = p.self
+	own.Writer = p.self
+	own.Offer = command.OfferAuto
+	if p.household {
+		own.Disk = keeper.PredictDisk(p.room.HistoryDisk, p.current.all, p.reflinks)
+		own.Fits = fits
+	}
+	return p.successors(with(p.replication, own))
+}

@@ -1,0 +1,177 @@
+package space
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// A machine is a member, with what has been found to depend on it.
+type machine struct {
+	id   id.Node
+	disk map[id.Folder]peers.FolderState
+	loss api.Loss
+}
+
+// contentKey is half of a content's hash, because there is one in memory for each version of a folder.
+type contentKey [16]byte
+
+func keyOf(c entry.Content) contentKey { return contentKey(c.Hash[:]) }
+
+// holders says who is known to have some content.
+type holders struct {
+	first *machine
+	// safe is true if a second machine or a remote has it.
+	safe bool
+	// counted is true once the content is part of the result.
+	counted bool
+}
+
+// add records a copy on m, or on a remote if m is nil.
+func (h *holders) add(m *machine) {
+	if h.first == nil {
+		h.first = m
+	}
+	if m == nil || m != h.first {
+		h.safe = true
+	}
+}
+
+// dependsOn reports whether the content could be lost with m. If no copy is confirmed, any machine may have the
+// only one.
+func (h *holders) dependsOn(m *machine) bool {
+	if h.safe {
+		return false
+	}
+	return h.first == nil || h.first == m
+}
+
+// history is the part of a *meta.FolderView that countLosses reads.
+type history interface {
+	ID() id.Folder
+	EachContent(fn func(meta.Content) error) error
+	Tree(root id.Path, r id.Revision, fn func(meta.Version) error) error
+}
+
+// countLosses adds to each machine what the folder could lose with it. A copy counts if a keeper has confirmed it,
+// or if it is a current file on a machine that has the whole folder. Caches do not, since they may be evicted.
+func countLosses(ctx context.Context, folder history, r meta.Replication, machines []*machine) error {
+	if r.Durable(2) == r.Head {
+		return nil
+	}
+	held, err := findStored(ctx, folder, r, machines)
+	if err != nil {
+		return err
+	}
+	present := slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return r.Keeper(m.id).Gone })
+	err = folder.Tree("", r.Head, func(x meta.Version) error {
+		key := keyOf(x.Entry.Content)
+		h, hasContent := held[key]
+		if !hasContent || x.Entry.Kind != entry.File {
+			return nil
+		}
+		for _, m := range present {
+			if m.disk[folder.ID()].HasComplete(x.Revision) {
+				h.add(m)
+			}
+		}
+		for _, m := range machines {
+			if h.dependsOn(m) {
+				m.loss.Files++
+				m.loss.FileBytes += x.Entry.Size
+			}
+		}
+		h.counted = true
+		held[key] = h
+		return ctx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	// A rename makes a version too, so each older content counts only once.
+	return folder.EachContent(func(c meta.Content) error {
+		key := keyOf(c.Content)
+		h := held[key]
+		if h.counted || isLost(r, c.Position) {
+			return nil
+		}
+		for _, m := range machines {
+			if h.dependsOn(m) {
+				m.loss.Versions++
+				m.loss.VersionBytes += c.Size
+			}
+		}
+		held[key] = holders{counted: true}
+		return ctx.Err()
+	})
+}
+
+// findStored returns the keepers of each content in the folder's history.
+func findStored(
+	ctx context.Context, folder history, r meta.Replication, machines []*machine,
+) (map[contentKey]holders, error) {
+	byID := map[id.Node]*machine{}
+	for _, m := range machines {
+		byID[m.id] = m
+	}
+	records := r.Records() // A disk that is unplugged still has its copy.
+	held := map[contentKey]holders{}
+	err := folder.EachContent(func(c meta.Content) error {
+		key := keyOf(c.Content)
+		h := held[key]
+		for _, k := range records {
+			exists := k.IsBucket() || byID[k.ID] != nil
+			if exists && !k.Gone && k.Holds(c.Position) {
+				h.add(byID[k.ID])
+			}
+		}
+		held[key] = h
+		return ctx.Err()
+	})
+	return held, err
+}
+
+// isLost reports whether all members have confirmed that they lack the version at p.
+func isLost(r meta.Replication, p meta.Position) bool {
+	if r.Claimed(p) {
+		return false
+	}
+	return slices.ContainsFunc(r.Keepers, func(k command.Keeper) bool {
+		return slices.ContainsFunc(k.Missing, func(s command.Span) bool { return s.Lost && s.Contains(p) })
+	})
+}
+
+// describeLoss fills in what follows from the counts of l. alone is true if there is no other machine or remote.
+func describeLoss(l api.Loss, alone bool) api.Loss {
+	if l.Files > 0 {
+		l.Reasons = append(l.Reasons, &reason.Reason{Code: reason.LosesFiles, Count: l.Files, Bytes: l.FileBytes})
+	}
+	if l.Versions > 0 {
+		versions := &reason.Reason{Code: reason.LosesVersions, Count: l.Versions, Bytes: l.VersionBytes}
+		l.Reasons = append(l.Reasons, versions)
+	}
+	l.AtMost = len(l.Reasons) > 0 && !alone
+	switch {
+	case alone:
+		l.Reasons = []*reason.Reason{reason.New(reason.LosesEverything)}
+	case l.Unsent:
+		l.Reasons = append(l.Reasons, reason.New(reason.LosesUnsent))
+	case len(l.Reasons) == 0:
+		l.Reasons = []*reason.Reason{reason.New(reason.LosesNothing)}
+	}
+	var parts []string
+	for _, r := range l.Reasons {
+		parts = append(parts, render.Message(r))
+	}
+	l.Summary = strings.Join(parts, ", and ")
+	return l
+}

@@ -1,0 +1,166 @@
+// Package space explains the figures about storage: what takes space on this machine and what would free it,
+// what would be lost with each machine, and what a folder will need before it is added.
+//
+// It changes nothing. It predicts with the rules of the packages that decide, and where it cannot know, it errs
+// towards a greater loss or need.
+package space
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// Reporter adds advice and predicted losses to the measurements of Usage. Set all fields before using it.
+// It is then safe for concurrent use.
+type Reporter struct {
+	Usage   *gc.Usage
+	Machine *meta.Machine
+	Members *cluster.Members
+	Folders *manager.Registry
+	Peers   *peers.Presence
+	Chunks  *chunks.Store
+	Level   func() level.Level
+}
+
+// Space handles api.OpSpace.
+func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, error) {
+	out, err := r.Usage.Space(ctx, req)
+	if err != nil {
+		return out, err
+	}
+	v := r.Machine.View()
+	defer v.Close()
+	folders, err := v.Folders()
+	if err != nil {
+		return out, err
+	}
+	// A guest neither decides nor knows where the owner stores a shared folder.
+	folders = slices.DeleteFunc(folders, func(f meta.Folder) bool {
+		wanted := req.Folder == "" || req.Folder == f.Name
+		return !wanted || f.Removed || f.IsMirror()
+	})
+	for _, used := range out.Folders {
+		i := slices.IndexFunc(folders, func(f meta.Folder) bool { return f.Name == used.Name })
+		if i < 0 || used.Removed {
+			continue
+		}
+		advice, err := r.advise(v, folders[i].ID, used)
+		if err != nil {
+			return out, err
+		}
+		for _, cause := range advice {
+			out.Advice = append(out.Advice, api.SpaceAdvice{Cause: cause, Summary: render.Text(cause)})
+		}
+	}
+	if out.Losses, err = r.losses(ctx, v, folders); err != nil {
+		return out, err
+	}
+	if slices.ContainsFunc(out.Losses, func(l api.Loss) bool { return l.AtMost }) {
+		out.LossNotice = render.Text(reason.New(reason.LossIsBound))
+	}
+	return out, nil
+}
+
+// losses returns what the given folders would lose with each member, sorted by its name.
+func (r *Reporter) losses(ctx context.Context, v *meta.View, folders []meta.Folder) ([]api.Loss, error) {
+	if len(folders) == 0 {
+		return nil, nil
+	}
+	var ids []id.Folder
+	for _, f := range folders {
+		ids = append(ids, f.ID)
+	}
+	r.Peers.RefreshProgress(ctx, ids...)
+	machines := r.machines(ids)
+	alone := len(machines) == 1
+	for _, f := range folders {
+		replication, err := v.Keepers(f.ID).Replication()
+		if err != nil {
+			return nil, err
+		}
+		alone = alone && !slices.ContainsFunc(replication.Records(), command.Keeper.IsBucket)
+		if err := countLosses(ctx, v.In(f.ID), replication, machines); err != nil {
+			return nil, fmt.Errorf("find the copies of folder %q: %w", f.Name, err)
+		}
+	}
+	var out []api.Loss
+	for _, m := range machines {
+		out = append(out, describeLoss(m.loss, alone))
+	}
+	slices.SortFunc(out, func(a, b api.Loss) int { return strings.Compare(a.Machine, b.Machine) })
+	return out, nil
+}
+
+// machines returns what each member last said about the given folders.
+func (r *Reporter) machines(folders []id.Folder) (all []*machine) {
+	for _, member := range r.Members.Records() {
+		m := &machine{id: member.ID, loss: api.Loss{Machine: member.Name}, disk: map[id.Folder]peers.FolderState{}}
+		var states []peers.FolderState
+		if member.ID == r.Members.Self() {
+			states = r.Folders.States()
+			m.loss.Unsent = slices.ContainsFunc(folders, r.hasLocalChanges)
+		} else {
+			heartbeat, _ := r.Peers.Last(member.ID)
+			states = heartbeat.Folders
+			m.loss.Unsent = !r.Peers.Online(member.ID)
+		}
+		for _, state := range states {
+			if slices.Contains(folders, state.Folder) {
+				m.disk[state.Folder] = state
+				m.loss.Unsent = m.loss.Unsent || mayHoldBackChanges(state)
+			}
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+func (r *Reporter) hasLocalChanges(f id.Folder) bool {
+	e := r.Folders.Engine(f)
+	if e == nil {
+		return false
+	}
+	info, err := e.Inspect().Info()
+	return err != nil || info.LocalChanges > 0 || info.QueuedSaves > 0
+}
+
+func mayHoldBackChanges(s peers.FolderState) bool {
+	leaderless := s.Saves.Run != 0
+	return leaderless || s.Paused || s.Halted || s.Problems.LocalOnly > 0 || s.Problems.Blocked > 0
+}
+
+func (r *Reporter) advise(v *meta.View, f id.Folder, used api.FolderSpace) ([]*reason.Reason, error) {
+	replication, err := v.Keepers(f).Replication()
+	if err != nil {
+		return nil, err
+	}
+	a := adviser{self: r.Members.Self(), name: r.Members.Name, replication: replication}
+	if r.Level() < level.Household {
+		totals, err := v.In(f).Totals()
+		if err != nil {
+			return nil, err
+		}
+		engine := r.Folders.Engine(f)
+		reflinks := engine != nil && engine.CanReflink()
+		a.afterUpgrade = new(keeper.PredictDisk(r.Chunks.For(f).Capacity().Total, used.Working, reflinks))
+		a.largeFiles = totals.Bytes >= totals.Files*workspace.MinReflink
+	}
+	return a.advise(used), nil
+}
