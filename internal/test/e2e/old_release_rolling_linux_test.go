@@ -17,7 +17,7 @@ import (
 )
 
 // Three members and a guest are upgraded one at a time while all of them write.
-func TestOldReleaseRollingUpgrade(t *testing.T) {
+func TestOldRelease(t *testing.T) {
 	r := newReleaseTest(t, 15*time.Minute)
 	cluster := r.start(r.old, r.old, r.old)
 	a, b, c := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
