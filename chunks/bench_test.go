@@ -250,7 +250,7 @@ func BenchmarkMarkLarge(b *testing.B) {
 	}
 	f := File{Size: 1 << 30, Manifest: root}
 	for b.Loop() {
-		l, err := r.collector.newMarker(newBloomFilter(20_000))
+		l, err := r.collector.newMarker(newLiveSet(20_000, false))
 		if err == nil {
 			err = l.File(context.Background(), f)
 		}
@@ -265,7 +265,10 @@ func BenchmarkMarkLarge(b *testing.B) {
 func BenchmarkSweep(b *testing.B) {
 	r := newTestStore(b)
 	r.fillRows(0, benchObjects)
-	live := newBloomFilter(benchObjects)
+	live := newLiveSet(benchObjects, false)
+	for i := range benchObjects {
+		live.candidates.add(benchKey(i))
+	}
 	for i := benchObjects / 10; i < benchObjects; i++ {
 		live.add(benchKey(i))
 	}

@@ -45,6 +45,11 @@ func (cl *Clones) Has(f File) (bool, error) {
 	return ok && content == f, err
 }
 
+// Each calls fn with the content of every clone.
+func (cl *Clones) Each(ctx context.Context, fn func(File) error) error {
+	return cl.cloneSet.each(ctx, func(_ uint64, f File) error { return fn(f) })
+}
+
 // WouldSaveSpace reports whether any chunk of f is in a pack or clone. If so, cloning f saves
 // space, either at the next collection or when the other clone is dropped.
 func (cl *Clones) WouldSaveSpace(ctx context.Context, f File) (bool, error) {

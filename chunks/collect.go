@@ -138,21 +138,16 @@ func (gc *collector) checkRemoved(victims []*packUsage) error {
 
 // markAndSweep marks the live objects and deletes the index rows of all others.
 func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep, error) {
-	n, err := gc.index.count(ctx)
-	if err == nil && o.LostOnly {
-		err = gc.damage.eachLost(func(Lost) error { n++; return nil })
-	}
-	if err != nil {
-		return nil, err
-	}
 	if o.Exhaustive {
-		n = 4*n + 1<<20 // A false positive would keep a dead object.
-		// So would a pin, so let current writes finish first.
+		// A pin would keep a dead object, so let current writes finish first.
 		if err := errors.Join(gc.leases.wait(ctx), gc.writer.sync(ctx)); err != nil {
 			return nil, err
 		}
 	}
-	live := newBloomFilter(n)
+	live, err := gc.findCandidates(ctx, o)
+	if err != nil {
+		return nil, err
+	}
 	if !o.DryRun { // Background reads would make a dry run report too little.
 		gc.pins.start(live)
 		defer gc.pins.stop()

@@ -453,3 +453,33 @@ func TestDryRunIgnoresConcurrentReads(t *testing.T) {
 		t.Errorf("dry run = %+v, %v; want 1 object", stats, err)
 	}
 }
+
+// Most of what a node marks may be in no pack. That must not make dead objects look live.
+func TestCollectWithManyAbsentObjects(t *testing.T) {
+	t.Parallel()
+	r := newTestStore(t, withClones)
+	content, clonedContent := noise(1, 300_000), noise(2, 1<<20)
+	live, cloned := r.ingest(content, Pack), r.ingest(clonedContent, Pack)
+	r.clone(cloned, clonedContent)
+	dead := r.ingest(noise(3, 1<<20), Pack)
+	r.sync()
+	_, err := r.Collect(t.Context(), CollectOptions{
+		KeepClone: func(File) (bool, error) { return false, nil },
+		Mark: func(ctx context.Context, m *Marker) error {
+			for i := range 100_000 {
+				if err := m.File(ctx, File{Size: 1, Content: benchKey(i).id}); err != nil {
+					return err
+				}
+			}
+			return m.File(ctx, live)
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.checkContent(live, content)
+	r.checkMissing(dead)
+	if has, err := r.Clones().Has(cloned); has || err != nil {
+		t.Errorf("the dead clone exists: %v, %v", has, err)
+	}
+}

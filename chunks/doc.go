@@ -36,9 +36,10 @@
 // starts or that is used during the collection. Each step is safe to interrupt
 // and to repeat:
 //
-//  1. Start pinning every object that is written or looked up.
+//  1. Note which objects could be freed, and start pinning those that are
+//     written or looked up.
 //  2. Wait for existing leases, so that earlier writes have references.
-//  3. Mark the live objects in a Bloom filter. If that fails, free nothing.
+//  3. Mark the live ones in a Bloom filter. If that fails, free nothing.
 //  4. Wait for leases again, for readers of recently pruned versions.
 //  5. Delete the rows of objects that are dead or also in a clone. A concurrent
 //     lookup either pins the object first, or misses and stores it again.

@@ -96,12 +96,6 @@ func (ix *index) each(ctx context.Context, fn func(key, packEntry) error) (err e
 	return nil
 }
 
-// count returns the number of packed objects that have index rows.
-func (ix *index) count(ctx context.Context) (n int64, err error) {
-	err = ix.each(ctx, func(key, packEntry) error { n++; return nil })
-	return n, err
-}
-
 // addPending adds the records of a batch that was written to pack n at offset
 // off. It returns the number of pending objects.
 func (ix *index) addPending(objs []batchEntry, n uint32, off int64) int {

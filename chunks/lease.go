@@ -54,12 +54,12 @@ type pinSet struct {
 	// mu is held for reading while an object is pinned and looked up, and for
 	// writing while rows are swept. An object that was found is thus never swept.
 	mu   sync.RWMutex
-	live *bloomFilter // nil unless a collection is marking or sweeping
+	live *liveSet // nil unless a collection is marking or sweeping
 }
 
 // start pins all unsynced objects, and every object that is looked up or written
 // until stop is called.
-func (s *pinSet) start(live *bloomFilter) {
+func (s *pinSet) start(live *liveSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.live = live

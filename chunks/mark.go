@@ -22,7 +22,7 @@ type Marker struct {
 	damage  *damageLog
 	objects *objectReader
 
-	filter      *bloomFilter
+	filter      *liveSet
 	marked      visitedSet // nodes whose subtrees are fully marked
 	listed      visitedSet // nodes that are marked without their chunks
 	buf         []byte
@@ -31,7 +31,7 @@ type Marker struct {
 	lost        map[id.Digest]bool
 }
 
-func (gc *collector) newMarker(live *bloomFilter) (*Marker, error) {
+func (gc *collector) newMarker(live *liveSet) (*Marker, error) {
 	unknownLoss, err := gc.damage.hasUnknownLoss()
 	return &Marker{
 		index: gc.index, damage: gc.damage, objects: gc.objects,

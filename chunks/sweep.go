@@ -18,7 +18,7 @@ const sweepBatch = 2048
 // the live bytes in each pack.
 type sweep struct {
 	gc    *collector
-	live  *bloomFilter
+	live  *liveSet
 	dry   bool
 	packs map[uint32]*packUsage
 	dead  []sweptRow
