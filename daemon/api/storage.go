@@ -51,7 +51,7 @@ type Space struct {
 	ReadCache int64 `json:"read_cache_bytes,omitempty"`
 	// Checkpoints counts this node's checkpoints. What only they hold is in Packs, but not in Folders.
 	Checkpoints int `json:"checkpoints"`
-	// HeldBack is set if they keep part of Packs from being freed. It covers all folders.
+	// HeldBack is set if they keep packs or reflinks from being freed. It covers all folders.
 	HeldBack *HeldBack `json:"held_back,omitempty"`
 	// Advice explains the large parts, and says what would free them if anything would.
 	Advice []SpaceAdvice `json:"advice"`

@@ -7,8 +7,12 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // thinnedKey is a local note that is set while packs duplicate cloned data.
@@ -26,7 +30,7 @@ func (c *Collector) collected() error { return c.local.SetNote(thinnedKey, nil, 
 
 // updateClones creates reflink clones of the folders' stored files and drops the clones of
 // content that is no longer in any of them. It returns the number of packed bytes that new
-// clones made redundant.
+// clones made redundant. Dropping a clone copies it, so callers first collect the dead ones.
 func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 	var errs []error
 	for _, e := range c.folders.Engines() {
@@ -38,7 +42,9 @@ func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 	if bytes > 0 {
 		errs = append(errs, c.local.SetNote(thinnedKey, []byte{1}, false))
 	}
-	now := c.currentContent(ctx)
+	now := &contentSet{list: func(fn func(chunks.File) error) error {
+		return errors.Join(content.Cloneable(ctx, c.local, fn), c.eachLeftBehind(ctx, fn))
+	}}
 	before := c.chunks.Space().Written
 	dropped := 0
 	vfs.WithLowIOPriority(func() { dropped, err = c.chunks.Clones().Drop(ctx, now.has, nil) })
@@ -47,6 +53,61 @@ func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 		c.log.Info("updated clones", "cloned", bytes, "dropped", dropped)
 	}
 	return bytes, errors.Join(append(errs, err)...)
+}
+
+// eachLeftBehind calls fn with the current content of the folders that this node does not sync. If it once
+// did, the files are probably still there. Their clones then cost nothing, and can wait until they are dead.
+func (c *Collector) eachLeftBehind(ctx context.Context, fn func(chunks.File) error) error {
+	v := c.machine.View()
+	defer v.Close()
+	all, err := v.Folders()
+	if err != nil {
+		return err
+	}
+	for _, f := range all {
+		if f.Destroyed() || c.folders.Engine(f.ID) != nil {
+			continue
+		}
+		head, err := v.In(f.ID).Head()
+		if err != nil {
+			return err
+		}
+		err = v.In(f.ID).Tree("", head.Revision, func(x meta.Version) error {
+			if ctx.Err() != nil || x.Entry.Kind != entry.File || x.Purged {
+				return context.Cause(ctx)
+			}
+			return fn(workspace.FileOf(x.Entry.Content))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasObsoleteClones reports whether any clone is not that of a synced file. In doubt, it returns true.
+func (c *Collector) hasObsoleteClones(ctx context.Context) bool {
+	now := c.currentContent(ctx)
+	found := false
+	err := c.chunks.Clones().Each(ctx, func(f chunks.File) error {
+		current, err := now.has(f)
+		found = found || !current
+		return err
+	})
+	return found || err != nil
+}
+
+// evictAndUpdateClones calls updateClones, after an eviction if that may spare it some copying. It returns
+// the result of the eviction. The caller must hold c.running.
+func (c *Collector) evictAndUpdateClones(ctx context.Context) (stats chunks.CollectStats, err error) {
+	if c.hasObsoleteClones(ctx) {
+		stats, _, err = c.evict(ctx, api.GCRequest{}, false)
+		if err != nil {
+			return stats, err
+		}
+	}
+	_, err = c.updateClones(ctx)
+	return stats, err
 }
 
 // currentContent returns the contents whose clones share their blocks with a file.

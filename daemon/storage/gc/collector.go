@@ -168,7 +168,10 @@ func (c *Collector) freeSpace(
 			return res, err
 		}
 		// Clones only save space, so the collection goes ahead without them.
-		if _, err := c.updateClones(ctx); err != nil {
+		evicted, err := c.evictAndUpdateClones(ctx)
+		res.Objects = evicted.Objects
+		res.Freed = max(0, evicted.Freed)
+		if err != nil {
 			if ctx.Err() != nil {
 				return res, context.Cause(ctx)
 			}
@@ -183,8 +186,8 @@ func (c *Collector) freeSpace(
 	if request.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
 		stats, lost, err = c.collectAcceptingLoss(ctx, lost, withoutLoss)
 	}
-	res.Objects = stats.Objects
-	res.Freed = max(0, stats.Freed)
+	res.Objects += stats.Objects
+	res.Freed += max(0, stats.Freed)
 	res.Kept = stats.Remaining
 	res.Needed = stats.Live
 	markIncomplete := errors.Is(err, chunks.ErrIncompleteMark)

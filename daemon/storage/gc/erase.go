@@ -20,6 +20,11 @@ func (c *Collector) Erase(ctx context.Context) error {
 		return err
 	}
 	defer c.running.Release(1)
+	if c.hasObsoleteClones(ctx) {
+		if _, _, err := c.collect(ctx, api.GCRequest{}); err != nil {
+			return err
+		}
+	}
 	_, cloneErr := c.updateClones(ctx) // The packs are erased even if this fails.
 	if _, _, err := c.collect(ctx, api.GCRequest{Exhaustive: true}); err != nil {
 		return err

@@ -159,7 +159,11 @@ func (c *Collector) thinLoop(ctx context.Context) error {
 
 // compactThin updates clones and then frees pack data that they also store.
 func (c *Collector) compactThin(ctx context.Context) error {
-	_, terr := c.updateClones(ctx)
+	if err := c.running.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	_, terr := c.evictAndUpdateClones(ctx)
+	c.running.Release(1)
 	if errors.Is(terr, chunks.ErrCollecting) {
 		return nil // retry on the next pass
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -24,6 +25,8 @@ const (
 	smallFile = 1 << 20
 	// minUndoCost is the least that a file takes of the budget, which bounds the number of files.
 	minUndoCost = 4 << 10
+	// The copies are evicted when space is low. They stop undoMargin bytes earlier, so as not to cause that.
+	undoMargin = 64 << 20
 	// undoDelay lets live sync install a change first. It has priority while it receives over busyFiles.
 	undoDelay = 2 * time.Second
 	busyFiles = 64
@@ -153,15 +156,48 @@ func (u undoCopies) protect(ctx context.Context, exempt liveset.Exemptions, exce
 	return bytes, err
 }
 
-// store copies up to room bytes of the files that have changed since the revisions in done, and advances
-// those. It reports whether nothing is left to do until the next change.
-func (u undoCopies) store(ctx context.Context, done map[id.Folder]id.Revision, room func() int64) (bool, error) {
+// undoProgress says how far a folder's files have been considered.
+type undoProgress struct {
+	revision id.Revision
+	skipped  int64 // the size in bytes of the smallest file that did not fit, or zero
+}
+
+// skip notes a file that did not fit.
+func (p undoProgress) skip(size int64) undoProgress {
+	if p.skipped == 0 || size < p.skipped {
+		p.skipped = size
+	}
+	return p
+}
+
+// resume returns where to continue, which is at the start if a skipped file fits in room.
+func (p undoProgress) resume(room int64) undoProgress {
+	if p.skipped > 0 && p.skipped <= room {
+		return undoProgress{}
+	}
+	return p
+}
+
+// room returns how many bytes of f's files fit both on the disk and in cacheRoom. It may be negative.
+func (u undoCopies) room(f id.Folder, cacheRoom int64) int64 {
+	return min(cacheRoom, u.chunks.For(f).Space().Spare-undoMargin)
+}
+
+// store copies those of the files that have changed since done that fit, and advances done. It reports whether
+// nothing is left to do until the next change.
+func (u undoCopies) store(ctx context.Context, done map[id.Folder]undoProgress, cacheRoom func() int64) (bool, error) {
+	cacheRoom = sync.OnceValue(cacheRoom)
 	engines := u.engines()
-	maps.DeleteFunc(done, func(f id.Folder, _ id.Revision) bool { return engines[f] == nil })
+	maps.DeleteFunc(done, func(f id.Folder, _ undoProgress) bool { return engines[f] == nil })
 	after := map[id.Folder]id.Revision{}
-	reached := map[id.Folder]id.Revision{}
+	reached := map[id.Folder]undoProgress{}
 	complete := true
 	for f, e := range engines {
+		room := u.room(f, cacheRoom())
+		if room <= 0 {
+			complete = false
+			continue
+		}
 		info, err := e.Inspect().Info()
 		if err != nil {
 			return false, err
@@ -171,8 +207,9 @@ func (u undoCopies) store(ctx context.Context, done map[id.Folder]id.Revision, r
 		}
 		busy := info.ReceiveRate > 0 && info.PendingFiles > busyFiles
 		if !busy && !e.Paused() && !e.Halted() {
-			after[f] = done[f]
-			reached[f] = info.OnDisk
+			from := done[f].resume(room)
+			after[f] = from.revision
+			reached[f] = undoProgress{revision: info.OnDisk, skipped: from.skipped}
 		}
 	}
 	files, err := u.choose(ctx, after)
@@ -183,30 +220,36 @@ func (u undoCopies) store(ctx context.Context, done map[id.Folder]id.Revision, r
 		return u.chunks.SeemsStored(ctx, workspace.FileOf(f.Content.Content))
 	})
 	if len(files) > 0 {
-		if all, err := u.pack(ctx, engines, files, room()); !all || err != nil {
+		skipped, err := u.pack(ctx, engines, files, cacheRoom())
+		if err != nil {
 			return false, err
 		}
+		for _, file := range skipped {
+			reached[file.folder] = reached[file.folder].skip(file.Size)
+		}
 	}
-	maps.Copy(done, reached)
+	for f, progress := range reached {
+		done[f] = progress
+		complete = complete && progress.skipped == 0
+	}
 	return complete, nil
 }
 
-// pack stores files in order, and reports whether there was room for all.
+// pack stores files in order, and returns those for which there was no room.
 func (u undoCopies) pack(
-	ctx context.Context, engines map[id.Folder]*folder.Engine, files []undoFile, room int64,
-) (all bool, err error) {
+	ctx context.Context, engines map[id.Folder]*folder.Engine, files []undoFile, cacheRoom int64,
+) (skipped []undoFile, err error) {
 	for _, file := range files {
-		room -= file.Size
-		// The copies are evicted when space is low. With this margin, they do not bring that about themselves.
-		space := u.chunks.For(file.folder).Space()
-		if room < 0 || space.Spare < u.budget {
-			return false, u.chunks.Sync(ctx)
+		if file.Size > u.room(file.folder, cacheRoom) {
+			skipped = append(skipped, file)
+			continue
 		}
 		if err := engines[file.folder].Content().PackVersion(ctx, file.Content); err != nil {
-			return false, err
+			return nil, err
 		}
+		cacheRoom -= file.Size
 	}
-	return true, u.chunks.Sync(ctx)
+	return skipped, u.chunks.Sync(ctx)
 }
 
 // undoLoop keeps the copies for undo up to date.
@@ -216,7 +259,7 @@ func (c *Collector) undoLoop(ctx context.Context) error {
 	if err := c.folders.WaitReady(ctx); err != nil {
 		return err
 	}
-	done := map[id.Folder]id.Revision{}
+	done := map[id.Folder]undoProgress{}
 	retry := undoDelay
 	for pause := undoDelay; ctxutil.Sleep(ctx, pause) == nil; {
 		if !c.running.TryAcquire(1) { // Otherwise a purged file could be packed just after its erasure.

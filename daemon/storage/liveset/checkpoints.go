@@ -13,10 +13,12 @@ import (
 // MarkCheckpoint marks the content that a checkpoint holds. m is its state. Of the exemptions, only
 // Removed applies.
 func MarkCheckpoint(ctx context.Context, live *chunks.Marker, c checkpoint.Checkpoint, m *meta.Machine, exempt Exemptions) error {
-	return eachNeeded(ctx, m, c.Node, exempt, func(f chunks.File) error { return ignoreMissing(live.File(ctx, f)) })
+	return eachNeeded(ctx, m, c.Node, exempt, func(_ id.Folder, x meta.Content) error {
+		return ignoreMissing(live.File(ctx, workspace.FileOf(x.Content)))
+	})
 }
 
-// HeldBack returns, by name, the bytes in the packs that each checkpoint holds and that neither the
+// HeldBack returns, by name, the bytes in packs and clones that each checkpoint holds and that neither the
 // current history of node self nor a newer checkpoint needs. Their sum is what dropping all
 // checkpoints would free. The sizes are estimates, and computing them reads all history.
 func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.Store, current *meta.Machine, self id.Node) (map[string]int64, error) {
@@ -25,14 +27,27 @@ func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.
 		return sizes, nil
 	}
 	tally := store.NewTally()
-	count := func(f chunks.File) error { return tally.Add(ctx, f) }
+	count := func(_ id.Folder, x meta.Content) error { return tally.Add(ctx, workspace.FileOf(x.Content)) }
 	if err := eachNeeded(ctx, current, self, nil, count); err != nil {
 		return nil, err
 	}
+	now := current.View()
+	defer now.Close()
 	err := checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.Machine) error {
 		before := tally.Stored
-		err := eachNeeded(ctx, m, c.Node, nil, count)
-		sizes[c.Name] = tally.Stored - before
+		err := eachNeeded(ctx, m, c.Node, nil, func(f id.Folder, x meta.Content) error {
+			cloned := tally.Cloned
+			if err := count(f, x); err != nil || tally.Cloned == cloned {
+				return err
+			}
+			tree := now.In(f).Entries()
+			head := tree.Head(x.ID)
+			if sharesBlocks := head.IsLive() && head.Hash == x.Hash; !sharesBlocks {
+				sizes[c.Name] += tally.Cloned - cloned
+			}
+			return tree.Err()
+		})
+		sizes[c.Name] += tally.Stored - before
 		return err
 	})
 	return sizes, err
@@ -40,7 +55,9 @@ func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.
 
 // eachNeeded calls fn for the content of each version in m that node self may not evict. If self is
 // zero, that is every version.
-func eachNeeded(ctx context.Context, m *meta.Machine, self id.Node, exempt Exemptions, fn func(chunks.File) error) error {
+func eachNeeded(
+	ctx context.Context, m *meta.Machine, self id.Node, exempt Exemptions, fn func(id.Folder, meta.Content) error,
+) error {
 	v := m.View()
 	defer v.Close()
 	all, err := v.Folders()
@@ -62,7 +79,7 @@ func eachNeeded(ctx context.Context, m *meta.Machine, self id.Node, exempt Exemp
 			if coverage.Covers(c.Position) {
 				return nil
 			}
-			return fn(workspace.FileOf(c.Content))
+			return fn(f.ID, c)
 		})
 		if err != nil {
 			return err

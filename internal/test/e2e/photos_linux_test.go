@@ -94,9 +94,58 @@ func TestPurgeOfAReflink(t *testing.T) {
 		}
 		return nil
 	}))
+	lockstep(t, ctx, b, 0, "status", "--linearizable") // It has now applied the purge.
+	space := decode[api.Space](t, lockstep(t, ctx, b, 0, "status", "--space", "--json").Stdout)
+	if space.HeldBack == nil || space.HeldBack.Bytes < size*9/10 {
+		t.Errorf("held back: %+v", space.HeldBack)
+	}
 	runGC(t, ctx, b)
 	if held := stored(b); held < size {
 		t.Errorf("the checkpoint holds only %d bytes", held)
+	}
+}
+
+// The files stay when a machine stops syncing a folder, so a copy of their clones would double its size.
+func TestRemovedFolderKeepsItsReflinks(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	disks := onXFS(t, "600M", "a")
+	ctx := testContext(t, 5*time.Minute)
+	a := startCluster(t, ctx, 1, disks).Nodes[0]
+	photo := randomBytes(1, 2<<20)
+	moveIn(t, a, "d", map[string][]byte{"photo": photo})
+	lockstep(t, ctx, a, 0, "wait", folderName, "--copies", "1")
+	lockstep(t, ctx, a, 0, "folder", "rm", folderName)
+	runGC(t, ctx, a)
+	if packed := bytesBelow(home.Dir(a.Home).PacksDir()); packed >= int64(len(photo)) {
+		t.Errorf("%d bytes were copied", packed)
+	}
+	if cloned := bytesBelow(home.Dir(a.Home).ClonesDir()); cloned < int64(len(photo)) {
+		t.Errorf("the clones have only %d bytes", cloned)
+	}
+}
+
+func TestDeadReflinksAreNotCopied(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	disks := onXFS(t, "600M", "a")
+	ctx := testContext(t, 5*time.Minute)
+	c := startCluster(t, ctx, 2, disks, withoutCheckpoints)
+	laptop, keeper := c.Nodes[0], c.Nodes[1]
+	const size = 2 << 20
+	moveIn(t, laptop, "d", map[string][]byte{"deleted": randomBytes(1, size), "current": randomBytes(2, size)})
+	lockstep(t, ctx, laptop, 0, "wait", folderName, "--all", "--copies", "2")
+	must(t, os.Remove(treePath(laptop, "d/deleted")))
+	lockstep(t, ctx, laptop, 0, "wait", folderName, "--all", "--copies", "2")
+	lockstep(t, ctx, keeper, 0, "folder", "set", folderName, "history=full")
+	lockstep(t, ctx, keeper, 0, "folder", "set", folderName, "copies=1")
+	waitKeepers(t, ctx, laptop, keeper.Name)
+	lockstep(t, ctx, laptop, 0, "folder", "rm", folderName)
+	if freed := runGC(t, ctx, laptop).Freed; freed >= size {
+		t.Errorf("%d bytes went through the packs", freed)
+	}
+	if left := bytesBelow(home.Dir(laptop.Home).PacksDir(), home.Dir(laptop.Home).ClonesDir()); left >= size {
+		t.Errorf("%d bytes remain", left)
 	}
 }
 
@@ -205,4 +254,24 @@ func TestUndoWithoutKeepers(t *testing.T) {
 			t.Errorf("%s has %d bytes after undo: %v", name, len(got), err)
 		}
 	}
+}
+
+// A copy for undo needs room only for itself, not for the whole cache.
+func TestUndoCopiesOnASmallDisk(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return filepath.Dir(n.Home) })
+	laptop, keeper := c.Nodes[0], c.Nodes[1]
+	mustRun(t, "mount", "-o", fmt.Sprint("remount,size=", 2*smallDisk), filepath.Dir(laptop.Home))
+	must(t, c.Share(ctx, folderName))
+	lockstep(t, ctx, keeper, 0, "folder", "set", folderName, "history=full")
+	lockstep(t, ctx, keeper, 0, "folder", "set", folderName, "copies=1")
+	waitKeepers(t, ctx, laptop, keeper.Name)
+	const size = 200_000
+	moveIn(t, keeper, "d", map[string][]byte{"letter": randomBytes(1, size)})
+	lockstep(t, ctx, keeper, 0, "wait", folderName, "--all", "--copies", "1")
+	must(t, harness.Until(ctx, "the letter to be stored", func() error {
+		if bytesBelow(home.Dir(laptop.Home).PacksDir()) < size {
+			return errors.New("the packs are too small")
+		}
+		return nil
+	}))
 }
