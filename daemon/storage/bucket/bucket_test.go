@@ -41,7 +41,7 @@ func TestRepository(t *testing.T) {
 	server := s3test.New(t)
 	for name, test := range map[string]func(*fixture){
 		"round trip": testRoundTrip, "access": testAccess, "takeover": testTakeover, "failed upload": testFailedUpload,
-		"damage": testDamage, "snapshots": testSnapshots, "collect": testCollect,
+		"damage": testDamage, "snapshots": testSnapshots, "collect": testCollect, "bad sector": testBadSector,
 		"outdated writer": testOutdatedWriter, "failed deletion": testFailedDeletion, "checksum": testChecksum,
 		"expiry": testExpiry, "used again": testUsedAgain,
 		"new epoch": testNewEpoch, "used by other writer": testUsedByOtherWriter, "expire all": testExpireAll,
@@ -474,4 +474,44 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+// badSector is a store that cannot read the byte at one offset of any pack.
+type badSector struct {
+	backend.Backend
+	at int64
+}
+
+func (s *badSector) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	if offset <= s.at && s.at < offset+length {
+		return nil, backend.ErrUnreadable
+	}
+	return s.Backend.Get(ctx, name, offset, length)
+}
+
+func testBadSector(f *fixture) {
+	all := blobs(10)
+	f.must(f.store(all...))
+	disk := &badSector{Backend: f.r.client.store, at: 450_000}
+	f.r.client.store = disk
+	f.read(all, 1, 2)
+	f.is(f.collect(true, all...), errDiskFailing)
+
+	f.Log("a pack that could not even be indexed is kept, and found when the error passes")
+	disk.at = 0
+	for p := range f.r.index.list() {
+		f.must(f.r.index.drop(p, true))
+	}
+	f.is(f.collect(true, all...), errDiskFailing)
+	disk.at = -1
+	f.must(f.collect(true, all...))
+	f.read(all, 0, 0)
+
+	f.Log("a damaged pack is replaced once its content is stored again")
+	disk.at = 450_000
+	f.read(all, 1, 2)
+	f.must(f.store(all...))
+	f.must(f.collect(true, all...))
+	disk.at = -1
+	f.read(all, 0, 0)
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 )
 
 const (
@@ -88,10 +90,15 @@ func (c *client) catalog(ctx context.Context) (catalog, error) {
 
 // readSnapshot returns an intact copy of s, or an error that wraps ErrCorrupt if there is none.
 func (c *client) readSnapshot(ctx context.Context, s listedSnapshot) (d document, err error) {
+	mayBeIntact := false
 	for _, name := range s.objects {
 		if d, err = c.readDocument(ctx, name); !errors.Is(err, ErrCorrupt) {
-			break
+			return d, err
 		}
+		mayBeIntact = mayBeIntact || errors.Is(err, backend.ErrUnreadable)
+	}
+	if mayBeIntact { // Skipping it could let an outdated writer delete newer history.
+		return d, errDiskFailing
 	}
 	return d, err
 }

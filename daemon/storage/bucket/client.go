@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 
 	"filippo.io/age"
 
@@ -47,6 +48,9 @@ func storeID(key *age.X25519Identity) string {
 
 // client accesses the objects of a repository. It is safe for concurrent use.
 type client struct {
+	// readErrors counts the ranges of packs that the disk could not read.
+	readErrors atomic.Int64
+
 	store       backend.Backend
 	key         *age.X25519Identity
 	writer      string
@@ -110,6 +114,8 @@ type rangeReader struct {
 	end    int64
 	// err is the first failure of a request. It tells network errors from decryption errors.
 	err error
+	// unreadable is set by backend.ErrUnreadable, after which other ranges can still be read.
+	unreadable bool
 
 	body       io.ReadCloser // the bytes from pos to limit
 	pos, limit int64
@@ -118,7 +124,17 @@ type rangeReader struct {
 func (r *rangeReader) ReadAt(p []byte, off int64) (int, error) {
 	for attempt := 1; r.err == nil; attempt++ {
 		if end := off + int64(len(p)); r.body == nil || off != r.pos || end > r.limit {
-			if r.err = r.request(off, max(end, r.end)); r.err != nil {
+			err := r.request(off, max(end, r.end))
+			if errors.Is(err, backend.ErrUnreadable) && r.end > end {
+				r.end = 0 // Small requests get what surrounds a bad sector.
+				err = r.request(off, end)
+			}
+			if errors.Is(err, backend.ErrUnreadable) {
+				r.unreadable = true
+				r.client.readErrors.Add(1)
+				return 0, err
+			}
+			if r.err = err; err != nil {
 				break
 			}
 		}

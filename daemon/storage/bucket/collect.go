@@ -59,6 +59,9 @@ func obsolete(packs map[packID]*packUse, exhaustive bool) (chosen []packID) {
 	return chosen
 }
 
+// errDiskFailing stops a collection, because what a disk cannot read now may be readable later.
+var errDiskFailing = errors.New("the disk cannot read data that may have no other copy; check its cable, or replace it")
+
 // CollectOptions says how much a collection may delete.
 type CollectOptions struct {
 	// Cutoff makes the snapshots expire that had a successor by then. The others keep what they need.
@@ -124,6 +127,7 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 		if res.notedFrom, err = r.index.follow(res.Snapshot, res.Snapshot); err != nil {
 			return err
 		}
+		readErrors := r.client.readErrors.Load()
 		if _, err := r.refresh(ctx); err != nil {
 			return err
 		}
@@ -140,6 +144,9 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 		}
 		if err := mark(func(f chunks.File) error { return r.Walk(ctx, f, c.mark) }); err != nil {
 			return err
+		}
+		if r.client.readErrors.Load() != readErrors { // A table or a manifest is unknown, so the marks are incomplete.
+			return errDiskFailing
 		}
 		if err := c.forgetUsed(); err != nil {
 			return err
@@ -243,6 +250,8 @@ func (c *collection) copyLive(ctx context.Context, p packID) error {
 	if c.packs[p].count == 0 {
 		return nil
 	}
+	left := c.packs[p].count
+	readErrors := c.r.client.readErrors.Load()
 	intact, _, err := c.r.checkPack(ctx, p, &c.buf)
 	if err != nil {
 		return err
@@ -263,6 +272,10 @@ func (c *collection) copyLive(ctx context.Context, p packID) error {
 		if err := c.r.uploader.add(ctx, record, b[pack.RecordHeaderLen:]); err != nil {
 			return err
 		}
+		left--
+	}
+	if left > 0 && c.r.client.readErrors.Load() != readErrors {
+		return errDiskFailing
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/chunks/pack"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -171,6 +172,9 @@ func (r *packReader) failure() error {
 	if r.source.err != nil {
 		return r.source.err
 	}
+	if r.source.unreadable {
+		return backend.ErrUnreadable
+	}
 	return ErrCorrupt
 }
 
@@ -202,6 +206,9 @@ func (c *client) table(ctx context.Context, p packID, size int64) (entries []ent
 		}
 		return err
 	})
+	if errors.Is(err, backend.ErrUnreadable) {
+		return nil, err // A pack without entries is read again by each refresh.
+	}
 	if errors.Is(err, ErrCorrupt) {
 		return c.download(ctx, p, size, new([]byte))
 	}

@@ -205,7 +205,9 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	}
 	for p, row := range r.index.list() {
 		if size, ok := sizes[p.name()]; ok && size == row.Size {
-			delete(sizes, p.name())
+			if row.Records > 0 { // Otherwise its table may have become readable.
+				delete(sizes, p.name())
+			}
 			continue
 		}
 		if err := r.index.drop(p, true); err != nil {

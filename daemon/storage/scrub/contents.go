@@ -307,7 +307,7 @@ func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete
 	isEdit := commit.Origin == command.OriginEdit && x.From == ""
 	own = own && isEdit && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
 	own = own || c.replication.Keeper(c.self).Holds(at)
-	for _, k := range c.replication.Keepers {
+	for _, k := range c.replication.Records() {
 		if !own && k.IsBucket() && k.Holds(at) { // Its writer verifies it.
 			c.result.InRemotes++
 			return nil, err
@@ -413,7 +413,7 @@ func (c *contentCheck) classify(l *incomplete) error {
 
 // unansweredKeeper returns a peer that has not answered and whose watermark has reached l.
 func (c *contentCheck) unansweredKeeper(l *incomplete) (id.Node, bool) {
-	for _, k := range c.replication.Keepers {
+	for _, k := range c.replication.Records() {
 		if k.Writer != c.self && k.Watermark >= l.rev && !l.answered[k.Writer] {
 			return k.Writer, true
 		}

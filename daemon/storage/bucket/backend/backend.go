@@ -38,7 +38,9 @@ var (
 	ErrUnreachable = errors.New("the server is unreachable")
 	ErrCorrupt     = errors.New("the object is missing or corrupt")
 	ErrAbsent      = fmt.Errorf("%w: it does not exist", ErrCorrupt)
-	ErrExists      = errors.New("the location is in use")
+	// ErrUnreadable may affect only a part of the range, and may pass, as with a loose cable.
+	ErrUnreadable = fmt.Errorf("%w: the disk cannot read it", ErrCorrupt)
+	ErrExists     = errors.New("the location is in use")
 
 	ErrDenied   = errors.New("the S3 server denied access")
 	ErrProfile  = errors.New("cannot load the AWS profile")

@@ -11,6 +11,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
+// readFlags keep a FIFO from blocking the caller.
+const readFlags = os.O_RDONLY | syscall.O_NONBLOCK
+
 // disk is this machine's file system. It keeps nothing open between calls, so that a disk can be ejected.
 // The files are encrypted, and readable by all because a recovery may run under another user ID.
 type disk struct{}
@@ -30,7 +33,7 @@ func (disk) replace(from, to string) error         { return os.Rename(from, to) 
 func (disk) syncDir(name string) error             { return atomicfile.SyncDir(name) }
 
 func (disk) ReadDir(name string) ([]fs.FileInfo, error) {
-	dir, err := os.Open(name)
+	dir, err := os.OpenFile(name, readFlags, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +42,7 @@ func (disk) ReadDir(name string) ([]fs.FileInfo, error) {
 }
 
 func (disk) open(name string) (file, error) {
-	return os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // A FIFO must not block the caller.
+	return os.OpenFile(name, readFlags, 0)
 }
 
 func (disk) create(_ context.Context, name string, data []byte) error {

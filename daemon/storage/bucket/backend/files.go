@@ -229,6 +229,17 @@ func (s *fileStore) removeParts(f fileSystem) error {
 }
 
 func (s *fileStore) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	body, err := s.read(ctx, name, offset, length)
+	if errors.Is(err, errBadSector) {
+		body, err = s.read(ctx, name, offset, length)
+	}
+	if errors.Is(err, errBadSector) { // If the whole disk were gone, read would have said so.
+		return nil, ErrUnreadable
+	}
+	return body, err
+}
+
+func (s *fileStore) read(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
 	whole := length == 0
 	l := bulk
 	if whole { // Only small objects are read in this way.

@@ -34,6 +34,7 @@ const (
 var (
 	errConnectionLost = errors.New("the connection was lost or has stalled")
 	errReplyTooLarge  = errors.New("its reply is too large")
+	errReplyInvalid   = errors.New("its reply is invalid")
 )
 
 // sftpURL is a parsed sftp://USER@HOST[:PORT]/PATH.
@@ -117,7 +118,7 @@ func (s *sftpServer) use(ctx context.Context, l lane, fn func(fileSystem) error)
 func (s *sftpServer) run(ctx context.Context, c *sftpConn, fn func(fileSystem) error) error {
 	c.stream.begin()
 	stop := context.AfterFunc(ctx, func() { _ = c.stream.Close() })
-	err := fn(c)
+	err := c.guard(fn)
 	if !stop() {
 		_ = c.Close()
 		return context.Cause(ctx)
@@ -179,8 +180,8 @@ type sftpStream struct {
 	replies  *bufio.Reader
 	unread   int64 // bytes of the current reply
 
-	bytes, names atomic.Int64 // received since begin
-	closed       atomic.Bool
+	bytes, names    atomic.Int64 // received since begin
+	closed, invalid atomic.Bool
 }
 
 // begin starts an operation.
@@ -198,6 +199,9 @@ func (s *sftpStream) overLimit() bool {
 
 // failure returns the reason why s is closed.
 func (s *sftpStream) failure() error {
+	if s.invalid.Load() {
+		return errReplyInvalid
+	}
 	if s.overLimit() {
 		return errReplyTooLarge
 	}
@@ -261,6 +265,18 @@ type sftpConn struct {
 	*sftp.Client
 	stream *sftpStream
 	upload func(context.Context, []byte) io.ReadSeeker
+}
+
+// guard calls fn, and ends the connection if that panics. Package sftp returns neither a result nor an error
+// if a server answers "OK" in place of a handle or attributes. Its own goroutines check what they decode.
+func (c *sftpConn) guard(fn func(fileSystem) error) (err error) {
+	defer func() {
+		if recover() != nil {
+			c.stream.invalid.Store(true)
+			err = c.stream.observe(errReplyInvalid)
+		}
+	}()
+	return fn(c)
 }
 
 func (c *sftpConn) open(name string) (file, error) { return c.Open(name) }

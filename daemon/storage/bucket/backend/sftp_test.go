@@ -3,8 +3,10 @@ package backend
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"encoding/pem"
 	"errors"
 	"io"
@@ -15,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
@@ -166,4 +169,60 @@ func FuzzParseSFTP(f *testing.F) {
 			t.Errorf("%q was accepted as %+v", text, u)
 		}
 	})
+}
+
+// hostileConn returns a connection to a server that answers requests of one type with the given type and body.
+// Otherwise it pretends that everything is a file of 1 MiB.
+func hostileConn(f *fixture, request byte, reply string) *sftpConn {
+	const (
+		initialize, open, fstat, opendir, stat = 1, 3, 8, 11, 17
+		handle                                 = "\x66\x00\x00\x00\x01h"
+		attributes                             = "\x69\x00\x00\x00\x01\x00\x00\x00\x00\x00\x10\x00\x00"
+	)
+	replies := map[byte]string{initialize: "\x02", open: handle, opendir: handle, fstat: attributes, stat: attributes}
+	replies[request] = reply
+	near, far := net.Pipe()
+	go func() {
+		var length uint32
+		for binary.Read(far, binary.BigEndian, &length) == nil {
+			packet := make([]byte, length)
+			io.ReadFull(far, packet)
+			answer := cmp.Or(replies[packet[0]], statusOK)
+			answer = answer[:1] + string(packet[1:5]) + answer[1:] // the request's ID, or the version
+			far.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...))
+		}
+	}()
+	stream := &sftpStream{tcp: near, timeout: time.Minute, requests: near, replies: bufio.NewReader(near)}
+	client, err := sftp.NewClientPipe(stream, stream)
+	f.must(err)
+	f.Cleanup(func() { client.Close() })
+	return &sftpConn{Client: client, stream: stream, upload: Options{}.upload}
+}
+
+const statusOK = "\x65\x00\x00\x00\x00"
+
+func TestSFTPHostileServer(t *testing.T) {
+	f := &fixture{T: t}
+	connect := func(request byte, reply string) Backend {
+		f.store = f.open(Options{Location: Location{URL: "sftp://me@127.0.0.1:1/backup"}})
+		f.store.(*fileStore).volume.(*sftpServer).idle <- hostileConn(f, request, reply)
+		return f.store
+	}
+	for _, openOrStat := range []byte{3, 8} {
+		_, err := connect(openOrStat, statusOK).Get(t.Context(), "a", 0, 0)
+		f.is(err, ErrUnreachable)
+		f.is(err, errReplyInvalid)
+	}
+
+	t.Log("no reply causes a panic, even in a concurrent transfer")
+	const huge = "\xff\xff\xff\xff"
+	replies := []string{statusOK, "\x65", "\x66" + huge, "\x67", "\x67" + huge, "\x68\x00\x00\x00\x01", "\x69" + huge}
+	for request := byte(3); request <= 18; request++ {
+		for _, reply := range replies {
+			connect(request, reply).Get(t.Context(), "a", 0, 100_000)
+			connect(request, reply).Put(t.Context(), "packs/a", make([]byte, 100_000))
+			connect(request, reply).List(t.Context(), "packs/")
+			connect(request, reply).Delete(t.Context(), "a")
+		}
+	}
 }
