@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 // recoverTimeout limits how long recover waits for the node to restart.
@@ -67,7 +69,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		return err
 	}
 	if guided {
-		if err := confirmRecovery(ctx, a, svc); err != nil {
+		if o.removeOthers, err = confirmRecovery(ctx, a, svc); err != nil {
 			return err
 		}
 	}
@@ -128,19 +130,15 @@ func printRecoveryAdvice(w io.Writer, res api.RecoverResult) error {
 		return nil
 	}
 	for _, remote := range res.LostRemotes {
-		writeParagraph(w, "%s", lostRemoteAdvice(remote))
+		writeParagraph(w, "%s", render.Text(summary.LostRemote(remote)))
 	}
-	advice := "an excluded machine can rejoin if it comes back; use `lockstep node rm NAME` to prevent that"
+	advice := "an excluded machine can rejoin if it comes back; use `lockstep node rm NAME` to prevent that\n" +
+		"a server rejoins as an ordinary machine; `lockstep node set NAME server=true` makes it the server again"
 	if res.OthersRemoved {
 		advice = "to bring back each machine that you trust, run `lockstep invite` here and `lockstep join TOKEN` there"
 	}
 	_, err := fmt.Fprintln(w, advice)
 	return err
-}
-
-func lostRemoteAdvice(r api.LostRemote) string {
-	return fmt.Sprintf("the backup to remote %[1]s has stopped, because %[2]s wrote it; to continue it here, "+
-		"run `lockstep remote add %[1]s LOCATION` with its recovery key", printable(r.Name), r.Writer)
 }
 
 // waitForRecovery waits until the node has restarted since began as a single-node cluster with a quorum.

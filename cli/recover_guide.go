@@ -18,20 +18,28 @@ func writeParagraph(w io.Writer, format string, args ...any) {
 }
 
 // confirmRecovery explains what a recovery would do, and has the user type the lost machine's name.
-func confirmRecovery(ctx context.Context, a *app, svc api.Service) error {
+func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen bool, _ error) {
 	plan, err := requestRecovery(ctx, a, svc, api.RecoverRequest{DryRun: true})
 	if err != nil {
-		return err
+		return false, err
 	}
 	if plan.Lost == "" { // This machine has stopped or was removed, so there is no name to type.
-		return unconfirmedRecovery()
+		return false, unconfirmedRecovery()
 	}
 	w := a.prompt.stderr
 	writeParagraph(w, "This machine cannot reach: %s.", strings.Join(plan.Unreachable, ", "))
 	writeParagraph(w, "It may merely be away from them, as on a holiday. If so, stop here: your changes are kept "+
 		"until it is back. Otherwise, first switch on every machine that still works. Files and older versions "+
 		"that only the unreachable machines have will be missing.")
-	if len(plan.Following) > 0 {
+	writeParagraph(w, "If %s was stolen or mislaid, it must be locked out. Each of your other machines then needs "+
+		"a new invite.", plan.Lost)
+	declined := errors.New("declined")
+	err = a.prompt.confirm(ctx, "Could someone else have it?", declined)
+	if err != nil && !errors.Is(err, declined) {
+		return false, err
+	}
+	mayBeStolen = err == nil
+	if len(plan.Following) > 0 && !mayBeStolen {
 		writeParagraph(w, "These machines will follow by themselves: %s.", strings.Join(plan.Following, ", "))
 	}
 	if len(plan.Suspended) > 0 {
@@ -43,12 +51,12 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) error {
 	}
 	answer, err := a.prompt.askText(ctx, fmt.Sprintf("If %s is gone for good, type its name:", plan.Lost))
 	if err != nil {
-		return err
+		return false, err
 	}
 	if !strings.EqualFold(answer, plan.Lost) {
-		return errors.New("recover: that is not its name; nothing was changed")
+		return false, errors.New("recover: that is not its name; nothing was changed")
 	}
-	return nil
+	return mayBeStolen, nil
 }
 
 // offerShares asks about each suspended share, and returns those that stay suspended.

@@ -206,6 +206,10 @@ continue separately and stop reporting that. This works on any member.`,
 			if a.out.json {
 				return printJSON(a.out.stdout, res)
 			}
+			if res.Lost {
+				_, err = fmt.Fprintf(a.out.stdout, "forgot remote %s; its objects were not deleted\n", res.Name)
+				return err
+			}
 			if res.URL == "" {
 				_, err = fmt.Fprintf(a.out.stdout, "this cluster continues separately from the one that was recovered from remote %s\n", res.Name)
 				return err

@@ -227,7 +227,7 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 		wrapPhrase(w, "         ", 9, oneLine(n))
 	}
 	for _, remote := range st.LostRemotes {
-		wrapPhrase(w, "         ", 9, lostRemoteAdvice(remote))
+		wrapPhrase(w, "         ", 9, oneLine(render.Text(summary.LostRemote(remote))))
 	}
 	writeScrub(w, st.Scrub)
 	if !isExchanging(st) {

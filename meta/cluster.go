@@ -391,6 +391,7 @@ func (w memberWriter) replaceNode(e logEntry, c command.NodeCmd, member bool) (O
 	old, ok, err := w.txn.members().Get(c.Old)
 	if err == nil && !ok {
 		old, ok, err = w.txn.members().lostNode(c.Old)
+		old.Server = false // It may have been stolen, and a server draws the only vote to itself.
 	}
 	if err != nil {
 		return Outcome{}, err

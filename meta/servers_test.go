@@ -31,3 +31,13 @@ func TestServerOutlastsOtherChanges(t *testing.T) {
 	w.must(w.setServer(next, false))
 	w.equal("after clearing it", w.isServer(next), false)
 }
+
+func TestLostServerReturnsAsOrdinaryMember(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	next := id.Node{0xd}
+	w.must(w.setServer(nodeB, true))
+	w.must(w.propose(Envelope{Node: nodeA, Session: w.session[nodeA]}, command.RecoverCmd{Recoveries: 1}))
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeReplace, Record: command.NodeRecord{ID: next}, Old: nodeB}))
+	w.equal("a server", w.isServer(next), false)
+}

@@ -69,6 +69,8 @@ type RemoteRemoveRequest struct {
 type RemoteRemoveResult struct {
 	Name string `json:"name"`
 	URL  string `json:"url"` // empty if this node was not its writer
+	// Lost is true if it was one of Status.LostRemotes.
+	Lost bool `json:"lost,omitempty"`
 }
 
 // RemoteState summarizes the condition of a remote.

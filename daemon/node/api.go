@@ -102,7 +102,7 @@ func (n *node) api() api.Handlers {
 	api.OpVerify.Handle(h, storage.Verify)
 	api.OpBackup.Handle(h, n.backup.Backup)
 	api.OpRemoteAdd.Handle(h, n.remotes.RemoteAdd)
-	api.OpRemoteRemove.Handle(h, n.remotes.RemoteRemove)
+	api.OpRemoteRemove.Handle(h, n.recovery().RemoveRemote)
 
 	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)
 	api.OpInvite.Handle(h, n.diagnostics.AdviseInvite(n.admission.Invite))

@@ -438,6 +438,7 @@ const (
 	RemoteGone        Code = "remote_gone"
 	RemoteCorrupt     Code = "remote_corrupt"
 	RemoteAhead       Code = "remote_ahead"
+	RemoteWriterLost  Code = "remote_writer_lost"
 	RemoteTakenOver   Code = "remote_taken_over"
 	RemoteInUse       Code = "remote_in_use"
 	RemoteUnplugged   Code = "remote_unplugged"

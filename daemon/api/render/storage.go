@@ -31,10 +31,19 @@ var storageMessages = table{
 		hint: "someone may be posing as the server; if its owner confirms the new key, " +
 			"run `sftp USER@HOST`, which says how to replace the old one",
 	},
-	reason.RemoteWrongKey:  {text: "the recovery key does not match the remote", hint: "use the key that `lockstep remote add` printed"},
-	reason.RemoteGone:      {text: "the remote holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
-	reason.RemoteCorrupt:   {text: "data in the remote is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
-	reason.RemoteAhead:     {text: "the remote has history that this cluster lacks", hint: "get it back with `lockstep remote recover` in a new home directory, or use another location"},
+	reason.RemoteWrongKey: {text: "the recovery key does not match the remote", hint: "use the key that `lockstep remote add` printed"},
+	reason.RemoteGone:     {text: "the remote holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
+	reason.RemoteCorrupt:  {text: "data in the remote is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
+	reason.RemoteAhead: {
+		text: "the remote has history that this cluster lacks",
+		hint: "to get its files, run `lockstep --home ~/rescue-home remote recover LOCATION --read-only --to ~/Rescued` " +
+			"and copy what you miss from ~/Rescued; to have a backup again, run `lockstep remote add NAME NEW-LOCATION`",
+	},
+	reason.RemoteWriterLost: {
+		text: "the backup to remote {detail:plain} has stopped, because {nodes} wrote it",
+		hint: "continue it here with `lockstep remote add {detail:plain} LOCATION`, " +
+			"or give it up with `lockstep remote rm {detail:plain}`",
+	},
 	reason.RemoteTakenOver: {text: "another machine has taken over the remote", hint: "run `lockstep remote rm` on the former writer, or `lockstep remote add` to take it back"},
 	reason.RemoteInUse:     {text: "the location is already in use", hint: "give its recovery key with --key-file, or choose another location"},
 	reason.RemoteFailed:    {text: "the remote cannot be updated", hint: "run `lockstep doctor` on its writer for details"},

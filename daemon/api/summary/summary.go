@@ -328,6 +328,9 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 			out.add(reason.Reason{Code: reason.UrgentAlert, Folder: a.Cause.Folder, Cause: a.Cause})
 		}
 	}
+	for _, r := range st.LostRemotes {
+		out = append(out, LostRemote(r))
+	}
 	for _, r := range st.Remotes {
 		if p := RemoteProblem(r); p != nil {
 			out = append(out, p)
@@ -468,6 +471,11 @@ func RemoteProblem(r api.Remote) *reason.Reason {
 		return nil
 	}
 	return &reason.Reason{Code: reason.RemoteProblem, Detail: r.Name, Nodes: []string{r.Writer}, Cause: r.Cause}
+}
+
+// LostRemote returns the reason for a backup that has stopped because its writer was lost.
+func LostRemote(r api.LostRemote) *reason.Reason {
+	return &reason.Reason{Code: reason.RemoteWriterLost, Detail: r.Name, Nodes: []string{r.Writer}}
 }
 
 // Superseded returns the reason for a cluster that was replaced by a recovery from the named remote.

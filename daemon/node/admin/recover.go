@@ -12,7 +12,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -20,10 +19,17 @@ import (
 // recovery deletes their records, so a backup would otherwise end without a trace.
 const lostRemotesNote = "lost remotes"
 
+// lostRemote is an entry of that note.
+type lostRemote struct {
+	api.LostRemote
+	WriterID id.Node `json:"writer_id"`
+}
+
 // Remotes is the part of remote.Service that a Recovery uses.
 type Remotes interface {
 	List() ([]api.Remote, error)
 	RemoteAdd(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error)
+	RemoteRemove(context.Context, api.RemoteRemoveRequest) (api.RemoteRemoveResult, error)
 }
 
 // Recovery carries on without machines that are lost. All fields are required.
@@ -148,10 +154,24 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 }
 
 func (r *Recovery) saveLostRemotes(lost []api.LostRemote) error {
+	// An earlier entry keeps its ID, because a new machine may have taken its writer's name.
+	earlier := r.notedRemotes()
+	members := make(map[string]id.Node)
+	for _, m := range r.Members.Records() {
+		members[m.Name] = m.ID
+	}
+	entries := make([]lostRemote, len(lost))
+	for i, l := range lost {
+		entries[i] = lostRemote{LostRemote: l, WriterID: members[l.Writer]}
+		if j := slices.IndexFunc(earlier, func(e lostRemote) bool { return e.LostRemote == l }); j >= 0 {
+			entries[i] = earlier[j]
+		}
+	}
+
 	var note []byte // nil deletes it
 	if len(lost) > 0 {
 		var err error
-		if note, err = json.Marshal(lost); err != nil {
+		if note, err = json.Marshal(entries); err != nil {
 			return err
 		}
 	}
@@ -161,21 +181,43 @@ func (r *Recovery) saveLostRemotes(lost []api.LostRemote) error {
 	return nil
 }
 
-// LostRemotes returns the remotes that nobody has written since this node recovered the cluster, given the
-// current ones. It leaves out those whose writer has returned or was removed.
-func (r *Recovery) LostRemotes(current []api.Remote) []api.LostRemote {
-	var lost []api.LostRemote
-	if found, err := r.Local.ReadNote(lostRemotesNote, &lost); err != nil || !found {
+// notedRemotes returns the entries of the note, except those whose writer is still a member: that recovery
+// has yet to happen, or was undone by a rejoin.
+func (r *Recovery) notedRemotes() []lostRemote {
+	var noted []lostRemote
+	if _, err := r.Local.ReadNote(lostRemotesNote, &noted); err != nil {
 		return nil // Failures of the stores are reported elsewhere.
 	}
-	v := r.Machine.View()
-	defer v.Close()
-	machines, _ := v.Members().Lost()
-	return slices.DeleteFunc(lost, func(l api.LostRemote) bool {
-		written := slices.ContainsFunc(current, func(c api.Remote) bool { return c.Name == l.Name })
-		writerLost := slices.ContainsFunc(machines, func(m command.NodeRecord) bool { return m.Name == l.Writer })
-		return written || !writerLost
-	})
+	return slices.DeleteFunc(noted, func(l lostRemote) bool { return slices.Contains(r.Members.Nodes(), l.WriterID) })
+}
+
+// LostRemotes returns the remotes that nobody has written since this node recovered the cluster, given the
+// current ones. It forgets the others, so that removing one later does not bring its reminder back.
+func (r *Recovery) LostRemotes(current []api.Remote) (lost []api.LostRemote) {
+	noted := r.notedRemotes()
+	for _, l := range noted {
+		if !slices.ContainsFunc(current, func(c api.Remote) bool { return c.Name == l.Name }) {
+			lost = append(lost, l.LostRemote)
+		}
+	}
+	if len(lost) < len(noted) {
+		_ = r.saveLostRemotes(lost) // The next call tries again.
+	}
+	return lost
+}
+
+// RemoveRemote handles api.OpRemoteRemove. For a lost remote, it ends the reminder.
+func (r *Recovery) RemoveRemote(ctx context.Context, req api.RemoteRemoveRequest) (api.RemoteRemoveResult, error) {
+	current, err := r.Remotes.List()
+	if err != nil {
+		return api.RemoteRemoveResult{}, fmt.Errorf("list the remotes: %w", err)
+	}
+	lost := r.LostRemotes(current)
+	isNamed := func(l api.LostRemote) bool { return l.Name == req.Name }
+	if !slices.ContainsFunc(lost, isNamed) {
+		return r.Remotes.RemoteRemove(ctx, req)
+	}
+	return api.RemoteRemoveResult{Name: req.Name, Lost: true}, r.saveLostRemotes(slices.DeleteFunc(lost, isNamed))
 }
 
 // Reconnect handles api.OpRemoteReconnect.

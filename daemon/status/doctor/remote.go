@@ -10,6 +10,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
+// staleDiskAge is how old the copy on an unplugged disk gets before the user is asked to update it.
+const staleDiskAge = 30 * 24 * time.Hour
+
 func checkRemotes(f Facts) (out []api.Finding) {
 	if name := f.Node.Superseded; name != "" {
 		r := summary.Superseded(name)
@@ -25,6 +28,9 @@ func checkRemotes(f Facts) (out []api.Finding) {
 			}
 		case r.State == api.RemoteUnplugged:
 			x = note("%s", render.Unplugged(r.Writer, r.Saved, time.Now()))
+			if r.Behind > 0 && time.Since(r.Saved) > staleDiskAge {
+				x = withFix(x, "it has none of the changes of the last 30 days; plug it into %s", r.Writer)
+			}
 		case r.State == api.RemoteOffline:
 			x = withFix(note("its writer, %s, is offline", r.Writer), render.FixWriterOffline)
 		}

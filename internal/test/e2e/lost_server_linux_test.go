@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -124,7 +126,7 @@ func TestLostServer(t *testing.T) {
 	must(t, behind.Start(ctx))
 	passDayWithoutServer(t, ctx, behind)
 	waitNotice(t, ctx, behind, `cannot reach "a" or "c"`)
-	if shown := recoverOnTerminal(t, ctx, behind, 1, "yes"); !strings.Contains(shown, "cannot reach: a, c.") {
+	if shown := recoverOnTerminal(t, ctx, behind, 1, "n", "yes"); !strings.Contains(shown, "cannot reach: a, c.") {
 		t.Error("recover does not name the unreachable machines")
 	}
 
@@ -133,7 +135,7 @@ func TestLostServer(t *testing.T) {
 	write(ahead, "edited", "also saved during the outage")
 	must(t, ahead.Start(ctx))
 	untilStatus(t, ctx, behind, "contact", func(st api.Status) bool { return st.Cluster.Nodes[2].Online })
-	if shown := recoverOnTerminal(t, ctx, behind, 0, "a"); !strings.Contains(shown, "by themselves: c.") {
+	if shown := recoverOnTerminal(t, ctx, behind, 0, "n", "a"); !strings.Contains(shown, "by themselves: c.") {
 		t.Error("recover does not name the machine that follows")
 	}
 	waitNotice(t, ctx, ahead, "rejoined as a new member")
@@ -225,7 +227,7 @@ func TestLostServerWithBucket(t *testing.T) {
 	ctx := testContext(t, 4*time.Minute)
 	c := startCluster(t, ctx, 2)
 	key := loseServerWithBackup(t, ctx, c, r)
-	recoverOnTerminal(t, ctx, c.Nodes[1], 0, "a", "y", "n", r.URL, r.Endpoint, r.AccessKey, r.SecretKey, key)
+	recoverOnTerminal(t, ctx, c.Nodes[1], 0, "n", "a", "y", "n", r.URL, r.Endpoint, r.AccessKey, r.SecretKey, key)
 	checkTookOver(t, ctx, c.Nodes[1])
 }
 
@@ -238,8 +240,58 @@ func TestLostServerWithDisk(t *testing.T) {
 	ctx := testContext(t, 4*time.Minute)
 	c := startCluster(t, ctx, 2)
 	key := loseServerWithBackup(t, ctx, c, r)
-	recoverOnTerminal(t, ctx, c.Nodes[1], 0, "a", "y", "n", wrong, key, r.URL, key)
+	recoverOnTerminal(t, ctx, c.Nodes[1], 0, "n", "a", "y", "n", wrong, key, r.URL, key)
 	checkTookOver(t, ctx, c.Nodes[1])
+}
+
+// A stolen server had backed up a file that the laptop never received.
+func TestLostServerWithNewerBackup(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2)
+	server, laptop := c.Nodes[0], c.Nodes[1]
+	dependOnServer(t, ctx, c, server)
+	disk, rescued := t.TempDir(), t.TempDir()
+	added, err := api.OpRemoteAdd.Call(ctx, server.Client(), api.RemoteAddRequest{Name: "backup", URL: disk})
+	must(t, err)
+	lockstep(t, ctx, server, 0, "remote", "add", "spare", t.TempDir())
+	backUp := func(name string) {
+		writeFile(t, server, name, []byte(name))
+		lockstep(t, ctx, server, 0, "wait")
+		lockstep(t, ctx, server, 0, "gc") // This updates the remotes at once.
+		untilStatus(t, ctx, server, "the backups", func(st api.Status) bool {
+			return st.Remotes[0].State == api.RemoteCurrent && st.Remotes[1].State == api.RemoteCurrent
+		})
+	}
+	backUp("day")
+	lockstep(t, ctx, laptop, 0, "wait", "--linearizable")
+	must(t, laptop.Stop(ctx))
+	backUp("night")
+	must(t, errors.Join(server.Kill(), laptop.Start(ctx)))
+	waitNotice(t, ctx, laptop, "to add to history again")
+	shown := recoverOnTerminal(t, ctx, laptop, 0, "y", "a", disk, added.Key)
+	for _, advice := range []string{"lockstep invite", "--read-only --to", "remote add NAME NEW-LOCATION"} {
+		if !strings.Contains(shown, advice) {
+			t.Errorf("recover does not mention %q", advice)
+		}
+	}
+	lockstep(t, ctx, laptop, 5, "status", "--check")
+
+	t.Log("the advice works")
+	rescue, err := newCluster(t).NewNode("rescue")
+	must(t, err)
+	keyFile := filepath.Join(t.TempDir(), "key")
+	must(t, os.WriteFile(keyFile, []byte(added.Key), 0o600))
+	lockstep(t, ctx, rescue, 0, "remote", "recover", disk, "--read-only", "--to", rescued,
+		"--key-file", keyFile, "--listen", "127.0.0.1:0")
+	_, err = os.Stat(filepath.Join(rescued, folderName, "night"))
+	must(t, err)
+	lockstep(t, ctx, laptop, 0, "remote", "add", "backup", filepath.Join(disk, "new"))
+	lockstep(t, ctx, laptop, 0, "remote", "rm", "spare")
+	untilStatus(t, ctx, laptop, "the backup", isBackedUp)
+	lockstep(t, ctx, laptop, 0, "remote", "rm", "backup", "--force")
+	lockstep(t, ctx, laptop, 0, "status", "--check")
 }
 
 func TestBrowserLostServer(t *testing.T) {

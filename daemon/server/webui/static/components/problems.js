@@ -245,6 +245,7 @@ function remedy(problem, status) {
 /** Problems lists all problems, or those that affect the folder named only. */
 export function Problems({ status, only }) {
   return status.problems.map((problem, i) => {
+    if (problem.code === "remote_writer_lost") return null; // LostRemotes shows it.
     if (problem.code === "urgent_alert") return null; // See Alerts.
     if (problem.cause?.code === "files_stranded") return null; // See Stranded.
     if (only && problem.folder && problem.folder !== only) return null;

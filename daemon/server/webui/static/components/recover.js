@@ -32,10 +32,11 @@ async function recovered(lost) {
 
 function RecoverDialog() {
   const [typed, setTyped] = useState("");
+  const [stolen, setStolen] = useState(false);
   const preview = useLoad((signal) => call("recover", { dry_run: true }, signal));
   const lost = preview.data?.lost;
   async function recover() {
-    const result = await call("recover");
+    const result = { ...(await call("recover", { remove_others: stolen })), lost };
     await recovered(lost);
     openDialog(RecoveredDialog, { result });
     return false;
@@ -52,7 +53,11 @@ function RecoverDialog() {
         Otherwise, first switch on every machine that still works. Files and older versions that only the unreachable
         machines have will be missing.
       </p>
-      ${following && html`<p>These machines will follow by themselves: ${following.join(", ")}.</p>`}
+      <label class="check">
+        <input type="checkbox" checked=${stolen} onChange=${(event) => setStolen(event.target.checked)} />
+        Could someone else have it? Lock ${lost} out. Each of your other machines then needs a new invite.
+      </label>
+      ${following && !stolen && html`<p>These machines will follow by themselves: ${following.join(", ")}.</p>`}
       ${suspended_shares && html`<p>All shares will be suspended, and you can then resume each.</p>`}
       ${lost_remotes?.map(mayBeNewer)}
       <${Field} label="If ${lost} is gone for good, type its name" value=${typed} onValue=${setTyped} required />`;
@@ -82,6 +87,9 @@ function RecoveredDialog({ result }) {
   const comeBack = () => openDialog(RecoveredDialog, { result });
   return html`<${Dialog} title="Carrying on without ${result.lost}">
     <p>Changes are added to history again.</p>
+    ${result.others_removed
+      ? html`<p>All other machines are locked out. Invite each one that you trust again, under Machines.</p>`
+      : html`<p>If ${result.lost} comes back, it is an ordinary machine until you make it the server again.</p>`}
     ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
     <${Loaded} from=${shares}>${listShares}<//>
     <${Loaded} from=${status}>${(data) => html`<${LostRemotes} status=${data} next=${comeBack} />`}<//>
@@ -96,6 +104,7 @@ export function LostRemotes({ status, next }) {
     return html`<${Notice} key=${name} tone="warn" actions=${button}>
       <strong>The backup to ${name} has stopped, because ${writer} wrote it.</strong>
       <p>This machine can continue it, if you have its recovery key.</p>
+      <p>To give it up, run <code>lockstep remote rm ${name}</code>.</p>
     <//>`;
   });
 }
