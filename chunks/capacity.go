@@ -5,8 +5,14 @@ import "github.com/lockstep-sync/lockstep/internal/id"
 // Capacity describes a disk, in bytes. It is zero if the disk cannot be measured.
 type Capacity struct {
 	Free, Total int64
-	// Spare is as in Space.
-	Spare int64
+	// Reserve stays free. Incoming is what the folders on the disk have yet to receive.
+	Reserve, Incoming int64
+}
+
+// Storable returns how many bytes of history the disk accepts at once; see Imports.
+func (c Capacity) Storable() int64 {
+	d := disk{free: c.Free, total: c.Total, reserve: c.Reserve}
+	return storable(d.importRoom(c.Incoming), d.room()-c.Incoming, d.total)
 }
 
 // Capacity measures the disk that now receives the chunks of the folder that was passed to For.
@@ -23,6 +29,6 @@ func (a *allocator) capacity(dir id.Folder) Capacity {
 	if err != nil {
 		return Capacity{}
 	}
-	reserve := int64(a.reserve.Of(total))
-	return Capacity{Free: clampSize(free), Total: clampSize(total), Spare: clampSize(free) - 2*reserve}
+	d := disk{free: clampSize(free), total: clampSize(total), reserve: int64(a.reserve.Of(total))}
+	return Capacity{Free: d.free, Total: d.total, Reserve: d.reserve, Incoming: a.expectedOn(d)}
 }

@@ -13,8 +13,8 @@ const (
 	freeShare   = 10
 	// Fewer than minImportPart bytes are a save of their own, even in the middle of an import.
 	minImportPart = 1 << 20
-	// importPause is the time without new parts after which an import is over.
-	importPause = time.Minute
+	// ImportPause is the time without new parts after which an import is over.
+	ImportPause = time.Minute
 )
 
 // Imports decides whether there is room for a stored copy of one folder's new files. Files come before
@@ -34,10 +34,15 @@ func (im Imports) Expect(incoming func() int64) {
 	im.space.grant(im.folder).incoming.Store(&incoming)
 }
 
-// Arriving reports whether the files that the folder has yet to receive amount to an import.
-func (im Imports) Arriving() bool {
-	to, _ := im.space.allocate(im.folder, 0)
-	return to.total > 0 && im.space.grant(im.folder).expected() > to.total/importShare
+// Incoming returns the bytes that the folder has yet to receive.
+func (im Imports) Incoming() int64 { return im.space.grant(im.folder).expected() }
+
+// IsImport reports whether new files of the given total size amount to an import. diskSize is 0 if it is unknown.
+func IsImport(bytes, diskSize int64) bool { return diskSize > 0 && bytes > diskSize/importShare }
+
+// storable returns how many bytes of new files can be stored at once, whether as an import or as a smaller save.
+func storable(importRoom, room, diskSize int64) int64 {
+	return max(importRoom, min(room, diskSize/importShare))
 }
 
 // Admit reports whether to store files of the given total size that have just appeared. An import appears
@@ -51,7 +56,7 @@ func (im Imports) judge(bytes int64, isPart bool) bool {
 	if bytes < minImportPart {
 		return true
 	}
-	room, diskSize := im.room()
+	room, diskSize := im.Room()
 	if diskSize == 0 {
 		return true
 	}
@@ -60,9 +65,9 @@ func (im Imports) judge(bytes int64, isPart bool) bool {
 	return g.current.judge(bytes, isPart, state)
 }
 
-// room returns the bytes that an import may take on the disks that can receive the folder's history, and
+// Room returns the bytes that an import may take on the disks that can receive the folder's history, and
 // the size of the larger one. That is 0 if disks are not measured.
-func (im Imports) room() (room, diskSize int64) {
+func (im Imports) Room() (room, diskSize int64) {
 	main := im.space.measure(mainDir)
 	if main == unlimited {
 		return 0, 0
@@ -119,13 +124,13 @@ type currentImport struct {
 func (c *currentImport) judge(bytes int64, isPart bool, s importState) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.now.Sub(c.lastPart) > importPause {
+	if s.now.Sub(c.lastPart) > ImportPause {
 		c.writtenBefore = s.written
 		c.refused = 0
 	}
 	unstored := max(bytes, c.refused)
 	stored := s.written - c.writtenBefore
-	isImport := stored+unstored > s.diskSize/importShare
+	isImport := IsImport(stored+unstored, s.diskSize)
 	fits := !isImport || unstored <= s.room
 	if isPart {
 		c.lastPart = s.now

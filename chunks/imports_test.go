@@ -19,7 +19,7 @@ func TestImportsAreJudgedAsAWhole(t *testing.T) {
 		"it trickles in":           {{bytes: 15, room: 20, want: true}, {bytes: 15, room: 5, written: 15}},
 		"a later save": {
 			{bytes: 301},
-			{wait: importPause, bytes: 301, retry: true},
+			{wait: ImportPause, bytes: 301, retry: true},
 			{wait: time.Second, bytes: 10, want: true},
 		},
 	} {
@@ -40,6 +40,15 @@ func TestImportLeavesRoomForIncomingFiles(t *testing.T) {
 	for incoming, want := range map[int64]int64{0: 800, 600: 200, 850: 0} {
 		if got := d.importRoom(incoming); got != want {
 			t.Errorf("with %d bytes to come, an import may take %d, want %d", incoming, got, want)
+		}
+	}
+}
+
+func TestStorableFollowsTheImportRule(t *testing.T) {
+	for incoming, want := range map[int64]int64{0: 800, 600: 200, 850: 20, 885: 5, 900: 0} {
+		c := Capacity{Free: 900, Total: 1000, Reserve: 8, Incoming: incoming}
+		if got := c.Storable(); got != want {
+			t.Errorf("with %d bytes to come, the disk accepts %d, want %d", incoming, got, want)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (s *Store) Prospect(free, total uint64, incoming int64) (Prospect, error) {
 	p := Prospect{
 		Files:       max(0, own.free-own.reserve-forOthers),
 		HistoryDisk: main.total,
-		SameDisk:    own.total == main.total, // as in Imports.room
+		SameDisk:    own.total == main.total, // as in Imports.Room
 	}
 	addRoom := func(d disk, expected int64) {
 		p.History += max(0, d.room()-expected)
@@ -43,7 +43,6 @@ func (s *Store) Prospect(free, total uint64, incoming int64) (Prospect, error) {
 	if main.short() && own.room() > main.room() {
 		p.HistoryDisk = own.total
 	}
-	belowImport := max(main.total, own.total) / importShare
-	p.Import = max(p.Import, min(p.History, belowImport))
+	p.Import = storable(p.Import, p.History, max(main.total, own.total))
 	return p, nil
 }

@@ -393,7 +393,8 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Keepers: n.keepers, Superseded: n.remotes.Superseded, Standings: n.standings, Upgrades: n.upgrades,
 	}
 	reporter := &status.Reporter{
-		Process: process, Cluster: members, Machine: n.machine, Local: n.local, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List, Share: n.role.share,
+		Process: process, Cluster: members, Machine: n.machine, Local: n.local, Folders: n.folders,
+		Alerts: n.alerts.List, Share: n.role.share,
 		Exchange: n.exchange, Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 		Home: string(n.home), CheckNetwork: n.discovery.Check, CountConflicts: n.conflicts.CountOpen,
 		LostRemotes: n.recovery().LostRemotes,

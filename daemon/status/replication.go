@@ -129,11 +129,17 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 	return out
 }
 
-// describeUnstored names the versions that no keeper holds, if none has room for them. Otherwise it returns nil.
-func describeUnstored(folder *meta.FolderView, r meta.Replication) (*reason.Reason, error) {
+// noneHasRoom reports whether lack of room leaves a folder without a keeper that can store more.
+func noneHasRoom(r meta.Replication) bool {
 	isFull := func(k command.Keeper) bool { return k.NoRoom }
 	mayStore := func(k command.Keeper) bool { return k.Active && !k.NoRoom && !k.Gone }
-	if !slices.ContainsFunc(r.Keepers, isFull) || slices.ContainsFunc(r.Keepers, mayStore) {
+	return slices.ContainsFunc(r.Keepers, isFull) && !slices.ContainsFunc(r.Keepers, mayStore)
+}
+
+// describeUnstored names the versions that no keeper holds, if none has room for them or this node fails to store
+// them. Otherwise it returns nil.
+func describeUnstored(folder *meta.FolderView, r meta.Replication, failsHere bool) (*reason.Reason, error) {
+	if !failsHere && !noneHasRoom(r) {
 		return nil, nil
 	}
 	out := &reason.Reason{Code: reason.VersionsUnstored}

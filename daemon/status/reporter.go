@@ -78,8 +78,6 @@ type Reporter struct {
 	LostRemotes func(current []api.Remote) []api.LostRemote
 	// LacksRecords reports whether a keeper is a bucket that has yet to store a tag or setting.
 	LacksRecords func(command.Keeper) bool
-	// Unstored is keeper.Service.Unstored.
-	Unstored func(*meta.View, id.Folder, meta.Replication) (int, error)
 	// CountConflicts is history.ConflictService.CountOpen.
 	CountConflicts func(context.Context, *meta.View, id.Folder) (int, error)
 	// Notices describes recent storage incidents. See Notices.Storage.
@@ -142,19 +140,20 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		if err != nil {
 			return st, err
 		}
-		if fst.UnstoredVersions, err = r.Unstored(v, f, copies); err != nil {
-			return st, err
-		}
-		unstored, err := describeUnstored(v.In(f), copies)
+		failsHere := r.Cluster.Keepers.Err(f) != nil
+		unstored, err := describeUnstored(v.In(f), copies, failsHere)
 		if err != nil {
 			return st, err
+		}
+		if unstored != nil && failsHere {
+			fst.UnstoredVersions = unstored.Count
 		}
 		if fst.Transfers, err = r.Cluster.transfers(v.In(f), copies); err != nil {
 			return st, err
 		}
 		if fst.Share == nil {
 			fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
-			if unstored != nil {
+			if unstored != nil && noneHasRoom(copies) {
 				fst.Replication.Reasons = append(fst.Replication.Reasons, unstored)
 			}
 			noteSoleKeeper(fst.Replication, copies)

@@ -89,11 +89,11 @@ func (w *Workspace) Covered(e entry.ID, hash id.Digest) (covered bool) {
 // downloaded. A keeper has to pack them anyway, and this saves reading, verifying and compressing them
 // again. There must be room for both copies, because the packs may share a disk with the files.
 func (w *Workspace) PacksOnArrival(bytes int64) bool {
-	if w.ImportUnderway() || w.IsKeeper == nil || !w.IsKeeper() {
+	if w.AwaitsImport() || w.IsKeeper == nil || !w.IsKeeper() {
 		return false
 	}
-	// An import is judged when it has arrived, because more of it may be on its way than is committed yet.
-	if w.isHousehold() && w.Chunks.Imports().Arriving() {
+	// Such an import is judged when it has arrived, because more may be on its way than is committed yet.
+	if w.isHousehold() && w.isRoomInDoubt(w.Chunks.Imports().Incoming()) {
 		return false
 	}
 	if !w.AdmitImport(bytes) {

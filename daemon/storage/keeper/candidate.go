@@ -101,22 +101,15 @@ func (c *candidate) retest(s situation, now time.Time, fitsIn func(int64) bool) 
 // room returns how many bytes of history the machine may set out to fetch. That is well below what it can store,
 // so one that has filled up does not start again just because it has evicted what it had.
 func (s situation) room() int64 {
-	limit := storable(s.disk)
+	limit := s.disk.Storable()
 	if s.folderDisk != nil {
-		limit = max(limit, storable(s.folderDisk()))
+		limit = max(limit, s.folderDisk().Storable())
 	}
 	room := limit / 4 * 3
 	if !s.synced {
 		return min(room, s.disk.Free/2)
 	}
 	return room
-}
-
-// storable returns how many bytes of history a disk accepts at once. An import must leave a tenth of it free.
-func storable(disk chunks.Capacity) int64 {
-	belowImport := disk.Total / 100 * costlyPercent
-	largestImport := disk.Free - disk.Total/10
-	return max(0, min(disk.Spare, max(belowImport, largestImport)))
 }
 
 // describeDisk returns all of a command.Disk but Fits. It departs from the former one only by a margin.

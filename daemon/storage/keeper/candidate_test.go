@@ -78,18 +78,20 @@ func (h *household) run(days int, dailyGrowth int64) {
 
 func (h *household) capacity() chunks.Capacity {
 	free := h.disk - h.stored
-	return chunks.Capacity{Total: h.disk, Free: free, Spare: free - 2*gigabyte}
+	return chunks.Capacity{Total: h.disk, Free: free, Reserve: gigabyte}
 }
+
+func (h *household) spare() int64 { return h.capacity().Free - 2*gigabyte }
 
 func (h *household) store() {
 	server := &h.r.Keepers[0]
 	if server.Active {
-		h.stored += min(h.history-h.stored, h.capacity().Spare, 5*gigabyte)
+		h.stored += min(h.history-h.stored, h.spare(), 5*gigabyte)
 		h.checkpointExpires = h.now.Add(7 * 24 * time.Hour)
 	} else if h.now.After(h.checkpointExpires) {
 		h.stored = 0
 	}
-	server.NoRoom = h.capacity().Spare <= 0
+	server.NoRoom = h.spare() <= 0
 	for i, k := range h.r.Keepers {
 		complete := k.ID != server.ID || h.stored == h.history
 		if k.Active && complete {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -66,10 +67,6 @@ func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Durat
 		return never, nil
 	}
 
-	if f.awaitsImport(j.folder) && !requested {
-		return minRetry, nil
-	}
-
 	limit, busy := head, false
 	if engine != nil && !suspended {
 		live, err := engine.Inspect().Info()
@@ -77,6 +74,12 @@ func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Durat
 			return 0, err
 		}
 		limit, busy = j.pacer.observe(live, time.Now())
+	}
+	if f.awaitsImport(j.folder) && !requested {
+		if err := f.skipStored(ctx, j, limit); err != nil {
+			return 0, err
+		}
+		return minRetry, f.storeEdits(ctx, j, head)
 	}
 	backlog := j.hasBacklog()
 	if !busy {
@@ -99,7 +102,43 @@ func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Durat
 // awaitsImport reports whether this node must see the end of an import to know whether it has room for a copy.
 func (f *feeder) awaitsImport(folder id.Folder) bool {
 	engine := f.folders.Engine(folder)
-	return f.local != nil && engine != nil && engine.Content().ImportUnderway()
+	return f.local != nil && engine != nil && engine.Content().AwaitsImport()
+}
+
+// storeEdits stores a batch of edits ahead of an import that has to wait. Those that it cannot get are
+// tried again in their turn.
+func (f *feeder) storeEdits(ctx context.Context, j *job, head id.Revision) error {
+	if j.nextEdit.Compare(j.next) < 0 {
+		j.nextEdit = j.next
+	}
+	f.storing.Lock()
+	defer f.storing.Unlock()
+	view := f.machine.View()
+	tree := view.In(j.folder).Entries()
+	var edits []meta.Content
+	var size int64
+	examined := 0
+	rest, err := f.takeWhile(j.folder, spanUpTo(j.nextEdit, head), func(c meta.Content) bool {
+		examined++
+		if examined > maxSkipped || len(edits) == batchFiles || size >= batchBytes {
+			return false
+		}
+		if workspace.IsEdited(tree, c) {
+			edits = append(edits, c)
+			size += c.Size
+		}
+		return true
+	})
+	if err := errors.Join(err, tree.Err(), view.Close()); err != nil {
+		return err
+	}
+	if len(edits) > 0 {
+		if _, err := f.target.Store(ctx, j.folder, edits); err != nil {
+			return err
+		}
+	}
+	j.nextEdit = continueAt(rest, head)
+	return nil
 }
 
 // storeArrivals stores the versions that have just arrived on this node ahead of a backlog, because
@@ -146,6 +185,7 @@ func (f *feeder) storeNext(ctx context.Context, j *job, limit id.Revision) error
 			return err
 		}
 		j.tried(next, missing)
+		j.retryVerdict.trustedUntil = time.Time{}
 		j.refusedImport = j.refusedImport || j.newVerdict.refused
 	}
 	if len(j.retry) > 0 {
@@ -198,6 +238,9 @@ func (f *feeder) storeBatch(
 	unavailable, err := f.target.Store(ctx, folder, batch)
 	if err != nil {
 		return rest, nil, err
+	}
+	if len(unavailable) > 0 {
+		v.trustedUntil = time.Time{}
 	}
 	for _, i := range unavailable {
 		c := batch[i]

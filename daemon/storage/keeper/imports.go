@@ -27,6 +27,10 @@ type verdict struct {
 	refused bool
 	// isRetry is true if the versions have been tried before.
 	isRetry bool
+	// importEnd is the last revision that a refusal applies to. The rest of the span is later saves.
+	importEnd id.Revision
+	// trustedUntil limits how long a refusal spares further attempts. It is zero if other versions may need one.
+	trustedUntil time.Time
 }
 
 // importGate keeps this node from storing imports for which it has no room; see chunks.Imports. Their
@@ -57,12 +61,14 @@ func (g importGate) filter(
 				return nil, nil, err
 			}
 		}
-		if v.refused && needsRoom(c) {
+		if v.refused && c.Revision <= v.importEnd && needsRoom(c) {
 			refused = append(refused, command.Span{First: c.Position, Last: c.Position})
 			continue
 		}
 		admitted = append(admitted, c)
-		v.bytes -= c.Size
+		if !v.refused {
+			v.bytes -= c.Size
+		}
 	}
 	return admitted, refused, tree.Err()
 }
@@ -82,7 +88,7 @@ func (g importGate) judge(
 		if err != nil {
 			return err
 		}
-		*v = verdict{span: span, bytes: bytes, isRetry: v.isRetry}
+		*v = verdict{span: span, bytes: bytes, isRetry: v.isRetry, trustedUntil: v.trustedUntil}
 	}
 	imports := g.chunks.For(folder.ID()).Imports()
 	if v.refused || imports.Fits(v.bytes) {
@@ -97,7 +103,42 @@ func (g importGate) judge(
 	} else {
 		v.refused = !imports.Admit(v.bytes)
 	}
-	return nil
+	if v.refused {
+		_, diskSize := imports.Room()
+		v.importEnd, err = importEnd(folder, v.span, diskSize)
+	}
+	return err
+}
+
+// importEnd returns the revision in s before the later saves. Those follow a pause, and together are too small to be
+// an import. Judging each on its own would let a library that has grown over years fill a machine that joins.
+func importEnd(folder *meta.FolderView, s command.Span, diskSize int64) (id.Revision, error) {
+	tree := folder.Entries()
+	isNew := func(c meta.Content) bool { return !workspace.IsEdited(tree, c) }
+	end := s.Last.Revision
+	var later int64
+	var following time.Time
+	err := folder.Commits(end, s.First.Revision, func(c meta.Commit) error {
+		pause := following.Sub(c.SavedAt())
+		following = c.SavedAt()
+		if pause <= chunks.ImportPause {
+			return nil
+		}
+		bytes, err := sizeOf(folder, command.SpanOf(c.Revision, end), isNew)
+		if err != nil {
+			return err
+		}
+		later += bytes
+		if chunks.IsImport(later, diskSize) {
+			return errStop
+		}
+		end = c.Revision
+		return nil
+	})
+	if errors.Is(err, errStop) {
+		err = nil
+	}
+	return end, errors.Join(err, tree.Err())
 }
 
 // needsRoom reports whether c is a new file that would have to be copied.
@@ -129,31 +170,4 @@ func sizeOf(folder *meta.FolderView, s command.Span, selected func(meta.Content)
 		return nil
 	})
 	return bytes, errors.Join(err, tree.Err())
-}
-
-// historySize is an upper bound of the room that a folder's history would take on this node.
-type historySize struct {
-	bytes    int64
-	measured time.Time
-}
-
-// historyFits reports whether there is room for all history of f. It reads that history only if size is old.
-func (g importGate) historyFits(f id.Folder, head id.Revision, size *historySize, now time.Time) bool {
-	if !g.applies() {
-		return true
-	}
-	if now.Sub(size.measured) >= maxRetry {
-		view := g.machine.View()
-		defer view.Close()
-		folder := view.In(f)
-		tree := folder.Entries()
-		needsCopy := func(c meta.Content) bool { return !g.canClone(f, tree, c) }
-		bytes, err := sizeOf(folder, command.SpanOf(0, head), needsCopy)
-		if err != nil {
-			return false
-		}
-		*size = historySize{bytes: bytes, measured: now}
-	}
-	store := g.chunks.For(f)
-	return size.bytes <= store.Space().Spare && store.Imports().Fits(size.bytes)
 }

@@ -15,6 +15,8 @@ const (
 	// minRetry and maxRetry bound the delay after a failure or a missing version.
 	minRetry = 2 * time.Second
 	maxRetry = 15 * time.Minute
+	// refusalTime is how long the size of a refused import is trusted. Pruning may reduce it.
+	refusalTime = 6 * time.Hour
 	// assignTime is how long it may take the leader to assign a keeper that the folder needs.
 	assignTime = 2 * time.Second
 )
@@ -37,11 +39,14 @@ type job struct {
 	anticipated meta.Position
 	pacer       pacer
 	candidate   candidate
+	// comeback tests whether the history fits after the keeper was replaced for lack of room.
+	comeback candidate
+	// nextEdit is the first version that storeEdits has not examined.
+	nextEdit meta.Position
 	// newVerdict is for the versions that have not been tried, and retryVerdict for this attempt at the others.
 	newVerdict, retryVerdict verdict
 	// refusedImport is true if some of the missing versions were left out for lack of room.
 	refusedImport bool
-	historySize   historySize
 	// err is why the last attempt failed. The next attempt clears it.
 	err     error
 	backoff backoff
@@ -74,6 +79,8 @@ type observation struct {
 	request *request
 	// peerConnected is true if a member has come online or has resumed the folder since the last step.
 	peerConnected bool
+	// stillRefused is true if all that is missing is an import for which there is still no room.
+	stillRefused bool
 }
 
 // handle changes the job's state. Nothing else does.
@@ -107,17 +114,22 @@ func (j *job) observe(keeper Config, o observation, now time.Time) {
 		j.request = o.request
 		j.request.upTo = o.replication.Head
 	}
-	if o.request != nil || o.peerConnected || j.backoff.remaining(now) <= 0 {
-		j.tryAgain()
+	due := j.backoff.remaining(now) <= 0
+	prompted := o.request != nil || o.peerConnected
+	if due && o.stillRefused && !prompted {
+		j.backoff.cancel()
+		j.scheduleMissing(now)
+	} else if due || prompted {
+		j.tryAgain(now)
 	}
 }
 
 // tryAgain starts another attempt after a failure, and at the missing versions.
-func (j *job) tryAgain() {
+func (j *job) tryAgain(now time.Time) {
 	j.backoff.cancel()
 	j.err = nil
 	j.retryMissing()
-	j.retryVerdict = verdict{isRetry: true}
+	j.retryVerdict = verdict{isRetry: true, trustedUntil: now.Add(refusalTime)}
 	j.handle(onRetry)
 }
 
@@ -146,6 +158,7 @@ func (j *job) isAssigned(record command.Keeper) bool {
 
 // keep makes the job store history. After a failure, it still waits for the next attempt.
 func (j *job) keep() {
+	j.comeback = candidate{}
 	j.handle(onAssigned)
 	if j.err != nil {
 		j.handle(onFailure)
@@ -185,6 +198,12 @@ func isNeeded(offer command.Offer, r meta.Replication) bool {
 
 // lacksImport reports whether versions that were left out for lack of room are still missing.
 func (j *job) lacksImport() bool { return j.refusedImport && len(j.missing)+len(j.retry) > 0 }
+
+// awaitsOnlyRoom reports whether another attempt is pointless unless there is room for retryVerdict.bytes.
+func (j *job) awaitsOnlyRoom(now time.Time) bool {
+	attemptIsOver := j.err == nil && len(j.retry) == 0
+	return attemptIsOver && j.lacksImport() && j.retryVerdict.refused && now.Before(j.retryVerdict.trustedUntil)
+}
 
 // hasBacklog reports whether the job is behind by more than the versions that have just arrived.
 func (j *job) hasBacklog() bool { return j.next.Revision <= j.newest }

@@ -180,19 +180,6 @@ func (s *Service) void(ctx context.Context, keeper id.Node) error {
 // Err returns the reason why this node cannot store the history of f, or nil.
 func (s *Service) Err(f id.Folder) error { return s.node.failure(f) }
 
-// Unstored returns the number of versions of f that no keeper holds, if this node fails to store them.
-func (s *Service) Unstored(v *meta.View, f id.Folder, r meta.Replication) (n int, err error) {
-	if s.Err(f) != nil {
-		err = v.In(f).Contents(r.Durable(1), r.Head, func(c meta.Content) error {
-			if !r.Covered(c.Position, 1) {
-				n++
-			}
-			return nil
-		})
-	}
-	return n, err
-}
-
 // eachFolder calls fn for one folder, or for all if only is zero. No view is open during the call.
 func (s *Service) eachFolder(only id.Folder, fn func(meta.Folder, meta.Replication) error) error {
 	v := s.opts.Machine.View()

@@ -32,6 +32,21 @@ func (s *surveyor) offer(ctx context.Context, j *job, o observation) (command.Of
 	if s.level() < level.Household || o.folder.Removed || o.folder.IsMirror() {
 		return o.offer, o.record.Disk
 	}
+	here := s.situation(j, o)
+	return j.candidate.offer(here, time.Now(), s.fitsIn(ctx, o.folder, here))
+}
+
+// hasRoomAgain reports whether the history fits on this machine, which was replaced for lack of room.
+func (s *surveyor) hasRoomAgain(ctx context.Context, j *job, o observation) bool {
+	if s.level() < level.Household {
+		return true
+	}
+	here := s.situation(j, o)
+	j.comeback.retest(here, time.Now(), s.fitsIn(ctx, o.folder, here))
+	return j.comeback.fits
+}
+
+func (s *surveyor) situation(j *job, o observation) situation {
 	store := s.chunks.For(j.folder)
 	here := situation{
 		self:        s.self,
@@ -49,15 +64,20 @@ func (s *surveyor) offer(ctx context.Context, j *job, o observation) (command.Of
 			here.folderDisk = store.FolderCapacity
 		}
 	}
-	return j.candidate.offer(here, time.Now(), func(room int64) bool {
-		err := s.checkFits(ctx, j.folder, here, room)
+	return here
+}
+
+// fitsIn returns the test that a candidate needs.
+func (s *surveyor) fitsIn(ctx context.Context, f meta.Folder, here situation) func(room int64) bool {
+	return func(room int64) bool {
+		err := s.checkFits(ctx, f.ID, here, room)
 		if errors.Is(err, ErrNoRoom) {
-			s.log.Info("the history of a folder does not fit on this machine", "folder", o.folder.Name, "room", room)
+			s.log.Info("the history of a folder does not fit on this machine", "folder", f.Name, "room", room)
 		} else if err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot measure the history of a folder", "folder", o.folder.Name, "error", err)
+			s.log.Warn("cannot measure the history of a folder", "folder", f.Name, "error", err)
 		}
 		return err == nil
-	})
+	}
 }
 
 // checkFits returns ErrNoRoom if the history that this machine lacks may exceed room bytes. It errs on the large

@@ -182,6 +182,9 @@ func (w *worker) observe(j *job, peerConnected bool) (observation, error) {
 	}
 	o.proposing = j.proposing.Load()
 	o.offer = w.Target.Offer(j.folder)
+	if j.awaitsOnlyRoom(time.Now()) {
+		o.stillRefused = !w.chunks.For(j.folder).Imports().Fits(j.retryVerdict.bytes)
+	}
 
 	// The view must not be older than any of the above.
 	view := w.machine.View()
@@ -211,7 +214,7 @@ func (w *worker) step(ctx context.Context, j *job, o observation) time.Duration 
 		}
 		return never // The proposal wakes the loop.
 	}
-	w.updateRole(j, o)
+	w.updateRole(ctx, j, o)
 	if j.request == nil { // Nobody is waiting.
 		ctx = peers.WithPriority(ctx, peers.Background, 0)
 	}
@@ -245,26 +248,26 @@ func (w *worker) checkPacks(j *job, o observation) {
 }
 
 // updateRole tells j whether its keeper is assigned to the folder.
-func (w *worker) updateRole(j *job, o observation) {
+func (w *worker) updateRole(ctx context.Context, j *job, o observation) {
 	if j.isAssigned(o.record) {
 		j.keep()
 		return
 	}
 	w.failures.Delete(j.folder)
-	diskLow := func() bool { return w.stillLacksRoom(j, o.replication) }
+	diskLow := func() bool { return w.stillLacksRoom(ctx, j, o) }
 	j.standBy(o.replication, w.local != nil, diskLow, time.Now())
 }
 
 // stillLacksRoom reports whether a keeper that was replaced for lack of room must go on saying so. Evicting
 // its history makes room, but if that brought its role back, it would fill and empty in cycles.
-func (w *worker) stillLacksRoom(j *job, r meta.Replication) bool {
+func (w *worker) stillLacksRoom(ctx context.Context, j *job, o observation) bool {
 	if w.chunks.For(j.folder).Space().Low {
 		return true
 	}
-	if isNeeded(j.want.Offer, r) { // Nobody would replace it, and part of the history is better than none.
+	if isNeeded(j.want.Offer, o.replication) { // Nobody would replace it, and part of the history is better than none.
 		return false
 	}
-	return !w.feeder.imports.historyFits(j.folder, r.Head, &j.historySize, time.Now())
+	return w.surveyor != nil && !w.surveyor.hasRoomAgain(ctx, j, o)
 }
 
 // anticipate stores a batch of received versions if the assignment is overdue. They count as cache,

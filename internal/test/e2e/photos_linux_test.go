@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
@@ -183,6 +184,29 @@ func TestPhotosArriveOnASmallDisk(t *testing.T) {
 	if packed := bytesBelow(home.Dir(laptop.Home).PacksDir()); packed > smallDisk/50 {
 		t.Errorf("history takes %d bytes", packed)
 	}
+}
+
+// A keeper that learns of an import and of a later save at once refuses only the import.
+func TestSaveAfterARefusedImport(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return filepath.Dir(n.Home) })
+	laptop, nas := c.Nodes[0], c.Nodes[1]
+	moveIn(t, nas, "photos", halfADiskOfPhotos())
+	addFolder(t, ctx, nas)
+	lockstep(t, ctx, nas, 0, "wait", folderName, "--copies", "1")
+	time.Sleep(chunks.ImportPause + time.Second)
+	const size = 500_000
+	moveIn(t, nas, "later", map[string][]byte{"document": randomBytes(100, size)})
+	lockstep(t, ctx, nas, 0, "wait", folderName)
+	must(t, os.RemoveAll(treePath(nas, "later"))) // Now only a keeper has a reason to fetch it.
+	lockstep(t, ctx, nas, 0, "wait", folderName)
+	addFolder(t, ctx, laptop)
+	must(t, c.WaitEqual(ctx))
+	must(t, harness.Until(ctx, "only the document to be stored", func() error {
+		if packed := bytesBelow(home.Dir(laptop.Home).PacksDir()); packed < size || packed > smallDisk/50 {
+			return fmt.Errorf("history takes %d bytes", packed)
+		}
+		return nil
+	}))
 }
 
 // An import that nobody stores is reported and not acknowledged. It does not hold up later saves, and is

@@ -60,8 +60,8 @@ type Packer struct {
 	// keepers was last seen to change at the time progress. Both belong to Run.
 	keepers  keeperProgress
 	progress time.Time
-	// refused is the number of files in the import that the last pass left. It belongs to Run.
-	refused int
+	// refused has the numbers of the files of imports that the last pass left. It belongs to Run.
+	refused map[uint64]bool
 	// loaded is closed once the files of earlier runs are pending.
 	loaded chan struct{}
 
@@ -162,7 +162,7 @@ func (p *Packer) Run(ctx context.Context) error {
 	for err == nil {
 		var retry <-chan time.Time
 		if p.PendingBytes() > 0 {
-			retry = time.After(packRetry + time.Duration(p.refused)*refusedDelay)
+			retry = time.After(packRetry + time.Duration(len(p.refused))*refusedDelay)
 		} else {
 			p.keepers = keeperProgress{}
 			p.progress = time.Time{}
@@ -202,10 +202,9 @@ func (p *Packer) packAll(ctx context.Context) error {
 	var stored []local.Row
 	var size int64
 	files := slices.Collect(p.queue)
-	refused := p.refusedImport(ctx, files)
-	p.refused = len(refused)
+	p.refused = p.refusedImport(ctx, files)
 	for _, r := range files {
-		if refused[r.File] {
+		if p.refused[r.File] {
 			p.report(r.File, chunks.ErrNoSpace)
 			continue
 		}
@@ -235,26 +234,50 @@ func (p *Packer) packAll(ctx context.Context) error {
 	return p.finish(ctx, stored)
 }
 
-// refusedImport returns the numbers of the new files among files, if there is no room for them all.
+// refusedImport returns the numbers of the new files among files for which there is no room.
 func (p *Packer) refusedImport(ctx context.Context, files []local.Row) map[uint64]bool {
 	if p.ws.ImportFits(p.PendingBytes()) {
 		return nil
 	}
-	imported := map[uint64]bool{}
-	var bytes int64
+	sizes := map[uint64]int64{}
 	for _, r := range files {
 		if p.isEdit(r.File) || p.ws.Reflinks(r.Size) || p.isGone(r.File) {
 			continue
 		}
 		if !p.ws.Chunks.SeemsStored(ctx, workspace.FileOf(r.Content)) {
-			imported[r.File] = true
-			bytes += r.Size
+			sizes[r.File] = r.Size
 		}
 	}
-	if p.ws.ImportFits(bytes) {
-		return nil
+	return refuse(sizes, p.refused, p.ws.ImportFits)
+}
+
+// refuse returns the files in sizes that do not fit. Those that were refused before are judged apart from the
+// others, so that they do not hold up later saves.
+func refuse(sizes map[uint64]int64, before map[uint64]bool, fits func(bytes int64) bool) map[uint64]bool {
+	var earlier, later int64
+	for file, size := range sizes {
+		if before[file] {
+			earlier += size
+		} else {
+			later += size
+		}
 	}
-	return imported
+	laterFit := fits(later)
+	if laterFit { // They take some of the room.
+		earlier += later
+	}
+	earlierFit := fits(earlier)
+	refused := map[uint64]bool{}
+	for file := range sizes {
+		admitted := laterFit
+		if before[file] {
+			admitted = earlierFit
+		}
+		if !admitted {
+			refused[file] = true
+		}
+	}
+	return refused
 }
 
 func (p *Packer) isEdit(file uint64) bool {

@@ -12,8 +12,8 @@ import (
 // Reflinks is workspace.Workspace.Reflinks.
 func (c Files) Reflinks(size int64) bool { return c.ws.Reflinks(size) }
 
-// ImportUnderway is workspace.Workspace.ImportUnderway.
-func (c Files) ImportUnderway() bool { return c.ws.ImportUnderway() }
+// AwaitsImport is workspace.Workspace.AwaitsImport.
+func (c Files) AwaitsImport() bool { return c.ws.AwaitsImport() }
 
 // prefersClone reports whether to store a file as a clone now. If part of it is stored, as after an edit,
 // the rest is packed. A clone of each save would keep whole copies of a file that its program rewrites.
