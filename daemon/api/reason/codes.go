@@ -538,6 +538,8 @@ const (
 	SinceTagMoved        Code = "since_tag_moved"
 	SinceOthersCommitted Code = "since_others_committed"
 	SinceCheckpoint      Code = "since_checkpoint" // Time (when it expires)
+	SinceTakenOver       Code = "since_taken_over" // Time (as above)
+	SinceNameGone        Code = "since_name_gone"
 	SincePruned          Code = "since_pruned"
 	SinceRemoved         Code = "since_removed"
 	SinceDestroyed       Code = "since_destroyed"

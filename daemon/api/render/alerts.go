@@ -136,6 +136,13 @@ var alertMessages = table{
 		text: "this machine keeps its copy in a checkpoint until {time:date}, and then frees the space",
 		hint: "to store it on two machines, run `lockstep folder set {folder} copies=2`",
 	},
+	reason.SinceTakenOver: {
+		text: "that has since been undone; this machine keeps its former copy in a checkpoint until {time:date}",
+	},
+	reason.SinceNameGone: {
+		text: "no machine has that name any more",
+		hint: "to see which are servers now, run `lockstep node ls`",
+	},
 	reason.SincePruned: {text: "revision {revision} has since been pruned", hint: hintCheckpoints},
 	reason.SinceRemoved: {
 		text: "the folder has since been removed",

@@ -65,6 +65,11 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 		if seen.Keys[a.Key] {
 			continue
 		}
+		if a.Key == s.opts.Self && a.CopyOf.IsZero() { // It made this key itself. Any other may be a thief's.
+			seen.Keys[a.Key] = true
+			s.dirty = true
+			continue
+		}
 		cause, err := describeAdmission(v, a)
 		if err != nil {
 			return err

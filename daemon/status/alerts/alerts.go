@@ -161,6 +161,7 @@ func (s *Service) List() []api.Alert {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state.expire(s.opts.Now())
+	s.state.remove(func(a alert) bool { return a.marksLostServer(v) })
 	out := []api.Alert{}
 	for _, a := range s.state.Alerts {
 		cause := &a.Cause

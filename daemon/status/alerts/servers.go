@@ -1,8 +1,11 @@
 package alerts
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // serverChanged returns the cause of the alert for a machine that has become a server, or is one no longer.
@@ -31,4 +34,31 @@ func (before inventory) serverChanges(v *meta.View) ([]*reason.Reason, error) {
 		}
 	}
 	return causes, nil
+}
+
+// names reports whether the alert is about a machine with the name of m.
+func (a alert) names(m command.NodeRecord) bool { return safeName(m.Name) == a.Cause.Detail }
+
+// sinceServerChange is like since for an alert about a server. Its hint needs a member of that name.
+func (a alert) sinceServerChange(v *meta.View) (*reason.Reason, error) {
+	members, err := v.Members().All()
+	if err != nil || slices.ContainsFunc(members, a.names) {
+		return nil, err
+	}
+	return reason.New(reason.SinceNameGone), nil
+}
+
+// marksLostServer reports whether a announces a server that a recovery has since left behind. While there is any
+// server, it is false, so that one cannot hide behind a lost machine's name.
+func (a alert) marksLostServer(v *meta.View) bool {
+	if a.Cause.Code != reason.ServerMarked {
+		return false
+	}
+	members, err := v.Members().All()
+	mayBeMeant := func(m command.NodeRecord) bool { return m.Server || a.names(m) }
+	if err != nil || slices.ContainsFunc(members, mayBeMeant) {
+		return false
+	}
+	lost, err := v.Members().Lost()
+	return err == nil && slices.ContainsFunc(lost, a.names)
 }

@@ -13,6 +13,8 @@ func (a alert) since(v *meta.View) (*reason.Reason, error) {
 	switch a.Cause.Code {
 	case reason.CopyJoined, reason.KeyReplaced:
 		return a.sinceAdmission(v)
+	case reason.ServerMarked, reason.ServerUnmarked:
+		return a.sinceServerChange(v)
 	case reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.TagDeleted, reason.RetentionShortened,
 		reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded,
 		reason.LeftToServer:

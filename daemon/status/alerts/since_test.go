@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
@@ -78,4 +79,23 @@ func TestActionIsNotUndoneBeforeItTakesEffect(t *testing.T) {
 	if since, err := w.service.state.Alerts[0].since(v); since != nil || err != nil {
 		t.Errorf("got %v, %v", since, err)
 	}
+}
+
+func TestServerAlertsFollowTheState(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	w.service.add(alert{Folder: w.Folder, Cause: reason.Reason{Code: reason.LeftToServer, Detail: "b"}})
+	w.service.add(alert{Cause: *serverChanged("c", true)})
+	w.service.add(alert{Cause: *serverChanged("nas", true)})
+	w.expect("undone; this machine keeps its former copy", "node set c server=false", "no machine has that name")
+}
+
+func TestOnlyTheOwnCurrentKeyIsNotReported(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	thief, own := id.Node{0xd}, id.Node{0xe}
+	w.command(command.NodeCmd{Op: command.NodeReplace, Old: nodeB, Record: command.NodeRecord{ID: thief}})
+	w.command(command.NodeCmd{Op: command.NodeReplace, Old: thief, Record: command.NodeRecord{ID: own}})
+	w.service.opts.Self = own
+	w.expect(`"b" rejoined with a new key`)
 }

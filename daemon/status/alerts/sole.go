@@ -34,5 +34,8 @@ func (s *Service) stillHeld(a alert, v *meta.View) *reason.Reason {
 	if expires.IsZero() {
 		return nil
 	}
+	if a.Cause.Since.Is(reason.SinceUndone) {
+		return &reason.Reason{Code: reason.SinceTakenOver, Time: expires}
+	}
 	return &reason.Reason{Code: reason.SinceCheckpoint, Folder: a.Cause.Folder, Time: expires}
 }

@@ -15,6 +15,7 @@ const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) =>
 const isRewrite = (alert) => ["files_rewritten", "guest_deleted_files", "mount_deleted_files"].includes(alert.cause.code);
 
 const NEWS = [
+  "left_to_server",
   "machine_left",
   "key_replaced",
   "former_identity",
@@ -38,7 +39,7 @@ function Alert({ alert, status }) {
     <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
   const tone = isNews(alert) ? "info" : "warn";
   return html`<${Notice} tone=${alert.urgent ? "bad" : tone} actions=${actions}>
-    <strong><${Sentence} text=${alert.message} /></strong>
+    <${isNews(alert) ? "span" : "strong"}><${Sentence} text=${alert.message} /><//>
     ${alert.hint && html`<p><${Sentence} text=${alert.hint} /></p>`}
   <//>`;
 }
