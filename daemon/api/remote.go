@@ -98,7 +98,7 @@ type Remote struct {
 	// Behind is the number of revisions, over all folders, since the last that it holds completely.
 	Behind uint64 `json:"revisions_behind"`
 	// Bytes is the size of the stored content, and Saved is when metadata was last uploaded. They
-	// are zero if unknown.
+	// are zero if unknown. While the writer is offline, they are the last that this node knows.
 	Bytes int64     `json:"stored_bytes,omitempty"`
 	Saved time.Time `json:"saved,omitzero"`
 }

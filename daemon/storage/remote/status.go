@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -108,6 +109,27 @@ func (s *Service) hasQueued(f folder) bool {
 	return err == nil && info.QueuedSaves > 0
 }
 
+// lastKnown describes a bucket whose writer is offline. Heartbeats are forgotten at a restart, but the bucket was
+// saved no earlier than the newest revision that it holds.
+func (s *Service) lastKnown(k command.Keeper, all []folder) (bytes int64, saved time.Time) {
+	heartbeat, _ := s.opts.Peers.Last(k.Writer)
+	for _, st := range heartbeat.Remotes {
+		if st.ID == k.ID {
+			bytes = st.Bytes
+			saved = st.Saved
+		}
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	for _, f := range all {
+		newest, found, err := v.In(f.ID).Commit(f.Keeper(k.ID).Complete())
+		if err == nil && found && newest.Time.After(saved) {
+			saved = newest.Time
+		}
+	}
+	return bytes, saved
+}
+
 // List describes the remotes of all members, sorted by name. It sends no request.
 func (s *Service) List() (out []api.Remote, err error) {
 	all, err := view(s.opts.Machine, foldersOf)
@@ -150,7 +172,9 @@ func (s *Service) List() (out []api.Remote, err error) {
 	for _, f := range all {
 		for _, k := range f.Records() {
 			if k.IsBucket() && !listed[k.ID] {
-				out = append(out, describe(k))
+				r := describe(k)
+				r.Bytes, r.Saved = s.lastKnown(k, all)
+				out = append(out, r)
 			}
 		}
 	}
