@@ -104,6 +104,9 @@ func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r
 // announceSpace says how much space r will need, and asks whether to go on if that does not fit.
 // It returns nil if there is no estimate.
 func announceSpace(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (*api.FolderEstimate, error) {
+	if _, err := os.Stat(string(r.Path)); errors.Is(err, os.ErrNotExist) && a.prompt.shouldAsk() {
+		return nil, nil // Adding it will fail, whatever the answer.
+	}
 	stop := a.out.syncProgress(ctx, svc, "measuring files", r.Name)
 	estimate, err := api.OpFolderEstimate.Call(ctx, svc, r)
 	stop()

@@ -42,7 +42,8 @@ func (u *upCommand) becomeServer(ctx context.Context, rep *upReport, askFirst bo
 		return err
 	}
 	if askFirst {
-		if level.Level(st.Cluster.Level) < level.Household {
+		hasServer := slices.ContainsFunc(st.Cluster.Nodes, func(m api.ClusterMember) bool { return m.Server })
+		if hasServer || level.Level(st.Cluster.Level) < level.Household {
 			return nil
 		}
 		fmt.Fprint(u.app.prompt.stderr, serverOffer)

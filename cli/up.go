@@ -37,7 +37,8 @@ it automatically after a reboot, run "lockstep service install".
 
 With --server, this machine becomes the one that stays on, and works while all
 others are off; see "lockstep node set --help". On a terminal, a new machine
-asks about that, unless you give --server, --server=false or --yes.
+asks about that if there is no server yet, unless you give --server,
+--server=false or --yes.
 
 With --join, the new machine joins an existing cluster, and --name selects the
 folder to sync. See "lockstep folder add --help" for what happens to files that
