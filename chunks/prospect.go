@@ -8,6 +8,8 @@ type Prospect struct {
 	Files int64
 	// History is the room for its history once the files have arrived. Import is the part that Imports allows.
 	History, Import int64
+	// Spare is the part of History that leaves Space.Low false, so that later versions are stored too.
+	Spare int64
 	// HistoryDisk is the size of the disk that would receive the history first.
 	HistoryDisk int64
 	// SameDisk is true if the folder appears to be on the disk of Options.Dir.
@@ -34,6 +36,7 @@ func (s *Store) Prospect(free, total uint64, incoming int64) (Prospect, error) {
 	}
 	addRoom := func(d disk, expected int64) {
 		p.History += max(0, d.room()-expected)
+		p.Spare += max(0, d.spare()-expected)
 		p.Import += d.importRoom(expected)
 	}
 	addRoom(own, forOthers+incoming)

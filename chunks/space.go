@@ -41,6 +41,9 @@ var unlimited = disk{free: math.MaxInt64, reserve: 4 * maxPackBytes}
 // reserve, so that it leaves space for incoming files.
 func (d disk) room() int64 { return d.free - d.reserve - d.reserve/4 }
 
+// spare is described at Space.Spare.
+func (d disk) spare() int64 { return d.free - 2*d.reserve }
+
 // short reports whether the remaining space should be saved for content that has no other place.
 func (d disk) short() bool { return d.free-d.reserve < max(d.reserve, d.total/10) }
 
@@ -169,8 +172,8 @@ func (s *Store) Space() Space {
 	a, f := s.writer.space, s.ingester.folder
 	to, _ := a.allocate(f, 0)
 	return Space{
-		Low: to.free < 2*to.reserve, Full: to.room() < flushBytes+MaxChunk,
-		Spare:   to.free - 2*to.reserve,
+		Low: to.spare() < 0, Full: to.room() < flushBytes+MaxChunk,
+		Spare:   to.spare(),
 		Written: a.grant(f).written.Load(),
 	}
 }

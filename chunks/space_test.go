@@ -224,3 +224,17 @@ func TestPackDirs(t *testing.T) {
 		t.Errorf("the disks were measured wrongly: %+v", dirs)
 	}
 }
+
+func TestProspectEndsWhereSpaceIsLow(t *testing.T) {
+	t.Parallel()
+	const total = 574 << 20
+	disk := memfs.New(memfs.Options{Capacity: total})
+	s := newTestStore(t, func(o *Options) {
+		o.FS = disk
+		o.Reserve = vfs.AutoReserve
+	})
+	p, err := s.Prospect(freeOn(disk), total, 140<<20)
+	if want := s.Space().Spare - 140<<20; err != nil || p.Spare != want {
+		t.Errorf("got %+v and %v, want %d bytes to spare", p, err, want)
+	}
+}

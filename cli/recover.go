@@ -90,6 +90,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		return printJSON(a.out.stdout, res)
 	}
 	printRecoveredMembers(a.out.stdout, res)
+	writeLostFolders(a.out.stdout, res.LostFolders)
 	if guided {
 		if res.Suspended, err = offerShares(ctx, a, svc); err != nil {
 			return err

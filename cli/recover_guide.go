@@ -17,6 +17,13 @@ func writeParagraph(w io.Writer, format string, args ...any) {
 	fmt.Fprint(w, sb.String())
 }
 
+func writeLostFolders(w io.Writer, names []string) {
+	if len(names) > 0 {
+		writeParagraph(w, "No remaining machine syncs or stores these folders: %s. "+
+			"Their files can come back only from a remote or an excluded machine.", strings.Join(names, ", "))
+	}
+}
+
 // confirmRecovery explains what a recovery would do, and has the user type the lost machine's name.
 func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen bool, _ error) {
 	plan, err := requestRecovery(ctx, a, svc, api.RecoverRequest{DryRun: true})
@@ -31,6 +38,7 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 	writeParagraph(w, "It may merely be away from them, as on a holiday. If so, stop here: your changes are kept "+
 		"until it is back. Otherwise, first switch on every machine that still works. Files and older versions "+
 		"that only the unreachable machines have will be missing.")
+	writeLostFolders(w, plan.LostFolders)
 	writeParagraph(w, "If %s was stolen or mislaid, it must be locked out. Each of your other machines then needs "+
 		"a new invite.", plan.Lost)
 	declined := errors.New("declined")

@@ -80,7 +80,11 @@ func writeLosses(w *strings.Builder, s api.Space) {
 		w.WriteString("\n")
 	}
 	for _, loss := range s.Losses {
-		fmt.Fprintf(w, "losing %s would lose %s\n", printable(loss.Machine), loss.Summary)
+		name := printable(loss.Machine)
+		if loss.Remote {
+			name = "the remote " + name
+		}
+		fmt.Fprintf(w, "losing %s would lose %s\n", name, loss.Summary)
 	}
 	if s.LossNotice != "" {
 		wrapPhrase(w, "", 0, s.LossNotice)

@@ -157,6 +157,8 @@ type RecoverResult struct {
 	DryRun        bool `json:"dry_run"`
 	// Suspended lists the shares, all of which a recovery suspends.
 	Suspended []ShareName `json:"suspended_shares,omitempty"`
+	// LostFolders names the folders that neither this node nor a follower syncs or stores.
+	LostFolders []string `json:"lost_folders,omitempty"`
 	// Following and Unreachable divide Others into those that answered, and so rejoin by themselves, and the
 	// rest. Lost is the missing server, or else a missing voter, whose name the user types to confirm. All
 	// three are omitted if the others are removed or this node has stopped.

@@ -72,6 +72,10 @@ type SpaceAdvice struct {
 // Loss is what could no longer be read if one machine were destroyed. It leaves out ignored files.
 type Loss struct {
 	Machine string `json:"machine"`
+	// Remote is true if Machine names a remote. One is listed only if it has the only copy of something.
+	Remote bool `json:"remote,omitempty"`
+	// NeedsRemotes names the remotes without which more would be lost.
+	NeedsRemotes []string `json:"needs_remotes,omitempty"`
 	// Files counts current files, and Versions the different contents of older versions and deleted files.
 	// The sizes are before deduplication.
 	Files        int   `json:"files"`
@@ -129,11 +133,13 @@ type FolderSpace struct {
 	Stored           int64 `json:"stored_bytes"`
 	CompressionSaved int64 `json:"compression_saved_bytes"`
 
-	// The next three add up to what the folder takes on this node. Local is the part of Working that it syncs.
+	// The next three add up to what the folder takes on this node. Local is the part of Working that it has.
 	// StoredCurrent is the stored copy of current files, and StoredOlder what only older versions need.
 	Local         int64 `json:"local_bytes"`
 	StoredCurrent int64 `json:"stored_current_bytes"`
 	StoredOlder   int64 `json:"stored_older_bytes"`
+	// Awaited is the part of Working that it has yet to receive.
+	Awaited int64 `json:"awaited_bytes,omitempty"`
 	// Reflinked is the stored copy that shares its blocks with current files, and so takes no space of its own.
 	Reflinked int64 `json:"reflinked_bytes"`
 }

@@ -404,13 +404,14 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	n.waiter = status.NewWaiter(reporter, n.keepers.Flush, n.exchange)
 	n.diagnostics = &status.Diagnostics{
 		Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,
-		Remotes: n.remotes.List, OftenAlone: n.uptime.OftenAlone,
+		Remotes: n.remotes.List, OftenAlone: n.uptime.OftenAlone, Chunks: n.chunks,
 	}
 }
 
 // recovery returns the service that carries on without lost machines.
 func (n *node) recovery() *admin.Recovery {
 	return &admin.Recovery{
+		OwnFolders: n.folders.States, LastHeartbeat: n.peers.Presence.Last,
 		Members: n.members, Quorum: n.quorum, Follower: n.follower, Machine: n.machine, Local: n.local, Raft: n.raft,
 		Remotes: n.remotes, Online: n.peers.Presence.Online, Fail: n.failed.send,
 	}

@@ -9,12 +9,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/status/doctor"
+	"github.com/lockstep-sync/lockstep/daemon/status/space"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -32,6 +34,7 @@ type Diagnostics struct {
 	Cluster *ClusterReporter
 	Machine *meta.Machine
 	Folders Folders
+	Chunks  *chunks.Store
 	Remotes func() ([]api.Remote, error)
 	// OftenAlone is that of cluster.UptimeMeter.
 	OftenAlone func() bool
@@ -147,6 +150,12 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	if info.Phase == folder.StateHalted && info.Err != nil {
 		facts.Halted = render.Text(haltCause(info.Err).InFolder(rec.Name))
 	}
+	copies, err := v.Keepers(f).Replication()
+	if err != nil {
+		return facts, err
+	}
+	spare := d.Chunks.For(f).Space().Spare
+	facts.NoRoom = space.LackOfRoom(d.Cluster.Members.Self(), rec.Name, copies, spare, int64(totals.Bytes))
 	facts.ReadOnly = e.ReadOnly()
 	facts.Err = e.CheckRoot()
 	if facts.Err == nil && !facts.ReadOnly { // never write to a directory that has no folder marker

@@ -1348,6 +1348,9 @@ components:
     FolderSpace:
       additionalProperties: false
       properties:
+        awaited_bytes:
+          format: int64
+          type: integer
         compression_saved_bytes:
           format: int64
           type: integer
@@ -2229,12 +2232,20 @@ components:
           type: integer
         machine:
           type: string
+        needs_remotes:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         reasons:
           items:
             $ref: "#/components/schemas/Reason"
           type:
             - array
             - "null"
+        remote:
+          type: boolean
         summary:
           type: string
         unsent:
@@ -2802,6 +2813,12 @@ components:
             - "null"
         lost:
           type: string
+        lost_folders:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         lost_remotes:
           items:
             $ref: "#/components/schemas/LostRemote"

@@ -12,6 +12,10 @@ const (
 	SpaceCopyUpgrade  Code = "space_copy_upgrade"
 	SpaceCopyReflink  Code = "space_copy_reflink"
 	SpaceCopyHandover Code = "space_copy_handover" // Nodes (the successors)
+	SpaceAwaited      Code = "space_awaited"
+	SpaceAwaitsRoom   Code = "space_awaits_room"
+	SpaceLow          Code = "space_low"       // Bytes is what must be freed.
+	SpaceTooSmall     Code = "space_too_small" // Bytes is the size of the current files.
 )
 
 // What would be lost with a machine.
@@ -21,6 +25,8 @@ const (
 	LosesFiles      Code = "loses_files"      // Count, Bytes
 	LosesVersions   Code = "loses_versions"   // Count, Bytes
 	LosesUnsent     Code = "loses_unsent"
+	// LossNeedsRemote follows the others if more would be lost without the remotes in Nodes.
+	LossNeedsRemote Code = "loss_needs_remote"
 	// LossIsBound explains why LosesFiles and LosesVersions are upper bounds.
 	LossIsBound Code = "loss_is_bound"
 	// SoleKeeper follows Replicated if one machine stores a folder's history.
@@ -35,5 +41,6 @@ const (
 	NeedsBoth      Code = "needs_both"        // Bytes, TotalBytes
 	NeedsMeanwhile Code = "needs_meanwhile"   // Bytes, Nodes (the expected keepers)
 	FilesDoNotFit  Code = "files_do_not_fit"  // Bytes, TotalBytes
+	CopyFillsDisk  Code = "copy_fills_disk"   // Bytes, TotalBytes
 	CopyDoesNotFit Code = "copy_does_not_fit" // Bytes
 )

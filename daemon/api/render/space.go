@@ -21,7 +21,8 @@ var spaceMessages = table{
 	},
 	reason.SpaceCached: {
 		text: "this machine leaves the history of {folder} to others, but still has {bytes} of it",
-		hint: "what exceeds cache_size is freed by itself, once they have it and no checkpoint holds it",
+		hint: "once they have it, `lockstep gc` frees what this machine does not need for undo, " +
+			"and `lockstep gc --now` also what checkpoints hold; to keep less, lower cache_size in config.toml",
 	},
 	reason.SpaceCopy: {text: textStoredCopy + ", from which they can be restored if they are overwritten"},
 	reason.SpaceCopyAuto: {
@@ -49,6 +50,20 @@ var spaceMessages = table{
 		hint: "to let it share its space with the large files, upgrade all machines and run `lockstep upgrade finish`",
 	},
 	reason.SpaceCopyHandover: {text: textStoredCopy + ", which is being handed over to {nodes}", hint: afterCheckpoint},
+	reason.SpaceAwaited:      {text: "{bytes} of {folder} has yet to arrive, and is not counted"},
+	reason.SpaceAwaitsRoom: {
+		text: "{bytes} of {folder} has not arrived, because the disk has no room for it",
+		hint: "free that much, or sync only some paths with `lockstep folder set {folder} only=PATTERNS`",
+	},
+	reason.SpaceLow: {
+		text: "this machine has no room for more history of {folder} from other machines, nor for uploads, " +
+			"because less than twice free_space_reserve is free",
+		hint: "free at least {bytes} plus the size of what is to be stored, or lower that setting in config.toml",
+	},
+	reason.SpaceTooSmall: {
+		text: "this machine has no room for the whole history of {folder}",
+		hint: "free some space; a copy of the current files takes up to {bytes}",
+	},
 
 	reason.LosesNothing:    {text: "nothing that has synced"},
 	reason.LosesEverything: {text: "all files and their history"},
@@ -58,6 +73,10 @@ var spaceMessages = table{
 		one:  "at most 1 older version ({bytes})",
 	},
 	reason.LosesUnsent: {text: "any changes that it has not sent yet"},
+	reason.LossNeedsRemote: {
+		text: "as long as you have the remotes {nodes} and their recovery keys",
+		one:  "as long as you have the remote {nodes} and its recovery key",
+	},
 	reason.LossIsBound: {
 		text: "less may be lost, because only confirmed copies count here, " +
 			"and other machines may have more in their caches",
@@ -81,7 +100,12 @@ var spaceMessages = table{
 	},
 	reason.FilesDoNotFit: {
 		text: "the files do not fit: they need about {bytes}, and this disk has room for {total_bytes}",
-		hint: "free some space, choose another disk, or sync only some paths",
+		hint: "free some space, choose another disk, or sync only some paths (`--only`)",
+	},
+	reason.CopyFillsDisk: {
+		text: "the files' history needs up to {bytes} more, but beyond {total_bytes} this machine stops storing " +
+			"the history of other machines' changes, and refuses uploads",
+		hint: "free some space, or lower free_space_reserve in config.toml",
 	},
 	reason.CopyDoesNotFit: {
 		text: "the files will sync, but their history needs up to {bytes} more, which this machine cannot spare; " +

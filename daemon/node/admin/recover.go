@@ -10,8 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -42,6 +44,9 @@ type Recovery struct {
 	Raft     *raftnode.Node
 	Remotes  Remotes
 	Online   func(id.Node) bool
+	// OwnFolders is manager.Registry.States, and LastHeartbeat is peers.Presence.Last.
+	OwnFolders    func() []peers.FolderState
+	LastHeartbeat func(id.Node) (peers.Heartbeat, bool)
 	// Fail stops the node with an error.
 	Fail func(error)
 }
@@ -71,6 +76,9 @@ func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none ap
 	if err != nil {
 		return none, err
 	}
+	if res.LostFolders, err = r.lostFolders(followers); err != nil {
+		return none, fmt.Errorf("find the copies of the folders: %w", err)
+	}
 	res.DryRun = req.DryRun
 	if req.DryRun {
 		return res, nil
@@ -81,6 +89,36 @@ func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none ap
 	why := api.Message(reason.New(reason.RecoverRequested))
 	r.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: why, RemoveOthers: removeOthers})
 	return res, nil
+}
+
+// lostFolders names the folders that neither this node nor a follower syncs or stores.
+func (r *Recovery) lostFolders(followers []id.Node) (names []string, _ error) {
+	states := slices.Clone(r.OwnFolders())
+	for _, m := range followers {
+		heartbeat, _ := r.LastHeartbeat(m)
+		states = append(states, heartbeat.Folders...)
+	}
+	remaining := append([]id.Node{r.Members.Self()}, followers...)
+	v := r.Machine.View()
+	defer v.Close()
+	folders, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range folders {
+		copies, err := v.Keepers(f.ID).Replication()
+		if err != nil {
+			return nil, err
+		}
+		syncs := func(s peers.FolderState) bool { return s.Folder == f.ID && s.Applied > 0 }
+		stores := func(k command.Keeper) bool { return k.Watermark > 0 && slices.Contains(remaining, k.Writer) }
+		survives := slices.ContainsFunc(states, syncs) || slices.ContainsFunc(copies.Records(), stores)
+		if !survives && !f.Removed && copies.Head > 0 {
+			names = append(names, f.Name)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
 }
 
 // gather takes the log of every member that answers, and returns those members. One that remained ahead

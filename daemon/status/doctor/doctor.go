@@ -111,6 +111,8 @@ type Folder struct {
 	// Waiting and QueueFull come from folder.Tentative.
 	Waiting   int
 	QueueFull bool
+	// NoRoom is the result of space.LackOfRoom.
+	NoRoom *reason.Reason
 }
 
 // Clash is a set of names in one directory that some filesystems treat as equal.

@@ -103,6 +103,9 @@ func TestFindings(t *testing.T) {
 		{"disk", "unmounted", func(f *Facts) { f.Folders[0].Err = broken }, problem, "docs", "mount the disk"},
 		{"disk", "small and full", func(f *Facts) { f.Folders[0].Disk = Disk{Known: true, Free: 2 << 20, Total: 48 << 20} }, problem, "docs", "nearly full"},
 		{"disk", "too small for pending files", func(f *Facts) { f.Folders[0].PendingBytes = 200 << 30 }, problem, "docs", "need 200 GiB in /d, but only 100 GiB is free"},
+		{"disk", "no room for history", func(f *Facts) {
+			f.Folders[0].NoRoom = &reason.Reason{Code: reason.SpaceLow, Folder: "docs", Bytes: 53 << 20}
+		}, problem, "docs", "free at least 53 MiB"},
 		{"disk", "not reported", func(f *Facts) { f.Folders[0].Disk.Known = false }, skipped, "docs", "not report"},
 		{"filesystem", "not probed", func(f *Facts) { f.Folders[0].FS = nil }, skipped, "docs", "cannot be tested"},
 		{"filesystem", "not writable", func(f *Facts) { f.Folders[0].FS, f.Folders[0].FSErr = nil, broken }, problem, "docs", "cannot create files in /d: broken"},

@@ -26,6 +26,11 @@ func checkDisk(f Facts) []api.Finding {
 			out = append(out, about(x.Name, low))
 			continue
 		}
+		if x.NoRoom != nil {
+			lack := problem("%s", render.Message(x.NoRoom))
+			out = append(out, about(x.Name, withFix(lack, "%s", render.Hint(x.NoRoom))))
+			continue
+		}
 		if !x.Disk.Known {
 			out = append(out, about(x.Name, skipped("this system does not report free space")))
 			continue

@@ -18,6 +18,22 @@ const (
 	minShare = 10
 )
 
+// LackOfRoom explains why the machine self cannot store a folder's history. It returns nil if it can, or need not.
+// spare is that of chunks.Space, and working is the size of the folder's current files.
+func LackOfRoom(self id.Node, folder string, r meta.Replication, spare, working int64) *reason.Reason {
+	own := r.Keeper(self)
+	replacedServer := own.NoRoom && r.IsServer(self)
+	switch {
+	case !own.Active && !replacedServer:
+		return nil
+	case spare < 0:
+		return &reason.Reason{Code: reason.SpaceLow, Folder: folder, Bytes: -spare}
+	case own.NoRoom:
+		return &reason.Reason{Code: reason.SpaceTooSmall, Folder: folder, Bytes: working}
+	}
+	return nil
+}
+
 // An adviser finds what would free the space of one folder. It does no I/O.
 type adviser struct {
 	self        id.Node
@@ -27,6 +43,9 @@ type adviser struct {
 	afterUpgrade *command.Disk
 	// largeFiles is true if the average file is large enough for a reflink.
 	largeFiles bool
+	// spare is that of chunks.Space. diskFull is true if incoming files wait for room.
+	spare    int64
+	diskFull bool
 }
 
 // advise explains the parts of used that matter.
@@ -38,6 +57,14 @@ func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
 			r.Bytes = bytes
 			advice = append(advice, r)
 		}
+	}
+	if a.diskFull && used.Awaited > 0 {
+		advice = append(advice, &reason.Reason{Code: reason.SpaceAwaitsRoom, Folder: used.Name, Bytes: used.Awaited})
+	} else {
+		add(used.Awaited, reason.New(reason.SpaceAwaited))
+	}
+	if lack := LackOfRoom(a.self, used.Name, a.replication, a.spare, used.Working); lack != nil {
+		advice = append(advice, lack)
 	}
 	add(used.Reflinked, reason.New(reason.SpaceReflinked))
 	if !a.replication.Keeper(a.self).Active {

@@ -202,6 +202,9 @@ func (p plan) estimate() api.FolderEstimate {
 	case others == nil:
 		out.History = history
 	}
+	// A machine's own files may use more of the disk than those that it receives, but then nothing else is stored.
+	storedAtFirst := out.Download == 0 && out.History <= historyRoom
+	historyRoom = min(historyRoom, p.room.Spare)
 	out.HistoryFits = out.History <= historyRoom
 
 	say := func(code reason.Code, bytes, room int64) {
@@ -216,6 +219,8 @@ func (p plan) estimate() api.FolderEstimate {
 		say(reason.NeedsNothing, 0, 0)
 	case out.History == 0:
 		say(reason.NeedsFiles, out.Download, out.Room)
+	case !out.HistoryFits && storedAtFirst:
+		say(reason.CopyFillsDisk, out.History, historyRoom)
 	case !out.HistoryFits:
 		if out.Download > 0 {
 			say(reason.NeedsFiles, out.Download, out.Room)

@@ -1,6 +1,7 @@
 package space
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// A machine is a member, with what has been found to depend on it.
+// A machine is a member or a remote, with what has been found to depend on it.
 type machine struct {
 	id   id.Node
 	disk map[id.Folder]peers.FolderState
@@ -27,32 +28,57 @@ type contentKey [16]byte
 
 func keyOf(c entry.Content) contentKey { return contentKey(c.Hash[:]) }
 
+// withRemotes appends the remotes in r that machines lacks.
+func withRemotes(machines []*machine, r meta.Replication) []*machine {
+	for _, k := range r.Records() {
+		known := slices.ContainsFunc(machines, func(m *machine) bool { return m.id == k.ID })
+		if k.IsBucket() && !known {
+			machines = append(machines, &machine{id: k.ID, loss: api.Loss{Machine: k.Name, Remote: true}})
+		}
+	}
+	return machines
+}
+
 // holders says who is known to have some content.
 type holders struct {
-	first *machine
-	// safe is true if a second machine or a remote has it.
-	safe bool
+	member, remote           *machine // the first of each
+	moreMembers, moreRemotes bool
 	// counted is true once the content is part of the result.
 	counted bool
 }
 
-// add records a copy on m, or on a remote if m is nil.
+// add records a copy on m.
 func (h *holders) add(m *machine) {
-	if h.first == nil {
-		h.first = m
-	}
-	if m == nil || m != h.first {
-		h.safe = true
+	if m.loss.Remote {
+		h.remote = cmp.Or(h.remote, m)
+		h.moreRemotes = h.moreRemotes || m != h.remote
+	} else {
+		h.member = cmp.Or(h.member, m)
+		h.moreMembers = h.moreMembers || m != h.member
 	}
 }
 
-// dependsOn reports whether the content could be lost with m. If no copy is confirmed, any machine may have the
+// dependsOn reports whether the content could be lost with m. If no copy is confirmed, any member may have the
 // only one.
 func (h *holders) dependsOn(m *machine) bool {
-	if h.safe {
+	switch {
+	case m.loss.Remote:
+		return h.remote == m && !h.moreRemotes && h.member == nil
+	case h.moreMembers, h.remote != nil:
 		return false
 	}
-	return h.first == nil || h.first == m
+	return h.member == nil || h.member == m
+}
+
+// noteRemote tells the only member with the content which remote stands in for it, if one does.
+func (h *holders) noteRemote() {
+	if h.member == nil || h.moreMembers || h.remote == nil {
+		return
+	}
+	loss := &h.member.loss
+	if name := h.remote.loss.Machine; !slices.Contains(loss.NeedsRemotes, name) {
+		loss.NeedsRemotes = append(loss.NeedsRemotes, name)
+	}
 }
 
 // history is the part of a *meta.FolderView that countLosses reads.
@@ -65,7 +91,9 @@ type history interface {
 // countLosses adds to each machine what the folder could lose with it. A copy counts if a keeper has confirmed it,
 // or if it is a current file on a machine that has the whole folder. Caches do not, since they may be evicted.
 func countLosses(ctx context.Context, folder history, r meta.Replication, machines []*machine) error {
-	if r.Durable(2) == r.Head {
+	onMembers := r
+	onMembers.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), command.Keeper.IsBucket)
+	if onMembers.Durable(2) == r.Head {
 		return nil
 	}
 	held, err := findStored(ctx, folder, r, machines)
@@ -90,6 +118,7 @@ func countLosses(ctx context.Context, folder history, r meta.Replication, machin
 				m.loss.FileBytes += x.Entry.Size
 			}
 		}
+		h.noteRemote()
 		h.counted = true
 		held[key] = h
 		return ctx.Err()
@@ -110,6 +139,7 @@ func countLosses(ctx context.Context, folder history, r meta.Replication, machin
 				m.loss.VersionBytes += c.Size
 			}
 		}
+		h.noteRemote()
 		held[key] = holders{counted: true}
 		return ctx.Err()
 	})
@@ -129,8 +159,7 @@ func findStored(
 		key := keyOf(c.Content)
 		h := held[key]
 		for _, k := range records {
-			exists := k.IsBucket() || byID[k.ID] != nil
-			if exists && !k.Gone && k.Holds(c.Position) {
+			if byID[k.ID] != nil && !k.Gone && k.Holds(c.Position) {
 				h.add(byID[k.ID])
 			}
 		}
@@ -173,5 +202,10 @@ func describeLoss(l api.Loss, alone bool) api.Loss {
 		parts = append(parts, render.Message(r))
 	}
 	l.Summary = strings.Join(parts, ", and ")
+	if len(l.NeedsRemotes) > 0 {
+		condition := &reason.Reason{Code: reason.LossNeedsRemote, Nodes: l.NeedsRemotes}
+		l.Reasons = append(l.Reasons, condition)
+		l.Summary += ", " + render.Message(condition)
+	}
 	return l
 }

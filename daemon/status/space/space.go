@@ -24,7 +24,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Reporter adds advice and predicted losses to the measurements of Usage. Set all fields before using it.
@@ -56,12 +55,15 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 		wanted := req.Folder == "" || req.Folder == f.Name
 		return !wanted || f.Removed || f.IsMirror()
 	})
-	for _, used := range out.Folders {
+	for n := range out.Folders {
+		used := &out.Folders[n]
 		i := slices.IndexFunc(folders, func(f meta.Folder) bool { return f.Name == used.Name })
 		if i < 0 || used.Removed {
 			continue
 		}
-		advice, err := r.advise(v, folders[i].ID, used)
+		used.Awaited = min(used.Local, r.pendingBytes(folders[i].ID))
+		used.Local -= used.Awaited
+		advice, err := r.advise(v, folders[i].ID, *used)
 		if err != nil {
 			return out, err
 		}
@@ -78,7 +80,8 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 	return out, nil
 }
 
-// losses returns what the given folders would lose with each member, sorted by its name.
+// losses returns what the given folders would lose with each member, and with each remote that has an only copy.
+// They are sorted by name.
 func (r *Reporter) losses(ctx context.Context, v *meta.View, folders []meta.Folder) ([]api.Loss, error) {
 	if len(folders) == 0 {
 		return nil, nil
@@ -89,20 +92,21 @@ func (r *Reporter) losses(ctx context.Context, v *meta.View, folders []meta.Fold
 	}
 	r.Peers.RefreshProgress(ctx, ids...)
 	machines := r.machines(ids)
-	alone := len(machines) == 1
 	for _, f := range folders {
 		replication, err := v.Keepers(f.ID).Replication()
 		if err != nil {
 			return nil, err
 		}
-		alone = alone && !slices.ContainsFunc(replication.Records(), command.Keeper.IsBucket)
+		machines = withRemotes(machines, replication)
 		if err := countLosses(ctx, v.In(f.ID), replication, machines); err != nil {
 			return nil, fmt.Errorf("find the copies of folder %q: %w", f.Name, err)
 		}
 	}
 	var out []api.Loss
 	for _, m := range machines {
-		out = append(out, describeLoss(m.loss, alone))
+		if !m.loss.Remote || m.loss.Files+m.loss.Versions > 0 {
+			out = append(out, describeLoss(m.loss, len(machines) == 1))
+		}
 	}
 	slices.SortFunc(out, func(a, b api.Loss) int { return strings.Compare(a.Machine, b.Machine) })
 	return out, nil
@@ -132,6 +136,16 @@ func (r *Reporter) machines(folders []id.Folder) (all []*machine) {
 	return all
 }
 
+// pendingBytes returns how much of a folder this node has yet to receive.
+func (r *Reporter) pendingBytes(f id.Folder) int64 {
+	e := r.Folders.Engine(f)
+	if e == nil {
+		return 0
+	}
+	info, _ := e.Inspect().Info() // Failures of the stores are reported elsewhere.
+	return info.PendingBytes
+}
+
 func (r *Reporter) hasLocalChanges(f id.Folder) bool {
 	e := r.Folders.Engine(f)
 	if e == nil {
@@ -152,6 +166,10 @@ func (r *Reporter) advise(v *meta.View, f id.Folder, used api.FolderSpace) ([]*r
 		return nil, err
 	}
 	a := adviser{self: r.Members.Self(), name: r.Members.Name, replication: replication}
+	a.spare = r.Chunks.For(f).Space().Spare
+	a.diskFull = slices.ContainsFunc(r.Folders.States(), func(s peers.FolderState) bool {
+		return s.Folder == f && s.NoSpace > 0
+	})
 	if r.Level() < level.Household {
 		totals, err := v.In(f).Totals()
 		if err != nil {

@@ -83,6 +83,7 @@ func TestEstimate(t *testing.T) {
 		p := plan{adviser: besideServer(), current: sizes{100 * mib, mib}, download: 100 * mib, household: true}
 		p.replication.Keepers = p.replication.Keepers[1:]
 		p.room = chunks.Prospect{Files: 500 * mib, History: 300 * mib, Import: 200 * mib, HistoryDisk: 1000 * mib}
+		p.room.Spare = 200 * mib
 		change(&p)
 		got := p.estimate()
 		checkCodes(t, name, got.Reasons, want...)
@@ -97,6 +98,11 @@ func TestEstimate(t *testing.T) {
 	check("files are here", func(p *plan) { p.download = 0 }, 100*mib, reason.NeedsCopy)
 	check("small disk", func(p *plan) { p.room.Files = mib }, 100*mib, reason.FilesDoNotFit)
 	check("long history", func(p *plan) { p.older = 150 * mib }, 250*mib, reason.NeedsFiles, reason.CopyDoesNotFit)
+	check("no room for later versions", func(p *plan) {
+		p.download = 0
+		p.room.Spare = 86 * mib
+	}, 100*mib, reason.CopyFillsDisk)
+	check("no room to receive", func(p *plan) { p.room.Spare = 0 }, 100*mib, reason.NeedsFiles, reason.CopyDoesNotFit)
 	check("files for the server", func(p *plan) {
 		p.replication.Auto = true
 		p.download = 0
@@ -146,7 +152,7 @@ func TestLossOfTheServer(t *testing.T) {
 	} {
 		machines := []*machine{{id: nas}, {id: laptop, disk: map[id.Folder]peers.FolderState{{}: c.laptop}}}
 		r := meta.Replication{Head: 2, Keepers: append(c.others, caughtUp(nas)), Removable: c.disks}
-		if err := countLosses(t.Context(), editedOnce{}, r, machines); err != nil {
+		if err := countLosses(t.Context(), editedOnce{}, r, withRemotes(machines, r)); err != nil {
 			t.Fatal(err)
 		}
 		if got := machines[0].loss; got.Files != c.files || got.Versions != c.versions {
@@ -177,4 +183,36 @@ func TestSurveyLeavesOutIgnoredAndPresentFiles(t *testing.T) {
 	if s.current().all != 26 || s.download != 15 || s.older != 10 {
 		t.Errorf("%d current, %d to download and %d older, want 26, 15 and 10", s.current().all, s.download, s.older)
 	}
+}
+
+func TestAdviceAboutFullDisks(t *testing.T) {
+	a := besideServer()
+	a.spare = -53 * mib
+	checkCodes(t, "keeper", a.advise(api.FolderSpace{}), reason.SpaceLow)
+	a.replication.Keepers = []command.Keeper{{ID: nas, Writer: nas, NoRoom: true}}
+	a.diskFull = true
+	checkCodes(t, "laptop", a.advise(api.FolderSpace{Awaited: mib}), reason.SpaceAwaitsRoom)
+	a.self = nas
+	checkCodes(t, "replaced server", a.advise(api.FolderSpace{}), reason.SpaceLow)
+	a.spare = mib
+	checkCodes(t, "emptied server", a.advise(api.FolderSpace{}), reason.SpaceTooSmall)
+}
+
+func TestLossesThatInvolveARemote(t *testing.T) {
+	usb := command.Keeper{ID: id.Node{'r'}, Name: "usb", Writer: nas, Active: true, Watermark: 2}
+	predict := func(keepers ...command.Keeper) (ofServer, ofRemote []*reason.Reason) {
+		r := meta.Replication{Head: 2, Keepers: keepers}
+		all := withRemotes([]*machine{{id: nas}, {id: laptop}}, r)
+		if err := countLosses(t.Context(), editedOnce{}, r, all); err != nil {
+			t.Fatal(err)
+		}
+		return describeLoss(all[0].loss, false).Reasons, describeLoss(all[2].loss, false).Reasons
+	}
+	server, remote := predict(usb, caughtUp(nas))
+	checkCodes(t, "server with a backup", server, reason.LosesNothing, reason.LossNeedsRemote)
+	checkCodes(t, "its backup", remote, reason.LosesNothing)
+	server, _ = predict(usb, caughtUp(nas), caughtUp(laptop))
+	checkCodes(t, "two machines", server, reason.LosesNothing)
+	_, remote = predict(usb)
+	checkCodes(t, "only copy", remote, reason.LosesFiles, reason.LosesVersions)
 }

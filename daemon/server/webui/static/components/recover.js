@@ -46,13 +46,14 @@ function RecoverDialog() {
       If ${writer} received files while it was alone, the remote ${name} may have them. To bring those back, you need to
       run <code>lockstep remote recover</code>.
     </p>`;
-  const describe = ({ unreachable = [], following, suspended_shares, lost_remotes }) =>
+  const describe = ({ unreachable = [], following, suspended_shares, lost_folders, lost_remotes }) =>
     html`<p><strong>This machine cannot reach ${unreachable.join(", ")}.</strong></p>
       <p>${mayBeAway}.</p>
       <p>
         Otherwise, first switch on every machine that still works. Files and older versions that only the unreachable
         machines have will be missing.
       </p>
+      ${lost_folders && html`<p>No remaining machine syncs or stores these folders: ${lost_folders.join(", ")}.</p>`}
       <label class="check">
         <input type="checkbox" checked=${stolen} onChange=${(event) => setStolen(event.target.checked)} />
         Could someone else have it? Lock ${lost} out. Each of your other machines then needs a new invite.

@@ -67,9 +67,11 @@ function HeldBack({ held }) {
 }
 
 function Losses({ losses, loss_notice }) {
+  const line = ({ machine, remote, summary }) =>
+    html`<p>Losing ${remote && "the remote "}<strong>${machine}</strong> would lose ${summary}.</p>`;
   return html`<${Card} title="If a machine is lost">
     <div class="stack padded">
-      ${losses.map(({ machine, summary }) => html`<p>Losing <strong>${machine}</strong> would lose ${summary}.</p>`)}
+      ${losses.map(line)}
       ${loss_notice && html`<p class="muted"><${Sentence} text=${loss_notice} /></p>`}
     </div>
   <//>`;
