@@ -12,7 +12,9 @@ type Capacity struct {
 // Storable returns how many bytes of history the disk accepts at once; see Imports.
 func (c Capacity) Storable() int64 {
 	d := disk{free: c.Free, total: c.Total, reserve: c.Reserve}
-	return storable(d.importRoom(c.Incoming), d.room()-c.Incoming, d.total)
+	own := storable(d.importRoom(c.Incoming), d.room()-c.Incoming, d.total)
+	// History from other machines stops earlier than this machine's own saves; see Space.Low.
+	return max(0, min(own, d.spare()-c.Incoming))
 }
 
 // Capacity measures the disk that now receives the chunks of the folder that was passed to For.
