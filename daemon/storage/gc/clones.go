@@ -42,9 +42,7 @@ func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 	if bytes > 0 {
 		errs = append(errs, c.local.SetNote(thinnedKey, []byte{1}, false))
 	}
-	now := &contentSet{list: func(fn func(chunks.File) error) error {
-		return errors.Join(content.Cloneable(ctx, c.local, fn), c.eachLeftBehind(ctx, fn))
-	}}
+	now := c.wantedClones(ctx)
 	before := c.chunks.Space().Written
 	dropped := 0
 	vfs.WithLowIOPriority(func() { dropped, err = c.chunks.Clones().Drop(ctx, now.has, nil) })
@@ -53,6 +51,13 @@ func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 		c.log.Info("updated clones", "cloned", bytes, "dropped", dropped)
 	}
 	return bytes, errors.Join(append(errs, err)...)
+}
+
+// wantedClones returns the contents whose clones updateClones keeps.
+func (c *Collector) wantedClones(ctx context.Context) *contentSet {
+	return &contentSet{list: func(fn func(chunks.File) error) error {
+		return errors.Join(content.Cloneable(ctx, c.local, fn), c.eachLeftBehind(ctx, fn))
+	}}
 }
 
 // eachLeftBehind calls fn with the current content of the folders that this node does not sync. If it once
@@ -85,9 +90,9 @@ func (c *Collector) eachLeftBehind(ctx context.Context, fn func(chunks.File) err
 	return nil
 }
 
-// hasObsoleteClones reports whether any clone is not that of a synced file. In doubt, it returns true.
+// hasObsoleteClones reports whether updateClones would drop a clone. In doubt, it returns true.
 func (c *Collector) hasObsoleteClones(ctx context.Context) bool {
-	now := c.currentContent(ctx)
+	now := c.wantedClones(ctx)
 	found := false
 	err := c.chunks.Clones().Each(ctx, func(f chunks.File) error {
 		current, err := now.has(f)
