@@ -44,6 +44,7 @@ func TestRepository(t *testing.T) {
 		"damage": testDamage, "snapshots": testSnapshots, "collect": testCollect, "bad sector": testBadSector,
 		"outdated writer": testOutdatedWriter, "failed deletion": testFailedDeletion, "checksum": testChecksum,
 		"expiry": testExpiry, "used again": testUsedAgain,
+		"invented packs": testInventedPacks, "lost packs": testLostPacks,
 		"new epoch": testNewEpoch, "used by other writer": testUsedByOtherWriter, "expire all": testExpireAll,
 		"flood": testFlood, "recovered from old": testRecoveredFromOld, "name without time": testNameWithoutTime,
 	} {
@@ -513,5 +514,35 @@ func testBadSector(f *fixture) {
 	f.must(f.store(all...))
 	f.must(f.collect(true, all...))
 	disk.at = -1
+	f.read(all, 0, 0)
+}
+
+// inventor is a store that lists packs which it does not have.
+type inventor struct{ backend.Backend }
+
+func (inventor) List(context.Context, string) (map[string]int64, error) {
+	return map[string]int64{packID{1}.name(): 1 << 40, packID{2}.name(): 1000}, nil
+}
+
+func testInventedPacks(f *fixture) {
+	f.r.client.store = inventor{f.r.client.store}
+	_, err := f.r.Verify(f.ctx, false)
+	f.must(err)
+	if n := f.r.Bytes(); n != 0 {
+		f.Errorf("%d bytes count as stored", n)
+	}
+}
+
+func testLostPacks(f *fixture) {
+	dir := f.TempDir()
+	f.opts.Location = backend.Location{URL: dir}
+	f.must(Create(f.ctx, f.opts, f.r.Owner()))
+	f.rebuild()
+	all := blobs(1)
+	f.must(f.store(all...))
+	f.must(os.RemoveAll(filepath.Join(dir, "lockstep-"+storeID(f.r.client.key), packDir)))
+	f.is(f.r.Snapshot(f.ctx, f.table(), Info{}), ErrCorrupt)
+	f.must(f.store(all...))
+	f.must(f.r.Snapshot(f.ctx, f.table(), Info{}))
 	f.read(all, 0, 0)
 }

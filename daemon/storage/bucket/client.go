@@ -52,6 +52,7 @@ type client struct {
 	readErrors atomic.Int64
 
 	store       backend.Backend
+	kind        backend.Kind
 	key         *age.X25519Identity
 	writer      string
 	accept      func(context.Context, Heads) error
@@ -71,7 +72,10 @@ func newClient(o Options) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &client{store: store, key: key, writer: o.Writer, accept: o.CheckHeads, acceptOwner: o.CheckOwner}, nil
+	return &client{
+		store: store, kind: backend.KindOf(o.Location.URL), key: key,
+		writer: o.Writer, accept: o.CheckHeads, acceptOwner: o.CheckOwner,
+	}, nil
 }
 
 func (c *client) close() { c.store.Close() }

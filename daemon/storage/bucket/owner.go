@@ -71,6 +71,9 @@ func (c *client) writeDocument(ctx context.Context, d document) error {
 	if err := errors.Join(json.NewEncoder(w).Encode(d), w.Close()); err != nil {
 		return err
 	}
+	if c.kind != backend.S3 && b.Len() > backend.MaxWhole {
+		return fmt.Errorf("upload %q: it would be too large to read back", d.Object)
+	}
 	if err := c.store.Put(ctx, d.Object, b.Bytes()); err != nil {
 		return fmt.Errorf("upload %q: %w", d.Object, err)
 	}

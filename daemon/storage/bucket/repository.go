@@ -61,7 +61,8 @@ type Repository struct {
 	now    func() time.Time
 	cancel context.CancelFunc
 
-	writing  *semaphore.Weighted // guards uploader
+	writing  *semaphore.Weighted // guards listed and uploader
+	listed   time.Time           // of the last refresh
 	uploader *uploader
 	reading  sync.RWMutex // locked to wait for the readers of a pack before it is deleted
 }
@@ -219,11 +220,14 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	g.SetLimit(readers)
 	for name, size := range sizes {
 		p, _ := hex.DecodeString(strings.TrimPrefix(name, packDir))
-		if len(p) != len(packID{}) || packID(p).name() != name {
+		if len(p) != len(packID{}) || packID(p).name() != name || size > maxObject {
 			continue // not written by Lockstep
 		}
 		g.Go(func() error {
 			entries, err := r.client.table(gctx, packID(p), size)
+			if errors.Is(err, backend.ErrAbsent) {
+				return nil
+			}
 			if err != nil && !errors.Is(err, ErrCorrupt) {
 				return err
 			}
@@ -233,6 +237,7 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
+	r.listed = r.now()
 	snapshots, err := r.checkSnapshot(ctx)
 	return append(lost, snapshots...), err
 }

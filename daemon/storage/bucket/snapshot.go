@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -52,6 +53,9 @@ func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error 
 		if err != nil {
 			return err
 		}
+		if err := r.checkForLoss(ctx); err != nil {
+			return err
+		}
 		number := older.newest() + 1
 		if _, err := r.index.follow(older.newest(), number); err != nil {
 			return err
@@ -72,6 +76,21 @@ func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error 
 		_ = r.client.removeSnapshots(ctx, surplus) // Collect tries again and reports a failure.
 		return nil
 	})
+}
+
+// checkForLoss fails if objects have disappeared from a disk or an SFTP server since they were last listed.
+// Large repositories are listed less often, and those on S3, where that costs money, not at all.
+func (r *Repository) checkForLoss(ctx context.Context) error {
+	const packsPerMinute = 1000 // about hourly for a terabyte
+	pause := time.Duration(len(r.index.list())/packsPerMinute) * time.Minute
+	if r.client.kind == backend.S3 || r.now().Sub(r.listed).Abs() < pause {
+		return nil
+	}
+	lost, err := r.refresh(ctx)
+	if err == nil && len(lost) > 0 {
+		return fmt.Errorf("check %q: %w", lost[0], ErrCorrupt)
+	}
+	return err
 }
 
 // putRows encodes all rows in key order and stores the result as content-defined chunks. Unlike the

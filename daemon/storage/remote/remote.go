@@ -403,7 +403,8 @@ func (x *session) maintain(ctx context.Context, force bool) error {
 		if err := x.repo.Ping(ctx); err != nil {
 			return err
 		}
-		if errors.Is(failure, backend.ErrUnreachable) { // Reads need not wait for the upload.
+		// Reads need not wait for the upload. But a server that answers a ping may get stuck again.
+		if errors.Is(failure, backend.ErrUnreachable) && !errors.Is(failure, backend.ErrStalled) {
 			x.remote.setFailure(nil)
 		}
 	}

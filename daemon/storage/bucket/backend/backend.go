@@ -55,7 +55,10 @@ var (
 	ErrLogin       = errors.New("the SSH login failed")
 	ErrHostUnknown = errors.New("the server's host key is not known")
 	ErrHostChanged = errors.New("the server's host key has changed or is revoked")
+	// ErrStalled accompanies ErrUnreachable if an SFTP operation got stuck. Others may still work.
+	ErrStalled = errors.New("it has stopped making progress")
 
+	errNotStored = errors.New("the remote did not keep what was written")
 	errTruncated = fmt.Errorf("%w: it is truncated", ErrCorrupt)
 )
 
@@ -136,7 +139,7 @@ func New(o Options) (Backend, error) {
 	case SFTP:
 		return newSFTP(o)
 	case Directory:
-		return newFileStore(disk{}, filepath.ToSlash(o.Location.URL), o.ID, ErrUnplugged), nil
+		return newDisk(filepath.ToSlash(o.Location.URL), o.ID), nil
 	}
 	return nil, o.Location.Validate()
 }

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -16,7 +18,18 @@ const readFlags = os.O_RDONLY | syscall.O_NONBLOCK
 
 // disk is this machine's file system. It keeps nothing open between calls, so that a disk can be ejected.
 // The files are encrypted, and readable by all because a recovery may run under another user ID.
-type disk struct{}
+type disk struct {
+	// root is the store's directory. Whoever had the disk may have left links in it, which must not lead outside.
+	root string
+}
+
+var errRootReplaced = errors.New("a link or a file has taken the place of the remote's directory")
+
+func newDisk(dir, storeID string) *fileStore {
+	s := newFileStore(nil, dir, storeID, ErrUnplugged)
+	s.volume = disk{root: s.root}
+	return s
+}
 
 func (d disk) use(ctx context.Context, _ lane, fn func(fileSystem) error) error {
 	if err := context.Cause(ctx); err != nil {
@@ -25,15 +38,78 @@ func (d disk) use(ctx context.Context, _ lane, fn func(fileSystem) error) error 
 	return fn(d)
 }
 
-func (disk) Close()                                {}
-func (disk) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
-func (disk) Mkdir(name string) error               { return os.Mkdir(name, 0o755) }
-func (disk) Remove(name string) error              { return os.Remove(name) }
-func (disk) replace(from, to string) error         { return os.Rename(from, to) }
-func (disk) syncDir(name string) error             { return atomicfile.SyncDir(name) }
+func (disk) Close()                    {}
+func (disk) syncDir(name string) error { return atomicfile.SyncDir(name) }
 
-func (disk) ReadDir(name string) ([]fs.FileInfo, error) {
-	dir, err := os.OpenFile(name, readFlags, 0)
+// inRoot calls fn with the store's directory.
+func (d disk) inRoot(fn func(*os.Root) error) error {
+	named, err := os.Lstat(d.root)
+	if err != nil {
+		return err
+	}
+	if !named.IsDir() {
+		return errRootReplaced
+	}
+	root, err := os.OpenRoot(d.root)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	opened, err := root.Stat(".")
+	if err != nil {
+		return err
+	}
+	if !os.SameFile(named, opened) {
+		return errRootReplaced
+	}
+	return fn(root)
+}
+
+// contains reports whether name is the root or below it. Other names serve to find and create the store.
+func (d disk) contains(name string) bool { return strings.HasPrefix(name+"/", d.root+"/") }
+
+// relative converts a name that d contains for an os.Root.
+func (d disk) relative(name string) string { return path.Clean("." + strings.TrimPrefix(name, d.root)) }
+
+func (d disk) Stat(name string) (info fs.FileInfo, err error) {
+	if !d.contains(name) {
+		return os.Stat(name)
+	}
+	err = d.inRoot(func(root *os.Root) error {
+		info, err = root.Stat(d.relative(name))
+		return err
+	})
+	return info, err
+}
+
+func (d disk) Mkdir(name string) error {
+	if name == d.root || !d.contains(name) {
+		return os.Mkdir(name, 0o755)
+	}
+	return d.inRoot(func(root *os.Root) error { return root.Mkdir(d.relative(name), 0o755) })
+}
+
+func (d disk) Remove(name string) error {
+	return d.inRoot(func(root *os.Root) error { return root.Remove(d.relative(name)) })
+}
+
+func (d disk) replace(from, to string) error {
+	return d.inRoot(func(root *os.Root) error { return root.Rename(d.relative(from), d.relative(to)) })
+}
+
+func (d disk) openFile(name string, flags int) (f *os.File, err error) {
+	if !d.contains(name) {
+		return os.OpenFile(name, readFlags, 0)
+	}
+	err = d.inRoot(func(root *os.Root) error {
+		f, err = root.OpenFile(d.relative(name), flags, 0o644)
+		return err
+	})
+	return f, err
+}
+
+func (d disk) ReadDir(name string) ([]fs.FileInfo, error) {
+	dir, err := d.openFile(name, readFlags)
 	if err != nil {
 		return nil, err
 	}
@@ -41,12 +117,12 @@ func (disk) ReadDir(name string) ([]fs.FileInfo, error) {
 	return dir.Readdir(0)
 }
 
-func (disk) open(name string) (file, error) {
-	return os.OpenFile(name, readFlags, 0)
+func (d disk) open(name string) (file, error) {
+	return d.openFile(name, readFlags)
 }
 
-func (disk) create(_ context.Context, name string, data []byte) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+func (d disk) create(_ context.Context, name string, data []byte) error {
+	f, err := d.openFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return err
 	}
@@ -66,7 +142,7 @@ func isDetached(err error) bool {
 // system normally has in its cache, so that a disk can stay asleep.
 func Unplugged(b Backend) bool {
 	s, ok := b.(*fileStore)
-	if !ok || s.volume != (disk{}) {
+	if !ok || s.volume != (disk{root: s.root}) {
 		return false
 	}
 	_, err := os.Stat(s.root)

@@ -22,8 +22,10 @@ const (
 	storePrefix = "lockstep-"
 	// partSuffix marks an upload that is not complete. These files are directly in the store's root.
 	partSuffix = ".lockstep-part"
-	// maxRead limits what a file's claimed size can make this process allocate.
-	maxRead = 64 << 20
+	// maxRead limits what a file's claimed size can make this process allocate. It exceeds the size of a pack.
+	maxRead = 24 << 20
+	// MaxWhole is the size of the largest object that a directory or an SFTP server returns without a range.
+	MaxWhole = 16 << 20
 )
 
 var storeName = regexp.MustCompile("^" + storePrefix + "[0-9a-f]{16}$")
@@ -194,6 +196,13 @@ func (s *fileStore) putThrough(ctx context.Context, f fileSystem, part, name str
 	if err := failpoint.Hit("backend/written"); err != nil {
 		return err
 	}
+	info, err := f.Stat(s.path(part))
+	if err != nil {
+		return fmt.Errorf("check %q: %w", name, err)
+	}
+	if info.Size() != int64(len(data)) {
+		return fmt.Errorf("check %q: %w", name, errNotStored)
+	}
 	dir := path.Dir(name)
 	if dir != "." {
 		if err := ensureDir(f, s.path(dir)); err != nil {
@@ -242,8 +251,10 @@ func (s *fileStore) Get(ctx context.Context, name string, offset, length int64) 
 func (s *fileStore) read(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
 	whole := length == 0
 	l := bulk
+	limit := int64(maxRead)
 	if whole { // Only small objects are read in this way.
 		l = quick
+		limit = MaxWhole
 	}
 	var data []byte
 	err := s.do(ctx, l, func(f fileSystem) error {
@@ -262,7 +273,7 @@ func (s *fileStore) read(ctx context.Context, name string, offset, length int64)
 		if whole {
 			length = info.Size()
 		}
-		if !info.Mode().IsRegular() || length < 0 || length > maxRead {
+		if !info.Mode().IsRegular() || length < 0 || length > limit {
 			return ErrCorrupt
 		}
 		if offset > info.Size()-length {

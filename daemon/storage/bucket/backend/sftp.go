@@ -24,15 +24,21 @@ const (
 	quickConnections = 2
 	bulkConnections  = 4
 	// These limit the replies to one operation, which package sftp would collect without end. A listing of
-	// maxNames full packs stands for 8 TB.
-	maxReplyBytes = 2 * maxRead
+	// maxNames full packs stands for 8 TB. Each name raises maxReplyBytes by bytesPerName.
+	maxReplyBytes = maxRead + 1<<20
+	bytesPerName  = 160
 	maxNames      = 500_000
-	// packetName is SSH_FXP_NAME in draft-ietf-secsh-filexfer-02.
+	// minProgress is how many bytes of data or names must move within the stall timeout.
+	minProgress = 16 << 10
+	// listHeader is the length of a packet of data or names that has none.
+	listHeader = 13
+	// These are SSH_FXP_DATA and SSH_FXP_NAME in draft-ietf-secsh-filexfer-02.
+	packetData = 103
 	packetName = 104
 )
 
 var (
-	errConnectionLost = errors.New("the connection was lost or has stalled")
+	errConnectionLost = errors.New("the connection was lost")
 	errReplyTooLarge  = errors.New("its reply is too large")
 	errReplyInvalid   = errors.New("its reply is invalid")
 )
@@ -67,6 +73,8 @@ type sftpServer struct {
 	opts  Options
 	turns map[lane]chan struct{}
 	idle  chan *sftpConn
+	// stalls counts the operations that have ended with ErrStalled.
+	stalls atomic.Int64
 }
 
 func newSFTP(o Options) (Backend, error) {
@@ -90,11 +98,15 @@ func (s *sftpServer) use(ctx context.Context, l lane, fn func(fileSystem) error)
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
+	stalls := s.stalls.Load()
 	select {
 	case s.turns[l] <- struct{}{}:
 		defer func() { <-s.turns[l] }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
+	}
+	if s.stalls.Load() != stalls { // Otherwise the timeouts of all that were waiting would add up.
+		return fmt.Errorf("%w: %w", ErrUnreachable, ErrStalled)
 	}
 	select {
 	case c := <-s.idle:
@@ -125,7 +137,11 @@ func (s *sftpServer) run(ctx context.Context, c *sftpConn, fn func(fileSystem) e
 	}
 	if c.stream.closed.Load() { // Whatever fn has concluded may rest on half a reply.
 		_ = c.Close()
-		return fmt.Errorf("%w: %w", ErrUnreachable, c.stream.failure())
+		failure := c.stream.failure()
+		if errors.Is(failure, ErrStalled) {
+			s.stalls.Add(1)
+		}
+		return fmt.Errorf("%w: %w", ErrUnreachable, failure)
 	}
 	s.idle <- c
 	if status, ok := errors.AsType[*sftp.StatusError](err); ok { // The protocol has no code for a full disk.
@@ -171,7 +187,7 @@ func (s *sftpServer) Close() {
 	}
 }
 
-// sftpStream carries SFTP packets, and ends the connection if the server sends too much or nothing. Measuring
+// sftpStream carries SFTP packets, and ends the connection if the server sends too much or too little. Measuring
 // that on the socket would take SSH's keepalives for progress.
 type sftpStream struct {
 	tcp      net.Conn
@@ -181,6 +197,8 @@ type sftpStream struct {
 	unread   int64 // bytes of the current reply
 
 	bytes, names    atomic.Int64 // received since begin
+	progress        atomic.Int64 // bytes since the deadline was set
+	deadline        atomic.Pointer[time.Time]
 	closed, invalid atomic.Bool
 }
 
@@ -191,10 +209,16 @@ func (s *sftpStream) begin() {
 	s.extendDeadline()
 }
 
-func (s *sftpStream) extendDeadline() { _ = s.tcp.SetDeadline(time.Now().Add(s.timeout)) }
+func (s *sftpStream) extendDeadline() {
+	deadline := time.Now().Add(s.timeout)
+	s.deadline.Store(&deadline)
+	s.progress.Store(0)
+	_ = s.tcp.SetDeadline(deadline)
+}
 
 func (s *sftpStream) overLimit() bool {
-	return s.bytes.Load() > maxReplyBytes || s.names.Load() > maxNames
+	names := s.names.Load()
+	return s.bytes.Load() > maxReplyBytes+names*bytesPerName || names > maxNames
 }
 
 // failure returns the reason why s is closed.
@@ -204,6 +228,9 @@ func (s *sftpStream) failure() error {
 	}
 	if s.overLimit() {
 		return errReplyTooLarge
+	}
+	if deadline := s.deadline.Load(); deadline != nil && time.Until(*deadline) <= 0 {
+		return ErrStalled
 	}
 	return errConnectionLost
 }
@@ -228,8 +255,13 @@ func (s *sftpStream) countReply() error {
 	}
 	s.unread = 4 + int64(binary.BigEndian.Uint32(header))
 	s.bytes.Add(s.unread)
+	// A server can send data and names in any number of pieces. Every other reply completes a step.
+	isPiece := header[4] == packetData || header[4] == packetName
+	if !isPiece || s.progress.Add(s.unread-listHeader) >= minProgress {
+		s.extendDeadline()
+	}
 	if header[4] == packetName {
-		if header, err = s.replies.Peek(13); err != nil {
+		if header, err = s.replies.Peek(listHeader); err != nil {
 			return err
 		}
 		s.names.Add(int64(binary.BigEndian.Uint32(header[9:])))
@@ -242,6 +274,9 @@ func (s *sftpStream) countReply() error {
 
 func (s *sftpStream) Write(p []byte) (int, error) {
 	n, err := s.requests.Write(p)
+	if err == nil && n >= minProgress { // The throttle may have used up much of the time.
+		s.extendDeadline()
+	}
 	return n, s.observe(err)
 }
 
@@ -251,7 +286,6 @@ func (s *sftpStream) observe(err error) error {
 		_ = s.Close()
 		return s.failure()
 	}
-	s.extendDeadline()
 	return nil
 }
 

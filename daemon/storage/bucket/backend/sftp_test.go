@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pkg/sftp"
@@ -214,6 +215,12 @@ func TestSFTPHostileServer(t *testing.T) {
 		f.is(err, errReplyInvalid)
 	}
 
+	const write = 6
+	f.is(connect(write, statusOK).Put(t.Context(), "a", []byte("dropped")), errNotStored)
+	const fstat, size17MiB = 8, "\x69\x00\x00\x00\x01\x00\x00\x00\x00\x01\x10\x00\x00"
+	_, err := connect(fstat, size17MiB).Get(t.Context(), "a", 0, 0)
+	f.is(err, ErrCorrupt)
+
 	t.Log("no reply causes a panic, even in a concurrent transfer")
 	const huge = "\xff\xff\xff\xff"
 	replies := []string{statusOK, "\x65", "\x66" + huge, "\x67", "\x67" + huge, "\x68\x00\x00\x00\x01", "\x69" + huge}
@@ -224,5 +231,39 @@ func TestSFTPHostileServer(t *testing.T) {
 			connect(request, reply).List(t.Context(), "packs/")
 			connect(request, reply).Delete(t.Context(), "a")
 		}
+	}
+}
+
+func TestSFTPTellsSlowFromStuck(t *testing.T) {
+	const packetStatus = 101
+	for _, c := range []struct {
+		kind      byte
+		perSecond int
+		stuck     bool
+	}{
+		{packetName, 0, true}, {packetData, 0, true}, {packetData, 1, true},
+		{packetName, 1000, false}, {packetData, 1000, false}, {packetStatus, 0, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			packet := make([]byte, listHeader+c.perSecond)
+			binary.BigEndian.PutUint32(packet, uint32(len(packet)-4))
+			packet[4] = c.kind
+			near, far := net.Pipe()
+			stream := &sftpStream{tcp: near, timeout: time.Minute, replies: bufio.NewReader(near)}
+			stream.begin()
+			done := make(chan error)
+			go func() {
+				_, err := io.Copy(io.Discard, stream)
+				done <- err
+			}()
+			for range 300 {
+				far.Write(packet)
+				time.Sleep(time.Second)
+			}
+			far.Close()
+			if err := <-done; errors.Is(err, ErrStalled) != c.stuck {
+				t.Errorf("%+v: got %v", c, err)
+			}
+		})
 	}
 }
