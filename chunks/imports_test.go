@@ -45,7 +45,7 @@ func TestImportLeavesRoomForIncomingFiles(t *testing.T) {
 }
 
 func TestStorableFollowsTheImportRule(t *testing.T) {
-	for incoming, want := range map[int64]int64{0: 800, 600: 200, 850: 20, 885: 5, 900: 0} {
+	for incoming, want := range map[int64]int64{0: 800, 600: 200, 850: 20, 879: 5, 885: 0, 900: 0} {
 		c := Capacity{Free: 900, Total: 1000, Reserve: 8, Incoming: incoming}
 		if got := c.Storable(); got != want {
 			t.Errorf("with %d bytes to come, the disk accepts %d, want %d", incoming, got, want)
