@@ -36,7 +36,10 @@ func (r *remote) read(ctx context.Context, want []peers.Want, got func(int, []by
 		objects[i] = objectOf(w)
 	}
 	r.awaitOpen(ctx)
-	if _, failure := r.state(); !errors.Is(failure, backend.ErrUnreachable) {
+	_, failure := r.state()
+	// A stall is reported until an upload has succeeded, which can be hours after the server is back.
+	mayAnswer := !errors.Is(failure, backend.ErrUnreachable) || errors.Is(failure, backend.ErrStalled)
+	if mayAnswer {
 		_ = r.use(ctx, func(ctx context.Context, x *session) error {
 			watched, stop := x.watch(ctx)
 			defer stop()
