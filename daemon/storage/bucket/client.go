@@ -138,7 +138,8 @@ func (r *rangeReader) ReadAt(p []byte, off int64) (int, error) {
 				r.client.readErrors.Add(1)
 				return 0, err
 			}
-			if r.err = err; err != nil {
+			r.err = err
+			if err != nil {
 				break
 			}
 		}
