@@ -193,7 +193,7 @@ func (n *node) wireCluster() error {
 		return err
 	}
 	n.proposer = propose.New(propose.Options{
-		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Level: n.transport.Level, Log: n.log,
+		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Level: n.transport.Levels.Present, Log: n.log,
 		Sender: n.role.sender(replication.Sender{Self: n.self, Raft: n.raft, Requests: n.peers.Requests}),
 		OnDurable: func(f id.Folder) {
 			n.exchange.QueueGrew(f)
@@ -212,7 +212,7 @@ func (n *node) wireCluster() error {
 	})
 	n.upgrades, err = upgrade.New(upgrade.Options{
 		Session: session,
-		Members: n.members, Quorum: n.quorum, Transport: n.transport, Local: n.local, Now: n.now, Log: n.log,
+		Members: n.members, Quorum: n.quorum, Levels: n.transport.Levels, Local: n.local, Now: n.now, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -315,7 +315,7 @@ func (n *node) wireStorage() (err error) {
 	n.backup = backup.New(backup.Options{
 		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.metaStore, Chunks: n.chunks, Members: n.members,
 		Quorum: n.quorum, Folders: n.folders, Leases: n.leases, Puller: puller, Fatal: n.fatal, Log: n.log,
-		Level: n.transport.Level,
+		Level: n.transport.Levels.Present,
 	})
 	return nil
 }

@@ -113,7 +113,7 @@ func (c *ClusterReporter) connected(m id.Node) bool {
 // snapshot is like connectivity but adds notices.
 func (c *ClusterReporter) snapshot() api.ClusterStatus {
 	st := c.connectivity()
-	st.Level = int(c.Transport.Level())
+	st.Level = int(c.Transport.Levels.Present())
 	if summary.UpgradeNeeded(st) == nil { // That is a problem, and is reported as one.
 		st.Upgrade = c.Upgrades.Progress()
 	}

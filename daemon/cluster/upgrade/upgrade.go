@@ -37,13 +37,13 @@ const (
 
 // Options holds the dependencies of a Service. All are required.
 type Options struct {
-	Session   id.Session // of this run; it must not have begun yet
-	Members   *cluster.Members
-	Quorum    *cluster.Quorum
-	Transport *transport.Transport
-	Local     *local.DB
-	Now       func() time.Time
-	Log       *slog.Logger
+	Session id.Session // of this run; it must not have begun yet
+	Members *cluster.Members
+	Quorum  *cluster.Quorum
+	Levels  *transport.Levels
+	Local   *local.DB
+	Now     func() time.Time
+	Log     *slog.Logger
 }
 
 // Service remembers which releases the members run, and raises the level. It is safe for concurrent use.
@@ -138,7 +138,7 @@ func (s *Service) Progress() *reason.Reason {
 	members := s.members()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return describe(s.opts.Transport.Level(), members, s.record.Countdown)
+	return describe(s.opts.Levels.Present(), members, s.record.Countdown)
 }
 
 // Run calls Check periodically until ctx is done. It always returns nil.
@@ -162,13 +162,13 @@ func (s *Service) Check() error {
 	if !c.isOver() || s.opts.Quorum.Leader() != s.opts.Members.Self() {
 		return nil
 	}
-	return s.opts.Transport.RaiseLevel(c.Target)
+	return s.opts.Levels.Raise(c.Target)
 }
 
 func (s *Service) countDown(supported level.Level) countdown {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := s.record.Countdown.advance(s.opts.Transport.Level(), supported, s.opts.Now())
+	next := s.record.Countdown.advance(s.opts.Levels.Present(), supported, s.opts.Now())
 	if next != s.record.Countdown {
 		s.record.Countdown = next
 		s.save()
@@ -179,7 +179,7 @@ func (s *Service) countDown(supported level.Level) countdown {
 // Finish handles api.OpUpgradeFinish.
 func (s *Service) Finish(ctx context.Context, r api.UpgradeFinishRequest) (api.UpgradeFinishResult, error) {
 	const action = "finish the upgrade"
-	present := s.opts.Transport.Level()
+	present := s.opts.Levels.Present()
 	target := level.Max()
 	res := api.UpgradeFinishResult{
 		PreviousLevel: int(present), Level: int(target), DryRun: r.DryRun,
@@ -215,7 +215,7 @@ func (s *Service) Finish(ctx context.Context, r api.UpgradeFinishRequest) (api.U
 	if r.DryRun {
 		return res, nil
 	}
-	if err := s.opts.Transport.RaiseLevel(target); err != nil {
+	if err := s.opts.Levels.Raise(target); err != nil {
 		return res, fmt.Errorf("%s: %w", action, err)
 	}
 	// A member that answers again has taken on the level. One that does not will do so when it returns.

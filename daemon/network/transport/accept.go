@@ -103,7 +103,7 @@ func (t *Transport) serveGuest(c *Conn) error {
 func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.timeout)
 	defer cancel()
-	identity := t.presented.Load()
+	identity := t.Levels.identity()
 	tc := tls.Server(raw, serverConfig(identity, t.admit))
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, "", fmt.Errorf("TLS handshake: %w", err)
@@ -120,7 +120,7 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 	c := &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState()), level: common}
 	if proto == ProtoMember {
 		c.members = t.members
-		c.localLevel = t.Level
+		c.localLevel = t.Levels.Present
 	}
 	return c, proto, nil
 }

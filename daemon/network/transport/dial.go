@@ -78,13 +78,13 @@ func (t *Transport) dialMember(ctx context.Context, node id.Node, route candidat
 	} else if raw, err = t.openDirect(ctx, route.via, header{purposeRelay, node}, on); err != nil {
 		return nil, fmt.Errorf("use relay %s: %w", route.via.Short(), err)
 	}
-	c, err := clientHandshake(ctx, raw, t.presented.Load(), node, ProtoMember)
+	c, err := clientHandshake(ctx, raw, t.Levels.identity(), node, ProtoMember)
 	if err != nil {
 		t.links.noteLevelError(node, err)
 		return nil, err
 	}
 	c.members = t.members
-	c.localLevel = t.Level
+	c.localLevel = t.Levels.Present
 	return c, nil
 }
 

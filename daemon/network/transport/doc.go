@@ -25,7 +25,7 @@
 //
 // The certificate also states the levels at which the node is willing to work. If two nodes have none in common,
 // both close the connection right after the handshake; see [LevelError]. Guests are exempt. Of two members,
-// the one with the lower level takes on the other's; see [Transport.RaiseLevel].
+// the one with the lower level takes on the other's; see [Levels.Raise].
 //
 // ALPN selects the [Proto]. Only the join, meet and guest protocols are open to non-members, and
 // they are never relayed. Membership is checked during the handshake and again on every read.

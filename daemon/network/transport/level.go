@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
@@ -106,30 +108,51 @@ func (i *Identity) AtLevel(l level.Level) (*Identity, error) {
 	return &next, nil
 }
 
-// Level returns the level at which this node works. Whatever is sent after the call reaches only members
-// that have durably taken on at least that level.
-func (t *Transport) Level() level.Level { return t.presented.Load().levels.Min }
+// Levels holds the level at which a node works, and the certificate that states it.
+type Levels struct {
+	save  func(level.Level, id.Node) error // see Options.SaveLevel
+	links *linkTable
 
-// RaiseLevel makes this node work at l, unless it is there already. It calls Options.SaveLevel, and then
+	presented atomic.Pointer[Identity]
+	raiseMu   sync.Mutex // serializes takeOn
+}
+
+func newLevels(o Options, links *linkTable) *Levels {
+	v := &Levels{save: o.SaveLevel, links: links}
+	if v.save == nil {
+		v.save = func(level.Level, id.Node) error { return nil }
+	}
+	v.presented.Store(o.Identity)
+	return v
+}
+
+// identity returns the node's identity at its present level.
+func (v *Levels) identity() *Identity { return v.presented.Load() }
+
+// Present returns the level at which this node works. Whatever is sent after the call reaches only members
+// that have durably taken on at least that level.
+func (v *Levels) Present() level.Level { return v.identity().levels.Min }
+
+// Raise makes this node work at l, unless it is there already. It calls Options.SaveLevel, and then
 // disconnects from the members. Those that support l take it on as they reconnect, and pass it on in the same way.
 // The others are refused from then on.
-func (t *Transport) RaiseLevel(l level.Level) error { return t.takeOnLevel(l, t.Self()) }
+func (v *Levels) Raise(l level.Level) error { return v.takeOn(l, v.identity().ID()) }
 
-func (t *Transport) takeOnLevel(l level.Level, from id.Node) error {
-	t.raiseMu.Lock()
-	defer t.raiseMu.Unlock()
-	if l <= t.Level() {
+func (v *Levels) takeOn(l level.Level, from id.Node) error {
+	v.raiseMu.Lock()
+	defer v.raiseMu.Unlock()
+	if l <= v.Present() {
 		return nil
 	}
-	raised, err := t.identity.AtLevel(l)
+	raised, err := v.identity().AtLevel(l)
 	if err != nil {
 		return err
 	}
-	if err := t.saveLevel(l, from); err != nil {
+	if err := v.save(l, from); err != nil {
 		return fmt.Errorf("record level %d: %w", l, err)
 	}
-	t.presented.Store(raised)
-	t.links.closeBelow(l)
+	v.presented.Store(raised)
+	v.links.closeBelow(l)
 	return nil
 }
 

@@ -51,7 +51,7 @@ func waitRefused(t *testing.T, from, to *Transport) {
 	t.Helper()
 	eventually(t, "a refusal", func() bool { return errors.Is(from.Link(to.Self()).Err, ErrIncompatible) })
 	link := from.Link(to.Self())
-	wantLevelError(t, link.Err, LevelError{Local: from.Level(), Remote: to.Level()})
+	wantLevelError(t, link.Err, LevelError{Local: from.Levels.Present(), Remote: to.Levels.Present()})
 	if link.Route != Unreachable {
 		t.Errorf("the route is %v", link.Route)
 	}
@@ -127,17 +127,17 @@ func TestLevelSpreadsToMembersThatSupportIt(t *testing.T) {
 	waitRoute(t, a, b, Direct)
 	waitRoute(t, a, old, Direct)
 	waitRoute(t, b, old, Direct)
-	if a.Level() != level.Floor || saved.Load() != 0 {
+	if a.Levels.Present() != level.Floor || saved.Load() != 0 {
 		t.Fatal("connecting has raised the level")
 	}
 	toOld, err := a.dialMember(t.Context(), old.Self(), candidate{address: old.ListenAddr().String()}, onBulk)
 	must(t, err)
 
-	must(t, a.RaiseLevel(level.Latest))
+	must(t, a.Levels.Raise(level.Latest))
 	if _, err := toOld.Write([]byte{0}); !errors.Is(err, errLevelRaised) {
 		t.Errorf("writing to an older member: %v", err)
 	}
-	eventually(t, "the level to spread", func() bool { return b.Level() == level.Latest })
+	eventually(t, "the level to spread", func() bool { return b.Levels.Present() == level.Latest })
 	if got := level.Level(saved.Load()); got != level.Latest {
 		t.Errorf("level %d was saved", got)
 	}
@@ -156,7 +156,7 @@ func TestLevelIsNotRaisedUnlessItIsSaved(t *testing.T) {
 	raised := start(t, m, withIdentity(identityOnlyAt(t, level.Latest)))
 	full := start(t, m, behindNAT, func(o *Options) { o.SaveLevel = func(level.Level, id.Node) error { return errDisk } })
 	eventually(t, "a failure", func() bool { return errors.Is(full.Link(raised.Self()).Err, errDisk) })
-	if full.Level() != level.Floor || full.Link(raised.Self()).Route != Unreachable {
+	if full.Levels.Present() != level.Floor || full.Link(raised.Self()).Route != Unreachable {
 		t.Error("the node works at a level that it has not saved")
 	}
 }
@@ -178,7 +178,7 @@ func TestOnlyMutualMembersRaiseTheLevel(t *testing.T) {
 	recovered := start(t, new(members), withIdentity(stranger))
 	m.set(recovered.Self(), recovered.ListenAddr().String())
 	eventually(t, "a refusal", func() bool { return errors.Is(node.Link(recovered.Self()).Err, ErrRefused) })
-	if node.Level() != level.Floor {
-		t.Errorf("the level is %d", node.Level())
+	if node.Levels.Present() != level.Floor {
+		t.Errorf("the level is %d", node.Levels.Present())
 	}
 }

@@ -99,7 +99,7 @@ func (t *Transport) offerProof(ctx context.Context, address string, want id.Node
 	if err != nil {
 		return err
 	}
-	c, err := clientHandshake(ctx, t.countTraffic(raw), t.presented.Load(), want, ProtoMeet)
+	c, err := clientHandshake(ctx, t.countTraffic(raw), t.Levels.identity(), want, ProtoMeet)
 	if err != nil {
 		return err
 	}

@@ -63,6 +63,9 @@ type Options struct {
 
 // Transport keeps a node connected to the other members.
 type Transport struct {
+	// Levels is the level at which the node works.
+	Levels *Levels
+
 	identity *Identity
 	listener net.Listener
 	members  Members
@@ -71,10 +74,6 @@ type Transport struct {
 	book     *addrbook.Book
 	log      *slog.Logger
 	timeout  time.Duration
-
-	presented atomic.Pointer[Identity] // identity, at the node's present level
-	saveLevel func(level.Level, id.Node) error
-	raiseMu   sync.Mutex // serializes RaiseLevel
 
 	links             *linkTable
 	handshakes, joins connLimiter
@@ -97,7 +96,6 @@ func New(o Options) *Transport {
 	self := o.Identity.ID()
 	t := &Transport{
 		identity:      o.Identity,
-		saveLevel:     o.SaveLevel,
 		listener:      o.Listener,
 		members:       o.Members,
 		proofs:        o.Proofs,
@@ -118,16 +116,13 @@ func New(o Options) *Transport {
 	if t.proofs == nil {
 		t.proofs = noProofs{}
 	}
-	if t.saveLevel == nil {
-		t.saveLevel = func(level.Level, id.Node) error { return nil }
-	}
-	t.presented.Store(o.Identity)
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	t.links = &linkTable{
 		ctx: t.ctx, self: self, members: t.members, book: t.book,
 		links: make(map[id.Node]*link), copies: make(map[id.Node]Copy), changed: make(chan struct{}),
 		dialed: make(chan struct{}, 1),
 	}
+	t.Levels = newLevels(o, t.links)
 	return t
 }
 
@@ -158,7 +153,7 @@ func (t *Transport) Run(ctx context.Context) error {
 // startSession makes c the session with its node and serves it in the background.
 func (t *Transport) startSession(c *Conn, frames *frameConn, via id.Node, outbound bool) error {
 	// Each node has now accepted the other as a member, and has received nothing else from it.
-	if err := t.takeOnLevel(c.level, c.node); err != nil {
+	if err := t.Levels.takeOn(c.level, c.node); err != nil {
 		return err
 	}
 	s, err := newSession(t.ctx, c, frames, via, outbound)
