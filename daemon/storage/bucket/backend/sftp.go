@@ -28,6 +28,10 @@ const (
 	maxReplyBytes = maxRead + 1<<20
 	bytesPerName  = 160
 	maxNames      = 500_000
+	// maxNameMemory limits the sum of nameMemory over an operation. A pack's name has 32 bytes.
+	maxNameMemory = maxNames*32 + 1<<20
+	// maxPacket is the size of the largest packet that package sftp accepts, with its length.
+	maxPacket = 4 + 256<<10
 	// minProgress is how many bytes of data or names must move within the stall timeout.
 	minProgress = 16 << 10
 	// listHeader is the length of a packet of data or names that has none.
@@ -110,6 +114,7 @@ func (s *sftpServer) use(ctx context.Context, l lane, fn func(fileSystem) error)
 	}
 	select {
 	case c := <-s.idle:
+		c.pooled = true
 		// An idle connection ends after the stall timeout, so its loss says nothing about the server.
 		if err := s.run(ctx, c, fn); !errors.Is(err, errConnectionLost) {
 			return err
@@ -138,6 +143,11 @@ func (s *sftpServer) run(ctx context.Context, c *sftpConn, fn func(fileSystem) e
 	if c.stream.closed.Load() { // Whatever fn has concluded may rest on half a reply.
 		_ = c.Close()
 		failure := c.stream.failure()
+		// A connection can die unnoticed in the pool, as when this machine changes networks.
+		diedIdle := c.pooled && c.stream.bytes.Load() == 0
+		if diedIdle {
+			failure = errConnectionLost
+		}
 		if errors.Is(failure, ErrStalled) {
 			s.stalls.Add(1)
 		}
@@ -171,7 +181,7 @@ func (s *sftpServer) dial(ctx context.Context) (_ *sftpConn, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: start SFTP: %.200q", ErrUnreachable, err.Error())
 	}
-	stream.replies = bufio.NewReader(replies)
+	stream.replies = bufio.NewReaderSize(replies, maxPacket)
 	stream.requests = requests
 	files, err := sftp.NewClientPipe(stream, stream)
 	if err != nil {
@@ -197,6 +207,7 @@ type sftpStream struct {
 	unread   int64 // bytes of the current reply
 
 	bytes, names    atomic.Int64 // received since begin
+	memory          atomic.Int64 // the sum of nameMemory since begin
 	progress        atomic.Int64 // bytes since the deadline was set
 	deadline        atomic.Pointer[time.Time]
 	closed, invalid atomic.Bool
@@ -206,6 +217,7 @@ type sftpStream struct {
 func (s *sftpStream) begin() {
 	s.bytes.Store(0)
 	s.names.Store(0)
+	s.memory.Store(0)
 	s.extendDeadline()
 }
 
@@ -218,7 +230,7 @@ func (s *sftpStream) extendDeadline() {
 
 func (s *sftpStream) overLimit() bool {
 	names := s.names.Load()
-	return s.bytes.Load() > maxReplyBytes+names*bytesPerName || names > maxNames
+	return s.bytes.Load() > maxReplyBytes+names*bytesPerName || names > maxNames || s.memory.Load() > maxNameMemory
 }
 
 // failure returns the reason why s is closed.
@@ -261,10 +273,16 @@ func (s *sftpStream) countReply() error {
 		s.extendDeadline()
 	}
 	if header[4] == packetName {
-		if header, err = s.replies.Peek(listHeader); err != nil {
+		if s.unread < listHeader || s.unread > maxPacket {
+			s.invalid.Store(true)
+			return errReplyInvalid
+		}
+		packet, err := s.replies.Peek(int(s.unread))
+		if err != nil {
 			return err
 		}
-		s.names.Add(int64(binary.BigEndian.Uint32(header[9:])))
+		s.names.Add(int64(binary.BigEndian.Uint32(packet[9:])))
+		s.memory.Add(nameMemory(packet[listHeader:]))
 	}
 	if s.overLimit() {
 		return errReplyTooLarge
@@ -298,6 +316,7 @@ func (s *sftpStream) Close() error {
 type sftpConn struct {
 	*sftp.Client
 	stream *sftpStream
+	pooled bool // whether it has been idle
 	upload func(context.Context, []byte) io.ReadSeeker
 }
 

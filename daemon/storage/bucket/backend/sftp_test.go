@@ -143,6 +143,45 @@ func TestSFTPRepliesAreLimited(t *testing.T) {
 	}
 }
 
+func TestSFTPListingMemoryIsLimited(t *testing.T) {
+	number := func(n uint32) string { return string(binary.BigEndian.AppendUint32(nil, n)) }
+	text := func(n int) string { return number(uint32(n)) + strings.Repeat("x", n) }
+	attributes := strings.Repeat("\x00", 28) // size, owners, mode and times
+	extensions := number(400) + strings.Repeat(text(0), 800)
+	for name, c := range map[string]struct {
+		entry string
+		count int
+		want  error
+	}{
+		"packs":      {text(32) + text(88) + number(15) + attributes, maxNames, errConnectionLost},
+		"long names": {text(150) + text(0) + number(0), 150_000, errReplyTooLarge},
+		"extensions": {text(1) + text(0) + number(1<<31|15) + attributes + extensions, 2000, errReplyTooLarge},
+	} {
+		perPacket := min(20, 4000/len(c.entry))
+		body := "\x68" + number(1) + number(uint32(perPacket)) + strings.Repeat(c.entry, perPacket)
+		replies := strings.Repeat(number(uint32(len(body)))+body, c.count/perPacket)
+		tcp, _ := net.Pipe()
+		stream := &sftpStream{tcp: tcp, timeout: time.Hour, replies: bufio.NewReader(strings.NewReader(replies))}
+		if _, err := io.Copy(io.Discard, stream); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+func TestSFTPDeadIdleConnectionIsNoStall(t *testing.T) {
+	f := &fixture{T: t}
+	store := f.open(Options{Location: Location{URL: "sftp://me@127.0.0.1:1/backup"}})
+	server := store.(*fileStore).volume.(*sftpServer)
+	dead := hostileConn(f, 0, "")
+	dead.stream.requests = io.Discard
+	dead.stream.timeout = time.Millisecond
+	server.idle <- dead
+	err := store.Clean(t.Context())
+	if _, dialed := errors.AsType[*net.OpError](err); !dialed || server.stalls.Load() != 0 {
+		t.Errorf("got %v and %d stalls, want an attempt to connect again", err, server.stalls.Load())
+	}
+}
+
 func TestParseSFTP(t *testing.T) {
 	for text, want := range map[string]sftpURL{
 		"sftp://me@Host/a/b/":      {"me", "host:22", "/a/b"},
