@@ -1,0 +1,50 @@
+package remote
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+func TestReadSkipsOnlyUnreachableServer(t *testing.T) {
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx := t.Context()
+	key, err := bucket.NewKey()
+	must(err)
+	opts := bucket.Options{Location: backend.Location{URL: t.TempDir()}, Key: key, Dir: t.TempDir()}
+	must(bucket.Create(ctx, opts, bucket.Owner{}))
+	repo, err := bucket.Open(ctx, opts)
+	must(err)
+	defer repo.Close()
+	data := []byte("the only copy")
+	want := peers.Want{Kind: chunks.Chunk, ID: id.Sum(data)}
+	must(repo.Put(ctx, objectOf(want), data, false))
+	must(repo.Flush(ctx))
+
+	stalled := errors.Join(backend.ErrUnreachable, backend.ErrStalled)
+	for failure, wantMissing := range map[error]int{nil: 0, bucket.ErrCorrupt: 0, stalled: 0, backend.ErrUnreachable: 1} {
+		r := &remote{failure: failure, tried: make(chan struct{})}
+		close(r.tried)
+		r.session = &session{remote: r, repo: repo, ctx: ctx}
+		missing, err := r.read(ctx, []peers.Want{want}, func(int, []byte) error { return nil })
+		r.session.users.Wait()
+		must(err)
+		if len(missing) != wantMissing {
+			t.Errorf("after %q, %d objects are missing, want %d", failure, len(missing), wantMissing)
+		}
+		if _, got := r.state(); !errors.Is(got, failure) { // A read does not prove that uploads work.
+			t.Errorf("the read changed the failure from %q to %q", failure, got)
+		}
+	}
+}
