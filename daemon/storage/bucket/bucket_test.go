@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,7 +45,9 @@ func TestRepository(t *testing.T) {
 		"damage": testDamage, "snapshots": testSnapshots, "collect": testCollect, "bad sector": testBadSector,
 		"outdated writer": testOutdatedWriter, "failed deletion": testFailedDeletion, "checksum": testChecksum,
 		"expiry": testExpiry, "used again": testUsedAgain,
-		"invented packs": testInventedPacks, "lost packs": testLostPacks,
+		"around bad sector": testCollectAroundBadSector, "unreadable table": testUnreadableTable,
+		"unreadable manifest": testUnreadableManifest,
+		"invented packs":      testInventedPacks, "lost packs": testLostPacks,
 		"new epoch": testNewEpoch, "used by other writer": testUsedByOtherWriter, "expire all": testExpireAll,
 		"flood": testFlood, "recovered from old": testRecoveredFromOld, "name without time": testNameWithoutTime,
 	} {
@@ -477,14 +480,15 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// badSector is a store that cannot read the byte at one offset of any pack.
+// badSector is a store that cannot read the byte at one offset of a pack.
 type badSector struct {
 	backend.Backend
-	at int64
+	at     int64
+	prefix string // of the packs' names
 }
 
 func (s *badSector) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	if offset <= s.at && s.at < offset+length {
+	if strings.HasPrefix(name, s.prefix) && offset <= s.at && s.at < offset+length {
 		return nil, backend.ErrUnreadable
 	}
 	return s.Backend.Get(ctx, name, offset, length)
@@ -517,19 +521,105 @@ func testBadSector(f *fixture) {
 	f.read(all, 0, 0)
 }
 
-// inventor is a store that lists packs which it does not have.
-type inventor struct{ backend.Backend }
+// spoil gives the only pack a bad sector.
+func (f *fixture) spoil(at int64) (*badSector, packID) {
+	p := slices.Collect(maps.Keys(f.r.index.list()))[0]
+	disk := &badSector{Backend: f.r.client.store, at: at, prefix: p.name()}
+	f.r.client.store = disk
+	return disk, p
+}
 
-func (inventor) List(context.Context, string) (map[string]int64, error) {
-	return map[string]int64{packID{1}.name(): 1 << 40, packID{2}.name(): 1000}, nil
+func testCollectAroundBadSector(f *fixture) {
+	all := blobs(11)
+	live, purged := all[:10], all[10:]
+	f.must(f.store(live...))
+	disk, _ := f.spoil(450_000)
+	f.read(live, 1, 2)
+	f.must(f.store(purged...))
+	f.is(f.collect(true, live...), errDiskFailing)
+	disk.at = -1
+	f.rebuild()
+	f.read(purged, 1, 1)
+	f.read(live, 0, 0)
+}
+
+func testUnreadableTable(f *fixture) {
+	all := blobs(2)
+	live, purged := all[:1], all[1:]
+	f.must(f.store(live...))
+	_, p := f.spoil(0)
+	f.must(f.r.index.drop(p, true))
+	f.must(f.store(purged...))
+	f.is(f.collect(true, live...), errDiskFailing)
+	f.read(purged, 1, 1)
+
+	f.Log("the pack goes once its content is stored again, and no old snapshot can need it")
+	f.must(f.store(live...))
+	for range 2 {
+		f.must(f.r.Snapshot(f.ctx, f.table(), Info{}))
+	}
+	_, err := f.collectWith(CollectOptions{Exhaustive: true}, live...)
+	f.is(err, errDiskFailing)
+	f.must(f.collect(true, live...))
+	if len(f.objects(p.name())) > 0 {
+		f.Error("the unreadable pack is still there")
+	}
+	f.read(live, 0, 0)
+}
+
+// An unreadable pack may hold a missing manifest, which may name any chunk.
+func testUnreadableManifest(f *fixture) {
+	all := blobs(2)
+	f.must(f.store(all[0]))
+	_, p := f.spoil(0)
+	f.must(f.r.index.drop(p, true))
+	f.must(f.store(all[1]))
+	_, err := f.r.Collect(f.ctx, CollectOptions{Exhaustive: true}, func(keep func(chunks.File) error) error {
+		f.is(keep(chunks.File{Size: 1 << 20, Manifest: id.Digest{1}}), chunks.ErrMissing)
+		return nil
+	})
+	f.is(err, errDiskFailing)
+	f.read(all[1:], 0, 0)
+}
+
+// inventor is a store that lists packs which it does not have.
+type inventor struct {
+	backend.Backend
+	packs int
+	reads atomic.Int64
+}
+
+func (s *inventor) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	if !strings.HasPrefix(name, packDir) {
+		return s.Backend.Get(ctx, name, offset, length)
+	}
+	s.reads.Add(1)
+	return nil, backend.ErrAbsent
+}
+
+func (s *inventor) List(context.Context, string) (map[string]int64, error) {
+	sizes := map[string]int64{packID{1}.name(): 1 << 40}
+	for i := range s.packs {
+		sizes[packID{2, byte(i), byte(i >> 8)}.name()] = 1000
+	}
+	return sizes, nil
 }
 
 func testInventedPacks(f *fixture) {
-	f.r.client.store = inventor{f.r.client.store}
+	server := &inventor{Backend: f.r.client.store, packs: 1}
+	f.r.client.store = server
 	_, err := f.r.Verify(f.ctx, false)
 	f.must(err)
 	if n := f.r.Bytes(); n != 0 {
 		f.Errorf("%d bytes count as stored", n)
+	}
+	if n := server.reads.Load(); n != 1 {
+		f.Errorf("an absent pack was requested %d times", n)
+	}
+	server.packs = 5000
+	_, err = f.r.Verify(f.ctx, false)
+	if n := server.reads.Load(); err == nil || n > 200 {
+		f.Errorf("got %v after %d requests, want an early failure", err, n)
 	}
 }
 

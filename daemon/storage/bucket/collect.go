@@ -59,7 +59,7 @@ func obsolete(packs map[packID]*packUse, exhaustive bool) (chosen []packID) {
 	return chosen
 }
 
-// errDiskFailing stops a collection, because what a disk cannot read now may be readable later.
+// errDiskFailing means that a collection is incomplete, because what a disk cannot read now may be readable later.
 var errDiskFailing = errors.New("the disk cannot read data that may have no other copy; check its cable, or replace it")
 
 // CollectOptions says how much a collection may delete.
@@ -111,6 +111,9 @@ func (c Collected) Holds(snapshot uint64) (cutoff time.Time, held bool) {
 // mark must call keep for every file to retain, from one goroutine. That includes the files in the
 // newest snapshot, and those for which the caller relies on an earlier Reuse or Put. keep returns
 // chunks.ErrMissing for an unreadable manifest. If mark returns an error, no pack is deleted.
+//
+// A pack stays if the disk cannot read a part that may be needed. Collect then deletes the other packs, but
+// fails, because that one may hold purged content.
 func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(keep func(chunks.File) error) error) (res Collected, err error) {
 	err = r.write(ctx, func() error {
 		if err := r.client.checkOwner(ctx); err != nil {
@@ -142,10 +145,11 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 		if res.kept, err = c.expireSnapshots(ctx, snapshots, o); err != nil {
 			return err
 		}
-		if err := mark(func(f chunks.File) error { return r.Walk(ctx, f, c.mark) }); err != nil {
+		if err := mark(func(f chunks.File) error { return c.markFile(ctx, f) }); err != nil {
 			return err
 		}
-		if r.client.readErrors.Load() != readErrors { // A table or a manifest is unknown, so the marks are incomplete.
+		diskFailed := r.client.readErrors.Load() != readErrors
+		if diskFailed && c.lacksManifest { // It may become readable, and name any chunk.
 			return errDiskFailing
 		}
 		if err := c.forgetUsed(); err != nil {
@@ -156,7 +160,18 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 				return err
 			}
 		}
-		return c.replace(ctx, obsolete(c.packs, o.Exhaustive))
+		// The needs of old snapshots are not marked.
+		mayLackObjects := c.lacksObject || len(res.kept) > 1
+		if diskFailed && mayLackObjects {
+			c.spareUnindexed()
+		}
+		if err := c.replace(ctx, obsolete(c.packs, o.Exhaustive)); err != nil {
+			return err
+		}
+		if len(c.spared) > 0 {
+			return errDiskFailing
+		}
+		return nil
 	})
 	return res, err
 }
@@ -166,12 +181,36 @@ type collection struct {
 	r     *Repository
 	packs map[packID]*packUse
 	buf   []byte
+	// These say whether marking has missed an intact copy of any object, and of a manifest node.
+	lacksObject, lacksManifest bool
+	// spared has the obsolete packs that stay because of read errors.
+	spared []packID
+}
+
+// spareUnindexed keeps the packs whose tables of contents are unknown.
+func (c *collection) spareUnindexed() {
+	for p, u := range c.packs {
+		if u.Records == 0 {
+			c.spared = append(c.spared, p)
+		}
+	}
+}
+
+func (c *collection) markFile(ctx context.Context, f chunks.File) error {
+	err := c.r.Walk(ctx, f, c.mark)
+	if err != nil {
+		c.lacksManifest = true
+	}
+	return err
 }
 
 func (c *collection) mark(o Object, _ int) error {
 	l, ok, err := c.r.index.find(o)
 	if ok {
 		c.packs[l.Pack].keep(l)
+	}
+	if !ok || l.Corrupt {
+		c.lacksObject = true
 	}
 	return err
 }
@@ -218,7 +257,7 @@ func (c *collection) markNewest(ctx context.Context, all catalog, n int) (int, e
 	return 0, nil
 }
 
-// replace copies the live records out of packs and deletes the packs.
+// replace copies the live records out of packs and deletes those that are not spared.
 func (c *collection) replace(ctx context.Context, packs []packID) error {
 	if len(packs) == 0 {
 		return nil
@@ -237,6 +276,9 @@ func (c *collection) replace(ctx context.Context, packs []packID) error {
 			return err
 		}
 		for _, p := range packs[first : i+1] {
+			if slices.Contains(c.spared, p) {
+				continue
+			}
 			if err := c.delete(ctx, p); err != nil {
 				return err
 			}
@@ -275,7 +317,7 @@ func (c *collection) copyLive(ctx context.Context, p packID) error {
 		left--
 	}
 	if left > 0 && c.r.client.readErrors.Load() != readErrors {
-		return errDiskFailing
+		c.spared = append(c.spared, p)
 	}
 	return nil
 }

@@ -206,6 +206,9 @@ func (c *client) table(ctx context.Context, p packID, size int64) (entries []ent
 		}
 		return err
 	})
+	if errors.Is(err, backend.ErrAbsent) {
+		return nil, err
+	}
 	if errors.Is(err, backend.ErrUnreadable) {
 		return nil, err // A pack without entries is read again by each refresh.
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -129,7 +130,9 @@ func (r *Repository) Owner() Owner { return r.owner }
 func (r *Repository) Ping(ctx context.Context) error { return r.client.checkOwner(ctx) }
 
 // Unplugged reports whether the repository is in a directory whose disk is absent. It is cheap.
-func (r *Repository) Unplugged() bool { return backend.Unplugged(r.client.store) }
+func (r *Repository) Unplugged(ctx context.Context) bool {
+	return backend.Unplugged(ctx, r.client.store)
+}
 
 // Bytes returns the total size of the packs.
 func (r *Repository) Bytes() (n int64) {
@@ -194,6 +197,11 @@ func (r *Repository) write(ctx context.Context, fn func() error) error {
 	return fn()
 }
 
+// maxAbsent is how many listed packs may turn out not to exist. A few can be deleted just after the listing.
+const maxAbsent = 100
+
+var errFalseListing = errors.New("the remote lists many packs that it does not have")
+
 // refresh makes the index match the bucket's listing, and returns the names of the packs and
 // snapshot objects that have disappeared or changed size. The caller must hold r.writing.
 func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
@@ -218,7 +226,11 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	}
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(readers)
+	var absent atomic.Int64
 	for name, size := range sizes {
+		if absent.Load() > maxAbsent {
+			break
+		}
 		p, _ := hex.DecodeString(strings.TrimPrefix(name, packDir))
 		if len(p) != len(packID{}) || packID(p).name() != name || size > maxObject {
 			continue // not written by Lockstep
@@ -226,6 +238,7 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 		g.Go(func() error {
 			entries, err := r.client.table(gctx, packID(p), size)
 			if errors.Is(err, backend.ErrAbsent) {
+				absent.Add(1)
 				return nil
 			}
 			if err != nil && !errors.Is(err, ErrCorrupt) {
@@ -236,6 +249,9 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
+	}
+	if absent.Load() > maxAbsent {
+		return nil, errFalseListing
 	}
 	r.listed = r.now()
 	snapshots, err := r.checkSnapshot(ctx)

@@ -16,6 +16,8 @@ const (
 	// pingTimeout. That tells a hanging server from a slow link.
 	pingInterval = 3 * time.Second
 	pingTimeout  = 10 * time.Second
+	// diskPingTimeout lets a disk spin up, or retry a bad sector.
+	diskPingTimeout = 2 * time.Minute
 )
 
 // ReadRemotes implements peers.RemoteReader.
@@ -66,9 +68,13 @@ func (r *remote) read(ctx context.Context, want []peers.Want, got func(int, []by
 // watch returns a context that ends with backend.ErrUnreachable if the server stops responding.
 func (x *session) watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
+	timeout := pingTimeout
+	if x.remote.isDirectory() {
+		timeout = diskPingTimeout
+	}
 	x.users.Go(func() {
 		for ctxutil.Sleep(ctx, pingInterval) == nil {
-			ping, done := context.WithTimeoutCause(ctx, pingTimeout, backend.ErrUnreachable)
+			ping, done := context.WithTimeoutCause(ctx, timeout, backend.ErrUnreachable)
 			err := x.repo.Ping(ping)
 			if err == nil {
 				peers.NoteProgress(ctx)

@@ -248,7 +248,7 @@ func (r *remote) runSession(ctx context.Context) error {
 // watchDisk ends the session when the disk is unplugged, even if there is nothing to write.
 func (x *session) watchDisk() {
 	for ctxutil.Sleep(x.ctx, diskInterval) == nil {
-		if x.repo.Unplugged() {
+		if x.repo.Unplugged(x.ctx) {
 			_ = x.observe(x.ctx, backend.ErrUnplugged)
 		}
 	}

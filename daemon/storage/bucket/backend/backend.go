@@ -18,7 +18,7 @@ import (
 type Backend interface {
 	// Create prepares an empty store, which no other method does. It returns ErrExists if the place is in use.
 	Create(ctx context.Context) error
-	// Put creates or replaces an object, atomically and durably.
+	// Put creates or replaces an object, atomically and durably. If ctx ends, it may go on reading data.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get reads length bytes at offset, or the whole object if both are 0. It returns ErrAbsent if there is
 	// no such object, and ErrCorrupt if it is too short.

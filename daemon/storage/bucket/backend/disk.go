@@ -8,7 +8,9 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
@@ -31,11 +33,54 @@ func newDisk(dir, storeID string) *fileStore {
 	return s
 }
 
+// cancelGrace is how long a canceled call is awaited, so that a disk that works is idle afterwards.
+const cancelGrace = 2 * time.Second
+
+// abandoned has the calls that are still running although their callers have left. It maps a channel that is
+// closed at the end of each to its disk. It is global because they outlive their Backend.
+var abandoned sync.Map
+
+// use abandons fn when ctx ends, because nothing interrupts a system call on a network mount that hangs.
 func (d disk) use(ctx context.Context, _ lane, fn func(fileSystem) error) error {
-	if err := context.Cause(ctx); err != nil {
+	if err := d.awaitAbandoned(ctx); err != nil {
 		return err
 	}
-	return fn(d)
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		err = fn(d)
+	}()
+	select {
+	case <-done:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+		return err
+	case <-time.After(cancelGrace):
+	}
+	abandoned.Store(done, d)
+	go func() {
+		<-done
+		abandoned.Delete(done)
+	}()
+	return context.Cause(ctx)
+}
+
+// awaitAbandoned waits for the abandoned calls on d. Otherwise each retry would block another thread, and
+// a late deletion could remove a pack that has been listed and used again.
+func (d disk) awaitAbandoned(ctx context.Context) error {
+	for call, owner := range abandoned.Range {
+		if done, ok := call.(chan struct{}); ok && owner == d {
+			select {
+			case <-done:
+			case <-ctx.Done():
+			}
+		}
+	}
+	return context.Cause(ctx)
 }
 
 func (disk) Close()                    {}
@@ -140,11 +185,14 @@ func isDetached(err error) bool {
 
 // Unplugged reports whether b is a directory whose store is absent. It looks up a single name, which the
 // system normally has in its cache, so that a disk can stay asleep.
-func Unplugged(b Backend) bool {
+func Unplugged(ctx context.Context, b Backend) bool {
 	s, ok := b.(*fileStore)
 	if !ok || s.volume != (disk{root: s.root}) {
 		return false
 	}
-	_, err := os.Stat(s.root)
-	return isDetached(err)
+	err := s.use(ctx, quick, func(fileSystem) error {
+		_, err := os.Stat(s.root)
+		return err
+	})
+	return ctx.Err() == nil && isDetached(err)
 }

@@ -62,7 +62,8 @@ const (
 
 // volume lends out a fileSystem.
 type volume interface {
-	// use calls fn, and may call it again after a lost connection.
+	// use calls fn, and may call it again after a lost connection. If it fails because ctx has ended,
+	// fn may still be running.
 	use(ctx context.Context, l lane, fn func(fileSystem) error) error
 	Close()
 }
@@ -208,6 +209,9 @@ func (s *fileStore) putThrough(ctx context.Context, f fileSystem, part, name str
 		if err := ensureDir(f, s.path(dir)); err != nil {
 			return err
 		}
+	}
+	if err := context.Cause(ctx); err != nil { // The caller may have left long ago.
+		return err
 	}
 	if err := f.replace(s.path(part), s.path(name)); err != nil {
 		return fmt.Errorf("finish %q: %w", name, err)
