@@ -82,7 +82,7 @@ func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (
 	}
 	if len(list) == 0 {
 		text.WriteString("this machine has no checkpoints at the moment\n")
-		question = "Erase that now, with no way back?"
+		question = "Go ahead?"
 	}
 	for _, x := range preview.Retention {
 		fmt.Fprintf(&text, "%s: would prune %s without keeping a checkpoint\n", x.Folder, plural(x.Pruned, "revision", "revisions"))

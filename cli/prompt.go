@@ -46,14 +46,17 @@ func (p *prompter) askText(ctx context.Context, question string) (string, error)
 	answer := make(chan string, 1)
 	go func() { // the read cannot be canceled, but cancellation ends the process
 		line, _ := bufio.NewReader(p.stdin).ReadString('\n')
-		answer <- strings.TrimSpace(line)
+		answer <- line
 	}()
 	select {
 	case <-ctx.Done():
 		fmt.Fprintln(p.stderr)
 		return "", ctx.Err()
-	case s := <-answer:
-		return s, nil
+	case line := <-answer:
+		if !strings.HasSuffix(line, "\n") { // Ctrl-D leaves the cursor behind the question.
+			fmt.Fprintln(p.stderr)
+		}
+		return strings.TrimSpace(line), nil
 	}
 }
 

@@ -1,0 +1,21 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestEndOfInputEndsTheQuestionsLine(t *testing.T) {
+	empty, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer empty.Close()
+	var shown strings.Builder
+	p := prompter{stdin: empty, stderr: &shown}
+	yes, err := p.askYesNo(t.Context(), "Really?")
+	if yes || err != nil || shown.String() != "Really? [y/N] \n" {
+		t.Errorf("got %v and %v after showing %q", yes, err, shown.String())
+	}
+}
