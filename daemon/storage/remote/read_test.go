@@ -33,7 +33,8 @@ func TestReadSkipsOnlyUnreachableServer(t *testing.T) {
 	must(repo.Flush(ctx))
 
 	stalled := errors.Join(backend.ErrUnreachable, backend.ErrStalled)
-	for failure, wantMissing := range map[error]int{nil: 0, bucket.ErrCorrupt: 0, stalled: 0, backend.ErrUnreachable: 1} {
+	cases := map[error]int{nil: 0, bucket.ErrCorrupt: 0, stalled: 0, backend.ErrUnreachable: 1}
+	for failure, wantMissing := range cases {
 		r := &remote{failure: failure, tried: make(chan struct{})}
 		close(r.tried)
 		r.session = &session{remote: r, repo: repo, ctx: ctx}
