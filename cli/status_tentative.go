@@ -12,7 +12,7 @@ import (
 func isExchanging(st api.Status) bool {
 	for _, r := range st.Cluster.Reasons {
 		switch r.Code {
-		case reason.VotersUnreachable, reason.StartVoters, reason.StartSomeVoters:
+		case reason.VotersUnreachable, reason.StartVoters, reason.StartSomeVoters, reason.VotersAwaited:
 		default:
 			return false
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
@@ -113,20 +114,26 @@ func (a *Absence) Offer() *reason.Reason {
 		return nil
 	}
 	server := a.opts.Quorum.MostMissed()
-	if !server.Server || !a.opts.Quorum.knownOffline(server.ID) {
+	if !server.Server || !a.opts.Quorum.knownOffline(server.ID) || a.isRefused() {
 		return nil
 	}
 	offer := &reason.Reason{Code: reason.ServerAbsent, Detail: server.Name, Time: since}
 	for _, m := range a.opts.Members.Nodes() {
-		if a.opts.Peers.Online(m) {
-			continue
+		if !a.opts.Peers.Online(m) {
+			offer.Nodes = append(offer.Nodes, a.opts.Members.Name(m))
 		}
-		// Such a member has probably recovered already, and a second recovery would split the cluster.
-		if errors.Is(a.opts.Peers.LastError(m), transport.ErrRefused) {
-			return nil
-		}
-		offer.Nodes = append(offer.Nodes, a.opts.Members.Name(m))
 	}
 	slices.Sort(offer.Nodes)
 	return offer
+}
+
+// ShouldWait reports whether a node that has neither a quorum nor an Offer should not be told to recover.
+func (a *Absence) ShouldWait() bool { return a.opts.Quorum.MostMissed().Server || a.isRefused() }
+
+// isRefused reports whether a member turns this node away. It has probably recovered already, and a second
+// recovery would split the cluster.
+func (a *Absence) isRefused() bool {
+	return slices.ContainsFunc(a.opts.Members.Nodes(), func(m id.Node) bool {
+		return !a.opts.Peers.Online(m) && errors.Is(a.opts.Peers.LastError(m), transport.ErrRefused)
+	})
 }

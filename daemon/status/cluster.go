@@ -136,6 +136,9 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 		} else if offer := c.Absence.Offer(); offer != nil {
 			st.Reasons = append(st.Reasons, offer)
 		} else if advice := summary.QuorumAdvice(st); advice != nil {
+			if c.Absence.ShouldWait() {
+				advice.Code = reason.VotersAwaited
+			}
 			st.Reasons = append(st.Reasons, advice)
 		}
 		for _, r := range c.Notice() {

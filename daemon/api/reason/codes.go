@@ -179,6 +179,7 @@ const (
 	NoQuorum        Code = "no_quorum"
 	StartVoters     Code = "start_voters"      // Nodes, Count
 	StartSomeVoters Code = "start_some_voters" // Nodes, Count
+	VotersAwaited   Code = "voters_awaited"    // like those two, while a recovery is not advisable
 	HeadUnknown     Code = "head_unknown"      // Cause
 	NoLeader        Code = "no_leader"
 	NodeRemoved     Code = "node_removed" // Nodes (the one that removed it; optional)

@@ -119,8 +119,9 @@ var clusterMessages = table{
 		text: "to add to history again, {voters:start}",
 		hint: "{voters:gone}",
 	},
-	reason.HeadUnknown: {text: "this machine cannot check for newer revisions because {cause}"},
-	reason.NoLeader:    {text: "this machine cannot reach the rest of the cluster"},
+	reason.VotersAwaited: {text: "to add to history again, {voters:start}"},
+	reason.HeadUnknown:   {text: "this machine cannot check for newer revisions because {cause}"},
+	reason.NoLeader:      {text: "this machine cannot reach the rest of the cluster"},
 	reason.NodeRemoved: {
 		text: "this machine was removed from the cluster",
 		one:  "this machine was removed from the cluster by {nodes}",

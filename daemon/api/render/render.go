@@ -99,7 +99,7 @@ func WithVoters(advice string, voters *reason.Reason) string {
 
 func startVoters(voters *reason.Reason) string {
 	switch {
-	case voters.Code == reason.StartVoters:
+	case voters.Code == reason.StartVoters, voters.Count == len(voters.Nodes):
 		return expand("switch on or reconnect {nodes:all}", voters)
 	case voters.Count == 1:
 		return expand("switch on or reconnect {nodes:any}", voters)
