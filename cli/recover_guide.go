@@ -55,7 +55,7 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 	}
 	for _, remote := range plan.LostRemotes {
 		writeParagraph(w, "If %s received files while it was alone, the remote %s may have them. "+
-			"Only `lockstep remote recover` brings those back.", remote.Writer, remote.Name)
+			"You get them back when you reconnect it, in the last step.", remote.Writer, remote.Name)
 	}
 	answer, err := a.prompt.askText(ctx, fmt.Sprintf("If %s is gone for good, type its name:", plan.Lost))
 	if err != nil {
@@ -137,14 +137,32 @@ func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteA
 	if r.Key, err = recoveryKey(ctx, a, ""); err != nil {
 		return err
 	}
-	progress := a.out.progress("checking the remote")
-	_, err = api.OpRemoteReconnect.Call(ctx, svc, r)
+	progress := a.out.progress("checking the remote, and fetching any newer files")
+	res, err := api.OpRemoteReconnect.Call(ctx, svc, r)
 	progress.stop()
 	if err != nil {
 		return err
 	}
+	writeRescued(a.out.stdout, res.Rescued)
 	_, err = fmt.Fprintf(a.out.stdout, "this machine now writes remote %s\n", r.Name)
 	return err
+}
+
+// writeRescued says where the files are that only a remote had.
+func writeRescued(w io.Writer, rescued []api.Rescued) {
+	for _, r := range rescued {
+		if r.Files > 0 {
+			files := plural(uint64(r.Files), "file", "files")
+			fmt.Fprintf(w, "rescued %s of %s that only the remote had:\n", files, printable(r.Folder))
+			fmt.Fprintf(w, "  %s\n", printable(r.Path))
+		}
+		if r.Files > 0 && !r.Synced {
+			writeParagraph(w, "That directory is not synced or backed up. Move what you want to keep into a folder.")
+		}
+		for _, name := range r.Incomplete {
+			fmt.Fprintf(w, "lost, because its backup is incomplete: %s\n", printable(r.Folder+":"+name))
+		}
+	}
 }
 
 // askBucketAccess asks for the S3 settings that r lacks.

@@ -160,6 +160,7 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
+	writeRescued(a.out.stdout, res.Rescued)
 	format := "added remote %s (%s); follow the upload with `lockstep remote ls`\n"
 	if res.Action == "updated" {
 		format = "updated remote %s (%s)\n"

@@ -42,7 +42,7 @@ var (
 	// OpRemoteReconnect is OpRemoteAdd for one of Status.LostRemotes. It needs the recovery key, so it
 	// reveals no secret, and cannot redirect a remote that is in use.
 	OpRemoteReconnect = unary[RemoteAddRequest, RemoteAddResult](Operation{
-		Name: "remote/reconnect", Timeout: scanTimeout,
+		Name: "remote/reconnect", Timeout: storeTimeout,
 		Summary: "Take over a remote whose writer was lost",
 		Web:     true,
 	})

@@ -11,7 +11,7 @@ import (
 var (
 	// OpRemoteAdd replaces the credentials if the node already has this remote.
 	OpRemoteAdd = unary[RemoteAddRequest, RemoteAddResult](Operation{
-		Name: "remote/add", Timeout: scanTimeout,
+		Name: "remote/add", Timeout: storeTimeout,
 		Summary: "Check access to a bucket and make this node its writer",
 	})
 	// OpRemoteRemove leaves the bucket's objects in place.
@@ -55,6 +55,19 @@ type RemoteAddResult struct {
 	SameDisk  bool `json:"same_disk,omitempty"`
 	// Key is set only if the request generated it.
 	Key string `json:"recovery_key,omitempty"`
+	// Rescued is set if the remote's lost writer had stored files that this cluster lacked.
+	Rescued []Rescued `json:"rescued,omitempty"`
+}
+
+// Rescued describes the files of one folder that only a remote had.
+type Rescued struct {
+	Folder string `json:"folder"`
+	// Path is the directory on this machine that now has them. Synced is true if it is in the folder.
+	Path   string `json:"path"`
+	Synced bool   `json:"synced"`
+	Files  int    `json:"files"`
+	// Incomplete names further files, which the remote does not hold completely.
+	Incomplete []string `json:"incomplete,omitempty"`
 }
 
 // RemoteRemoveRequest names the remote to remove.

@@ -101,7 +101,7 @@ func (n *node) api() api.Handlers {
 	api.OpGC.Handle(h, storage.GC)
 	api.OpVerify.Handle(h, storage.Verify)
 	api.OpBackup.Handle(h, n.backup.Backup)
-	api.OpRemoteAdd.Handle(h, n.remotes.RemoteAdd)
+	api.OpRemoteAdd.Handle(h, n.recovery().AddRemote)
 	api.OpRemoteRemove.Handle(h, n.recovery().RemoveRemote)
 
 	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)

@@ -2929,6 +2929,12 @@ components:
           type: string
         removable:
           type: boolean
+        rescued:
+          items:
+            $ref: "#/components/schemas/Rescued"
+          type:
+            - array
+            - "null"
         same_disk:
           type: boolean
         url:
@@ -3010,6 +3016,25 @@ components:
         summary:
           type: string
         under_replicated:
+          type: boolean
+      type: object
+    Rescued:
+      additionalProperties: false
+      properties:
+        files:
+          format: int64
+          type: integer
+        folder:
+          type: string
+        incomplete:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        path:
+          type: string
+        synced:
           type: boolean
       type: object
     ResolveRequest:

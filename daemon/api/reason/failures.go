@@ -201,6 +201,8 @@ var (
 		"check that the disk is plugged in and has room, and that the directory exists and may be written")
 	BucketUnusable = failure("bucket_unusable", ClassFailed,
 		"check the URL, --endpoint and --region")
+	RescueFailed = failure("rescue_failed", ClassFailed,
+		"the remote is unchanged; try again, or keep it and back up elsewhere with `lockstep remote add NAME LOCATION`")
 )
 
 // Failures of commands that add, configure or change a folder.

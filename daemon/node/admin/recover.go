@@ -31,6 +31,7 @@ type lostRemote struct {
 type Remotes interface {
 	List() ([]api.Remote, error)
 	RemoteAdd(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error)
+	TakeOver(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error)
 	RemoteRemove(context.Context, api.RemoteRemoveRequest) (api.RemoteRemoveResult, error)
 }
 
@@ -263,12 +264,32 @@ func (r *Recovery) Reconnect(ctx context.Context, req api.RemoteAddRequest) (non
 	if req.Key == "" {
 		return none, reason.Errorf(reason.InvalidRequest, "reconnect remote: the recovery key is required")
 	}
-	current, err := r.Remotes.List()
+	lost, err := r.isLost(req.Name)
 	if err != nil {
-		return none, fmt.Errorf("list the remotes: %w", err)
+		return none, err
 	}
-	if !slices.ContainsFunc(r.LostRemotes(current), func(l api.LostRemote) bool { return l.Name == req.Name }) {
+	if !lost {
 		return none, reason.Errorf(reason.InvalidRequest, "reconnect remote: no lost machine wrote %q", req.Name)
 	}
+	return r.Remotes.TakeOver(ctx, req)
+}
+
+// AddRemote handles api.OpRemoteAdd. It takes over a lost remote as Reconnect does.
+func (r *Recovery) AddRemote(ctx context.Context, req api.RemoteAddRequest) (none api.RemoteAddResult, _ error) {
+	lost, err := r.isLost(req.Name)
+	if err != nil {
+		return none, err
+	}
+	if lost {
+		return r.Remotes.TakeOver(ctx, req)
+	}
 	return r.Remotes.RemoteAdd(ctx, req)
+}
+
+func (r *Recovery) isLost(name string) (bool, error) {
+	current, err := r.Remotes.List()
+	if err != nil {
+		return false, fmt.Errorf("list the remotes: %w", err)
+	}
+	return slices.ContainsFunc(r.LostRemotes(current), func(l api.LostRemote) bool { return l.Name == name }), nil
 }

@@ -26,8 +26,8 @@ type Owner struct {
 	ID      id.Node    `json:"id"`   // the bucket's ID as a keeper
 	Name    string     `json:"name"` // the remote's name
 	Cluster id.Cluster `json:"cluster"`
-	// RecoveredAt is the number of the newest snapshot when the writer was recovered from the bucket. Its
-	// history need not continue the snapshots up to that one, since it may have loaded an older one.
+	// RecoveredAt is the number of the newest snapshot when the writer was recovered from the bucket, or
+	// rescued its files. The writer's history need not continue the snapshots up to that one.
 	RecoveredAt uint64 `json:"recovered_at,omitempty"`
 	// Skipped names further snapshot objects of that kind. Only earlier versions write it.
 	Skipped []string `json:"skipped,omitempty"`

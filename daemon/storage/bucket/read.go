@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"sync"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/chunks/pack"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 const (
@@ -145,6 +147,51 @@ func (r *Repository) walk(ctx context.Context, o Object, length int64, fn func(O
 		}
 	}
 	return nil
+}
+
+// Download writes the content of f to w, except for zero chunks. It returns chunks.ErrMissing if any is
+// absent or corrupt.
+func (r *Repository) Download(ctx context.Context, f chunks.File, w io.WriterAt) error {
+	switch {
+	case f.Size == 0:
+		return nil
+	case f.Manifest.IsZero():
+		return r.downloadRows(ctx, chunks.DecodedNode{Rows: []chunks.NodeRow{{ID: f.Content, Len: f.Size}}}, w)
+	}
+	return r.downloadNode(ctx, f.Manifest, w)
+}
+
+func (r *Repository) downloadNode(ctx context.Context, d id.Digest, w io.WriterAt) error {
+	node, err := r.readNode(ctx, Object{chunks.Node, d})
+	if err != nil {
+		return err
+	}
+	return r.downloadRows(ctx, node, w)
+}
+
+func (r *Repository) downloadRows(ctx context.Context, node chunks.DecodedNode, w io.WriterAt) error {
+	var want []Object
+	var offsets []int64
+	var offset int64
+	for _, row := range node.Rows {
+		if node.Level > 0 {
+			if err := r.downloadNode(ctx, row.ID, io.NewOffsetWriter(w, offset)); err != nil {
+				return err
+			}
+		} else if !chunks.IsZero(row.ID, int(row.Len)) {
+			want = append(want, Object{chunks.Chunk, row.ID})
+			offsets = append(offsets, offset)
+		}
+		offset += row.Len
+	}
+	missing, err := r.Get(ctx, want, func(i int, data []byte) error {
+		_, err := w.WriteAt(data, offsets[i])
+		return err
+	})
+	if len(missing) > 0 {
+		return &chunks.MissingError{Kind: chunks.Chunk, ID: want[missing[0]].ID}
+	}
+	return err
 }
 
 func (r *Repository) readNode(ctx context.Context, o Object) (node chunks.DecodedNode, err error) {

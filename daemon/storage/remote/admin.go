@@ -82,7 +82,14 @@ func (s *Service) replace(run context.Context, old *remote, add ...Config) error
 }
 
 // RemoteAdd handles api.OpRemoteAdd.
-func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
+func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
+	return s.add(ctx, req, 0)
+}
+
+// add adds a remote. The cluster may lack the history of its snapshots up to the number rescued.
+func (s *Service) add(
+	ctx context.Context, req api.RemoteAddRequest, rescued uint64,
+) (res api.RemoteAddResult, err error) {
 	c := NewConfig(req)
 	if err := id.CheckName(c.Name); err != nil {
 		return res, reason.Errorf(reason.InvalidRequest, "add remote: %w", err)
@@ -104,7 +111,7 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res 
 		if err := s.checkAdd(ctx, c, old); err != nil {
 			return err
 		}
-		if res.Action, err = s.connect(ctx, &c, old); err != nil {
+		if res.Action, err = s.connect(ctx, &c, old, rescued); err != nil {
 			return connectError(c, err)
 		}
 		res.Versioned = bucket.Versioned(ctx, s.bucketOptions(c))
@@ -168,7 +175,7 @@ func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 
 // connect makes this node the bucket's writer, which also checks that it can read and write there.
 // It completes c and returns a api.RemoteAddResult.Action.
-func (s *Service) connect(ctx context.Context, c *Config, old *remote) (action string, err error) {
+func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued uint64) (action string, err error) {
 	action = "attached"
 	c.ID = id.Node(id.Sum([]byte(rand.Text())))
 	c.Writer = rand.Text()
@@ -182,6 +189,7 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote) (action s
 		c.SSHKey = cmp.Or(c.SSHKey, old.SSHKey)
 	}
 	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer, Node: s.self}
+	owner.RecoveredAt = rescued
 	if c.Key == "" {
 		if c.Key, err = bucket.NewKey(); err != nil {
 			return "", err

@@ -69,6 +69,8 @@ type Service struct {
 	self id.Node
 	// admin holds the context of Run. Taking it grants the right to start and stop remotes.
 	admin chan context.Context
+	// rescuing is held during a rescue, which takes too long to hold admin.
+	rescuing sync.Mutex
 
 	mu      sync.Mutex
 	remotes []*remote

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -56,7 +57,7 @@ func dependOnServer(t *testing.T, ctx context.Context, c *harness.Cluster, serve
 func passDayWithoutServer(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	waitNotice(t, ctx, n, "to add to history again")
-	if out := lockstep(t, ctx, n, 0, "status").Stdout; strings.Contains(out, "merely") {
+	if out := lockstep(t, ctx, n, 0, "status").Stdout; strings.Contains(out, "recover`") {
 		t.Errorf("recovery is offered at once: %s", out)
 	}
 	must(t, n.Stop(ctx))
@@ -138,6 +139,12 @@ func TestLostServer(t *testing.T) {
 	if shown := recoverOnTerminal(t, ctx, behind, 0, "n", "a"); !strings.Contains(shown, "by themselves: c.") {
 		t.Error("recover does not name the machine that follows")
 	}
+	untilStatus(t, ctx, ahead, "the rejoin", func(st api.Status) bool {
+		if strings.Contains(st.Cluster.Notice, "run `lockstep recover`") {
+			t.Fatalf("a second recovery is suggested: %s", st.Cluster.Notice)
+		}
+		return st.Cluster.HasQuorum
+	})
 	waitNotice(t, ctx, ahead, "rejoined as a new member")
 	for _, n := range []*harness.Node{ahead, behind} {
 		lockstep(t, ctx, n, 0, "wait", "--all", "--copies", "1", "--timeout", "90s")
@@ -244,54 +251,148 @@ func TestLostServerWithDisk(t *testing.T) {
 	checkTookOver(t, ctx, c.Nodes[1])
 }
 
-// A stolen server had backed up a file that the laptop never received.
+// nightVideo has many chunks, some of which are zeros.
+func nightVideo() string {
+	video := make([]byte, 24<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(video)
+	clear(video[1<<20 : 4<<20])
+	return string(video)
+}
+
+// loseServerAtNight kills the first of two nodes after it has backed up what night saves, which the second never
+// receives because it is stopped. It returns a remote for each name.
+func loseServerAtNight(
+	t *testing.T, ctx context.Context, c *harness.Cluster, night func(), names ...string,
+) (remotes []api.RemoteAddResult) {
+	t.Helper()
+	server, laptop := c.Nodes[0], c.Nodes[1]
+	dependOnServer(t, ctx, c, server)
+	for _, name := range names {
+		added, err := api.OpRemoteAdd.Call(ctx, server.Client(), api.RemoteAddRequest{Name: name, URL: t.TempDir()})
+		must(t, err)
+		remotes = append(remotes, added)
+	}
+	writeFile(t, server, "day", []byte("day"))
+	lockstep(t, ctx, server, 0, "wait", "--all")
+	lockstep(t, ctx, laptop, 0, "wait", "--linearizable")
+	must(t, laptop.Stop(ctx))
+	night()
+	backUpNow(t, ctx, server)
+	must(t, server.Kill())
+	return remotes
+}
+
+func backUpNow(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	lockstep(t, ctx, n, 0, "wait")
+	lockstep(t, ctx, n, 0, "gc") // This updates the remotes at once.
+	untilStatus(t, ctx, n, "the backups", func(st api.Status) bool {
+		return !slices.ContainsFunc(st.Remotes, func(r api.Remote) bool { return r.State != api.RemoteCurrent })
+	})
+}
+
+// A stolen server had backed up files that the laptop never received.
 func TestLostServerWithNewerBackup(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 4*time.Minute)
 	c := startCluster(t, ctx, 2)
 	server, laptop := c.Nodes[0], c.Nodes[1]
-	dependOnServer(t, ctx, c, server)
-	disk, rescued := t.TempDir(), t.TempDir()
-	added, err := api.OpRemoteAdd.Call(ctx, server.Client(), api.RemoteAddRequest{Name: "backup", URL: disk})
-	must(t, err)
-	lockstep(t, ctx, server, 0, "remote", "add", "spare", t.TempDir())
-	backUp := func(name string) {
-		writeFile(t, server, name, []byte(name))
+	userHome := t.TempDir()
+	remotes := loseServerAtNight(t, ctx, c, func() {
+		writeFile(t, server, "day", []byte("draft"))
 		lockstep(t, ctx, server, 0, "wait")
-		lockstep(t, ctx, server, 0, "gc") // This updates the remotes at once.
-		untilStatus(t, ctx, server, "the backups", func(st api.Status) bool {
-			return st.Remotes[0].State == api.RemoteCurrent && st.Remotes[1].State == api.RemoteCurrent
-		})
+		writeFile(t, server, "day", []byte("edited at night"))
+		writeFile(t, server, "video", []byte(nightVideo()))
+		scans := t.TempDir()
+		must(t, os.WriteFile(filepath.Join(scans, "bill"), []byte("bill"), 0o600))
+		lockstep(t, ctx, server, 0, "folder", "add", scans, "--name", "scans")
+	}, "backup", "later", "spare")
+	keyFile := func(r api.RemoteAddResult) string {
+		name := filepath.Join(t.TempDir(), "key")
+		must(t, os.WriteFile(name, []byte(r.Key), 0o600))
+		return name
 	}
-	backUp("day")
-	lockstep(t, ctx, laptop, 0, "wait", "--linearizable")
-	must(t, laptop.Stop(ctx))
-	backUp("night")
-	must(t, errors.Join(server.Kill(), laptop.Start(ctx)))
-	waitNotice(t, ctx, laptop, "to add to history again")
-	shown := recoverOnTerminal(t, ctx, laptop, 0, "y", "a", disk, added.Key)
-	for _, advice := range []string{"lockstep invite", "--read-only --to", "remote add NAME NEW-LOCATION"} {
-		if !strings.Contains(shown, advice) {
-			t.Errorf("recover does not mention %q", advice)
+	expect := func(dir, pattern, want string) {
+		t.Helper()
+		names, _ := filepath.Glob(filepath.Join(dir, pattern))
+		if len(names) != 1 {
+			t.Fatalf("%s matches %q", pattern, names)
+		}
+		if got, err := os.ReadFile(names[0]); string(got) != want {
+			t.Errorf("%s is %.20q, %v; want %.20q", pattern, got, err, want)
 		}
 	}
+	writeFile(t, laptop, "day", []byte("edited in the morning"))
+	must(t, laptop.Start(ctx, "HOME="+userHome))
+	waitNotice(t, ctx, laptop, "to add to history again")
+	shown := recoverOnTerminal(t, ctx, laptop, 0, "y", "a", remotes[0].URL, remotes[0].Key)
+	for _, text := range []string{"lockstep invite", "rescued 3 files", "not synced", "now writes remote backup"} {
+		if !strings.Contains(shown, text) {
+			t.Errorf("recover does not mention %q", text)
+		}
+	}
+	expect(userHome, "Rescued from backup/scans/bill", "bill")
 	lockstep(t, ctx, laptop, 5, "status", "--check")
 
-	t.Log("the advice works")
-	rescue, err := newCluster(t).NewNode("rescue")
-	must(t, err)
-	keyFile := filepath.Join(t.TempDir(), "key")
-	must(t, os.WriteFile(keyFile, []byte(added.Key), 0o600))
-	lockstep(t, ctx, rescue, 0, "remote", "recover", disk, "--read-only", "--to", rescued,
-		"--key-file", keyFile, "--listen", "127.0.0.1:0")
-	_, err = os.Stat(filepath.Join(rescued, folderName, "night"))
-	must(t, err)
-	lockstep(t, ctx, laptop, 0, "remote", "add", "backup", filepath.Join(disk, "new"))
+	t.Log("a skipped remote can be added later, or given up")
+	lockstep(t, ctx, laptop, 0, "wait")
+	lockstep(t, ctx, laptop, 0, "remote", "add", "later", remotes[1].URL, "--key-file", keyFile(remotes[1]))
 	lockstep(t, ctx, laptop, 0, "remote", "rm", "spare")
-	untilStatus(t, ctx, laptop, "the backup", isBackedUp)
+	backUpNow(t, ctx, laptop)
+	lockstep(t, ctx, laptop, 0, "status", "--check")
+
+	t.Log("the continued backup has every version once")
+	next, err := newCluster(t).NewNode("next")
+	must(t, err)
+	restored := t.TempDir()
+	lockstep(t, ctx, next, 0, "remote", "recover", remotes[0].URL, "--read-only", "--to", restored,
+		"--key-file", keyFile(remotes[0]), "--listen", "127.0.0.1:0")
+	expect(restored, "*/day", "edited in the morning")
+	expect(restored, "*/Rescued from */day", "edited at night")
+	expect(restored, "*/Rescued from */video", nightVideo())
+	expect(restored, "*/Rescued from */Older versions/*/day", "draft")
 	lockstep(t, ctx, laptop, 0, "remote", "rm", "backup", "--force")
 	lockstep(t, ctx, laptop, 0, "status", "--check")
+}
+
+func TestBrowserStolenServer(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	u := newUITest(t)
+	must(t, u.cluster.Share(u.ctx, folderName))
+	night := func() { writeFile(t, u.desktop, "night", []byte("stars")) }
+	backup := loseServerAtNight(t, u.ctx, u.cluster, night, "backup")[0]
+	must(t, u.laptop.Start(u.ctx))
+	u.signIn(u.laptop)
+	waitNotice(t, u.ctx, u.laptop, "to add to history again")
+	u.see("switch on or reconnect")
+	u.seeNo("lockstep recover")
+	passDayWithoutServer(t, u.ctx, u.laptop)
+	u.signIn(u.laptop)
+	u.click("Carry on without desktop…",
+		"Could someone else have it? Lock desktop out. Each of your other machines then needs a new invite.")
+	u.fill("If desktop is gone for good, type its name", "desktop")
+	u.click("Recover")
+	u.see("All other machines are locked out")
+	u.click("Reconnect backup")
+	u.fill("Location", backup.URL)
+	u.fill("Recovery key", backup.Key)
+	u.click("Continue the backup")
+	u.see("Rescued from backup")
+	u.audit("rescued")
+	u.click("Continue")
+	u.see("All other machines are locked out")
+	backUpNow(t, u.ctx, u.laptop)
+	got := lockstep(t, u.ctx, u.laptop, 0, "cat", folderName+":Rescued from backup/night@head")
+	if got.Stdout != "stars" {
+		t.Errorf("the rescued file is %q", got.Stdout)
+	}
+
+	t.Log("the thief switches the server on")
+	must(t, u.desktop.Start(u.ctx))
+	waitNotice(t, u.ctx, u.desktop, "the cluster has split")
+	checkFails(t, u.ctx, u.desktop, 1, []string{"have removed this one"}, "rejoin")
+	lockstep(t, u.ctx, u.laptop, 0, "status", "--check")
 }
 
 func TestBrowserLostServer(t *testing.T) {

@@ -43,8 +43,8 @@ function RecoverDialog() {
   }
   const mayBeNewer = ({ name, writer }) =>
     html`<p>
-      If ${writer} received files while it was alone, the remote ${name} may have them. To bring those back, you need to
-      run <code>lockstep remote recover</code>.
+      If ${writer} received files while it was alone, the remote ${name} may have them. You get them back when you
+      reconnect it, in the last step.
     </p>`;
   const describe = ({ unreachable = [], following, suspended_shares, lost_folders, lost_remotes }) =>
     html`<p><strong>This machine cannot reach ${unreachable.join(", ")}.</strong></p>
@@ -110,14 +110,35 @@ export function LostRemotes({ status, next }) {
   });
 }
 
+function RescuedDialog({ name, rescued, next }) {
+  const notSynced = "That directory is not synced or backed up. Move what you want to keep into a folder.";
+  function describe({ folder, path, synced, files, incomplete }) {
+    const saved = html`<p>The newer files of ${folder} are now in <code>${path}</code>. ${!synced && notSynced}</p>`;
+    return html`${files > 0 && saved}
+    ${incomplete && html`<p>Lost from ${folder}, because their backup is incomplete: ${incomplete.join(", ")}.</p>`}`;
+  }
+  function proceed() {
+    next();
+    return false;
+  }
+  return html`<${Dialog} title="Files that only ${name} had" submit=${next && "Continue"} action=${next && proceed}>
+    ${rescued.map(describe)}
+  <//>`;
+}
+
 function ReconnectDialog({ name, next }) {
   const [form, setForm] = useState({ url: "", recovery_key: "", endpoint: "", access_key: "", secret_key: "" });
   const bind = (key) => ({ value: form[key], onValue: (value) => setForm((old) => ({ ...old, [key]: value })) });
   const isBucket = form.url.trim().startsWith("s3://");
   async function reconnect() {
     const keys = isBucket ? Object.keys(form) : ["url", "recovery_key"];
-    await call("remote/reconnect", { name, ...Object.fromEntries(keys.map((key) => [key, form[key].trim()])) });
+    const access = Object.fromEntries(keys.map((key) => [key, form[key].trim()]));
+    const { rescued } = await call("remote/reconnect", { name, ...access });
     notify(`This machine now writes ${name}`);
+    if (rescued) {
+      openDialog(RescuedDialog, { name, rescued, next });
+      return false;
+    }
     next?.();
     return !next;
   }

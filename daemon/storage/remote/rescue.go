@@ -1,0 +1,129 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote/rescue"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// TakeOver is RemoteAdd for a remote whose writer is lost. If the remote has history that this cluster lacks,
+// it first saves the files in that history. The remote is unchanged unless that succeeds.
+func (s *Service) TakeOver(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
+	res, err := s.RemoteAdd(ctx, req)
+	if !errors.Is(err, bucket.ErrAhead) {
+		return res, err
+	}
+	rescued, snapshot, err := s.rescue(ctx, NewConfig(req))
+	if err != nil {
+		return res, reason.Errorf(reason.RescueFailed, "save the newer files of remote %s: %w", req.Name, err)
+	}
+	res, err = s.add(ctx, req, snapshot)
+	res.Rescued = rescued
+	return res, err
+}
+
+// rescue saves what only the newest snapshot of c has, and returns that snapshot's number.
+func (s *Service) rescue(ctx context.Context, c Config) (_ []api.Rescued, snapshot uint64, err error) {
+	s.rescuing.Lock()
+	defer s.rescuing.Unlock()
+	scratch := filepath.Join(s.opts.Home.Path(home.RemotesDir), "rescue")
+	if err := os.RemoveAll(scratch); err != nil { // A crash may have left it.
+		return nil, 0, err
+	}
+	defer os.RemoveAll(scratch)
+
+	access := s.bucketOptions(c)
+	access.Dir = filepath.Join(scratch, "index")
+	access.CheckHeads = nil
+	repo, err := bucket.Open(ctx, access)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer func() { err = errors.Join(err, repo.Close()) }()
+	st, err := store.Open(filepath.Join(scratch, "meta"), store.Options{Log: s.opts.Log, Fatal: s.opts.Fatal})
+	if err != nil {
+		return nil, 0, err
+	}
+	defer func() { err = errors.Join(err, st.Close()) }()
+	db, release := st.Acquire()
+	loaded, err := repo.LoadSnapshot(ctx, db, time.Time{})
+	release()
+	if err != nil {
+		return nil, 0, err
+	}
+	machine, err := meta.NewMachine(st, nil)
+	if err != nil {
+		return nil, 0, err
+	}
+	rescued, err := view(machine, func(theirs *meta.View) ([]api.Rescued, error) {
+		return s.rescueFolders(ctx, c.Name, repo, theirs)
+	})
+	return rescued, loaded.Newest, err
+}
+
+func (s *Service) rescueFolders(
+	ctx context.Context, remoteName string, repo *bucket.Repository, theirs *meta.View,
+) (all []api.Rescued, _ error) {
+	folders, err := theirs.Folders()
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range folders {
+		files, err := view(s.opts.Machine, func(ours *meta.View) ([]rescue.File, error) {
+			return rescue.Plan(ours.In(f.ID), theirs.In(f.ID))
+		})
+		if err != nil {
+			return nil, fmt.Errorf("compare folder %s: %w", f.Name, err)
+		}
+		if len(files) == 0 {
+			continue
+		}
+		to, synced, err := s.rescueTarget(remoteName, f)
+		if err != nil {
+			return nil, fmt.Errorf("find a place for folder %s: %w", f.Name, err)
+		}
+		incomplete, err := to.Save(ctx, repo, files)
+		if err != nil {
+			return nil, fmt.Errorf("folder %s: %w", f.Name, err)
+		}
+		all = append(all, api.Rescued{
+			Folder: f.Name, Path: filepath.Join(to.Root, to.Dir), Synced: synced,
+			Files: len(files) - len(incomplete), Incomplete: incomplete,
+		})
+	}
+	return all, nil
+}
+
+// rescueTarget prefers a directory in the folder itself, from where the files are synced and backed up again.
+func (s *Service) rescueTarget(remoteName string, f meta.Folder) (to rescue.Target, synced bool, _ error) {
+	settings, err := config.Load(string(s.opts.Home))
+	if err != nil {
+		return to, false, err
+	}
+	to = rescue.Target{Dir: "Rescued from " + remoteName, Reserve: settings.Reserve.Of}
+	if e := s.opts.Folders.Engine(f.ID); e != nil && e.Whole() && !e.ReadOnly() {
+		to.Root = e.Root()
+		to.TempDir = id.ReservedName
+		return to, true, e.CheckRoot()
+	}
+	if !filepath.IsLocal(f.Name) { // A thief may have written the snapshot.
+		return to, false, id.ErrBadPath
+	}
+	to.Dir = filepath.Join(to.Dir, f.Name)
+	to.TempDir = to.Dir
+	to.Root, err = os.UserHomeDir()
+	return to, false, err
+}
