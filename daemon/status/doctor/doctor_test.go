@@ -56,6 +56,16 @@ func TestSmallEmptyDiskIsNotFull(t *testing.T) {
 	}
 }
 
+func TestOneDiskGetsOneVerdict(t *testing.T) {
+	t.Parallel()
+	f := healthyFacts()
+	f.Home.Disk = Disk{Known: true, Free: 45 << 20, Total: 48 << 20}
+	f.Folders[0].Disk = f.Home.Disk
+	if ofHome, ofFolder := checkHome(f)[0], checkDisk(f)[0]; ofHome.Level != ofFolder.Level {
+		t.Errorf("got %+v and %+v", ofHome, ofFolder)
+	}
+}
+
 // Each case introduces one fault and expects a finding with the right level and advice. Every
 // check must have a case.
 func TestFindings(t *testing.T) {

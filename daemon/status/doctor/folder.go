@@ -19,9 +19,10 @@ func checkDisk(f Facts) []api.Finding {
 			out = append(out, about(x.Name, ok("%s is read-only and needs no free space", x.Root)))
 			continue
 		}
-		// Unlike a home directory, a folder can be on a very small disk.
+		// Unlike a home directory, a folder can be on a very small disk. Equal sizes are taken for one disk.
 		pending := uint64(max(x.PendingBytes, 0))
-		hasRoom := x.Disk.Total > 0 && x.Disk.Free >= pending+x.Disk.Total/4
+		hasOwnDisk := x.Disk.Total > 0 && x.Disk.Total != f.Home.Disk.Total
+		hasRoom := hasOwnDisk && x.Disk.Free >= pending+x.Disk.Total/4
 		if low, bad := lowSpace(x.Disk, pending, x.Root); bad && !hasRoom {
 			out = append(out, about(x.Name, low))
 			continue
