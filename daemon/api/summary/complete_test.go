@@ -2,6 +2,7 @@ package summary
 
 import (
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -40,5 +41,27 @@ func TestSavingHistoryWhileAKeeperIsOffline(t *testing.T) {
 	completeReplication(&r)
 	if want := `saving history…; copying resumes when "desktop" is online`; r.Summary != want {
 		t.Errorf("got %q, want %q", r.Summary, want)
+	}
+}
+
+func TestWhenAFullKeeperIsAProblem(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name     string
+		auto     bool
+		complete int
+		other    reason.Code
+		problem  bool
+	}{
+		{"another holds everything", true, 1, reason.UnderReplicated, false},
+		{"another is storing the last save", true, 0, reason.KeepersCopying, false},
+		{"the other is behind and offline", true, 0, reason.KeepersOffline, true},
+		{"the user wants two", false, 1, reason.UnderReplicated, true},
+	} {
+		r := api.Replication{Copies: 2, Auto: c.auto, CompleteCopies: c.complete}
+		r.Reasons = []*reason.Reason{reason.New(c.other), reason.New(reason.KeepersFull)}
+		if got := folderProblems(api.FolderStatus{Replication: &r}, time.Now()); (len(got) > 0) != c.problem {
+			t.Errorf("%s: got %v", c.name, got)
+		}
 	}
 }

@@ -379,7 +379,11 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 	if f.Replication != nil {
 		for _, r := range f.Replication.Reasons {
 			switch r.Code {
-			case reason.KeepersFull, reason.KeepersGone, reason.KeeperFailed, reason.VersionsUnstored:
+			case reason.KeepersFull:
+				if !oneCopySuffices(f.Replication) {
+					out = append(out, r)
+				}
+			case reason.KeepersGone, reason.KeeperFailed, reason.VersionsUnstored:
 				out = append(out, r)
 			}
 		}
@@ -391,6 +395,14 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 		}
 	}
 	return out
+}
+
+// oneCopySuffices reports whether the user has asked for no number of copies, and a keeper holds everything or is
+// storing the rest. Work in progress counts, or the check would fail after every save.
+func oneCopySuffices(r *api.Replication) bool {
+	isCopying := func(cause *reason.Reason) bool { return cause.Is(reason.KeepersCopying) }
+	protected := r.CompleteCopies > 0 || slices.ContainsFunc(r.Reasons, isCopying)
+	return r.Auto && protected
 }
 
 func strandedReason(f api.FolderStatus) reason.Reason {
