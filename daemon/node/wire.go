@@ -332,6 +332,7 @@ func (n *node) wireHistory(puller *history.Puller) {
 	n.rewind = rewind.New(rewind.Options{
 		Views: n.history.Views(), Resolve: n.folders.Resolve, NodeName: n.members.NameInHistory, Authors: authors,
 		Quorum: quorum, Checker: n.scrubber, HasCheckpoints: n.history.HasCheckpoints, Guest: n.role.policy,
+		Online: n.peers.Presence.Online,
 	})
 	n.conflicts = conflicts.New(conflicts.Options{
 		Home: n.home, Views: n.history.Views(), Chunks: n.chunks, Members: n.members, Folders: n.folders,

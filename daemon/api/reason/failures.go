@@ -31,6 +31,9 @@ var (
 		"review it again with `lockstep conflicts show {detail:plain}`")
 	EditUnavailable = failure("edit_unavailable", ClassFailed,
 		"try again later, name fewer paths, or use `lockstep restore` to copy what is available")
+	EditNeedsMachine = failure("edit_needs_machine", ClassFailed,
+		"the folder's history is stored on {nodes}; try again when {nodes:any} can be reached, "+
+			"or use `lockstep restore` to copy what is available")
 	NotInHistory = failure("not_in_history", ClassFailed,
 		"see `lockstep log {detail:plain}`")
 	ContentPurged = failure("content_purged", ClassFailed,

@@ -2,6 +2,8 @@ package rewind
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -38,7 +40,7 @@ func (s *Service) planningView(f id.Folder, r api.Rev, dryRun, offline bool) (*m
 // editLocally changes the files on this node, and returns the public number of the resulting head.
 func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder, edits []folder.Edit) (uint64, error) {
 	if err := e.Editor().Edit(ctx, edits); err != nil {
-		return 0, reason.Errorf(reason.EditUnavailable, "%w", err)
+		return 0, s.editFailure(f, err)
 	}
 	if err := e.Capture(ctx); err != nil {
 		return 0, err
@@ -51,6 +53,32 @@ func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder
 	folderView := v.In(f)
 	head, err := folderView.Head()
 	return revisions.PublicNumber(folderView, head.Revision), err
+}
+
+// editFailure explains why a local edit has failed. If content is missing, it names the machines to connect.
+func (s *Service) editFailure(f id.Folder, err error) error {
+	blocked, ok := errors.AsType[*folder.BlockedError](err)
+	lacksContent := ok && blocked.Paths[0].Reason.Is(reason.ContentUnavailable)
+	if lacksContent {
+		if names := s.offlineKeepers(f); len(names) > 0 {
+			return reason.Errorf(reason.EditNeedsMachine, "%w", err).WithNodes(names...)
+		}
+	}
+	return reason.Errorf(reason.EditUnavailable, "%w", err)
+}
+
+// offlineKeepers returns the sorted names of the unreachable machines that store the history of f.
+func (s *Service) offlineKeepers(f id.Folder) (names []string) {
+	v := s.views.Committed()
+	defer v.Close()
+	keepers, _ := v.Keepers(f).All() // On error, the advice is less specific.
+	for _, k := range keepers {
+		if k.Active && !k.IsBucket() && !s.online(k.ID) {
+			names = append(names, s.resolver.NodeName(k.ID))
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // submit proposes cmd and waits for its outcome, which may be a refusal. op describes it in errors.

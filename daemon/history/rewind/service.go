@@ -29,9 +29,11 @@ type Options struct {
 	Resolve func(api.Target) (meta.Folder, *folder.Engine, id.Path, error)
 	// NodeName returns the name of a revision's author.
 	NodeName func(id.Node) string
-	Authors  author.Source
-	Quorum   author.Quorum
-	Checker  RestoreChecker
+	// Online reports whether a member can be reached.
+	Online  func(id.Node) bool
+	Authors author.Source
+	Quorum  author.Quorum
+	Checker RestoreChecker
 	// HasCheckpoints reports whether this node has any. They may hold what history no longer does.
 	HasCheckpoints func() bool
 	// Guest is set on the node of an accepted share, where what only the owner can change is left alone.
@@ -43,6 +45,7 @@ type Service struct {
 	views          *revisions.Views
 	resolver       revisions.Resolver
 	resolveTarget  func(api.Target) (meta.Folder, *folder.Engine, id.Path, error)
+	online         func(id.Node) bool
 	authors        author.Source
 	quorum         author.Quorum
 	checker        RestoreChecker
@@ -56,6 +59,7 @@ func New(o Options) *Service {
 		views:          o.Views,
 		resolver:       revisions.Resolver{NodeName: o.NodeName},
 		resolveTarget:  o.Resolve,
+		online:         o.Online,
 		authors:        o.Authors,
 		quorum:         o.Quorum,
 		checker:        o.Checker,
