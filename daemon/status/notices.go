@@ -51,6 +51,7 @@ type Notices struct {
 // Storage describes damage to this node's data and how it is being repaired.
 func (n *Notices) Storage() []*reason.Reason {
 	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.refusedSaves(), n.refusedMountSaves(), n.space(), n.Forecast())
+	out = append(out, n.historyInTheWay()...)
 	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)
@@ -94,6 +95,29 @@ func (n *Notices) space() (out []*reason.Reason) {
 			out = append(out, &reason.Reason{Code: reason.HistoryDiskFull, Folder: f.Name})
 		}
 	}
+	return out
+}
+
+// historyInTheWay names the folders whose files wait for room on a disk of which history takes a noticeable part.
+func (n *Notices) historyInTheWay() (out []*reason.Reason) {
+	for _, state := range n.Folders.States() {
+		if !state.AwaitsRoom() {
+			continue
+		}
+		diskSize := n.Chunks.For(state.Folder).FolderCapacity().Total
+		dirs, _ := n.Chunks.PackDirs() // Failures of the stores are reported elsewhere.
+		var packs int64
+		for _, dir := range dirs {
+			if dir.Total == diskSize { // Equal sizes are taken for one disk.
+				packs += dir.Packs
+			}
+		}
+		if chunks.IsImport(packs, diskSize) {
+			name := n.Folders.Name(state.Folder)
+			out = append(out, &reason.Reason{Code: reason.HistoryBlocksFiles, Folder: name, Bytes: packs})
+		}
+	}
+	slices.SortFunc(out, func(a, b *reason.Reason) int { return strings.Compare(a.Folder, b.Folder) })
 	return out
 }
 

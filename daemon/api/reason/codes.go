@@ -422,6 +422,7 @@ const (
 	SnapshotFailed       Code = "snapshot_failed"       // Detail
 	HistoryFillsDisk     Code = "history_fills_disk"    // Path, Bytes (free), Seconds (until the disk is full)
 	HistoryCrowdsDisk    Code = "history_crowds_disk"   // Path, Bytes (free), TotalBytes (of history)
+	HistoryBlocksFiles   Code = "history_blocks_files"  // Folder, Bytes (of history)
 	HistoryDiskFull      Code = "history_disk_full"     // Folder
 	HistoryLeft          Code = "history_left"          // Folder, Path
 	HistoryDetached      Code = "history_detached"      // Folder

@@ -12,6 +12,9 @@ const (
 	SpaceCopyUpgrade  Code = "space_copy_upgrade"
 	SpaceCopyReflink  Code = "space_copy_reflink"
 	SpaceCopyHandover Code = "space_copy_handover" // Nodes (the successors)
+	SpaceLeave        Code = "space_leave"         // Nodes (the other candidates)
+	SpaceLeaveFewer   Code = "space_leave_fewer"   // Nodes, Count (the copies that remain)
+	SpaceNowhereElse  Code = "space_nowhere_else"
 	SpaceAwaited      Code = "space_awaited"
 	SpaceAwaitsRoom   Code = "space_awaits_room"
 	SpaceLow          Code = "space_low"       // Bytes is what must be freed.

@@ -5,7 +5,10 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 const (
 	textStoredCopy  = "{bytes} is a stored copy of the current files of {folder}"
 	afterCheckpoint = "the space is freed when this machine's checkpoint expires, by default after a week"
-	hintSecondCopy  = "for a second copy, add a backup disk or a bucket with `lockstep remote add`"
+	textInTheWay    = "the history of {folder} takes {bytes} of the full disk"
+	afterHandover   = "when `lockstep status` says that it is stored there and no longer here, run `lockstep gc --now`, " +
+		"which also gives up this machine's copy of erased history"
+	hintSecondCopy = "for a second copy, add a backup disk or a bucket with `lockstep remote add`"
 )
 
 // spaceMessages describes what takes space, what a folder will need, and what would be lost with a machine.
@@ -54,6 +57,19 @@ var spaceMessages = table{
 	reason.SpaceAwaitsRoom: {
 		text: "{bytes} of {folder} has not arrived, because the disk has no room for it",
 		hint: "free that much, or sync only some paths with `lockstep folder set {folder} only=PATTERNS`",
+	},
+	reason.SpaceLeave: {
+		text: textInTheWay,
+		hint: "to leave it to {nodes}, run `lockstep folder set {folder} history=thin`; " + afterHandover,
+	},
+	reason.SpaceLeaveFewer: {
+		text: textInTheWay,
+		hint: "to leave it to {nodes} and accept fewer copies, " +
+			"run `lockstep folder set {folder} history=thin copies={count:plain}`; " + afterHandover,
+	},
+	reason.SpaceNowhereElse: {
+		text: textInTheWay + ", and no other machine can store it",
+		hint: "sync the whole folder on a machine with more room, then look at `lockstep status --space` again",
 	},
 	reason.SpaceLow: {
 		text: "this machine has no room for more history of {folder} from other machines, nor for uploads, " +

@@ -119,7 +119,12 @@ var storageMessages = table{
 	},
 	reason.HistoryDiskFull: {
 		text: "there is no room for the history of {folder} on this machine, so a version that you overwrite is lost unless another machine has stored it",
-		hint: "free some space, or lower free_space_reserve in config.toml, and history will catch up",
+		hint: "free some space, or lower free_space_reserve in config.toml, and history will catch up; " +
+			"`lockstep status --space` says what can go",
+	},
+	reason.HistoryBlocksFiles: {
+		text: "files of {folder} have no room on this machine, where history takes {bytes} of the same disk",
+		hint: "`lockstep status --space` says how to free that",
 	},
 	reason.HistoryFillsDisk: {
 		text: "the disk of {path:plain} has only {bytes} free, and history will fill it in about {seconds}",

@@ -156,6 +156,9 @@ func (s FolderState) HasComplete(r id.Revision) bool {
 // Suspended reports whether Applied cannot advance without action by the user.
 func (s FolderState) Suspended() bool { return s.Paused || s.Halted || s.NoSpace > 0 }
 
+// AwaitsRoom reports whether incoming files wait for disk space. A paused folder sets NoSpace too.
+func (s FolderState) AwaitsRoom() bool { return s.NoSpace > 0 && !s.Paused }
+
 // Refresh exchanges heartbeats with node now. If it succeeds, Last returns a state that is no
 // older than the call.
 func (p *Presence) Refresh(ctx context.Context, node id.Node) error {

@@ -46,13 +46,19 @@ type adviser struct {
 	// spare is that of chunks.Space. diskFull is true if incoming files wait for room.
 	spare    int64
 	diskFull bool
+	// crowded is true if files, of any folder, need the room that this history takes.
+	crowded bool
 }
 
 // advise explains the parts of used that matter.
 func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
 	stored := used.StoredCurrent + used.StoredOlder
+	worthMentioning := max(minBytes, (used.Local+stored)/minShare)
+	if a.crowded { // Even a small part may be all that the files lack.
+		worthMentioning = minBytes
+	}
 	add := func(bytes int64, r *reason.Reason) {
-		if bytes >= max(minBytes, (used.Local+stored)/minShare) {
+		if bytes >= worthMentioning {
 			r.Folder = used.Name
 			r.Bytes = bytes
 			advice = append(advice, r)
@@ -67,6 +73,13 @@ func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
 		advice = append(advice, lack)
 	}
 	add(used.Reflinked, reason.New(reason.SpaceReflinked))
+	if a.crowded {
+		add(stored, a.makeWay())
+		if a.replication.Keeper(a.self).Active && used.StoredOlder >= stored/minShare {
+			add(used.StoredOlder, reason.New(reason.SpaceOlder))
+		}
+		return advice
+	}
 	if !a.replication.Keeper(a.self).Active {
 		add(stored, reason.New(reason.SpaceCached))
 		return advice
@@ -74,6 +87,34 @@ func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
 	add(used.StoredCurrent, a.aboutCopy())
 	add(used.StoredOlder, reason.New(reason.SpaceOlder))
 	return advice
+}
+
+// makeWay says how to give up this machine's history at once. That is for its user to decide: it may leave fewer
+// copies (G10), and another machine must not be able to bring it about by adding files (G11).
+func (a adviser) makeWay() *reason.Reason {
+	r := a.replication
+	var others []string
+	hasMachine := false
+	for _, k := range r.Keepers {
+		switch {
+		case k.ID == a.self, !k.Willing(), k.NoRoom, k.Gone:
+		case k.IsBucket():
+			others = append(others, k.Name)
+		default:
+			others = append(others, a.name(k.ID))
+			hasMachine = true
+		}
+	}
+	slices.Sort(others)
+	switch {
+	case !hasMachine:
+		return reason.New(reason.SpaceNowhereElse)
+	case len(others) < r.Copies:
+		return &reason.Reason{Code: reason.SpaceLeaveFewer, Nodes: others, Count: len(others)}
+	case r.Keeper(a.self).Active:
+		return &reason.Reason{Code: reason.SpaceLeave, Nodes: others}
+	}
+	return reason.New(reason.SpaceCached)
 }
 
 // aboutCopy tries out ever larger changes, and offers the first that would relieve this machine.

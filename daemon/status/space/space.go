@@ -168,8 +168,9 @@ func (r *Reporter) advise(v *meta.View, f id.Folder, used api.FolderSpace) ([]*r
 	a := adviser{self: r.Members.Self(), name: r.Members.Name, replication: replication}
 	a.spare = r.Chunks.For(f).Space().Spare
 	a.diskFull = slices.ContainsFunc(r.Folders.States(), func(s peers.FolderState) bool {
-		return s.Folder == f && s.NoSpace > 0
+		return s.Folder == f && s.AwaitsRoom()
 	})
+	a.crowded = r.isCrowded(f)
 	if r.Level() < level.Household {
 		totals, err := v.In(f).Totals()
 		if err != nil {
@@ -181,4 +182,13 @@ func (r *Reporter) advise(v *meta.View, f id.Folder, used api.FolderSpace) ([]*r
 		a.largeFiles = totals.Bytes >= totals.Files*workspace.MinReflink
 	}
 	return a.advise(used), nil
+}
+
+// isCrowded reports whether the disk with the history of f is full, or too full for the files of some folder.
+func (r *Reporter) isCrowded(f id.Folder) bool {
+	store := r.Chunks.For(f)
+	waitsOnSameDisk := func(s peers.FolderState) bool {
+		return s.AwaitsRoom() && r.Chunks.For(s.Folder).FolderCapacity().Total == store.Capacity().Total
+	}
+	return store.Space().Full || slices.ContainsFunc(r.Folders.States(), waitsOnSameDisk)
 }

@@ -60,6 +60,15 @@ func TestAdviceOffersOnlyWhatHelps(t *testing.T) {
 		r.Servers = nil
 		r.Keepers = r.Keepers[:1]
 	})
+	check("crowded", reason.SpaceLeaveFewer, func(a *adviser, _ state) { a.crowded = true })
+	check("crowded, with enough others", reason.SpaceLeave, func(a *adviser, r state) {
+		a.crowded = true
+		r.Copies = 1
+	})
+	check("crowded everywhere", reason.SpaceNowhereElse, func(a *adviser, r state) {
+		a.crowded = true
+		r.Keepers[1].NoRoom = true
+	})
 	check("history=full", reason.SpaceCopyPinned, func(_ *adviser, r state) {
 		r.Auto = true
 		r.Keepers[0].Offer = command.OfferFull

@@ -149,7 +149,8 @@ func (s cacheState) mayFreeMoreThan(last cacheState) bool {
 	return !s.behind && s.used >= last.used+minEviction
 }
 
-// evictLoop empties the cache when it is three quarters full, or when a disk is close to its reserve.
+// evictLoop empties the cache when it is three quarters full, when a disk is close to its reserve, or when
+// incoming files need the room.
 func (c *Collector) evictLoop(ctx context.Context) error {
 	applied, stop := c.machine.Watch()
 	defer stop()
@@ -158,6 +159,7 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 		c.readCache.Trim()
 		start := time.Now()
 		s, err := c.measureCache()
+		s.low = s.low || slices.ContainsFunc(s.evictable, c.filesNeedRoom)
 		if s.needsEviction(c.cache.size) && s.mayFreeMoreThan(last) && !c.raft.Leader().IsZero() {
 			if !c.running.TryAcquire(1) {
 				continue
@@ -187,6 +189,12 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// filesNeedRoom reports whether the disk with the history of f is too full for the files that it has yet to receive.
+func (c *Collector) filesNeedRoom(f id.Folder) bool {
+	disk := c.chunks.For(f).Capacity()
+	return disk.Incoming > max(0, disk.Free-disk.Reserve)
 }
 
 // evict is like collect, but also frees what enough other keepers hold. That needs a leader, because

@@ -186,6 +186,62 @@ func TestPhotosArriveOnASmallDisk(t *testing.T) {
 	}
 }
 
+// A keeper has stored the first part of an import, and must not give that up because another machine adds more (G11).
+// Its own user can, by following the advice.
+func TestHistoryInTheWayOfFiles(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return filepath.Dir(n.Home) })
+	laptop, nas := c.Nodes[0], c.Nodes[1]
+	must(t, c.Share(ctx, folderName))
+	moveIn(t, nas, "first", map[string][]byte{"film": randomBytes(1, 26<<20)})
+	lockstep(t, ctx, nas, 0, "wait", folderName, "--all", "--copies", "2")
+	moveIn(t, nas, "second", map[string][]byte{"film": randomBytes(2, 62<<20)})
+	lockstep(t, ctx, nas, 0, "wait", folderName, "--copies", "1")
+	var status string
+	must(t, harness.Until(ctx, "the disk to be full", func() error {
+		status = lockstep(t, ctx, laptop, 0, "status").Stdout
+		if !strings.Contains(status, "a disk is full") {
+			return errors.New(status)
+		}
+		return nil
+	}))
+	status = lockstep(t, ctx, laptop, 0, "status", "--json").Stdout
+	if !strings.Contains(status, "history_blocks_files") {
+		t.Fatalf("status does not blame history: %s", status)
+	}
+	remedy := "folder set " + folderName + " history=thin copies=1"
+	if advice := lockstep(t, ctx, laptop, 0, "status", "--space", "--json").Stdout; !strings.Contains(advice, remedy) {
+		t.Fatalf("no remedy in %s", advice)
+	}
+	lockstep(t, ctx, laptop, 0, strings.Fields(remedy)...)
+	waitKeepers(t, ctx, laptop, nas.Name)
+	lockstep(t, ctx, laptop, 0, "gc", "--now", "--yes")
+	must(t, c.WaitEqual(ctx))
+}
+
+// The cache is far from its limit, and the disk from its reserve, but a large file needs the room.
+func TestCacheMakesWayForFiles(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return filepath.Dir(n.Home) })
+	laptop, nas := c.Nodes[0], c.Nodes[1]
+	addFolder(t, ctx, nas)
+	lockstep(t, ctx, nas, 0, "folder", "set", folderName, "history=full", "copies=1")
+	waitKeepers(t, ctx, nas, nas.Name)
+	addFolder(t, ctx, laptop)
+	const cached = 26 << 20
+	moveIn(t, laptop, "first", map[string][]byte{"film": randomBytes(1, cached)})
+	lockstep(t, ctx, laptop, 0, "wait", folderName, "--all", "--copies", "1")
+	if packed := bytesBelow(home.Dir(laptop.Home).PacksDir()); packed < cached {
+		t.Fatalf("only %d bytes are cached", packed)
+	}
+	moveIn(t, nas, "second", map[string][]byte{"film": randomBytes(2, 62<<20)})
+	must(t, harness.Until(ctx, "the film to arrive", func() error {
+		writeFile(t, nas, "note", []byte(time.Now().String())) // Without commits, the cache is rarely examined.
+		lockstep(t, ctx, nas, 0, "wait", folderName)
+		_, err := os.Stat(treePath(laptop, "second/film"))
+		return err
+	}))
+	must(t, c.WaitEqual(ctx))
+}
+
 // A keeper that learns of an import and of a later save at once refuses only the import.
 func TestSaveAfterARefusedImport(t *testing.T) {
 	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return filepath.Dir(n.Home) })
@@ -278,6 +334,8 @@ func TestUndoWithoutKeepers(t *testing.T) {
 			t.Errorf("%s has %d bytes after undo: %v", name, len(got), err)
 		}
 	}
+	writeFile(t, laptop, "d/photo", []byte("oops"))
+	checkFails(t, ctx, laptop, 1, []string{`history is stored on "a"`}, "undo", folderName+":d/photo")
 }
 
 // A copy for undo needs room only for itself, not for the whole cache.
