@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // File is a version to save.
@@ -21,6 +22,7 @@ type File struct {
 
 // Plan lists the content that theirs has gained since the histories parted, unless a current file of ours has it.
 // What has since been replaced or deleted is listed too, because ransomware may have done that.
+// What ours has purged is not.
 func Plan(ours, theirs *meta.FolderView) (files []File, _ error) {
 	ourHead, err := ours.Head()
 	if err != nil {
@@ -49,6 +51,9 @@ func Plan(ours, theirs *meta.FolderView) (files []File, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := dropPurged(ours, lacking); err != nil {
+		return nil, err
+	}
 
 	err = theirs.Tree("", theirHead.Revision, func(x meta.Version) error {
 		if _, ok := lacking[x.Entry.Hash]; ok {
@@ -71,6 +76,19 @@ func Plan(ours, theirs *meta.FolderView) (files []File, _ error) {
 		files = append(files, File{Path: older, Content: c.Content})
 	}
 	return files, nil
+}
+
+func dropPurged(ours *meta.FolderView, contents map[id.Digest]meta.Content) error {
+	purges, err := ours.Purges()
+	if err != nil {
+		return err
+	}
+	for _, p := range purges {
+		if err := ours.PurgedBy(p, func(x history.Record) { delete(contents, x.Hash) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // lastCommon returns the newest revision up to r that both histories share, or 0.

@@ -76,6 +76,9 @@ func (t Target) save(ctx context.Context, root *os.Root, from Source, f File) er
 	if err := download(ctx, root, temp, from, f); err != nil {
 		return err
 	}
+	if err := checkParents(root, name); err != nil {
+		return err
+	}
 	if err := root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 		return err
 	}
@@ -86,6 +89,24 @@ func (t Target) save(ctx context.Context, root *os.Root, from Source, f File) er
 		name = filepath.Dir(name)
 		if err := atomicfile.SyncDir(filepath.Join(t.Root, name)); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkParents refuses symlinks above name. A thief may have synced one that leads to a place which members
+// cannot write, such as Lockstep's own directory.
+func checkParents(root *os.Root, name string) error {
+	for dir := filepath.Dir(name); dir != "."; dir = filepath.Dir(dir) {
+		info, err := root.Lstat(dir)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if !info.IsDir() {
+			return fmt.Errorf("%q is not a directory; move it away", dir)
 		}
 	}
 	return nil
@@ -142,6 +163,19 @@ func (t Target) checkRoom(size int64) error {
 	return nil
 }
 
+// boundedWriter keeps a forged manifest from writing more than the size for which there is room.
+type boundedWriter struct {
+	to   io.WriterAt
+	size int64
+}
+
+func (w boundedWriter) WriteAt(data []byte, offset int64) (int, error) {
+	if offset > w.size-int64(len(data)) {
+		return 0, chunks.ErrCorrupt
+	}
+	return w.to.WriteAt(data, offset)
+}
+
 func download(ctx context.Context, root *os.Root, name string, from Source, f File) (err error) {
 	out, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fs.FileMode(f.Mode).Perm()|0o600)
 	if err != nil {
@@ -151,7 +185,8 @@ func download(ctx context.Context, root *os.Root, name string, from Source, f Fi
 	if err := out.Truncate(f.Size); err != nil {
 		return err
 	}
-	if err := from.Download(ctx, chunks.File{Size: f.Size, Content: f.Hash, Manifest: f.Manifest}, out); err != nil {
+	content := chunks.File{Size: f.Size, Content: f.Hash, Manifest: f.Manifest}
+	if err := from.Download(ctx, content, boundedWriter{out, f.Size}); err != nil {
 		return err
 	}
 	written, err := hashFile(root, name)

@@ -58,3 +58,25 @@ func TestSave(t *testing.T) {
 		}
 	}
 }
+
+func TestSaveFollowsNoSymlink(t *testing.T) {
+	to := Target{Root: t.TempDir(), Dir: "out", TempDir: id.ReservedName, Reserve: func(uint64) uint64 { return 0 }}
+	if err := os.Symlink(id.ReservedName, filepath.Join(to.Root, to.Dir)); err != nil {
+		t.Skip(err)
+	}
+	if _, err := to.Save(t.Context(), texts{"one"}, []File{file("packs/planted", "one")}); err == nil {
+		t.Error("Save succeeded")
+	}
+	if entries, err := os.ReadDir(filepath.Join(to.Root, id.ReservedName)); len(entries) > 0 {
+		t.Errorf("the private directory has %v, %v", entries, err)
+	}
+}
+
+func TestSaveWritesNoMoreThanTheSize(t *testing.T) {
+	to := Target{Root: t.TempDir(), Dir: "out", TempDir: "out", Reserve: func(uint64) uint64 { return 0 }}
+	understated := file("a", "long")
+	understated.Size = 1
+	if _, err := to.Save(t.Context(), texts{"long"}, []File{understated}); err == nil {
+		t.Error("a file took more room than was checked")
+	}
+}
