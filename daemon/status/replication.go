@@ -88,8 +88,10 @@ func describeReplication(
 		return out
 	}
 	out.Reasons = []*reason.Reason{{Code: reason.UnderReplicated, Revision: out.DurableRevision + 1, Count: len(complete), Total: r.Copies}}
-	if candidates < r.Copies {
-		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.TooFewKeepers, Folder: folder, Count: max(1, candidates)})
+	if candidates == 0 {
+		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.NoKeepers, Folder: folder})
+	} else if candidates < r.Copies {
+		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.TooFewKeepers, Folder: folder, Count: candidates})
 	}
 	for _, code := range slices.Sorted(maps.Keys(behind)) {
 		slices.Sort(behind[code])

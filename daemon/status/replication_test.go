@@ -1,6 +1,7 @@
 package status
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -66,5 +67,15 @@ func TestDescribeReplication(t *testing.T) {
 		if got != c.want || state.UnderReplicated != (state.DurableRevision < 5) {
 			t.Errorf("%s: got %q (%+v), want %q", c.name, got, state, c.want)
 		}
+	}
+}
+
+func TestAdviceWithoutAnyKeeper(t *testing.T) {
+	thin := id.Node{'a'}
+	r := meta.Replication{Copies: 1, Head: 5, Keepers: []command.Keeper{{ID: thin, Writer: thin}}}
+	state := describeReplication("docs", r, id.Node.Short, func(command.Keeper) reason.Code { return "" })
+	got := render.Text(state.Reasons...)
+	if strings.Contains(got, "copies=") || !strings.Contains(got, "history=full") {
+		t.Errorf("got %q, want the advice to store history", got)
 	}
 }

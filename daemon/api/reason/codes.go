@@ -157,6 +157,7 @@ const (
 	Replicated        Code = "replicated" // Nodes
 	SavingHistory     Code = "saving_history"
 	UnderReplicated   Code = "under_replicated"   // Revision, Count, Total
+	NoKeepers         Code = "no_keepers"         // Folder
 	TooFewKeepers     Code = "too_few_keepers"    // Folder, Count
 	CopiesTooLow      Code = "copies_too_low"     // Folder, Count, Total
 	CopiesImpossible  Code = "copies_impossible"  // Folder, Count, Total

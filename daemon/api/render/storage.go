@@ -54,6 +54,11 @@ var storageMessages = table{
 	},
 	reason.SavingHistory:   {text: "saving history…"},
 	reason.UnderReplicated: {text: "history from revision {revision} on has {count} of {total} confirmed copies"},
+	reason.NoKeepers: {
+		text: "no machine is set to store it",
+		hint: "run `lockstep folder set {folder} history=full` on a machine with room, " +
+			"or add a remote with `lockstep remote add`",
+	},
 	reason.TooFewKeepers: {
 		text: "too few machines can store it",
 		hint: "to add a copy, sync the whole folder on another machine or add a remote with `lockstep remote add`; " +
