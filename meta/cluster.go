@@ -68,6 +68,7 @@ func (w memberWriter) clusterCmd(e logEntry, c command.ClusterCmd) (Outcome, err
 	}
 	first := c.First
 	first.Server = false
+	first.PublicURL = ""
 	first.Added = e.timestamp()
 	first.AdmittedBy = first.ID
 	w.txn.set([]byte{keyCluster}, packRow(&rowCluster{
@@ -122,6 +123,8 @@ func (w memberWriter) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
 		return w.updateNode(command.NodeRecord{}, old, member)
 	case command.NodeSetServer:
 		return w.setServer(e, old, member, r.Server)
+	case command.NodeSetPublicURL:
+		return w.setPublicURL(e, old, r.PublicURL)
 	case command.NodeRemove:
 		if c.Limit != 0 {
 			if n, err := (reader{w.txn}).proposals(r.ID); err != nil || n >= c.Limit {
@@ -276,6 +279,7 @@ func (w memberWriter) admitCopy(
 func (w memberWriter) addMember(e logEntry, r command.NodeRecord, inv Invite) (out Outcome, err error) {
 	r.Role = inv.Role
 	r.Server = false
+	r.PublicURL = ""
 	r.Added = e.timestamp()
 	if reason := checkNode(r); reason != "" {
 		return refused("%s", reason), nil
@@ -403,6 +407,7 @@ func (w memberWriter) replaceNode(e logEntry, c command.NodeCmd, member bool) (O
 	r.Name = old.Name
 	r.Role = old.Role
 	r.Server = old.Server
+	r.PublicURL = ""
 	r.Added = e.timestamp()
 	if r.Address == "" {
 		r.Address = old.Address

@@ -66,6 +66,8 @@ func (a *applier) execute(e logEntry, c command.Command, lane *rowLane) (Outcome
 		return a.keepers.keeperCmd(e, c)
 	case command.InviteCmd:
 		return a.members.inviteCmd(e, c)
+	case command.RelayCmd:
+		return a.members.relayCmd(c)
 	}
 	return Outcome{}, fmt.Errorf("unhandled command %T", c)
 }

@@ -18,6 +18,10 @@ type rowCluster struct {
 	Reserved   uint32 `codec:"l"` // see reservedValue
 	Created    int64  `codec:"t"`
 	Recoveries uint64 `codec:"r,omitempty"`
+
+	RelayAddress string `codec:"a,omitempty"`
+	RelayKey     []byte `codec:"k,omitempty"`
+	RelaySecret  []byte `codec:"s,omitempty"`
 }
 
 // reservedValue has no meaning, but is part of the stored format.
@@ -32,6 +36,7 @@ type rowNode struct {
 	Signature  []byte `codec:"s,omitempty"`
 	Added      int64  `codec:"t,omitempty"`
 	Server     bool   `codec:"v,omitempty"`
+	PublicURL  string `codec:"u,omitempty"`
 }
 
 // rowFormerIDs lists a node's previous IDs, newest first.
@@ -255,6 +260,7 @@ func decodeNode(b []byte) (command.NodeRecord, error) {
 	return command.NodeRecord{
 		ID: n, Name: w.Name, Address: w.Address, Role: command.Role(w.Role),
 		AdmittedBy: by, Signature: w.Signature, Added: wire.FromNanos(w.Added), Server: w.Server,
+		PublicURL: w.PublicURL,
 	}, errors.Join(e1, e2)
 }
 
@@ -262,6 +268,7 @@ func packNode(r command.NodeRecord) []byte {
 	return packRow(&rowNode{
 		ID: wire.PutFixed(r.ID), Name: r.Name, Address: r.Address, Role: uint8(r.Role),
 		AdmittedBy: wire.PutFixed(r.AdmittedBy), Signature: r.Signature, Added: wire.Nanos(r.Added), Server: r.Server,
+		PublicURL: r.PublicURL,
 	})
 }
 

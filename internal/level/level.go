@@ -15,9 +15,11 @@ const (
 	Floor Level = 18
 	// Household adds servers, copies=auto, remotes on disks and SFTP servers, and the rules that save disk space.
 	Household Level = 19
+	// Reach adds the public URL of a machine, and a relay that is not a member.
+	Reach Level = 20
 
 	// Latest is the highest level that has been defined.
-	Latest = Household
+	Latest = Reach
 )
 
 // Max returns the highest level at which this program can work. That is Latest, unless a failpoint makes the

@@ -42,6 +42,7 @@ var kinds = []kind{
 	declare[ShareCmd](16, toWireShareCmd, fromWireShareCmd),
 	declare[GuestCommitCmd](17, toWireGuestCommit, fromWireGuestCommit),
 	declare[MirrorCmd](18, toWireMirror, fromWireMirror),
+	declare[RelayCmd](19, toWireRelayCmd, fromWireRelayCmd),
 }
 
 // kind describes one type of command.

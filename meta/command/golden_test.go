@@ -140,6 +140,7 @@ func goldenCommands() []Command {
 		ResolveCmd{Folder: f, Keep: KeepWith, Entry: big},
 		ResolveCmd{Folder: f, Keep: KeepWith, Entry: link("../x")},
 		ShareCmd{Op: ShareSalt, ID: ShareID{5}, Salt: h},
+		RelayCmd{Relay: Relay{Address: "relay.example:443", Key: id.Node{1}, Secret: [32]byte{2}}},
 	}
 }
 

@@ -14,6 +14,8 @@ var additions = []addition{
 	{level.Household, setsAutoCopies},
 	{level.Household, describesDisk},
 	{level.Household, setsRemovable},
+	{level.Reach, setsPublicURL},
+	{level.Reach, setsRelay},
 }
 
 func setsServer(c Command) bool {
@@ -42,6 +44,21 @@ func describesDisk(c Command) bool {
 func setsRemovable(c Command) bool {
 	cmd, ok := c.(KeeperCmd)
 	return ok && cmd.Keeper.Removable
+}
+
+func setsPublicURL(c Command) bool {
+	switch c := c.(type) {
+	case NodeCmd:
+		return c.Op == NodeSetPublicURL || c.Record.PublicURL != ""
+	case ClusterCmd:
+		return c.First.PublicURL != ""
+	}
+	return false
+}
+
+func setsRelay(c Command) bool {
+	_, ok := c.(RelayCmd)
+	return ok
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

@@ -56,6 +56,9 @@ type NodeRecord struct {
 	// Server is true if the user has said that the machine stays on. Only NodeSetServer changes it. It is left
 	// out of node.json.
 	Server bool `json:"-"`
+	// PublicURL is the origin at which the machine serves links and logins to other machines, such as
+	// "https://files.example.org", or is empty. Only NodeSetPublicURL changes it. It is left out of node.json.
+	PublicURL string `json:"-"`
 }
 
 type wireNode struct {
@@ -67,19 +70,20 @@ type wireNode struct {
 	Signature  []byte `codec:"s,omitempty"`
 	Added      int64  `codec:"t,omitempty"`
 	Server     bool   `codec:"v,omitempty"`
+	PublicURL  string `codec:"u,omitempty"`
 }
 
 func toWireNode(r NodeRecord) wireNode {
 	return wireNode{
 		wire.PutFixed(r.ID), r.Name, r.Address, uint8(r.Role), wire.PutFixed(r.AdmittedBy), r.Signature,
-		wire.Nanos(r.Added), r.Server,
+		wire.Nanos(r.Added), r.Server, r.PublicURL,
 	}
 }
 
 func fromWireNode(w wireNode) (r NodeRecord, err error) {
 	r = NodeRecord{
 		Name: w.Name, Address: w.Address, Role: Role(w.Role), Signature: w.Signature, Added: wire.FromNanos(w.Added),
-		Server: w.Server,
+		Server: w.Server, PublicURL: w.PublicURL,
 	}
 	if r.ID, err = wire.GetFixed[id.Node](w.ID); err != nil {
 		return r, err
@@ -117,6 +121,8 @@ const (
 	NodeAdmitCopy NodeOp = 6
 	// NodeSetServer sets a member's Server to that of Record.
 	NodeSetServer NodeOp = 7
+	// NodeSetPublicURL sets the proposer's own PublicURL to that of Record. A new key does not inherit it.
+	NodeSetPublicURL NodeOp = 8
 )
 
 // NodeCmd admits, updates, removes or replaces a member.
