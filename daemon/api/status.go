@@ -163,7 +163,7 @@ const (
 // Connection describes this node's connection to another member.
 type Connection struct {
 	Route Route `json:"route"`
-	// Via names the relay of a relayed connection.
+	// Via is the name of the member that relays the connection, or the host:port of a relay that is not one.
 	Via string `json:"via,omitempty"`
 	// RTTS is the latest round-trip time in seconds, or 0 if there is none.
 	RTTS float64 `json:"rtt_s,omitempty"`

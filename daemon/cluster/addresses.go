@@ -29,14 +29,17 @@ func addressRank(book *addrbook.Book, node id.Node, addr string) (rank int) {
 }
 
 // BestAddresses returns up to limit addresses of node, the best first. They include a public
-// one if there is any, because the new machine may be on another network.
+// one if there is any, because the new machine may be on another network. The relay comes on top of the
+// limit, within addrbook.MaxAddresses.
 func BestAddresses(book *addrbook.Book, node id.Node, limit int) []string {
-	addrs := book.Lookup(node)
+	relayed := book.Get(node, addrbook.Relayed)
+	limit = min(limit, addrbook.MaxAddresses-len(relayed))
+	addrs := slices.DeleteFunc(book.Lookup(node), addrbook.IsRelayed)
 	slices.SortStableFunc(addrs, func(a, b string) int { return addressRank(book, node, b) - addressRank(book, node, a) })
 	if public := slices.IndexFunc(addrs, portmap.IsPublic); public >= limit {
 		addrs[limit-1] = addrs[public]
 	}
-	return addrs[:min(len(addrs), limit)]
+	return append(addrs[:min(len(addrs), limit)], relayed...)
 }
 
 // tokenMembers returns the nodes that a new machine is most likely to reach.

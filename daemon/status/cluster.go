@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -180,7 +181,7 @@ func (c *ClusterReporter) member(rec command.NodeRecord) api.ClusterMember {
 	case link.Route == transport.Direct && link.Outbound:
 		m.Address = link.Address
 	case link.Route == transport.Relayed:
-		conn.Via = c.Members.Name(link.Via)
+		conn.Via = cmp.Or(link.Relay, c.Members.Name(link.Via))
 	case link.Route == transport.Unreachable && conn.Cause == nil:
 		conn.Cause = reason.New(reason.Connecting)
 	}

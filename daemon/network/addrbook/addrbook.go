@@ -14,6 +14,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -43,13 +44,33 @@ const (
 	Referred Source = "referred"
 	// Discovered addresses were found on the local network. They are not saved.
 	Discovered Source = "discovered"
+	// Public addresses are those of the local node's web site, which shares the sync port. They are not saved.
+	Public Source = "public"
+	// Relayed addresses lead through the cluster's present relay; see ThroughRelay. They are not saved.
+	Relayed Source = "relayed"
 )
 
 // sources is the order of Lookup's result.
-var sources = []Source{Manual, Verified, Announced, Mapped, Referred, Discovered}
+var sources = []Source{Manual, Verified, Announced, Public, Mapped, Referred, Discovered, Relayed}
+
+// unsaved lists the sources that are filled anew in each run.
+var unsaved = []Source{Public, Mapped, Discovered, Relayed}
+
+// relayPrefix has a slash, so that an older release takes the address for an invalid host name, and dials nothing.
+const relayPrefix = "relay/"
+
+// ThroughRelay returns the address of any node that is registered with the relay at hostPort. It travels like
+// every other address: in announcements, tokens and the contacts of guests.
+func ThroughRelay(hostPort string) string { return relayPrefix + hostPort }
+
+// Endpoint returns the host:port to connect to for addr.
+func Endpoint(addr string) string { return strings.TrimPrefix(addr, relayPrefix) }
+
+// IsRelayed reports whether addr is a result of ThroughRelay.
+func IsRelayed(addr string) bool { return strings.HasPrefix(addr, relayPrefix) }
 
 // Check returns an error unless addr is a host:port in printable ASCII without spaces, with a
-// non-empty host and a port from 1 to 65535.
+// non-empty host and a port from 1 to 65535. It may have been passed to ThroughRelay.
 func Check(addr string) error {
 	if len(addr) > MaxLength {
 		return fmt.Errorf("address %.40q…: longer than %d bytes", addr, MaxLength)
@@ -59,7 +80,7 @@ func Check(addr string) error {
 			return fmt.Errorf("address %q: not printable ASCII", addr)
 		}
 	}
-	host, port, err := net.SplitHostPort(addr)
+	host, port, err := net.SplitHostPort(Endpoint(addr))
 	if err != nil {
 		return fmt.Errorf("address %q: want host:port", addr)
 	}
@@ -134,18 +155,23 @@ func Open(path string) (*Book, error) {
 	return b, nil
 }
 
-// Lookup returns all addresses of node without duplicates, the most reliable first.
-func (b *Book) Lookup(node id.Node) (addrs []string) {
+// Lookup returns all addresses of node without duplicates, the most reliable first, and the relayed ones last.
+func (b *Book) Lookup(node id.Node) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	var direct, relayed []string
 	for _, source := range sources {
 		for _, a := range b.table[source][node] {
-			if !slices.Contains(addrs, a) {
-				addrs = append(addrs, a)
+			switch {
+			case slices.Contains(direct, a), slices.Contains(relayed, a):
+			case IsRelayed(a):
+				relayed = append(relayed, a)
+			default:
+				direct = append(direct, a)
 			}
 		}
 	}
-	return addrs
+	return append(direct, relayed...)
 }
 
 // Best returns the first result of Lookup, or "" if there is none.
@@ -167,7 +193,7 @@ func (b *Book) Get(node id.Node, source Source) []string {
 // all beyond MaxAddresses.
 func (b *Book) Set(node id.Node, source Source, addrs ...string) error {
 	changed := b.update(func(t table) bool { return t.set(node, source, addrs) })
-	if !changed || source == Discovered || source == Mapped {
+	if !changed || slices.Contains(unsaved, source) {
 		return nil
 	}
 	return b.save()
@@ -220,8 +246,9 @@ func (b *Book) save() error {
 	defer b.saveMu.Unlock()
 	b.mu.Lock()
 	saved := maps.Clone(b.table)
-	delete(saved, Discovered)
-	delete(saved, Mapped)
+	for _, source := range unsaved {
+		delete(saved, source)
+	}
 	data, err := json.MarshalIndent(saved, "", "  ")
 	b.mu.Unlock()
 	if err == nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 )
 
 // carrierRanges are used between a provider's NAT and its customers. See RFC 6598 and RFC 6333.
@@ -48,7 +49,7 @@ func checkExternalIP(ip netip.Addr) error {
 // IsPublic reports whether a host:port can probably be reached from any network. An IPv6 address
 // does not count, because home routers usually block it and many networks lack IPv6.
 func IsPublic(address string) bool {
-	host, _, err := net.SplitHostPort(address)
+	host, _, err := net.SplitHostPort(addrbook.Endpoint(address))
 	if err != nil {
 		return false
 	}

@@ -12,9 +12,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/network/clienthello"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 )
 
@@ -48,9 +50,14 @@ func (t *Transport) accept(ctx context.Context) error {
 		if tcp, ok := raw.(*net.TCPConn); ok {
 			_ = tcp.SetKeepAlive(false) // sessions have their own keepalive
 		}
-		t.handshakes.add(raw)
-		t.workers.Go(func() { t.closeOnError(raw, t.serveTCP(raw)) })
+		t.enter(t.port, raw)
 	}
+}
+
+// enter serves a new connection in the background.
+func (t *Transport) enter(e *entrance, raw net.Conn) {
+	e.arrivals.add(raw)
+	t.workers.Go(func() { t.closeOnError(raw, t.serveArrival(e, raw)) })
 }
 
 // closeOnError closes an incoming connection or stream that could not be served.
@@ -61,42 +68,67 @@ func (t *Transport) closeOnError(c net.Conn, err error) {
 	}
 }
 
-// serveTCP authenticates and serves a connection from the listener.
-func (t *Transport) serveTCP(raw net.Conn) error {
-	defer t.handshakes.remove(raw)
+// serveArrival chooses a connection's server and budget by its ClientHello.
+func (t *Transport) serveArrival(e *entrance, raw net.Conn) error {
+	defer e.arrivals.remove(raw)
+	hello, conn, err := clienthello.Peek(raw, t.timeout)
+	if err != nil {
+		return err
+	}
+	if !hello.IsLockstep() {
+		if t.serveWeb(newVisitor(conn, hello)) {
+			return nil
+		}
+		return errUnexpected
+	}
+	e.arrivals.remove(raw)
+	e.handshakes.add(raw)
+	defer e.handshakes.remove(raw)
+
 	arrived := time.Now()
-	c, proto, err := t.serverHandshake(t.countTraffic(raw))
+	c, proto, err := t.serverHandshake(t.countTraffic(conn))
 	if err != nil {
 		linger(raw)
 		return err
 	}
 	if c.node == t.Self() && c.run != t.identity.run { // see FindOriginal
-		t.noteCopy(c, id.Node{})
+		t.noteCopy(c)
 	}
-	if proto == ProtoMeet {
+	switch proto {
+	case ProtoMeet:
 		return t.serveMeeting(c)
-	}
-	if proto == ProtoJoin {
-		t.joins.add(c)
-		c.onClose(func() { t.joins.remove(c) })
+	case ProtoJoin:
+		e.joins.addUntilClosed(c)
 		t.closeOnError(c, t.joinListener.enqueue(c))
 		return nil
+	case ProtoGuest:
+		// Unknown keys are limited apart from guests and from joining machines, so that a flood displaces neither.
+		if t.isGuest == nil || !t.isGuest(c.node) {
+			e.invitees.addUntilClosed(c)
+		}
+		t.closeOnError(c, t.guestListener.enqueue(c))
+		return nil
+	default:
+		return t.serveMember(c, arrived)
 	}
-	if proto == ProtoGuest {
-		return t.serveGuest(c)
-	}
-	return t.serveMember(c, id.Node{}, arrived)
 }
 
-// serveGuest hands c to the guest listener. Unknown keys are limited apart from guests and from
-// joining machines, so that a flood of them displaces neither.
-func (t *Transport) serveGuest(c *Conn) error {
-	if t.isGuest == nil || !t.isGuest(c.node) {
-		t.invitees.add(c)
-		c.onClose(func() { t.invitees.remove(c) })
+// AcceptKey is the other end of DialKey, for a program that has no Transport. It accepts any key that asks for
+// proto. It does not close raw after an error.
+func AcceptKey(ctx context.Context, raw net.Conn, i *Identity, proto Proto) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	config := serverConfig(i, func(id.Node, Proto) error { return nil })
+	config.NextProtos = []string{string(proto)}
+	tc := tls.Server(raw, config)
+	if err := tc.HandshakeContext(ctx); err != nil {
+		return nil, fmt.Errorf("TLS handshake: %w", err)
 	}
-	t.closeOnError(c, t.guestListener.enqueue(c))
-	return nil
+	node, _, err := peerOf(tc.ConnectionState())
+	if err != nil {
+		return nil, err
+	}
+	return newConn(tc, node, level.Floor), nil
 }
 
 // serverHandshake authenticates the client on raw.
@@ -117,7 +149,7 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 		t.links.noteLevelError(node, err)
 		return nil, "", err
 	}
-	c := &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState()), level: common}
+	c := newConn(tc, node, common)
 	if proto == ProtoMember {
 		c.members = t.members
 		c.localLevel = t.Levels.Present
@@ -137,15 +169,15 @@ func (t *Transport) admit(node id.Node, proto Proto) error {
 }
 
 // serveMember makes a new TLS connection from a member its session, or adds it to the session as a
-// bulk connection. via is the relay, or zero.
-func (t *Transport) serveMember(c *Conn, via id.Node, arrived time.Time) error {
+// bulk connection.
+func (t *Transport) serveMember(c *Conn, arrived time.Time) error {
 	h, err := c.readHeader()
 	if err != nil {
 		return err
 	}
 	switch h.purpose {
 	case purposeSession:
-		return t.acceptSession(c, via, arrived)
+		return t.acceptSession(c, arrived)
 	case purposeCopy:
 		t.links.noteRefusal(c.node)
 		return ErrCopy
@@ -154,7 +186,7 @@ func (t *Transport) serveMember(c *Conn, via id.Node, arrived time.Time) error {
 	if s == nil {
 		return errUnexpected
 	}
-	if relayed := !via.IsZero(); relayed && h.purpose != purposePeer {
+	if c.route.throughMember() && h.purpose != purposePeer {
 		return errUnexpected
 	}
 	if err := s.attach(c); err != nil {
@@ -167,8 +199,8 @@ func (t *Transport) serveMember(c *Conn, via id.Node, arrived time.Time) error {
 // acceptSession answers offerSession. An offer normally replaces the current session, because it
 // shows that the peer has given up on that one. If both nodes make an offer at once, the node with
 // the lower ID waits until its own is accepted, and then declines the other.
-func (t *Transport) acceptSession(c *Conn, via id.Node, arrived time.Time) error {
-	if err := t.refuseCopy(c, via); err != nil {
+func (t *Transport) acceptSession(c *Conn, arrived time.Time) error {
+	if err := t.refuseCopy(c); err != nil {
 		return err
 	}
 	if compareNodes(t.Self(), c.node) < 0 {
@@ -179,14 +211,14 @@ func (t *Transport) acceptSession(c *Conn, via id.Node, arrived time.Time) error
 		defer done()
 	}
 	switch current := t.links.session(c.node); {
-	case improves(via, current):
+	case improves(c.route, current):
 	case current.started.After(arrived):
 		return errRedundant
-	case current.direct() && !via.IsZero():
+	case current.direct() && !c.route.direct():
 		current.probe() // if it is dead, the peer's next offer succeeds
 		return errRedundant
 	}
-	return t.startSession(c, newFrameConn(c), via, false)
+	return t.startSession(c, newFrameConn(c), false)
 }
 
 // serveRequest reads the header of a stream or bulk connection of s, and serves it.
@@ -208,7 +240,7 @@ func (t *Transport) dispatch(s *session, c *Conn, h header, on carrier) error {
 	case purposeAnnounce:
 		return t.receiveAnnouncements(s, c)
 	}
-	if !s.direct() {
+	if s.route.throughMember() {
 		return errNotDirect
 	}
 	switch h.purpose {
@@ -240,20 +272,20 @@ func (t *Transport) callBack(s *session) error {
 // linger drains a refused connection. Closing it with unread data would send a TCP reset, which
 // could discard the TLS alert.
 func linger(raw net.Conn) {
-	tcp, ok := raw.(*net.TCPConn)
-	if !ok || tcp.CloseWrite() != nil {
-		return
+	if tcp, ok := raw.(*net.TCPConn); ok {
+		_ = tcp.CloseWrite() // If it fails, so does the read.
 	}
-	_ = tcp.SetReadDeadline(time.Now().Add(lingerTime))
-	_, _ = io.CopyN(io.Discard, tcp, lingerBytes)
+	_ = raw.SetReadDeadline(time.Now().Add(lingerTime))
+	_, _ = io.CopyN(io.Discard, raw, lingerBytes)
 }
 
 // connLimiter bounds a set of connections from untrusted hosts.
 type connLimiter struct {
 	limit int
 
-	mu    sync.Mutex
-	conns []net.Conn // oldest first
+	mu     sync.Mutex
+	conns  []net.Conn // oldest first
+	closed bool
 }
 
 // add adds c. If the set is full, it closes the oldest connection from the network that has the
@@ -261,6 +293,11 @@ type connLimiter struct {
 func (l *connLimiter) add(c net.Conn) {
 	var evicted net.Conn
 	l.mu.Lock()
+	if l.closed {
+		l.mu.Unlock()
+		_ = c.Close()
+		return
+	}
 	if len(l.conns) >= l.limit {
 		count := make(map[netip.Prefix]int)
 		most := 0
@@ -280,6 +317,11 @@ func (l *connLimiter) add(c net.Conn) {
 	}
 }
 
+func (l *connLimiter) addUntilClosed(c *Conn) {
+	l.add(c)
+	c.onClose(func() { l.remove(c) })
+}
+
 // remove removes c, if present, without closing it.
 func (l *connLimiter) remove(c net.Conn) {
 	l.mu.Lock()
@@ -287,8 +329,10 @@ func (l *connLimiter) remove(c net.Conn) {
 	l.conns = slices.DeleteFunc(l.conns, func(o net.Conn) bool { return o == c })
 }
 
+// closeAll closes the connections, including those that are added later.
 func (l *connLimiter) closeAll() {
 	l.mu.Lock()
+	l.closed = true
 	conns := l.conns
 	l.conns = nil
 	l.mu.Unlock()
@@ -299,9 +343,11 @@ func (l *connLimiter) closeAll() {
 
 // remoteNetwork returns the group of c's remote address.
 func remoteNetwork(c net.Conn) netip.Prefix {
-	a, ok := c.RemoteAddr().(*net.TCPAddr)
-	if !ok {
-		return netip.Prefix{}
+	switch a := c.RemoteAddr().(type) {
+	case *net.TCPAddr:
+		return connlimit.NetworkAt(a.AddrPort().Addr().Unmap())
+	case indirectAddr:
+		return connlimit.NetworkAt(a.caller)
 	}
-	return connlimit.NetworkAt(a.AddrPort().Addr().Unmap())
+	return netip.Prefix{}
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -17,8 +18,9 @@ type Conn struct {
 	net.Conn
 	raw     io.Closer // closes Conn without sending a TLS close_notify
 	node    id.Node
-	run     runID   // of the remote node; zero for a stream
-	members Members // nil if the remote node need not be a member
+	run     runID     // of the remote node; zero for a stream
+	route   candidate // zero for a stream
+	members Members   // nil if the remote node need not be a member
 
 	level      level.Level        // agreed in the handshake; zero for a stream
 	localLevel func() level.Level // nil for a stream, and if the remote node need not be a member
@@ -26,6 +28,20 @@ type Conn struct {
 	mu      sync.Mutex // guards the fields below
 	closed  bool
 	cleanup []func()
+}
+
+// newConn wraps a connection whose handshake has authenticated node.
+func newConn(tc *tls.Conn, node id.Node, common level.Level) *Conn {
+	raw := tc.NetConn()
+	return &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState()), route: routeOf(raw), level: common}
+}
+
+// routeOf returns the route that raw takes.
+func routeOf(raw net.Conn) candidate {
+	if hop, ok := raw.(*Conn); ok {
+		return candidate{via: hop.node}
+	}
+	return candidate{address: raw.RemoteAddr().String()}
 }
 
 // Node returns the authenticated ID of the remote node.

@@ -86,21 +86,21 @@ func (t *Transport) FindOriginal(ctx context.Context, addresses []string) string
 }
 
 // refuseCopy returns an error, and tells the remote node why, if another run of its key still
-// answers. Every session passes this check before it starts. via is the relay of c, or zero.
-func (t *Transport) refuseCopy(c *Conn, via id.Node) error {
+// answers. Every session passes this check before it starts.
+func (t *Transport) refuseCopy(c *Conn) error {
 	current := t.links.session(c.node)
 	if current == nil || current.conn.run == c.run || !current.answers() {
 		return nil
 	}
-	t.noteCopy(c, via)
+	t.noteCopy(c)
 	_ = c.writeHeader(header{purpose: purposeCopy}) // if it is lost, the copy tries again
 	return errOtherRun
 }
 
 // noteCopy records that c leads to a copy.
-func (t *Transport) noteCopy(c *Conn, via id.Node) {
+func (t *Transport) noteCopy(c *Conn) {
 	seen := Copy{Time: time.Now()}
-	if via.IsZero() {
+	if c.route.direct() {
 		seen.Address = c.RemoteAddr().String()
 	}
 	t.links.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -29,14 +30,25 @@ func DialKey(ctx context.Context, i *Identity, addr string, want id.Node, proto 
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout, KeepAlive: -1} // sessions have their own keepalive
-	return d.DialContext(ctx, "tcp", addr)
+	c, err := d.DialContext(ctx, "tcp", addrbook.Endpoint(addr))
+	if err != nil {
+		return nil, err
+	}
+	if addrbook.IsRelayed(addr) {
+		return &indirectConn{Conn: c, remote: indirectAddr{address: addr}}, nil
+	}
+	return c, nil
 }
 
 // clientHandshake authenticates the node want on raw. It closes raw on failure.
 func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Node, proto Proto) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	tc := tls.Client(raw, clientConfig(i, want, proto))
+	config := clientConfig(i, want, proto)
+	if routeOf(raw).throughRelay() {
+		config.ServerName = RelayName(want)
+	}
+	tc := tls.Client(raw, config)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		if isAlert(err) {
@@ -54,7 +66,7 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
-	return &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState()), level: common}, nil
+	return newConn(tc, node, common), nil
 }
 
 // carrier is the kind of connection that carries an exchange with a member.
@@ -65,12 +77,12 @@ const (
 	onBulk                  // a separate connection
 )
 
-// dialMember makes a new TLS connection to node. If the route is a relay, on selects how both
+// dialMember makes a new TLS connection to node. If a member relays it, on selects how both
 // hops carry it.
 func (t *Transport) dialMember(ctx context.Context, node id.Node, route candidate, on carrier) (*Conn, error) {
 	var raw net.Conn
 	var err error
-	if route.via.IsZero() {
+	if !route.throughMember() {
 		if raw, err = dialTCP(ctx, route.address); err != nil {
 			return nil, err
 		}
@@ -99,14 +111,14 @@ func (t *Transport) dialSession(ctx context.Context, node id.Node, route candida
 	if err != nil {
 		return err
 	}
-	switch err := t.offerSession(ctx, c, route.via); {
+	switch err := t.offerSession(ctx, c); {
 	case errors.Is(err, errRedundant):
 		_ = c.Close()
 	case err != nil:
 		_ = c.Close()
 		return fmt.Errorf("connect to %s: %w", c.RemoteAddr(), err)
 	}
-	if route.via.IsZero() {
+	if route.direct() {
 		t.recordVerified(node, route.address)
 	}
 	return nil
@@ -114,18 +126,17 @@ func (t *Transport) dialSession(ctx context.Context, node id.Node, route candida
 
 var errRedundant = errors.New("the machine is already connected")
 
-// improves reports whether a session through via, or a direct one if via is zero, is better than
-// current, which may be nil.
-func improves(via id.Node, current *session) bool {
+// improves reports whether a session on route is better than current, which may be nil.
+func improves(route candidate, current *session) bool {
 	if current == nil {
 		return true
 	}
-	return via.IsZero() && !current.direct()
+	return route.direct() && !current.direct()
 }
 
 // offerSession asks the peer to use c as their session. See acceptSession for the other side.
-func (t *Transport) offerSession(ctx context.Context, c *Conn, via id.Node) error {
-	if err := t.refuseCopy(c, via); err != nil {
+func (t *Transport) offerSession(ctx context.Context, c *Conn) error {
+	if err := t.refuseCopy(c); err != nil {
 		return err
 	}
 	done, err := t.links.negotiate(ctx, c.node)
@@ -133,7 +144,7 @@ func (t *Transport) offerSession(ctx context.Context, c *Conn, via id.Node) erro
 		return err
 	}
 	defer done()
-	if !improves(via, t.links.session(c.node)) {
+	if !improves(c.route, t.links.session(c.node)) {
 		return errRedundant
 	}
 	// The offer cannot be withdrawn, because the peer may drop another session for it.
@@ -156,7 +167,7 @@ func (t *Transport) offerSession(ctx context.Context, c *Conn, via id.Node) erro
 		return ErrCopy
 	}
 	frames.lastRead.touch()
-	return t.startSession(c, frames, via, true)
+	return t.startSession(c, frames, true)
 }
 
 var errNotDirect = errors.New("no direct connection")
@@ -178,9 +189,9 @@ func (t *Transport) open(ctx context.Context, s *session, h header, on carrier) 
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout+4*time.Duration(s.rtt.Load()))
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	if s.direct() && !s.outbound {
+	if !s.route.throughMember() && !s.outbound {
 		c, err = s.requestCallback(ctx)
-	} else if c, err = t.dialMember(ctx, s.node, candidate{s.address, s.via}, onBulk); err == nil {
+	} else if c, err = t.dialMember(ctx, s.node, s.route, onBulk); err == nil {
 		err = s.attach(c)
 	}
 	if err != nil {

@@ -9,6 +9,9 @@
 // A relay only copies bytes, and the two ends run their own TLS handshake through it. While a
 // session is relayed, the nodes keep trying to replace it with a direct one.
 //
+// An address can also name a relay that is not a member; see addrbook.ThroughRelay. The caller then states the
+// node's [RelayName] as SNI, and the node receives the connection through [Transport.AcceptRelayed].
+//
 // Each side sends something about every 3 seconds and closes the session after 8 seconds of
 // silence. The rest of the daemon derives liveness from this and stays quiet while idle. Pings and
 // repeated dials follow package slowclock, so that those for all members happen together.
@@ -19,7 +22,7 @@
 //
 // # Authentication
 //
-// A node's ID is its 32-byte Ed25519 public key. Connections use TLS 1.3 without SNI or session
+// A node's ID is its 32-byte Ed25519 public key. Connections use TLS 1.3 without session
 // resumption. Each side presents exactly one self-signed certificate, whose names, dates and
 // issuer are ignored. The client pins the key it expects and sends nothing to any other node.
 //
@@ -28,7 +31,9 @@
 // the one with the lower level takes on the other's; see [Levels.Raise].
 //
 // ALPN selects the [Proto]. Only the join, meet and guest protocols are open to non-members, and
-// they are never relayed. Membership is checked during the handshake and again on every read.
+// no member relays them. Membership is checked during the handshake and again on every read.
+//
+// A ClientHello that offers none of these protocols makes the connection a [Visitor].
 //
 // # Meeting
 //
@@ -61,7 +66,8 @@
 // # Limits
 //
 //   - A handshake may take 10 seconds, and a certificate may be 2 KiB.
-//   - At most 128 inbound handshakes are pending, and 32 join connections and 32 guest connections
+//   - The port and the relay each have their own budget. At most 256 connections have yet to send a
+//     ClientHello, 128 inbound handshakes are pending, and 32 join connections and 32 guest connections
 //     of unknown keys are open. A further one evicts the oldest from the IPv4 address or IPv6 /48
 //     that has the most.
 //   - A session has at most 192 streams with a window of 256 KiB each. A peer that exceeds this or

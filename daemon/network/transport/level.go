@@ -77,8 +77,8 @@ func statedLevel(cert *x509.Certificate, prefix string, fallback level.Level) (l
 // commonLevel returns the level of a connection on which i has presented its certificate, or a *LevelError. Both
 // ends get the same result. The handshake must be complete, because only then has the remote node proven its key.
 func (i *Identity) commonLevel(cs tls.ConnectionState) (level.Level, error) {
-	// An owner and its guests upgrade independently, and no guest applies the log.
-	if Proto(cs.NegotiatedProtocol) == ProtoGuest {
+	// Guests and relays upgrade independently of the members, and never apply the log.
+	if p := Proto(cs.NegotiatedProtocol); p == ProtoGuest || p == ProtoRelay {
 		return level.Floor, nil
 	}
 	remote, err := levelsOf(cs.PeerCertificates[0])

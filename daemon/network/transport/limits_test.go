@@ -43,11 +43,13 @@ func TestSlowHandshakesDoNotBlock(t *testing.T) {
 	if _, err := idle[0].Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the oldest handshake was not evicted: %v", err)
 	}
-	b.handshakes.mu.Lock()
-	n := len(b.handshakes.conns)
-	b.handshakes.mu.Unlock()
-	if n > 8 {
-		t.Errorf("%d handshakes in progress, want at most 8", n)
+	for _, budget := range []*connLimiter{&b.port.arrivals, &b.port.handshakes} {
+		budget.mu.Lock()
+		n := len(budget.conns)
+		budget.mu.Unlock()
+		if n > budget.limit {
+			t.Errorf("%d connections are pending, want at most %d", n, budget.limit)
+		}
 	}
 }
 

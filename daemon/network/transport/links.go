@@ -51,8 +51,9 @@ type LinkStatus struct {
 	// the member listens on only if Outbound is true, meaning that this node dialed.
 	Address  string
 	Outbound bool
-	// Via is the relay of a relayed connection.
-	Via id.Node
+	// A relayed connection goes either through the member Via, or through the relay whose host:port is Relay.
+	Via   id.Node
+	Relay string
 	// RTT is the latest round-trip time, or zero if none has been measured.
 	RTT time.Duration
 	// Since is when the member last became reachable. A change of route does not reset it.
@@ -77,6 +78,10 @@ type candidate struct {
 	address string
 	via     id.Node
 }
+
+func (c candidate) throughMember() bool { return !c.via.IsZero() }
+func (c candidate) throughRelay() bool  { return addrbook.IsRelayed(c.address) }
+func (c candidate) direct() bool        { return !c.throughMember() && !c.throughRelay() }
 
 // attempts is the history of dialing one candidate.
 type attempts struct {
@@ -219,7 +224,9 @@ func (t *linkTable) candidates(node id.Node) (all []candidate) {
 		return nil
 	}
 	for _, address := range t.book.Lookup(node) {
-		all = append(all, candidate{address: address})
+		if c := (candidate{address: address}); improves(c, s) {
+			all = append(all, c)
+		}
 	}
 	for relay, l := range t.links {
 		if s == nil && l.session.direct() && slices.Contains(l.neighbors, node) {
@@ -287,7 +294,9 @@ func (t *linkTable) startDials(node id.Node, dial dialFunc, wg *sync.WaitGroup) 
 		}
 		a.running = true
 		running++
-		likely := i == 0 || !c.via.IsZero() || slices.Contains(t.book.Get(node, addrbook.Verified), c.address)
+		likely := i == 0 || c.throughMember() || slices.Contains(t.book.Get(node, addrbook.Verified), c.address)
+		// A member that returns to the relay dials this node, so asking often would only cost traffic.
+		likely = likely && !c.throughRelay()
 		ctx := l.dialCtx
 		wg.Go(func() {
 			err := dial(ctx, node, c)
@@ -320,7 +329,7 @@ func (l *link) firstAttempt(c candidate, now time.Time) time.Time {
 	if l.previous != nil {
 		delay = max(0, minSessionGap-now.Sub(l.previous.started))
 	}
-	if !c.via.IsZero() {
+	if !c.direct() {
 		delay += relayDelay
 	}
 	return now.Add(delay)
@@ -484,14 +493,17 @@ func (t *linkTable) status(node id.Node) (st LinkStatus) {
 		return st
 	}
 	st.Route = Relayed
-	st.Via = s.via
+	st.Via = s.route.via
+	if s.route.throughRelay() {
+		st.Relay = addrbook.Endpoint(s.route.address)
+	}
 	st.Outbound = s.outbound
 	st.Since = l.since
 	st.LastHeard = s.frames.lastRead.load()
 	st.RTT = time.Duration(s.rtt.Load())
 	if s.direct() {
 		st.Route = Direct
-		st.Address = s.address
+		st.Address = s.route.address
 	}
 	return st
 }

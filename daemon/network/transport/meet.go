@@ -71,7 +71,7 @@ func (t *Transport) meetStrangers() {
 // other, it has them exchange proofs.
 func (t *Transport) dialOrMeet(ctx context.Context, node id.Node, route candidate) error {
 	err := t.dialSession(ctx, node, route)
-	if !route.via.IsZero() {
+	if route.throughMember() {
 		return err
 	}
 	if errors.Is(err, ErrRefused) && len(t.proofs.Own()) > 0 && t.meet(ctx, route.address, node) {

@@ -55,7 +55,7 @@ func (t *Transport) serveRelayed(hop *Conn) error {
 	if proto != ProtoMember {
 		return errUnexpected
 	}
-	return t.serveMember(c, hop.node, arrived)
+	return t.serveMember(c, arrived)
 }
 
 // circuitLimiter counts the connections that this node relays. The zero value is ready to use.

@@ -45,9 +45,8 @@ var (
 // session is the multiplexed connection to one member.
 type session struct {
 	node     id.Node
-	address  string  // the remote IP address and port, or empty if relayed
-	via      id.Node // the relay, or zero
-	outbound bool    // this node dialed
+	route    candidate
+	outbound bool // this node dialed
 	started  time.Time
 
 	conn   *Conn
@@ -68,25 +67,22 @@ type session struct {
 }
 
 // newSession starts multiplexing c, whose data is accessed through frames. The caller must call run.
-func newSession(ctx context.Context, c *Conn, frames *frameConn, via id.Node, outbound bool) (*session, error) {
+func newSession(ctx context.Context, c *Conn, frames *frameConn, outbound bool) (*session, error) {
 	mux, err := newMux(frames, outbound)
 	if err != nil {
 		return nil, err
 	}
 	s := &session{
-		node: c.node, via: via, outbound: outbound, started: time.Now(), conn: c, frames: frames, mux: mux,
+		node: c.node, route: c.route, outbound: outbound, started: time.Now(), conn: c, frames: frames, mux: mux,
 		probes:    make(chan struct{}, 1),
 		callbacks: make(chan *Conn), relays: rate.NewLimiter(relayRate, relayBurst),
-	}
-	if s.direct() {
-		s.address = c.RemoteAddr().String()
 	}
 	s.ctx, s.close = context.WithCancelCause(ctx)
 	return s, nil
 }
 
 // direct reports whether s exists and is not relayed.
-func (s *session) direct() bool { return s != nil && s.via.IsZero() }
+func (s *session) direct() bool { return s != nil && s.route.direct() }
 
 // run calls serve in a new goroutine for each incoming stream. It returns once the session has
 // ended and those calls have returned. It calls overdue whenever the peer stops being responsive.

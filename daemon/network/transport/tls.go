@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -21,6 +22,8 @@ const (
 	ProtoJoin   Proto = "lockstep-join/2"
 	ProtoMeet   Proto = "lockstep-meet/1"
 	ProtoGuest  Proto = "lockstep-guest/1"
+	// ProtoRelay is spoken between a node and a relay that is not a member. No Transport accepts it.
+	ProtoRelay Proto = "lockstep-relay/1"
 )
 
 var (
@@ -130,7 +133,7 @@ func peerOf(cs tls.ConnectionState) (id.Node, Proto, error) {
 		return id.Node{}, "", fmt.Errorf("%w: zero key", ErrBadPeer)
 	}
 	p := Proto(cs.NegotiatedProtocol)
-	if p != ProtoMember && p != ProtoJoin && p != ProtoMeet && p != ProtoGuest {
+	if !slices.Contains([]Proto{ProtoMember, ProtoJoin, ProtoMeet, ProtoGuest, ProtoRelay}, p) {
 		return id.Node{}, "", fmt.Errorf("%w: no protocol was negotiated", ErrBadPeer)
 	}
 	return id.Node(key), p, nil

@@ -51,6 +51,9 @@ type Options struct {
 	// IsGuest reports whether a key belongs to a guest whose share is in force. Other keys on
 	// GuestListener count as strangers. It may be nil.
 	IsGuest func(id.Node) bool
+	// ServeWeb takes over a visitor's connection, or returns false to have it refused. It must not block, and
+	// must limit and close what it takes. It may be nil.
+	ServeWeb func(Visitor) bool
 	// Addresses provides the addresses to dial and those to announce for this node. The transport
 	// adds the ones that it learns. The default is an empty book.
 	Addresses *addrbook.Book
@@ -71,15 +74,16 @@ type Transport struct {
 	members  Members
 	proofs   Proofs
 	isGuest  func(id.Node) bool
+	serveWeb func(Visitor) bool
 	book     *addrbook.Book
 	log      *slog.Logger
 	timeout  time.Duration
 
-	links             *linkTable
-	handshakes, joins connLimiter
-	invitees          connLimiter // strangers that speak the guest protocol
-	circuits          circuitLimiter
-	sent, received    atomic.Uint64
+	links          *linkTable
+	port, relay    *entrance
+	calls          chan net.Conn // from AcceptRelayed
+	circuits       circuitLimiter
+	sent, received atomic.Uint64
 
 	meetings  *rate.Limiter // see Meet
 	strangers chan string   // addresses from Meet
@@ -105,9 +109,10 @@ func New(o Options) *Transport {
 		book:          cmp.Or(o.Addresses, addrbook.New()),
 		log:           cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "transport"),
 		timeout:       cmp.Or(o.HandshakeTimeout, handshakeTimeout),
-		handshakes:    connLimiter{limit: cmp.Or(o.MaxHandshakes, maxHandshakes)},
-		joins:         connLimiter{limit: maxJoins},
-		invitees:      connLimiter{limit: maxInvitees},
+		serveWeb:      o.ServeWeb,
+		port:          newEntrance(cmp.Or(o.MaxHandshakes, maxHandshakes)),
+		relay:         newEntrance(cmp.Or(o.MaxHandshakes, maxHandshakes)),
+		calls:         make(chan net.Conn),
 		raftListener:  newQueueListener(self),
 		peerListener:  newQueueListener(self),
 		joinListener:  newQueueListener(self),
@@ -115,6 +120,9 @@ func New(o Options) *Transport {
 	}
 	if t.proofs == nil {
 		t.proofs = noProofs{}
+	}
+	if t.serveWeb == nil {
+		t.serveWeb = func(Visitor) bool { return false }
 	}
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	t.links = &linkTable{
@@ -133,17 +141,17 @@ func (t *Transport) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = t.listener.Close() })()
 	t.workers.Go(func() { t.links.run(t.dialOrMeet) })
 	t.workers.Go(t.meetStrangers)
+	t.workers.Go(t.acceptCalls)
 	err := t.accept(ctx)
 
 	t.cancel(net.ErrClosed)
 	_ = t.listener.Close()
-	t.handshakes.closeAll()
+	t.port.closeAll()
+	t.relay.closeAll()
 	for _, l := range []*queueListener{t.raftListener, t.peerListener, t.joinListener, t.guestListener} {
 		_ = l.Close()
 	}
 	t.workers.Wait()
-	t.joins.closeAll()
-	t.invitees.closeAll()
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -151,19 +159,19 @@ func (t *Transport) Run(ctx context.Context) error {
 }
 
 // startSession makes c the session with its node and serves it in the background.
-func (t *Transport) startSession(c *Conn, frames *frameConn, via id.Node, outbound bool) error {
+func (t *Transport) startSession(c *Conn, frames *frameConn, outbound bool) error {
 	// Each node has now accepted the other as a member, and has received nothing else from it.
 	if err := t.Levels.takeOn(c.level, c.node); err != nil {
 		return err
 	}
-	s, err := newSession(t.ctx, c, frames, via, outbound)
+	s, err := newSession(t.ctx, c, frames, outbound)
 	if err != nil {
 		return err
 	}
 	t.links.add(s)
 	t.workers.Go(func() { s.close(t.sendAnnouncements(s)) })
 	t.workers.Go(func() {
-		t.log.Debug("session started", "node", s.node, "address", s.address, "relayed", !s.direct(), "outbound", outbound)
+		t.log.Debug("session started", "node", s.node, "address", s.route.address, "relayed", !s.direct(), "outbound", outbound)
 		s.run(func(c *Conn) { t.serveRequest(s, c, onStream) }, t.links.notify)
 		t.log.Debug("session ended", "node", s.node, "err", context.Cause(s.ctx))
 	})

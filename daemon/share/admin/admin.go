@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -119,7 +120,7 @@ func hooksNeedWriter(action string) error {
 func onlyLoopback(members []protocol.Contact) bool {
 	for _, member := range members {
 		for _, address := range member.Addresses {
-			host, _, _ := net.SplitHostPort(address)
+			host, _, _ := net.SplitHostPort(addrbook.Endpoint(address))
 			if host != "localhost" && !net.ParseIP(host).IsLoopback() {
 				return false
 			}

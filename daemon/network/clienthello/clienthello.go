@@ -1,0 +1,82 @@
+// Package clienthello reads the first message of a TLS connection without answering it, so that one port can serve
+// several protocols, and a relay can route what it cannot decrypt.
+package clienthello
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+)
+
+// MaxSize limits the bytes that are read. A browser sends about 2 KiB.
+const MaxSize = 16 << 10
+
+// Hello is what a client asks for. Nothing in it is authenticated.
+type Hello struct {
+	// ServerName is the SNI in lower case, or empty.
+	ServerName string
+	// Protocols are the ALPN names on offer.
+	Protocols []string
+}
+
+// IsLockstep reports whether the client offers any version of one of Lockstep's own protocols.
+func (h Hello) IsLockstep() bool {
+	return slices.ContainsFunc(h.Protocols, func(p string) bool { return strings.HasPrefix(p, "lockstep-") })
+}
+
+// IsACME reports whether the client asks for the TLS-ALPN challenge of RFC 8737.
+func (h Hello) IsACME() bool { return slices.Equal(h.Protocols, []string{"acme-tls/1"}) }
+
+var errSeen = errors.New("the ClientHello has been read")
+
+// Peek waits up to timeout for a ClientHello on c. It returns a connection that reads c from its first byte again.
+// It never writes to c or closes it.
+func Peek(c net.Conn, timeout time.Duration) (Hello, net.Conn, error) {
+	if err := c.SetReadDeadline(time.Now().Add(timeout)); err != nil {
+		return Hello{}, nil, err
+	}
+	var seen bytes.Buffer
+	hello, err := readHello(io.TeeReader(c, &seen))
+	if err != nil {
+		return Hello{}, nil, err
+	}
+	if err := c.SetReadDeadline(time.Time{}); err != nil {
+		return Hello{}, nil, err
+	}
+	return hello, &rewound{Conn: c, from: io.MultiReader(&seen, c)}, nil
+}
+
+// readHello leaves the parsing to package tls, whose handshake it abandons before any cryptography.
+func readHello(r io.Reader) (hello Hello, _ error) {
+	note := func(info *tls.ClientHelloInfo) (*tls.Config, error) {
+		hello = Hello{ServerName: strings.ToLower(info.ServerName), Protocols: info.SupportedProtos}
+		return nil, errSeen
+	}
+	server := tls.Server(muted{from: io.LimitReader(r, MaxSize)}, &tls.Config{GetConfigForClient: note})
+	if err := server.Handshake(); !errors.Is(err, errSeen) {
+		return Hello{}, fmt.Errorf("read ClientHello: %w", err)
+	}
+	return hello, nil
+}
+
+// muted is as much of a connection as an abandoned handshake uses. It discards the alert.
+type muted struct {
+	net.Conn
+	from io.Reader
+}
+
+func (m muted) Read(b []byte) (int, error)  { return m.from.Read(b) }
+func (m muted) Write(b []byte) (int, error) { return len(b), nil }
+
+type rewound struct {
+	net.Conn
+	from io.Reader
+}
+
+func (r *rewound) Read(b []byte) (int, error) { return r.from.Read(b) }

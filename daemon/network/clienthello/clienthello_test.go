@@ -1,0 +1,60 @@
+package clienthello
+
+import (
+	"bytes"
+	"crypto/tls"
+	"io"
+	"net"
+	"testing"
+	"time"
+)
+
+// firstFlight returns the bytes with which a real client begins.
+func firstFlight(t testing.TB, name string, protocols ...string) []byte {
+	t.Helper()
+	client, server := net.Pipe()
+	defer server.Close()
+	go func() { _ = tls.Client(client, &tls.Config{ServerName: name, NextProtos: protocols}).Handshake() }()
+	data := make([]byte, MaxSize)
+	n, err := server.Read(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data[:n]
+}
+
+func TestPeekLosesNothing(t *testing.T) {
+	t.Parallel()
+	sent := append(firstFlight(t, "Files.Example.org", "acme-tls/1"), "and more"...)
+	client, server := net.Pipe()
+	go func() {
+		defer client.Close()
+		for i := range sent {
+			_, _ = client.Write(sent[i : i+1])
+		}
+	}()
+	hello, conn, err := Peek(server, time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if hello.ServerName != "files.example.org" || !hello.IsACME() || hello.IsLockstep() {
+		t.Errorf("got %+v", hello)
+	}
+	if got, _ := io.ReadAll(conn); !bytes.Equal(got, sent) {
+		t.Errorf("read %d bytes that differ from the %d sent", len(got), len(sent))
+	}
+}
+
+func FuzzHello(f *testing.F) {
+	f.Add(firstFlight(f, "a.example", "h2", "lockstep-member/2"))
+	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
+	// A hello that claims 65,535 bytes, in records of four.
+	f.Add(bytes.Repeat([]byte{22, 3, 1, 0, 4, 1, 0, 255, 255}, MaxSize/4))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		r := bytes.NewReader(data)
+		_, _ = readHello(r)
+		if used := len(data) - r.Len(); used > MaxSize {
+			t.Errorf("read %d bytes", used)
+		}
+	})
+}
