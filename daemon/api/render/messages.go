@@ -29,6 +29,7 @@ var tables = []table{
 	webDAVMessages,
 	portMappingMessages, driveMessages,
 	tentativeMessages,
+	reachMessages,
 	mountMessages,
 	spaceMessages,
 	ownerMessages,

@@ -30,6 +30,7 @@ func codesIn(t *testing.T, name string) []reason.Code {
 func TestEveryCodeRenders(t *testing.T) {
 	codes, failures := append(codesIn(t, "codes.go"), codesIn(t, "drive.go")...), reason.Failures()
 	codes = append(codes, codesIn(t, "mount.go")...)
+	codes = append(codes, codesIn(t, "reach.go")...)
 	codes = append(codes, codesIn(t, "space.go")...)
 	for _, code := range codes {
 		for _, count := range []int{1, 2} {

@@ -36,7 +36,7 @@ const (
 
 // Options configures a Mapper. All fields are required.
 type Options struct {
-	// Enabled is the port_mapping setting. Without it, a Mapper sends nothing.
+	// Enabled is the port_mapping setting. Without it, a Mapper sends nothing except for MapWeb and Survey.
 	Enabled bool
 	Self    id.Node
 	// Listen is the address that the transport is bound to.
@@ -48,7 +48,8 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Mapper keeps one port mapped. Its methods are safe for concurrent use.
+// Mapper keeps one external port mapped for syncing and, on request, WebPort too. Both lead to the same port of
+// this node. Its methods are safe for concurrent use.
 type Mapper struct {
 	opts           Options
 	networkChanged chan struct{}
@@ -58,15 +59,20 @@ type Mapper struct {
 	findRoute   func() (route, error)
 	findRouters []func(context.Context, route, uint16) (router, error)
 
-	lease *lease // nil if there is none; only Run uses it
+	// Only Run uses these.
+	sync mapping
+	web  webMapping
 
-	mu     sync.Mutex
-	status api.PortMapping
+	mu        sync.Mutex
+	status    api.PortMapping
+	webWanted bool
+	webAsked  bool           // MapWeb has been called since the last attempt
+	webCause  *reason.Reason // see Survey.Mapping
 }
 
 // New returns a Mapper. It does no I/O.
 func New(o Options) *Mapper {
-	return &Mapper{
+	m := &Mapper{
 		opts:           o,
 		networkChanged: make(chan struct{}, 1),
 		refreshes:      make(chan chan struct{}),
@@ -74,6 +80,9 @@ func New(o Options) *Mapper {
 		findRouters:    []func(context.Context, route, uint16) (router, error){findNATPMP, findUPnP},
 		status:         api.PortMapping{State: api.MappingPending, Cause: reason.New(reason.MappingPending)},
 	}
+	m.sync.obtain = m.obtain
+	m.web.obtain = m.obtainWeb
+	return m
 }
 
 // Status returns the outcome of the last attempt without its Message, or nil if port mapping is off.
@@ -96,10 +105,14 @@ func (m *Mapper) NetworkChanged() {
 
 // Refresh makes Run ask the router again, and waits up to five seconds for the outcome.
 func (m *Mapper) Refresh(ctx context.Context) {
-	if !m.opts.Enabled {
-		return
+	if m.opts.Enabled {
+		m.awaitAttempt(ctx, refreshTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+}
+
+// awaitAttempt makes Run start an attempt, and waits for its end.
+func (m *Mapper) awaitAttempt(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	done := make(chan struct{})
 	select {
@@ -112,145 +125,68 @@ func (m *Mapper) Refresh(ctx context.Context) {
 	}
 }
 
-// Run maintains the mapping until ctx is done, then removes it and returns nil. Call it only once.
+// Run maintains the mappings until ctx is done, then removes them and returns nil. Call it only once.
 //
 // Stopping does not withdraw the address from peers. One that cannot be dialed needs it to find this
 // node after the next start.
 func (m *Mapper) Run(ctx context.Context) error {
-	if !m.opts.Enabled {
-		return nil
-	}
-	defer m.release(ctx)
+	defer m.release(ctx, &m.sync)
+	defer m.release(ctx, &m.web.mapping)
 	pauses := retry.Doubling(minInterval, maxInterval)
 	done := make(chan struct{})
 	for {
-		err := m.attempt(ctx)
-		if ctx.Err() != nil {
-			return nil
+		// The web site comes first, because NAT-PMP can only remove all mappings of a port at once.
+		settled := m.maintainWeb(ctx)
+		if m.opts.Enabled {
+			err := m.attempt(ctx, &m.sync)
+			if ctx.Err() != nil {
+				return nil
+			}
+			m.publish(err)
+			settled = settled && err == nil
 		}
-		m.publish(err)
 		close(done)
 		done = make(chan struct{})
 
-		wait := pauses.NextBackOff()
-		if err == nil {
-			wait = min(max(m.lease.lifetime/2, minInterval), maxInterval)
+		wait := min(m.sync.interval(), m.web.interval())
+		if settled {
 			pauses.Reset()
+		} else {
+			wait = min(wait, pauses.NextBackOff())
+		}
+		var due <-chan time.Time
+		if m.opts.Enabled || m.wantsWeb() {
+			due = time.After(wait)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(wait):
+		case <-due:
 		case done = <-m.refreshes:
 		case <-m.networkChanged:
+			m.web.notBefore = time.Time{}
 			pauses.Reset()
 		}
 	}
 }
 
-// attempt obtains or renews the lease.
-//
-// A lease survives a failure until it expires, unless it is known to be useless. If its address were
-// withdrawn whenever the router restarts, peers might forget the only way to reach this node.
-func (m *Mapper) attempt(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-	err := m.request(ctx)
-	if err == nil || m.lease == nil {
-		return err
-	}
-	cause := causeOf(err)
-	if cause.Is(reason.CarrierNAT) || cause.Is(reason.DoubleNAT) || time.Now().After(m.lease.expires) {
-		m.release(ctx)
-	}
-	return err
-}
-
-// request asks the router that granted the lease, and then looks for one with each protocol.
-func (m *Mapper) request(ctx context.Context) error {
-	listen := m.opts.Listen.Addr().Unmap()
-	if listen.IsLoopback() {
-		return failure(reason.MappingWrongInterface, listen.String())
-	}
-	way, err := m.findRoute()
-	if err != nil {
-		return err
-	}
-	if m.lease != nil && m.lease.route != way {
-		m.leaveNetwork(ctx, way)
-	}
-	if isPublicIP(way.local) {
-		return failure(reason.MappingUnneeded, way.local.String())
-	}
-	if !listen.IsUnspecified() && listen != way.local {
-		return failure(reason.MappingWrongInterface, listen.String())
-	}
-	if !way.gateway.IsValid() {
-		return failure(reason.RouterSilent, "")
-	}
-	if m.lease != nil && m.obtain(ctx, m.lease.router, way) == nil {
-		return nil
-	}
-	var best error // the first answer explains more than silence
-	for _, find := range m.findRouters {
-		r, err := find(ctx, way, m.opts.Listen.Port())
-		if err == nil {
-			err = m.obtain(ctx, r, way)
-		}
-		if err == nil {
-			return nil
-		}
-		m.opts.Log.Debug("port mapping failed", "error", err)
-		if best == nil || causeOf(best).Is(reason.RouterSilent) {
-			best = err
-		}
-	}
-	return best
-}
-
-// obtain asks r for a lease, and replaces the current one if that succeeds.
-func (m *Mapper) obtain(ctx context.Context, r router, way route) error {
+// obtain asks r for any external port, preferably the one that peers know.
+func (m *Mapper) obtain(ctx context.Context, r router, way route) (*lease, error) {
 	ports := candidatePorts(m.opts.Self, m.opts.Listen.Port())
-	if m.lease != nil {
-		ports = preferPort(ports, m.lease.external.Port())
+	// Syncing may have shared the web site's port, but must not keep it open.
+	if held := m.sync.lease; held != nil && held.external.Port() != WebPort {
+		ports = preferPort(ports, held.external.Port())
 	}
-	granted, err := newLease(ctx, r, way, ports)
-	if err != nil {
-		return err
-	}
-	m.lease = granted
-	return nil
-}
-
-// leaveNetwork drops the lease after the route has changed to way. The router of another network
-// is out of reach, and its address may belong to a stranger here.
-func (m *Mapper) leaveNetwork(ctx context.Context, way route) {
-	if m.lease.route.gateway == way.gateway {
-		m.release(ctx)
-	}
-	m.lease = nil
-}
-
-// release removes the mapping, if there is one, even if ctx is done.
-func (m *Mapper) release(ctx context.Context) {
-	if m.lease == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-	defer cancel()
-	if err := m.lease.router.remove(ctx, m.lease.external.Port()); err != nil {
-		m.opts.Log.Info("cannot remove the port mapping", "address", m.lease.external, "cause", causeOf(err).String())
-	}
-	m.lease = nil
+	return newLease(ctx, r, way, ports)
 }
 
 // publish announces or withdraws the address, and records err as the outcome of an attempt.
 func (m *Mapper) publish(err error) {
 	var next api.PortMapping
 	var addresses []string
-	if m.lease != nil {
-		next.Address = m.lease.external.String()
-		next.Protocol = m.lease.router.protocol()
+	if m.sync.lease != nil {
+		next.Address = m.sync.lease.external.String()
+		next.Protocol = m.sync.lease.router.protocol()
 		addresses = append(addresses, next.Address)
 	}
 	_ = m.opts.Book.Set(m.opts.Self, addrbook.Mapped, addresses...) // only saving can fail, and these are not saved

@@ -43,6 +43,7 @@ type oddRouter struct {
 	redirect      string
 	ip            string
 	onlyPermanent bool
+	entry         string // more fields of a mapping
 
 	mu     sync.Mutex
 	off    bool
@@ -95,7 +96,7 @@ func (o *oddRouter) answer(request string) string {
 	case o.lease == "":
 		return fmt.Sprintf(fault, 714)
 	}
-	return "<r><NewInternalClient>192.168.1.2</NewInternalClient><NewInternalPort>7417</NewInternalPort></r>"
+	return "<r><NewInternalClient>192.168.1.2</NewInternalClient><NewInternalPort>7417</NewInternalPort>" + o.entry + "</r>"
 }
 
 // after lets time pass, and then calls f with the router locked.

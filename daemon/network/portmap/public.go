@@ -26,7 +26,8 @@ func within(ranges []netip.Prefix, ip netip.Addr) bool {
 	return slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-func isPublicIP(ip netip.Addr) bool {
+// IsPublicIP reports whether ip is an IPv4 address that is routed on the internet.
+func IsPublicIP(ip netip.Addr) bool {
 	if !ip.Is4() || !ip.IsGlobalUnicast() || ip.IsPrivate() {
 		return false
 	}
@@ -36,7 +37,7 @@ func isPublicIP(ip netip.Addr) bool {
 // checkExternalIP explains why the internet cannot reach a router that has ip, or returns nil.
 func checkExternalIP(ip netip.Addr) error {
 	switch {
-	case isPublicIP(ip):
+	case IsPublicIP(ip):
 		return nil
 	case within(carrierRanges, ip):
 		return failure(reason.CarrierNAT, ip.String())
@@ -54,7 +55,7 @@ func IsPublic(address string) bool {
 		return false
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return isPublicIP(ip)
+		return IsPublicIP(ip)
 	}
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	isLocal := slices.ContainsFunc(localSuffixes, func(s string) bool { return strings.HasSuffix(host, s) })

@@ -41,6 +41,9 @@ var connectionServices = []string{
 	"urn:schemas-upnp-org:service:WANPPPConnection:1",
 }
 
+// mappingName labels our mappings in the router's settings.
+const mappingName = "Lockstep"
+
 var errOtherHost = errors.New("the router named a URL on another host")
 
 func isOnGateway(u *url.URL, gateway netip.Addr) bool {
@@ -72,6 +75,8 @@ type upnpRouter struct {
 	internal netip.AddrPort
 	// added is when add last wrote a mapping, by the wall clock.
 	added time.Time
+	// manual means that add found a forward that the user has made. It is neither rewritten nor removed.
+	manual bool
 }
 
 // findUPnP returns the gateway as a router for the internal port, if it offers UPnP.
@@ -153,7 +158,11 @@ func (r *upnpRouter) externalIP(ctx context.Context) (netip.Addr, error) {
 // add writes only a mapping that is missing or half expired, because routers log each write, and some
 // store it in flash memory.
 func (r *upnpRouter) add(ctx context.Context, port uint16) (uint16, time.Duration, error) {
-	exists := r.forwardsHere(ctx, port)
+	exists, manual := r.forwardsHere(ctx, port)
+	r.manual = manual && r.added.IsZero()
+	if r.manual {
+		return port, leaseTime, nil
+	}
 	if exists && time.Since(r.added) < leaseTime/2 {
 		return port, leaseTime, nil
 	}
@@ -177,13 +186,18 @@ func keyOf(port uint16) *mappingKey {
 	return &mappingKey{NewExternalPort: strconv.Itoa(int(port)), NewProtocol: "TCP"}
 }
 
-// forwardsHere reports whether the router says that it forwards port to this node.
-func (r *upnpRouter) forwardsHere(ctx context.Context, port uint16) bool {
-	var entry struct{ NewInternalClient, NewInternalPort, NewEnabled string }
-	if err := r.client.PerformActionCtx(ctx, r.service, "GetSpecificPortMappingEntry", keyOf(port), &entry); err != nil {
-		return false
+// forwardsHere reports whether the router says that it forwards port to this node, and whether that is a
+// permanent rule under another name than ours.
+func (r *upnpRouter) forwardsHere(ctx context.Context, port uint16) (exists, manual bool) {
+	var entry struct {
+		NewInternalClient, NewInternalPort, NewEnabled string
+		NewPortMappingDescription, NewLeaseDuration    string
 	}
-	return entry.NewInternalClient+":"+entry.NewInternalPort == r.internal.String() && entry.NewEnabled != "0"
+	if err := r.client.PerformActionCtx(ctx, r.service, "GetSpecificPortMappingEntry", keyOf(port), &entry); err != nil {
+		return false, false
+	}
+	exists = entry.NewInternalClient+":"+entry.NewInternalPort == r.internal.String() && entry.NewEnabled != "0"
+	return exists, exists && entry.NewLeaseDuration == "0" && entry.NewPortMappingDescription != mappingName
 }
 
 // write adds a mapping, which is permanent if lifetime is zero.
@@ -197,12 +211,15 @@ func (r *upnpRouter) write(ctx context.Context, port uint16, lifetime time.Durat
 		NewInternalPort:           strconv.Itoa(int(r.internal.Port())),
 		NewInternalClient:         r.internal.Addr().String(),
 		NewEnabled:                "1",
-		NewPortMappingDescription: "Lockstep",
+		NewPortMappingDescription: mappingName,
 		NewLeaseDuration:          strconv.Itoa(int(lifetime.Seconds())),
 	}, nil)
 }
 
 func (r *upnpRouter) remove(ctx context.Context, port uint16) error {
+	if r.manual {
+		return nil
+	}
 	if err := r.client.PerformActionCtx(ctx, r.service, "DeletePortMapping", keyOf(port), nil); err != nil {
 		return upnpError(err)
 	}
