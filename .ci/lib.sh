@@ -9,9 +9,10 @@ exec </dev/null
 # Programs that Debian does not package are installed here.
 readonly conda="${XDG_CACHE_HOME:-$HOME/.cache}/lockstep-ci"
 export PATH="$PATH:$conda/weed/bin:$conda/syncthing/bin:$conda/rclone/bin:$conda/golangci-lint/bin:$conda/actionlint/bin"
+export PATH="$conda/pebble/bin:$PATH"
 
-# Tests that need an S3 or SSH server fail instead of skipping if none is installed.
-export LOCKSTEP_REQUIRE_S3=1 LOCKSTEP_REQUIRE_SSHD=1
+# Tests that need an S3, SSH or ACME server fail instead of skipping if none is installed.
+export LOCKSTEP_REQUIRE_S3=1 LOCKSTEP_REQUIRE_SSHD=1 LOCKSTEP_REQUIRE_PEBBLE=1
 
 readonly E2E=./internal/test/e2e
 
@@ -117,6 +118,12 @@ need_qemu() {
   )
 }
 
+# need_pebble installs Let's Encrypt's test server. Debian 12's is too old for certificate profiles.
+need_pebble() {
+  [ -x "$conda/pebble/bin/pebble" ] && return
+  GOBIN=$conda/pebble/bin go install github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3
+}
+
 # need_test_tools installs what both scripts need.
 need_test_tools() {
   go version
@@ -126,7 +133,9 @@ need_test_tools() {
   need_debian gcc command -v gcc
   need_debian libc6-dev test -e /usr/include/stdlib.h
   need_debian chromium command -v chromium
+  need_debian libnss3-tools command -v certutil
   need_conda weed seaweedfs
+  need_pebble
   # Tests that need these skip with a message if they are missing.
   need_debian nftables command -v nft || true
   need_debian iproute2 command -v ip || true

@@ -28,16 +28,19 @@ type browser struct {
 	downloads string
 }
 
-func newBrowser(t *testing.T, ctx context.Context) *browser {
+func newBrowser(t *testing.T, ctx context.Context, options ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
 	testutil.SkipUnlessExtended(t)
 	requirePrograms(t, "chromium")
 	downloads := t.TempDir()
+	defaults := []chromedp.ExecAllocatorOption{
+		chromedp.ExecPath("chromium"), chromedp.DisableGPU,
+		chromedp.WSURLReadTimeout(2 * time.Minute),
+		chromedp.Flag("no-proxy-server", true),
+		chromedp.Flag("host-resolver-rules", "MAP attacker.test 127.0.0.1"),
+	}
 	ctx, cancel := chromedp.NewContext(ctx,
-		chromedp.WithAllocatorOptions(chromedp.ExecPath("chromium"), chromedp.DisableGPU,
-			chromedp.WSURLReadTimeout(2*time.Minute),
-			chromedp.Flag("no-proxy-server", true),
-			chromedp.Flag("host-resolver-rules", "MAP attacker.test 127.0.0.1")),
+		chromedp.WithAllocatorOptions(append(defaults, options...)...),
 		chromedp.WithListener(func(event any) {
 			if e, ok := event.(*runtime.EventExceptionThrown); ok {
 				details, _ := json.Marshal(e.ExceptionDetails)

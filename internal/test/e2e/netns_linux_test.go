@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -151,19 +152,25 @@ func (w *testNetwork) host(name string) netHost {
 func (w *testNetwork) hostBehindNAT(name string) netHost {
 	router, ns := w.attach("r-"+name, 10+len(w.cluster.Nodes)), w.addNamespace(name)
 	w.cable(ns, "eth0", router, "lan")
-	w.ip(router, "addr add 192.168.1.1/24 dev lan")
 	w.ip(ns, "addr add 192.168.1.2/24 dev eth0")
 	w.ip(ns, "route add default via 192.168.1.1")
+	w.masquerade(router)
+	return w.newHost(name, ns)
+}
+
+// masquerade makes a namespace on the switch the NAT router of its device lan.
+func (w *testNetwork) masquerade(router string) {
+	w.ip(router, "addr add 192.168.1.1/24 dev lan")
 	w.run(router, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
 	w.run(router, "nft", `table ip nat { chain outgoing { type nat hook postrouting priority srcnat; oifname "eth0" masquerade; }; }`)
 	w.firewall(router)
-	return w.newHost(name, ns)
 }
 
 // create runs `init` or `join TOKEN` with the default addresses, and starts the daemon.
 func (w *testNetwork) create(h netHost, args ...string) {
 	w.t.Helper()
-	w.run(h.namespace, slices.Concat([]string{binary, "--home", h.Home}, args, []string{"--name", h.Name})...)
+	program := cmp.Or(h.Binary, binary)
+	w.run(h.namespace, slices.Concat([]string{program, "--home", h.Home}, args, []string{"--name", h.Name})...)
 	must(w.t, h.Start(w.ctx))
 }
 
@@ -257,15 +264,10 @@ var mdnsGroup = &net.UDPAddr{IP: net.IPv4(224, 0, 0, 251), Port: 5353}
 
 // stranger returns the mDNS socket of a new machine that is not a member.
 func (w *testNetwork) stranger() (c *net.UDPConn) {
-	ns, err := os.Open("/run/netns/" + w.attach("stranger", 200))
-	must(w.t, err)
-	defer ns.Close()
-	onDisposableThread(func() {
-		if err = unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET); err == nil {
-			c, err = net.ListenMulticastUDP("udp4", nil, mdnsGroup)
-		}
-	})
-	must(w.t, err)
+	must(w.t, within(w.attach("stranger", 200), func() (err error) {
+		c, err = net.ListenMulticastUDP("udp4", nil, mdnsGroup)
+		return err
+	}))
 	w.t.Cleanup(func() { c.Close() })
 	return c
 }
