@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
+	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -41,6 +43,7 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 	if err != nil {
 		return err
 	}
+	rep.Findings = append(rep.Findings, unusedProxy(rep, a.env.getenv)...)
 	if a.out.json {
 		err = printJSON(a.out.stdout, rep)
 	} else {
@@ -51,6 +54,29 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 	}
 	if n := rep.Problems(); n > 0 {
 		return api.Errorf(api.CodeProblems, "doctor: %s", plural(uint64(n), "problem", "problems"))
+	}
+	return nil
+}
+
+// unusedProxy reports a proxy that the shell has and the daemon lacks, as a service usually does.
+func unusedProxy(rep api.DoctorReport, getenv func(string) string) []api.Finding {
+	daemonHasOne := slices.ContainsFunc(rep.Findings, func(f api.Finding) bool { return f.Check == api.CheckProxy })
+	if !rep.Running || daemonHasOne {
+		return nil
+	}
+	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"} {
+		if getenv(name) == "" {
+			continue
+		}
+		fix := "if it needs that, run `lockstep stop` and `lockstep up --detach` here"
+		if runtime.GOOS == "linux" {
+			fix += "; for a service, add `Environment=" + name + "=URL` under `[Service]` with " +
+				"`systemctl --user edit lockstep`, and restart it"
+		}
+		return []api.Finding{{
+			Check: api.CheckProxy, Level: api.LevelNote, Fix: fix,
+			Message: name + " is set in this shell, but the daemon was started without it",
+		}}
 	}
 	return nil
 }

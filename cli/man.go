@@ -48,6 +48,9 @@ problems.`
 
 **LOCKSTEP_UI_PORT** replaces the web interface's default port, 7418. 0 means any free port.
 
+**HTTPS_PROXY**, or else **ALL_PROXY**, names an HTTP or SOCKS5 proxy through which the daemon reaches
+machines on other networks. **NO_PROXY** lists exceptions.
+
 **XDG_DATA_HOME** sets the parent of the default home directory, which is otherwise
 ~/.local/share/lockstep on Linux.
 

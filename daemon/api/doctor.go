@@ -21,6 +21,9 @@ const (
 	LevelSkipped Level = "skipped" // the check could not be run
 )
 
+// CheckProxy is the check that has a finding only if the daemon has a proxy.
+const CheckProxy = "proxy"
+
 // Finding is one result of a check.
 type Finding struct {
 	Check string `json:"check"`

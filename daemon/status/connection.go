@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/network/proxy"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
@@ -26,6 +27,9 @@ func connectionCause(err error) *reason.Reason {
 	}
 	if cause := cluster.VersionCause(err); cause != nil {
 		return cause
+	}
+	if failed, ok := errors.AsType[*proxy.Error](err); ok {
+		return &reason.Reason{Code: reason.ProxyFailed, Detail: peers.DisplayText(failed.Proxy.Error())}
 	}
 	_, dns := errors.AsType[*net.DNSError](err)
 	netErr, isNet := errors.AsType[net.Error](err)

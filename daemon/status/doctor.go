@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/network/proxy"
 	"github.com/lockstep-sync/lockstep/daemon/status/doctor"
 	"github.com/lockstep-sync/lockstep/daemon/status/space"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -66,6 +68,7 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 	if err := ctx.Err(); err != nil {
 		return api.DoctorReport{}, fmt.Errorf("probe other machines: %w", err)
 	}
+	f.Proxy = proxy.FromEnvironment(os.Getenv)
 	return doctor.Run(f), nil
 }
 

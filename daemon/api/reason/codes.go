@@ -143,6 +143,7 @@ const (
 	NameNotResolved  Code = "name_not_resolved" // Detail
 	NoRoute          Code = "no_route"          // Detail
 	NoResponse       Code = "no_response"       // Detail
+	ProxyFailed      Code = "proxy_failed"      // Detail
 	PortClosed       Code = "port_closed"       // Detail
 	ConnectionClosed Code = "connection_closed" // Detail
 	WrongNode        Code = "wrong_node"        // Detail

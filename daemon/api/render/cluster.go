@@ -65,6 +65,7 @@ var clusterMessages = table{
 	reason.NameNotResolved:  {text: "its host name cannot be resolved"},
 	reason.NoRoute:          {text: "there is no network route to its address"},
 	reason.NoResponse:       {text: "nothing answers at its address"},
+	reason.ProxyFailed:      {text: "it answers neither directly nor through the proxy ({detail})"},
 	reason.PortClosed:       {text: "nothing is listening on its port"},
 	reason.ConnectionClosed: {text: "the connection was closed"},
 	reason.WrongNode:        {text: "a different machine or program answers at its address"},

@@ -90,6 +90,16 @@ func Check(addr string) error {
 	return nil
 }
 
+// localSuffixes end the host names that resolve only on a local network.
+var localSuffixes = []string{".local", ".lan", ".home", ".home.arpa", ".internal", ".localhost"}
+
+// IsLocalName reports whether a host name resolves only on a local network.
+func IsLocalName(host string) bool {
+	host = strings.ToLower(strings.TrimSuffix(host, "."))
+	hasSuffix := slices.ContainsFunc(localSuffixes, func(s string) bool { return strings.HasSuffix(host, s) })
+	return hasSuffix || !strings.Contains(host, ".")
+}
+
 // table is the content of a Book and, as JSON, of its file.
 type table map[Source]map[id.Node][]string
 

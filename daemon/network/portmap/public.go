@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -18,9 +17,6 @@ var carrierRanges = []netip.Prefix{netip.MustParsePrefix("100.64.0.0/10"), netip
 var reservedRanges = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("240.0.0.0/4"),
 }
-
-// localSuffixes end the host names that resolve only on a local network.
-var localSuffixes = []string{".local", ".lan", ".home", ".home.arpa", ".internal", ".localhost"}
 
 func within(ranges []netip.Prefix, ip netip.Addr) bool {
 	return slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return p.Contains(ip) })
@@ -57,9 +53,7 @@ func IsPublic(address string) bool {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return IsPublicIP(ip)
 	}
-	host = strings.ToLower(strings.TrimSuffix(host, "."))
-	isLocal := slices.ContainsFunc(localSuffixes, func(s string) bool { return strings.HasSuffix(host, s) })
-	return strings.Contains(host, ".") && !isLocal
+	return !addrbook.IsLocalName(host)
 }
 
 // Advice returns why a machine on another network may be unable to connect to any member, or nil if

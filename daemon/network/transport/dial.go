@@ -6,15 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/proxy"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
-
-// dialTimeout limits resolving an address and connecting to it. It is short because TCP's own
-// retries become too rare to notice promptly that a host has woken.
-const dialTimeout = 6 * time.Second
 
 // DialKey connects to addr and verifies that the remote node has the key want. The error
 // matches ErrWrongKey if it has another key, and is a *LevelError if it has no level in common. A refusal
@@ -28,13 +26,13 @@ func DialKey(ctx context.Context, i *Identity, addr string, want id.Node, proto 
 	return clientHandshake(ctx, raw, i, want, proto)
 }
 
+// dialTCP connects to an address from the address book. The result's RemoteAddr can be dialed again.
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	d := net.Dialer{Timeout: dialTimeout, KeepAlive: -1} // sessions have their own keepalive
-	c, err := d.DialContext(ctx, "tcp", addrbook.Endpoint(addr))
+	c, proxied, err := proxy.FromEnvironment(os.Getenv).Dial(ctx, addrbook.Endpoint(addr))
 	if err != nil {
 		return nil, err
 	}
-	if addrbook.IsRelayed(addr) {
+	if proxied || addrbook.IsRelayed(addr) {
 		return &indirectConn{Conn: c, remote: indirectAddr{address: addr}}, nil
 	}
 	return c, nil

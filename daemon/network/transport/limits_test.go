@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -18,38 +19,55 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
+// stall begins a handshake for proto on c, and returns once the server has answered or closed c.
+func stall(c net.Conn, proto Proto) {
+	_ = tls.Client(deafConn{c}, &tls.Config{ServerName: "a.example", NextProtos: []string{string(proto)}}).Handshake()
+}
+
+type deafConn struct{ net.Conn }
+
+func (c deafConn) Read(b []byte) (int, error) {
+	_, _ = c.Conn.Read(b)
+	return 0, io.ErrNoProgress
+}
+
+func (l *connLimiter) size() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.conns)
+}
+
 func TestSlowHandshakesDoNotBlock(t *testing.T) {
 	t.Parallel()
 	m := &members{}
-	b := start(t, m, func(o *Options) { o.MaxHandshakes = 8 })
+	b := start(t, m, func(o *Options) { o.MaxHandshakes, o.HandshakeTimeout = 8, time.Hour })
 	var idle []net.Conn
-	for range 40 {
+	for i := range 80 {
 		c, err := net.Dial("tcp", b.ListenAddr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		defer c.Close()
+		if i%2 == 0 {
+			stall(c, ProtoMember)
+		}
 		idle = append(idle, c)
 	}
 	a := start(t, m, behindNAT)
 	c, err := a.DialPeer(context.Background(), b.Self())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer c.Close()
 	exchange(t, c, accept(t, b.PeerListener()))
-	// The oldest handshakes were evicted to make room.
-	_ = idle[0].SetReadDeadline(time.Now().Add(testWait))
-	if _, err := idle[0].Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("the oldest handshake was not evicted: %v", err)
-	}
-	for _, budget := range []*connLimiter{&b.port.arrivals, &b.port.handshakes} {
-		budget.mu.Lock()
-		n := len(budget.conns)
-		budget.mu.Unlock()
-		if n > budget.limit {
-			t.Errorf("%d connections are pending, want at most %d", n, budget.limit)
+	// The oldest of each kind was evicted to make room.
+	for i, oldest := range idle[:2] {
+		_ = oldest.SetReadDeadline(time.Now().Add(testWait))
+		if _, err := io.Copy(io.Discard, oldest); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("connection %d was not evicted", i)
 		}
+	}
+	if n := b.port.handshakes.size(); n > 8 {
+		t.Errorf("%d handshakes in progress, want at most 8", n)
+	}
+	if n := b.port.arrivals.size(); n > 16 {
+		t.Errorf("%d silent connections, want at most 16", n)
 	}
 }
 

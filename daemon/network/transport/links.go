@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/proxy"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/slowclock"
 )
@@ -209,11 +210,25 @@ func (t *linkTable) dialResult(node id.Node) (untried bool, err error) {
 		switch a := l.attempts[c]; {
 		case a == nil || a.err == nil:
 			untried = true
-		case err == nil || errors.Is(a.err, ErrRefused), errors.Is(a.err, ErrIncompatible) && !errors.Is(err, ErrRefused):
+		case err == nil || significance(a.err) > significance(err):
 			err = a.err
 		}
 	}
 	return untried, err
+}
+
+// significance ranks the errors of dials. Most addresses of a distant member fail without that meaning anything.
+func significance(err error) int {
+	_, proxied := errors.AsType[*proxy.Error](err)
+	switch {
+	case errors.Is(err, ErrRefused):
+		return 3
+	case errors.Is(err, ErrIncompatible):
+		return 2
+	case proxied:
+		return 1
+	}
+	return 0
 }
 
 // candidates returns the routes that would improve on the session with node, the likeliest first.

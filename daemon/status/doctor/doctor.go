@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/network/proxy"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -21,6 +22,7 @@ type Facts struct {
 	// empty.
 	Running bool
 	Node    Node
+	Proxy   proxy.Dialer // the daemon's
 	Limits  Limits
 	Folders []Folder
 	Members []Member // excludes this node
@@ -155,6 +157,7 @@ var checks = []check{
 	{name: "disk", daemon: true, run: checkDisk},
 	{name: "filesystem", daemon: true, run: checkFilesystem},
 	{name: "names", daemon: true, run: checkNames},
+	{name: api.CheckProxy, run: checkProxy},
 	{name: "address", run: checkAddress},
 	{name: "router", run: checkRouter},
 	{name: "webdav", run: checkWebDAV},

@@ -23,6 +23,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -339,11 +340,13 @@ func (c *Cluster) Chown(dir string) error {
 }
 
 // env returns the environment for child processes. It omits the variables that would connect
-// them to the user's own home directory or service manager.
+// them to the user's own home directory, service manager or proxy.
 func (c *Cluster) env() []string {
 	var env []string
 	for _, kv := range os.Environ() {
-		if name, _, _ := splitEnv(kv); name == "LOCKSTEP_HOME" || name == "NOTIFY_SOCKET" {
+		name, _, _ := splitEnv(kv)
+		isProxy := strings.HasSuffix(strings.ToUpper(name), "_PROXY")
+		if isProxy || name == "LOCKSTEP_HOME" || name == "NOTIFY_SOCKET" {
 			continue
 		}
 		env = append(env, kv)
