@@ -210,6 +210,9 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	if mapping := st.Node.PortMapping; mapping != nil {
 		wrapPhrase(w, "         ", 9, oneLine(mapping.Message))
 	}
+	if site := st.Node.Public; site != nil {
+		wrapPhrase(w, "         ", 9, oneLine(site.Message))
+	}
 	if dav := st.Node.WebDAV; dav != nil {
 		wrapPhrase(w, "         ", 9, oneLine(dav.Message))
 	}

@@ -85,6 +85,8 @@ type NodeStatus struct {
 	PID     int     `json:"pid"`
 	// PortMapping is nil unless port_mapping is set.
 	PortMapping *PortMapping `json:"port_mapping,omitempty"`
+	// Public is nil unless the sync port is to serve links and logins.
+	Public *PublicStatus `json:"public,omitempty"`
 	// WebDAV is nil unless webdav_listen is set.
 	WebDAV *WebDAVStatus `json:"webdav,omitempty"`
 	// Reasons describes a recent interruption: an unclean shutdown, a suspension or a

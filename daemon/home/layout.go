@@ -101,6 +101,8 @@ const (
 	RemotesDir = "remotes"
 	// BucketRecoveryFile exists until a node that was recovered from a bucket has written its files.
 	BucketRecoveryFile = "bucket-recovery.json"
+	// PublicDir holds the settings, certificates and ACME accounts of the web site on the sync port.
+	PublicDir = "public"
 	// AlertsFile lists the destructive actions and mass rewrites that the node has noticed.
 	AlertsFile = "alerts.json"
 	// NotifiedFile records what was reported to notify_command.

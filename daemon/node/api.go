@@ -124,6 +124,11 @@ func (n *node) api() api.Handlers {
 	api.OpShareSet.Handle(h, shares.Set)
 	api.OpShareRemove.Handle(h, shares.Remove)
 	api.OpShares.Handle(h, shares.List)
+
+	api.OpPublicPlan.Handle(h, n.public.Plan)
+	api.OpPublicOn.Handle(h, n.public.On)
+	api.OpPublicOff.Handle(h, n.public.Off)
+	api.OpPublicStatus.Handle(h, n.public.Status)
 	return h
 }
 

@@ -40,6 +40,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
+	"github.com/lockstep-sync/lockstep/daemon/share/public"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
@@ -144,6 +145,7 @@ type node struct {
 	// host serves the guests of this cluster's folders.
 	host     *host.Server
 	gateway  *gateway.Server // for logins and links
+	public   *public.Service
 	receiver *transfer.Receiver
 
 	// Status.
@@ -213,6 +215,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	n.wireHost()
 	n.wireGateway(d.opts.UIPort)
 	defer n.gateway.Close()
+	n.wirePublic(listener)
 	n.wireStatus(d.diskErrors, previousExit)
 	d.observer.Store(n.observer)
 	n.wireBackend()

@@ -56,18 +56,21 @@ func (n *node) chooseRole() (role, error) {
 
 func (n *node) memberRole() role {
 	return role{
-		listen:         func() (net.Listener, error) { return n.home.Listen(&n.cfg, n.log) },
-		networkChanged: func() { n.mapper.NetworkChanged() },
-		sender:         func(toLeader propose.Sender) propose.Sender { return toLeader },
-		quorum:         func() author.Quorum { return n.quorum },
-		awaitHistory:   func(context.Context) error { return nil },
-		services:       n.memberServices,
-		api:            func(h api.Handlers) api.Handlers { return h },
-		stopped:        func(err error) error { return err },
-		origin:         func() peers.Origin { return nil },
+		listen: func() (net.Listener, error) { return n.home.Listen(&n.cfg, n.log) },
+		networkChanged: func() {
+			n.mapper.NetworkChanged()
+			n.public.NetworkChanged()
+		},
+		sender:       func(toLeader propose.Sender) propose.Sender { return toLeader },
+		quorum:       func() author.Quorum { return n.quorum },
+		awaitHistory: func(context.Context) error { return nil },
+		services:     n.memberServices,
+		api:          func(h api.Handlers) api.Handlers { return h },
+		stopped:      func(err error) error { return err },
+		origin:       func() peers.Origin { return nil },
 	}
 }
 
 func (n *node) memberServices() []func(context.Context) error {
-	return []func(context.Context) error{n.keepers.Run, n.host.Run, n.gateway.Run, n.upgrades.Run}
+	return []func(context.Context) error{n.keepers.Run, n.host.Run, n.gateway.Run, n.public.Run, n.upgrades.Run}
 }

@@ -63,7 +63,8 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	n.transport = transport.New(transport.Options{
 		Identity: identity, SaveLevel: n.saveLevel,
 		Listener: listener, Members: cluster.Trusted{Members: n.members}, Proofs: proofs, Addresses: n.addresses, Log: n.log,
-		IsGuest: func(key id.Node) bool { return n.host.IsGuest(key) },
+		IsGuest:  func(key id.Node) bool { return n.host.IsGuest(key) },
+		ServeWeb: func(v transport.Visitor) bool { return n.public.ServeWeb(v) },
 	})
 	n.previousAddresses = n.addresses.Get(n.self, addrbook.Announced) // discovery replaces them
 	listen := listener.Addr().(*net.TCPAddr).AddrPort()
@@ -380,7 +381,7 @@ func (n *node) pruneFailpoints() error {
 func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) {
 	process := status.Process{
 		Started: n.started, Listen: n.transport.ListenAddr().String(), Address: n.address, Mapper: n.mapper, PreviousExit: previousExit,
-		WebDAV: n.gateway.Status,
+		WebDAV: n.gateway.Status, Public: n.public.Report,
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,

@@ -103,6 +103,7 @@ func (d *Diagnostics) nodeFacts() doctor.Node {
 		LocalIPs: localIPs(), Removed: d.Cluster.Quorum.Removed(), Leader: d.Cluster.Members.Name(rs.Leader), Quorum: rs.HasQuorum,
 		Addresses: d.Cluster.Addresses.Lookup(d.Cluster.Members.Self()), Superseded: d.Cluster.Superseded(),
 		PortMapping: d.Process.portMapping(), OutsideAdvice: d.outsideAdvice(), WebDAV: d.Process.webDAV(),
+		Public:     d.Process.public(),
 		OftenAlone: d.OftenAlone(),
 	}
 	for _, rec := range d.Cluster.Members.Records() {

@@ -22,3 +22,11 @@ func (p Process) webDAV() *api.WebDAVStatus {
 	state.Message = render.Text(cause)
 	return state
 }
+
+// public returns the state of the web site on the sync port, or nil if it is off.
+func (p Process) public() *api.PublicStatus {
+	if p.Public == nil {
+		return nil
+	}
+	return p.Public()
+}

@@ -582,6 +582,25 @@ const (
 	DoubleNAT             Code = "double_nat"  // Detail (the router's IP address)
 )
 
+// States of the web site on the sync port, and why it has no certificate.
+const (
+	SiteOff        Code = "site_off"
+	SiteOnInternet Code = "site_on_internet" // Detail (the URL)
+	SiteOnLAN      Code = "site_on_lan"      // Detail (the URL)
+	SiteOnLoopback Code = "site_on_loopback" // Detail (the URL)
+	SiteWithoutLAN Code = "site_without_lan"
+	SiteUnreadable Code = "site_unreadable"  // Detail
+	SiteNotRenewed Code = "site_not_renewed" // Detail (the host), Time (the expiry), Cause
+	SiteExpired    Code = "site_expired"     // Detail (the host), Time, Cause
+	SiteRenewing   Code = "site_renewing"
+
+	AuthorityUnreachable Code = "authority_unreachable" // Detail
+	AuthorityRefused     Code = "authority_refused"     // Detail
+	AuthorityRateLimit   Code = "authority_rate_limit"  // Detail, Time (when it ends, if that is known)
+	AuthorityForbidden   Code = "authority_forbidden"   // Detail
+	ValidationFailed     Code = "validation_failed"     // Detail
+)
+
 // States of the listener for WebDAV logins and links.
 const (
 	WebDAVServing            Code = "webdav_serving"             // Detail (the URL)

@@ -110,6 +110,18 @@ var (
 		"run `lockstep folder resume {folder}` on {nodes:or} and try again")
 )
 
+// Failures of setting up the web site on the sync port.
+var (
+	PublicHostInvalid = failure("public_host_invalid", ClassUsage,
+		"give a name such as files.example.com, which you can get from a dynamic DNS service; "+
+			"for your home network only, run `lockstep public on --lan`")
+	PublicAddressUnconfirmed = failure("public_address_unconfirmed", ClassUsage,
+		"use a name from a dynamic DNS service, which follows your address when it changes, "+
+			"or pass --fixed-address if it never does")
+	PublicTermsNotAccepted = failure("public_terms_not_accepted", ClassUsage,
+		"read {detail:plain} and pass --agree-tos")
+)
+
 // Failures of commands that prune, purge, verify, back up or use a bucket.
 var (
 	OriginalStillRunning = failure("original_still_running", ClassFailed,

@@ -26,6 +26,7 @@ var tables = []table{
 	checkpointCauses,
 	alertMessages,
 	guestMessages,
+	publicMessages,
 	webDAVMessages,
 	portMappingMessages, driveMessages,
 	tentativeMessages,

@@ -314,6 +314,9 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	default:
 		out.add(reason.Reason{Code: reason.NoQuorum})
 	}
+	if site := st.Node.Public; site != nil && site.Problem != nil {
+		out = append(out, site.Problem)
+	}
 	if dav := st.Node.WebDAV; dav != nil && dav.Problem != nil {
 		out = append(out, dav.Problem)
 	}

@@ -281,7 +281,7 @@ func (n *stoppedNode) explainRefusal(err error) error {
 }
 
 // dropOriginalsRoles forgets what belongs to the original alone: its buckets, which must have one
-// writer, and its entry in the address book, which by now holds the copy's addresses too.
+// writer, its web site, and its entry in the address book, which by now holds the copy's addresses too.
 func (n *stoppedNode) dropOriginalsRoles() error {
 	// The file may be the last one with the buckets' recovery keys.
 	err := os.Rename(n.home.Path(home.RemotesFile), n.home.Path(home.RemotesFile+"."+n.self.Short()))
@@ -289,6 +289,9 @@ func (n *stoppedNode) dropOriginalsRoles() error {
 		return err
 	}
 	if err := os.RemoveAll(n.home.Path(home.RemotesDir)); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(n.home.Path(home.PublicDir)); err != nil {
 		return err
 	}
 	return n.addresses.Forget(n.self)

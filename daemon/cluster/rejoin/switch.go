@@ -88,6 +88,7 @@ func archiveNode(h, to home.Dir) error {
 	obsolete := []string{
 		h.Path(home.MappingsFile), h.Path(home.PendingFoldersFile), h.Path(home.IntroductionFile),
 		h.AddressBookFile(), h.Path(home.NextIdentityDir), h.Path(home.CopyFile), h.ReadCacheDir(),
+		h.Path(home.PublicDir),
 	}
 	for _, p := range obsolete {
 		if err := os.RemoveAll(p); err != nil {

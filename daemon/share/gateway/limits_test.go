@@ -81,7 +81,7 @@ func (c connFrom) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.peer)
 func TestOnlyTheProxyConnectsInTheClear(t *testing.T) {
 	t.Parallel()
 	opts := Options{PublicURL: "https://a.example/", Proxy: proxy}
-	open := &Server{opts: opts, connections: connlimit.New(maxSpare, maxConnections)}
+	open := &Server{opts: opts, own: budget{connections: connlimit.New(maxSpare, maxConnections)}}
 	for peer, want := range map[string]bool{"10.0.0.1:1": true, "127.0.0.1:1": true, "10.0.0.2:1": false, "198.51.100.1:1": false} {
 		conn, _ := net.Pipe()
 		ctx := open.accept(t.Context(), connFrom{conn, netip.MustParseAddrPort(peer)})

@@ -1,10 +1,11 @@
-// Package gateway serves WebDAV logins and links over HTTP, on a listener of its own.
+// Package gateway serves WebDAV logins and links over HTTP, on a listener of its own and through each [Entrance].
 //
 // Its clients are not trusted. It limits their connections, their slowness and their wrong secrets,
 // sets no cookies, and by default lets a browser execute nothing that it sends.
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"net/netip"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,9 +40,13 @@ const (
 	sandboxPolicy = "default-src 'none'; frame-ancestors 'none'; sandbox"
 )
 
+// ProtocolHTTP is the ALPN name of what the server speaks. Without HTTP/2, a limit on connections is also one
+// on requests.
+const ProtocolHTTP = "http/1.1"
+
 // Options configures a Server.
 type Options struct {
-	// Listen is HOST:PORT. If it is empty, the server is off and does nothing.
+	// Listen is HOST:PORT. If it is empty, the server has no listener of its own.
 	Listen string
 	// CertFile and KeyFile are the paths of PEM files. Without them the server speaks plain HTTP.
 	CertFile, KeyFile string
@@ -56,39 +62,41 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Server is the listener for logins and links. It is safe for concurrent use.
+// Server serves logins and links. It is safe for concurrent use.
 type Server struct {
 	opts        Options
-	listener    net.Listener // nil if the server is off or could not start
+	listener    net.Listener // nil if it is off or could not start
 	certificate *certificate // nil for plain HTTP
 	url         string
 	failure     atomic.Pointer[reason.Reason]
-	connections *connlimit.Limiter
+	own         budget // of the listener
 	turns       turns
-	guesses     guessLimiter
 	dav         *dav.Handler
 	links       http.Handler
+
+	mu         sync.Mutex // guards the fields below
+	siteURL    string
+	urlChanged chan struct{}
 }
 
 // Open opens the server's port. A failure must not stop syncing, so only Status reports it.
 // The caller must call Close.
 func Open(o Options) *Server {
-	s := &Server{opts: o}
-	if o.Listen == "" {
-		return s
+	s := &Server{
+		opts: o, own: budget{connections: connlimit.New(maxSpare, maxConnections), clientOf: o.clientOf},
+		links: link.NewHandler(o.Shares, o.Log), urlChanged: make(chan struct{}),
 	}
 	if failure := s.listen(); failure != nil {
 		s.fail(failure)
-		return s
 	}
-	s.connections = connlimit.New(maxSpare, maxConnections)
 	s.dav = dav.NewHandler(s.url, o.Log)
-	s.links = link.NewHandler(o.Shares, o.Log)
-	o.Log.Info("serving WebDAV and links", "address", s.listener.Addr().String(), "url", s.url)
 	return s
 }
 
 func (s *Server) listen() *reason.Reason {
+	if s.opts.Listen == "" {
+		return nil
+	}
 	address, err := net.ResolveTCPAddr("tcp", s.opts.Listen)
 	if err != nil {
 		return &reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()}
@@ -107,11 +115,11 @@ func (s *Server) listen() *reason.Reason {
 		return &reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()}
 	}
 	s.url = s.opts.baseURL(s.certificate)
+	s.opts.Log.Info("serving WebDAV and links", "address", listener.Addr().String(), "url", s.url)
 	s.listener = listener
 	if s.certificate != nil {
-		// Without HTTP/2, a limit on connections is also one on requests.
 		s.listener = tls.NewListener(s.listener, &tls.Config{
-			MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
+			MinVersion: tls.VersionTLS12, NextProtos: []string{ProtocolHTTP},
 			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.current(), nil },
 		})
 	}
@@ -119,7 +127,10 @@ func (s *Server) listen() *reason.Reason {
 }
 
 func (s *Server) fail(failure *reason.Reason) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.failure.Store(failure)
+	s.announceURL()
 	s.opts.Log.Error("WebDAV and links are not served", "cause", failure.Code, "detail", failure.Detail)
 }
 
@@ -130,20 +141,53 @@ func (s *Server) Close() {
 	}
 }
 
-// URL returns the origin that clients use, without a final slash. It is empty unless the server works.
+// URL returns the origin that clients use, without a final slash. That is the one given to SetSiteURL, or else
+// that of the listener. It is empty if nothing is served.
 func (s *Server) URL() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.siteURL, s.listenerURL())
+}
+
+// URLChanged returns a channel that is closed when URL may have changed. Call it before URL.
+func (s *Server) URLChanged() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.urlChanged
+}
+
+// SetSiteURL sets the origin that leads to the entrances, or "" for none.
+func (s *Server) SetSiteURL(origin string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if origin != s.siteURL {
+		s.siteURL = origin
+		s.announceURL()
+	}
+}
+
+// announceURL requires s.mu.
+func (s *Server) announceURL() {
+	close(s.urlChanged)
+	s.urlChanged = make(chan struct{})
+}
+
+// IsOriginOfUI reports whether browsers keep the web UI's token in an origin, where no files may then be served.
+func (s *Server) IsOriginOfUI(origin string) bool { return strings.HasPrefix(s.opts.UIURL, origin+"/") }
+
+func (s *Server) listenerURL() string {
 	if s.failure.Load() != nil {
 		return ""
 	}
 	return s.url
 }
 
-// Status returns the server's state without a Message, or nil if it is off.
+// Status returns the listener's state without a Message, or nil if it is off.
 func (s *Server) Status() *api.WebDAVStatus {
 	if s.opts.Listen == "" {
 		return nil
 	}
-	status := &api.WebDAVStatus{Listen: s.opts.Listen, URL: s.URL(), Problem: s.failure.Load()}
+	status := &api.WebDAVStatus{Listen: s.opts.Listen, URL: s.listenerURL(), Problem: s.failure.Load()}
 	if status.Problem != nil || s.certificate == nil {
 		return status
 	}
@@ -153,37 +197,46 @@ func (s *Server) Status() *api.WebDAVStatus {
 	return status
 }
 
-// Run serves until ctx is done and all requests have ended. It always returns nil.
+// Run serves the listener until ctx is done and all requests have ended. It always returns nil.
 func (s *Server) Run(ctx context.Context) error {
 	if s.listener == nil {
 		return nil
 	}
-	server := &http.Server{
-		Handler: http.HandlerFunc(s.serve), ConnContext: s.accept, ConnState: s.connections.Track,
-		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
-		BaseContext: func(net.Listener) context.Context { return ctx },
-		ErrorLog:    slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug), // strangers can cause these
-	}
+	server := s.httpServer(ctx, &s.own, s.accept)
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	err := server.Serve(s.listener)
 	if ctx.Err() == nil {
 		s.fail(&reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()})
 	}
 	_ = server.Close() // it can only report that the listener is closed
-	s.connections.Wait()
+	s.own.connections.Wait()
 	return nil
+}
+
+func (s *Server) httpServer(
+	ctx context.Context, b *budget, accept func(context.Context, net.Conn) context.Context,
+) *http.Server {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		s.serve(w, r, caller{client: b.clientOf(r), guesses: &b.guesses})
+	}
+	return &http.Server{
+		Handler: http.HandlerFunc(serve), ConnContext: accept, ConnState: b.connections.Track,
+		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug), // strangers can cause these
+	}
 }
 
 // accept is for http.Server.ConnContext.
 func (s *Server) accept(ctx context.Context, conn net.Conn) context.Context {
-	ctx = s.connections.Accept(ctx, conn)
+	ctx = s.own.connections.Accept(ctx, conn)
 	if !s.opts.admits(connlimit.PeerAt(conn.RemoteAddr().String())) {
 		connlimit.Drop(ctx)
 	}
 	return ctx
 }
 
-func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serve(w http.ResponseWriter, r *http.Request, from caller) {
 	defer s.logPanic()
 	response, r := pace(w, r)
 	defer response.renewDeadline() // for what is still buffered
@@ -195,12 +248,11 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Frame-Options", "DENY")
 	h.Set("X-Robots-Tag", "noindex")
 
-	client := s.opts.clientOf(r)
 	switch {
 	case strings.HasPrefix(r.URL.Path+"/", dav.Prefix):
-		s.serveLogin(response, r, client)
+		s.serveLogin(response, r, from)
 	case strings.HasPrefix(r.URL.Path, linkPrefix):
-		s.serveLink(response, r, client)
+		s.serveLink(response, r, from)
 	case r.Method == http.MethodOptions:
 		h.Set("DAV", "1, 2") // Windows asks the root whether this is a WebDAV server
 	default:
@@ -222,7 +274,7 @@ func (s *Server) logPanic() {
 
 // serveLogin counts only wrong passwords as guesses. Many clients first ask without one, and a phone
 // may keep trying a revoked login.
-func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from connlimit.Client) {
+func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from caller) {
 	user, password, ok := r.BasicAuth()
 	if !ok {
 		challenge(w, "Sign in with the user name and password of a WebDAV login.")
@@ -231,7 +283,7 @@ func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from connlim
 	login, err := s.opts.Shares.Login(user, password)
 	switch {
 	case err == nil:
-		s.serveInTurn(w, r, login, from, func() { s.dav.Serve(w, r, login) })
+		s.serveInTurn(w, r, login, from.client, func() { s.dav.Serve(w, r, login) })
 	case errors.Is(err, access.ErrDenied):
 		s.answerGuess(w, from, func() { challenge(w, "The user name or password is wrong.") })
 	case errors.Is(err, access.ErrEnded):
@@ -246,12 +298,12 @@ func challenge(w http.ResponseWriter, text string) {
 	http.Error(w, text, http.StatusUnauthorized)
 }
 
-func (s *Server) serveLink(w http.ResponseWriter, r *http.Request, from connlimit.Client) {
+func (s *Server) serveLink(w http.ResponseWriter, r *http.Request, from caller) {
 	answer := func() { s.links.ServeHTTP(w, r) }
 	visited, err := s.opts.Shares.Link(link.SecretOf(r))
 	switch {
 	case err == nil:
-		s.serveInTurn(w, r, visited, from, answer)
+		s.serveInTurn(w, r, visited, from.client, answer)
 	case errors.Is(err, access.ErrDenied):
 		s.answerGuess(w, from, answer)
 	default:
@@ -278,14 +330,14 @@ func refuseForNow(w http.ResponseWriter, text string) {
 
 // answerGuess answers a wrong secret, unless the client has tried too many. Valid secrets are never blocked:
 // they are too long to guess, and any web page can make a browser send wrong ones.
-func (s *Server) answerGuess(w http.ResponseWriter, from connlimit.Client, answer func()) {
+func (s *Server) answerGuess(w http.ResponseWriter, from caller, answer func()) {
 	now := time.Now()
-	if s.guesses.isBlocked(from, now) {
+	if from.guesses.isBlocked(from.client, now) {
 		refuseForNow(w, "This password or link is wrong, like too many others from your address.")
 		return
 	}
-	if s.guesses.count(from, now) {
-		s.opts.Log.Warn("an address has tried too many wrong passwords or links", "address", from.String())
+	if from.guesses.count(from.client, now) {
+		s.opts.Log.Warn("an address has tried too many wrong passwords or links", "address", from.client.String())
 	}
 	answer()
 }

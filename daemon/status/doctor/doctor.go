@@ -71,6 +71,8 @@ type Node struct {
 	// PortMapping is nil if it is off. OutsideAdvice is the result of portmap.Advice.
 	PortMapping   *api.PortMapping
 	OutsideAdvice *reason.Reason
+	// Public is nil if it is off.
+	Public *api.PublicStatus
 	// WebDAV is nil if it is off.
 	WebDAV *api.WebDAVStatus
 }
@@ -160,6 +162,7 @@ var checks = []check{
 	{name: api.CheckProxy, run: checkProxy},
 	{name: "address", run: checkAddress},
 	{name: "router", run: checkRouter},
+	{name: "public", run: checkPublic},
 	{name: "webdav", run: checkWebDAV},
 	{name: "reachability", daemon: true, run: checkReachability},
 	{name: "clock", daemon: true, run: checkClock},

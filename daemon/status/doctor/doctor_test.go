@@ -24,6 +24,7 @@ func healthyFacts() Facts {
 		OS: "linux", Running: true, Home: Home{Path: "/home/u/ls", Disk: disk},
 		Node: Node{Name: "a", Version: "1", Listen: "[::]:7417", Advertise: "192.0.2.1:7417", LocalIPs: []string{"192.0.2.1"}, Leader: "a",
 			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true,
+			Public:      &api.PublicStatus{Message: "links and WebDAV are served"},
 			WebDAV:      &api.WebDAVStatus{Message: "WebDAV and links are served"},
 			PortMapping: &api.PortMapping{State: api.MappingUnneeded, Cause: reason.New(reason.MappingUnneeded)}},
 		Limits: Limits{Inotify: &Inotify{MaxWatches: 100_000, MaxInstances: 128, OtherWatches: 100, OtherInstances: 3},
@@ -140,6 +141,7 @@ func TestFindings(t *testing.T) {
 		{"address", "moved", func(f *Facts) { f.Node.LocalIPs = []string{"198.51.100.7"} }, note, "", "it has 198.51.100.7"},
 		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on [::]:7417"},
 		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
+		{"public", "damaged", func(f *Facts) { f.Node.Public.Problem = reason.New(reason.SiteUnreadable) }, problem, "", "public on"},
 		{"webdav", "not encrypted", func(f *Facts) { f.Node.WebDAV.Problem = reason.New(reason.WebDAVNotEncrypted) }, problem, "", "webdav_cert"},
 		{"router", "suggested", func(f *Facts) { f.Node.PortMapping, f.Node.OutsideAdvice = nil, reason.New(reason.NoPublicAddress) }, note, "", "port_mapping = true"},
 		{"router", "carrier-grade NAT", func(f *Facts) {

@@ -16,3 +16,15 @@ func checkWebDAV(f Facts) []api.Finding {
 	}
 	return []api.Finding{withFix(problem("%s", render.Message(state.Problem)), "%s", render.Hint(state.Problem))}
 }
+
+// checkPublic reports on the web site on the sync port, if it is turned on.
+func checkPublic(f Facts) []api.Finding {
+	state := f.Node.Public
+	if state == nil {
+		return nil
+	}
+	if state.Problem == nil {
+		return []api.Finding{ok("%s", state.Message)}
+	}
+	return []api.Finding{withFix(problem("%s", render.Message(state.Problem)), "%s", render.Hint(state.Problem))}
+}

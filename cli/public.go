@@ -1,0 +1,268 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/level"
+)
+
+const addressWarning = `Most home connections get another address from time to time. Whoever gets yours
+next could take over every link and login. A name avoids that: a dynamic DNS
+service gives you one, often for free, and most routers can keep it up to date.
+`
+
+const relayOwnerWarning = `Whoever controls the relay can get a certificate for this site, and so take over
+every link and login that is used through it. Syncing is not affected.
+`
+
+const selfSignedWarning = `
+Browsers will warn that the connection is not private, because this machine has
+signed its own certificate. Open the warning's details, check that the SHA-256
+fingerprint is the one above, and continue. Some WebDAV apps must be told to
+trust it. Links contain this machine's address, so have your router reserve it.
+`
+
+func newPublicCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "public",
+		Short: "Let phones and browsers open your links",
+		Long: `Serve links and WebDAV logins over HTTPS, on the port that this machine uses for
+syncing. Only those who have a link or a login see any files, and the web
+interface cannot be reached this way.`,
+	}
+	off := &cobra.Command{
+		Use:   "off",
+		Short: "Stop serving links and logins on the sync port",
+		Long: `Stop serving links and WebDAV logins on the sync port, and end their transfers.
+They work again after "lockstep public on". Syncing and the setting
+webdav_listen are not affected.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runPublic(cmd.Context(), a, api.OpPublicOff) },
+	}
+	status := &cobra.Command{
+		Use:   "status",
+		Short: "Show the public address and its certificate",
+		Long:  "Show where this machine serves links and logins, and the state of its\ncertificate.",
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return runPublic(cmd.Context(), a, api.OpPublicStatus) },
+	}
+	cmd.AddCommand(newPublicOnCommand(a), off, status)
+	return requireSubcommand(cmd)
+}
+
+// publicOnCommand is one run of `public on`.
+type publicOnCommand struct {
+	app                 *app
+	svc                 api.Service
+	request             api.PublicOnRequest
+	rootFile            string
+	server, serverGiven bool
+}
+
+func newPublicOnCommand(a *app) *cobra.Command {
+	c := &publicOnCommand{app: a}
+	cmd := &cobra.Command{
+		Use:   "on [HOST]",
+		Short: "Serve links and logins, with a certificate",
+		Long: `Serve links and WebDAV logins at https://HOST. Lockstep gets a certificate from
+Let's Encrypt and renews it. Run this on a machine that stays on.
+
+HOST is a name for your router's address, or for your relay's. If you have none,
+a dynamic DNS service gives you one, and most routers can keep it up to date.
+The router must forward port 443 to this machine's sync port.
+
+With --lan, only the local network is served. That needs no name and no change
+to the router, but browsers warn about the certificate.`,
+		Example: `  lockstep public on files.example.com
+  lockstep public on --lan`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				c.request.Host = args[0]
+			}
+			c.serverGiven = cmd.Flags().Changed("server")
+			return c.run(cmd.Context())
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&c.request.LAN, "lan", false, "serve only the local network")
+	f.BoolVar(&c.request.AgreeTOS, "agree-tos", false, "accept the certificate authority's terms")
+	f.StringVar(&c.request.Email, "email", "", "give the authority this `ADDRESS` for a new account")
+	f.StringVar(&c.request.ACMEDirectory, "acme-directory", "",
+		"use the certificate authority at `URL`\n(default: the last one used, or Let's Encrypt)")
+	f.StringVar(&c.rootFile, "acme-root", "", "trust the root in the PEM `FILE` for that URL")
+	f.BoolVar(&c.request.FixedAddress, "fixed-address", false, "confirm that the IP address in HOST stays yours")
+	f.BoolVar(&c.server, "server", false, "make this machine a server (default: ask)")
+	return cmd
+}
+
+func (c *publicOnCommand) run(ctx context.Context) (err error) {
+	if c.rootFile != "" {
+		root, err := os.ReadFile(c.rootFile)
+		if err != nil {
+			return fmt.Errorf("read the authority's root: %w", err)
+		}
+		c.request.ACMERoot = string(root)
+	}
+	if c.svc, err = c.app.daemon.service(); err != nil {
+		return err
+	}
+	plan, err := api.OpPublicPlan.Call(ctx, c.svc, c.request)
+	if err != nil {
+		return err
+	}
+	if err := c.agree(ctx, plan); err != nil {
+		return err
+	}
+	site, err := api.OpPublicOn.Call(ctx, c.svc, c.request)
+	if err != nil {
+		return err
+	}
+	if err := printPublic(c.app, site); err != nil {
+		return err
+	}
+	if !c.app.out.json {
+		fmt.Fprint(c.app.out.stdout, "\nTo make a link: lockstep share link PATH\n")
+	}
+	if err := c.offerServer(ctx); err != nil {
+		return fmt.Errorf("links are served, but this machine was not made a server: %w", err)
+	}
+	return nil
+}
+
+// agree tells the user what the plan involves, and asks. Without a terminal, the daemon refuses what lacks a flag.
+func (c *publicOnCommand) agree(ctx context.Context, plan api.PublicPlan) error {
+	w := c.app.out.stderr
+	asks := c.app.prompt.shouldAsk()
+	confirm := func(question string) error {
+		if !asks {
+			return nil
+		}
+		return c.app.prompt.confirm(ctx, question, errors.New("public on: nothing was changed"))
+	}
+	if plan.Replaces != "" {
+		fmt.Fprintf(w, "This replaces %s. Links that contain it will not open.\n", plan.Replaces)
+		if err := confirm("Replace it?"); err != nil {
+			return err
+		}
+	}
+	if plan.NeedsFixedAddress && asks {
+		fmt.Fprint(w, addressWarning)
+		if err := confirm(fmt.Sprintf("Is %s a fixed address that stays yours?", plan.Host)); err != nil {
+			return err
+		}
+		c.request.FixedAddress = true
+	}
+	if plan.NeedsTerms && asks {
+		fmt.Fprintf(w, "The certificate authority lists %s in public logs. Its terms are at:\n", plan.Host)
+		fmt.Fprintf(w, "  %s\n", printable(plan.TermsURL))
+		if err := confirm("Do you accept them?"); err != nil {
+			return err
+		}
+		c.request.AgreeTOS = true
+	}
+	if plan.Relay != "" {
+		fmt.Fprint(w, relayOwnerWarning)
+		fmt.Fprintf(w, "Unless you have done so, run this on the relay (%s):\n", plan.Relay)
+		fmt.Fprintf(w, "  lockstep relay web %s\n", plan.Key)
+		if err := confirm("Is that done?"); err != nil {
+			return err
+		}
+	}
+	if asks && !c.request.LAN {
+		fmt.Fprintf(w, "Getting a certificate for %s...\n", plan.Host)
+	}
+	return nil
+}
+
+// offerServer makes this machine a server if --server or the user says so. Otherwise, uploads through links and
+// logins depend on other machines being on.
+func (c *publicOnCommand) offerServer(ctx context.Context) error {
+	if c.serverGiven && !c.server {
+		return nil
+	}
+	st, err := api.OpStatus.Call(ctx, c.svc, api.StatusRequest{})
+	if err != nil || isServer(st) {
+		return err
+	}
+	if !c.serverGiven {
+		wanted, err := c.askForServer(ctx, st)
+		if err != nil || !wanted {
+			return err
+		}
+	}
+	res, err := setNode(ctx, c.app, c.svc, api.NodeSetRequest{Name: st.Node.ID, Server: "true"})
+	if err == nil && !c.app.out.json {
+		explainServer(c.app.out.stdout, res)
+	}
+	return err
+}
+
+func (c *publicOnCommand) askForServer(ctx context.Context, st api.Status) (bool, error) {
+	hasServer := slices.ContainsFunc(st.Cluster.Nodes, func(m api.ClusterMember) bool { return m.Server })
+	if hasServer || level.Level(st.Cluster.Level) < level.Household {
+		return false, nil
+	}
+	if c.app.prompt.shouldAsk() {
+		fmt.Fprint(c.app.prompt.stderr, serverOffer)
+		return c.app.prompt.askYesNo(ctx, "Make this machine your server?")
+	}
+	if !c.app.out.json {
+		fmt.Fprintf(c.app.out.stdout, "If this machine stays on: lockstep node set %s server=true\n", st.Node.Name)
+	}
+	return false, nil
+}
+
+// runPublic calls an operation that has no arguments, and prints the resulting state.
+func runPublic[Request any](ctx context.Context, a *app, op api.Unary[Request, api.PublicStatus]) error {
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	var empty Request
+	site, err := op.Call(ctx, svc, empty)
+	if err != nil {
+		return err
+	}
+	return printPublic(a, site)
+}
+
+func printPublic(a *app, site api.PublicStatus) error {
+	if a.out.json {
+		return printJSON(a.out.stdout, site)
+	}
+	w := new(strings.Builder)
+	wrapPhrase(w, "", 0, oneLine(site.Message))
+	switch site.Mode {
+	case api.PublicLAN:
+		fmt.Fprintf(w, "fingerprint  %s\n%s", site.Fingerprint, selfSignedWarning)
+	case api.PublicInternet:
+		fmt.Fprintf(w, "authority    %s\n", printable(site.ACMEDirectory))
+		fmt.Fprintf(w, "valid until  %s\n", formatTime(site.Expires))
+		fmt.Fprintf(w, "renews       %s\n", formatTime(site.Renews))
+	default:
+		fmt.Fprintln(w, "To turn it on: lockstep public on HOST, or lockstep public on --lan")
+	}
+	if site.Problem.Is(reason.SiteNotRenewed) || site.Problem.Is(reason.SiteExpired) {
+		fmt.Fprintf(w, "To try again now: lockstep public on %s\n", site.Host)
+	}
+	if site.Relayed {
+		fmt.Fprint(w, "\nVisitors come through the relay, whose owner could take over this site.\n")
+	}
+	if site.Relayed && site.CAA != "" {
+		fmt.Fprintf(w, "To keep others from getting a certificate, add this DNS record:\n  %s\n", site.CAA)
+	}
+	_, err := io.WriteString(a.out.stdout, w.String())
+	return err
+}

@@ -1,0 +1,133 @@
+package gateway
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync"
+
+	"golang.org/x/time/rate"
+
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
+)
+
+const (
+	// maxVisitorsSpare limits the connections of an Entrance that have no valid secret.
+	maxVisitorsSpare = 256
+	// handshakeRate limits the TLS handshakes of an Entrance per second. All spare connections get their turn
+	// well within headerTimeout.
+	handshakeRate = 100
+)
+
+// budget holds the limits of one way in, so that a flood through one leaves the others working.
+type budget struct {
+	connections *connlimit.Limiter
+	guesses     guessLimiter
+	clientOf    func(*http.Request) connlimit.Client
+}
+
+// caller is the sender of a request.
+type caller struct {
+	client  connlimit.Client
+	guesses *guessLimiter
+}
+
+// Entrance serves connections that were accepted elsewhere, within limits of its own. It believes no header
+// about who a client is. It is safe for concurrent use.
+type Entrance struct {
+	budget budget
+	server *http.Server
+	config *tls.Config
+	cancel context.CancelFunc
+
+	handshakes *rate.Limiter
+	nextInLine chan struct{} // has an element while a connection waits for handshakes
+
+	mu     sync.Mutex
+	closed bool
+}
+
+// OpenEntrance returns an Entrance that speaks one ALPN protocol. With any but ProtocolHTTP, a connection ends
+// after its handshake. All connections end with ctx. The caller must call Close.
+func (s *Server) OpenEntrance(
+	ctx context.Context, protocol string, certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
+) *Entrance {
+	ctx, cancel := context.WithCancel(ctx)
+	e := &Entrance{
+		budget:     budget{connections: connlimit.New(maxVisitorsSpare, maxConnections), clientOf: peerOf},
+		cancel:     cancel,
+		handshakes: rate.NewLimiter(handshakeRate, handshakeRate),
+		nextInLine: make(chan struct{}, 1),
+	}
+	e.config = &tls.Config{
+		MinVersion: tls.VersionTLS12, NextProtos: []string{protocol},
+		GetCertificate: certificate, GetConfigForClient: e.awaitTurn,
+	}
+	e.server = s.httpServer(ctx, &e.budget, e.accept)
+	return e
+}
+
+func peerOf(r *http.Request) connlimit.Client {
+	return connlimit.ClientAt(connlimit.PeerAt(r.RemoteAddr))
+}
+
+// awaitTurn delays a handshake before its cryptography. It limits their rate, because clients that stall
+// could hold any number of places.
+func (e *Entrance) awaitTurn(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	// Only the first in line reserves a turn, so those who are evicted while they wait delay nobody.
+	ctx := hello.Context()
+	select {
+	case e.nextInLine <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	defer func() { <-e.nextInLine }()
+	return nil, e.handshakes.Wait(ctx)
+}
+
+// accept is for http.Server.ConnContext.
+func (e *Entrance) accept(ctx context.Context, conn net.Conn) context.Context {
+	ctx = e.budget.connections.Accept(ctx, conn)
+	context.AfterFunc(ctx, func() { connlimit.Drop(ctx) })
+	return ctx
+}
+
+// Serve takes over a connection that starts with a ClientHello, and serves it in the background. It returns
+// false if the Entrance is closed.
+func (e *Entrance) Serve(conn net.Conn) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.closed {
+		return false
+	}
+	// A queue in between could overflow, and would then lose callers without regard to who floods it.
+	_ = e.server.Serve(&handover{conn: tls.Server(conn, e.config)}) // it reports that no more are coming
+	return true
+}
+
+// Close closes all connections, and waits until their requests have ended.
+func (e *Entrance) Close() {
+	e.mu.Lock()
+	e.closed = true
+	e.mu.Unlock()
+	e.cancel()
+	e.budget.connections.Wait()
+}
+
+// handover is a listener that has one connection.
+type handover struct {
+	conn  net.Conn
+	taken bool
+}
+
+func (h *handover) Accept() (net.Conn, error) {
+	if h.taken {
+		return nil, net.ErrClosed
+	}
+	h.taken = true
+	return h.conn, nil
+}
+
+func (h *handover) Addr() net.Addr { return h.conn.LocalAddr() }
+func (h *handover) Close() error   { return nil }

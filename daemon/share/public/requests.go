@@ -1,0 +1,229 @@
+package public
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/mail"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/caddyserver/certmagic"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// Plan implements api.OpPublicPlan.
+func (s *Service) Plan(ctx context.Context, r api.PublicOnRequest) (api.PublicPlan, error) {
+	if err := checkRequest(r); err != nil {
+		return api.PublicPlan{}, err
+	}
+	current := s.site.Load()
+	next := state{Mode: api.PublicLAN}
+	var plan api.PublicPlan
+	var err error
+	if !r.LAN {
+		next.Mode = api.PublicInternet
+		if next.Internet, plan, err = s.prepare(ctx, r, current.Internet); err != nil {
+			return api.PublicPlan{}, err
+		}
+	}
+	if s.urlOf(next) != current.url {
+		plan.Replaces = current.url
+	}
+	return plan, nil
+}
+
+func checkRequest(r api.PublicOnRequest) error {
+	isOnlyLAN := r == api.PublicOnRequest{LAN: true}
+	switch {
+	case r.LAN && !isOnlyLAN:
+		return reason.Errorf(reason.InvalidRequest, "the local network needs no host name or certificate authority")
+	case !r.LAN && r.Host == "":
+		return reason.Errorf(reason.PublicHostInvalid, "the host name is missing")
+	case r.ACMEDirectory != "" && !strings.HasPrefix(r.ACMEDirectory, "https://"):
+		return reason.Errorf(reason.InvalidRequest, "the ACME directory must be an https URL")
+	case r.ACMERoot != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(r.ACMERoot)):
+		return reason.Errorf(reason.InvalidRequest, "the ACME root has no certificate in PEM format")
+	case r.Email != "" && !isEmail(r.Email):
+		return reason.Errorf(reason.InvalidRequest, "%q is not an email address", r.Email)
+	}
+	return nil
+}
+
+func isEmail(text string) bool {
+	parsed, err := mail.ParseAddress(text)
+	return err == nil && parsed.Address == text
+}
+
+// amended returns the site that r asks for, with as much of i as still applies.
+func (i internet) amended(host string, r api.PublicOnRequest) internet {
+	directory := cmp.Or(r.ACMEDirectory, i.Authority.Directory, certmagic.LetsEncryptProductionCA)
+	if directory != i.Authority.Directory {
+		i = internet{Authority: authority{Directory: directory}}
+	}
+	if host != i.Host {
+		i = internet{Host: host, Authority: i.Authority, Terms: i.Terms}
+	}
+	i.Authority.Root = cmp.Or(r.ACMERoot, i.Authority.Root)
+	i.Authority.Email = cmp.Or(r.Email, i.Authority.Email)
+	return i
+}
+
+// checkHost refuses what cannot work, before anyone is contacted.
+func (s *Service) checkHost(site internet) error {
+	isPublic := strings.ContainsAny(site.Host, ".:") && certmagic.SubjectQualifiesForPublicCert(site.Host)
+	if !isPublic && site.Authority.Directory == certmagic.LetsEncryptProductionCA {
+		return reason.Errorf(reason.PublicHostInvalid, "%s cannot be reached from the internet", site.Host)
+	}
+	if s.opts.Gateway.IsOriginOfUI(origin(site.Host, httpsPort)) {
+		return reason.Errorf(reason.Failed, "%s belongs to the web interface, so links need another name", site.Host)
+	}
+	return nil
+}
+
+// prepare returns the site that r asks for, which may lack a certificate, and what the user must know about it.
+func (s *Service) prepare(
+	ctx context.Context, r api.PublicOnRequest, previous internet,
+) (site internet, plan api.PublicPlan, _ error) {
+	host, err := parseHost(r.Host)
+	if err != nil {
+		return site, plan, err
+	}
+	site = previous.amended(host, r)
+	if err := s.checkHost(site); err != nil {
+		return site, plan, err
+	}
+	about, err := site.Authority.describe(ctx)
+	if err != nil {
+		return site, plan, err
+	}
+	plan = api.PublicPlan{
+		Host: host, ACMEDirectory: site.Authority.Directory, TermsURL: about.TermsOfService,
+		NeedsTerms:        !r.AgreeTOS && about.TermsOfService != "" && about.TermsOfService != site.Terms,
+		NeedsFixedAddress: !r.FixedAddress && isAddress(host) && host != previous.Host,
+	}
+	site.Terms = about.TermsOfService
+	if len(about.CAAIdentities) > 0 {
+		site.Issuer = about.CAAIdentities[0]
+	}
+	relay := s.opts.Relay()
+	site.Relayed = relay != "" && mayLeadTo(ctx, host, relay)
+	if site.Relayed {
+		plan.Relay = relay
+		plan.Key = s.opts.Self.String()
+	}
+	return site, plan, nil
+}
+
+// mayLeadTo reports whether host has an address of the relay. In doubt it has, so that the user is warned.
+func mayLeadTo(ctx context.Context, host, relay string) bool {
+	const lookupTimeout = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	relayHost, _, _ := net.SplitHostPort(relay) // the lookup fails for an empty one
+	ofRelay, err := net.DefaultResolver.LookupHost(ctx, relayHost)
+	if err != nil {
+		return true
+	}
+	ofHost, err := net.DefaultResolver.LookupHost(ctx, host)
+	if err != nil {
+		return true
+	}
+	return slices.ContainsFunc(ofHost, func(a string) bool { return slices.Contains(ofRelay, a) })
+}
+
+// On implements api.OpPublicOn.
+func (s *Service) On(ctx context.Context, r api.PublicOnRequest) (api.PublicStatus, error) {
+	if err := checkRequest(r); err != nil {
+		return api.PublicStatus{}, err
+	}
+	c := newChange(ctx, func(ctx context.Context, current state) (state, error) {
+		if r.LAN {
+			return s.onLAN(current)
+		}
+		return s.onInternet(ctx, r, current)
+	})
+	select {
+	case s.changes <- c:
+		return s.await(c)
+	case <-ctx.Done():
+		return api.PublicStatus{}, ctx.Err()
+	}
+}
+
+func (s *Service) onLAN(st state) (_ state, err error) {
+	address := s.opts.lanAddress()
+	if !address.IsValid() {
+		return st, reason.Because(reason.Explained, reason.New(reason.SiteWithoutLAN))
+	}
+	st.Mode = api.PublicLAN
+	st.SelfSigned, err = selfSigned(st.SelfSigned, address, time.Now())
+	return st, err
+}
+
+func (s *Service) onInternet(ctx context.Context, r api.PublicOnRequest, st state) (state, error) {
+	site, plan, err := s.prepare(ctx, r, st.Internet)
+	switch {
+	case err != nil:
+		return st, err
+	case plan.NeedsFixedAddress:
+		return st, reason.Errorf(reason.PublicAddressUnconfirmed,
+			"whoever gets the address %s after you could take over every link and login", site.Host)
+	case plan.NeedsTerms:
+		return st, reason.Errorf(reason.PublicTermsNotAccepted,
+			"the certificate authority's terms have not been accepted").WithDetail(plan.TermsURL)
+	}
+	// Authorities issue only a few certificates a week for one name.
+	isFresh := site.Certificate != nil && site.Failures == 0 && time.Now().Before(site.Renews)
+	var why *reason.Reason
+	if !isFresh {
+		site, why = s.certify(ctx, site)
+	}
+	if why != nil && ctx.Err() != nil {
+		return st, errors.New("the request for a certificate was interrupted")
+	}
+	if why != nil {
+		return st, reason.Because(reason.Explained, why)
+	}
+	st.Mode = api.PublicInternet
+	st.Internet = site
+	return st, nil
+}
+
+// Off implements api.OpPublicOff. It does not wait for the certificate authority.
+func (s *Service) Off(ctx context.Context, _ api.PublicOffRequest) (api.PublicStatus, error) {
+	const patience = 100 * time.Millisecond
+	c := newChange(ctx, func(_ context.Context, st state) (state, error) {
+		st.Mode = api.PublicOff
+		return st, nil
+	})
+	for {
+		select {
+		case s.changes <- c:
+			return s.await(c)
+		case <-time.After(patience):
+			if interrupt := s.interrupt.Load(); interrupt != nil {
+				(*interrupt)()
+			}
+		case <-ctx.Done():
+			return api.PublicStatus{}, ctx.Err()
+		}
+	}
+}
+
+func newChange(ctx context.Context, next func(context.Context, state) (state, error)) change {
+	return change{ctx: ctx, next: next, done: make(chan error, 1)}
+}
+
+// await returns the outcome of a change that Run has taken.
+func (s *Service) await(c change) (api.PublicStatus, error) {
+	if err := <-c.done; err != nil {
+		return api.PublicStatus{}, err
+	}
+	return s.status(), nil
+}

@@ -1,0 +1,253 @@
+// Package public makes the sync port a web site for links and WebDAV logins, and keeps its certificate valid.
+//
+// It decides who may visit and which certificate they see. Package gateway answers them, and has no route to the
+// administrative API. Nothing that a visitor sends leads to a request to the certificate authority.
+package public
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddyserver/certmagic"
+	"github.com/mholt/acmez/v3"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Options configures a Service. All fields are required.
+type Options struct {
+	// Dir holds the state. It is created when it is needed.
+	Dir  string
+	Self id.Node
+	// Listen is the address that the sync port's socket reports.
+	Listen  netip.AddrPort
+	Gateway *gateway.Server
+	Book    *addrbook.Book
+	// LocalAddresses returns this machine's addresses, the preferred one first.
+	LocalAddresses func() []netip.Addr
+	// Relay returns the host:port of the cluster's relay, or "".
+	Relay func() string
+	// Changed is called when the status may have changed. It must not block.
+	Changed func()
+	Log     *slog.Logger
+}
+
+// Service runs the site. It is safe for concurrent use. Only Run changes the site, one step at a time.
+type Service struct {
+	opts    Options
+	site    atomic.Pointer[site]
+	changes chan change
+	wake    chan struct{}
+	// interrupt ends the step that Run is taking.
+	interrupt atomic.Pointer[context.CancelFunc]
+
+	// The authority has entrances of its own, so that browsers cannot crowd it out. Both are nil until Run.
+	visitors, validators atomic.Pointer[entrances]
+	// These say how validations have arrived during the present order.
+	validatedDirectly, validatedByRelay atomic.Bool
+	// advised is when the authority was last asked whether to renew. It belongs to Run.
+	advised time.Time
+}
+
+// site is what is being served. It is not modified.
+type site struct {
+	state
+	url string // empty if nobody can visit
+	// unreadable is why the saved state was not used.
+	unreadable error
+}
+
+// change asks Run to replace the state.
+type change struct {
+	ctx  context.Context
+	next func(context.Context, state) (state, error)
+	done chan error
+}
+
+// entrances keep relayed callers apart, because a relay can claim any address for them.
+type entrances struct{ direct, relayed *gateway.Entrance }
+
+func (e *entrances) serve(v transport.Visitor) bool {
+	if e == nil {
+		return false
+	}
+	if v.Relayed {
+		return e.relayed.Serve(v.Conn)
+	}
+	return e.direct.Serve(v.Conn)
+}
+
+func (e *entrances) close() {
+	e.direct.Close()
+	e.relayed.Close()
+}
+
+// New loads the site. A failure must not stop syncing, so only the status reports it.
+func New(o Options) *Service {
+	s := &Service{opts: o, changes: make(chan change), wake: make(chan struct{}, 1)}
+	saved, err := loadState(o.Dir)
+	s.publish(&site{state: saved, url: s.urlOf(saved), unreadable: err})
+	return s
+}
+
+func (s *Service) urlOf(st state) string {
+	switch st.Mode {
+	case api.PublicInternet:
+		return origin(st.Internet.Host, httpsPort)
+	case api.PublicLAN:
+		if address := s.opts.lanAddress(); address.IsValid() {
+			return origin(address.String(), s.opts.Listen.Port())
+		}
+	}
+	return ""
+}
+
+// publish tells the other components about next.
+func (s *Service) publish(next *site) {
+	s.site.Store(next)
+	s.opts.Gateway.SetSiteURL(next.url)
+	var addresses []string
+	if next.Mode == api.PublicInternet && !next.Internet.Relayed {
+		addresses = []string{hostPort(next.Internet.Host, httpsPort)}
+	}
+	_ = s.opts.Book.Set(s.opts.Self, addrbook.Public, addresses...) // only saving can fail, and these are not saved
+	s.opts.Changed()
+}
+
+// NetworkChanged makes the service look at the machine's addresses and the clock. It does not block.
+func (s *Service) NetworkChanged() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// ServeWeb is for transport.Options.
+func (s *Service) ServeWeb(v transport.Visitor) bool {
+	if v.Hello.IsACME() {
+		return s.serveValidation(v)
+	}
+	// In this order, whoever an outgoing site admits gets the entrances that are closed with it.
+	visitors := s.visitors.Load()
+	return s.site.Load().admits(v) && visitors.serve(v)
+}
+
+func (s *Service) serveValidation(v transport.Visitor) bool {
+	if _, pending := certmagic.GetACMEChallenge(v.Hello.ServerName); !pending {
+		return false
+	}
+	if v.Relayed {
+		s.validatedByRelay.Store(true)
+	} else {
+		s.validatedDirectly.Store(true)
+	}
+	return s.validators.Load().serve(v)
+}
+
+func (s *site) admits(v transport.Visitor) bool {
+	switch s.Mode {
+	case api.PublicLAN:
+		return !v.Relayed && isFromLAN(v.Conn)
+	case api.PublicInternet:
+		// Clients send no name for an IP address. Otherwise, a scanner should not learn the name.
+		if v.Hello.ServerName == "" {
+			return isAddress(s.Internet.Host)
+		}
+		return v.Hello.ServerName == s.Internet.Host
+	}
+	return false
+}
+
+func (s *Service) siteCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	pair := s.site.Load().certificate()
+	if pair == nil {
+		return nil, net.ErrClosed
+	}
+	return &pair.Certificate, nil
+}
+
+func (s *Service) open(
+	ctx context.Context, protocol string, certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
+) *entrances {
+	return &entrances{
+		direct:  s.opts.Gateway.OpenEntrance(ctx, protocol, certificate),
+		relayed: s.opts.Gateway.OpenEntrance(ctx, protocol, certificate),
+	}
+}
+
+// Run serves the site until ctx is done and all requests have ended. It always returns nil.
+func (s *Service) Run(ctx context.Context) error {
+	s.validators.Store(s.open(ctx, acmez.ACMETLS1Protocol, challengeCertificate))
+	s.visitors.Store(s.open(ctx, gateway.ProtocolHTTP, s.siteCertificate))
+	s.NetworkChanged()
+	for ctx.Err() == nil {
+		select {
+		case c := <-s.changes:
+			c.done <- s.perform(ctx, c)
+		case <-s.wake:
+			s.check(ctx)
+		case <-nextCheck(s.site.Load().state):
+			s.check(ctx)
+		case <-ctx.Done():
+		}
+	}
+	s.validators.Load().close()
+	s.visitors.Load().close()
+	return nil
+}
+
+// beginStep returns a context that Off can cancel.
+func (s *Service) beginStep(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	s.interrupt.Store(&cancel)
+	return ctx, cancel
+}
+
+// check renews the certificate and follows the machine's address.
+func (s *Service) check(ctx context.Context) {
+	current := s.site.Load()
+	if current.Mode == api.PublicOff {
+		return
+	}
+	ctx, cancel := s.beginStep(ctx)
+	defer cancel()
+	next := s.maintain(ctx, current.state)
+	if next != current.state {
+		// A certificate that is only in memory is better than one that has expired.
+		if err := next.save(s.opts.Dir); err != nil {
+			s.opts.Log.Warn("cannot save the certificate", "error", err)
+		}
+	}
+	s.publish(&site{state: next, url: s.urlOf(next)})
+}
+
+// perform makes a change. After an error, the site is as it was.
+func (s *Service) perform(ctx context.Context, c change) error {
+	step, cancel := s.beginStep(c.ctx)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	current := s.site.Load()
+	next, err := c.next(step, current.state)
+	if err != nil {
+		return err
+	}
+	if err := next.save(s.opts.Dir); err != nil {
+		return err
+	}
+	url := s.urlOf(next)
+	s.publish(&site{state: next, url: url})
+	if next.Mode != current.Mode || url != current.url {
+		s.visitors.Swap(s.open(ctx, gateway.ProtocolHTTP, s.siteCertificate)).close()
+		s.opts.Log.Info("the web site on the sync port has changed", "mode", next.Mode, "url", url)
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+package public
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// Status implements api.OpPublicStatus.
+func (s *Service) Status(context.Context, api.PublicStatusRequest) (api.PublicStatus, error) {
+	return s.status(), nil
+}
+
+// Report returns the status, or nil if the site is off as it should be.
+func (s *Service) Report() *api.PublicStatus {
+	status := s.status()
+	if status.Mode == api.PublicOff && status.Problem == nil {
+		return nil
+	}
+	return &status
+}
+
+func (s *Service) status() api.PublicStatus {
+	current := s.site.Load()
+	status := api.PublicStatus{Mode: current.Mode, URL: current.url, Problem: current.problem(time.Now())}
+	if pair := current.certificate(); pair != nil {
+		status.Fingerprint = pair.fingerprint()
+		status.Expires = pair.Leaf.NotAfter
+	}
+	condition := &reason.Reason{Code: reason.SiteOff, Detail: current.url}
+	switch {
+	case current.Mode == api.PublicInternet:
+		condition.Code = reason.SiteOnInternet
+		status.Host = current.Internet.Host
+		status.ACMEDirectory = current.Internet.Authority.Directory
+		status.Relayed = current.Internet.Relayed
+		status.CAA = current.Internet.caa()
+		status.Renews = current.Internet.Renews
+	case current.Mode == api.PublicLAN && s.opts.Listen.Addr().IsLoopback():
+		condition.Code = reason.SiteOnLoopback
+	case current.Mode == api.PublicLAN:
+		condition.Code = reason.SiteOnLAN
+	}
+	status.Message = api.NewError(cmp.Or(status.Problem, condition)).Error()
+	return status
+}
+
+func (s *site) problem(now time.Time) *reason.Reason {
+	switch {
+	case s.unreadable != nil:
+		return &reason.Reason{Code: reason.SiteUnreadable, Detail: s.unreadable.Error()}
+	case s.Mode == api.PublicLAN && s.url == "":
+		return reason.New(reason.SiteWithoutLAN)
+	case s.Mode != api.PublicInternet:
+		return nil
+	}
+	expiry := s.Internet.Certificate.Leaf.NotAfter
+	problem := &reason.Reason{Detail: s.Internet.Host, Time: expiry, Cause: s.Internet.Failure}
+	switch {
+	case now.After(expiry):
+		problem.Code = reason.SiteExpired
+		problem.Cause = cmp.Or(problem.Cause, reason.New(reason.SiteRenewing))
+	case problem.Cause != nil:
+		problem.Code = reason.SiteNotRenewed
+	default:
+		return nil
+	}
+	return problem
+}
