@@ -178,6 +178,9 @@ func printRemainingAccess(w io.Writer, res api.NodeRemoveResult) error {
 			return err
 		}
 	}
+	for _, advice := range res.Relay {
+		fmt.Fprintf(w, "%s\n  %s\n", render.Message(advice), render.Hint(advice))
+	}
 	if res.OpenInvites > 0 {
 		invites := plural(uint64(res.OpenInvites), "unused invite", "unused invites")
 		fmt.Fprintf(w, "other machines have %s; if %s was stolen, run `lockstep invite revoke --all`\n", invites, res.Name)

@@ -80,6 +80,8 @@ type NodeRemoveResult struct {
 	Admitted []AdmittedNode `json:"admitted"`
 	// OpenInvites counts the other machines' invites that can still be used.
 	OpenInvites int `json:"open_invites"`
+	// Relay lists what remains to be done on the relay, if there is one.
+	Relay []*reason.Reason `json:"relay,omitempty"`
 	// Suspended lists the shares that it created or last changed, which its removal suspends.
 	Suspended []ShareName `json:"suspended_shares,omitempty"`
 }

@@ -83,6 +83,8 @@ type NodeStatus struct {
 	Listen  string  `json:"listen"`  // bound address
 	UptimeS float64 `json:"uptime_s"`
 	PID     int     `json:"pid"`
+	// Relay is nil unless the cluster uses one.
+	Relay *RelayStatus `json:"relay,omitempty"`
 	// PortMapping is nil unless port_mapping is set.
 	PortMapping *PortMapping `json:"port_mapping,omitempty"`
 	// Public is nil unless the sync port is to serve links and logins.

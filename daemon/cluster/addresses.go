@@ -42,8 +42,11 @@ func BestAddresses(book *addrbook.Book, node id.Node, limit int) []string {
 	return append(addrs[:min(len(addrs), limit)], relayed...)
 }
 
+// ReachesFar reports whether addr probably works from other networks.
+func ReachesFar(addr string) bool { return addrbook.IsRelayed(addr) || portmap.IsPublic(addr) }
+
 // tokenMembers returns the nodes that a new machine is most likely to reach.
-func tokenMembers(book *addrbook.Book, nodes []id.Node, online func(id.Node) bool) (out []join.Member) {
+func tokenMembers(book *addrbook.Book, nodes []id.Node, online, isServer func(id.Node) bool) (out []join.Member) {
 	rank := make(map[id.Node]int)
 	for _, n := range nodes {
 		addrs := BestAddresses(book, n, otherAddresses)
@@ -52,6 +55,10 @@ func tokenMembers(book *addrbook.Book, nodes []id.Node, online func(id.Node) boo
 		}
 		out = append(out, join.Member{ID: n, Addresses: addrs})
 		rank[n] = addressRank(book, n, addrs[0])
+		// A server is probably on when the token is used, which decides the matter if it can be reached at all.
+		if isServer(n) && slices.ContainsFunc(addrs, ReachesFar) {
+			rank[n] += 6
+		}
 		if online(n) {
 			rank[n] += 2
 		}

@@ -84,7 +84,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	t := join.Token{
 		Cluster: a.opts.Cluster, Secret: secret, Role: role,
 		Inviter: self, Addresses: BestAddresses(a.opts.Addresses, self, inviterAddresses),
-		Others: tokenMembers(a.opts.Addresses, a.opts.Members.Nodes(), a.opts.Peers.Online),
+		Others: tokenMembers(a.opts.Addresses, a.opts.Members.Nodes(), a.opts.Peers.Online, a.opts.Members.IsServer),
 	}
 	if err := t.Check(); err != nil {
 		return api.Invite{}, fmt.Errorf("%s: %w", action, err)

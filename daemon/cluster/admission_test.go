@@ -56,7 +56,8 @@ func TestTokenMembers(t *testing.T) {
 		book.Seed(server, "10.0.0.4:7417", "172.17.0.1:7417", "server.example:7417"),
 		book.Set(server, addrbook.Verified, "203.0.113.4:7417"),
 	)
-	got := tokenMembers(book, []id.Node{unknown, laptop, nas, server}, func(id.Node) bool { return true })
+	got := tokenMembers(book, []id.Node{unknown, laptop, nas, server}, func(id.Node) bool { return true },
+		func(id.Node) bool { return false })
 	want := []join.Member{
 		{ID: server, Addresses: []string{"203.0.113.4:7417", "server.example:7417"}},
 		{ID: nas, Addresses: []string{"[2001:db8::3]:7417"}},

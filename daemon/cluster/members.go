@@ -366,3 +366,8 @@ func (m *Members) Run(ctx context.Context) error {
 
 // Self returns the ID of this node.
 func (m *Members) Self() id.Node { return m.self }
+
+// IsServer reports whether node is a member that stays on.
+func (m *Members) IsServer(node id.Node) bool {
+	return slices.ContainsFunc(m.Records(), func(r command.NodeRecord) bool { return r.ID == node && r.Server })
+}

@@ -115,6 +115,8 @@ const (
 	RemovedSharesDir = "removed-shares"
 	// MountsDir holds a record of each mount, and the files that are being written through it.
 	MountsDir = mounts.DirName
+	// RelayDir has the key and the settings of a relay that runs on this machine.
+	RelayDir = "relay"
 	// SpaceProbeFile exists for a moment, to test whether a full disk has room again.
 	SpaceProbeFile = "space-probe"
 	// UITokenFile holds the secret that gives access to the web UI.

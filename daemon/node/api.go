@@ -23,7 +23,7 @@ func (n *node) api() api.Handlers {
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Local: n.local, Raft: n.raft, Peers: n.peers.Presence,
 		Proposer: n.proposer, Folders: n.folders, Manager: n.manager, Addresses: n.addresses, Fail: n.failed.send,
-		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait,
+		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait, Relay: n.relay.Status,
 	})
 	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
 	offloader := offload.New(offload.Options{
@@ -114,6 +114,8 @@ func (n *node) api() api.Handlers {
 	api.OpLeave.Handle(h, memberAdmin.Leave)
 	api.OpSetUp.Handle(h, refuseSetUp)
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
+	api.OpRelayUse.Handle(h, n.relaySetting.Use)
+	api.OpRelayOff.Handle(h, n.relaySetting.Off)
 	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)
 	api.OpRecover.Handle(h, n.recovery().Recover)
 	api.OpRemoteReconnect.Handle(h, n.recovery().Reconnect)

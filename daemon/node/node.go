@@ -35,6 +35,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
+	"github.com/lockstep-sync/lockstep/daemon/network/relay"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node/memory"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
@@ -112,6 +113,10 @@ type node struct {
 	upgrades   *upgrade.Service
 	// previousAddresses are this node's own addresses at the end of its last run.
 	previousAddresses []string
+
+	// The relay that is not a member.
+	relay        *relay.Client
+	relaySetting *cluster.RelaySetting
 
 	// Folders.
 	share    *fetch.Share
@@ -211,6 +216,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	if err := n.wireStorage(); err != nil {
 		return abort(err)
 	}
+	n.wireRelay()
 	n.wireDrive()
 	n.wireHost()
 	n.wireGateway(d.opts.UIPort)
@@ -245,6 +251,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.discovery.Run,
 		n.mapper.Run,
 		n.peers.Run,
+		n.relay.Run,
 		n.members.Run,
 		n.raft.Run,
 		cluster.Liveness{Transport: n.transport, Peers: n.peers.Presence, Raft: n.raft}.Run,
@@ -264,6 +271,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.runCluster,
 		func(ctx context.Context) error { return n.detector.FindOriginal(ctx, n.previousAddresses) },
 		joinServer.Run,
+		n.relaySetting.Run,
 		n.manager.Run,
 		n.folderService().AddPending,
 		n.repairer.Run,

@@ -59,6 +59,7 @@ func (n *node) memberRole() role {
 		listen: func() (net.Listener, error) { return n.home.Listen(&n.cfg, n.log) },
 		networkChanged: func() {
 			n.mapper.NetworkChanged()
+			n.relay.NetworkChanged()
 			n.public.NetworkChanged()
 		},
 		sender:       func(toLeader propose.Sender) propose.Sender { return toLeader },

@@ -102,6 +102,7 @@ func (d *Diagnostics) nodeFacts() doctor.Node {
 		Name: d.Cluster.Members.Name(d.Cluster.Members.Self()), Version: version.Version, Listen: d.Process.Listen, Advertise: d.Process.Address(),
 		LocalIPs: localIPs(), Removed: d.Cluster.Quorum.Removed(), Leader: d.Cluster.Members.Name(rs.Leader), Quorum: rs.HasQuorum,
 		Addresses: d.Cluster.Addresses.Lookup(d.Cluster.Members.Self()), Superseded: d.Cluster.Superseded(),
+		Relay:       d.Process.relay(),
 		PortMapping: d.Process.portMapping(), OutsideAdvice: d.outsideAdvice(), WebDAV: d.Process.webDAV(),
 		Public:     d.Process.public(),
 		OftenAlone: d.OftenAlone(),

@@ -56,6 +56,7 @@ type Process struct {
 	Listen  string        // bound address
 	Address func() string // advertised address, which can change
 	Mapper  *portmap.Mapper
+	Relay   func() *api.RelayStatus  // optional
 	Public  func() *api.PublicStatus // optional
 	WebDAV  func() *api.WebDAVStatus // optional
 	// PreviousExit is why the previous daemon stopped, or nil after a clean shutdown.
@@ -116,6 +117,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 			ID: self.String(), Name: r.Cluster.Members.Name(self), Version: version.Version,
 			Address: r.Process.Address(), Listen: r.Process.Listen, UptimeS: uptime.Seconds(), PID: os.Getpid(),
 			PortMapping: r.Process.portMapping(), WebDAV: r.Process.webDAV(), Public: r.Process.public(),
+			Relay: r.Process.relay(),
 		},
 		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, NoticeReasons: r.Notices(), Scrub: r.Scrub(),
 	}

@@ -1,4 +1,5 @@
-// Package connlimit limits the connections of an HTTP/1 server, so that holding them open locks nobody out.
+// Package connlimit limits the connections of a server, so that holding them open locks nobody out.
+// A Limiter is for HTTP/1, and a Set for other protocols.
 //
 // A new connection is always accepted. If there are then too many, whoever has the most loses one. So it does not
 // matter how a client holds on to its connections: in a handshake, a header, a body, a response or between requests.
@@ -123,7 +124,7 @@ func (l *Limiter) makeSpare(x *connection) {
 	l.remove(x)
 	if l.spare.isFull() {
 		// The oldest has had the most time to show a credential.
-		l.drop(slices.MinFunc(largestGroups(l.spare.list(), clientOf, ordinaryGroup), byAge))
+		l.drop(slices.MinFunc(LargestGroups(l.spare.list(), clientOf, ordinaryGroup), byAge))
 	}
 	l.add(l.spare, x, Holder{From: NetworkAt(PeerAt(x.conn.RemoteAddr().String()))})
 }
@@ -133,15 +134,15 @@ func (l *Limiter) hold(x *connection, holder Holder) {
 	l.remove(x)
 	if l.held.isFull() {
 		// The newest has the least progress to lose.
-		ofBusiest := largestGroups(l.held.list(), credentialOf, 1)
-		l.drop(slices.MaxFunc(largestGroups(ofBusiest, clientOf, 1), byAge))
+		ofBusiest := LargestGroups(l.held.list(), credentialOf, 1)
+		l.drop(slices.MaxFunc(LargestGroups(ofBusiest, clientOf, 1), byAge))
 	}
 	l.add(l.held, x, holder)
 }
 
-// largestGroups returns the connections whose key is among the most common. Groups of up to ordinary
-// connections count as equal.
-func largestGroups[K comparable](all []*connection, key func(*connection) K, ordinary int) []*connection {
+// LargestGroups returns the connections whose key is among the most common. Groups of up to ordinary
+// connections count as equal. It keeps the order, and overwrites all.
+func LargestGroups[C any, K comparable](all []C, key func(C) K, ordinary int) []C {
 	sizes := make(map[K]int)
 	largest := 0
 	for _, x := range all {
@@ -151,7 +152,7 @@ func largestGroups[K comparable](all []*connection, key func(*connection) K, ord
 	if largest <= ordinary {
 		return all
 	}
-	return slices.DeleteFunc(all, func(x *connection) bool { return sizes[key(x)] < largest })
+	return slices.DeleteFunc(all, func(x C) bool { return sizes[key(x)] < largest })
 }
 
 // find returns nil if conn has been dropped.

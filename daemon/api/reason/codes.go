@@ -568,6 +568,18 @@ const (
 	RemoteUnchecked    Code = "remote_unchecked"
 )
 
+// The state of the connection to the relay, and what a removal leaves to do there. Detail is the relay's address.
+const (
+	RelayConnecting  Code = "relay_connecting"
+	RelayRegistered  Code = "relay_registered"
+	RelayUnreachable Code = "relay_unreachable" // Detail also has the error.
+	RelayWrongKey    Code = "relay_wrong_key"
+	RelayWrongSecret Code = "relay_wrong_secret"
+	RelayFull        Code = "relay_full"
+	RelaySecretKnown Code = "relay_secret_known" // Nodes (the removed machine)
+	RelayWebKept     Code = "relay_web_kept"     // Nodes (the removed machine)
+)
+
 // The state of port mapping, and why machines on other networks may be unable to connect.
 const (
 	NoPublicAddress       Code = "no_public_address"

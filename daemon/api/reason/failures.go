@@ -494,6 +494,24 @@ var (
 		"check ui_listen with `lockstep config`, and restart the daemon")
 )
 
+// Failures of commands that run or use a relay.
+var (
+	RelayTokenMalformed = failure("relay_token_malformed", ClassUsage,
+		"copy the whole line that `lockstep relay token` prints on the relay")
+	RelayNotFound = failure("relay_not_found", ClassFailed,
+		"check that the relay is running and that its firewall lets that TCP port in; "+
+			"if the address is wrong, start the relay with --advertise and use its new token")
+	RelayPortPrivileged = failure("relay_port_privileged", ClassFailed,
+		"run `sudo systemctl enable --now lockstep-relay` if you installed a package, "+
+			"or use --listen :8443, which is enough for syncing but not for links")
+	RelayCannotListen = failure("relay_cannot_listen", ClassFailed,
+		"choose another HOST:PORT with --listen; if the relay is already running, see `lockstep relay token`")
+	NoRelayHere = failure("no_relay_here", ClassFailed,
+		"run this where `lockstep relay serve` runs, as the same user and with the same --home")
+	RelayOfOtherUser = failure("relay_of_other_user", ClassFailed,
+		"run the command again with sudo")
+)
+
 // Failures of commands that create, change or accept shares.
 var (
 	ShareHasFiles = failure("share_has_files", ClassFailed,

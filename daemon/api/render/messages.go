@@ -28,7 +28,7 @@ var tables = []table{
 	guestMessages,
 	publicMessages,
 	webDAVMessages,
-	portMappingMessages, driveMessages,
+	portMappingMessages, driveMessages, relayMessages,
 	tentativeMessages,
 	reachMessages,
 	mountMessages,

@@ -2,12 +2,13 @@ package render
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
-const otherWaysIn = "use a VPN, or add a machine that has a public address"
+const otherWaysIn = "use a VPN, or " + setUpRelay
 
 var portMappingMessages = table{
 	reason.NoPublicAddress: {
 		text: "no machine has a public address, which matters only for syncing away from this network",
-		hint: "to have the router forward a port, set `port_mapping = true` in config.toml on a machine that stays here, and restart its daemon",
+		hint: "to have the router forward a port, set `port_mapping = true` in config.toml " +
+			"on a machine that stays here, and restart its daemon; or " + setUpRelay,
 	},
 	reason.MappingPending:  {text: "this machine is asking the router to forward a port"},
 	reason.PortMapped:      {text: "the router forwards {detail} to this machine"},

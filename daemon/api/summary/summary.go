@@ -314,6 +314,9 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	default:
 		out.add(reason.Reason{Code: reason.NoQuorum})
 	}
+	if problem := st.Node.Relay.Problem(); problem != nil {
+		out = append(out, problem)
+	}
 	if site := st.Node.Public; site != nil && site.Problem != nil {
 		out = append(out, site.Problem)
 	}

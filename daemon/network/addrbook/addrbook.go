@@ -46,7 +46,7 @@ const (
 	Discovered Source = "discovered"
 	// Public addresses are those of the local node's web site, which shares the sync port. They are not saved.
 	Public Source = "public"
-	// Relayed addresses lead through the cluster's present relay; see ThroughRelay. They are not saved.
+	// Relayed addresses lead through the cluster's present relay; see ThroughRelay.
 	Relayed Source = "relayed"
 )
 
@@ -54,7 +54,7 @@ const (
 var sources = []Source{Manual, Verified, Announced, Public, Mapped, Referred, Discovered, Relayed}
 
 // unsaved lists the sources that are filled anew in each run.
-var unsaved = []Source{Public, Mapped, Discovered, Relayed}
+var unsaved = []Source{Public, Mapped, Discovered}
 
 // relayPrefix has a slash, so that an older release takes the address for an invalid host name, and dials nothing.
 const relayPrefix = "relay/"
@@ -107,8 +107,12 @@ type table map[Source]map[id.Node][]string
 func (t table) set(node id.Node, source Source, addrs []string) bool {
 	var valid []string
 	for _, a := range addrs {
-		if len(valid) < MaxAddresses && Check(a) == nil && !slices.Contains(valid, a) {
+		switch {
+		case Check(a) != nil, slices.Contains(valid, a):
+		case len(valid) < MaxAddresses:
 			valid = append(valid, a)
+		case IsRelayed(a): // It is listed last, but may be the only one that works.
+			valid[MaxAddresses-1] = a
 		}
 	}
 	if slices.Equal(t[source][node], valid) {
@@ -200,7 +204,7 @@ func (b *Book) Get(node id.Node, source Source) []string {
 }
 
 // Set replaces the addresses of node from one source. It ignores addresses that fail Check, and
-// all beyond MaxAddresses.
+// all beyond MaxAddresses, except that a relayed one takes the last place.
 func (b *Book) Set(node id.Node, source Source, addrs ...string) error {
 	changed := b.update(func(t table) bool { return t.set(node, source, addrs) })
 	if !changed || slices.Contains(unsaved, source) {

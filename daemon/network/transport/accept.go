@@ -8,8 +8,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/clienthello"
@@ -56,7 +54,7 @@ func (t *Transport) accept(ctx context.Context) error {
 
 // enter serves a new connection in the background.
 func (t *Transport) enter(e *entrance, raw net.Conn) {
-	e.arrivals.add(raw)
+	e.arrivals.Add(raw, remoteNetwork(raw))
 	t.workers.Go(func() { t.closeOnError(raw, t.serveArrival(e, raw)) })
 }
 
@@ -70,7 +68,7 @@ func (t *Transport) closeOnError(c net.Conn, err error) {
 
 // serveArrival chooses a connection's server and budget by its ClientHello.
 func (t *Transport) serveArrival(e *entrance, raw net.Conn) error {
-	defer e.arrivals.remove(raw)
+	defer e.arrivals.Remove(raw)
 	hello, conn, err := clienthello.Peek(raw, t.timeout)
 	if err != nil {
 		return err
@@ -81,9 +79,9 @@ func (t *Transport) serveArrival(e *entrance, raw net.Conn) error {
 		}
 		return errUnexpected
 	}
-	e.arrivals.remove(raw)
-	e.handshakes.add(raw)
-	defer e.handshakes.remove(raw)
+	e.arrivals.Remove(raw)
+	e.handshakes.Add(raw, remoteNetwork(raw))
+	defer e.handshakes.Remove(raw)
 
 	arrived := time.Now()
 	c, proto, err := t.serverHandshake(t.countTraffic(conn))
@@ -98,13 +96,13 @@ func (t *Transport) serveArrival(e *entrance, raw net.Conn) error {
 	case ProtoMeet:
 		return t.serveMeeting(c)
 	case ProtoJoin:
-		e.joins.addUntilClosed(c)
+		limitUntilClosed(&e.joins, c)
 		t.closeOnError(c, t.joinListener.enqueue(c))
 		return nil
 	case ProtoGuest:
 		// Unknown keys are limited apart from guests and from joining machines, so that a flood displaces neither.
 		if t.isGuest == nil || !t.isGuest(c.node) {
-			e.invitees.addUntilClosed(c)
+			limitUntilClosed(&e.invitees, c)
 		}
 		t.closeOnError(c, t.guestListener.enqueue(c))
 		return nil
@@ -279,66 +277,10 @@ func linger(raw net.Conn) {
 	_, _ = io.CopyN(io.Discard, raw, lingerBytes)
 }
 
-// connLimiter bounds a set of connections from untrusted hosts.
-type connLimiter struct {
-	limit int
-
-	mu     sync.Mutex
-	conns  []net.Conn // oldest first
-	closed bool
-}
-
-// add adds c. If the set is full, it closes the oldest connection from the network that has the
-// most. A flood therefore evicts its own connections and not those of distant peers.
-func (l *connLimiter) add(c net.Conn) {
-	var evicted net.Conn
-	l.mu.Lock()
-	if l.closed {
-		l.mu.Unlock()
-		_ = c.Close()
-		return
-	}
-	if len(l.conns) >= l.limit {
-		count := make(map[netip.Prefix]int)
-		most := 0
-		for _, o := range l.conns {
-			from := remoteNetwork(o)
-			count[from]++
-			most = max(most, count[from])
-		}
-		i := slices.IndexFunc(l.conns, func(o net.Conn) bool { return count[remoteNetwork(o)] == most })
-		evicted = l.conns[i]
-		l.conns = slices.Delete(l.conns, i, i+1)
-	}
-	l.conns = append(l.conns, c)
-	l.mu.Unlock()
-	if evicted != nil {
-		_ = evicted.Close()
-	}
-}
-
-func (l *connLimiter) addUntilClosed(c *Conn) {
-	l.add(c)
-	c.onClose(func() { l.remove(c) })
-}
-
-// remove removes c, if present, without closing it.
-func (l *connLimiter) remove(c net.Conn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.conns = slices.DeleteFunc(l.conns, func(o net.Conn) bool { return o == c })
-}
-
-// closeAll closes the connections, including those that are added later.
-func (l *connLimiter) closeAll() {
-	l.mu.Lock()
-	l.closed = true
-	conns := l.conns
-	l.conns = nil
-	l.mu.Unlock()
-	for _, c := range conns {
-		_ = c.Close()
-	}
+// limitUntilClosed counts c towards budget for as long as it is open.
+func limitUntilClosed(budget *connlimit.Set, c *Conn) {
+	budget.Add(c, remoteNetwork(c))
+	c.onClose(func() { budget.Remove(c) })
 }
 
 // remoteNetwork returns the group of c's remote address.

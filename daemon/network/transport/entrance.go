@@ -8,33 +8,34 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/clienthello"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // entrance holds the budgets of one way in: the node's own port, or the relay. They are separate because a
 // relay can claim any address for its callers, and so could evict everyone else.
 type entrance struct {
-	arrivals   connLimiter // have yet to send a ClientHello
-	handshakes connLimiter // have asked for one of Lockstep's protocols
-	joins      connLimiter
-	invitees   connLimiter // strangers that speak the guest protocol
+	arrivals   connlimit.Set // have yet to send a ClientHello
+	handshakes connlimit.Set // have asked for one of Lockstep's protocols
+	joins      connlimit.Set
+	invitees   connlimit.Set // strangers that speak the guest protocol
 }
 
 func newEntrance(handshakes int) *entrance {
 	return &entrance{
 		// Browsers arrive here too, and open connections before they need them.
-		arrivals:   connLimiter{limit: 2 * handshakes},
-		handshakes: connLimiter{limit: handshakes},
-		joins:      connLimiter{limit: maxJoins},
-		invitees:   connLimiter{limit: maxInvitees},
+		arrivals:   connlimit.Set{Limit: 2 * handshakes},
+		handshakes: connlimit.Set{Limit: handshakes},
+		joins:      connlimit.Set{Limit: maxJoins},
+		invitees:   connlimit.Set{Limit: maxInvitees},
 	}
 }
 
 func (e *entrance) closeAll() {
-	e.arrivals.closeAll()
-	e.handshakes.closeAll()
-	e.joins.closeAll()
-	e.invitees.closeAll()
+	e.arrivals.CloseAll()
+	e.handshakes.CloseAll()
+	e.joins.CloseAll()
+	e.invitees.CloseAll()
 }
 
 // Visitor is a connection that asks for none of Lockstep's protocols, such as a browser's.
@@ -77,6 +78,10 @@ func (t *Transport) AcceptRelayed(ctx context.Context, c net.Conn, hostPort stri
 	}
 	_ = c.Close()
 }
+
+// RetryRelayed dials the disconnected members through the relay now. Unlike NetworkChanged, it leaves sessions and
+// other routes alone, so that a relay cannot disturb them.
+func (t *Transport) RetryRelayed() { t.links.retryRelayed() }
 
 // acceptCalls serves AcceptRelayed until the transport stops.
 func (t *Transport) acceptCalls() {

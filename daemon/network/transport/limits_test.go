@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -29,12 +30,6 @@ type deafConn struct{ net.Conn }
 func (c deafConn) Read(b []byte) (int, error) {
 	_, _ = c.Conn.Read(b)
 	return 0, io.ErrNoProgress
-}
-
-func (l *connLimiter) size() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.conns)
 }
 
 func TestSlowHandshakesDoNotBlock(t *testing.T) {
@@ -63,10 +58,10 @@ func TestSlowHandshakesDoNotBlock(t *testing.T) {
 			t.Errorf("connection %d was not evicted", i)
 		}
 	}
-	if n := b.port.handshakes.size(); n > 8 {
+	if n := b.port.handshakes.Len(); n > 8 {
 		t.Errorf("%d handshakes in progress, want at most 8", n)
 	}
-	if n := b.port.arrivals.size(); n > 16 {
+	if n := b.port.arrivals.Len(); n > 16 {
 		t.Errorf("%d silent connections, want at most 16", n)
 	}
 }
@@ -85,17 +80,17 @@ func (f *fakeConn) Close() error         { f.closed = true; return nil }
 func TestFloodEvictsOnlyItsOwnHandshakes(t *testing.T) {
 	t.Parallel()
 	for _, flood := range []string{"198.51.100.9", "2001:db8::%d", "2001:db8:0:%d::1"} {
-		tr := &connLimiter{limit: 8}
+		tr := &connlimit.Set{Limit: 8}
 		honest := &fakeConn{ip: "192.0.2.1"}
-		tr.add(honest)
+		tr.Add(honest, remoteNetwork(honest))
 		var all []*fakeConn
 		for i := range 100 {
 			c := &fakeConn{ip: strings.Replace(flood, "%d", strconv.Itoa(i+1), 1)}
-			tr.add(c)
+			tr.Add(c, remoteNetwork(c))
 			all = append(all, c)
 		}
-		if honest.closed || !all[0].closed || all[99].closed || len(tr.conns) != 8 {
-			t.Errorf("%s: closed: honest %v, first of flood %v, last of flood %v; %d pending; want false, true, false, 8", flood, honest.closed, all[0].closed, all[99].closed, len(tr.conns))
+		if honest.closed || !all[0].closed || all[99].closed || tr.Len() != 8 {
+			t.Errorf("%s: closed: honest %v, first of flood %v, last of flood %v; %d pending; want false, true, false, 8", flood, honest.closed, all[0].closed, all[99].closed, tr.Len())
 		}
 	}
 }

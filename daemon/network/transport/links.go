@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -459,6 +460,15 @@ func (t *linkTable) recheck() {
 				l.session.probe()
 			}
 			l.resetDials(t.ctx)
+		}
+	})
+}
+
+// retryRelayed clears the backoff of the routes through a relay.
+func (t *linkTable) retryRelayed() {
+	t.update(func() {
+		for _, l := range t.links {
+			maps.DeleteFunc(l.attempts, func(c candidate, _ *attempts) bool { return c.throughRelay() })
 		}
 	})
 }

@@ -48,6 +48,8 @@ type Options struct {
 	Addresses *addrbook.Book
 	Keepers   *keeper.Service
 	Admission *cluster.Admission
+	// Relay is relay.Client.Status.
+	Relay func() *api.RelayStatus
 	// Wait handles api.OpWait.
 	Wait func(context.Context, api.WaitRequest) (api.WaitResult, error)
 	// Fail stops the node with an error.

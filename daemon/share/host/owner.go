@@ -11,7 +11,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
-	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -155,7 +154,7 @@ const (
 func (s *Server) TokenContacts() []protocol.Contact { return s.contacts(tokenMembers, tokenAddresses) }
 
 // contacts returns up to limit members with their best addresses: this one, and then those with a public
-// address. The order depends on nothing else that changes, such as who is online.
+// or relayed address, servers first. The order depends on nothing else that changes, such as who is online.
 func (s *Server) contacts(limit, addresses int) []protocol.Contact {
 	self := s.opts.Members.Self()
 	var all []protocol.Contact
@@ -168,7 +167,9 @@ func (s *Server) contacts(limit, addresses int) []protocol.Contact {
 		switch {
 		case c.Key == self:
 			return 0
-		case slices.ContainsFunc(c.Addresses, portmap.IsPublic):
+		case !slices.ContainsFunc(c.Addresses, cluster.ReachesFar):
+			return 3
+		case s.opts.Members.IsServer(c.Key):
 			return 1
 		}
 		return 2

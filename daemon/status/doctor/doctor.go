@@ -68,6 +68,8 @@ type Node struct {
 	Quorum               bool
 	Servers              []string // names of the servers that may vote
 	OftenAlone           bool     // it is nearly always on, but often without a quorum
+	// Relay is nil if there is none.
+	Relay *api.RelayStatus
 	// PortMapping is nil if it is off. OutsideAdvice is the result of portmap.Advice.
 	PortMapping   *api.PortMapping
 	OutsideAdvice *reason.Reason
@@ -161,6 +163,7 @@ var checks = []check{
 	{name: "names", daemon: true, run: checkNames},
 	{name: api.CheckProxy, run: checkProxy},
 	{name: "address", run: checkAddress},
+	{name: "relay", run: checkRelay},
 	{name: "router", run: checkRouter},
 	{name: "public", run: checkPublic},
 	{name: "webdav", run: checkWebDAV},

@@ -1,0 +1,142 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
+	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
+	"github.com/lockstep-sync/lockstep/daemon/network/relay"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// wireRelay creates the components through which this node uses a relay.
+func (n *node) wireRelay() {
+	n.relay = relay.NewClient(relay.ClientOptions{
+		Identity: n.ident, Transport: n.transport, Changed: n.changes.Notify, Log: n.log,
+	})
+	n.relaySetting = &cluster.RelaySetting{
+		Machine: n.machine, Local: n.local, Members: n.members, Proposer: n.proposer, Addresses: n.addresses,
+		Client: n.relay, Log: n.log,
+	}
+}
+
+// RelayHome is the home directory of a relay. It needs no node.
+type RelayHome string
+
+// RelayAccess is what members need to use a relay.
+type RelayAccess struct {
+	Token   string `json:"token"`
+	Address string `json:"address"`
+	// Public is false if some networks probably cannot reach Address.
+	Public bool `json:"public"`
+}
+
+// RelayOptions configures RelayHome.Serve. Only Advertise is optional.
+type RelayOptions struct {
+	Listen string
+	// Advertise is a host or host:port. The default is this machine's address, and the port of Listen.
+	Advertise string
+	// Ready is called once the relay listens. An error stops it.
+	Ready func(RelayAccess) error
+	Log   *slog.Logger
+}
+
+func (h RelayHome) dir() relay.Dir { return relay.Dir(home.Dir(h).Path(home.RelayDir)) }
+
+// Serve runs the relay until ctx is done. The first call creates its key and its secret.
+func (h RelayHome) Serve(ctx context.Context, o RelayOptions) error {
+	listener, err := net.Listen("tcp", o.Listen)
+	if errors.Is(err, fs.ErrPermission) {
+		return reason.Errorf(reason.RelayPortPrivileged, "start the relay: %w", err)
+	}
+	if err != nil {
+		return reason.Errorf(reason.RelayCannotListen, "start the relay: %w", err)
+	}
+	defer listener.Close()
+	address := relayAddress(o.Advertise, listener.Addr().(*net.TCPAddr))
+	if err := relay.CheckAddress(address); err != nil {
+		return reason.Errorf(reason.InvalidRequest, "start the relay: %w", err)
+	}
+	if err := h.dir().Prepare(address); err != nil {
+		return err
+	}
+	server, err := relay.NewServer(h.dir(), o.Log)
+	if err != nil {
+		return err
+	}
+	access, err := h.Access()
+	if err != nil {
+		return err
+	}
+	if err := o.Ready(access); err != nil {
+		return err
+	}
+	return server.Run(ctx, listener)
+}
+
+// relayAddress completes RelayOptions.Advertise.
+func relayAddress(advertise string, bound *net.TCPAddr) string {
+	if _, _, err := net.SplitHostPort(advertise); err == nil {
+		return advertise
+	}
+	port := strconv.Itoa(bound.Port)
+	if advertise != "" {
+		return net.JoinHostPort(strings.Trim(advertise, "[]"), port)
+	}
+	if bound.IP.IsUnspecified() {
+		for _, own := range discovery.LocalAddresses() {
+			if address := net.JoinHostPort(own.String(), port); portmap.IsPublic(address) {
+				return address
+			}
+		}
+	}
+	return home.DetectAddress(bound.IP.String(), port, "")
+}
+
+// Exists reports whether a relay may have run in h.
+func (h RelayHome) Exists() bool {
+	_, err := h.dir().Relay()
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// Access returns the present token.
+func (h RelayHome) Access() (RelayAccess, error) {
+	r, err := h.dir().Relay()
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return RelayAccess{}, reason.Errorf(reason.NoRelayHere, "no relay has run in %s", h)
+	case errors.Is(err, fs.ErrPermission):
+		return RelayAccess{}, reason.Errorf(reason.RelayOfOtherUser, "the relay in %s belongs to another user", h)
+	case err != nil:
+		return RelayAccess{}, err
+	}
+	return RelayAccess{Token: relay.Token(r), Address: r.Address, Public: portmap.IsPublic(r.Address)}, nil
+}
+
+// Rotate replaces the secret, and returns the new token.
+func (h RelayHome) Rotate() (RelayAccess, error) {
+	if _, err := h.Access(); err != nil {
+		return RelayAccess{}, err
+	}
+	if err := h.dir().Rotate(); err != nil {
+		return RelayAccess{}, err
+	}
+	return h.Access()
+}
+
+// SetWeb names the node that gets the web traffic. Zero stands for none.
+func (h RelayHome) SetWeb(key id.Node) error {
+	if _, err := h.Access(); err != nil {
+		return err
+	}
+	return h.dir().SetWeb(key)
+}
