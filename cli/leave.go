@@ -153,6 +153,7 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 		sb.WriteString("warning: this machine was removed earlier, so it cannot check that the others have its files and history\n")
 	}
 	if !res.Last {
+		sb.WriteString(explainLostSite(res.Name, res.PublicURL))
 		printSuspendedShares(&sb, res.Suspended, res.DryRun)
 	}
 	if len(res.NotArchived) > 0 {

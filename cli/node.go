@@ -159,6 +159,7 @@ func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
 	if !res.DryRun {
 		fmt.Fprintf(w, "the cluster now rejects its connections; its files were not deleted\n")
 	}
+	fmt.Fprint(w, explainLostSite(res.Name, res.PublicURL))
 	if res.Voter {
 		noteSoleVoter(w, res.Voters)
 	}

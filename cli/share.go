@@ -82,9 +82,9 @@ The guest gets the files that the folder has now, and every version from now on.
 It must be able to connect to one of your machines.
 
 With --webdav, print an address, user name and password for a phone or a file
-manager instead. That needs webdav_listen in config.toml. With --upload-only, the
-login can add files and list its own, but cannot download anything or change
-other files.
+manager instead. That needs "lockstep public on" on one of your machines. With
+--upload-only, the login can add files and list its own, but cannot download
+anything or change other files.
 
 A writer cannot change hooks and settings that run code on your machines, such
 as .husky, .envrc and .vscode, unless you give --allow-hooks. A guest also has
@@ -400,6 +400,9 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 		if err := printGuests(w, shares.Guests); err != nil {
 			return err
 		}
+	}
+	if slices.ContainsFunc(shares.Guests, isLoginOrLink) {
+		fmt.Fprint(w, explainServing("links and WebDAV logins", shares.Serving))
 	}
 	if len(shares.Accepted) == 0 {
 		return nil

@@ -19,7 +19,8 @@ func newShareLinkCommand(a *app) *cobra.Command {
 		Short: "Make a link to a file or directory, or one that receives files",
 		Long: `Print a URL and a QR code for PATH. They open a page with previews and downloads
 in any browser. Anyone who has the URL can use it, for a week unless you give
---expires. It cannot be shown again. This needs webdav_listen in config.toml.
+--expires. It cannot be shown again. One of your machines serves it, so first
+run "lockstep public on" on one that stays on.
 
 The link follows PATH through edits and renames. With @REV, it always shows that
 revision, which is then kept in history until the link ends.
@@ -122,6 +123,7 @@ func explainLink(link api.ShareLink) string {
 		say("inside a directory, names that start with a dot stay hidden")
 	}
 	fmt.Fprintf(&sb, "to revoke it, run: lockstep share rm %s %s\n", link.Folder, link.Name)
+	sb.WriteString(explainServing("it", link.Serving))
 	return sb.String()
 }
 

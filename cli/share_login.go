@@ -27,7 +27,7 @@ func printLogin(out *printer, login api.ShareInvitation) error {
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("created the WebDAV login %s for %s: %s", login.Name, login.Folder, shareTerms(login.Guest))
 	say("the password is not shown again; to revoke it, run `lockstep share rm %s %s`", login.Folder, login.Name)
-	fmt.Fprint(out.stderr, sb.String())
+	fmt.Fprint(out.stderr, sb.String(), explainServing("it", login.Serving))
 	_, err := fmt.Fprintf(out.stdout, "url       %s\nuser      %s\npassword  %s\n", login.URL, login.User, login.Password)
 	return err
 }

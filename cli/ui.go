@@ -64,6 +64,9 @@ func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) er
 	case a.out.json:
 		return printJSON(a.out.stdout, login)
 	case printOnly:
+		if a.out.terminal(a.out.stderr) && api.AudienceOf(page) == api.AudienceMachine {
+			fmt.Fprintln(a.out.stderr, "only this machine can open this URL, unless you forward its port with SSH")
+		}
 	case a.env.hasDisplay():
 		// Other users can read the browser's command line, so it must not contain the token.
 		if err = openBrowser(login.OneTimeURL); err == nil {

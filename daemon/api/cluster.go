@@ -73,6 +73,8 @@ type NodeRemoveResult struct {
 	// the removal.
 	HistoryAtRisk []string `json:"history_at_risk"`
 	DryRun        bool     `json:"dry_run"`
+	// PublicURL is where it served links and logins to other machines, if it did.
+	PublicURL string `json:"public_url,omitempty"`
 	// Voters names the voters that remain after a member's removal. It is omitted in a dry run.
 	Voters []string `json:"voters,omitempty"`
 	// Admitted lists the machines that it brought in and that still have access, other than this one

@@ -52,6 +52,8 @@ type LeaveResult struct {
 	// FilesAtRisk and HistoryAtRisk are as in NodeRemoveResult.
 	FilesAtRisk   []string `json:"files_at_risk"`
 	HistoryAtRisk []string `json:"history_at_risk"`
+	// PublicURL is as in NodeRemoveResult.
+	PublicURL string `json:"public_url,omitempty"`
 	// CutOff is true if the other machines cannot be told, and so still count this one as a member.
 	CutOff bool `json:"cut_off"`
 	// Removed is true if the machine had been removed already, so that it could not check what the others have.

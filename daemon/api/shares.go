@@ -14,7 +14,7 @@ var (
 		Summary: "Create a single-use invitation to one folder, or a WebDAV login",
 		Web:     true, Route: ByFolder, OwnerOnly: "share it",
 	})
-	// OpShareLink, like a WebDAV login, needs webdav_listen on this machine.
+	// OpShareLink, like a WebDAV login, needs a Site.
 	OpShareLink = unary[ShareLinkRequest, ShareLink](Operation{
 		Name: "share/link", Timeout: scanTimeout,
 		Summary: "Create a link to one file or directory",
@@ -152,6 +152,7 @@ type ShareLinkRequest struct {
 // ShareLink is a new link. Its URL cannot be shown again.
 type ShareLink struct {
 	Guest
+	Serving
 	URL string `json:"url"`
 }
 
@@ -163,6 +164,8 @@ type ShareInvitation struct {
 	URL      string `json:"url,omitempty"`
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
+	// Serving is set only for a login.
+	Serving
 	// Replaced is true if an earlier invitation for this name has stopped working.
 	Replaced bool `json:"replaced,omitempty"`
 	// Cause is set if the token may not work on other networks, and Notice is its text.
@@ -202,6 +205,8 @@ type Shares struct {
 	// Guests is sorted by folder and name. It leaves out revoked shares, and links that expired days ago.
 	Guests   []Guest        `json:"guests"`
 	Accepted []SharedFolder `json:"accepted"`
+	// Serving describes the site that a new link would get.
+	Serving
 }
 
 // SharedFolder is a folder that someone else shares with this machine.

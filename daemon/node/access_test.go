@@ -36,10 +36,7 @@ func newAccessFixture(t *testing.T) *accessFixture {
 	f := &accessFixture{hostFixture: newHostFixture(t), baseURL: "https://example.com"}
 	n := f.n
 	f.shares = n.newAccess()
-	f.admin = admin.New(admin.Options{
-		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders, Host: n.host,
-		Resolve: n.history.Committed, BaseURL: func() string { return f.baseURL },
-	})
+	f.admin = newShareAdmin(n, func() string { return f.baseURL })
 	for _, p := range []string{"pub", "pub/sub", "pub-private"} {
 		f.owner(api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(p)}, "")
 	}

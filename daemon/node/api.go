@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
-	shareadmin "github.com/lockstep-sync/lockstep/daemon/share/admin"
+	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/daemon/status/space"
 	"github.com/lockstep-sync/lockstep/daemon/storage/offload"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
@@ -38,10 +38,8 @@ func (n *node) api() api.Handlers {
 		Home: n.home, Machine: n.machine, Members: n.members, Quorum: n.quorum, Folders: n.folders,
 		Chunks: n.chunks, Level: n.proposer.Level,
 	}
-	shares := shareadmin.New(shareadmin.Options{
-		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders, Host: n.host,
-		Resolve: n.history.Committed, BaseURL: n.gateway.URL,
-	})
+	shares := newShareAdmin(n, n.gateway.URL)
+	publisher := newSitePublisher(n)
 	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.local, n.standings, n.failed.send)
 
 	h := api.Handlers{}
@@ -128,8 +126,8 @@ func (n *node) api() api.Handlers {
 	api.OpShares.Handle(h, shares.List)
 
 	api.OpPublicPlan.Handle(h, n.public.Plan)
-	api.OpPublicOn.Handle(h, n.public.On)
-	api.OpPublicOff.Handle(h, n.public.Off)
+	api.OpPublicOn.Handle(h, site.Publishing(publisher, n.public.On))
+	api.OpPublicOff.Handle(h, site.Publishing(publisher, n.public.Off))
 	api.OpPublicStatus.Handle(h, n.public.Status)
 	return h
 }

@@ -73,5 +73,8 @@ func (n *node) memberRole() role {
 }
 
 func (n *node) memberServices() []func(context.Context) error {
-	return []func(context.Context) error{n.keepers.Run, n.host.Run, n.gateway.Run, n.public.Run, n.upgrades.Run}
+	return []func(context.Context) error{
+		n.keepers.Run, n.host.Run, n.gateway.Run, n.public.Run, n.upgrades.Run,
+		newSitePublisher(n).Run,
+	}
 }

@@ -15,11 +15,12 @@ func (p Process) webDAV() *api.WebDAVStatus {
 	if state == nil {
 		return nil
 	}
-	cause := state.Problem
-	if cause == nil {
-		cause = &reason.Reason{Code: reason.WebDAVServing, Detail: state.URL}
+	if state.Problem != nil {
+		state.Message = render.Text(state.Problem)
+		return state
 	}
-	state.Message = render.Text(cause)
+	serving := &reason.Reason{Code: reason.WebDAVServing, Detail: state.URL}
+	state.Message = render.Text(serving, api.AudienceLimit(state.URL))
 	return state
 }
 

@@ -623,6 +623,17 @@ const (
 	WebDAVCertificateExpired Code = "webdav_certificate_expired" // Time
 )
 
+// What may keep a link or a login from working. Nodes is the machine that serves it.
+const (
+	SiteOnlyMachine  Code = "site_only_machine"  // Detail (the URL)
+	SiteOnlyNetwork  Code = "site_only_network"  // Detail (the URL)
+	SiteOffline      Code = "site_offline"       // Nodes
+	SiteBehind       Code = "site_behind"        // Nodes
+	SiteStillCopying Code = "site_still_copying" // Nodes, Folder
+	SiteLacksFolder  Code = "site_lacks_folder"  // Nodes, Folder
+	LinkLacksChanges Code = "link_lacks_changes" // Folder
+)
+
 // Causes of a refused command that concern the command line itself.
 const (
 	InvalidPreference Code = "invalid_preference" // Detail

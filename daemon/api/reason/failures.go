@@ -538,7 +538,21 @@ var (
 			"run `lockstep share rm {folder} {detail:plain}` first")
 	ShareNameInUse = failure("share_name_in_use", ClassFailed,
 		"choose another name, or first run `lockstep share rm {folder} {detail:plain}`")
-	GatewayOff = failure("gateway_off", ClassFailed,
-		"set `webdav_listen = \"127.0.0.1:7420\"` in the file that `lockstep config` names, and restart the daemon; "+
-			"if it is set, see `lockstep doctor`")
+	GatewayOff = declare(Failure{
+		Code: "gateway_off", Class: ClassFailed,
+		Message: "none of your machines serves links and WebDAV logins now",
+		Advice: "on one that stays on, run `lockstep public on HOST`, or `lockstep public on --lan` for your " +
+			"home network only; if you have done so, see `lockstep public status` there",
+	})
+	GatewayUnknown = declare(Failure{
+		Code: "gateway_unknown", Class: ClassFailed,
+		Message: "this machine does not serve links and WebDAV logins, " +
+			"and cannot make them for another one until the upgrade is finished",
+		Advice: "use a machine that serves them, or run `lockstep public on HOST` here, " +
+			"or `lockstep public on --lan` for your home network only",
+	})
+	NoUploadDirectory = failure("no_upload_directory", ClassFailed,
+		"create that directory first; if it exists, `lockstep why {detail:plain}` says why it does not sync")
+	LinkTooEarly = failure("link_too_early", ClassFailed,
+		"check the path, and try again after `lockstep wait {folder}`")
 )

@@ -13,6 +13,31 @@ var ownerMessages = table{
 		text: "the guest {detail:quoted} has used {bytes} of its quota of {total_bytes} in {folder}",
 		hint: "to allow more, run `lockstep share set {folder} {detail:plain} --quota SIZE`",
 	},
+	reason.SiteOnlyMachine: {
+		text: "only this machine can open that address",
+		hint: "for other devices, run `lockstep public on HOST`, or `lockstep public on --lan` for your home network",
+	},
+	reason.SiteOnlyNetwork: {
+		text: "only devices on your home network or VPN can open that address",
+		hint: "for links that open anywhere, run `lockstep public on HOST` on a machine that stays on",
+	},
+	reason.SiteOffline: {
+		text: "{nodes} is offline, so its links and logins may not work until it is back",
+		hint: "if it is gone for good, remove it, and run `lockstep public on` on another machine",
+	},
+	reason.SiteBehind: {text: "{nodes} has not heard of it yet, so it works only once that machine has caught up"},
+	reason.SiteStillCopying: {
+		text: "{nodes} does not have all of these files yet, and gets them from your other machines",
+		hint: "leave this machine on until `lockstep status` shows that they are copied",
+	},
+	reason.SiteLacksFolder: {
+		text: "{nodes} does not store all of {folder}, so files open only while a machine that has them is on",
+		hint: "leave this machine on, or sync the whole folder and keep its history on {nodes} too",
+	},
+	reason.LinkLacksChanges: {
+		text: "the link may not show this machine's latest changes to {folder}, because they have not synced yet",
+		hint: "see `lockstep status`",
+	},
 	reason.GuestNeedsAddress: {text: "the guest can connect only from this network or over a VPN, because none of your machines has a public address"},
 	reason.GuestCannotReach:  {text: "the guest may be able to connect only from this network or over a VPN: {cause}"},
 	reason.GuestOnlyLoopback: {

@@ -27,6 +27,11 @@ func (s *Service) Leave(ctx context.Context, r api.LeaveRequest) (api.LeaveResul
 		return res, err
 	}
 	res.Suspended = suspended
+	for _, record := range s.opts.Members.Records() {
+		if record.ID == s.opts.Members.Self() {
+			res.PublicURL = record.PublicURL
+		}
+	}
 	if !res.Removed {
 		if err := s.depart(ctx, r, &res); err != nil {
 			return res, err

@@ -104,6 +104,7 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 		return none, err
 	}
 	res := api.NodeRemoveResult{Name: rec.Name, ID: rec.ID.String(), Voter: s.opts.Quorum.IsVoter(rec.ID), DryRun: r.DryRun}
+	res.PublicURL = rec.PublicURL
 	if rec.ID == s.opts.Members.Self() {
 		return none, reason.Errorf(reason.RemoveSelf, "%s: %s cannot remove itself", action, rec.Name)
 	}

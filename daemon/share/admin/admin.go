@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -43,8 +44,9 @@ type Options struct {
 	Host     Host
 	// Resolve finds PATH@REV in committed history. It is history.Service.Committed.
 	Resolve func(api.Target, api.Rev) (meta.Folder, meta.Version, id.Revision, error)
-	// BaseURL returns the URL at which this machine serves WebDAV and links, or "" if it does not.
-	BaseURL func() string
+	// Flush commits this machine's changes to the folder of a target, or gives up after a while.
+	Flush func(context.Context, api.Target) error
+	Sites *site.Finder
 }
 
 // Service handles the owner's operations on shares. It is safe for concurrent use.
@@ -175,6 +177,15 @@ func (s *Service) List(_ context.Context, r api.SharesRequest) (api.Shares, erro
 		if _, err := s.opts.Folders.ByName(r.Folder); err != nil {
 			return out, err
 		}
+	}
+	best, served, err := s.opts.Sites.Best()
+	if err != nil {
+		return out, err
+	}
+	if served {
+		out.Serving = best.Describe()
+	} else {
+		out.Warn(s.noSite())
 	}
 	shares, err := s.current()
 	for _, share := range shares {

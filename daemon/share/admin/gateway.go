@@ -1,15 +1,19 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/share/linkroot"
+	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -26,30 +30,78 @@ var kinds = map[command.ShareKind]api.ShareKind{
 // randomText returns 26 characters of lower-case base32, which have 130 random bits.
 func randomText() string { return strings.ToLower(rand.Text()) }
 
-// baseURL returns the listener's URL without a final slash, or the reason why there is none.
-func (s *Service) baseURL(action string) (string, error) {
-	base := s.opts.BaseURL()
-	if base == "" {
-		return "", reason.Errorf(reason.GatewayOff, "%s: this machine does not serve WebDAV and links", action)
+// noSite explains that no site was found.
+func (s *Service) noSite() *reason.Reason {
+	if s.opts.Proposer.Level() < level.Reach { // Other machines cannot publish theirs.
+		return reason.New(reason.GatewayUnknown)
 	}
-	return strings.TrimSuffix(base, "/"), nil
+	return reason.New(reason.GatewayOff)
+}
+
+// chooseSite returns the site for a new link or login. It catches up first, because another machine may just
+// have begun to serve.
+func (s *Service) chooseSite(ctx context.Context) (site.Site, error) {
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return site.Site{}, err
+	}
+	best, found, err := s.opts.Sites.Best()
+	if err != nil {
+		return site.Site{}, err
+	}
+	if !found {
+		cause := s.noSite()
+		return site.Site{}, reason.Because(cause.Code, cause)
+	}
+	return best, nil
+}
+
+// contentOf returns what cmd, which adds a link or a login, shows of a folder. root is zero for a login.
+func (s *Service) contentOf(folder meta.Folder, root meta.Version, cmd command.ShareCmd) (site.Content, error) {
+	if cmd.UploadOnly {
+		return site.Content{}, nil
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	head, err := v.In(folder.ID).Head()
+	if err != nil {
+		return site.Content{}, err
+	}
+	shown := cmp.Or(cmd.Revision, head.Revision)
+	content := site.Content{Folder: folder, Revision: shown, Past: shown < head.Revision}
+	if root.Entry.Kind == entry.File {
+		content.Revision = root.Revision
+	}
+	return content, nil
 }
 
 // addLogin is Add for a WebDAV login.
 func (s *Service) addLogin(ctx context.Context, r api.ShareAddRequest) (api.ShareInvitation, error) {
 	const action = "add login"
-	base, err := s.baseURL(action)
+	var none api.ShareInvitation
+	at, err := s.chooseSite(ctx)
 	if err != nil {
-		return api.ShareInvitation{}, err
+		return none, err
 	}
-	login, password, err := s.addWithSecret(ctx, action, r.Folder, command.ShareCmd{
+	folder, err := s.opts.Folders.ByName(r.Folder)
+	if err != nil {
+		return none, err
+	}
+	cmd := command.ShareCmd{
 		Kind: command.ShareLogin, Name: r.Name, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly,
 		AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
-	})
-	if err != nil {
-		return api.ShareInvitation{}, err
 	}
-	return api.ShareInvitation{Guest: login, URL: base + "/dav/", User: login.Name, Password: password}, nil
+	content, err := s.contentOf(folder, meta.Version{}, cmd)
+	if err != nil {
+		return none, err
+	}
+	login, password, err := s.addWithSecret(ctx, action, r.Folder, cmd)
+	if err != nil {
+		return none, err
+	}
+	serving := s.opts.Sites.Await(ctx, at, content)
+	return api.ShareInvitation{
+		Guest: login, Serving: serving, URL: at.URL + "/dav/", User: login.Name, Password: password,
+	}, nil
 }
 
 // Link handles api.OpShareLink.
@@ -59,15 +111,20 @@ func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLi
 	if err := checkLinkRequest(action, r); err != nil {
 		return none, err
 	}
-	base, err := s.baseURL(action)
+	at, err := s.chooseSite(ctx)
 	if err != nil {
 		return none, err
 	}
-	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
-		return none, err
-	}
+	// The file may have been saved a moment ago. A paused or busy folder still gets links to what history has.
+	flushed := s.opts.Flush(ctx, r.Target) == nil
 	folder, root, revision, err := s.opts.Resolve(r.Target, r.Rev)
 	switch {
+	case isMissing(err) && r.UploadOnly:
+		return none, reason.Errorf(reason.NoUploadDirectory, "%s: there is no directory %s", action, r.Target).
+			WithDetail(r.Target.String())
+	case isMissing(err) && !flushed:
+		return none, reason.Errorf(reason.LinkTooEarly, "%s: %s has not synced", action, r.Target).
+			WithFolder(folder.Name)
 	case err != nil:
 		return none, err
 	case root.Entry.Kind == entry.Symlink:
@@ -77,6 +134,33 @@ func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLi
 	case r.UploadOnly && root.Entry.Kind != entry.Dir:
 		return none, reason.Errorf(reason.InvalidRequest, "%s: %s is a file; name a directory to receive the uploads", action, r.Target)
 	}
+	cmd := s.linkCommand(r, root, revision)
+	content, err := s.contentOf(folder, root, cmd)
+	if err != nil {
+		return none, err
+	}
+	link, secret, err := s.addWithSecret(ctx, action, folder.Name, cmd)
+	if err != nil {
+		return none, err
+	}
+	serving := s.opts.Sites.Await(ctx, at, content)
+	if !flushed && !r.UploadOnly && !content.Past {
+		serving.Warn(&reason.Reason{Code: reason.LinkLacksChanges, Folder: folder.Name})
+	}
+	return api.ShareLink{Guest: link, Serving: serving, URL: at.URL + "/link/" + secret + "/"}, nil
+}
+
+// isMissing reports whether Options.Resolve has found the folder, but not the path.
+func isMissing(err error) bool {
+	failure, ok := errors.AsType[*reason.Error](err)
+	if !ok {
+		return false
+	}
+	return failure.Reason.Is(reason.PathNeverTracked) || failure.Reason.Is(reason.PathWasDeleted)
+}
+
+// linkCommand fills in the defaults of a link.
+func (s *Service) linkCommand(r api.ShareLinkRequest, root meta.Version, revision id.Revision) command.ShareCmd {
 	cmd := command.ShareCmd{
 		Kind: command.ShareLink, Name: r.Name, Root: root.ID, Revision: revision,
 		Write: r.UploadOnly, UploadOnly: r.UploadOnly, Quota: r.Quota, Expires: r.Expires,
@@ -90,11 +174,7 @@ func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLi
 	if r.UploadOnly && r.Quota == 0 && !r.NoQuota {
 		cmd.Quota = api.DefaultLinkQuota
 	}
-	link, secret, err := s.addWithSecret(ctx, action, folder.Name, cmd)
-	if err != nil {
-		return none, err
-	}
-	return api.ShareLink{Guest: link, URL: base + "/link/" + secret + "/"}, nil
+	return cmd
 }
 
 func checkLinkRequest(action string, r api.ShareLinkRequest) error {

@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+)
+
+// explainServing says which machine serves what, and why that may not work.
+func explainServing(what string, s api.Serving) string {
+	var sb strings.Builder
+	if site := s.ServedBy; site != nil {
+		wrapPhrase(&sb, "", 2, fmt.Sprintf("%s serves %s at %s", site.Machine, what, site.URL))
+	}
+	for _, warning := range s.Warnings {
+		wrapPhrase(&sb, "warning: ", 2, oneLine(render.Text(warning.Cause)))
+	}
+	return sb.String()
+}
+
+// explainLostSite says what it means that the machine with the given public URL goes. The URL may be empty.
+func explainLostSite(machine, url string) string {
+	if url == "" {
+		return ""
+	}
+	advice := "run `lockstep public on --lan` on another machine, make new links, and give WebDAV apps the new address"
+	if api.AudienceOf(url) == api.AudienceInternet {
+		advice = "to keep them, make that name lead to another machine, and run `lockstep public on HOST` there"
+	}
+	var sb strings.Builder
+	text := fmt.Sprintf("without %s, the links and WebDAV logins at %s do not work; %s", machine, url, advice)
+	wrapPhrase(&sb, "warning: ", 2, text)
+	return sb.String()
+}

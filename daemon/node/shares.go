@@ -1,0 +1,38 @@
+package node
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/share/admin"
+	"github.com/lockstep-sync/lockstep/daemon/share/site"
+)
+
+// newShareAdmin returns the owner's operations on shares. ownURL is as in site.Finder.
+func newShareAdmin(n *node, ownURL func() string) *admin.Service {
+	authors := author.NewSource(n.proposer, n.chunks, n.quorum)
+	flush := func(ctx context.Context, target api.Target) error {
+		folder, engine, _, err := n.folders.Resolve(target)
+		if err != nil {
+			return err
+		}
+		by, err := authors.Of(folder, engine)
+		if err != nil {
+			return err
+		}
+		return author.Flush(ctx, by)
+	}
+	sites := &site.Finder{
+		Self: n.self, Machine: n.machine, Quorum: n.quorum, Presence: n.peers.Presence, Requests: n.peers.Requests,
+		OwnURL: ownURL,
+	}
+	return admin.New(admin.Options{
+		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders,
+		Host: n.host, Resolve: n.history.Committed, Flush: flush, Sites: sites,
+	})
+}
+
+func newSitePublisher(n *node) *site.Publisher {
+	return &site.Publisher{Self: n.self, Machine: n.machine, Proposer: n.proposer, Gateway: n.gateway, Log: n.log}
+}

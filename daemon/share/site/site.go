@@ -1,0 +1,207 @@
+// Package site lets any machine make links and logins that another one serves. Each machine publishes the URL of its
+// gateway in its member record. A secret is valid at all of them, so choosing a site only decides which URL is shown.
+package site
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// shareTimeout limits the wait for a site to learn of a share, without which the link does not work.
+	shareTimeout = 10 * time.Second
+	// contentTimeout limits the wait for it to get the files, which only spares the user a warning.
+	contentTimeout = 3 * time.Second
+	pollInterval   = 100 * time.Millisecond
+)
+
+// Site is a member that serves links and logins.
+type Site struct {
+	api.Site
+	node   id.Node
+	server bool
+	self   bool
+}
+
+// rank is greater for a better site. An audience counts for most, because a machine that is off comes back.
+func (s Site) rank() int {
+	rank := 0
+	for _, merit := range []bool{
+		s.Audience == api.AudienceInternet, s.Audience == api.AudienceNetwork, s.Online, s.server, s.self,
+	} {
+		rank *= 2
+		if merit {
+			rank++
+		}
+	}
+	return rank
+}
+
+// compare puts the better site first.
+func compare(a, b Site) int {
+	if a.rank() != b.rank() {
+		return b.rank() - a.rank()
+	}
+	return strings.Compare(a.Machine, b.Machine)
+}
+
+// Describe returns the site with the warnings that apply to all that it serves.
+func (s Site) Describe() api.Serving {
+	out := api.Serving{ServedBy: &s.Site}
+	out.Warn(api.AudienceLimit(s.URL))
+	if !s.Online {
+		out.Warn(&reason.Reason{Code: reason.SiteOffline, Nodes: []string{s.Machine}})
+	}
+	return out
+}
+
+// Finder chooses among the cluster's sites. All fields are required. It is safe for concurrent use.
+type Finder struct {
+	Self     id.Node
+	Machine  *meta.Machine
+	Quorum   *cluster.Quorum
+	Presence *peers.Presence
+	Requests *peers.Requests
+	// OwnURL returns the origin at which this machine serves, or "".
+	OwnURL func() string
+}
+
+// Best returns the site for new links and logins, if there is one.
+func (f *Finder) Best() (best Site, found bool, err error) {
+	v := f.Machine.View()
+	defer v.Close()
+	records, err := v.Members().All()
+	if err != nil {
+		return Site{}, false, err
+	}
+	var sites []Site
+	for _, r := range records {
+		url := r.PublicURL
+		if r.ID == f.Self { // It may not be published.
+			url = f.OwnURL()
+		}
+		if url == "" {
+			continue
+		}
+		shown := api.Site{Machine: r.Name, URL: url, Audience: api.AudienceOf(url), Online: f.Presence.Online(r.ID)}
+		sites = append(sites, Site{Site: shown, node: r.ID, server: r.Server, self: r.ID == f.Self})
+	}
+	if len(sites) == 0 {
+		return Site{}, false, nil
+	}
+	return slices.MinFunc(sites, compare), true, nil
+}
+
+// Content is what a link or login shows. It is zero for one that only receives files.
+type Content struct {
+	Folder meta.Folder
+	// Revision is no older than the last change to it.
+	Revision id.Revision
+	// Past is true if it is an earlier revision, which only history has.
+	Past bool
+}
+
+// Await waits briefly until s can serve a share that has just been committed, and warns of what it still lacks.
+func (f *Finder) Await(ctx context.Context, s Site, c Content) api.Serving {
+	out := s.Describe()
+	if s.self || !s.Online {
+		return out
+	}
+	index := f.Machine.AppliedIndex()
+	knowsShare := func(h peers.Heartbeat) bool { return h.AppliedIndex >= index }
+	if !f.poll(ctx, s.node, shareTimeout, knowsShare) {
+		out.Warn(&reason.Reason{Code: reason.SiteBehind, Nodes: []string{s.Machine}})
+		return out
+	}
+	if c.Folder.ID == (id.Folder{}) {
+		return out
+	}
+	if lack := f.awaitContent(ctx, s.node, c); lack != "" {
+		out.Warn(&reason.Reason{Code: lack, Nodes: []string{s.Machine}, Folder: c.Folder.Name})
+	}
+	return out
+}
+
+// awaitContent returns why node needs another machine to serve c, or "" if it does not.
+func (f *Finder) awaitContent(ctx context.Context, node id.Node, c Content) reason.Code {
+	last, _ := f.Presence.Last(node)
+	syncs, _ := onDisk(last, c)
+	keeps, kept := f.inHistory(node, c)
+	if kept {
+		return ""
+	}
+	if !syncs && !keeps {
+		return reason.SiteLacksFolder
+	}
+	ctx, cancel := context.WithTimeout(ctx, contentTimeout)
+	defer cancel()
+	if !syncs {
+		// Unasked, a keeper is slow to record what it holds. If this fails, the record stays behind.
+		_ = f.Requests.CatchUp(ctx, node, c.Folder.ID, f.Machine.AppliedIndex())
+	}
+	hasContent := func(h peers.Heartbeat) bool {
+		_, synced := onDisk(h, c)
+		_, kept := f.inHistory(node, c)
+		return synced || kept
+	}
+	if !f.poll(ctx, node, contentTimeout, hasContent) {
+		return reason.SiteStillCopying
+	}
+	return ""
+}
+
+// onDisk reports whether the sender of h is going to have c among its files, and whether it has already.
+func onDisk(h peers.Heartbeat, c Content) (expected, present bool) {
+	for _, state := range h.Folders {
+		if state.Folder == c.Folder.ID && !state.Partial && !c.Past {
+			return true, state.Applied >= c.Revision
+		}
+	}
+	return false, false
+}
+
+// inHistory is like onDisk for the history that node stores, itself or in a remote.
+func (f *Finder) inHistory(node id.Node, c Content) (expected, present bool) {
+	v := f.Machine.View()
+	defer v.Close()
+	replication, err := v.Keepers(c.Folder.ID).Replication()
+	if err != nil {
+		return false, false // The share exists by now, so a needless warning is better than losing its secret.
+	}
+	for _, keeper := range replication.Keepers {
+		if keeper.Writer != node || !keeper.Active {
+			continue
+		}
+		if keeper.Complete() >= c.Revision {
+			return true, true
+		}
+		expected = true
+	}
+	return expected, false
+}
+
+// poll asks node for heartbeats, and reports whether one satisfied done in time.
+func (f *Finder) poll(ctx context.Context, node id.Node, limit time.Duration, done func(peers.Heartbeat) bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		f.Quorum.Poll(ctx, []id.Node{node})
+		last, _ := f.Presence.Last(node)
+		if done(last) {
+			return true
+		}
+		if ctxutil.Sleep(ctx, pollInterval) != nil {
+			return false
+		}
+	}
+}
