@@ -19,9 +19,9 @@ var publicMessages = table{
 		hint: "run `lockstep public on` again, or `lockstep public off`",
 	},
 	reason.SiteNotRenewed: {
-		text: "the certificate for {detail} expires on {time}, and could not be renewed: {cause}",
+		text: "the certificate for {detail} expires on {time:date}, and could not be renewed: {cause}",
 	},
-	reason.SiteExpired:  {text: "the certificate for {detail} expired on {time}: {cause}"},
+	reason.SiteExpired:  {text: "the certificate for {detail} expired on {time:date}: {cause}"},
 	reason.SiteRenewing: {text: "it is being renewed", hint: "check again with `lockstep public status`"},
 	reason.AuthorityUnreachable: {
 		text: "the request to the certificate authority failed ({detail})",

@@ -25,7 +25,7 @@ var webDAVMessages = table{
 		hint: "check `webdav_cert` and `webdav_key` in config.toml, and restart the daemon",
 	},
 	reason.WebDAVCertificateExpired: {
-		text: "the certificate for WebDAV and links expired on {time}",
+		text: "the certificate for WebDAV and links expired on {time:date}",
 		hint: "renew the files that `webdav_cert` and `webdav_key` name in config.toml",
 	},
 }
