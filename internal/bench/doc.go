@@ -30,7 +30,7 @@
 //	W11  1 MiB appended to a 4 GiB file, on XFS
 //	W11b the same on ext4
 //	W12  a 128 MiB file, and small edits during it, at 50 Mbit/s and 80 ms
-//	W12b the same through a relay
+//	W12b the same through a relaying member
 //	W13  traffic between two idle nodes
 //	W13b traffic between twelve idle nodes
 //	W14  upload of the W1 data to SeaweedFS, and its restore from there alone
@@ -44,6 +44,8 @@
 //	W19  W1 and W4 to a guest, as ratios to the same to a member
 //	W20  one member delivers a 4 KiB file to 200 guests
 //	W21  reading and listing through a mount on the link of W12, beside rclone mount
+//	W22  a large file through a relay, as a ratio to the same through a relaying member
+//	W22b the memory of a relay with 1,000 idle nodes, which run only its client
 //
 // # Method
 //

@@ -50,9 +50,14 @@ func wanScenario(workload string, route api.Route) scenario {
 
 // startWAN starts two nodes, and for a relayed route a third halfway between them.
 func startWAN(ctx context.Context, c *harness.Cluster, route api.Route) error {
-	hop := wan
+	return startOnLink(ctx, c, wan, route)
+}
+
+// startOnLink is like startWAN for any link.
+func startOnLink(ctx context.Context, c *harness.Cluster, link harness.WAN, route api.Route) error {
+	hop := link
 	hop.RTT /= 2
-	if err := errors.Join(c.SetWAN("a", "b", wan), c.SetWAN("a", "c", hop), c.SetWAN("c", "b", hop)); err != nil {
+	if err := errors.Join(c.SetWAN("a", "b", link), c.SetWAN("a", "c", hop), c.SetWAN("c", "b", hop)); err != nil {
 		return err
 	}
 	if err := addNodes(ctx, c, 2); err != nil {

@@ -83,6 +83,8 @@ func scenarios() []scenario {
 		guestScenario(),
 		readersScenario(),
 		mountScenario(),
+		relayScenario(),
+		idleRelayScenario(),
 	}
 }
 
