@@ -39,7 +39,12 @@ It takes its flags from a line OPTIONS="..." in /etc/default/lockstep-relay.`,
 				return err
 			}
 			o.Log = slog.New(slog.NewTextHandler(a.out.stderr, nil))
-			o.Ready = func(access node.RelayAccess) error { return printRelayAccess(a.out, access) }
+			o.Ready = func(access node.RelayAccess) error {
+				if err := notifySystemd(a.env.getenv("NOTIFY_SOCKET"), "READY=1"); err != nil {
+					o.Log.Warn("failed to notify systemd of readiness", "err", err)
+				}
+				return printRelayAccess(a.out, access)
+			}
 			return node.RelayHome(home).Serve(cmd.Context(), o)
 		},
 	}
@@ -92,7 +97,9 @@ func printRelayAccess(out *printer, access node.RelayAccess) error {
 	if out.json {
 		return printJSON(out.stdout, access)
 	}
-	fmt.Fprintf(out.stderr, "to use the relay at %s, run this on one of your machines:\n", access.Address)
+	if out.terminal(out.stdout) {
+		fmt.Fprintf(out.stdout, "to use the relay at %s, run this on one of your machines:\n", access.Address)
+	}
 	_, err := fmt.Fprintf(out.stdout, "lockstep relay use %s\n", access.Token)
 	return err
 }

@@ -28,6 +28,15 @@ func TestUnderSystemd(t *testing.T) {
 	})
 }
 
+// TestRelayUnderSystemd runs the packaged unit of the relay in the same way.
+func TestRelayUnderSystemd(t *testing.T) {
+	testutil.SkipUnlessLong(t)
+	runUnderSystemd(t, "relay.sh", func(in string) {
+		mustRun(t, "cp", binary, filepath.Join(in, "lockstep"))
+		mustRun(t, "cp", "../../../packaging/systemd/lockstep-relay.service", in)
+	})
+}
+
 // TestPackages builds two versions of this machine's packages. It installs, uses, upgrades and
 // removes them with dpkg and rpm in a container, so the host's own installation is unaffected.
 func TestPackages(t *testing.T) {
