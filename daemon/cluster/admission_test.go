@@ -67,6 +67,22 @@ func TestTokenMembers(t *testing.T) {
 	}
 }
 
+// Through a relay, the server is the best bet even while it is off and the laptops are on.
+func TestTokenMembersPreferServers(t *testing.T) {
+	book := addrbook.New()
+	server := id.Node{3}
+	nodes := []id.Node{{1}, {2}, server}
+	for _, n := range nodes {
+		if err := book.Set(n, addrbook.Relayed, addrbook.ThroughRelay("relay.example:443")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got := tokenMembers(book, nodes, func(n id.Node) bool { return n != server }, func(n id.Node) bool { return n == server })
+	if got[0].ID != server {
+		t.Errorf("got %v, want the server first", got)
+	}
+}
+
 // A machine at home has been reached only on the LAN, but the new machine may be elsewhere.
 func TestTokenKeepsPublicAddress(t *testing.T) {
 	book, nas := addrbook.New(), id.Node{1}

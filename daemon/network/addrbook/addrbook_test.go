@@ -97,3 +97,12 @@ func TestCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestLongListKeepsTheRelay(t *testing.T) {
+	b := New()
+	relay := ThroughRelay("relay.example:443")
+	err := b.Set(id.Node{1}, Referred, "a:1", "a:2", "a:3", "a:4", "a:5", "a:6", "a:7", "a:8", "a:9", relay)
+	if got := b.Lookup(id.Node{1}); err != nil || len(got) != MaxAddresses || got[MaxAddresses-1] != relay {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
