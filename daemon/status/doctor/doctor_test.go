@@ -26,6 +26,7 @@ func healthyFacts() Facts {
 			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true,
 			Public:      &api.PublicStatus{Message: "links and WebDAV are served"},
 			WebDAV:      &api.WebDAVStatus{Message: "WebDAV and links are served"},
+			Relay:       &api.RelayStatus{Registered: true, Cause: reason.New(reason.RelayRegistered)},
 			PortMapping: &api.PortMapping{State: api.MappingUnneeded, Cause: reason.New(reason.MappingUnneeded)}},
 		Limits: Limits{Inotify: &Inotify{MaxWatches: 100_000, MaxInstances: 128, OtherWatches: 100, OtherInstances: 3},
 			Files: &Files{Soft: 4096, Hard: 4096, Open: 60}},
@@ -143,6 +144,9 @@ func TestFindings(t *testing.T) {
 		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
 		{"public", "damaged", func(f *Facts) { f.Node.Public.Problem = reason.New(reason.SiteUnreadable) }, problem, "", "public on"},
 		{"webdav", "not encrypted", func(f *Facts) { f.Node.WebDAV.Problem = reason.New(reason.WebDAVNotEncrypted) }, problem, "", "webdav_cert"},
+		{"relay", "rotated", func(f *Facts) {
+			f.Node.Relay = &api.RelayStatus{Cause: reason.New(reason.RelayWrongSecret)}
+		}, problem, "", "lockstep relay token"},
 		{"router", "suggested", func(f *Facts) { f.Node.PortMapping, f.Node.OutsideAdvice = nil, reason.New(reason.NoPublicAddress) }, note, "", "port_mapping = true"},
 		{"router", "carrier-grade NAT", func(f *Facts) {
 			f.Node.PortMapping = &api.PortMapping{State: api.MappingFailed, Cause: &reason.Reason{Code: reason.CarrierNAT, Detail: "100.64.0.9"}}
