@@ -25,7 +25,7 @@ readonly GATE_TESTS=(
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestKillDuringGC
   TestMergeText TestLaggingNodePreservesLocalWrites
   TestQuorumLossAndReturn TestRemovedNodeLosesAccess TestRecover TestBackupAndRestore TestUpgradeToLaterRelease
-  TestGitRepository TestNetworkNAT TestSyncWithoutQuorum
+  TestGitRepository TestNetworkNAT TestReachThroughRelay TestSyncWithoutQuorum
 )
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
@@ -98,6 +98,15 @@ need_sshd() {
     fi
     install sshd/usr/sbin/sshd /usr/local/bin/
   )
+}
+
+# need_nginx installs nginx. Its package would start a service that answers on the real network,
+# so only the one program is extracted. Its libraries are part of the base system.
+need_nginx() {
+  command -v nginx >/dev/null && return
+  need_debian zlib1g false || return # This checks for root, and updates the package lists.
+  (cd "$tmp" && apt-get download -q nginx && dpkg-deb -x nginx_*.deb nginx &&
+    install nginx/usr/sbin/nginx /usr/local/bin/)
 }
 
 # need_qemu installs the ARM emulators. Their package would register them with the kernel for the

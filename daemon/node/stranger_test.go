@@ -26,9 +26,10 @@ import (
 
 // doorstep calls the port of a cluster's only running node, as a modified program would.
 type doorstep struct {
-	t    *testing.T
-	ctx  context.Context
-	node *node
+	t       *testing.T
+	ctx     context.Context
+	node    *node
+	address string // as in the address book
 }
 
 func newDoorstep(t *testing.T) *doorstep {
@@ -36,6 +37,7 @@ func newDoorstep(t *testing.T) *doorstep {
 	d := &doorstep{t: t, ctx: testContext(t)}
 	t.Cleanup(startNode(t, d.ctx, h, func(n *node) { d.node = n }))
 	d.must(d.node.quorum.Barrier(d.ctx))
+	d.address = d.node.transport.ListenAddr().String()
 	return d
 }
 
@@ -53,7 +55,7 @@ func (d *doorstep) newKey() *transport.Identity {
 }
 
 func (d *doorstep) contacts() []join.Member {
-	return []join.Member{{ID: d.node.self, Addresses: []string{d.node.transport.ListenAddr().String()}}}
+	return []join.Member{{ID: d.node.self, Addresses: []string{d.address}}}
 }
 
 func (d *doorstep) invite() join.Token {
@@ -170,11 +172,27 @@ func (d *doorstep) expectNoEffect(what string, attack func()) {
 	}
 }
 
-// This test sends every message that the sync port accepts before authentication. Keep it in step with the
-// table in docs/design/security.md.
+// This test sends every message that the sync port and a relay accept before authentication. Keep it in step with
+// the table in docs/design/security.md.
 func TestStrangersCauseAndLearnNothing(t *testing.T) {
 	t.Parallel()
-	d := newDoorstep(t)
+	t.Run("at the port", func(t *testing.T) {
+		d := newDoorstep(t)
+		d.tryOpenings()
+		d.tryMessages()
+	})
+	t.Run("through a relay", func(t *testing.T) {
+		d := newDoorstep(t)
+		access := d.goThroughRelay()
+		d.tryOpenings()
+		d.tryMessages()
+		d.expectNoEffect("the relay's own protocol", func() { d.tryRelayMessages(access) })
+	})
+}
+
+// tryMessages sends the messages of Lockstep's protocols with hostile values.
+func (d *doorstep) tryMessages() {
+	t := d.t
 	stranger, accomplice := d.newKey(), d.newKey()
 	var answers []string
 	for name, request := range map[string]fields{

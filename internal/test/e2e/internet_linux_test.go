@@ -190,7 +190,7 @@ func (w *internet) attachPublic(name string) (ns, address string) {
 }
 
 // background runs a program until the test ends or stop is called, and appends its output to a file.
-func (w *internet) background(logPath string, command ...string) (pid int, stop func()) {
+func (w *internet) background(logPath string, command ...string) (stop func()) {
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	must(w.t, err)
 	defer log.Close()
@@ -204,7 +204,7 @@ func (w *internet) background(logPath string, command ...string) (pid int, stop 
 		_ = cmd.Wait()
 	})
 	w.t.Cleanup(stop)
-	return cmd.Process.Pid, stop
+	return stop
 }
 
 // household is a network behind a NAT router that lets nothing in. All use the same private addresses.
