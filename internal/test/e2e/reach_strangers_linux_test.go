@@ -14,12 +14,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
-	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
 
 // forEachWayIn runs a test with two members, of which nas serves siteName. Browsers and the laptop reach it
@@ -51,16 +51,12 @@ func asStranger(c net.Conn, name string, protocols ...string) *tls.Conn {
 	})
 }
 
-// flood keeps n connections to the site open from a namespace, and replaces those that are closed. It calls begin
-// for each, and returns once that has succeeded n times.
+// flood opens n connections to the site at once, and as many again in less than the ten seconds after which they
+// time out. It never hangs up. It calls begin for each, and returns once that has succeeded n times.
 func (w *internet) flood(ns string, n int, begin func(net.Conn) error) (stop func()) {
 	ctx, cancel := context.WithCancel(w.ctx)
 	var begun atomic.Int64
-	hold := func() {
-		c, err := w.dial(ctx, ns, siteName+":443")
-		if err != nil {
-			return
-		}
+	hold := func(c net.Conn) {
 		defer c.Close()
 		defer context.AfterFunc(ctx, func() { c.Close() })()
 		if begin(c) == nil {
@@ -68,15 +64,20 @@ func (w *internet) flood(ns string, n int, begin func(net.Conn) error) (stop fun
 			_, _ = io.Copy(io.Discard, c)
 		}
 	}
+	address := w.lookup(siteName)[0] + ":443"
+	pace := rate.NewLimiter(rate.Limit(n)/8, n)
 	var workers sync.WaitGroup
-	for range n {
-		workers.Go(func() {
-			for ctx.Err() == nil {
-				hold()
-				_ = ctxutil.Sleep(ctx, time.Second)
+	workers.Go(func() {
+		// After a failure, the flood does not rise.
+		_ = within(ns, func() error {
+			for pace.Wait(ctx) == nil {
+				if c, err := new(net.Dialer).DialContext(ctx, "tcp", address); err == nil {
+					workers.Go(func() { hold(c) })
+				}
 			}
+			return nil
 		})
-	}
+	})
 	eventually(w.t, ctx, "the flood to rise", func() bool { return begun.Load() >= int64(n) })
 	return func() {
 		cancel()
@@ -107,7 +108,7 @@ func stallHandshake(c net.Conn) error {
 	return err
 }
 
-// Each flood exceeds the limits of both the node and the relay for its stage. It comes from the laptop's own
+// Each flood exceeds the limit on connections in its stage. It comes from the laptop's own
 // address, so that limits by network cannot tell the two apart. The test is not parallel, because of its load.
 func TestBrowsersCannotCrowdOutMembers(t *testing.T) {
 	forEachWayIn(t, func(_ *testing.T, w *twoHomes, ca *authority) {
@@ -117,8 +118,8 @@ func TestBrowsersCannotCrowdOutMembers(t *testing.T) {
 			begin func(net.Conn) error
 		}{
 			{"silent", 1200, func(net.Conn) error { return nil }},
-			{"stalled", 600, stallHandshake},
-			{"idle", 600, func(c net.Conn) error { return asStranger(c, siteName).Handshake() }},
+			{"stalled", 400, stallHandshake},
+			{"idle", 400, func(c net.Conn) error { return asStranger(c, siteName).Handshake() }},
 		} {
 			when := "among " + kind.name + " browsers"
 			stop := w.flood(w.laptop.namespace, kind.count, kind.begin)
