@@ -47,14 +47,19 @@ interface cannot be reached this way.`,
 They work again after "lockstep public on". Syncing and the setting
 webdav_listen are not affected.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runPublic(cmd.Context(), a, api.OpPublicOff) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return runPublic(cmd.Context(), a, api.OpPublicOff, api.PublicOffRequest{})
+		},
 	}
 	status := &cobra.Command{
 		Use:   "status",
 		Short: "Show the public address and its certificate",
-		Long:  "Show where this machine serves links and logins, and the state of its\ncertificate.",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return runPublic(cmd.Context(), a, api.OpPublicStatus) },
+		Long: `Show where this machine serves links and logins, and the state of its
+certificate. Check that the name still leads to this machine.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return runPublic(cmd.Context(), a, api.OpPublicStatus, api.PublicStatusRequest{Check: true})
+		},
 	}
 	cmd.AddCommand(newPublicOnCommand(a), off, status)
 	return requireSubcommand(cmd)
@@ -79,7 +84,8 @@ Let's Encrypt and renews it. Run this on a machine that stays on.
 
 HOST is a name for your router's address, or for your relay's. If you have none,
 a dynamic DNS service gives you one, and most routers can keep it up to date.
-The router must forward port 443 to this machine's sync port.
+The router must forward port 443 to this machine's sync port. With --map-port
+or the setting port_mapping, Lockstep asks it to.
 
 With --lan, only the local network is served. That needs no name and no change
 to the router, but browsers warn about the certificate.`,
@@ -103,6 +109,7 @@ to the router, but browsers warn about the certificate.`,
 		"use the certificate authority at `URL`\n(default: the last one used, or Let's Encrypt)")
 	f.StringVar(&c.rootFile, "acme-root", "", "trust the root in the PEM `FILE` for that URL")
 	f.BoolVar(&c.request.FixedAddress, "fixed-address", false, "confirm that the IP address in HOST stays yours")
+	f.BoolVar(&c.request.MapPort, "map-port", false, "ask the router to forward port 443")
 	f.BoolVar(&c.server, "server", false, "make this machine a server (default: ask)")
 	return cmd
 }
@@ -125,7 +132,7 @@ func (c *publicOnCommand) run(ctx context.Context) (err error) {
 	if err := c.agree(ctx, plan); err != nil {
 		return err
 	}
-	site, err := api.OpPublicOn.Call(ctx, c.svc, c.request)
+	site, err := c.turnOn(ctx)
 	if err != nil {
 		return err
 	}
@@ -139,6 +146,22 @@ func (c *publicOnCommand) run(ctx context.Context) (err error) {
 		return fmt.Errorf("links are served, but this machine was not made a server: %w", err)
 	}
 	return nil
+}
+
+// turnOn sends the request. If the port is closed and the router takes requests, it offers to make one.
+func (c *publicOnCommand) turnOn(ctx context.Context) (api.PublicStatus, error) {
+	site, failure := api.OpPublicOn.Call(ctx, c.svc, c.request)
+	known, ok := errors.AsType[*api.Error](failure)
+	mayHelp := ok && known.Cause.Is(reason.WebPortClosed) && known.Cause.Is(reason.ForwardOrMap)
+	if !mayHelp || !c.app.prompt.shouldAsk() {
+		return site, failure
+	}
+	const question = "Port 443 is closed. Ask the router to forward it to this machine?"
+	if err := c.app.prompt.confirm(ctx, question, failure); err != nil {
+		return site, err
+	}
+	c.request.MapPort = true
+	return api.OpPublicOn.Call(ctx, c.svc, c.request)
 }
 
 // agree tells the user what the plan involves, and asks. Without a terminal, the daemon refuses what lacks a flag.
@@ -224,14 +247,13 @@ func (c *publicOnCommand) askForServer(ctx context.Context, st api.Status) (bool
 	return false, nil
 }
 
-// runPublic calls an operation that has no arguments, and prints the resulting state.
-func runPublic[Request any](ctx context.Context, a *app, op api.Unary[Request, api.PublicStatus]) error {
+// runPublic calls an operation, and prints the resulting state.
+func runPublic[Request any](ctx context.Context, a *app, op api.Unary[Request, api.PublicStatus], r Request) error {
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	var empty Request
-	site, err := op.Call(ctx, svc, empty)
+	site, err := op.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
@@ -256,6 +278,10 @@ func printPublic(a *app, site api.PublicStatus) error {
 	}
 	if site.Problem.Is(reason.SiteNotRenewed) || site.Problem.Is(reason.SiteExpired) {
 		fmt.Fprintf(w, "To try again now: lockstep public on %s\n", site.Host)
+	}
+	if site.Notice != "" {
+		fmt.Fprintln(w)
+		wrapPhrase(w, "", 0, "warning: "+oneLine(site.Notice))
 	}
 	if site.Relayed {
 		fmt.Fprint(w, "\nVisitors come through the relay, whose owner could take over this site.\n")

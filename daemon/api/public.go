@@ -45,6 +45,8 @@ type PublicOnRequest struct {
 	AgreeTOS bool `json:"agree_tos,omitempty"`
 	// FixedAddress confirms that the IP address in Host will not pass to someone else.
 	FixedAddress bool `json:"fixed_address,omitempty"`
+	// MapPort asks the router to forward port 443 until OpPublicOff, even if port mapping is off.
+	MapPort bool `json:"map_port,omitempty"`
 	// Email is given to the authority when the account is created.
 	Email string `json:"email,omitempty"`
 	// ACMEDirectory is the authority's URL. The default is the one that was used last, or else Let's Encrypt.
@@ -57,7 +59,10 @@ type PublicOnRequest struct {
 type PublicOffRequest struct{}
 
 // PublicStatusRequest is the request of OpPublicStatus.
-type PublicStatusRequest struct{}
+type PublicStatusRequest struct {
+	// Check tries whether the name still leads to this machine, which can take ten seconds.
+	Check bool `json:"check,omitempty"`
+}
 
 // PublicPlan is the result of OpPublicPlan.
 type PublicPlan struct {
@@ -102,4 +107,8 @@ type PublicStatus struct {
 	Problem *reason.Reason `json:"problem,omitempty"`
 	// Message says the state or the problem in words.
 	Message string `json:"message"`
+	// Warning is why the name does not lead to this machine from here, and Notice is its text with the remedy.
+	// Only OpPublicOn and a request with Check look for one.
+	Warning *reason.Reason `json:"warning,omitempty"`
+	Notice  string         `json:"notice,omitempty"`
 }

@@ -1,5 +1,11 @@
 package reason
 
+// Why there is no certificate. Cause is one of the reasons below.
+const (
+	ValidationSkipped   Code = "validation_skipped"
+	ValidationExplained Code = "validation_explained" // Detail (the authority's words)
+)
+
 // Why visitors cannot reach a machine's web site. Detail is the address that its name leads to, unless noted.
 const (
 	NameNotFound    Code = "name_not_found"     // Detail (the name), Cause (a remedy)

@@ -10,6 +10,12 @@ const (
 )
 
 var reachMessages = table{
+	reason.ValidationSkipped: {
+		text: "{cause}",
+		hint: "{cause:hint}; then try again (if nothing has changed, the certificate authority is asked anyway)",
+	},
+	reason.ValidationExplained: {text: "{cause} (the certificate authority says: {detail})"},
+
 	reason.NameNotFound: {
 		text: "the name {detail} has no address",
 		hint: "check its spelling; {cause:hint}",
@@ -24,7 +30,7 @@ var reachMessages = table{
 		text: "the certificate authority tried {detail}, which is not where the name leads from here",
 		hint: "check the name's records at your DNS provider; if you have just changed them, wait a few minutes",
 	},
-	reason.WebPortClosed: {text: "the name is right, but port 443 of {detail} is closed ({cause})"},
+	reason.WebPortClosed: {text: "the name is right, but port 443 of {detail} is closed, {cause}"},
 	reason.PortOrNameWrong: {
 		text: "port 443 of {detail} does not lead to this machine; the router does not tell its own address, " +
 			"so the cause may be a closed port, a wrong name or carrier-grade NAT",
@@ -100,17 +106,17 @@ var reachMessages = table{
 		hint: setRecord + "the relay's address, {detail}, and allow a few minutes",
 	},
 	reason.ForwardOrMap: {
-		text: "the router has not been asked to forward it",
+		text: "and the router has not been asked to forward it",
 		hint: forward443 + ", or repeat `lockstep public on` with the name and --map-port to ask the router for that",
 	},
-	reason.ForwardByHand:  {text: "the router does not forward it by itself", hint: forward443},
-	reason.ForwardRefused: {text: "{cause}", hint: forward443},
+	reason.ForwardByHand:  {text: "and the router does not forward it by itself", hint: forward443},
+	reason.ForwardRefused: {text: "and {cause}", hint: forward443},
 	reason.ForwardBlocked: {
 		text: "although the router has agreed to forward it",
 		hint: "allow TCP port {count:plain} in this machine's firewall; if the provider blocks port 443, " + useRelay,
 	},
 	reason.RedirectPort: {
-		text: "this machine listens on port {count:plain}",
+		text: "because this machine listens on port {count:plain}",
 		hint: "redirect TCP port 443 to port {count:plain} in this machine's firewall, and allow both (on Linux, until " +
 			"it restarts: `for c in PREROUTING OUTPUT; do sudo iptables -t nat -A $c -d {detail} -p tcp --dport 443 " +
 			"-j DNAT --to {detail}:{count:plain}; done`)",
@@ -119,9 +125,9 @@ var reachMessages = table{
 		text: "although this machine listens there",
 		hint: "allow TCP port 443 in the firewalls of this machine and its provider",
 	},
-	reason.NoDefaultRoute: {text: "this machine has no IPv4 route to the internet", hint: "connect it to the router"},
+	reason.NoDefaultRoute: {text: "because this machine has no IPv4 route", hint: "connect it to the router"},
 	reason.ListenElsewhere: {
-		text: "this machine listens only on {detail}",
+		text: "because this machine listens only on {detail}",
 		hint: "set `listen = \"0.0.0.0:{count:plain}\"` in config.toml and restart the daemon",
 	},
 }

@@ -55,7 +55,7 @@ func (s *Service) certify(ctx context.Context, site internet) (internet, *reason
 	s.validatedByRelay.Store(false)
 	pair, account, err := s.opts.order(ctx, site.Authority, site.Host)
 	if err != nil {
-		return site, explain(err)
+		return site, s.approach.explain(ctx, site.Host, err)
 	}
 	// An authority that has validated the name lately does not call again.
 	if relayed := s.validatedByRelay.Load(); relayed || s.validatedDirectly.Load() {

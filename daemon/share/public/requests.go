@@ -178,10 +178,16 @@ func (s *Service) onInternet(ctx context.Context, r api.PublicOnRequest, st stat
 		return st, reason.Errorf(reason.PublicTermsNotAccepted,
 			"the certificate authority's terms have not been accepted").WithDetail(plan.TermsURL)
 	}
+	wasMapping := st.Mode == api.PublicInternet && st.Internet.MapPort
+	site.MapPort = r.MapPort || wasMapping
+	s.approach.open(ctx, site)
 	// Authorities issue only a few certificates a week for one name.
 	isFresh := site.Certificate != nil && site.Failures == 0 && time.Now().Before(site.Renews)
 	var why *reason.Reason
 	if !isFresh {
+		if objection := s.approach.object(ctx, site.Host); objection != nil {
+			return st, reason.Because(reason.Explained, objection)
+		}
 		site, why = s.certify(ctx, site)
 	}
 	if why != nil && ctx.Err() != nil {
@@ -225,5 +231,5 @@ func (s *Service) await(c change) (api.PublicStatus, error) {
 	if err := <-c.done; err != nil {
 		return api.PublicStatus{}, err
 	}
-	return s.status(), nil
+	return s.approach.checked(c.ctx, s.status()), nil
 }

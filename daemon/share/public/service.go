@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -32,6 +33,7 @@ type Options struct {
 	Listen  netip.AddrPort
 	Gateway *gateway.Server
 	Book    *addrbook.Book
+	Mapper  *portmap.Mapper
 	// LocalAddresses returns this machine's addresses, the preferred one first.
 	LocalAddresses func() []netip.Addr
 	// Relay returns the host:port of the cluster's relay, or "".
@@ -43,10 +45,11 @@ type Options struct {
 
 // Service runs the site. It is safe for concurrent use. Only Run changes the site, one step at a time.
 type Service struct {
-	opts    Options
-	site    atomic.Pointer[site]
-	changes chan change
-	wake    chan struct{}
+	opts     Options
+	approach *approach
+	site     atomic.Pointer[site]
+	changes  chan change
+	wake     chan struct{}
 	// interrupt ends the step that Run is taking.
 	interrupt atomic.Pointer[context.CancelFunc]
 
@@ -93,7 +96,7 @@ func (e *entrances) close() {
 
 // New loads the site. A failure must not stop syncing, so only the status reports it.
 func New(o Options) *Service {
-	s := &Service{opts: o, changes: make(chan change), wake: make(chan struct{}, 1)}
+	s := &Service{opts: o, approach: newApproach(o), changes: make(chan change), wake: make(chan struct{}, 1)}
 	saved, err := loadState(o.Dir)
 	s.publish(&site{state: saved, url: s.urlOf(saved), unreadable: err})
 	return s
@@ -133,6 +136,9 @@ func (s *Service) NetworkChanged() {
 
 // ServeWeb is for transport.Options.
 func (s *Service) ServeWeb(v transport.Visitor) bool {
+	if isProbe := s.approach.checker.Observe(v.Hello); isProbe {
+		return false
+	}
 	if v.Hello.IsACME() {
 		return s.serveValidation(v)
 	}
@@ -190,9 +196,12 @@ func (s *Service) Run(ctx context.Context) error {
 	s.visitors.Store(s.open(ctx, gateway.ProtocolHTTP, s.siteCertificate))
 	s.NetworkChanged()
 	for ctx.Err() == nil {
+		s.approach.follow(ctx, s.site.Load().state)
 		select {
 		case c := <-s.changes:
-			c.done <- s.perform(ctx, c)
+			err := s.perform(ctx, c)
+			s.approach.follow(ctx, s.site.Load().state) // so that the port is closed when Off returns
+			c.done <- err
 		case <-s.wake:
 			s.check(ctx)
 		case <-nextCheck(s.site.Load().state):

@@ -38,6 +38,8 @@ type internet struct {
 	Issuer  string `json:"issuer,omitempty"`
 	Account string `json:"account,omitempty"`
 	Relayed bool   `json:"relayed,omitempty"`
+	// MapPort lets the router be asked for port 443 although port mapping is off.
+	MapPort bool `json:"map_port,omitempty"`
 
 	Certificate *keyPair `json:"certificate"`
 	// Renews is the time of the next attempt. It is saved so that restarts do not use up the authority's limits.

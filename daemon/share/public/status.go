@@ -10,7 +10,10 @@ import (
 )
 
 // Status implements api.OpPublicStatus.
-func (s *Service) Status(context.Context, api.PublicStatusRequest) (api.PublicStatus, error) {
+func (s *Service) Status(ctx context.Context, r api.PublicStatusRequest) (api.PublicStatus, error) {
+	if r.Check {
+		return s.approach.checked(ctx, s.status()), nil
+	}
 	return s.status(), nil
 }
 
