@@ -1824,6 +1824,8 @@ components:
             - "null"
         previous_home:
           type: string
+        public_url:
+          type: string
         removed:
           type: boolean
         shares:
@@ -2362,6 +2364,14 @@ components:
         open_invites:
           format: int64
           type: integer
+        public_url:
+          type: string
+        relay:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
         suspended_shares:
           items:
             $ref: "#/components/schemas/ShareName"
@@ -2443,12 +2453,16 @@ components:
           type: integer
         port_mapping:
           $ref: "#/components/schemas/PortMapping"
+        public:
+          $ref: "#/components/schemas/PublicStatus"
         reasons:
           items:
             $ref: "#/components/schemas/Reason"
           type:
             - array
             - "null"
+        relay:
+          $ref: "#/components/schemas/RelayStatus"
         uptime_s:
           format: double
           type: number
@@ -2595,6 +2609,87 @@ components:
           type: string
         state:
           type: string
+      type: object
+    PublicOffRequest:
+      additionalProperties: false
+      type: object
+    PublicOnRequest:
+      additionalProperties: false
+      properties:
+        acme_directory:
+          type: string
+        acme_root:
+          type: string
+        agree_tos:
+          type: boolean
+        email:
+          type: string
+        fixed_address:
+          type: boolean
+        host:
+          type: string
+        lan:
+          type: boolean
+        map_port:
+          type: boolean
+      type: object
+    PublicPlan:
+      additionalProperties: false
+      properties:
+        acme_directory:
+          type: string
+        host:
+          type: string
+        key:
+          type: string
+        needs_fixed_address:
+          type: boolean
+        needs_terms:
+          type: boolean
+        relay:
+          type: string
+        replaces:
+          type: string
+        terms_url:
+          type: string
+      type: object
+    PublicStatus:
+      additionalProperties: false
+      properties:
+        acme_directory:
+          type: string
+        caa:
+          type: string
+        expires:
+          format: date-time
+          type: string
+        fingerprint:
+          type: string
+        host:
+          type: string
+        message:
+          type: string
+        mode:
+          type: string
+        notice:
+          type: string
+        problem:
+          $ref: "#/components/schemas/Reason"
+        relayed:
+          type: boolean
+        renews:
+          format: date-time
+          type: string
+        url:
+          type: string
+        warning:
+          $ref: "#/components/schemas/Reason"
+      type: object
+    PublicStatusRequest:
+      additionalProperties: false
+      properties:
+        check:
+          type: boolean
       type: object
     Purge:
       additionalProperties: false
@@ -2862,6 +2957,41 @@ components:
         id:
           type: string
         name:
+          type: string
+      type: object
+    RelayOffRequest:
+      additionalProperties: false
+      type: object
+    RelayResult:
+      additionalProperties: false
+      properties:
+        address:
+          type: string
+        queued:
+          type: boolean
+      type: object
+    RelayStatus:
+      additionalProperties: false
+      properties:
+        address:
+          type: string
+        cause:
+          anyOf:
+            - $ref: "#/components/schemas/Reason"
+            - type: "null"
+        message:
+          type: string
+        registered:
+          type: boolean
+        web:
+          type: boolean
+        web_key:
+          type: string
+      type: object
+    RelayUseRequest:
+      additionalProperties: false
+      properties:
+        token:
           type: string
       type: object
     Remote:
@@ -3638,6 +3768,8 @@ components:
           format: int64
           minimum: 0
           type: integer
+        served_by:
+          $ref: "#/components/schemas/Site"
         state:
           type: string
         token:
@@ -3651,6 +3783,12 @@ components:
           type: integer
         user:
           type: string
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
         write:
           type: boolean
       type: object
@@ -3707,6 +3845,8 @@ components:
           format: int64
           minimum: 0
           type: integer
+        served_by:
+          $ref: "#/components/schemas/Site"
         state:
           type: string
         upload_only:
@@ -3716,6 +3856,12 @@ components:
         used:
           format: int64
           type: integer
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
         write:
           type: boolean
       type: object
@@ -3801,6 +3947,14 @@ components:
         guests:
           items:
             $ref: "#/components/schemas/Guest"
+          type:
+            - array
+            - "null"
+        served_by:
+          $ref: "#/components/schemas/Site"
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
           type:
             - array
             - "null"
@@ -3891,6 +4045,30 @@ components:
           type: array
         more:
           type: boolean
+      type: object
+    Site:
+      additionalProperties: false
+      properties:
+        audience:
+          type: string
+        machine:
+          type: string
+        online:
+          type: boolean
+        url:
+          type: string
+      type: object
+    SiteWarning:
+      additionalProperties: false
+      properties:
+        cause:
+          anyOf:
+            - $ref: "#/components/schemas/Reason"
+            - type: "null"
+        hint:
+          type: string
+        message:
+          type: string
       type: object
     Space:
       additionalProperties: false
@@ -5537,6 +5715,98 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Get this description
+  /api/v1/public/off:
+    post:
+      operationId: public-off
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PublicOffRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PublicStatus"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Stop serving links and logins on the sync port
+  /api/v1/public/on:
+    post:
+      operationId: public-on
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PublicOnRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PublicStatus"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Serve links and logins on the sync port
+  /api/v1/public/plan:
+    post:
+      operationId: public-plan
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PublicOnRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PublicPlan"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Show what serving links and logins on the sync port involves
+  /api/v1/public/status:
+    post:
+      operationId: public-status
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PublicStatusRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PublicStatus"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Show whether links and logins are served on the sync port
   /api/v1/purge:
     post:
       operationId: purge
@@ -5652,6 +5922,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Bring this machine back into its cluster
+  /api/v1/relay/off:
+    post:
+      operationId: relay-off
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RelayOffRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RelayResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Stop using the relay on all machines
+  /api/v1/relay/use:
+    post:
+      operationId: relay-use
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RelayUseRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RelayResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Make all machines reachable through a relay
   /api/v1/remote/reconnect:
     post:
       operationId: remote-reconnect

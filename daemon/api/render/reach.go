@@ -65,7 +65,7 @@ var reachMessages = table{
 	},
 	reason.BehindOtherNAT: {
 		text: "the router reports no public address, so it is offline, or behind another router or carrier-grade NAT",
-		hint: "if you have two routers, forward TCP port 443 from the outer to the inner one, and there, " +
+		hint: "if you have two routers, make the outer one forward TCP port 443 to this one, and then, " +
 			"{cause:hint}; otherwise ask the provider for a public IPv4 address, or " + useRelay,
 	},
 	reason.RelaySkipsNode: {

@@ -2,7 +2,6 @@ package portmap
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"time"
 
@@ -90,27 +89,28 @@ func (m *Mapper) publishWeb(cause *reason.Reason) {
 
 // obtainWeb asks r for WebPort, and gives back any other port that it grants.
 func (m *Mapper) obtainWeb(ctx context.Context, r router, way route) (*lease, error) {
-	// A NAT-PMP router may allow one mapping for each internal port, and answer with the one for syncing. Only the
-	// second request, after that is removed, shows whether WebPort is free. If so, syncing shares it.
-	var offered uint16
-	for range 2 {
-		granted, err := newLease(ctx, r, way, []uint16{WebPort})
-		if err != nil {
-			return nil, err
-		}
-		offered = granted.external.Port()
-		if offered == WebPort {
-			return granted, nil
-		}
-		if err := r.remove(ctx, offered); err != nil {
-			return nil, err
-		}
+	granted, err := newLease(ctx, r, way, []uint16{WebPort})
+	if err != nil {
+		return nil, err
 	}
+	offered := granted.external.Port()
+	if offered == WebPort {
+		return granted, nil
+	}
+	// A NAT-PMP router may allow one mapping for each internal port, and answer with the one for syncing. Only a
+	// second request, after that is removed, shows whether WebPort is free. If so, syncing shares it.
+	// From here on, even a lost answer counts as a refusal, or quick retries would keep removing that mapping.
+	_ = r.remove(ctx, offered)
+	granted, err = newLease(ctx, r, way, []uint16{WebPort})
+	if err == nil && granted.external.Port() == WebPort {
+		return granted, nil
+	}
+	_ = r.remove(ctx, offered) // NAT-PMP removes by the internal port. What it misses expires.
 	if held := m.sync.lease; held != nil && held.route == way {
 		// Syncing should not wait while the next protocol is tried. Its own attempt follows, and reports a failure.
 		_ = m.sync.renew(ctx, held.router, way)
 	}
-	return nil, failure(reason.RouterRefused, fmt.Sprintf("it offers port %d instead", offered))
+	return nil, failure(reason.RouterRefused, "it offers another one in place of 443")
 }
 
 // Survey describes this machine's way to the internet over IPv4.

@@ -3,6 +3,7 @@ package e2e
 import (
 	"crypto/tls"
 	"encoding/json"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -118,7 +119,7 @@ func TestWebPortIsMapped(t *testing.T) {
 func TestWebPortIsRefused(t *testing.T) {
 	forEachProtocol(t, func(t *testing.T, protocol string) {
 		s := newHomeSite(t, protocol, "port_mapping = true")
-		s.router.settings = "allow 1024-65535 192.168.1.0/24 1024-65535\ndeny 0-65535 0.0.0.0/0 0-65535"
+		s.router.settings = "deny 443 0.0.0.0/0 0-65535" // With NAT-PMP, it grants 444.
 		s.router.start()
 		usual := s.syncPort()
 		s.fails("is closed", "the router refuses", forwardAdvice)
@@ -205,6 +206,36 @@ func TestDiagnosisBehindASilentRouter(t *testing.T) {
 	s.removeForward()
 	s.home.forward(s.nas, true)
 	s.warns("", "public", "status")
+}
+
+// Unlike miniupnpd, this router tells its address although that is not public.
+func TestDiagnosisByTheRoutersAddress(t *testing.T) {
+	t.Parallel()
+	for address, phrases := range map[string][]string{
+		"100.64.7.2":  {"carrier-grade NAT; the router has 100.64.7.2", "relay serve"},
+		"192.168.0.2": {"double NAT", forwardAdvice, "to 192.168.0.2, port 443"},
+	} {
+		t.Run(address, func(t *testing.T) {
+			s := newHomeSite(t, "", "")
+			var c net.PacketConn
+			must(t, within(s.home.router, func() (err error) {
+				c, err = net.ListenPacket("udp4", "192.168.1.1:5351")
+				return err
+			}))
+			defer c.Close()
+			answer := append([]byte{0, 128, 0, 0, 0, 0, 0, 1}, net.ParseIP(address).To4()...) // RFC 6886, section 3.2
+			go func() {
+				for {
+					_, from, err := c.ReadFrom(make([]byte, 16))
+					if err != nil {
+						return
+					}
+					c.WriteTo(answer, from)
+				}
+			}()
+			s.fails(phrases...)
+		})
+	}
 }
 
 func TestDiagnosisBehindAnotherNAT(t *testing.T) {
