@@ -1,9 +1,9 @@
 package reason
 
-// Why there is no certificate. Cause is one of the reasons below.
+// Why there is no certificate.
 const (
-	ValidationSkipped   Code = "validation_skipped"
-	ValidationExplained Code = "validation_explained" // Detail (the authority's words)
+	ValidationSkipped Code = "validation_skipped" // Cause (one of the reasons below)
+	NotReached        Code = "not_reached"        // the Cause of ValidationFailed if none of those is known
 )
 
 // Why visitors cannot reach a machine's web site. Detail is the address that its name leads to, unless noted.

@@ -39,8 +39,8 @@ var publicMessages = table{
 		text: "a CAA record does not allow this machine's account to get a certificate ({detail})",
 		hint: "delete the record at your DNS provider, run `lockstep public on HOST`, and add the one that it prints",
 	},
-	reason.ValidationFailed: {
-		text: "the certificate authority could not reach this machine ({detail})",
+	reason.NotReached: {
+		text: "the certificate authority could not reach this machine",
 		hint: "check that the name has the address of your router or relay, and that port 443 there leads to " +
 			"this machine's sync port; then run `lockstep public on HOST` again",
 	},

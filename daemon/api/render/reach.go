@@ -14,7 +14,7 @@ var reachMessages = table{
 		text: "{cause}",
 		hint: "{cause:hint}; then try again (if nothing has changed, the certificate authority is asked anyway)",
 	},
-	reason.ValidationExplained: {text: "{cause} (the certificate authority says: {detail})"},
+	reason.ValidationFailed: {text: "{cause} (the certificate authority says: {detail})"},
 
 	reason.NameNotFound: {
 		text: "the name {detail} has no address",
@@ -117,9 +117,9 @@ var reachMessages = table{
 	},
 	reason.RedirectPort: {
 		text: "because this machine listens on port {count:plain}",
-		hint: "redirect TCP port 443 to port {count:plain} in this machine's firewall, and allow both (on Linux, until " +
-			"it restarts: `for c in PREROUTING OUTPUT; do sudo iptables -t nat -A $c -d {detail} -p tcp --dport 443 " +
-			"-j DNAT --to {detail}:{count:plain}; done`)",
+		hint: "redirect TCP port 443 to port {count:plain} in this machine's firewall, and allow both (on Linux, " +
+			"until it restarts: `for c in PREROUTING OUTPUT; do sudo iptables -t nat -A $c -d {detail} -p tcp " +
+			"--dport 443 -j DNAT --to {detail}:{count:plain}; done`)",
 	},
 	reason.OpenFirewall: {
 		text: "although this machine listens there",

@@ -164,6 +164,7 @@ func explain(err error) *reason.Reason {
 		why.Code = reason.AuthorityForbidden
 	case acme.ProblemTypeConnection, acme.ProblemTypeDNS, acme.ProblemTypeTLS, acme.ProblemTypeUnauthorized:
 		why.Code = reason.ValidationFailed
+		why.Cause = reason.New(reason.NotReached)
 	}
 	return why
 }

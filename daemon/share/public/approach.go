@@ -79,7 +79,7 @@ func (a *approach) explain(ctx context.Context, host string, err error) *reason.
 	if cause == nil {
 		return explain(err)
 	}
-	return &reason.Reason{Code: reason.ValidationExplained, Detail: shorten(problem.Detail), Cause: cause}
+	return &reason.Reason{Code: reason.ValidationFailed, Detail: shorten(problem.Detail), Cause: cause}
 }
 
 // checked returns status with a warning if its name does not lead here now.
