@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/proxy"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -21,7 +22,8 @@ func healthyFacts() Facts {
 			ClockKnown: true, Ahead: 20 * time.Millisecond, Within: 10 * time.Millisecond}
 	}
 	return Facts{
-		OS: "linux", Running: true, Home: Home{Path: "/home/u/ls", Disk: disk},
+		Proxy: proxyAt("proxy:3128"),
+		OS:    "linux", Running: true, Home: Home{Path: "/home/u/ls", Disk: disk},
 		Node: Node{Name: "a", Version: "1", Listen: "[::]:7417", Advertise: "192.0.2.1:7417", LocalIPs: []string{"192.0.2.1"}, Leader: "a",
 			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true,
 			Public:      &api.PublicStatus{Message: "links and WebDAV are served"},
@@ -34,6 +36,10 @@ func healthyFacts() Facts {
 		Members: []Member{member("b", "192.0.2.2"), member("c", "192.0.2.3")},
 		Remotes: []api.Remote{{Name: "s3", Writer: "b", State: api.RemoteCurrent}},
 	}
+}
+
+func proxyAt(url string) proxy.Dialer {
+	return proxy.FromEnvironment(func(string) string { return url })
 }
 
 func TestHealthyCluster(t *testing.T) {
@@ -143,6 +149,7 @@ func TestFindings(t *testing.T) {
 		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on [::]:7417"},
 		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
 		{"public", "damaged", func(f *Facts) { f.Node.Public.Problem = reason.New(reason.SiteUnreadable) }, problem, "", "public on"},
+		{"proxy", "invalid", func(f *Facts) { f.Proxy = proxyAt("socks4://proxy") }, problem, "", "HTTPS_PROXY"},
 		{"webdav", "not encrypted", func(f *Facts) { f.Node.WebDAV.Problem = reason.New(reason.WebDAVNotEncrypted) }, problem, "", "webdav_cert"},
 		{"relay", "rotated", func(f *Facts) {
 			f.Node.Relay = &api.RelayStatus{Cause: reason.New(reason.RelayWrongSecret)}
