@@ -124,6 +124,7 @@ type statusMessages struct {
 	Tolerance    *text              `json:"tolerance"`
 	QuorumAdvice *text              `json:"quorum_advice"`
 	Upgrade      *text              `json:"upgrade"`
+	Relay        *text              `json:"relay" doc:"Why this machine cannot be reached through the relay."`
 	Folders      map[string][]*text `json:"folders" doc:"The text of each folder's reasons, by folder name."`
 }
 
@@ -158,6 +159,7 @@ func (h handlers) status(ctx context.Context, r api.StatusRequest) (statusRespon
 	messages := statusMessages{
 		Problems: textsOf(st.Problems), Tolerance: textOf(st.Cluster.Tolerance), Upgrade: textOf(st.Cluster.Upgrade),
 		QuorumAdvice: textOf(summary.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
+		Relay: textOf(st.Node.Relay.Problem()),
 	}
 	for i := range st.Folders {
 		f := &st.Folders[i]

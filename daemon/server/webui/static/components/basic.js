@@ -130,3 +130,11 @@ export function Field({ label, help, options, onValue, tag = "input", inputRef, 
     ${help && html`<small id="${id}-help">${help}</small>`}
   </div>`;
 }
+
+/** Checkbox is labeled by its children. */
+export function Checkbox({ value, onValue, children, ...props }) {
+  const onChange = (event) => onValue(event.target.checked);
+  return html`<label class="check">
+    <input type="checkbox" checked=${Boolean(value)} onChange=${onChange} ...${props} />${children}
+  </label>`;
+}

@@ -13,7 +13,7 @@ export function Upgrade({ status }) {
   const waitsFor = cluster.upgrade.nodes?.join(", ");
   const label = waitsFor ? `Go on without ${waitsFor}…` : "Finish the upgrade…";
   const next = canFinish
-    ? html`<button onClick=${() => openDialog(FinishDialog)}>${label}</button>`
+    ? html`<button type="button" onClick=${() => openDialog(FinishDialog)}>${label}</button>`
     : html`<${Sentence} text=${messages.upgrade.hint} />`;
   return html`<${Notice}>
     <div class="inline">

@@ -2,6 +2,8 @@ import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { Invites } from "../components/invites.js";
+import { LostSite, PublicCard } from "../components/public.js";
+import { RelayAdvice, RelayCard } from "../components/relay.js";
 import { ReplacesField, soleServer, StaysOnField } from "../components/server.js";
 import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
@@ -47,6 +49,8 @@ export function Machines({ status }) {
       <${Sentence} text=${(messages.quorum_advice ?? messages.tolerance)?.message} />
     <//>
     <${Invites} status=${status} />
+    <${PublicCard} status=${status} />
+    <${RelayCard} status=${status} />
     ${
       status.remotes &&
       html`<${Card} title="Remotes"
@@ -89,7 +93,9 @@ function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revis
 function describeConnection({ connection, online, last_seen }) {
   if (connection?.cause?.code === "older_version") return "Upgrade Lockstep on that machine to sync with it";
   if (!online) return last_seen ? `Last seen ${dateTime(last_seen)}` : "Not connected";
-  const route = connection?.route === "relayed" ? `Relayed through ${connection.via}` : "Direct connection";
+  // Unlike the address of a relay, the name of a machine has no colon.
+  const through = connection?.via?.includes(":") ? "Through the relay at" : "Relayed through";
+  const route = connection?.route === "relayed" ? `${through} ${connection.via}` : "Direct connection";
   return connection?.rtt_s ? `${route} · ${Math.ceil(connection.rtt_s * 1000)} ms` : route;
 }
 
@@ -182,10 +188,10 @@ function RemoveDialog({ member }) {
   const preview = useLoad((signal) => call("node/rm", { name: member.id, force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
   async function remove() {
-    const { admitted } = await call("node/rm", { name: member.id, force });
+    const { admitted, relay } = await call("node/rm", { name: member.id, force });
     notify(`Removed ${member.name}`);
-    if (!admitted?.length) return true;
-    openDialog(AdmittedDialog, { name: member.name, admitted });
+    if (!admitted?.length && !relay) return true;
+    openDialog(RemovedDialog, { name: member.name, admitted, relay });
     return false;
   }
   const atRisk = [...new Set([...(preview.data?.files_at_risk ?? []), ...(preview.data?.history_at_risk ?? [])])];
@@ -198,6 +204,7 @@ function RemoveDialog({ member }) {
   >
     <p>It stops syncing and keeps the files that it has. It needs a new invite to come back.</p>
     <${ErrorNotice} error=${preview.error} retry=${preview.reload} />
+    <${LostSite} url=${preview.data?.public_url} />
     <${SuspendedShares} shares=${preview.data?.suspended_shares} />
     ${preview.data?.admitted?.length > 0 && html`<p>These machines joined through it, and keep their access: ${preview.data.admitted.map(({ name }) => name).join(", ")}.</p>`}
     ${
@@ -214,7 +221,8 @@ function RemoveDialog({ member }) {
   <//>`;
 }
 
-function AdmittedDialog({ name, admitted }) {
+// RemovedDialog shows the ways in that a removed machine has left behind.
+function RemovedDialog({ name, admitted, relay }) {
   const [removed, setRemoved] = useState([]);
   async function remove(id) {
     await call("node/rm", { name: id, force: true });
@@ -228,10 +236,13 @@ function AdmittedDialog({ name, admitted }) {
       </div>
       ${removed.includes(machine.id) ? html`<${Badge} label="Removed" />` : html`<${Button} class="danger" aria-label="Shut out ${machine.name}" action=${() => remove(machine.id)}>Shut out<//>`}
     </li>`;
+  const advice = html`<${RelayAdvice} name=${name} reasons=${relay} />`;
+  if (!admitted?.length) return html`<${Dialog} title="Shut ${name} out of the relay">${advice}<//>`;
   return html`<${Dialog} title="Machines that joined through ${name}">
     <p>They still have access. Shut out any that you do not know. Versions that only such a machine has are lost.</p>
     <ul class="rows">
       ${admitted.map(row)}
     </ul>
+    ${advice}
   <//>`;
 }

@@ -2,6 +2,7 @@
 import { AcceptShareDialog, InvitationField, invitationIn } from "../components/acceptshare.js";
 import { Dialog, Form, openDialog } from "../components/actions.js";
 import { Card, Field, Loaded, Notice } from "../components/basic.js";
+import { LostSite } from "../components/public.js";
 import { becomeServer, StaysOnField } from "../components/server.js";
 import { call } from "../lib/api.js";
 import { Store, useLoad, useStore } from "../lib/hooks.js";
@@ -124,6 +125,7 @@ export function LeaveDialog() {
   return html`<${Dialog} title="Leave the cluster?" submit="Leave" danger action=${leave} disabled=${!preview.data}>
     <p>This machine stops syncing and keeps its files. It needs a new invite to come back.</p>
     ${!preview.data?.last && html`<${SuspendedShares} shares=${preview.data?.suspended_shares} />`}
+    ${!preview.data?.last && html`<${LostSite} url=${preview.data?.public_url} />`}
     ${preview.data?.shares && html`<p>The folders that others share with it keep syncing: ${preview.data.shares.join(", ")}.</p>`}
     <${Loaded} from=${preview}>${warnings}<//>
   <//>`;

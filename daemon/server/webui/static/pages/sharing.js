@@ -3,6 +3,7 @@ import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, Empty, Field, Icon, Loaded, Notice, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { LinkDialog, LoginDialog } from "../components/links.js";
+import { PublicDialog, Serving } from "../components/public.js";
 import { readOrWrite, requestOf, TermsFields, termsOf, usage } from "../components/terms.js";
 import { call } from "../lib/api.js";
 import { dateTime, revisionName } from "../lib/format.js";
@@ -72,7 +73,12 @@ function Shares({ folder }) {
     const button = html`<${Button} class=${kind === "guest" ? "primary" : ""} icon="plus" action=${() => openDialog(dialog, { folder, changed })}>${add}<//>`;
     return html`<${Card} title=${title} actions=${button}>${rows.length > 0 ? html`<ul class="rows">${rows}</ul>` : none}<//>`;
   }
-  return html`<${Loaded} from=${shares}>${() => Object.entries(sections).map(card)}<//>`;
+  function page({ guests, ...serving }) {
+    const needsSite = guests.some(({ kind }) => kind !== "guest");
+    const site = needsSite && html`<${Serving} ...${serving} turnOn=${() => openDialog(PublicDialog)} />`;
+    return [Object.entries(sections).map(card), site];
+  }
+  return html`<${Loaded} from=${shares}>${page}<//>`;
 }
 
 // placeOf says what a link leads to.

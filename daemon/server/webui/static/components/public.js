@@ -1,0 +1,218 @@
+// Where links and WebDAV logins are served, and the dialogs that turn that on and off for this machine.
+import { call } from "../lib/api.js";
+import { dateTime } from "../lib/format.js";
+import { useLoad, useStore } from "../lib/hooks.js";
+import { live } from "../lib/status.js";
+import { html, useState } from "../lib/view.js";
+import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { Card, Checkbox, ErrorNotice, Field, Notice, Sentence } from "./basic.js";
+import { Command } from "./command.js";
+import { StaysOnField } from "./server.js";
+
+const REFRESH_MS = 3000;
+const SERVER_LEVEL = 19;
+
+// remedies has the label of the button that replaces a warning's advice for the command line.
+const remedies = {
+  gateway_off: "Turn on links…",
+  gateway_unknown: "Turn on links…",
+  site_only_machine: "Turn on links…",
+  site_only_network: "Serve to anywhere…",
+};
+
+/**
+ * Serving says which machine serves links, and what may keep them from working. turnOn opens PublicDialog. Leave it
+ * out beside a secret, which another dialog would replace.
+ */
+export function Serving({ served_by, warnings = [], turnOn }) {
+  function warning({ cause, message, hint }) {
+    const remedy = remedies[cause.code];
+    const button = remedy && turnOn && html`<${Button} action=${turnOn}>${remedy}<//>`;
+    return html`<${Notice} tone="warn" actions=${button}>
+      <${Sentence} text=${message} />${!remedy && html`<${Sentence} text=${hint} />`}
+    <//>`;
+  }
+  const site = served_by && html`<p class="muted">Served by ${served_by.machine} at ${served_by.url}</p>`;
+  return html`${site}${warnings.map(warning)}`;
+}
+
+/** LostSite says what it means to lose the machine that serves url, if there is one. */
+export function LostSite({ url }) {
+  if (!url) return null;
+  return html`<${Notice} tone="warn">
+    Without it, the links and WebDAV logins at ${url} do not work. To keep them, make that address lead to another
+    machine, and turn on links there.
+  <//>`;
+}
+
+export function PublicCard({ status }) {
+  const site = status.node.public;
+  const tick = Math.floor(status.time / REFRESH_MS);
+  const { data } = useLoad((signal) => call("shares", {}, signal), site?.url, tick);
+  const best = data?.served_by;
+  const open = () => openDialog(PublicDialog);
+  const actions = site
+    ? html`<${Button} aria-label="Change how links are served" action=${open}>Change…<//>
+        <${Button} class="danger" action=${() => openDialog(OffDialog)}>Turn off…<//>`
+    : html`<${Button} action=${open}>${best ? "Serve them here…" : "Turn on links…"}<//>`;
+  const isOff = data && !best && !site;
+  return html`<${Card} title="Links and WebDAV" actions=${actions}>
+    <div class="stack padded">
+      ${site && html`<${SiteState} ...${site} />`}
+      ${best && best.url !== site?.url && html`<${Serving} ...${data} />`}
+      ${isOff && html`<p class="muted">Nobody can open links yet. Turn them on at a machine that stays on.</p>`}
+    </div>
+  <//>`;
+}
+
+function SiteState({ mode, message, problem, fingerprint, expires, relayed, caa }) {
+  const state = html`<${Sentence} text=${message} />`;
+  const selfSigned = html`<p>
+      Browsers will warn that the connection is not private, because this machine has signed its own certificate. Open
+      the warning's details, check that it has this SHA-256 fingerprint, and continue.
+    </p>
+    <${Command} text=${fingerprint} />
+    <p class="muted">Links contain this machine's address, so have your router reserve it.</p>`;
+  const validity = expires && `The certificate is valid until ${dateTime(expires)}, and is renewed automatically.`;
+  const record = html`<p>To keep others from getting a certificate, add this record at your DNS provider:</p>
+    <${Command} text=${caa} />`;
+  return [
+    problem ? html`<${Notice} tone="warn">${state}<//>` : html`<p>${state}</p>`,
+    mode === "lan" && fingerprint && selfSigned,
+    mode === "internet" && !problem && html`<p class="muted">${validity}</p>`,
+    relayed && html`<${RelayWarning} />`,
+    relayed && caa && record,
+  ];
+}
+
+const RelayWarning = () =>
+  html`<${Notice} tone="warn">
+    Whoever controls the relay can get a certificate for this site, and so take over every link and login that is used
+    through it. Syncing is not affected.
+  <//>`;
+
+function OffDialog() {
+  async function turnOff() {
+    await call("public/off");
+    notify("Turned off links");
+  }
+  return html`<${Dialog} title="Turn off links?" submit="Turn off" danger action=${turnOff}>
+    <p>Links and WebDAV logins at this address stop working until you turn them on again. Syncing is not affected.</p>
+  <//>`;
+}
+
+/** PublicDialog asks where to serve, then what the daemon's plan calls for. next opens the dialog that follows it. */
+export function PublicDialog({ next }) {
+  const { node, cluster } = useStore(live).status;
+  const current = node.public?.mode === "internet" ? node.public.host : "";
+  const [request, setRequest] = useState({ lan: false, host: current });
+  const [staysOn, setStaysOn] = useState(false);
+  const [plan, setPlan] = useState(null);
+  const [outcome, setOutcome] = useState(null);
+  const change = (fields) => setRequest((old) => ({ ...old, ...fields }));
+  const sent = request.lan ? { lan: true } : request;
+  const servers = cluster.nodes.filter((member) => member.server);
+
+  async function prepare() {
+    setPlan(await call("public/plan", sent));
+    return false;
+  }
+  async function turnOn() {
+    const site = await call("public/on", sent);
+    try {
+      if (staysOn) await call("node/set", { name: node.id, server: "true" });
+      setOutcome({ site });
+    } catch ({ message, hint }) {
+      setOutcome({ site, error: { message: `this machine was not made a server: ${message}`, hint } });
+    }
+    return false;
+  }
+  function back() {
+    change({ agree_tos: false, fixed_address: false }); // They were given for this plan.
+    setPlan(null);
+  }
+  function proceed() {
+    next();
+    return false;
+  }
+
+  // Each step has its own key, so that it starts without the error of another.
+  if (outcome) {
+    return html`<${Dialog} key="done" title="Links are on" submit=${next && "Continue"} action=${proceed}>
+      <${SiteState} ...${outcome.site} />
+      <${ErrorNotice} error=${outcome.error} />
+    <//>`;
+  }
+  if (plan) {
+    const offersServer = servers.length === 0 && cluster.level >= SERVER_LEVEL;
+    const button = html`<button type="button" onClick=${back}>Back</button>`;
+    return html`<${Dialog} key="plan" title="Turn on links" submit="Turn on" action=${turnOn} buttons=${button}>
+      <${Plan} plan=${plan} request=${request} change=${change} node=${node} />
+      ${offersServer && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
+    <//>`;
+  }
+  const otherServer = !servers.some(({ id }) => id === node.id) && servers[0];
+  return html`<${Dialog} key="where" title="Turn on links" submit="Next" action=${prepare}>
+    <p>This machine will serve links and WebDAV while it is on. Only those who have a link or a login see any files.</p>
+    ${otherServer && html`<${Notice}>It is better to do this on ${otherServer.name}, which stays on.<//>`}
+    <${Field}
+      label="Where should links open?"
+      options=${{ internet: "Anywhere", lan: "Only on my home network" }}
+      value=${request.lan ? "lan" : "internet"}
+      onValue=${(mode) => change({ lan: mode === "lan" })}
+      help="Your home network needs no name and no change to the router, but browsers show a warning."
+    />
+    ${!request.lan && html`<${HostFields} request=${request} change=${change} />`}
+  <//>`;
+}
+
+function HostFields({ request, change }) {
+  const control = (key) => ({ value: request[key] ?? "", onValue: (value) => change({ [key]: value }) });
+  return html`<${Field}
+      label="Host name"
+      placeholder="files.example.org"
+      required
+      help="It must lead to your router or your relay. A dynamic DNS service gives you one, often for free."
+      ...${control("host")}
+    />
+    <details>
+      <summary>Certificate authority</summary>
+      <div class="stack">
+        <${Field} label="Email" placeholder="Optional" ...${control("email")} />
+        <${Field} label="ACME directory" placeholder="The last one used, or Let's Encrypt" ...${control("acme_directory")} />
+        <${Field} label="Its root certificate" tag="textarea" placeholder="Optional, as PEM" ...${control("acme_root")} />
+      </div>
+    </details>`;
+}
+
+function Plan({ plan, request, change, node }) {
+  const control = (key) => ({ value: request[key], onValue: (value) => change({ [key]: value }) });
+  const replaces =
+    plan.replaces && html`<${Notice} tone="warn">This replaces ${plan.replaces}. Links that contain it will not open.<//>`;
+  if (request.lan) return html`<p>Only devices on your home network will be able to open links.</p>${replaces}`;
+
+  const port = node.listen.split(":").at(-1);
+  const throughRouter = html`<p>Your router must forward TCP port 443 to port ${port} of this machine.</p>`;
+  const throughRelay = html`<${RelayWarning} />
+    <p>Unless you have done so, first run this on the relay:</p>
+    <${Command} text="lockstep relay web ${plan.key}" />`;
+  const fixedAddress = html`<${Checkbox} required ...${control("fixed_address")}>This address stays mine<//>
+    <p class="muted">
+      Most home connections get another address from time to time. Whoever gets yours next could take over every link
+      and login. A name avoids that.
+    </p>`;
+  // The authority chooses this URL, so it must not be able to run a script here.
+  const termsLink = /^https?:\/\//.test(plan.terms_url)
+    ? html`<a href=${plan.terms_url} target="_blank" rel="noreferrer">${plan.terms_url}</a>`
+    : html`<code>${plan.terms_url}</code>`;
+  const terms = html`<p>The certificate authority lists the name in public logs. Its terms are at:</p>
+    ${termsLink}
+    <${Checkbox} required ...${control("agree_tos")}>I accept these terms<//>`;
+  return [
+    html`<p>Lockstep will get a certificate for <strong>${plan.host}</strong>, which can take a few minutes.</p>`,
+    replaces,
+    plan.relay ? throughRelay : throughRouter,
+    plan.needs_fixed_address && fixedAddress,
+    plan.needs_terms && terms,
+  ];
+}
