@@ -132,8 +132,8 @@ function Sidebar({ status, current }) {
     <nav aria-label="Main">
       ${pageLink("", "layout-dashboard", "Overview")}
       ${pageLink("conflicts", "git-compare-arrows", "Conflicts", conflicts > 0 && html`<${Badge} tone="warn" label=${conflicts} />`)}
-      ${pageLink("checkpoints", "clock", "Checkpoints")}
-      ${pageLink("machines", "laptop", "Machines")} ${pageLink("diagnostics", "stethoscope", "Diagnostics")}
+      ${pageLink("checkpoints", "clock", "Checkpoints")} ${pageLink("machines", "laptop", "Machines")}
+      ${pageLink("diagnostics", "stethoscope", "Diagnostics")}
       ${status?.folders.length > 0 && html`<small>Folders</small>`} ${status?.folders.map(folderLink)}
     </nav>
     <div class="sidebar-footer">

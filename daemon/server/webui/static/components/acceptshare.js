@@ -10,7 +10,13 @@ export const invitationIn = (text) => text.match(/lockstep-share\d+-\S+/)?.[0];
 
 /** InvitationField asks for an invitation to a shared folder. */
 export function InvitationField(props) {
-  return html`<${Field} label="Invitation" placeholder="lockstep-share1-…" required help="Paste what the folder's owner has sent you." ...${props} />`;
+  return html`<${Field}
+    label="Invitation"
+    placeholder="lockstep-share1-…"
+    required
+    help="Paste what the folder's owner has sent you."
+    ...${props}
+  />`;
 }
 
 /** AcceptShareDialog starts syncing a folder that someone else shares. It asks before sending existing files. */
@@ -20,7 +26,11 @@ export function AcceptShareDialog({ invitation = "" }) {
   const control = (key) => ({ value: form[key], onValue: (value) => setForm({ ...form, [key]: value }) });
 
   async function accept() {
-    const request = preview?.request ?? { ...form, token: invitationIn(form.token) ?? form.token, name: form.name.trim() };
+    const request = preview?.request ?? {
+      ...form,
+      token: invitationIn(form.token) ?? form.token,
+      name: form.name.trim(),
+    };
     if (!preview) {
       const result = await call("share/accept", { ...request, dry_run: true });
       if (result.existing > 0) {
@@ -33,17 +43,25 @@ export function AcceptShareDialog({ invitation = "" }) {
   }
 
   const fields = html`<${InvitationField} ...${control("token")} />
-    <${DirectoryField} ...${control("path")} placeholder="~/Shared" help="Where the files go on this machine. A new directory is best." />
+    <${DirectoryField}
+      ...${control("path")}
+      placeholder="~/Shared"
+      help="Where the files go on this machine. A new directory is best."
+    />
     <${Field} label="Name" ...${control("name")} help="Optional. The default is the owner's name for the folder." />
     <${Field} label="Paths to sync" placeholder="Everything" ...${control("only")} />
     <label class="check">
       <input type="checkbox" checked=${form.trust} onChange=${() => setForm({ ...form, trust: !form.trust })} />
-      Trust the owner and its guests with symbolic links, executable bits, hooks and Git directories, which can run programs as you
+      Trust the owner and its guests with symbolic links, executable bits, hooks and Git directories, which can run
+      programs as you
     </label>`;
   const question =
     preview &&
     html`<${Notice} tone="warn">
-      ${preview.path} already has ${count(preview.existing, "file")}. Everything in it will be sent to ${preview.owner} and the other guests${!preview.write && " if the owner ever allows writing"}.
+      ${preview.path} already has ${count(preview.existing, "file")}. Everything in it will be sent to ${preview.owner}
+      and the other guests${!preview.write && " if the owner ever allows writing"}.
     <//>`;
-  return html`<${Dialog} title="Accept a share" submit=${preview ? "Accept anyway" : "Accept"} action=${accept}>${question || fields}<//>`;
+  return html`<${Dialog} title="Accept a share" submit=${preview ? "Accept anyway" : "Accept"} action=${accept}
+    >${question || fields}<//
+  >`;
 }

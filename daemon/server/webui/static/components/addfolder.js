@@ -151,7 +151,9 @@ export function AddFolderDialog({ name = "" }) {
     }
     const saved = result.saved ? `. The replaced files are in its history, under ${result.saved.path}` : "";
     const next = result.joined ? "" : ". To sync it on another machine, choose Sync here in that machine's overview";
-    const unmatched = result.unmatched ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings` : "";
+    const unmatched = result.unmatched
+      ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings`
+      : "";
     notify(`Added ${result.name}${unmatched}${translated(result.stignore)}${saved}${next}`);
   }
 
@@ -167,11 +169,7 @@ export function AddFolderDialog({ name = "" }) {
     help="Choose one of your other machines' folders to sync with it."
   />`;
   const form = html`${!name && existing.length > 0 && chooser}
-    <${DirectoryField}
-      value=${request.path}
-      onValue=${edit("path")}
-      help="The directory to sync on this machine."
-    />
+    <${DirectoryField} value=${request.path} onValue=${edit("path")} help="The directory to sync on this machine." />
     <${Field}
       label="Name"
       value=${request.name}
@@ -197,8 +195,7 @@ export function AddFolderDialog({ name = "" }) {
   else if (estimate) submit = fits(estimate) ? "Start syncing" : "Add anyway";
   return html`<${Dialog} title="Add a folder" submit=${submit} action=${add}>
     ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status.cluster.notice}</p>`}
-    ${merge ? html`<${MergePlan} ...${merge} />` : form}
-    ${estimate && html`<${Estimate} estimate=${estimate} />`}
+    ${merge ? html`<${MergePlan} ...${merge} />` : form} ${estimate && html`<${Estimate} estimate=${estimate} />`}
     ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history." />`}
   <//>`;
 }

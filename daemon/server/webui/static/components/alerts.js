@@ -12,7 +12,8 @@ const SHOWN = 2;
 
 const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) => id) });
 
-const isRewrite = (alert) => ["files_rewritten", "guest_deleted_files", "mount_deleted_files"].includes(alert.cause.code);
+const isRewrite = (alert) =>
+  ["files_rewritten", "guest_deleted_files", "mount_deleted_files"].includes(alert.cause.code);
 
 const NEWS = [
   "left_to_server",

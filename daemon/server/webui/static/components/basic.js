@@ -69,7 +69,8 @@ export function Notice({ tone = "info", role, actions, children }) {
 }
 
 /** Warning shows a warning from the daemon, if there is one. */
-export const Warning = ({ text }) => (text ? html`<${Notice} tone="warn" role="alert"><${Sentence} text=${text} /><//>` : null);
+export const Warning = ({ text }) =>
+  text ? html`<${Notice} tone="warn" role="alert"><${Sentence} text=${text} /><//>` : null;
 
 export function ErrorNotice({ error, retry }) {
   if (!error) return null;

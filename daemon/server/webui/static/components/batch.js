@@ -12,7 +12,12 @@ const MAX_SHOWN = 200;
 
 // guarded says whether the operation takes if_unchanged_since. undelete never replaces anything.
 const operations = {
-  undo: { title: (items) => `Undo the last change to ${items}?`, submit: "Undo changes", done: "Undid the last change to", guarded: true },
+  undo: {
+    title: (items) => `Undo the last change to ${items}?`,
+    submit: "Undo changes",
+    done: "Undid the last change to",
+    guarded: true,
+  },
   rollback: { title: (items) => `Restore ${items}?`, submit: "Restore", done: "Restored", guarded: true },
   undelete: { title: (items) => `Recover ${items}?`, submit: "Recover", done: "Recovered", guarded: false },
 };
@@ -34,7 +39,13 @@ async function plan(operation, requestFor, paths, signal) {
       const { result, items } = await call(operation, { ...requestFor(path), dry_run: true }, signal);
       const added = items.filter((change) => !changes.has(pathOf(change)));
       if (items.length === 0) problems.push(`${display(path)}: ${whyUnchanged(result)}`);
-      if (added.length > 0 && result.changes > 0) steps.push({ path, previous: result.previous, warning: result.warning, unlisted: Math.max(0, result.changes - items.length) });
+      if (added.length > 0 && result.changes > 0)
+        steps.push({
+          path,
+          previous: result.previous,
+          warning: result.warning,
+          unlisted: Math.max(0, result.changes - items.length),
+        });
       for (const change of added) changes.set(pathOf(change), change);
     } catch (error) {
       signal.throwIfAborted();
@@ -93,7 +104,12 @@ export function BatchDialog({ folder, paths, operation, rev, onApplied }) {
       onApplied(paths.filter((path) => !left.includes(path)));
     }
   }
-  return html`<${Dialog} title=${title(count(remaining.length, "item"))} submit=${submit} action=${commit} disabled=${!preview.data?.steps.length}>
+  return html`<${Dialog}
+    title=${title(count(remaining.length, "item"))}
+    submit=${submit}
+    action=${commit}
+    disabled=${!preview.data?.steps.length}
+  >
     <${Loaded} from=${preview}>${describe}<//>
     ${progress && html`<p class="muted" role="status">${progress}</p>`}
   <//>`;

@@ -16,7 +16,8 @@ export async function loadLog(request, before, signal) {
 }
 
 /** historyVersion changes whenever the folder gets a revision or a queued save. */
-export const historyVersion = (folder) => `${folder.head_revision}:${folder.state === "offline" && folder.queued_saves}`;
+export const historyVersion = (folder) =>
+  `${folder.head_revision}:${folder.state === "offline" && folder.queued_saves}`;
 
 /** Breadcrumbs links to the directories above path. urlOf returns the address of one. */
 export function Breadcrumbs({ folder, path, query, urlOf = (dir) => folderURL(folder, "files", dir, query) }) {

@@ -23,7 +23,9 @@ function Site({ folder, reopen }) {
 export function LinkDialog(props) {
   const { folder, path, rev, isDirectory, changed } = props;
   const [name, setName] = useState("");
-  const [terms, setTerms] = useState(termsOf({ quota: DEFAULT_QUOTA, expires: new Date(Date.now() + WEEK_MS).toISOString() }));
+  const [terms, setTerms] = useState(
+    termsOf({ quota: DEFAULT_QUOTA, expires: new Date(Date.now() + WEEK_MS).toISOString() }),
+  );
   const [link, setLink] = useState(null);
   async function create() {
     const { upload_only, quota, expires } = requestOf(terms);
@@ -34,16 +36,31 @@ export function LinkDialog(props) {
     return false;
   }
   function effect() {
-    if (terms.access === "upload") return "add files to this directory. They see nothing of what is in it, and cannot replace anything";
-    return rev ? `view and download this as it was in ${revisionName(rev)}` : "view and download this, including later changes";
+    if (terms.access === "upload")
+      return "add files to this directory. They see nothing of what is in it, and cannot replace anything";
+    return rev
+      ? `view and download this as it was in ${revisionName(rev)}`
+      : "view and download this, including later changes";
   }
   const choices = isDirectory && !rev ? { read: "View and download", upload: "Upload only" } : null;
   const hidesNames = isDirectory && terms.access !== "upload";
-  const form = html`<p>Anyone who has the link can ${effect()}.${hidesNames && " Names that start with a dot stay hidden."}</p>
+  const form = html`<p>
+      Anyone who has the link can ${effect()}.${hidesNames && " Names that start with a dot stay hidden."}
+    </p>
     <${Site} folder=${folder} reopen=${() => openDialog(LinkDialog, props)} />
     <${TermsFields} terms=${terms} onTerms=${setTerms} choices=${choices} />
-    <${Field} label="Name" placeholder="Optional" value=${name} onValue=${setName} help="It appears in the Sharing tab and in history. Use letters, digits and hyphens." />`;
-  return html`<${Dialog} title="Link to ${display(baseName(path)) || folder}" submit=${!link && "Create link"} action=${create}>
+    <${Field}
+      label="Name"
+      placeholder="Optional"
+      value=${name}
+      onValue=${setName}
+      help="It appears in the Sharing tab and in history. Use letters, digits and hyphens."
+    />`;
+  return html`<${Dialog}
+    title="Link to ${display(baseName(path)) || folder}"
+    submit=${!link && "Create link"}
+    action=${create}
+  >
     ${link ? html`<${NewLink} ...${link} />` : form}
   <//>`;
 }
@@ -54,7 +71,8 @@ function NewLink({ url, name, expires, ...serving }) {
     <${Command} text=${url} />
     <${Serving} ...${serving} />
     <p class="muted">
-      Copy it now, because it cannot be shown again. ${expires && `It works until ${dateTime(expires)}. `}To revoke it, look for${" "}
+      Copy it now, because it cannot be shown again. ${expires && `It works until ${dateTime(expires)}. `}To revoke it,
+      look for${" "}
       <strong>${name}</strong> in the Sharing tab.
     </p>`;
 }
@@ -71,7 +89,14 @@ export function LoginDialog({ folder, changed }) {
   }
   const form = html`<p>A login lets a WebDAV app or a file manager open ${folder}, without Lockstep.</p>
     <${Site} folder=${folder} reopen=${() => openDialog(LoginDialog, { folder, changed })} />
-    <${Field} label="Name" placeholder="phone" required value=${name} onValue=${setName} help="Its changes appear under this name. Use letters, digits and hyphens." />
+    <${Field}
+      label="Name"
+      placeholder="phone"
+      required
+      value=${name}
+      onValue=${setName}
+      help="Its changes appear under this name. Use letters, digits and hyphens."
+    />
     <${TermsFields} terms=${terms} onTerms=${setTerms} choices=${{ ...readOrWrite, upload: "Upload only" }} />`;
   return html`<${Dialog} title="WebDAV login for ${folder}" submit=${!login && "Create login"} action=${create}>
     ${login ? html`<${NewLogin} ...${login} />` : form}
@@ -79,7 +104,10 @@ export function LoginDialog({ folder, changed }) {
 }
 
 function NewLogin({ url, user, password, ...serving }) {
-  const line = ([label, text]) => html`<div class="field" role="group" aria-label=${label}><strong>${label}</strong><${Command} text=${text} /></div>`;
+  const line = ([label, text]) =>
+    html`<div class="field" role="group" aria-label=${label}>
+      <strong>${label}</strong><${Command} text=${text} />
+    </div>`;
   return html`${Object.entries({ Address: url, User: user, Password: password }).map(line)}
     <${Serving} ...${serving} />
     <p class="muted">Enter these in the app now, because the password cannot be shown again.</p>`;

@@ -12,9 +12,7 @@ export function MergeOffer({ draft, path, save }) {
   const editable = draft.text !== null;
   const edit = () => openDialog(MergeEditor, { initial: draft.text, path, save });
   return html`<div class="inline padded merge-offer">
-    <p class="grow">
-      ${explain(draft).map((text) => html`<${Sentence} text=${text} />`)}
-    </p>
+    <p class="grow">${explain(draft).map((text) => html`<${Sentence} text=${text} />`)}</p>
     ${editable && html`<${Button} class=${clean ? "" : "primary"} action=${edit}>Edit and merge<//>`}
     ${clean && html`<${Button} class="primary" action=${() => save()}>Merge both edits<//>`}
   </div>`;
@@ -64,8 +62,20 @@ function MergeEditor({ initial, path, save }) {
       Save with the markers
     </label>
   <//>`;
-  return html`<${Dialog} title="Merge ${display(path)}" submit="Save and resolve" disabled=${marked && !keepMarkers} action=${action}>
-    <${Field} label="Merged text" tag="textarea" class="merge-editor" inputRef=${editor} value=${text} onValue=${setText} />
+  return html`<${Dialog}
+    title="Merge ${display(path)}"
+    submit="Save and resolve"
+    disabled=${marked && !keepMarkers}
+    action=${action}
+  >
+    <${Field}
+      label="Merged text"
+      tag="textarea"
+      class="merge-editor"
+      inputRef=${editor}
+      value=${text}
+      onValue=${setText}
+    />
     ${marked && warning}
   <//>`;
 }

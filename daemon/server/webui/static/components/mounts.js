@@ -15,7 +15,8 @@ function MountRow({ mount }) {
     <span class="tile neutral"><${Icon} name=${mount.history ? "clock" : "folder"} /></span>
     <div class="grow">
       <div class="inline">
-        <span class="title">${mount.history ? `History of ${mount.folder}` : mount.folder}</span><${Badge} ...${mountState(mount)} />
+        <span class="title">${mount.history ? `History of ${mount.folder}` : mount.folder}</span
+        ><${Badge} ...${mountState(mount)} />
       </div>
       <p class="muted">${mount.state === "mounted" ? "At" : "Was at"} ${mount.path}</p>
       ${mount.error && html`<p><${Sentence} text=${mount.error} /></p>`}

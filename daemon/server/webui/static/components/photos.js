@@ -25,7 +25,9 @@ export function Thumbnail({ version }) {
   const [near, setNear] = useState(false);
   const [jpeg, setJPEG] = useState(null);
   useEffect(() => {
-    const observer = new IntersectionObserver((changes) => setNear(changes.at(-1).isIntersecting), { rootMargin: "300px" });
+    const observer = new IntersectionObserver((changes) => setNear(changes.at(-1).isIntersecting), {
+      rootMargin: "300px",
+    });
     observer.observe(box.current);
     return () => observer.disconnect();
   }, []);
@@ -109,7 +111,13 @@ export function Viewer({ folder, request, start }) {
     <button type="button" aria-disabled=${isLast} onClick=${() => step(1)}>Next</button>`;
   return html`<${Dialog} title="Photos">
     <div class="viewer">
-      <${ImagePreview} key=${path} version=${version} path=${path} size=${entry.size} label="${display(baseName(path))} · ${bytes(entry.size)}" />
+      <${ImagePreview}
+        key=${path}
+        version=${version}
+        path=${path}
+        size=${entry.size}
+        label="${display(baseName(path))} · ${bytes(entry.size)}"
+      />
     </div>
     <${ErrorNotice} error=${error} />
     <div class="inline">

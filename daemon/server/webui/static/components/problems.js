@@ -133,7 +133,10 @@ function remedy(problem, status) {
   if (folder?.share?.state === "stopped" && cause.code === folder.share.cause?.code) {
     // The daemon's hint for these says what ends the wait, and names no command.
     if (["owner_suspended", "owner_share_expired"].includes(cause.code)) return {};
-    return { hint: "Your files stay on this machine", actions: link(folderURL(folder.name, "settings"), "Open settings") };
+    return {
+      hint: "Your files stay on this machine",
+      actions: link(folderURL(folder.name, "settings"), "Open settings"),
+    };
   }
   const offer = cause.code === "no_quorum" && recoveryOffer(status);
   if (offer) return offer;
@@ -141,7 +144,10 @@ function remedy(problem, status) {
     case "paused":
       return { hint: "", actions: html`<${PauseButton} folder=${folder} />` };
     case "conflicts_open":
-      return { hint: "Both versions are kept until you choose", actions: html`<a class="button shortcut" href="#/conflicts">Resolve</a>` };
+      return {
+        hint: "Both versions are kept until you choose",
+        actions: html`<a class="button shortcut" href="#/conflicts">Resolve</a>`,
+      };
     case "deletions_held":
       return { hint: "Revert to bring the files back, or approve to delete them on every machine", actions: decide };
     case "suspect_files":
@@ -249,7 +255,13 @@ export function Problems({ status, only }) {
     if (problem.code === "urgent_alert") return null; // See Alerts.
     if (problem.cause?.code === "files_stranded") return null; // See Stranded.
     if (only && problem.folder && problem.folder !== only) return null;
-    const { message, hint, actions, paths, tone = "warn" } = { ...status.messages.problems[i], ...remedy(problem, status) };
+    const {
+      message,
+      hint,
+      actions,
+      paths,
+      tone = "warn",
+    } = { ...status.messages.problems[i], ...remedy(problem, status) };
     return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone=${tone} actions=${actions}>
       <strong>${problem.folder && !only && `${problem.folder}: `}<${Sentence} text=${message} /></strong>
       <p><${Sentence} text=${hint} /></p>

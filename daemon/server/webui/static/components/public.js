@@ -58,8 +58,7 @@ export function PublicCard({ status }) {
   const isOff = data && !best && !site;
   return html`<${Card} title="Links and WebDAV" actions=${actions}>
     <div class="stack padded">
-      ${site && html`<${SiteState} ...${site} />`}
-      ${best && best.url !== site?.url && html`<${Serving} ...${data} />`}
+      ${site && html`<${SiteState} ...${site} />`} ${best && best.url !== site?.url && html`<${Serving} ...${data} />`}
       ${isOff && html`<p class="muted">Nobody can open links yet. Turn them on at a machine that stays on.</p>`}
     </div>
   <//>`;
@@ -179,8 +178,17 @@ function HostFields({ request, change }) {
       <summary>Certificate authority</summary>
       <div class="stack">
         <${Field} label="Email" placeholder="Optional" ...${control("email")} />
-        <${Field} label="ACME directory" placeholder="The last one used, or Let's Encrypt" ...${control("acme_directory")} />
-        <${Field} label="Its root certificate" tag="textarea" placeholder="Optional, as PEM" ...${control("acme_root")} />
+        <${Field}
+          label="ACME directory"
+          placeholder="The last one used, or Let's Encrypt"
+          ...${control("acme_directory")}
+        />
+        <${Field}
+          label="Its root certificate"
+          tag="textarea"
+          placeholder="Optional, as PEM"
+          ...${control("acme_root")}
+        />
       </div>
     </details>`;
 }
@@ -188,8 +196,11 @@ function HostFields({ request, change }) {
 function Plan({ plan, request, change, node }) {
   const control = (key) => ({ value: request[key], onValue: (value) => change({ [key]: value }) });
   const replaces =
-    plan.replaces && html`<${Notice} tone="warn">This replaces ${plan.replaces}. Links that contain it will not open.<//>`;
-  if (request.lan) return html`<p>Only devices on your home network will be able to open links.</p>${replaces}`;
+    plan.replaces &&
+    html`<${Notice} tone="warn">This replaces ${plan.replaces}. Links that contain it will not open.<//>`;
+  if (request.lan)
+    return html`<p>Only devices on your home network will be able to open links.</p>
+      ${replaces}`;
 
   const port = node.listen.split(":").at(-1);
   const throughRouter = html`<p>Your router must forward TCP port 443 to port ${port} of this machine.</p>`;

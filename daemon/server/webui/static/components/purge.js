@@ -35,7 +35,9 @@ function PurgeDialog({ folder, path }) {
   async function purge() {
     try {
       const result = await call("purge", { ...request, plan: preview.data.plan });
-      notify(`Purged ${count(result.versions + result.checkpoint_versions, "version")}. The content is not erased everywhere yet.`);
+      notify(
+        `Purged ${count(result.versions + result.checkpoint_versions, "version")}. The content is not erased everywhere yet.`,
+      );
       erasures.set(erasures.value + 1);
     } catch (error) {
       preview.reload();
@@ -45,19 +47,22 @@ function PurgeDialog({ folder, path }) {
   const names = (list) => list.map((item) => `${item.folder}:${display(pathOf(item))}`).join(", ");
   const describe = (plan) =>
     html`<p>
-        This erases ${count(plan.versions, "version")} (${bytes(plan.bytes)}) from history. Names and existing
-        backups remain. The content does not disappear everywhere at once:
+        This erases ${count(plan.versions, "version")} (${bytes(plan.bytes)}) from history. Names and existing backups
+        remain. The content does not disappear everywhere at once:
       </p>
       <${Remaining} of=${plan} />
       <ul class="changes scroll" tabindex="0" aria-label="Files" hidden=${plan.paths === 0}>
         ${plan.list.map((item) => html`<li>${display(pathOf(item))}</li>`)}
         ${plan.paths > plan.list.length && html`<li class="muted">and ${number(plan.paths - plan.list.length)} more</li>`}
       </ul>
-      ${plan.checkpoint_versions > 0 &&
-      html`<${Notice}>
-        This also erases ${count(plan.checkpoint_versions, "version")} that only this machine's checkpoints still have,
-        possibly the last copy: ${names(plan.checkpoint_list)}${plan.checkpoint_paths > plan.checkpoint_list.length ? " and more" : ""}.
-      <//>`}
+      ${
+        plan.checkpoint_versions > 0 &&
+        html`<${Notice}>
+          This also erases ${count(plan.checkpoint_versions, "version")} that only this machine's checkpoints still
+          have, possibly the last copy:
+          ${names(plan.checkpoint_list)}${plan.checkpoint_paths > plan.checkpoint_list.length ? " and more" : ""}.
+        <//>`
+      }
       ${plan.current > 0 && html`<${Notice}>The current content is kept. To purge it too, delete the file first.<//>`}
       ${plan.identical.length > 0 && html`<${Notice}>Identical content remains in ${names(plan.identical)}.<//>`}
       ${plan.outside_path.length > 0 && html`<${Notice}>Moved files and conflict copies that still exist are not purged: ${names(plan.outside_path)}.<//>`}`;
@@ -102,14 +107,22 @@ function purgeRow(purge) {
 export function Purges({ folder }) {
   const purges = usePurges(folder);
   if (!purges.length) return null;
-  return html`<${Card} title="Purged from history"><ul class="rows">${purges.map(purgeRow)}</ul><//>`;
+  return html`<${Card} title="Purged from history"
+    ><ul class="rows">
+      ${purges.map(purgeRow)}
+    </ul><//
+  >`;
 }
 
 /** DestroyedFolders lists the destroyed folders whose content is not erased everywhere yet. */
 export function DestroyedFolders() {
   const held = usePurges("").filter((purge) => purge.destroyed && !purge.erased_everywhere);
   if (!held.length) return null;
-  return html`<${Card} title="Destroyed, but not erased everywhere"><ul class="rows">${held.map(purgeRow)}</ul><//>`;
+  return html`<${Card} title="Destroyed, but not erased everywhere"
+    ><ul class="rows">
+      ${held.map(purgeRow)}
+    </ul><//
+  >`;
 }
 
 /** RemovedFolders lists the folders that can be restored. It reloads when the number of folders changes. */
@@ -127,7 +140,11 @@ export function RemovedFolders({ folders }) {
         <${Button} icon="trash" action=${() => openDialog(DestroyDialog, { folder })}>Destroy<//>
       </div>
     </li>`;
-  return html`<${Card} title="Removed folders"><ul class="rows">${data.items.map(row)}</ul><//>`;
+  return html`<${Card} title="Removed folders"
+    ><ul class="rows">
+      ${data.items.map(row)}
+    </ul><//
+  >`;
 }
 
 function RestoreDialog({ folder }) {
@@ -150,7 +167,10 @@ function DestroyDialog({ folder }) {
     erasures.set(erasures.value + 1);
   }
   return html`<${Dialog} title="Destroy ${folder.name}?" submit="Destroy" danger action=${destroy}>
-    <p>This erases its history, and you cannot undo it. That includes all that this machine's checkpoints keep of it. No current files are deleted. The content does not disappear everywhere at once:</p>
+    <p>
+      This erases its history, and you cannot undo it. That includes all that this machine's checkpoints keep of it. No
+      current files are deleted. The content does not disappear everywhere at once:
+    </p>
     <${Loaded} from=${preview}>${(plan) => html`<${Remaining} of=${plan} />`}<//>
   <//>`;
 }

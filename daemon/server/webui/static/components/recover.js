@@ -22,7 +22,7 @@ export function recoveryOffer(status) {
 
 // recovered waits until the node has restarted without the lost machine. Requests fail meanwhile.
 async function recovered(lost) {
-  for (const deadline = Date.now() + 120_000; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + 120_000; Date.now() < deadline;) {
     const status = await call("status").catch(() => null);
     if (status?.cluster.has_quorum && !status.cluster.nodes.some(({ name }) => name === lost)) return;
     await new Promise((resolve) => setTimeout(resolve, 250));
@@ -88,9 +88,11 @@ function RecoveredDialog({ result }) {
   const comeBack = () => openDialog(RecoveredDialog, { result });
   return html`<${Dialog} title="Carrying on without ${result.lost}">
     <p>Changes are added to history again.</p>
-    ${result.others_removed
-      ? html`<p>All other machines are locked out. Invite each one that you trust again, under Machines.</p>`
-      : html`<p>If ${result.lost} comes back, it is an ordinary machine until you make it the server again.</p>`}
+    ${
+      result.others_removed
+        ? html`<p>All other machines are locked out. Invite each one that you trust again, under Machines.</p>`
+        : html`<p>If ${result.lost} comes back, it is an ordinary machine until you make it the server again.</p>`
+    }
     ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
     <${Loaded} from=${shares}>${listShares}<//>
     <${Loaded} from=${status}>${(data) => html`<${LostRemotes} status=${data} next=${comeBack} />`}<//>

@@ -25,7 +25,8 @@ export function RelayCard({ status }) {
     <${Button} class="danger" action=${() => openDialog(OffDialog)}>Stop using it…<//>`;
   const problem = status.messages.relay;
   const state = html`<${Sentence} text=${relay.message} /><${Sentence} text=${problem?.hint} />`;
-  const site = status.cluster.nodes.find(({ id }) => id === relay.web_key)?.name ?? "a machine that is not one of yours";
+  const site =
+    status.cluster.nodes.find(({ id }) => id === relay.web_key)?.name ?? "a machine that is not one of yours";
   return html`<${Card} title="Relay" actions=${actions}>
     <div class="stack padded">
       ${problem ? html`<${Notice} tone="warn">${state}<//>` : html`<p>${state}</p>`}

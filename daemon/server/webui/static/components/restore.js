@@ -75,7 +75,9 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   const describe = (plan) =>
     plan.result.changes === 0
       ? plan.result.purged
-        ? html`<p>Nothing would change, because every file that differs was purged. <${Sentence} text=${plan.result.notice} /></p>`
+        ? html`<p>
+            Nothing would change, because every file that differs was purged. <${Sentence} text=${plan.result.notice} />
+          </p>`
         : plan.result.skipped
           ? html`<p>Nothing would change. <${Sentence} text=${plan.result.notice} /></p>`
           : html`<p>Nothing would change, because ${name} already matches that revision.</p>`

@@ -11,7 +11,9 @@ const nameOf = (folder, path) => (path ? display(baseName(path)) : folder);
 
 async function keep(folder, path) {
   const result = await call("folder/keep", { target: target(folder, path) });
-  const ignored = result.ignored ? `. The rules in .lockstep/ignore still leave out ${count(result.ignored, "file")}` : "";
+  const ignored = result.ignored
+    ? `. The rules in .lockstep/ignore still leave out ${count(result.ignored, "file")}`
+    : "";
   notify(`Bringing back ${count(result.files, "file")} (${bytes(result.bytes)})${ignored}`);
 }
 
@@ -28,15 +30,18 @@ const hasTooFewCopies = (result) => result.holders.length < result.copies;
 function FreePreview({ result }) {
   const holders = result.holders.join(", ");
   return html`<p>
-      This removes ${count(result.files, "file")} (${bytes(result.bytes)}) and their history from this machine. They stay
-      on ${holders}, and you can bring them back at any time.
+      This removes ${count(result.files, "file")} (${bytes(result.bytes)}) and their history from this machine. They
+      stay on ${holders}, and you can bring them back at any time.
     </p>
     ${result.was_keeper && html`<p>This machine also stops storing the whole history of ${result.folder}.</p>`}
     ${
       hasTooFewCopies(result) &&
       html`<${Notice} tone="warn">
         <strong>That leaves ${result.holders.length} of ${result.copies} copies</strong>
-        <p>If you lose ${holders}, you lose these files and old versions. To add a copy, sync the whole folder on another machine.</p>
+        <p>
+          If you lose ${holders}, you lose these files and old versions. To add a copy, sync the whole folder on another
+          machine.
+        </p>
       <//>`
     }
     <${Stayed} result=${result} />`;
@@ -52,21 +57,38 @@ function FreeDialog({ folder, path }) {
     openDialog(() => html`<${Dialog} title="Some files stayed"><${Stayed} result=${result} /><//>`);
     return false;
   }
-  return html`<${Dialog} title="Take ${nameOf(folder, path)} off this machine?" submit="Free the space" disabled=${!preview.data} action=${free}>
+  return html`<${Dialog}
+    title="Take ${nameOf(folder, path)} off this machine?"
+    submit="Free the space"
+    disabled=${!preview.data}
+    action=${free}
+  >
     <${Loaded} from=${preview}>${(result) => html`<${FreePreview} result=${result} />`}<//>
   <//>`;
 }
 
 // PartDialog asks what a click on a partly synced directory means.
 function PartDialog({ folder, path }) {
-  return html`<${Dialog} title="Part of ${nameOf(folder, path)} is on this machine" submit="Keep all of it here" action=${() => keep(folder, path)}>
+  return html`<${Dialog}
+    title="Part of ${nameOf(folder, path)} is on this machine"
+    submit="Keep all of it here"
+    action=${() => keep(folder, path)}
+  >
     <p>You can bring back the rest, or free the space that this part takes.</p>
-    <div><button type="button" onClick=${() => openDialog(FreeDialog, { folder, path })}>Take all of it off this machine</button></div>
+    <div>
+      <button type="button" onClick=${() => openDialog(FreeDialog, { folder, path })}>
+        Take all of it off this machine
+      </button>
+    </div>
   <//>`;
 }
 
 function useSelection(folder, path) {
-  return useLoad((signal) => call("folder/selection", { target: target(folder.name, path) }, signal), path, folder.only ?? "");
+  return useLoad(
+    (signal) => call("folder/selection", { target: target(folder.name, path) }, signal),
+    path,
+    folder.only ?? "",
+  );
 }
 
 function Row({ folder, entry, children }) {
@@ -74,7 +96,10 @@ function Row({ folder, entry, children }) {
   // The box follows the daemon's state, not the click.
   function onClick(event) {
     event.preventDefault();
-    if (entry.here === "none") keep(folder.name, path).catch((error) => notify([error.message, error.hint].filter(Boolean).join("; "), { failed: true }));
+    if (entry.here === "none")
+      keep(folder.name, path).catch((error) =>
+        notify([error.message, error.hint].filter(Boolean).join("; "), { failed: true }),
+      );
     else openDialog(entry.here === "all" ? FreeDialog : PartDialog, { folder: folder.name, path });
   }
   const size = {
@@ -85,7 +110,12 @@ function Row({ folder, entry, children }) {
   return html`<div class="tree-row">
     ${children}
     <label class="selectable">
-      <input type="checkbox" checked=${entry.here === "all"} indeterminate=${entry.here === "some"} onClick=${onClick} />
+      <input
+        type="checkbox"
+        checked=${entry.here === "all"}
+        indeterminate=${entry.here === "some"}
+        onClick=${onClick}
+      />
       <span>${nameOf(folder.name, path)}</span>
     </label>
     <span class="muted">${size}</span>
@@ -96,7 +126,12 @@ function Directory({ folder, entry }) {
   const [open, setOpen] = useState(false);
   const path = pathOf(entry);
   const toggle = entry.has_directories
-    ? html`<button class="quiet toggle" aria-label="Directories in ${display(path)}" aria-expanded=${open} onClick=${() => setOpen(!open)} />`
+    ? html`<button
+        class="quiet toggle"
+        aria-label="Directories in ${display(path)}"
+        aria-expanded=${open}
+        onClick=${() => setOpen(!open)}
+      />`
     : html`<span class="toggle" />`;
   return html`<li>
     <${Row} folder=${folder} entry=${entry}>${toggle}<//>
@@ -112,7 +147,9 @@ function DirectoryList({ folder, selection }) {
 }
 
 function Subdirectories({ folder, path }) {
-  return html`<${Loaded} from=${useSelection(folder, path)}>${(selection) => html`<${DirectoryList} folder=${folder} selection=${selection} />`}<//>`;
+  return html`<${Loaded} from=${useSelection(folder, path)}
+    >${(selection) => html`<${DirectoryList} folder=${folder} selection=${selection} />`}<//
+  >`;
 }
 
 /** SelectionTree has a checkbox for each directory. It loads one level at a time. */
@@ -131,7 +168,11 @@ export function useExcluded(folder, paths) {
   const isPartial = folder.only || folder.ignored_here;
   async function load(signal) {
     if (!isPartial) return new Set();
-    const { excluded } = await call("folder/excluded", { folder: folder.name, paths: paths.map((path) => target(folder.name, path).rel) }, signal);
+    const { excluded } = await call(
+      "folder/excluded",
+      { folder: folder.name, paths: paths.map((path) => target(folder.name, path).rel) },
+      signal,
+    );
     return new Set(paths.filter((_, i) => excluded[i]));
   }
   return useLoad(load, isPartial ? [folder.only, folder.ignored_here, paths] : "").data ?? new Set();
@@ -145,10 +186,13 @@ export function Stranded({ status, only }) {
     const path = pathOf(stranded);
     const actions = html`<${Button} action=${() => keep(name, path)}>Keep on this machine<//>`;
     return html`<${Notice} key=${name} tone=${stranded.unsent ? "warn" : "info"} actions=${actions}>
-      <strong>${!only && `${name}: `}${count(stranded.files, "file")} on this machine ${stranded.files === 1 ? "does" : "do"} not sync</strong>
+      <strong
+        >${!only && `${name}: `}${count(stranded.files, "file")} on this machine ${stranded.files === 1 ? "does" : "do"}
+        not sync</strong
+      >
       <p>
-        What is saved in a freed or excluded place, such as <code>${display(path)}</code>, is not sent to your other machines. Move or ignore it, or
-        sync that place again here or with <code>lockstep folder keep</code>.
+        What is saved in a freed or excluded place, such as <code>${display(path)}</code>, is not sent to your other
+        machines. Move or ignore it, or sync that place again here or with <code>lockstep folder keep</code>.
       </p>
     <//>`;
   });
@@ -169,7 +213,8 @@ export function UnmatchedNotice({ patterns = [] }) {
   return patterns.map(
     (pattern) =>
       html`<${Notice} tone="warn" role="alert">
-        The pattern <code>${pattern}</code> matches nothing in this folder. Check its spelling, including capital letters.
+        The pattern <code>${pattern}</code> matches nothing in this folder. Check its spelling, including capital
+        letters.
       <//>`,
   );
 }

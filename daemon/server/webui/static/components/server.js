@@ -23,7 +23,13 @@ const PRICE =
   "If you lose it, you must recover on another machine.";
 
 export const StaysOnField = (props) =>
-  html`<${YesNoField} label="Does this machine stay on?" no="No" yes="Yes, it is a server" help=${PRICE} ...${props} />`;
+  html`<${YesNoField}
+    label="Does this machine stay on?"
+    no="No"
+    yes="Yes, it is a server"
+    help=${PRICE}
+    ...${props}
+  />`;
 
 export const ReplacesField = ({ first, ...props }) =>
   html`<${YesNoField}

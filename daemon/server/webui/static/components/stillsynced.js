@@ -45,7 +45,8 @@ export function IgnoredHere({ status, name }) {
   const paths = status.folders.find((folder) => folder.name === name)?.ignored_here;
   if (!paths) return null;
   return html`<p class="muted">
-    The rules in .lockstep/ignore match ${count(paths, "path")} of this folder, which this machine neither sends nor receives.
+    The rules in .lockstep/ignore match ${count(paths, "path")} of this folder, which this machine neither sends nor
+    receives.
   </p>`;
 }
 
@@ -68,5 +69,7 @@ export function Withheld({ status, name }) {
 export function Unsent({ status, name }) {
   const paths = status.folders.find((other) => other.name === name)?.unsent_paths;
   if (!paths) return null;
-  return html`<p class="muted">The changes that have not been sent include: ${paths.map((path) => display(path)).join(", ")}.</p>`;
+  return html`<p class="muted">
+    The changes that have not been sent include: ${paths.map((path) => display(path)).join(", ")}.
+  </p>`;
 }

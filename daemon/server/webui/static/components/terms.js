@@ -37,5 +37,11 @@ export function TermsFields({ terms, onTerms, choices = readOrWrite }) {
   return html`${choices && html`<${Field} label="Access" options=${choices} ...${control("access")} />`}
     ${terms.access === "write" && hooks}
     ${terms.access !== "read" && html`<${Field} label="Quota in GiB" type="number" min="0.000000001" max="1000000" step="any" placeholder="No limit" ...${control("quota")} help="It counts all that is ever added, because history keeps it." />`}
-    <${Field} label="Share ends" type="datetime-local" max="2200-01-01T00:00" ...${control("expires")} help="Leave it empty to share until you revoke it." />`;
+    <${Field}
+      label="Share ends"
+      type="datetime-local"
+      max="2200-01-01T00:00"
+      ...${control("expires")}
+      help="Leave it empty to share until you revoke it."
+    />`;
 }

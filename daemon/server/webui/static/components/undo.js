@@ -9,7 +9,14 @@ import { ActionBadge, Loaded, Warning } from "./basic.js";
 import { takeBack } from "./restore.js";
 
 const MAX_SHOWN = 200;
-const actions = { create: "Restore", modify: "Revert", rename: "Rename", attributes: "Attributes", delete: "Delete", skip: "Leave" };
+const actions = {
+  create: "Restore",
+  modify: "Revert",
+  rename: "Rename",
+  attributes: "Attributes",
+  delete: "Delete",
+  skip: "Leave",
+};
 const skipReasons = {
   changed: "it has changed since",
   occupied: "something else is in its old place",
@@ -32,7 +39,8 @@ export const plannedChange = (change) =>
   </li>`;
 
 function summary({ changes, skipped }) {
-  if (changes === 0) return skipped ? "No part of this revision can be undone." : "This revision has already been undone.";
+  if (changes === 0)
+    return skipped ? "No part of this revision can be undone." : "This revision has already been undone.";
   return `This changes ${count(changes, "item")} on every machine. Later changes are kept.`;
 }
 
@@ -61,7 +69,9 @@ function report(folder, result) {
     !result.on_disk && "the files on this machine may not be updated yet",
   ];
   // Edits of the disk can take several revisions, so they are taken back together.
-  const undo = result.local ? () => takeBack(folder, "", result) : () => openDialog(UndoDialog, { folder, rev: result.revision });
+  const undo = result.local
+    ? () => takeBack(folder, "", result)
+    : () => openDialog(UndoDialog, { folder, rev: result.revision });
   notify(parts.filter(Boolean).join("; "), { undo });
 }
 
@@ -77,7 +87,12 @@ export function UndoDialog({ folder, rev }) {
       throw error;
     }
   }
-  return html`<${Dialog} title="Undo ${revisionName(rev)}?" submit="Undo this change" action=${commit} disabled=${!preview.data?.result.changes}>
+  return html`<${Dialog}
+    title="Undo ${revisionName(rev)}?"
+    submit="Undo this change"
+    action=${commit}
+    disabled=${!preview.data?.result.changes}
+  >
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;
 }

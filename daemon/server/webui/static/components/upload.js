@@ -22,7 +22,9 @@ export function UploadButton({ class: className, ...place }) {
     start(place, [...input.files]);
     input.value = "";
   }
-  return html`<button class=${className} onClick=${() => picker.current.click()}><${Icon} name="arrow-up" />Upload</button>
+  return html`<button class=${className} onClick=${() => picker.current.click()}>
+      <${Icon} name="arrow-up" />Upload
+    </button>
     <input ref=${picker} type="file" multiple hidden onChange=${onChange} />`;
 }
 
@@ -44,7 +46,9 @@ export function DropTarget(place) {
       setOver(false);
       if (!accepts(event)) return;
       if ([...event.dataTransfer.items].some((item) => item.webkitGetAsEntry()?.isDirectory))
-        notify("Nothing was uploaded, because a directory cannot be dropped. Drop the files inside it", { failed: true });
+        notify("Nothing was uploaded, because a directory cannot be dropped. Drop the files inside it", {
+          failed: true,
+        });
       else start(place, [...event.dataTransfer.files]);
     });
     return () => listening.abort();
@@ -57,7 +61,11 @@ const nameOf = ({ folder, path }) => display(baseName(path)) || folder;
 // plan pairs each file with its path, and with the kind and version of what is there now.
 async function plan(folder, directory, files, signal) {
   const paths = files.map((file) => [directory, encodeURIComponent(file.name)].filter(Boolean).join("/"));
-  const { items } = await call("upload-check", { folder, paths: paths.map((path) => target(folder, path).rel) }, signal);
+  const { items } = await call(
+    "upload-check",
+    { folder, paths: paths.map((path) => target(folder, path).rel) },
+    signal,
+  );
   return files.map((file, i) => ({ file, path: paths[i], ...items[i] }));
 }
 
@@ -110,10 +118,13 @@ function UploadDialog({ folder, path, files, changed }) {
         <p class="muted">${bytes(progress.done)} of ${bytes(progress.total)}. Closing this stops the upload.</p>`;
     if (!asking) return null;
     const names = taken.slice(0, SHOWN_NAMES).map((job) => html`<li><code>${display(baseName(job.path))}</code></li>`);
-    const skip = free.length > 0 && html`<button type="button" onClick=${() => send(free)}>Upload only the others</button>`;
+    const skip =
+      free.length > 0 && html`<button type="button" onClick=${() => send(free)}>Upload only the others</button>`;
     return html`<${Notice} tone="warn" actions=${skip}>
         ${taken.length === 1 ? "This name is" : `These ${taken.length} names are`} already in use:
-        <ul>${names}${taken.length > SHOWN_NAMES && html`<li>and others</li>`}</ul>
+        <ul>
+          ${names}${taken.length > SHOWN_NAMES && html`<li>and others</li>`}
+        </ul>
       <//>
       <p>What you replace stays in history.</p>`;
   }
@@ -121,7 +132,12 @@ function UploadDialog({ folder, path, files, changed }) {
     send(jobs);
     return false;
   }
-  return html`<${Dialog} title="Upload to ${nameOf({ folder, path })}" submit=${asking && "Replace"} danger action=${replace}>
+  return html`<${Dialog}
+    title="Upload to ${nameOf({ folder, path })}"
+    submit=${asking && "Replace"}
+    danger
+    action=${replace}
+  >
     <div ref=${content} class="stack"><${Loaded} from=${planned}>${body}<//></div>
   <//>`;
 }

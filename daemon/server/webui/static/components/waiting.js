@@ -6,7 +6,8 @@ import { Notice, PathReasons } from "./basic.js";
 export function Waiting({ status, only }) {
   return status.folders.map(({ name, tentative }) => {
     if (!tentative?.waiting?.length || (only && name !== only)) return null;
-    const total = (tentative.edited_on_both_sides ?? 0) + (tentative.git_directories ?? 0) + (tentative.by_former_machines ?? 0);
+    const total =
+      (tentative.edited_on_both_sides ?? 0) + (tentative.git_directories ?? 0) + (tentative.by_former_machines ?? 0);
     return html`<${Notice} key=${name}>
       <strong>${!only && `${name}: `}${count(total, "item")} will sync later. Nothing is lost.</strong>
       <${PathReasons} paths=${tentative.waiting} />
@@ -20,7 +21,10 @@ export function ComingConflicts({ status }) {
     if (!tentative?.edited_on_both_sides) return null;
     const paths = tentative.waiting.filter(({ cause }) => cause?.code === "edited_on_both_sides");
     return html`<${Notice} key=${name}>
-      <strong>${name}: ${count(tentative.edited_on_both_sides, "item")} may become ${tentative.edited_on_both_sides === 1 ? "a conflict" : "conflicts"}.</strong>
+      <strong
+        >${name}: ${count(tentative.edited_on_both_sides, "item")} may become
+        ${tentative.edited_on_both_sides === 1 ? "a conflict" : "conflicts"}.</strong
+      >
       <${PathReasons} paths=${paths} />
     <//>`;
   });

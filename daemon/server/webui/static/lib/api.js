@@ -59,7 +59,11 @@ export async function download(version, operation = "link") {
 
 /** upload saves a File at a percent-encoded path, in place of version if that is set. It reports the bytes sent, and throws like call. */
 export function upload(folder, { file, path, version }, onProgress, signal) {
-  const query = new URLSearchParams({ folder, modified: new Date(file.lastModified).toISOString(), ...(version && { replace: version }) });
+  const query = new URLSearchParams({
+    folder,
+    modified: new Date(file.lastModified).toISOString(),
+    ...(version && { replace: version }),
+  });
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest(); // Unlike fetch, it reports progress.
     request.open("POST", `api/v1/upload?${query}&path=${path}`);

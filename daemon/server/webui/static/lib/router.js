@@ -5,7 +5,8 @@ import { Store } from "./hooks.js";
 function parse() {
   const [address, query] = location.hash.split("?");
   const [, page = "", first = "", second = "", ...path] = address.split("/");
-  const place = page === "checkpoints" ? { checkpoint: first, checkpointFolder: second } : { folder: first, tab: second };
+  const place =
+    page === "checkpoints" ? { checkpoint: first, checkpointFolder: second } : { folder: first, tab: second };
   return { address, page, ...place, path: path.join("/"), query: Object.fromEntries(new URLSearchParams(query)) };
 }
 

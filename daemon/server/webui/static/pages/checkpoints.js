@@ -17,7 +17,12 @@ export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
   function browse({ items: [found] }) {
     const folder = found.folders.find(({ name }) => name === checkpointFolder);
     if (!folder) return html`<${Summaries} checkpoints=${[found]} />`;
-    return html`<${Browser} checkpoint=${found} folder=${folder} path=${path} rev=${query.rev ?? folder.head_revision} />`;
+    return html`<${Browser}
+      checkpoint=${found}
+      folder=${folder}
+      path=${path}
+      rev=${query.rev ?? folder.head_revision}
+    />`;
   }
   function overview({ items }) {
     if (items.length > 0) return html`<${Summaries} checkpoints=${items} />`;
@@ -42,7 +47,10 @@ function Summaries({ checkpoints }) {
   const sizeOf = (name) => measured.data?.items.find((item) => item.name === name)?.size;
   return checkpoints
     .toReversed()
-    .map((checkpoint) => html`<${Summary} key=${checkpoint.name} checkpoint=${checkpoint} size=${sizeOf(checkpoint.name)} />`);
+    .map(
+      (checkpoint) =>
+        html`<${Summary} key=${checkpoint.name} checkpoint=${checkpoint} size=${sizeOf(checkpoint.name)} />`,
+    );
 }
 
 function Summary({ checkpoint, size }) {
@@ -55,7 +63,9 @@ function Summary({ checkpoint, size }) {
         <p class="muted">Up to revision ${folder.head_revision} of ${dateTime(folder.head_time)}</p>
       </td>
       <td class="numeric">
-        <a class="button" aria-label="Browse ${folder.name} in ${name}" href=${checkpointURL(name, folder.name)}>Browse</a>
+        <a class="button" aria-label="Browse ${folder.name} in ${name}" href=${checkpointURL(name, folder.name)}
+          >Browse</a
+        >
       </td>
     </tr>`;
   return html`<${Card} title=${name} actions=${html`<${Badge} label=${expiry(checkpoint)} />`}>
@@ -79,12 +89,21 @@ function Browser({ checkpoint, folder, path, rev }) {
   const versionOf = (path) => ({ target: targetOf(path), rev: revision(rev) });
   const urlOf = (path, rev) => checkpointURL(checkpoint.name, folder.name, path, rev);
   const restore = (path) => () => openDialog(RestoreDialog, { folder, path, version: versionOf(path) });
-  const restoreAll = html`<button onClick=${restore(path)}>${path ? "Restore this directory" : "Restore all files"}</button>`;
+  const restoreAll = html`<button onClick=${restore(path)}>
+    ${path ? "Restore this directory" : "Restore all files"}
+  </button>`;
   return html`<${Notice} actions=${restoreAll}>
       You are looking at revision ${rev} of ${folder.name}. If these files are already damaged, choose an earlier
       revision below.
     <//>
-    <${Listing} key=${path} folder=${folder} path=${path} versionOf=${versionOf} urlOf=${(dir) => urlOf(dir, rev)} restore=${restore} />
+    <${Listing}
+      key=${path}
+      folder=${folder}
+      path=${path}
+      versionOf=${versionOf}
+      urlOf=${(dir) => urlOf(dir, rev)}
+      restore=${restore}
+    />
     <${Revisions} target=${targetOf("")} shown=${+rev} urlOf=${(rev) => urlOf("", rev)} />`;
 }
 
@@ -96,14 +115,19 @@ function Listing({ folder, path, versionOf, urlOf, restore }) {
     const label = labelWithin(path, entryPath);
     const href = entry.kind === "directory" ? urlOf(entryPath) : null;
     const actions = html`${entry.kind === "file" && html`<${Button} class="quiet" icon="download" title="Download" aria-label="Download ${label}" action=${() => download(versionOf(entryPath))} />`}
-      <${Button} class="quiet" icon="rotate-ccw" title="Restore" aria-label="Restore ${label}" action=${restore(entryPath)} />`;
+      <${Button}
+        class="quiet"
+        icon="rotate-ccw"
+        title="Restore"
+        aria-label="Restore ${label}"
+        action=${restore(entryPath)}
+      />`;
     return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${href} event=${entry}>
       ${entry.purged ? html`<${Badge} label="Purged" />` : actions}
     <//>`;
   }
   function table(page) {
-    if (page.items.length > 0)
-      return html`<${EntryTable} event="Changed">${page.items.map(row)}<//>`;
+    if (page.items.length > 0) return html`<${EntryTable} event="Changed">${page.items.map(row)}<//>`;
     return html`<${Empty} icon="folder" title=${search ? "No names match" : "This directory is empty"} />`;
   }
   return html`<${Card}>
@@ -150,8 +174,8 @@ function RestoreDialog({ folder, path, version }) {
   }
   const describe = ({ result, synced, notice }) =>
     html`<p>
-      <${Sentence} text=${notice} />This writes ${count(written(result), "file")} (${bytes(result.bytes)})${synced &&
-      ", which will sync to your other machines"}.
+      <${Sentence} text=${notice} />This writes ${count(written(result), "file")}
+      (${bytes(result.bytes)})${synced && ", which will sync to your other machines"}.
       ${result.unchanged > 0 && ` It skips ${count(result.unchanged, "identical file")}.`}
       ${result.replaced > 0 && html` It moves ${count(result.replaced, "replaced file")} to <code>.lockstep/reverted</code>.`}
       ${result.failed > 0 && ` It skips ${count(result.failed, "item")} because something else is in the way.`}

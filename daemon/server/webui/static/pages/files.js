@@ -119,7 +119,8 @@ export function Files({ folder, path, query }) {
   const urlWith = (changes) => folderURL(name, "files", path, { ...query, ...changes });
   const restore = (path) => () => openDialog(RollbackDialog, { folder: name, path, to: shown });
   const isOurs = !folder.share;
-  const makeLink = (path, isDirectory) => () => openDialog(LinkDialog, { folder: name, path, isDirectory, rev: past ? shown : undefined });
+  const makeLink = (path, isDirectory) => () =>
+    openDialog(LinkDialog, { folder: name, path, isDirectory, rev: past ? shown : undefined });
   const uploadTo = isOurs && !past && { folder: name, path, changed: pages.reload };
   const linkTo = (entry) =>
     entry.kind === "directory"
@@ -134,9 +135,16 @@ export function Files({ folder, path, query }) {
     const entryPath = pathOf(entry);
     const label = labelWithin(path, entryPath);
     const select = selection.checkbox(`Select ${label}`, [entryPath]);
-    const save = () =>
-      download(versionAt(name, entryPath, shown), entry.kind === "directory" ? "zip-link" : "link");
-    return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${linkTo(entry)} event=${entry} select=${select} notHere=${isMarked(entryPath)}>
+    const save = () => download(versionAt(name, entryPath, shown), entry.kind === "directory" ? "zip-link" : "link");
+    return html`<${EntryRow}
+      key=${entryPath}
+      entry=${entry}
+      label=${label}
+      href=${linkTo(entry)}
+      event=${entry}
+      select=${select}
+      notHere=${isMarked(entryPath)}
+    >
       ${entry.kind !== "symlink" && html`<${Button} class="quiet" icon="download" title="Download" aria-label="Download ${label}" action=${save} />`}
       ${isOurs && entry.kind !== "symlink" && html`<${Button} class="quiet" icon="link" title="Make a link" aria-label="Make a link to ${label}" action=${makeLink(entryPath, entry.kind === "directory")} />`}
       ${past && canEdit(name) && html`<${Button} class="quiet" icon="rotate-ccw" title="Restore" aria-label="Restore ${label}" action=${restore(entryPath)} />`}
@@ -147,27 +155,54 @@ export function Files({ folder, path, query }) {
     const label = labelWithin(path, entryPath);
     const note = entry.provisional ? "Provisional, not on disk" : isMarked(entryPath) && "Not on this machine";
     const caption = html`<span class="caption">${label}</span>${note && html`<small class="caption">${note}</small>`}`;
-    const open = () => openDialog(Viewer, { folder: name, request, start: { cursors: pages.cursors, page: pages.data, index: i } });
+    const open = () =>
+      openDialog(Viewer, { folder: name, request, start: { cursors: pages.cursors, page: pages.data, index: i } });
     const content =
       pages.data.images[i] < 0
-        ? html`<a href=${linkTo(entry)}><span class="picture"><${Icon} name=${kindIcons[entry.kind]} /></span>${caption}</a>`
-        : html`<button onClick=${open}><${Thumbnail} key=${entry.content} version=${versionAt(name, entryPath, shown)} />${caption}</button>`;
-    return html`<li key=${entryPath} title=${label}>${content}${selection.checkbox(`Select ${label}`, [entryPath])}</li>`;
+        ? html`<a href=${linkTo(entry)}
+            ><span class="picture"><${Icon} name=${kindIcons[entry.kind]} /></span>${caption}</a
+          >`
+        : html`<button onClick=${open}>
+            <${Thumbnail} key=${entry.content} version=${versionAt(name, entryPath, shown)} />${caption}
+          </button>`;
+    return html`<li key=${entryPath} title=${label}>
+      ${content}${selection.checkbox(`Select ${label}`, [entryPath])}
+    </li>`;
   }
-  const selectPage = (items) => selection.checkbox("Select this page", items.map((entry) => pathOf(entry)));
+  const selectPage = (items) =>
+    selection.checkbox(
+      "Select this page",
+      items.map((entry) => pathOf(entry)),
+    );
   function entries({ items, unsorted }) {
     if (items.length === 0)
-      return html`<${Empty} icon=${search ? "search" : "folder"} title=${search ? "No names match" : "This directory is empty"} />`;
-    if (view === "grid") return html`<ul class="photos">${items.map(tile)}</ul>`;
+      return html`<${Empty}
+        icon=${search ? "search" : "folder"}
+        title=${search ? "No names match" : "This directory is empty"}
+      />`;
+    if (view === "grid")
+      return html`<ul class="photos">
+        ${items.map(tile)}
+      </ul>`;
     const onOrder = (sort) => navigate(urlWith({ sort }));
-    return html`<${EntryTable} event="Changed" select=${selectPage(items)} order=${order || (unsorted ? "" : "name")} onOrder=${onOrder}>${items.map(row)}<//>`;
+    return html`<${EntryTable}
+      event="Changed"
+      select=${selectPage(items)}
+      order=${order || (unsorted ? "" : "name")}
+      onOrder=${onOrder}
+      >${items.map(row)}<//
+    >`;
   }
   const viewButton = ([value, label]) =>
     html`<button aria-pressed=${value === view} onClick=${() => navigate(urlWith({ view: value }))}>${label}</button>`;
   const apply = (operation, rev) => () => applyToSelection(selection, pages, { folder: name, operation, rev });
   const goBack = past
-    ? html`<button aria-label="Restore selected" disabled=${!shown} onClick=${apply("rollback", revision(shown))}>Restore</button>`
-    : html`<button aria-label="Undo selected" title="Undo the last change to each" onClick=${apply("undo")}>Undo</button>`;
+    ? html`<button aria-label="Restore selected" disabled=${!shown} onClick=${apply("rollback", revision(shown))}>
+        Restore
+      </button>`
+    : html`<button aria-label="Undo selected" title="Undo the last change to each" onClick=${apply("undo")}>
+        Undo
+      </button>`;
   const pastActions = html`<a class="button" href=${urlWith({ rev: null, time: null })}>Back to now</a>
     ${canEdit(name) && html`<button disabled=${!shown} onClick=${restore(path)}>${path ? "Restore this directory" : "Roll back to here"}</button>`}`;
   return html`${
@@ -184,15 +219,28 @@ export function Files({ folder, path, query }) {
         <div class="segmented" role="group" aria-label="View">
           ${Object.entries({ list: "List", grid: "Grid" }).map(viewButton)}
         </div>
-        <button class="quiet narrow" aria-label="Search and options" aria-expanded=${showOptions} onClick=${() => setShowOptions(!showOptions)}>
+        <button
+          class="quiet narrow"
+          aria-label="Search and options"
+          aria-expanded=${showOptions}
+          onClick=${() => setShowOptions(!showOptions)}
+        >
           <${Icon} name="search" />
         </button>
         <div class="inline options ${showOptions || search ? "" : "wide"}">
           ${searchBox}
-          <select aria-label="Sort by" value=${order} onChange=${(event) => navigate(urlWith({ sort: event.target.value || null }))}>
+          <select
+            aria-label="Sort by"
+            value=${order}
+            onChange=${(event) => navigate(urlWith({ sort: event.target.value || null }))}
+          >
             ${Object.entries(orders).map(([value, label]) => html`<option value=${value}>${label}</option>`)}
           </select>
-          <${TimePicker} label="As of" value=${query.time} onValue=${(time) => navigate(urlWith({ rev: null, time }))} />
+          <${TimePicker}
+            label="As of"
+            value=${query.time}
+            onValue=${(time) => navigate(urlWith({ rev: null, time }))}
+          />
           <${Button} icon="download" disabled=${!shown} action=${() => zip([])}>Download as zip<//>
           ${isOurs && html`<${Button} icon="link" disabled=${past && !shown} action=${makeLink(path, true)}>Make a link<//>`}
           ${uploadTo && html`<${UploadButton} class="narrow" ...${uploadTo} />`}
@@ -204,7 +252,9 @@ export function Files({ folder, path, query }) {
     <//>
     ${uploadTo && html`<${DropTarget} ...${uploadTo} />`}
     <${SelectionBar} selection=${selection} all=${view === "grid" && pages.data && selectPage(pages.data.items)}>
-      <${Button} class="primary" aria-label="Download selected" disabled=${!shown} action=${() => zip(selection.paths)}>Download<//>
+      <${Button} class="primary" aria-label="Download selected" disabled=${!shown} action=${() => zip(selection.paths)}
+        >Download<//
+      >
       ${canEdit(name) && goBack}
     <//>
     ${past && path && html`<${PurgeOption} folder=${name} path=${path} />`}`;
@@ -214,10 +264,13 @@ export function Files({ folder, path, query }) {
 function ListingNote({ pages }) {
   if (pages.frozen)
     return html`<p class="listing-note inline muted">
-      <span class="grow">This large list does not update by itself.</span><button onClick=${pages.reload}>Refresh</button>
+      <span class="grow">This large list does not update by itself.</span
+      ><button onClick=${pages.reload}>Refresh</button>
     </p>`;
   if (!pages.data?.unsorted) return null;
-  return html`<p class="listing-note muted">This large list is in character order, with directories among the files. You can choose another order.</p>`;
+  return html`<p class="listing-note muted">
+    This large list is in character order, with directories among the files. You can choose another order.
+  </p>`;
 }
 
 /** ListingPager moves through a useListing result. */
@@ -231,7 +284,10 @@ export function Deleted({ folder }) {
   const { name } = folder;
   const [search, searchBox] = useSearch();
   const version = `${historyVersion(folder)} ${useStore(erasures)}`;
-  const pages = useListing({ target: target(name), deleted: true, recursive: true, search, sort: "time", descending: true }, version);
+  const pages = useListing(
+    { target: target(name), deleted: true, recursive: true, search, sort: "time", descending: true },
+    version,
+  );
   const selection = useSelection(name);
   function row(entry) {
     const path = pathOf(entry);
@@ -240,20 +296,29 @@ export function Deleted({ folder }) {
         ? folderURL(name, "files", path, { rev: entry.deleted.last_revision })
         : folderURL(name, "versions", path, { rev: entry.revision });
     const actions = html`<${Button}
-        icon="rotate-ccw"
-        aria-label="Recover ${display(path)}"
-        action=${() => recover(name, path).then(pages.reload)}
-        >Recover<//
-      >`;
+      icon="rotate-ccw"
+      aria-label="Recover ${display(path)}"
+      action=${() => recover(name, path).then(pages.reload)}
+      >Recover<//
+    >`;
     const select = selection.checkbox(`Select ${display(path)}`, [path]);
-    return html`<${EntryRow} key=${path} entry=${entry} label=${display(path)} href=${href} event=${entry.deleted} select=${select}>
+    return html`<${EntryRow}
+      key=${path}
+      entry=${entry}
+      label=${display(path)}
+      href=${href}
+      event=${entry.deleted}
+      select=${select}
+    >
       ${entry.purged ? html`<${Badge} label="Purged" />` : canEdit(name) && actions}
     <//>`;
   }
   function table(page) {
-    const select = selection.checkbox("Select this page", page.items.map((entry) => pathOf(entry)));
-    if (page.items.length > 0)
-      return html`<${EntryTable} event="Deleted" select=${select}>${page.items.map(row)}<//>`;
+    const select = selection.checkbox(
+      "Select this page",
+      page.items.map((entry) => pathOf(entry)),
+    );
+    if (page.items.length > 0) return html`<${EntryTable} event="Deleted" select=${select}>${page.items.map(row)}<//>`;
     return html`<${Empty} icon="trash" title=${search ? "No names match" : "No deleted files"}
       >Files deleted on any machine can be recovered here.<//
     >`;
@@ -262,7 +327,14 @@ export function Deleted({ folder }) {
       ><${ListingNote} pages=${pages} /><${Loaded} from=${pages}>${table}<//><${ListingPager} pages=${pages}
     /><//>
     <${SelectionBar} selection=${selection}>
-      <button class="primary" aria-label="Recover selected" disabled=${!canEdit(name)} onClick=${() => applyToSelection(selection, pages, { folder: name, operation: "undelete" })}>Recover</button>
+      <button
+        class="primary"
+        aria-label="Recover selected"
+        disabled=${!canEdit(name)}
+        onClick=${() => applyToSelection(selection, pages, { folder: name, operation: "undelete" })}
+      >
+        Recover
+      </button>
     <//>
     ${!folder.share && html`<${Purges} folder=${name} />`}`;
 }
@@ -272,14 +344,20 @@ export function EntryTable({ event, select, order, onOrder, children }) {
   // heading sorts by first, or the other way if that is already the order.
   function heading(label, first, second) {
     if (!onOrder) return label;
-    const arrow = [first, second].includes(order) && html`<span class=${order.startsWith("-") ? "flipped" : ""}><${Icon} name="arrow-up" /></span>`;
-    return html`<button class="sort" onClick=${() => onOrder(order === first ? second : first)}>${label}${arrow}</button>`;
+    const arrow =
+      [first, second].includes(order) &&
+      html`<span class=${order.startsWith("-") ? "flipped" : ""}><${Icon} name="arrow-up" /></span>`;
+    return html`<button class="sort" onClick=${() => onOrder(order === first ? second : first)}>
+      ${label}${arrow}
+    </button>`;
   }
   const direction = (key) => ({ [key]: "ascending", [`-${key}`]: "descending" })[order];
   return html`<table>
     <thead>
       <tr>
-        <th aria-sort=${direction("name")}><div class="selectable">${select}${heading("Name", "name", "-name")}</div></th>
+        <th aria-sort=${direction("name")}>
+          <div class="selectable">${select}${heading("Name", "name", "-name")}</div>
+        </th>
         <th class="wide numeric" aria-sort=${direction("size")}>${heading("Size", "-size", "size")}</th>
         <th class="wide" aria-sort=${direction("time")}>${heading(event, "-time", "time")}</th>
         <th class="wide">Machine</th>
@@ -298,10 +376,13 @@ export function EntryRow({ entry, label, href, event, select, notHere, children 
       <div class="selectable">
         ${select}
         <div>
-          <${href ? "a" : "span"} class="entry ${entry.kind}" href=${href}><${Icon} name=${kindIcons[entry.kind]} />${label}<//>
-          ${notHere && html`<${NotHere} />`}
-          ${entry.provisional && html`<${Provisional} />`}
-          <small class="narrow">${dateTime(event.saved ?? event.time)} · ${event.node}${event.queued && " (queued)"}</small>
+          <${href ? "a" : "span"} class="entry ${entry.kind}" href=${href}
+            ><${Icon} name=${kindIcons[entry.kind]} />${label}<//
+          >
+          ${notHere && html`<${NotHere} />`} ${entry.provisional && html`<${Provisional} />`}
+          <small class="narrow"
+            >${dateTime(event.saved ?? event.time)} · ${event.node}${event.queued && " (queued)"}</small
+          >
         </div>
       </div>
     </td>

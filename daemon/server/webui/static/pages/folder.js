@@ -72,5 +72,10 @@ function Tabs({ tabs, folder, tab, path, query }) {
   return html`<nav class="tabs" aria-label="Folder">
       ${Object.entries(tabs).map(([name, label]) => html`<a href=${folderURL(folder.name, name)} aria-current=${name === current && "page"}>${label}</a>`)}
     </nav>
-    <${tab === "versions" ? Versions : pages.get(current)} key="${folder.id}/${path}" folder=${folder} path=${path} query=${query} />`;
+    <${tab === "versions" ? Versions : pages.get(current)}
+      key="${folder.id}/${path}"
+      folder=${folder}
+      path=${path}
+      query=${query}
+    />`;
 }

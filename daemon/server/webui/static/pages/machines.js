@@ -137,8 +137,8 @@ function InviteDialog() {
       <p>Or run <code>lockstep ui</code> there, and paste the command as the invite.</p>
       ${notice && html`<p class="muted"><${Sentence} text=${notice} /></p>`}
       <${Notice} tone="warn"
-        >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}.
-        To give a friend just one folder, use that folder's Sharing tab instead.<//
+        >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}. To
+        give a friend just one folder, use that folder's Sharing tab instead.<//
       >`;
   return html`<${Dialog} title="Invite a machine">
     ${joined ? html`<${Notice} role="status">${joined.name} has joined.<//>` : html`<${Loaded} from=${invite}>${instructions}<//>`}

@@ -23,7 +23,9 @@ export function Overview({ status }) {
   const { folders, unsubscribed, cluster, node } = status;
   const isProblem = (reason) => status.problems.some(({ code }) => code === reason.code);
   const storageNotices = (status.notices ?? []).filter((_, i) => !isProblem(status.notice_reasons[i]));
-  const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...storageNotices].filter(Boolean);
+  const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...storageNotices].filter(
+    Boolean,
+  );
   const online = cluster.nodes.filter((member) => member.online).length;
   return html`<${PageHeader}
       title="Overview"
@@ -77,7 +79,10 @@ function FolderRow({ folder, status }) {
         <a class="title" href=${folderURL(name)}>${name}</a><${Badge} ...${folderState(folder)} />
         ${lacksCopies(replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
       </div>
-      <p class="muted">${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}</p>
+      <p class="muted">
+        ${folder.path} · ${count(folder.files, "file")} ·
+        ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}
+      </p>
       <p class="live">${status.messages.folders[name].map(({ message }) => html`<${Sentence} text=${message} />`)}</p>
       <p class="muted"><${Sentence} text=${replication?.summary} /></p>
       ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}

@@ -10,10 +10,17 @@ import { html, useEffect, useRef, useState } from "../lib/view.js";
 // A setting that is missing here is shown as a text field with the daemon's description.
 const fields = {
   mode: { label: "Direction", options: { both: "Send and receive", send: "Send only", receive: "Receive only" } },
-  only: { label: "Paths to sync", help: "Comma-separated patterns, such as docs,/photos/2026. Use * for everything. To free space, use the Space tab." },
+  only: {
+    label: "Paths to sync",
+    help: "Comma-separated patterns, such as docs,/photos/2026. Use * for everything. To free space, use the Space tab.",
+  },
   history: {
     label: "Old versions",
-    options: { auto: "Store them here if needed", full: "Always store them here", thin: "Leave them to other machines" },
+    options: {
+      auto: "Store them here if needed",
+      full: "Always store them here",
+      thin: "Leave them to other machines",
+    },
   },
   copies: {
     label: "Copies of history",
@@ -141,7 +148,10 @@ function RemoveDialog({ name, share, guests }) {
     navigate("#/");
   }
   return html`<${Dialog} title="Stop syncing ${name} on this machine?" submit="Remove" danger action=${remove}>
-    <p>No files are deleted. ${share ? "To sync it again, you need a new invitation." : "You can add the folder again later."}</p>
+    <p>
+      No files are deleted.
+      ${share ? "To sync it again, you need a new invitation." : "You can add the folder again later."}
+    </p>
     ${refused && html`<label class="check"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Remove it even if the owner lacks some of my changes</label>`}
     ${guests && html`<p>It stays shared with ${guests.join(", ")}. To end that, use the Sharing tab first.</p>`}
   <//>`;

@@ -32,7 +32,8 @@ export function SetUp() {
   async function setUp() {
     // A guest begins a cluster of its own, even if it has taken its invitation for an invite.
     const invitation = way !== "begin" && invitationIn(invite);
-    if (way === "accept" && !invitation) throw new Error("this is not an invitation to a shared folder, which begins with lockstep-share");
+    if (way === "accept" && !invitation)
+      throw new Error("this is not an invitation to a shared folder, which begins with lockstep-share");
     navigate("#/"); // Later, this would close the dialog.
     settingUp.set(true);
     try {
@@ -115,12 +116,16 @@ export function LeaveDialog() {
   const leave = async () => departure.set(await call("leave", { force }));
   function warnings(result) {
     if (result.removed) {
-      return html`<${Notice} tone="warn"><p>It was removed earlier, so it cannot check that the others have its files and history.</p><//>`;
+      return html`<${Notice} tone="warn"
+        ><p>It was removed earlier, so it cannot check that the others have its files and history.</p><//
+      >`;
     }
     const risks = risksOf(result);
     if (risks.length === 0) return null;
     return html`<${Notice} tone="warn">${risks.map((text) => html`<p>${text}</p>`)}<//>
-      <label class="inline"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Leave anyway</label>`;
+      <label class="inline"
+        ><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Leave anyway</label
+      >`;
   }
   return html`<${Dialog} title="Leave the cluster?" submit="Leave" danger action=${leave} disabled=${!preview.data}>
     <p>This machine stops syncing and keeps its files. It needs a new invite to come back.</p>

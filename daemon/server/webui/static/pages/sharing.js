@@ -46,13 +46,17 @@ const sections = {
     title: "Guests",
     add: "Invite a guest",
     dialog: AddDialog,
-    none: html`<${Empty} icon="lock" title="No guests">A guest gets this folder, and nothing of your other folders or of its past.<//>`,
+    none: html`<${Empty} icon="lock" title="No guests"
+      >A guest gets this folder, and nothing of your other folders or of its past.<//
+    >`,
   },
   link: {
     title: "Links",
     add: "Make a link",
     dialog: (props) => html`<${LinkDialog} path="" isDirectory ...${props} />`,
-    none: html`<p class="padded muted">A link opens in any browser. To make one for a single file or directory, go to Files.</p>`,
+    none: html`<p class="padded muted">
+      A link opens in any browser. To make one for a single file or directory, go to Files.
+    </p>`,
   },
   login: {
     title: "WebDAV logins",
@@ -70,8 +74,21 @@ function Shares({ folder }) {
   function card([kind, { title, add, dialog, none }]) {
     const ofKind = shares.data.guests.filter((guest) => guest.kind === kind);
     const rows = ofKind.map((guest) => html`<${GuestRow} key=${guest.name} guest=${guest} changed=${changed} />`);
-    const button = html`<${Button} class=${kind === "guest" ? "primary" : ""} icon="plus" action=${() => openDialog(dialog, { folder, changed })}>${add}<//>`;
-    return html`<${Card} title=${title} actions=${button}>${rows.length > 0 ? html`<ul class="rows">${rows}</ul>` : none}<//>`;
+    const button = html`<${Button}
+      class=${kind === "guest" ? "primary" : ""}
+      icon="plus"
+      action=${() => openDialog(dialog, { folder, changed })}
+      >${add}<//
+    >`;
+    return html`<${Card} title=${title} actions=${button}
+      >${
+        rows.length > 0
+          ? html`<ul class="rows">
+              ${rows}
+            </ul>`
+          : none
+      }<//
+    >`;
   }
   function page({ guests, ...serving }) {
     const needsSite = guests.some(({ kind }) => kind !== "guest");
@@ -158,7 +175,14 @@ function AddDialog({ folder, guest, changed }) {
       The guest will see the files that ${folder} has now, all later versions, and the names and addresses of your
       machines. It will not see your other folders, earlier versions, or files that are already deleted.
     </p>
-    <${Field} label="Guest's name" placeholder="alice" required value=${name} onValue=${setName} help="Its changes appear under this name. Use letters, digits and hyphens." />
+    <${Field}
+      label="Guest's name"
+      placeholder="alice"
+      required
+      value=${name}
+      onValue=${setName}
+      help="Its changes appear under this name. Use letters, digits and hyphens."
+    />
     <${TermsFields} terms=${terms} onTerms=${setTerms} />`;
   return html`<${Dialog} title="Share ${folder}" submit=${!invitation && "Create invitation"} action=${add}>
     ${invitation ? html`<${Invitation} ...${invitation} />` : form}
@@ -171,7 +195,8 @@ function Invitation({ folder, name, token, accept_by, replaced, notice }) {
     <p>Or they run <code>lockstep ui</code>, choose Accept a share, and paste it there.</p>
     ${notice && html`<${Notice} tone="warn"><${Sentence} text=${notice} /><//>`}
     <p class="muted">
-      Send it privately. It works once, until ${dateTime(accept_by)}.${replaced && " The earlier invitation no longer works."}
+      Send it privately. It works once, until
+      ${dateTime(accept_by)}.${replaced && " The earlier invitation no longer works."}
     </p>`;
 }
 
@@ -193,8 +218,17 @@ function ChangeDialog({ folder, guest, changed }) {
     notify(`Changed the share with ${guest.name}`);
     changed();
   }
-  return html`<${Dialog} title="Share with ${guest.name}" submit="Save" action=${save} disabled=${!Object.keys(terms).some(edited)}>
-    <${TermsFields} terms=${terms} onTerms=${setTerms} choices=${guest.kind === "link" || guest.upload_only ? null : readOrWrite} />
+  return html`<${Dialog}
+    title="Share with ${guest.name}"
+    submit="Save"
+    action=${save}
+    disabled=${!Object.keys(terms).some(edited)}
+  >
+    <${TermsFields}
+      terms=${terms}
+      onTerms=${setTerms}
+      choices=${guest.kind === "link" || guest.upload_only ? null : readOrWrite}
+    />
   <//>`;
 }
 
@@ -210,6 +244,8 @@ function RevokeDialog({ folder, guest: { name, kind, accepted }, changed }) {
       <p>It stops working for good. Files that were added with it stay.</p>
     <//>`;
   return html`<${Dialog} title="Stop sharing ${folder} with ${name}?" submit="Stop sharing" danger action=${revoke}>
-    <p>${accepted ? "The guest keeps the files that it has, and its changes stay in your history." : "The invitation stops working."}</p>
+    <p>
+      ${accepted ? "The guest keeps the files that it has, and its changes stay in your history." : "The invitation stops working."}
+    </p>
   <//>`;
 }

@@ -35,10 +35,12 @@ function Usage({ folders: [used], advice, held_back }) {
         ${row("Older versions", used.stored_older_bytes)}
       </tbody>
     </table>
-    ${(advice.length > 0 || held_back) &&
-    html`<div class="stack padded">
-      ${advice.map((item) => html`<${Advice} ...${item} />`)} ${held_back && html`<${HeldBack} held=${held_back} />`}
-    </div>`}
+    ${
+      (advice.length > 0 || held_back) &&
+      html`<div class="stack padded">
+        ${advice.map((item) => html`<${Advice} ...${item} />`)} ${held_back && html`<${HeldBack} held=${held_back} />`}
+      </div>`
+    }
   <//>`;
 }
 
@@ -71,8 +73,7 @@ function Losses({ losses, loss_notice }) {
     html`<p>Losing ${remote && "the remote "}<strong>${machine}</strong> would lose ${summary}.</p>`;
   return html`<${Card} title="If a machine is lost">
     <div class="stack padded">
-      ${losses.map(line)}
-      ${loss_notice && html`<p class="muted"><${Sentence} text=${loss_notice} /></p>`}
+      ${losses.map(line)} ${loss_notice && html`<p class="muted"><${Sentence} text=${loss_notice} /></p>`}
     </div>
   <//>`;
 }

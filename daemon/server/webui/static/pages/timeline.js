@@ -103,7 +103,9 @@ function Commit({ folder, head, commit, tags }) {
       }
     </div>
     <div class="inline">
-      <a class="button" aria-label="Browse ${revisionName(rev)}" href=${folderURL(folder, "files", "", { rev })}>Browse</a>
+      <a class="button" aria-label="Browse ${revisionName(rev)}" href=${folderURL(folder, "files", "", { rev })}
+        >Browse</a
+      >
       ${canEdit(folder) && html`<button aria-label=${undoLabel} onClick=${() => openDialog(UndoDialog, { folder, rev })}>Undo</button>`}
       ${hasSuccessor && canEdit(folder) && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack}>Roll back to here</button>`}
     </div>

@@ -14,7 +14,8 @@ import { folderURL } from "../lib/router.js";
 import { canEdit } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
-const hasContent = (version) => version?.kind === "file" && version.action !== "delete" && !version.to && !version.purged;
+const hasContent = (version) =>
+  version?.kind === "file" && version.action !== "delete" && !version.to && !version.purged;
 
 export function Versions({ folder, path, query }) {
   const { name } = folder;
@@ -44,7 +45,8 @@ export function Versions({ folder, path, query }) {
       aria-current=${version.revision === selection.data?.version?.revision}
     >
       <span class="inline"
-        ><span class="title">${revisionTitle(version)}</span><${ActionBadge} action=${version.action} edited=${version.edited}
+        ><span class="title">${revisionTitle(version)}</span
+        ><${ActionBadge} action=${version.action} edited=${version.edited}
       /></span>
       <small>${dateTime(version.saved ?? version.time)} · ${version.node}${version.purged && " · purged"}</small>
       ${version.provisional && html`<small>Provisional, not on disk</small>`}
