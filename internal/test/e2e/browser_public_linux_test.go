@@ -60,7 +60,9 @@ func TestBrowserTurnsOnLinks(t *testing.T) {
 	b.see("Links are on")
 	b.click("Close")
 	b.see("served at https://" + siteName)
-	b.click("Turn off…", "Turn off")
+	b.click("Check")
+	b.see(siteName + " leads to this machine")
+	b.click("Close", "Turn off…", "Turn off")
 	b.see("Nobody can open links yet")
 }
 

@@ -5,7 +5,7 @@ import { useLoad, useStore } from "../lib/hooks.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
-import { Card, Checkbox, ErrorNotice, Field, Notice, Sentence } from "./basic.js";
+import { Card, Checkbox, ErrorNotice, Field, Loaded, Notice, Sentence, Warning } from "./basic.js";
 import { Command } from "./command.js";
 import { StaysOnField } from "./server.js";
 
@@ -51,8 +51,10 @@ export function PublicCard({ status }) {
   const { data } = useLoad((signal) => call("shares", {}, signal), site?.url, tick);
   const best = data?.served_by;
   const open = () => openDialog(PublicDialog);
+  const check = site?.mode === "internet" && html`<${Button} action=${() => openDialog(CheckDialog)}>Check<//>`;
   const actions = site
-    ? html`<${Button} aria-label="Change how links are served" action=${open}>Change…<//>
+    ? html`${check}
+        <${Button} aria-label="Change how links are served" action=${open}>Change…<//>
         <${Button} class="danger" action=${() => openDialog(OffDialog)}>Turn off…<//>`
     : html`<${Button} action=${open}>${best ? "Serve them here…" : "Turn on links…"}<//>`;
   const isOff = data && !best && !site;
@@ -64,7 +66,7 @@ export function PublicCard({ status }) {
   <//>`;
 }
 
-function SiteState({ mode, message, problem, fingerprint, expires, relayed, caa }) {
+function SiteState({ mode, message, problem, notice, fingerprint, expires, relayed, caa }) {
   const state = html`<${Sentence} text=${message} />`;
   const selfSigned = html`<p>
       Browsers will warn that the connection is not private, because this machine has signed its own certificate. Open
@@ -77,6 +79,7 @@ function SiteState({ mode, message, problem, fingerprint, expires, relayed, caa 
     <${Command} text=${caa} />`;
   return [
     problem ? html`<${Notice} tone="warn">${state}<//>` : html`<p>${state}</p>`,
+    html`<${Warning} text=${notice} />`,
     mode === "lan" && fingerprint && selfSigned,
     mode === "internet" && !problem && html`<p class="muted">${validity}</p>`,
     relayed && html`<${RelayWarning} />`,
@@ -89,6 +92,13 @@ const RelayWarning = () =>
     Whoever controls the relay can get a certificate for this site, and so take over every link and login that is used
     through it. Syncing is not affected.
   <//>`;
+
+function CheckDialog() {
+  const check = useLoad((signal) => call("public/status", { check: true }, signal));
+  const result = ({ host, notice }) =>
+    notice ? html`<${Warning} text=${notice} />` : html`<p>From this network, ${host} leads to this machine.</p>`;
+  return html`<${Dialog} title="Check the address"><${Loaded} from=${check}>${result}<//><//>`;
+}
 
 function OffDialog() {
   async function turnOff() {
@@ -203,7 +213,8 @@ function Plan({ plan, request, change, node }) {
       ${replaces}`;
 
   const port = node.listen.split(":").at(-1);
-  const throughRouter = html`<p>Your router must forward TCP port 443 to port ${port} of this machine.</p>`;
+  const throughRouter = html`<p>Your router must forward TCP port 443 to port ${port} of this machine.</p>
+    <${Checkbox} ...${control("map_port")}>Ask the router to do that<//>`;
   const throughRelay = html`<${RelayWarning} />
     <p>Unless you have done so, first run this on the relay:</p>
     <${Command} text="lockstep relay web ${plan.key}" />`;
