@@ -53,7 +53,7 @@ func TestBrowserTurnsOnLinks(t *testing.T) {
 		t.Error("the terms need not be accepted")
 	}
 	b.click("I accept these terms", "Turn on")
-	b.until("a remedy", `() => /port 443/.test(document.querySelector("dialog [role=alert]")?.innerText)`)
+	b.until("a remedy", `() => /port 443/i.test(document.querySelector("dialog [role=alert]")?.innerText)`)
 	b.audit("public-failed")
 	w.home.forward(w.nas, true)
 	b.click("Turn on")

@@ -58,8 +58,8 @@ export function AcceptShareDialog({ invitation = "" }) {
   const question =
     preview &&
     html`<${Notice} tone="warn">
-      ${preview.path} already has ${count(preview.existing, "file")}. Everything in it will be sent to ${preview.owner}
-      and the other guests${!preview.write && " if the owner ever allows writing"}.
+      ${preview.path} already has ${count(preview.existing, "file")}. Everything in it will be sent to${" "}
+      ${preview.owner} and the other guests${!preview.write && " if the owner ever allows writing"}.
     <//>`;
   return html`<${Dialog} title="Accept a share" submit=${preview ? "Accept anyway" : "Accept"} action=${accept}
     >${question || fields}<//

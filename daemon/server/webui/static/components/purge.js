@@ -59,7 +59,7 @@ function PurgeDialog({ folder, path }) {
         plan.checkpoint_versions > 0 &&
         html`<${Notice}>
           This also erases ${count(plan.checkpoint_versions, "version")} that only this machine's checkpoints still
-          have, possibly the last copy:
+          have, possibly the last copy:${" "}
           ${names(plan.checkpoint_list)}${plan.checkpoint_paths > plan.checkpoint_list.length ? " and more" : ""}.
         <//>`
       }

@@ -187,8 +187,8 @@ export function Stranded({ status, only }) {
     const actions = html`<${Button} action=${() => keep(name, path)}>Keep on this machine<//>`;
     return html`<${Notice} key=${name} tone=${stranded.unsent ? "warn" : "info"} actions=${actions}>
       <strong
-        >${!only && `${name}: `}${count(stranded.files, "file")} on this machine ${stranded.files === 1 ? "does" : "do"}
-        not sync</strong
+        >${!only && `${name}: `}${count(stranded.files, "file")} on this machine${" "}
+        ${stranded.files === 1 ? "does" : "do"} not sync</strong
       >
       <p>
         What is saved in a freed or excluded place, such as <code>${display(path)}</code>, is not sent to your other

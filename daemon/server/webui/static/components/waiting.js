@@ -22,7 +22,7 @@ export function ComingConflicts({ status }) {
     const paths = tentative.waiting.filter(({ cause }) => cause?.code === "edited_on_both_sides");
     return html`<${Notice} key=${name}>
       <strong
-        >${name}: ${count(tentative.edited_on_both_sides, "item")} may become
+        >${name}: ${count(tentative.edited_on_both_sides, "item")} may become${" "}
         ${tentative.edited_on_both_sides === 1 ? "a conflict" : "conflicts"}.</strong
       >
       <${PathReasons} paths=${paths} />

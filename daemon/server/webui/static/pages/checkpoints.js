@@ -174,7 +174,7 @@ function RestoreDialog({ folder, path, version }) {
   }
   const describe = ({ result, synced, notice }) =>
     html`<p>
-      <${Sentence} text=${notice} />This writes ${count(written(result), "file")}
+      <${Sentence} text=${notice} />This writes ${count(written(result), "file")}${" "}
       (${bytes(result.bytes)})${synced && ", which will sync to your other machines"}.
       ${result.unchanged > 0 && ` It skips ${count(result.unchanged, "identical file")}.`}
       ${result.replaced > 0 && html` It moves ${count(result.replaced, "replaced file")} to <code>.lockstep/reverted</code>.`}

@@ -80,7 +80,7 @@ function FolderRow({ folder, status }) {
         ${lacksCopies(replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
       </div>
       <p class="muted">
-        ${folder.path} · ${count(folder.files, "file")} ·
+        ${folder.path} · ${count(folder.files, "file")} ·${" "}
         ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}
       </p>
       <p class="live">${status.messages.folders[name].map(({ message }) => html`<${Sentence} text=${message} />`)}</p>

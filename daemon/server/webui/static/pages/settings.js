@@ -149,7 +149,7 @@ function RemoveDialog({ name, share, guests }) {
   }
   return html`<${Dialog} title="Stop syncing ${name} on this machine?" submit="Remove" danger action=${remove}>
     <p>
-      No files are deleted.
+      No files are deleted.${" "}
       ${share ? "To sync it again, you need a new invitation." : "You can add the folder again later."}
     </p>
     ${refused && html`<label class="check"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Remove it even if the owner lacks some of my changes</label>`}

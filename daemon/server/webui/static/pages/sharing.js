@@ -195,7 +195,7 @@ function Invitation({ folder, name, token, accept_by, replaced, notice }) {
     <p>Or they run <code>lockstep ui</code>, choose Accept a share, and paste it there.</p>
     ${notice && html`<${Notice} tone="warn"><${Sentence} text=${notice} /><//>`}
     <p class="muted">
-      Send it privately. It works once, until
+      Send it privately. It works once, until${" "}
       ${dateTime(accept_by)}.${replaced && " The earlier invitation no longer works."}
     </p>`;
 }
