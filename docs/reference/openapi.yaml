@@ -4154,6 +4154,11 @@ components:
           anyOf:
             - $ref: "#/components/schemas/Text"
             - type: "null"
+        relay:
+          anyOf:
+            - $ref: "#/components/schemas/Text"
+              description: Why this machine cannot be reached through the relay.
+            - type: "null"
         tolerance:
           anyOf:
             - $ref: "#/components/schemas/Text"
