@@ -176,8 +176,7 @@ func (w *internet) machine(name, ns string, privileges ...string) netHost {
 	dir := filepath.Dir(h.Home)
 	w.letOthersEnter(filepath.Dir(dir))
 	mustRun(w.t, "chown", "-R", fmt.Sprintf("%d:%d", nobody, nobody), dir)
-	// A change of user clears the signal that ends a daemon together with the test.
-	command := fmt.Sprintf("setpriv --reuid=%d --regid=%d --clear-groups --pdeathsig=keep %s env HOME=%q %q",
+	command := fmt.Sprintf("setpriv --reuid=%d --regid=%d --clear-groups %s env HOME=%q %q",
 		nobody, nobody, strings.Join(privileges, " "), dir, binary)
 	h.Binary = w.launcher(name, ns, command)
 	return h
