@@ -30,6 +30,7 @@ Browsers will warn that the connection is not private, because this machine has
 signed its own certificate. Open the warning's details, check that the SHA-256
 fingerprint is the one above, and continue. Some WebDAV apps must be told to
 trust it. Links contain this machine's address, so have your router reserve it.
+If you type the address, begin with https://, or nothing answers.
 `
 
 func newPublicCommand(a *app) *cobra.Command {
@@ -257,7 +258,19 @@ func runPublic[Request any](ctx context.Context, a *app, op api.Unary[Request, a
 	if err != nil {
 		return err
 	}
-	return printPublic(a, site)
+	if err := printPublic(a, site); err != nil {
+		return err
+	}
+	if site.Mode != api.PublicOff || a.out.json {
+		return nil
+	}
+	// Where links already work, turning on a second site is rarely what the user needs.
+	next := "To turn it on: lockstep public on HOST, or lockstep public on --lan\n"
+	if shares, err := api.OpShares.Call(ctx, svc, api.SharesRequest{}); err == nil && shares.ServedBy != nil {
+		next = explainServing("links and WebDAV logins", shares.Serving)
+	}
+	_, err = io.WriteString(a.out.stdout, next)
+	return err
 }
 
 func printPublic(a *app, site api.PublicStatus) error {
@@ -273,8 +286,6 @@ func printPublic(a *app, site api.PublicStatus) error {
 		fmt.Fprintf(w, "authority    %s\n", printable(site.ACMEDirectory))
 		fmt.Fprintf(w, "valid until  %s\n", formatTime(site.Expires))
 		fmt.Fprintf(w, "renews       %s\n", formatTime(site.Renews))
-	default:
-		fmt.Fprintln(w, "To turn it on: lockstep public on HOST, or lockstep public on --lan")
 	}
 	if site.Problem.Is(reason.SiteNotRenewed) || site.Problem.Is(reason.SiteExpired) {
 		fmt.Fprintf(w, "To try again now: lockstep public on %s\n", site.Host)
@@ -283,10 +294,11 @@ func printPublic(a *app, site api.PublicStatus) error {
 		fmt.Fprintln(w)
 		wrapPhrase(w, "", 0, "warning: "+oneLine(site.Notice))
 	}
-	if site.Relayed {
+	usesRelay := site.Relayed && !site.Problem.Is(reason.SiteCutOff)
+	if usesRelay {
 		fmt.Fprint(w, "\nVisitors come through the relay, whose owner could take over this site.\n")
 	}
-	if site.Relayed && site.CAA != "" {
+	if usesRelay && site.CAA != "" {
 		fmt.Fprintf(w, "To keep others from getting a certificate, add this DNS record:\n  %s\n", site.CAA)
 	}
 	_, err := io.WriteString(a.out.stdout, w.String())

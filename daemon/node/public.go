@@ -19,6 +19,6 @@ func (n *node) wirePublic(listener net.Listener) {
 	n.public = public.New(public.Options{
 		Dir: n.home.Path(home.PublicDir), Self: n.self, Listen: listener.Addr().(*net.TCPAddr).AddrPort(),
 		Gateway: n.gateway, Book: n.addresses, LocalAddresses: discovery.LocalAddresses, Relay: relayAddress,
-		Mapper: n.mapper, Changed: n.changes.Notify, Log: n.log,
+		RelayStatus: n.relay.Status, Mapper: n.mapper, Changed: n.changes.Notify, Log: n.log,
 	})
 }

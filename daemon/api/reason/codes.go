@@ -605,6 +605,8 @@ const (
 	SiteNotRenewed Code = "site_not_renewed" // Detail (the host), Time (the expiry), Cause
 	SiteExpired    Code = "site_expired"     // Detail (the host), Time, Cause
 	SiteRenewing   Code = "site_renewing"
+	SiteCutOff     Code = "site_cut_off"   // Detail (the URL), Cause
+	SiteRelayOff   Code = "site_relay_off" // Detail (the host)
 
 	AuthorityUnreachable Code = "authority_unreachable" // Detail
 	AuthorityRefused     Code = "authority_refused"     // Detail

@@ -3,7 +3,7 @@ package render
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
 var publicMessages = table{
-	reason.SiteOff:        {text: "public access is off"},
+	reason.SiteOff:        {text: "public access is off on this machine"},
 	reason.SiteOnInternet: {text: "links and WebDAV are served at {detail}"},
 	reason.SiteOnLAN:      {text: "links and WebDAV are served to the local network at {detail}"},
 	reason.SiteOnLoopback: {
@@ -23,6 +23,11 @@ var publicMessages = table{
 	},
 	reason.SiteExpired:  {text: "the certificate for {detail} expired on {time:date}: {cause}"},
 	reason.SiteRenewing: {text: "it is being renewed", hint: "check again with `lockstep public status`"},
+	reason.SiteCutOff:   {text: "links and WebDAV at {detail} do not open: {cause}"},
+	reason.SiteRelayOff: {
+		text: "they were set up through a relay, which is no longer in use",
+		hint: useRelayToken + "; or point the name at your router, and run `lockstep public on {detail}`",
+	},
 	reason.AuthorityUnreachable: {
 		text: "the request to the certificate authority failed ({detail})",
 		hint: "check this machine's internet connection and its clock",

@@ -87,6 +87,9 @@ func (a *approach) checked(ctx context.Context, status api.PublicStatus) api.Pub
 	if status.Mode != api.PublicInternet || a.isLocal() {
 		return status
 	}
+	if status.Problem.Is(reason.SiteCutOff) {
+		return status // A probe could only guess at what is already known.
+	}
 	status.Warning = a.checker.Gather(ctx, status.Host).Warning()
 	if status.Warning != nil {
 		status.Notice = api.NewError(status.Warning).Error()

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,6 +102,30 @@ func TestARelayCannotEvictDirectVisitors(t *testing.T) {
 	must(t, direct.Handshake())
 	if relayed.Handshake() == nil {
 		t.Error("the flood has evicted nobody")
+	}
+}
+
+func TestStatusFollowsTheRelay(t *testing.T) {
+	pair, err := selfSigned(nil, netip.MustParseAddr("192.168.1.2"), time.Now())
+	must(t, err)
+	for _, tt := range []struct {
+		relayed bool
+		relay   *api.RelayStatus
+		want    string
+	}{
+		{false, nil, "are served"},
+		{true, nil, "lockstep public on a.example"},
+		{true, &api.RelayStatus{Registered: true, Web: true}, "are served"},
+		{true, &api.RelayStatus{Registered: true}, "lockstep relay web"},
+		{true, &api.RelayStatus{Cause: reason.New(reason.RelayConnecting)}, "are served"},
+		{true, &api.RelayStatus{Cause: reason.New(reason.RelayWrongSecret)}, "lockstep relay token"},
+	} {
+		s := &Service{opts: Options{RelayStatus: func() *api.RelayStatus { return tt.relay }}}
+		served := internet{Host: "a.example", Relayed: tt.relayed, Certificate: pair}
+		s.site.Store(&site{state: state{Mode: api.PublicInternet, Internet: served}})
+		if got := s.status().Message; !strings.Contains(got, tt.want) {
+			t.Errorf("relay %+v: got %q, want %q in it", tt.relay, got, tt.want)
+		}
 	}
 }
 

@@ -38,6 +38,8 @@ type Options struct {
 	LocalAddresses func() []netip.Addr
 	// Relay returns the host:port of the cluster's relay, or "".
 	Relay func() string
+	// RelayStatus returns the state of this machine's connection to it, or nil.
+	RelayStatus func() *api.RelayStatus
 	// Changed is called when the status may have changed. It must not block.
 	Changed func()
 	Log     *slog.Logger

@@ -42,6 +42,9 @@ func (s *Service) status() api.PublicStatus {
 		status.Relayed = current.Internet.Relayed
 		status.CAA = current.Internet.caa()
 		status.Renews = current.Internet.Renews
+		if cause := s.opts.relayObstacle(current.Internet); cause != nil {
+			status.Problem = &reason.Reason{Code: reason.SiteCutOff, Detail: current.url, Cause: cause}
+		}
 	case current.Mode == api.PublicLAN && s.opts.Listen.Addr().IsLoopback():
 		condition.Code = reason.SiteOnLoopback
 	case current.Mode == api.PublicLAN:
@@ -49,6 +52,21 @@ func (s *Service) status() api.PublicStatus {
 	}
 	status.Message = api.NewError(cmp.Or(status.Problem, condition)).Error()
 	return status
+}
+
+// relayObstacle returns why a site that depends on the relay gets no visitors from it, or nil.
+func (o Options) relayObstacle(site internet) *reason.Reason {
+	if !site.Relayed {
+		return nil
+	}
+	relay := o.RelayStatus()
+	switch {
+	case relay == nil:
+		return &reason.Reason{Code: reason.SiteRelayOff, Detail: site.Host}
+	case relay.Registered && !relay.Web: // as after a rejoin, which gives this machine a new key
+		return &reason.Reason{Code: reason.RelaySkipsNode, Detail: o.Self.String()}
+	}
+	return relay.Problem()
 }
 
 func (s *site) problem(now time.Time) *reason.Reason {
