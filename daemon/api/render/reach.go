@@ -32,11 +32,11 @@ var reachMessages = table{
 	},
 	reason.WebPortClosed: {text: "the name is right, but port 443 of {detail} is closed, {cause}"},
 	reason.PortOrNameWrong: {
-		text: "port 443 of {detail} does not lead to this machine; the router does not tell its own address, " +
-			"so the cause may be a closed port, a wrong name or carrier-grade NAT",
-		hint: "look up the internet address on the router's status page; if it is {detail}, then {cause:hint}; " +
-			"if it starts with 10, 100.64 to 100.127, 172.16 to 172.31 or 192.168, " + useRelay +
-			"; otherwise point the name at it",
+		text: "port 443 of {detail} does not lead to this machine; " +
+			"the cause may be a closed port, a wrong name or carrier-grade NAT",
+		hint: "{cause:hint}; if you have, look up the internet address on the router's status page; " +
+			"if that starts with 10, 100.64 to 100.127, 172.16 to 172.31 or 192.168, " + useRelay +
+			"; if it is any other than {detail}, point the name at it",
 	},
 	reason.OtherDevice: {
 		text: "another device or program answers on port 443 of {detail}, such as the router's own page",
