@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -85,6 +86,9 @@ func runRelayOff(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
+	if err := confirmRelayOff(ctx, a, svc); err != nil {
+		return err
+	}
 	res, err := api.OpRelayOff.Call(ctx, svc, api.RelayOffRequest{})
 	if err != nil {
 		return err
@@ -99,6 +103,23 @@ func runRelayOff(ctx context.Context, a *app) error {
 	}
 	_, err = fmt.Fprintln(a.out.stdout, text)
 	return err
+}
+
+// confirmRelayOff asks first, because open connections last, and so hide for a while who has been cut off.
+func confirmRelayOff(ctx context.Context, a *app, svc api.Service) error {
+	if !a.prompt.shouldAsk() {
+		return nil
+	}
+	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+	if err != nil || st.Node.Relay == nil {
+		return err
+	}
+	fmt.Fprintln(a.out.stderr, "Machines and guests that have no other route will stop syncing.")
+	if st.Node.Relay.WebKey != "" {
+		fmt.Fprintln(a.out.stderr, "Links and WebDAV logins whose name leads to the relay will not open.")
+	}
+	declined := errors.New("relay off: nothing was changed")
+	return a.prompt.confirm(ctx, "Stop using the relay on all your machines?", declined)
 }
 
 func runRelayStatus(ctx context.Context, a *app) error {
@@ -139,5 +160,6 @@ func describeRelayWeb(key string, members []api.ClusterMember) string {
 		}
 	}
 	return fmt.Sprintf("it sends browsers to %s, which is not one of your machines; "+
-		"to stop that, run `lockstep relay web off` on the relay", short(key))
+		"run `lockstep relay web off` on the relay, and `lockstep public on HOST` on the machine that takes over",
+		short(key))
 }

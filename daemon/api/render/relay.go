@@ -12,8 +12,8 @@ var relayMessages = table{
 	reason.RelayRegistered: {text: "this machine can be reached through the relay at {detail}"},
 	reason.RelayUnreachable: {
 		text: "this machine cannot reach the relay at {detail}",
-		hint: "check that the relay is running and that its firewall lets that TCP port in; " +
-			"if it is gone for good, run `lockstep relay off`",
+		hint: "it keeps trying; if this machine is online, check that the relay is running and that its firewall " +
+			"lets that TCP port in",
 	},
 	reason.RelayWrongKey: {
 		text: "something other than your relay answers at {detail}",
