@@ -63,3 +63,19 @@ func TestSeveralAdvertisedAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestPortZeroMovesIfTakenAfterSetup(t *testing.T) {
+	h := Dir(t.TempDir())
+	c, err := h.NewConfig("a", "127.0.0.1:0", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if other, err := net.Listen("tcp", c.Listen); err == nil { // Otherwise it is taken already.
+		defer other.Close()
+	}
+	l, err := h.Listen(&c, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = l.Close()
+}

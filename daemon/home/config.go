@@ -37,7 +37,7 @@ type Config struct {
 	Name    string      `json:"name"`
 	// Listen is the address to bind. A requested port 0 is replaced by a real port at setup.
 	Listen string `json:"listen"`
-	// AutoPort is true if the user did not choose Listen. The node then moves to another port if
+	// AutoPort is true if the user did not choose the port. The node then moves to another port if
 	// its own is in use.
 	AutoPort bool `json:"auto_port,omitempty"`
 	// Advertise is the primary address that peers dial.
@@ -207,6 +207,10 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	}
 	if err != nil {
 		return c, usageError(&reason.Reason{Code: reason.InvalidListen, Path: listen, Detail: err.Error()})
+	}
+	if port == "0" {
+		// The system may give the same port to any other program while the daemon is not running.
+		c.AutoPort = true
 	}
 	l, bound, err := bind(listen, c.AutoPort)
 	if err != nil {
