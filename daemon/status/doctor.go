@@ -40,6 +40,8 @@ type Diagnostics struct {
 	Remotes func() ([]api.Remote, error)
 	// OftenAlone is that of cluster.UptimeMeter.
 	OftenAlone func() bool
+	// Public handles api.OpPublicStatus.
+	Public func(context.Context, api.PublicStatusRequest) (api.PublicStatus, error)
 }
 
 // Doctor handles api.OpDoctor.
@@ -61,6 +63,13 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 	f.Members = d.memberFacts(ctx)
 	d.Process.Mapper.Refresh(ctx)
 	f.Node = d.nodeFacts()
+	if f.Node.Public != nil {
+		checked, err := d.Public(ctx, api.PublicStatusRequest{Check: true})
+		if err != nil {
+			return api.DoctorReport{}, fmt.Errorf("check public access: %w", err)
+		}
+		f.Node.Public = &checked
+	}
 	var err error
 	if f.Remotes, err = d.Remotes(); err != nil {
 		return api.DoctorReport{}, err

@@ -149,6 +149,12 @@ func TestFindings(t *testing.T) {
 		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on [::]:7417"},
 		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
 		{"public", "damaged", func(f *Facts) { f.Node.Public.Problem = reason.New(reason.SiteUnreadable) }, problem, "", "public on"},
+		{"public", "no hairpin", func(f *Facts) {
+			f.Node.Public.Warning = reason.New(reason.NoHairpin)
+		}, note, "", "NAT loopback"},
+		{"public", "leads elsewhere", func(f *Facts) {
+			f.Node.Public.Warning = reason.New(reason.RelaySkipsNode)
+		}, problem, "", "relay web"},
 		{"proxy", "invalid", func(f *Facts) { f.Proxy = proxyAt("socks4://proxy") }, problem, "", "HTTPS_PROXY"},
 		{"webdav", "not encrypted", func(f *Facts) { f.Node.WebDAV.Problem = reason.New(reason.WebDAVNotEncrypted) }, problem, "", "webdav_cert"},
 		{"relay", "rotated", func(f *Facts) {

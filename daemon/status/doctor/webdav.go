@@ -1,7 +1,11 @@
 package doctor
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
@@ -23,8 +27,16 @@ func checkPublic(f Facts) []api.Finding {
 	if state == nil {
 		return nil
 	}
-	if state.Problem == nil {
+	cause := cmp.Or(state.Problem, state.Warning)
+	if cause == nil {
 		return []api.Finding{ok("%s", state.Message)}
 	}
-	return []api.Finding{withFix(problem("%s", render.Message(state.Problem)), "%s", render.Hint(state.Problem))}
+	finding := withFix(problem("%s", render.Message(cause)), "%s", render.Hint(cause))
+	if slices.Contains(onlyFromInside, cause.Code) {
+		finding.Level = api.LevelNote
+	}
+	return []api.Finding{finding}
 }
+
+// onlyFromInside lists the warnings with which a site may well work for visitors from the internet.
+var onlyFromInside = []reason.Code{reason.NoHairpin, reason.ClosedInside, reason.LocalNameWrong, reason.NameNotChecked}
