@@ -110,7 +110,7 @@ func newRelayWebCommand(a *app) *cobra.Command {
 		Short: "Choose the machine to which this relay sends browsers",
 		Long: `Send browsers and WebDAV clients to the machine whose full ID is KEY, or turn them
 away if KEY is "off". "lockstep public on" prints this command when it is needed.
-A running relay follows within a second.` + onRelayHelp,
+A running relay needs no restart.` + onRelayHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return runRelayWeb(a, args[0]) },
 	}

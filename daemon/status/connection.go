@@ -40,6 +40,10 @@ func connectionCause(err error) *reason.Reason {
 		code = reason.NoAddress
 	case errors.Is(err, transport.ErrRefused):
 		code = reason.NotRecognized
+	case errors.Is(err, transport.ErrNotAtRelay):
+		code = reason.NotAtRelay
+	case errors.Is(err, transport.ErrOwnAddress):
+		code = reason.OwnAddress
 	case errors.Is(err, transport.ErrWrongKey), errors.Is(err, transport.ErrBadPeer):
 		code = reason.WrongNode
 	case isOp && op.Op == "remote error": // a TLS alert during the handshake

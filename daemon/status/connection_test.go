@@ -24,6 +24,8 @@ func TestConnectionCause(t *testing.T) {
 		reason.NameNotResolved:  &net.OpError{Err: &net.DNSError{IsTimeout: true}},
 		reason.NoResponse:       context.DeadlineExceeded,
 		reason.ConnectionClosed: io.EOF,
+		reason.NotAtRelay:       transport.ErrNotAtRelay,
+		reason.OwnAddress:       errors.Join(transport.ErrOwnAddress, transport.ErrWrongKey),
 		reason.WrongNode:        transport.ErrWrongKey,
 		reason.Incompatible:     &net.OpError{Op: "remote error", Err: errors.New("tls: no application protocol")},
 		reason.NotRecognized:    transport.ErrRefused,

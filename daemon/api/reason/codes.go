@@ -146,6 +146,8 @@ const (
 	ProxyFailed      Code = "proxy_failed"      // Detail
 	PortClosed       Code = "port_closed"       // Detail
 	ConnectionClosed Code = "connection_closed" // Detail
+	NotAtRelay       Code = "not_at_relay"      // Detail
+	OwnAddress       Code = "own_address"       // Detail
 	WrongNode        Code = "wrong_node"        // Detail
 	Incompatible     Code = "incompatible"      // Detail
 	OlderVersion     Code = "older_version"     // Detail

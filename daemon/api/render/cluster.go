@@ -68,6 +68,8 @@ var clusterMessages = table{
 	reason.ProxyFailed:      {text: "it answers neither directly nor through the proxy ({detail})"},
 	reason.PortClosed:       {text: "nothing is listening on its port"},
 	reason.ConnectionClosed: {text: "the connection was closed"},
+	reason.NotAtRelay:       {text: "it answers neither directly nor through the relay"},
+	reason.OwnAddress:       {text: "it is off or on another network; here, its address is this machine's own"},
 	reason.WrongNode:        {text: "a different machine or program answers at its address"},
 	reason.Incompatible:     {text: "an incompatible version of Lockstep or another program answers at its address"},
 	reason.NotRecognized:    {text: "it does not recognize this machine as a member"},

@@ -6,6 +6,7 @@ package render
 // Findings and fixes of "doctor".
 const (
 	OnlyNode          = "this is the only machine; run `lockstep invite` to add another"
+	FixNotAtRelay     = "switch it on and start Lockstep; if it is running, see `lockstep relay status` there"
 	FixRemoved        = "to join again, run `lockstep join TOKEN` with a new invite"
 	FixNoChangeTimes  = "run `lockstep verify` to find such files"
 	FixSettings       = "correct that line; `lockstep config --sample` shows every key"

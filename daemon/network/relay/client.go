@@ -35,6 +35,7 @@ const (
 type Transport interface {
 	AcceptRelayed(ctx context.Context, c net.Conn, hostPort string, caller netip.Addr)
 	RetryRelayed()
+	RelayedEnded() <-chan struct{}
 }
 
 // ClientOptions configures a Client. All fields are required.
@@ -214,7 +215,7 @@ func (c *Client) serve(ctx context.Context, r command.Relay, conn net.Conn) erro
 	reports := make(chan struct{}, 1)
 	workers.Go(func() {
 		defer cancel()
-		keepAlive(ctx, conn, reports)
+		c.keepAlive(ctx, conn, reports)
 	})
 	for {
 		m, err := decodeMessage(conn)
@@ -236,7 +237,7 @@ func (c *Client) serve(ctx context.Context, r command.Relay, conn net.Conn) erro
 }
 
 // keepAlive returns when ctx is done or the relay fails to answer a ping.
-func keepAlive(ctx context.Context, conn net.Conn, reports <-chan struct{}) {
+func (c *Client) keepAlive(ctx context.Context, conn net.Conn, reports <-chan struct{}) {
 	due := slowclock.After(pingInterval)
 	var overdue <-chan time.Time
 	for {
@@ -247,11 +248,16 @@ func keepAlive(ctx context.Context, conn net.Conn, reports <-chan struct{}) {
 			return
 		case <-reports:
 			overdue = nil
+			continue
 		case <-due:
-			if send(conn, message{kind: kindPing}) != nil {
-				return
-			}
-			due = slowclock.After(pingInterval)
+		case <-c.opts.Transport.RelayedEnded():
+			// Sessions ping far more often, so they are the first to notice that the router has a new address.
+		}
+		if send(conn, message{kind: kindPing}) != nil {
+			return
+		}
+		due = slowclock.After(pingInterval)
+		if overdue == nil {
 			overdue = time.After(stepTimeout)
 		}
 	}

@@ -96,10 +96,12 @@ type testNode struct {
 	key     *transport.Identity
 	calls   chan net.Conn
 	retries chan struct{}
+	ended   chan struct{}
 }
 
 func startNode(t *testing.T, r command.Relay) *testNode {
 	n := &testNode{t: t, key: newKey(t), calls: make(chan net.Conn), retries: make(chan struct{}, 1)}
+	n.ended = make(chan struct{})
 	n.Client = NewClient(ClientOptions{Identity: n.key, Transport: n, Changed: func() {}, Log: quiet})
 	n.Use(r)
 	background(t, n.Run)
@@ -118,6 +120,8 @@ func (f *fixture) setWeb(n *testNode) {
 }
 
 func (n *testNode) RetryRelayed() { signal(n.retries) }
+
+func (n *testNode) RelayedEnded() <-chan struct{} { return n.ended }
 
 func (n *testNode) AcceptRelayed(ctx context.Context, c net.Conn, _ string, _ netip.Addr) {
 	select {

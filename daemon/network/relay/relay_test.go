@@ -3,8 +3,10 @@ package relay
 import (
 	"bytes"
 	"io"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
@@ -29,6 +31,31 @@ func TestRoutes(t *testing.T) {
 	wantClosed(t, browsing.caller)
 	syncing.exchange(t)
 	f.connect(laptop, "files.example", browser)
+}
+
+func TestNextVisitorMeetsNewWebKey(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, defaultLimits)
+	for _, n := range []*testNode{f.node(), f.node()} {
+		must(t, f.dir.SetWeb(n.key.ID()))
+		f.connect(n, "files.example", browser)
+	}
+	must(t, f.dir.SetWeb(id.Node{}))
+	wantClosed(t, f.call("files.example", browser))
+}
+
+func TestEndedSessionPromptsPing(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, command.Relay{})
+	control, atRelay := net.Pipe()
+	defer atRelay.Close()
+	go n.keepAlive(t.Context(), control, nil)
+	select {
+	case n.ended <- struct{}{}:
+	case <-time.After(patience):
+		t.Fatal("the client ignores the end of a session")
+	}
+	expect(t, atRelay, kindPing)
 }
 
 func TestLastBytesArrive(t *testing.T) {

@@ -22,6 +22,8 @@ import (
 
 const (
 	reloadInterval = time.Second
+	// visitorReloadRate limits how often in a second browsers make the relay read its settings.
+	visitorReloadRate = 20
 	// silenceTimeout ends the registration of a node that has stopped pinging.
 	silenceTimeout = 3 * pingInterval
 	// warningInterval is the least time between two warnings of one sort.
@@ -39,6 +41,7 @@ type Server struct {
 	budgets              map[kind]*budget
 
 	reloading                      sync.Mutex // keeps older settings from overtaking newer ones
+	visitorReloads                 *rate.Limiter
 	reloadWarnings, acceptWarnings rate.Sometimes
 	workers                        sync.WaitGroup
 }
@@ -63,6 +66,7 @@ func newServer(dir Dir, log *slog.Logger, l limits) (*Server, error) {
 			kindSyncCall: newBudget(l.calls, l.syncCircuits),
 			kindWebCall:  newBudget(l.calls, l.webCircuits),
 		},
+		visitorReloads: rate.NewLimiter(visitorReloadRate, visitorReloadRate),
 		reloadWarnings: rate.Sometimes{Interval: warningInterval},
 		acceptWarnings: rate.Sometimes{Interval: warningInterval},
 	}, nil
@@ -120,6 +124,9 @@ func (s *Server) serve(arrived *socket) {
 		return
 	}
 	arrived.stream = rewound
+	if !hello.IsLockstep() && s.visitorReloads.Allow() {
+		s.reload() // `public on` may follow `relay web` at once.
+	}
 	if slices.Contains(hello.Protocols, string(transport.ProtoRelay)) {
 		s.serveNode(arrived)
 	} else if c := s.registry.startCall(arrived, hello); c != nil {

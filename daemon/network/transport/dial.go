@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"time"
@@ -49,8 +50,14 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 	tc := tls.Client(raw, config)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
-		if isAlert(err) {
+		wrongKey, isWrongKey := errors.AsType[*WrongKeyError](err)
+		switch {
+		case isAlert(err):
 			err = fmt.Errorf("%w: %w", ErrIncompatible, err)
+		case isWrongKey && wrongKey.Got == i.ID():
+			err = fmt.Errorf("%w: %w", ErrOwnAddress, err)
+		case routeOf(raw).throughRelay() && errors.Is(err, io.EOF):
+			err = ErrNotAtRelay
 		}
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}

@@ -83,6 +83,9 @@ func (t *Transport) AcceptRelayed(ctx context.Context, c net.Conn, hostPort stri
 // other routes alone, so that a relay cannot disturb them.
 func (t *Transport) RetryRelayed() { t.links.retryRelayed() }
 
+// RelayedEnded returns a channel, for one receiver, that delivers after a session through a relay has ended.
+func (t *Transport) RelayedEnded() <-chan struct{} { return t.links.relayedEnded }
+
 // acceptCalls serves AcceptRelayed until the transport stops.
 func (t *Transport) acceptCalls() {
 	for {

@@ -127,6 +127,8 @@ type linkTable struct {
 	members Members
 	book    *addrbook.Book
 	dialed  chan struct{} // wakes run when an attempt has finished
+	// relayedEnded has an element if a session through a relay has ended.
+	relayedEnded chan struct{}
 
 	mu      sync.Mutex // guards the fields below and the links
 	links   map[id.Node]*link
@@ -207,11 +209,13 @@ func (t *linkTable) dialResult(node id.Node) (untried bool, err error) {
 	if len(candidates) == 0 && !l.session.direct() {
 		return false, ErrNoAddress
 	}
+	var best candidate
 	for _, c := range candidates {
 		switch a := l.attempts[c]; {
 		case a == nil || a.err == nil:
 			untried = true
-		case err == nil || significance(a.err) > significance(err):
+		case err == nil || significance(c, a.err) > significance(best, err):
+			best = c
 			err = a.err
 		}
 	}
@@ -219,15 +223,21 @@ func (t *linkTable) dialResult(node id.Node) (untried bool, err error) {
 }
 
 // significance ranks the errors of dials. Most addresses of a distant member fail without that meaning anything.
-func significance(err error) int {
+func significance(route candidate, err error) int {
 	_, proxied := errors.AsType[*proxy.Error](err)
 	switch {
 	case errors.Is(err, ErrRefused):
-		return 3
+		return 4
 	case errors.Is(err, ErrIncompatible):
+		return 3
+	case errors.Is(err, ErrNotAtRelay):
 		return 2
 	case proxied:
 		return 1
+	case errors.Is(err, ErrOwnAddress):
+		return -1
+	case route.throughRelay(): // A relay that is down says nothing about the member.
+		return -2
 	}
 	return 0
 }
@@ -404,6 +414,12 @@ func (t *linkTable) add(s *session) {
 		}
 	})
 	context.AfterFunc(s.ctx, func() {
+		if s.route.throughRelay() {
+			select {
+			case t.relayedEnded <- struct{}{}:
+			default:
+			}
+		}
 		t.update(func() {
 			if l := t.links[s.node]; l != nil && l.session == s {
 				l.session = nil

@@ -37,6 +37,11 @@ var (
 	ErrRefused = errors.New("refused by the other machine")
 	// ErrWrongKey is matched by a *WrongKeyError.
 	ErrWrongKey = errors.New("another machine answers at this address")
+	// ErrOwnAddress accompanies ErrWrongKey if this node has reached itself. Two homes often use the same
+	// private addresses.
+	ErrOwnAddress = errors.New("on this network, the address is this machine's own")
+	// ErrNotAtRelay means that a relay has hung up in place of connecting the remote node.
+	ErrNotAtRelay = errors.New("the machine does not answer through the relay")
 	// ErrIncompatible means that the remote end rejected the handshake before it was authenticated.
 	// A *LevelError also matches it.
 	ErrIncompatible = errors.New("an incompatible version of Lockstep or another program answers at this address")

@@ -128,7 +128,8 @@ func New(o Options) *Transport {
 	t.links = &linkTable{
 		ctx: t.ctx, self: self, members: t.members, book: t.book,
 		links: make(map[id.Node]*link), copies: make(map[id.Node]Copy), changed: make(chan struct{}),
-		dialed: make(chan struct{}, 1),
+		relayedEnded: make(chan struct{}, 1),
+		dialed:       make(chan struct{}, 1),
 	}
 	t.Levels = newLevels(o, t.links)
 	return t

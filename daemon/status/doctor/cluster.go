@@ -56,6 +56,9 @@ func unreachable(m Member) api.Finding {
 	if m.Connection.Cause.Is(reason.NotRecognized) {
 		return withFix(x, "it may have been offline when this machine joined; if this lasts, switch on a member that it knows")
 	}
+	if m.Connection.Cause.Is(reason.NotAtRelay) {
+		return withFix(x, render.FixNotAtRelay)
+	}
 	x = withFix(x, "switch it on and start Lockstep; if it is running, open Lockstep's TCP port in the firewall and "+
 		"router of either machine, or use a relay on both; if its address has changed, run:")
 	return withCommand(x, render.CommandSetAddress, m.Name)

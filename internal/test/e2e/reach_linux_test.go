@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
@@ -60,7 +61,6 @@ func (r *rentedRelay) serve(flags ...string) (token string) {
 func (r *rentedRelay) publish(h netHost, ca *authority) {
 	r.w.setName(siteName, r.address)
 	r.w.command(r.netHost, "relay", "web", r.w.status(h).Node.ID)
-	eventually(r.w.t, r.w.ctx, "the relay to read its settings", func() bool { return r.w.status(h).Node.Relay.Web })
 	r.w.command(h, ca.publicOn(siteName)...)
 }
 
@@ -258,6 +258,27 @@ func TestReachAfterInterruptions(t *testing.T) {
 	// The machine cannot see this change. Its connections just stop working.
 	w.setAddress(w.home.router, 50)
 	check("after the router got a new address")
+
+	w.setName(siteName)
+	if report := lockstep(t, w.ctx, w.nas.Node, 5, "doctor").Stdout; !strings.Contains(report, "has no address") {
+		t.Errorf("doctor misses that the name is gone:\n%s", report)
+	}
+
+	// Both machines have the same private address, so the laptop also reaches itself.
+	must(t, w.nas.Stop(w.ctx))
+	waitCause := func(want reason.Code) {
+		eventually(t, w.ctx, string(want), func() bool {
+			for _, m := range w.status(w.laptop).Cluster.Nodes {
+				if m.Name == w.nas.Name {
+					return m.Connection.Cause.Is(want)
+				}
+			}
+			return false
+		})
+	}
+	waitCause(reason.NotAtRelay)
+	w.relay.stop()
+	waitCause(reason.OwnAddress)
 }
 
 func TestReachDirectlyAtHome(t *testing.T) {
