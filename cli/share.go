@@ -389,6 +389,10 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 		return err
 	}
 	w := a.out.stdout
+	needsSite := slices.ContainsFunc(shares.Guests, isLoginOrLink)
+	if !needsSite {
+		shares.Warnings = nil // They concern only links and logins.
+	}
 	if a.out.json {
 		return printJSON(w, shares)
 	}
@@ -401,7 +405,7 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 			return err
 		}
 	}
-	if slices.ContainsFunc(shares.Guests, isLoginOrLink) {
+	if needsSite {
 		fmt.Fprint(w, explainServing("links and WebDAV logins", shares.Serving))
 	}
 	if len(shares.Accepted) == 0 {
