@@ -66,4 +66,13 @@ func requestTunnel(c net.Conn, user *url.Userinfo, address string) error {
 // abruptConn closes without a TLS close_notify, which could block on a stalled proxy.
 type abruptConn struct{ *tls.Conn }
 
+// Read hides the proxy's TLS alerts, which the transport would take for a member's refusal of this node.
+func (c abruptConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
+		return n, io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
 func (c abruptConn) Close() error { return c.NetConn().Close() }

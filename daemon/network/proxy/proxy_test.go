@@ -1,7 +1,10 @@
 package proxy
 
 import (
+	"crypto/tls"
+	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -75,5 +78,18 @@ func TestTunnelWithPassword(t *testing.T) {
 	_, _ = io.WriteString(c, "ping")
 	if got, err := io.ReadAll(c); string(got) != "ping" {
 		t.Errorf("read %q, %v", got, err)
+	}
+}
+
+func TestAlertOfTheProxyIsHidden(t *testing.T) {
+	t.Parallel()
+	near, far := net.Pipe()
+	defer near.Close()
+	badCertificateAlert := []byte{21, 3, 3, 0, 2, 2, 42}
+	go func() { _, _ = io.Copy(io.Discard, far) }()
+	go func() { _, _ = far.Write(badCertificateAlert) }()
+	c := abruptConn{tls.Client(near, &tls.Config{ServerName: "proxy"})}
+	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("the transport reads %v", err)
 	}
 }

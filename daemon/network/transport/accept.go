@@ -202,7 +202,7 @@ func (t *Transport) acceptSession(c *Conn, arrived time.Time) error {
 		return err
 	}
 	if compareNodes(t.Self(), c.node) < 0 {
-		done, err := t.links.negotiate(t.ctx, c.node)
+		done, err := t.links.negotiate(t.ctx, c.node, c.route)
 		if err != nil {
 			return err
 		}

@@ -52,6 +52,8 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 		_ = raw.Close()
 		wrongKey, isWrongKey := errors.AsType[*WrongKeyError](err)
 		switch {
+		case isAlert(err) && routeOf(raw).throughRelay(): // The alert may be the relay's own.
+			err = ErrNotAtRelay
 		case isAlert(err):
 			err = fmt.Errorf("%w: %w", ErrIncompatible, err)
 		case isWrongKey && wrongKey.Got == i.ID():
@@ -144,7 +146,7 @@ func (t *Transport) offerSession(ctx context.Context, c *Conn) error {
 	if err := t.refuseCopy(c); err != nil {
 		return err
 	}
-	done, err := t.links.negotiate(ctx, c.node)
+	done, err := t.links.negotiate(ctx, c.node, c.route)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -107,8 +106,9 @@ type link struct {
 	attempts    map[candidate]*attempts
 	dialCtx     context.Context
 	cancelDials context.CancelFunc
-	// negotiating is a semaphore that is held while a new session is agreed with the member.
-	negotiating chan struct{}
+	// One of these semaphores is held while a new session is agreed with the member. Direct routes have their
+	// own, because a relay decides how long an offer through it takes.
+	negotiatingDirect, negotiatingRelayed chan struct{}
 }
 
 // resetDials cancels the running attempts and clears all backoff.
@@ -158,7 +158,7 @@ func (t *linkTable) watch() <-chan struct{} {
 func (t *linkTable) link(node id.Node) *link {
 	l := t.links[node]
 	if l == nil {
-		l = &link{negotiating: make(chan struct{}, 1)}
+		l = &link{negotiatingDirect: make(chan struct{}, 1), negotiatingRelayed: make(chan struct{}, 1)}
 		l.resetDials(t.ctx)
 		t.links[node] = l
 	}
@@ -379,10 +379,14 @@ func (a *attempts) finish(started time.Time, err error, urgent bool) {
 	a.failures++
 }
 
-// negotiate waits until no other session is being agreed with node. The caller must then call done.
-func (t *linkTable) negotiate(ctx context.Context, node id.Node) (done func(), err error) {
+// negotiate waits until no other session is being agreed with node on that sort of route. The caller must then
+// call done.
+func (t *linkTable) negotiate(ctx context.Context, node id.Node, route candidate) (done func(), err error) {
 	t.mu.Lock()
-	semaphore := t.link(node).negotiating
+	semaphore := t.link(node).negotiatingRelayed
+	if route.direct() {
+		semaphore = t.link(node).negotiatingDirect
+	}
 	t.mu.Unlock()
 	select {
 	case semaphore <- struct{}{}:
@@ -392,13 +396,17 @@ func (t *linkTable) negotiate(ctx context.Context, node id.Node) (done func(), e
 	}
 }
 
-// add makes s the session with its node until it ends or is replaced.
+// add makes s the session with its node until it ends or is replaced. It closes a relayed s that a direct
+// session has overtaken.
 func (t *linkTable) add(s *session) {
 	t.update(func() {
 		l := t.link(s.node)
 		switch old := l.session; {
 		case old == nil:
 			l.since = s.started
+		case old.direct() && !s.direct():
+			s.close(errRedundant)
+			return
 		case !old.direct() && s.direct():
 			time.AfterFunc(drainTime, func() { old.close(errReplaced) })
 		default:
@@ -480,11 +488,20 @@ func (t *linkTable) recheck() {
 	})
 }
 
-// retryRelayed clears the backoff of the routes through a relay.
+// retryRelayed clears the backoff of the routes through a relay. It starts no second attempt beside a running one,
+// which a relay could otherwise pile up.
 func (t *linkTable) retryRelayed() {
 	t.update(func() {
 		for _, l := range t.links {
-			maps.DeleteFunc(l.attempts, func(c candidate, _ *attempts) bool { return c.throughRelay() })
+			for c, a := range l.attempts {
+				if !c.throughRelay() {
+					continue
+				}
+				a.failures = 0
+				if !a.running {
+					delete(l.attempts, c)
+				}
+			}
 		}
 	})
 }
