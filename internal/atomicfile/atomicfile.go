@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,8 +24,28 @@ const MaxSmall = 4 << 20
 var ErrTooLarge = errors.New("file exceeds the 4 MiB size limit")
 
 // ReadSmall is like os.ReadFile but rejects files larger than MaxSmall.
-func ReadSmall(path string) (data []byte, err error) {
-	f, err := os.Open(path)
+func ReadSmall(path string) ([]byte, error) { return ReadSmallIn(anywhere{}, path) }
+
+// Root resolves paths. An *os.Root confines them to a directory.
+type Root interface {
+	OpenFile(path string, flag int, perm os.FileMode) (*os.File, error)
+	Rename(from, to string) error
+	Remove(path string) error
+}
+
+// anywhere is the Root that confines nothing.
+type anywhere struct{}
+
+func (anywhere) OpenFile(path string, flag int, perm os.FileMode) (*os.File, error) {
+	return os.OpenFile(path, flag, perm)
+}
+
+func (anywhere) Rename(from, to string) error { return os.Rename(from, to) }
+func (anywhere) Remove(path string) error     { return os.Remove(path) }
+
+// ReadSmallIn is like ReadSmall for a path in root.
+func ReadSmallIn(root Root, path string) (data []byte, err error) {
+	f, err := root.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -41,16 +62,22 @@ func ReadSmall(path string) (data []byte, err error) {
 //
 // After an error the file has its old content, unless only the final directory sync failed. A
 // crash may leave a temporary file; see Clean.
-func Write(path string, data []byte, perm os.FileMode) (err error) {
+func Write(path string, data []byte, perm os.FileMode) error {
+	return WriteIn(anywhere{}, path, data, perm)
+}
+
+// WriteIn is like Write for a path in root.
+func WriteIn(root Root, path string, data []byte, perm os.FileMode) (err error) {
 	dir := filepath.Dir(path)
-	f, err := os.CreateTemp(dir, tempPrefix(path)+"*")
+	temp := filepath.Join(dir, fmt.Sprint(tempPrefix(path), rand.Uint32()))
+	f, err := root.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("write %q: %w", path, err)
 	}
 	defer func() {
 		if err != nil {
 			f.Close()
-			os.Remove(f.Name())
+			_ = root.Remove(temp)
 			err = fmt.Errorf("write %q: %w", path, err)
 		}
 	}()
@@ -67,10 +94,10 @@ func Write(path string, data []byte, perm os.FileMode) (err error) {
 	if err := f.Close(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
+	if err := root.Rename(temp, path); err != nil {
 		return err
 	}
-	return SyncDir(dir)
+	return syncDirIn(root, dir)
 }
 
 // Remove durably removes the file at path. A missing file is not an error.
@@ -126,8 +153,10 @@ func digits(s string) bool {
 }
 
 // SyncDir fsyncs the directory at path.
-func SyncDir(path string) error {
-	f, err := os.Open(path)
+func SyncDir(path string) error { return syncDirIn(anywhere{}, path) }
+
+func syncDirIn(root Root, path string) error {
+	f, err := root.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

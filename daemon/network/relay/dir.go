@@ -69,7 +69,7 @@ func (d Dir) Relay() (command.Relay, error) {
 	if err != nil {
 		return command.Relay{}, err
 	}
-	secret, err := d.readHex(secretFile)
+	current, err := d.settings() // A server ignores a new secret unless it can read all settings.
 	if err != nil {
 		return command.Relay{}, err
 	}
@@ -77,7 +77,7 @@ func (d Dir) Relay() (command.Relay, error) {
 	if err != nil {
 		return command.Relay{}, err
 	}
-	return command.Relay{Address: address, Key: identity.ID(), Secret: secret}, CheckAddress(address)
+	return command.Relay{Address: address, Key: identity.ID(), Secret: current.secret}, CheckAddress(address)
 }
 
 // Rotate replaces the secret.
@@ -102,8 +102,23 @@ func (d Dir) settings() (settings, error) {
 	return settings{secret: secret, web: web}, nil
 }
 
+// open follows no link out of the home directory. Root runs commands here, among files that the service controls.
+func (d Dir) open() (*os.Root, error) {
+	home, err := os.OpenRoot(filepath.Dir(string(d)))
+	if err != nil {
+		return nil, err
+	}
+	defer home.Close()
+	return home.OpenRoot(filepath.Base(string(d)))
+}
+
 func (d Dir) read(name string) (string, error) {
-	data, err := atomicfile.ReadSmall(filepath.Join(string(d), name))
+	root, err := d.open()
+	if err != nil {
+		return "", fmt.Errorf("open the relay's directory: %w", err)
+	}
+	defer root.Close()
+	data, err := atomicfile.ReadSmallIn(root, name)
 	if err != nil {
 		return "", fmt.Errorf("read the relay's settings: %w", err)
 	}
@@ -123,8 +138,13 @@ func (d Dir) readHex(name string) (value [32]byte, _ error) {
 }
 
 func (d Dir) write(name, value string) error {
+	root, err := d.open()
+	if err != nil {
+		return fmt.Errorf("open the relay's directory: %w", err)
+	}
+	defer root.Close()
 	// The directory keeps others out. The file must stay readable for the relay's user when root has replaced it.
-	if err := atomicfile.Write(filepath.Join(string(d), name), []byte(value+"\n"), 0o644); err != nil {
+	if err := atomicfile.WriteIn(root, name, []byte(value+"\n"), 0o644); err != nil {
 		return fmt.Errorf("save the relay's settings: %w", err)
 	}
 	return nil

@@ -1,7 +1,9 @@
 package relay
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -125,4 +127,26 @@ func TestFloodWaitsBehindItself(t *testing.T) {
 	if len(line.queues) != 0 {
 		t.Errorf("%d queues are left", len(line.queues))
 	}
+}
+
+func TestNodeCannotFillTheBuffersOfTLS(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, defaultLimits)
+	control := f.register(newKey(t))
+	// The pings are valid, but TLS must buffer the whole record before it yields the first.
+	_, _ = control.Write(bytes.Repeat(message{kind: kindPing}.encode(), 400))
+	if _, err := receive(control, patience); err == nil {
+		t.Error("the relay buffered far more than one message")
+	}
+}
+
+func TestLargestRecordsPass(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, defaultLimits)
+	n := f.node()
+	e := f.connect(n, n.name(), member)
+	const size = 4 << 20
+	go func() { _, _ = e.node.Write(make([]byte, size)) }()
+	_, err := io.CopyN(io.Discard, e.caller, size)
+	must(t, err)
 }

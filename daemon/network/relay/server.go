@@ -139,7 +139,7 @@ func (s *Server) serve(arrived *socket) {
 func (s *Server) serveNode(conn *socket) {
 	s.handshakes.Add(conn, conn.network())
 	defer s.handshakes.Remove(conn)
-	encrypted, err := transport.AcceptKey(conn.ctx, conn.stream, s.identity, transport.ProtoRelay)
+	encrypted, err := acceptRationed(conn, s.identity)
 	if err != nil {
 		return
 	}

@@ -31,6 +31,7 @@ type socket struct {
 }
 
 func newSocket(ctx context.Context, raw net.Conn) *socket {
+	limitUnsent(raw)
 	s := &socket{raw: raw, from: connlimit.PeerAt(raw.RemoteAddr().String())}
 	s.ctx, s.end = context.WithCancel(ctx)
 	context.AfterFunc(s.ctx, func() { _ = raw.Close() })
