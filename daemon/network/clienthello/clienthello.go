@@ -4,9 +4,6 @@ package clienthello
 
 import (
 	"bytes"
-	"crypto/tls"
-	"errors"
-	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -33,8 +30,6 @@ func (h Hello) IsLockstep() bool {
 // IsACME reports whether the client asks for the TLS-ALPN challenge of RFC 8737.
 func (h Hello) IsACME() bool { return slices.Equal(h.Protocols, []string{"acme-tls/1"}) }
 
-var errSeen = errors.New("the ClientHello has been read")
-
 // Peek waits up to timeout for a ClientHello on c. It returns a connection that reads c from its first byte again.
 // It never writes to c or closes it.
 func Peek(c net.Conn, timeout time.Duration) (Hello, net.Conn, error) {
@@ -51,28 +46,6 @@ func Peek(c net.Conn, timeout time.Duration) (Hello, net.Conn, error) {
 	}
 	return hello, &rewound{Conn: c, from: io.MultiReader(&seen, c)}, nil
 }
-
-// readHello leaves the parsing to package tls, whose handshake it abandons before any cryptography.
-func readHello(r io.Reader) (hello Hello, _ error) {
-	note := func(info *tls.ClientHelloInfo) (*tls.Config, error) {
-		hello = Hello{ServerName: strings.ToLower(info.ServerName), Protocols: info.SupportedProtos}
-		return nil, errSeen
-	}
-	server := tls.Server(muted{from: io.LimitReader(r, MaxSize)}, &tls.Config{GetConfigForClient: note})
-	if err := server.Handshake(); !errors.Is(err, errSeen) {
-		return Hello{}, fmt.Errorf("read ClientHello: %w", err)
-	}
-	return hello, nil
-}
-
-// muted is as much of a connection as an abandoned handshake uses. It discards the alert.
-type muted struct {
-	net.Conn
-	from io.Reader
-}
-
-func (m muted) Read(b []byte) (int, error)  { return m.from.Read(b) }
-func (m muted) Write(b []byte) (int, error) { return len(b), nil }
 
 type rewound struct {
 	net.Conn

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"slices"
 	"testing"
 	"time"
 )
@@ -42,6 +43,26 @@ func TestPeekLosesNothing(t *testing.T) {
 	}
 	if got, _ := io.ReadAll(conn); !bytes.Equal(got, sent) {
 		t.Errorf("read %d bytes that differ from the %d sent", len(got), len(sent))
+	}
+}
+
+func TestThousandsOfProtocolsAreRefused(t *testing.T) {
+	t.Parallel()
+	sent := firstFlight(t, "a.example", slices.Repeat([]string{"a"}, 7000)...)
+	if _, err := readHello(bytes.NewReader(sent)); err == nil {
+		t.Error("the hello was accepted")
+	}
+}
+
+func TestHelloInManyRecords(t *testing.T) {
+	t.Parallel()
+	var sent []byte
+	for part := range slices.Chunk(firstFlight(t, "a.example", "h2", "lockstep-member/2")[5:], 3) {
+		sent = slices.Concat(sent, []byte{22, 3, 1, 0, byte(len(part))}, part)
+	}
+	hello, err := readHello(bytes.NewReader(sent))
+	if err != nil || hello.ServerName != "a.example" || !hello.IsLockstep() {
+		t.Errorf("got %+v, %v", hello, err)
 	}
 }
 

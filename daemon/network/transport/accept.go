@@ -31,6 +31,7 @@ var errUnexpected = errors.New("unexpected request")
 // out of file descriptors.
 func (t *Transport) accept(ctx context.Context) error {
 	pauses := retry.Doubling(5*time.Millisecond, time.Second)
+	var gate floodGate
 	for {
 		raw, err := t.listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -45,6 +46,10 @@ func (t *Transport) accept(ctx context.Context) error {
 			continue
 		}
 		pauses.Reset()
+		if !gate.admits(connlimit.PeerAt(raw.RemoteAddr().String()), time.Now()) {
+			_ = raw.Close()
+			continue
+		}
 		if tcp, ok := raw.(*net.TCPConn); ok {
 			_ = tcp.SetKeepAlive(false) // sessions have their own keepalive
 		}
@@ -79,8 +84,9 @@ func (t *Transport) serveArrival(e *entrance, raw net.Conn) error {
 		}
 		return errUnexpected
 	}
-	e.arrivals.Remove(raw)
+	// In this order, a connection that waits for the second budget still counts towards the first.
 	e.handshakes.Add(raw, remoteNetwork(raw))
+	e.arrivals.Remove(raw)
 	defer e.handshakes.Remove(raw)
 
 	arrived := time.Now()
