@@ -10,7 +10,6 @@ package connlimit
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"maps"
 	"net"
 	"net/http"
@@ -180,7 +179,7 @@ func (l *Limiter) drop(x *connection) {
 	l.remove(x)
 	x.cancel()
 	socket := x.conn
-	if encrypted, ok := socket.(*tls.Conn); ok {
+	if encrypted, ok := socket.(interface{ NetConn() net.Conn }); ok {
 		socket = encrypted.NetConn() // TLS would wait for the client to take its farewell
 	}
 	_ = socket.Close() // it may be closed already

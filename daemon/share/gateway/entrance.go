@@ -41,6 +41,7 @@ type Entrance struct {
 	config *tls.Config
 	cancel context.CancelFunc
 
+	turns      turns
 	handshakes *rate.Limiter
 	nextInLine chan struct{} // has an element while a connection waits for handshakes
 
@@ -61,10 +62,10 @@ func (s *Server) OpenEntrance(
 		nextInLine: make(chan struct{}, 1),
 	}
 	e.config = &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: []string{protocol},
-		GetCertificate: certificate, GetConfigForClient: e.awaitTurn,
+		MinVersion: tls.VersionTLS12, NextProtos: []string{protocol}, GetCertificate: certificate,
 	}
 	e.server = s.httpServer(ctx, &e.budget, e.accept)
+	e.server.ConnState = e.track
 	return e
 }
 
@@ -72,18 +73,24 @@ func peerOf(r *http.Request) connlimit.Client {
 	return connlimit.ClientAt(connlimit.PeerAt(r.RemoteAddr))
 }
 
-// awaitTurn delays a handshake before its cryptography. It limits their rate, because clients that stall
-// could hold any number of places.
-func (e *Entrance) awaitTurn(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+// awaitTurn delays a handshake before any of its work. It limits their rate, because clients that stall
+// could hold any number of places. A network has one place in the line, so a flood delays only itself.
+func (e *Entrance) awaitTurn(ctx context.Context, conn net.Conn) error {
+	network := connlimit.NetworkAt(connlimit.PeerAt(conn.RemoteAddr().String()))
+	err := net.ErrClosed
+	e.turns.run(ctx, []queueKey{{activity: networkHandshakes, from: network}}, func() { err = e.standInLine(ctx) })
+	return err
+}
+
+func (e *Entrance) standInLine(ctx context.Context) error {
 	// Only the first in line reserves a turn, so those who are evicted while they wait delay nobody.
-	ctx := hello.Context()
 	select {
 	case e.nextInLine <- struct{}{}:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 	defer func() { <-e.nextInLine }()
-	return nil, e.handshakes.Wait(ctx)
+	return e.handshakes.Wait(ctx)
 }
 
 // accept is for http.Server.ConnContext.
@@ -91,6 +98,25 @@ func (e *Entrance) accept(ctx context.Context, conn net.Conn) context.Context {
 	ctx = e.budget.connections.Accept(ctx, conn)
 	context.AfterFunc(ctx, func() { connlimit.Drop(ctx) })
 	return ctx
+}
+
+// track is for http.Server.ConnState.
+func (e *Entrance) track(conn net.Conn, state http.ConnState) {
+	if limited, ok := conn.(*headerConn); ok {
+		limited.track(state)
+	}
+	e.budget.connections.Track(conn, state)
+}
+
+// wrap adds TLS and the limits to a new connection.
+func (e *Entrance) wrap(conn net.Conn) net.Conn {
+	open, cancel := context.WithCancel(context.Background())
+	awaitTurn := sync.OnceValue(func() error { return e.awaitTurn(open, conn) })
+	encrypted := tls.Server(&waitingConn{Conn: conn, awaitTurn: awaitTurn, stopWaiting: cancel}, e.config)
+	if e.config.NextProtos[0] != ProtocolHTTP {
+		return encrypted // net/http ends another protocol only if it sees this type
+	}
+	return &headerConn{Conn: encrypted}
 }
 
 // Serve takes over a connection that starts with a ClientHello, and serves it in the background. It returns
@@ -102,7 +128,7 @@ func (e *Entrance) Serve(conn net.Conn) bool {
 		return false
 	}
 	// A queue in between could overflow, and would then lose callers without regard to who floods it.
-	_ = e.server.Serve(&handover{conn: tls.Server(conn, e.config)}) // it reports that no more are coming
+	_ = e.server.Serve(&handover{conn: e.wrap(conn)}) // it reports that no more are coming
 	return true
 }
 

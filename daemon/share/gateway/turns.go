@@ -19,14 +19,15 @@ const turnTimeout = time.Minute
 type activity int
 
 const (
-	visitorRequests activity = iota // of one client for one link
-	linkZips                        // of one link
-	senderUploads                   // of one client to one link
+	visitorRequests   activity = iota // of one client for one link
+	linkZips                          // of one link
+	senderUploads                     // of one client to one link
+	networkHandshakes                 // of one network, in the line of an Entrance
 )
 
 // maxRunning has no limit that spans shares, because the holder of one could use it up for the others.
 // Package link has one for zips, which the holders of eight links can fill together.
-var maxRunning = map[activity]int{visitorRequests: 48, linkZips: 2, senderUploads: 3}
+var maxRunning = map[activity]int{visitorRequests: 48, linkZips: 2, senderUploads: 3, networkHandshakes: 1}
 
 // queueKey names the requests that count against one limit. The fields that its activity does not need are zero.
 type queueKey struct {
