@@ -32,5 +32,8 @@ func explainLostSite(machine, url string) string {
 	var sb strings.Builder
 	text := fmt.Sprintf("without %s, the links and WebDAV logins at %s do not work; %s", machine, url, advice)
 	wrapPhrase(&sb, "warning: ", 2, text)
+	theft := fmt.Sprintf("if %s was stolen, it can still pose as that site and collect the links and passwords "+
+		"that reach it; change the password of any dynamic DNS service, and replace the links and logins", machine)
+	wrapPhrase(&sb, "warning: ", 2, theft)
 	return sb.String()
 }

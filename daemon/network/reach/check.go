@@ -55,8 +55,8 @@ func New(o Options) *Checker {
 	return &Checker{opts: o, probes: make(map[string]bool)}
 }
 
-// Observe must see every ClientHello that asks for none of Lockstep's protocols. It reports whether hello is one of
-// this Checker's probes, whose connection the caller must then close.
+// Observe must see the ClientHello of every visitor, and of each validation that is expected. It reports whether hello
+// is one of this Checker's probes, whose connection the caller must then close.
 func (c *Checker) Observe(hello clienthello.Hello) (isProbe bool) {
 	if len(hello.Protocols) == 0 {
 		return false

@@ -67,7 +67,9 @@ func (a authority) describe(ctx context.Context) (acme.DirectoryMeta, error) {
 	if directory.Meta == nil {
 		return acme.DirectoryMeta{}, nil
 	}
-	return *directory.Meta, nil
+	about := *directory.Meta
+	about.TermsOfService = shorten(about.TermsOfService)
+	return about, nil
 }
 
 // wantsRenewal reports whether the authority asks for a certificate to be replaced by now, as it does before
@@ -171,7 +173,8 @@ func explain(err error) *reason.Reason {
 
 // shorten limits a text from outside, which is saved and shown.
 func shorten(text string) string {
-	return fmt.Sprintf("%.400s", strings.Join(strings.FieldsFunc(text, unicode.IsControl), " "))
+	isHidden := func(r rune) bool { return !unicode.IsPrint(r) }
+	return fmt.Sprintf("%.400s", strings.Join(strings.FieldsFunc(text, isHidden), " "))
 }
 
 // retryTime returns the time that Let's Encrypt names when it reports a rate limit, or zero. The header with

@@ -138,11 +138,11 @@ func (s *Service) NetworkChanged() {
 
 // ServeWeb is for transport.Options.
 func (s *Service) ServeWeb(v transport.Visitor) bool {
-	if isProbe := s.approach.checker.Observe(v.Hello); isProbe {
-		return false
-	}
 	if v.Hello.IsACME() {
 		return s.serveValidation(v)
+	}
+	if isProbe := s.approach.checker.Observe(v.Hello); isProbe {
+		return false
 	}
 	// In this order, whoever an outgoing site admits gets the entrances that are closed with it.
 	visitors := s.visitors.Load()
@@ -153,6 +153,7 @@ func (s *Service) serveValidation(v transport.Visitor) bool {
 	if _, pending := certmagic.GetACMEChallenge(v.Hello.ServerName); !pending {
 		return false
 	}
+	s.approach.checker.Observe(v.Hello)
 	if v.Relayed {
 		s.validatedByRelay.Store(true)
 	} else {
