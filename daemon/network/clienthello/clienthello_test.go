@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -51,6 +52,16 @@ func TestThousandsOfProtocolsAreRefused(t *testing.T) {
 	sent := firstFlight(t, "a.example", slices.Repeat([]string{"a"}, 7000)...)
 	if _, err := readHello(bytes.NewReader(sent)); err == nil {
 		t.Error("the hello was accepted")
+	}
+}
+
+func TestOnlyBrowsersMaySendALargeHello(t *testing.T) {
+	t.Parallel()
+	for protocol, want := range map[string]bool{"h2": true, "lockstep-member/2": false} {
+		sent := firstFlight(t, strings.Repeat("a", 4000), protocol)
+		if _, err := readHello(bytes.NewReader(sent)); (err == nil) != want {
+			t.Errorf("%s: got %v", protocol, err)
+		}
 	}
 }
 

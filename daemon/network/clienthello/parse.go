@@ -40,6 +40,11 @@ func readHello(r io.Reader) (Hello, error) {
 	if !hello.parse(body) {
 		return Hello{}, fmt.Errorf("read ClientHello: %w", errMalformed)
 	}
+	// The handshakes of our own protocols wait for no turn, so their cost is limited here.
+	const maxOwnSize = 4 << 10
+	if hello.IsLockstep() && len(body) > maxOwnSize {
+		return Hello{}, fmt.Errorf("read ClientHello: %w", errMalformed)
+	}
 	return hello, nil
 }
 
