@@ -28,6 +28,8 @@ const (
 	ActionKeeperDrop    ActionKind = "keeper-drop"    // Folder; Node is an active keeper whose record is deleted
 	ActionRecover       ActionKind = "recover"        // none; it ends the role of every keeper
 	ActionShareAdd      ActionKind = "share-add"      // Folder; Share; NodeName is the share's name
+	ActionRelayDrop     ActionKind = "relay-drop"     // Old is the address of a relay that is removed or replaced
+	ActionPublicURL     ActionKind = "public-url"     // Node, Old, New
 	// ActionSnapshot is not a command: a peer's snapshot replaces the whole state. It has only an Index.
 	ActionSnapshot ActionKind = "snapshot"
 	// ActionRejoin is not a command either: the node has abandoned its history. Observers never see it.
@@ -58,7 +60,7 @@ type Action struct {
 	Share command.ShareKind `json:"share,omitempty"`
 	// Pruned lists what a prune drops, in ascending order. It is empty if it only finishes an earlier prune.
 	Pruned []command.RevisionRange `json:"-"`
-	// Old and New are the values of a folder option. They are empty if it is not set.
+	// Old and New are the values of a setting. They are empty if it is not set.
 	Old string `json:"old,omitempty"`
 	New string `json:"new,omitempty"`
 }

@@ -67,7 +67,7 @@ func (a *applier) execute(e logEntry, c command.Command, lane *rowLane) (Outcome
 	case command.InviteCmd:
 		return a.members.inviteCmd(e, c)
 	case command.RelayCmd:
-		return a.members.relayCmd(c)
+		return a.members.relayCmd(e, c)
 	}
 	return Outcome{}, fmt.Errorf("unhandled command %T", c)
 }

@@ -26,12 +26,15 @@ func (w memberWriter) setPublicURL(e logEntry, r command.NodeRecord, url string)
 	if url != "" && !isOrigin {
 		return refused("a public URL must be an https origin"), nil
 	}
+	if err := w.actions.announce(e, Action{Kind: ActionPublicURL, Node: r.ID, Old: r.PublicURL, New: url}); err != nil {
+		return Outcome{}, err
+	}
 	r.PublicURL = url
 	w.putNode(r)
 	return acceptedOutcome, nil
 }
 
-func (w memberWriter) relayCmd(c command.RelayCmd) (Outcome, error) {
+func (w memberWriter) relayCmd(e logEntry, c command.RelayCmd) (Outcome, error) {
 	complete := isAuthority(c.Relay.Address) && !c.Relay.Key.IsZero()
 	if !complete && !c.Relay.IsZero() {
 		return refused("a relay requires an address and a key"), nil
@@ -39,6 +42,15 @@ func (w memberWriter) relayCmd(c command.RelayCmd) (Outcome, error) {
 	row := new(rowCluster)
 	if _, err := (reader{w.txn}).row([]byte{keyCluster}, row); err != nil {
 		return Outcome{}, err
+	}
+	old, err := row.relay()
+	if err != nil {
+		return Outcome{}, err
+	}
+	if c.Relay.Displaces(old) {
+		if err := w.actions.announce(e, Action{Kind: ActionRelayDrop, Old: old.Address}); err != nil {
+			return Outcome{}, err
+		}
 	}
 	row.RelayAddress = c.Relay.Address
 	row.RelayKey = wire.PutFixed(c.Relay.Key)
@@ -53,6 +65,10 @@ func (v *View) Relay() (command.Relay, error) {
 	if _, err := v.d.row([]byte{keyCluster}, row); err != nil {
 		return command.Relay{}, err
 	}
+	return row.relay()
+}
+
+func (row *rowCluster) relay() (command.Relay, error) {
 	key, keyErr := wire.GetFixed[id.Node](row.RelayKey)
 	secret, secretErr := wire.GetFixed[[32]byte](row.RelaySecret)
 	return command.Relay{Address: row.RelayAddress, Key: key, Secret: secret}, errors.Join(keyErr, secretErr)

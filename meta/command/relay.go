@@ -16,6 +16,12 @@ type Relay struct {
 // IsZero reports whether r stands for no relay.
 func (r Relay) IsZero() bool { return r == Relay{} }
 
+// Displaces reports whether setting r ends the use of old. A new secret alone does not.
+func (r Relay) Displaces(old Relay) bool {
+	same := r.Address == old.Address && r.Key == old.Key
+	return !same && !old.IsZero()
+}
+
 // RelayCmd sets the cluster's relay, or removes it.
 type RelayCmd struct{ Relay Relay }
 

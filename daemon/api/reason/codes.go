@@ -520,6 +520,8 @@ const (
 	RemovedEverywhere  Code = "removed_everywhere"  // Folder
 	MachineRemoved     Code = "machine_removed"     // Detail (its name)
 	MachineLeft        Code = "machine_left"        // Detail (its name)
+	RelayDropped       Code = "relay_dropped"       // Detail (its address)
+	SiteAdded          Code = "site_added"          // Detail (the machine's name)
 	ServerMarked       Code = "server_marked"       // Detail (its name)
 	ServerUnmarked     Code = "server_unmarked"     // Detail (its name)
 	CopyJoined         Code = "copy_joined"         // Nodes (the original), Detail (the copy's name)
@@ -632,6 +634,7 @@ const (
 	SiteOnlyMachine  Code = "site_only_machine"  // Detail (the URL)
 	SiteOnlyNetwork  Code = "site_only_network"  // Detail (the URL)
 	SiteOffline      Code = "site_offline"       // Nodes
+	SiteLostRelay    Code = "site_lost_relay"    // Nodes
 	SiteBehind       Code = "site_behind"        // Nodes
 	SiteStillCopying Code = "site_still_copying" // Nodes, Folder
 	SiteLacksFolder  Code = "site_lacks_folder"  // Nodes, Folder

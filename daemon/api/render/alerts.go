@@ -81,6 +81,17 @@ var alertMessages = table{
 		text: "{author} stopped the machine {detail:quoted} from being a server {when}",
 		hint: "if that was not intended, run `lockstep node set {detail:plain} server=true`",
 	},
+	reason.RelayDropped: {
+		text: "{author} removed or replaced the relay at {detail:quoted} {when}",
+		hint: "if that was not intended, remove the machine that did it; then run `lockstep relay rotate` on " +
+			"that relay, and the line that it prints on this machine; if the removed machine served links, " +
+			"also run `lockstep relay web off` there",
+	},
+	reason.SiteAdded: {
+		text: "the machine {detail:quoted} began to serve links {when}, although another one does",
+		hint: "new links and logins may lead to it; if that was not intended, " +
+			"run `lockstep node rm {detail:plain} --force`, and replace those made since",
+	},
 	reason.CopyJoined: {
 		text: "the machine {detail:quoted} joined without an invite, as a copy of {author}, {when}",
 		hint: "if you did not clone {author}, someone else has its key: remove both machines, starting with `lockstep node rm {detail:plain} --force`",

@@ -25,6 +25,10 @@ var ownerMessages = table{
 		text: "{nodes} is offline, so its links and logins may not work until it is back",
 		hint: "if it is gone for good, remove it, and run `lockstep public on` on another machine",
 	},
+	reason.SiteLostRelay: {
+		text: "{nodes} gets no visitors from the relay",
+		hint: "for the remedy, run `lockstep public status` on that machine",
+	},
 	reason.SiteBehind: {text: "{nodes} has not heard of it yet, so it works only once that machine has caught up"},
 	reason.SiteStillCopying: {
 		text: "{nodes} does not have all of these files yet, and gets them from your other machines",

@@ -70,12 +70,21 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		}
 		return leftToServer(v, a.Folder, a.Node)
 	case meta.ActionShareAdd:
-		if a.Author != s.opts.Self || !s.opts.Proposed(a.Folder, a.Proposal) {
+		if !s.isOwn(a) {
 			return folderShared(a.Share, a.NodeName), nil
 		}
 	case meta.ActionServerMark, meta.ActionServerUnmark:
-		if a.Author != s.opts.Self || !s.opts.Proposed(a.Folder, a.Proposal) {
+		if !s.isOwn(a) {
 			return serverChanged(a.NodeName, a.Kind == meta.ActionServerMark), nil
+		}
+	case meta.ActionRelayDrop:
+		if !s.isOwn(a) {
+			return relayDropped(a.Old), nil
+		}
+	case meta.ActionPublicURL:
+		if !s.isOwn(a) {
+			members, err := v.Members().All()
+			return siteAdded(command.NodeRecord{ID: a.Node, Name: a.NodeName, PublicURL: a.New}, a.Old, members), err
 		}
 	case meta.ActionNodeRemove:
 		started, err := v.Members().HasStarted(a.Node)
@@ -85,6 +94,11 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		return machineRemoved(a.NodeName, a.Author == a.Node), nil
 	}
 	return nil, nil
+}
+
+// isOwn reports whether this node proposed a. The author alone does not tell, because it can be forged.
+func (s *Service) isOwn(a meta.Action) bool {
+	return a.Author == s.opts.Self && s.opts.Proposed(a.Folder, a.Proposal)
 }
 
 func purged(path id.Path) *reason.Reason {

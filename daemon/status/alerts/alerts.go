@@ -251,7 +251,7 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	if err != nil {
 		return err
 	}
-	own := cause != nil && a.Author == s.opts.Self && s.opts.Proposed(a.Folder, a.Proposal)
+	own := cause != nil && s.isOwn(a)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

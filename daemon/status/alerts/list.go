@@ -63,6 +63,7 @@ func (a alert) repeats(earlier alert) bool {
 	case reason.ServerMarked, reason.ServerUnmarked: // The last alert must tell how it ended.
 		return false
 	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.FolderShared,
+		reason.RelayDropped, reason.SiteAdded,
 		reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.LeftToServer:
 		return a.Cause.Detail == earlier.Cause.Detail && a.Cause.Revision == earlier.Cause.Revision
 	}

@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -17,6 +18,9 @@ type inventory struct {
 	members []command.NodeRecord // those that have finished joining
 	// servers says of every member whether it is a server. It is nil in an inventory that was never taken.
 	servers map[id.Node]bool
+	// urls has every member's public URL. It is nil in an inventory that was never taken.
+	urls  map[id.Node]string
+	relay command.Relay
 	// shares has the IDs of all shares. It is nil in an inventory that was never taken.
 	shares map[command.ShareID]bool
 }
@@ -50,9 +54,14 @@ func takeInventory(v *meta.View) (inventory, error) {
 	if err != nil {
 		return out, err
 	}
+	if out.relay, err = v.Relay(); err != nil {
+		return out, err
+	}
+	out.urls = make(map[id.Node]string, len(members))
 	out.servers = make(map[id.Node]bool, len(members))
 	for _, member := range members {
 		out.servers[member.ID] = member.Server
+		out.urls[member.ID] = member.PublicURL
 		started, err := v.Members().HasStarted(member.ID)
 		if err != nil {
 			return out, err
@@ -92,8 +101,8 @@ func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err 
 }
 
 // losses returns an alert for everything in the inventory that v lacks or protects less, and for each
-// new share or changed server. Where the state does not record who did it, the alert has no author, and its
-// time is now. The alerts are valid even if there is an error.
+// new share or changed server, relay or site. Where the state does not record who did it, the alert has no
+// author, and its time is now. The alerts are valid even if there is an error.
 func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Folder, id.Node) bool) ([]alert, error) {
 	var out []alert
 	add := func(f id.Folder, cause *reason.Reason) {
@@ -126,7 +135,9 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 	}
 	serverChanges, err := before.serverChanges(v)
 	failures = append(failures, err)
-	for _, cause := range serverChanges {
+	reachChanges, err := before.reachChanges(v)
+	failures = append(failures, err)
+	for _, cause := range slices.Concat(serverChanges, reachChanges) {
 		add(id.Folder{}, cause)
 	}
 	shares, err := v.Shares().All()
