@@ -109,3 +109,20 @@ func TestGuessesAreLimited(t *testing.T) {
 		t.Error("the block does not end")
 	}
 }
+
+func TestURLPrefersTheInternet(t *testing.T) {
+	t.Parallel()
+	const lan, named, proxied = "https://192.168.1.2:7417", "https://a.example.org", "https://b.example.org"
+	for _, tt := range []struct{ site, listener, want string }{
+		{lan, proxied, proxied},
+		{named, proxied, named},
+		{lan, "http://127.0.0.1:7420", lan},
+		{lan, "", lan},
+		{"", lan, lan},
+	} {
+		s := &Server{siteURL: tt.site, url: tt.listener}
+		if got := s.URL(); got != tt.want {
+			t.Errorf("%+v: got %s", tt, got)
+		}
+	}
+}

@@ -141,12 +141,20 @@ func (s *Server) Close() {
 	}
 }
 
-// URL returns the origin that clients use, without a final slash. That is the one given to SetSiteURL, or else
-// that of the listener. It is empty if nothing is served.
+// URL returns the origin that clients use, without a final slash. That is the one given to SetSiteURL, unless
+// there is none or only the listener's is on the internet. It is empty if nothing is served.
 func (s *Server) URL() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return cmp.Or(s.siteURL, s.listenerURL())
+	listener := s.listenerURL()
+	if isOnInternet(listener) && !isOnInternet(s.siteURL) {
+		return listener
+	}
+	return cmp.Or(s.siteURL, listener)
+}
+
+func isOnInternet(origin string) bool {
+	return origin != "" && api.AudienceOf(origin) == api.AudienceInternet
 }
 
 // URLChanged returns a channel that is closed when URL may have changed. Call it before URL.
