@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
@@ -179,14 +180,18 @@ func printRemainingAccess(w io.Writer, res api.NodeRemoveResult) error {
 			return err
 		}
 	}
-	for _, advice := range res.Relay {
-		fmt.Fprintf(w, "%s\n  %s\n", render.Message(advice), render.Hint(advice))
-	}
+	printRelayAdvice(w, res.Relay)
 	if res.OpenInvites > 0 {
 		invites := plural(uint64(res.OpenInvites), "unused invite", "unused invites")
 		fmt.Fprintf(w, "other machines have %s; if %s was stolen, run `lockstep invite revoke --all`\n", invites, res.Name)
 	}
 	return nil
+}
+
+func printRelayAdvice(w io.Writer, steps []*reason.Reason) {
+	for _, advice := range steps {
+		fmt.Fprintf(w, "%s\n  %s\n", render.Message(advice), render.Hint(advice))
+	}
 }
 
 func newNodeTransferCommand(a *app) *cobra.Command {

@@ -198,6 +198,8 @@ func (c *publicOnCommand) agree(ctx context.Context, plan api.PublicPlan) error 
 	}
 	if plan.Relay != "" {
 		fmt.Fprint(w, relayOwnerWarning)
+	}
+	if plan.NeedsRelayWeb {
 		fmt.Fprintf(w, "Unless you have done so, run this on the relay (%s):\n", plan.Relay)
 		fmt.Fprintf(w, "  lockstep relay web %s\n", plan.Key)
 		if err := confirm("Is that done?"); err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
@@ -74,7 +73,6 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 			return err
 		}
 	}
-	before, _ := api.OpStatus.Call(ctx, svc, api.StatusRequest{}) // A node that has stopped can still recover.
 	began := time.Now()
 	res, err := requestRecovery(ctx, a, svc, api.RecoverRequest{RemoveOthers: o.removeOthers, DryRun: o.dryRun})
 	if err != nil {
@@ -93,8 +91,8 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	}
 	printRecoveredMembers(a.out.stdout, res)
 	writeLostFolders(a.out.stdout, res.LostFolders)
-	if res.OthersRemoved && !res.DryRun && before.Node.Relay != nil {
-		printRelayAfterTheft(a.out.stdout, *before.Node.Relay)
+	if !res.DryRun {
+		printRelayAdvice(a.out.stdout, res.Relay)
 	}
 	if guided {
 		if res.Suspended, err = offerShares(ctx, a, svc); err != nil {
@@ -127,17 +125,6 @@ func printRecoveredMembers(w io.Writer, res api.RecoverResult) {
 		outcome = fmt.Sprintf(format, strings.Join(res.Following, ", "))
 	}
 	fmt.Fprintf(w, "%s; excluded machines: %s\n", outcome, cmp.Or(strings.Join(excluded, ", "), "none"))
-}
-
-// printRelayAfterTheft says how to lock the other machines out of the relay, which knows nothing of members.
-func printRelayAfterTheft(w io.Writer, relay api.RelayStatus) {
-	fmt.Fprintf(w, "the excluded machines still know the secret of the relay at %s\n", relay.Address)
-	fmt.Fprintf(w, "  %s\n", render.Hint(reason.New(reason.RelaySecretKnown)))
-	webGoesElsewhere := relay.WebKey != "" && !relay.Web
-	if webGoesElsewhere || !relay.Registered {
-		fmt.Fprintln(w, "the relay may still send visitors of your links and logins to one of them")
-		fmt.Fprintf(w, "  %s\n", render.Hint(reason.New(reason.RelayWebKept)))
-	}
 }
 
 // printRecoveryAdvice says what is left to do.

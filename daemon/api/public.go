@@ -76,6 +76,8 @@ type PublicPlan struct {
 	// Relay is the relay's host:port if Host leads there. It must then send its web traffic to the node ID in Key.
 	Relay string `json:"relay,omitempty"`
 	Key   string `json:"key,omitempty"`
+	// NeedsRelayWeb says that the relay is not known to do so yet.
+	NeedsRelayWeb bool `json:"needs_relay_web"`
 	// Replaces is the present URL if it would stop working, together with the links that contain it.
 	Replaces string `json:"replaces,omitempty"`
 }

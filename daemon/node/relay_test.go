@@ -145,6 +145,14 @@ func TestRelayTokenWorksWithoutQuorum(t *testing.T) {
 		t.Errorf("the removal advises %q", advice)
 	}
 
+	theft := api.RecoverRequest{RemoveOthers: true, DryRun: true}
+	recovery, err := api.OpRecover.Call(f.ctx, api.NewClient(server), theft)
+	f.must(err)
+	advice = render.Text(recovery.Relay...)
+	if !strings.Contains(advice, "relay rotate") || !strings.Contains(advice, "relay web off") {
+		t.Errorf("the recovery advises %q", advice)
+	}
+
 	_, err = api.OpRelayOff.Call(f.ctx, api.NewClient(server), api.RelayOffRequest{})
 	f.must(err)
 	waitUntil(t, "the laptop follows", func() bool { return f.status(laptop).Node.Relay == nil })

@@ -415,7 +415,7 @@ func (n *node) recovery() *admin.Recovery {
 	return &admin.Recovery{
 		OwnFolders: n.folders.States, LastHeartbeat: n.peers.Presence.Last,
 		Members: n.members, Quorum: n.quorum, Follower: n.follower, Machine: n.machine, Local: n.local, Raft: n.raft,
-		Remotes: n.remotes, Online: n.peers.Presence.Online, Fail: n.failed.send,
+		Remotes: n.remotes, Online: n.peers.Presence.Online, Relay: n.relay.Status, Fail: n.failed.send,
 	}
 }
 
@@ -430,7 +430,7 @@ func (n *node) wireBackend() {
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Detector: n.detector, Follower: n.follower, Exchange: n.exchange, Remotes: n.remotes, Purger: n.purger,
 		Keeper: n.keepers, HistoryReader: n.leases, Quorum: n.quorum, Uptime: n.uptime, Guests: n.host,
-		Upgrades: n.upgrades,
+		Upgrades: n.upgrades, SiteCutOff: n.public.CutOff,
 	}
 }
 

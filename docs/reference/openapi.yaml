@@ -2644,6 +2644,8 @@ components:
           type: string
         needs_fixed_address:
           type: boolean
+        needs_relay_web:
+          type: boolean
         needs_terms:
           type: boolean
         relay:
@@ -2928,6 +2930,12 @@ components:
             - "null"
         others_removed:
           type: boolean
+        relay:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
         suspended_shares:
           items:
             $ref: "#/components/schemas/ShareName"

@@ -25,11 +25,11 @@ var relayMessages = table{
 		hint: "if others may know its secret, run `lockstep relay rotate` on the relay",
 	},
 	reason.RelaySecretKnown: {
-		text: "{nodes} still knows the secret of the relay at {detail}",
+		text: "{author} still knows the secret of the relay at {detail}",
 		hint: "run `lockstep relay rotate` on the relay, and the line that it prints on this machine",
 	},
 	reason.RelayWebKept: {
-		text: "the relay may still send visitors of your links and logins to {nodes}",
+		text: "the relay may still send visitors of your links and logins to {author}",
 		hint: "run `lockstep relay web off` on the relay, and `lockstep public on HOST` on the machine that takes over",
 	},
 }

@@ -55,6 +55,8 @@ type Heartbeat struct {
 	Supersession Supersession `json:"supersession,omitzero"`
 	// Guests says when the sender last heard from each guest. Package share/host defines the format.
 	Guests []byte `json:"guests,omitempty"`
+	// SiteCutOff is true if the sender serves links through a relay, and gets no visitors from it.
+	SiteCutOff bool `json:"site_cut_off,omitempty"`
 	// Raft lets the two nodes omit Raft's own heartbeats.
 	Raft raftnode.View `json:"raft,omitzero"`
 	// Learner is true if the sender does not vote.

@@ -48,6 +48,8 @@ type Recovery struct {
 	// OwnFolders is manager.Registry.States, and LastHeartbeat is peers.Presence.Last.
 	OwnFolders    func() []peers.FolderState
 	LastHeartbeat func(id.Node) (peers.Heartbeat, bool)
+	// Relay is relay.Client.Status.
+	Relay func() *api.RelayStatus
 	// Fail stops the node with an error.
 	Fail func(error)
 }
@@ -171,7 +173,9 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 	slices.Sort(res.Others)
 	slices.Sort(res.Following)
 	slices.Sort(res.Unreachable)
-	if !removeOthers {
+	if removeOthers {
+		res.Relay = relayAdviceAfterTheft(r.Relay())
+	} else {
 		res.Lost = r.Quorum.MostMissed().Name
 	}
 
@@ -190,6 +194,19 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 		}
 	}
 	return res, nil
+}
+
+// relayAdviceAfterTheft is like relayAdvice for the removal of all other machines.
+func relayAdviceAfterTheft(relay *api.RelayStatus) []*reason.Reason {
+	if relay == nil {
+		return nil
+	}
+	advice := []*reason.Reason{{Code: reason.RelaySecretKnown, Detail: relay.Address}}
+	webGoesElsewhere := relay.WebKey != "" && !relay.Web
+	if webGoesElsewhere || !relay.Registered {
+		advice = append(advice, &reason.Reason{Code: reason.RelayWebKept, Detail: relay.Address})
+	}
+	return advice
 }
 
 func (r *Recovery) saveLostRemotes(lost []api.LostRemote) error {

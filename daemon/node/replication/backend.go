@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
@@ -47,6 +48,8 @@ type Backend struct {
 	Purger   *purge.Service
 	Guests   *host.Server
 	Upgrades *upgrade.Service
+	// SiteCutOff is public.Service.CutOff.
+	SiteCutOff func() *reason.Reason
 
 	// Requests about keepers and leases go to the components that own that state.
 	peers.Keeper
@@ -111,6 +114,7 @@ func (b *Backend) State() peers.Heartbeat {
 		Node:         b.Self,
 		AppliedIndex: b.Machine.AppliedIndex(),
 		Uptime:       b.Uptime.Percent(),
+		SiteCutOff:   b.SiteCutOff() != nil,
 		Version:      version.Version,
 		MaxLevel:     level.Max(),
 		Raft:         b.Raft.View(),

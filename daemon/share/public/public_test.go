@@ -3,9 +3,12 @@ package public
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -198,6 +201,28 @@ func TestRateLimitIsRespected(t *testing.T) {
 		why := explain(fmt.Errorf("order: %w", acme.Problem{Type: acme.ProblemTypeRateLimited, Detail: detail}))
 		if got := issuedAt(now, 90*day).failed(why, now).Renews.Sub(now); got != want {
 			t.Errorf("%q: waits %v, want %v", detail, got, want)
+		}
+	}
+}
+
+func TestPlanAsksForRelayWebOnlyUntilItIsDone(t *testing.T) {
+	ca := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"newOrder":"x","newNonce":"x","meta":{}}`)
+	}))
+	defer ca.Close()
+	root := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Certificate().Raw})
+	request := api.PublicOnRequest{Host: "192.0.2.1", ACMEDirectory: ca.URL, ACMERoot: string(root)}
+	for _, done := range []bool{false, true} {
+		s := &Service{opts: Options{
+			Gateway:     gateway.Open(gateway.Options{Log: slog.New(slog.DiscardHandler)}),
+			Relay:       func() string { return "192.0.2.1:443" },
+			RelayStatus: func() *api.RelayStatus { return &api.RelayStatus{Registered: true, Web: done} },
+		}}
+		_, plan, err := s.prepare(t.Context(), request, internet{})
+		must(t, err)
+		if plan.Relay == "" || plan.NeedsRelayWeb == done {
+			t.Errorf("done is %v: got %+v", done, plan)
 		}
 	}
 }

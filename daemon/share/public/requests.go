@@ -116,6 +116,8 @@ func (s *Service) prepare(
 	if site.Relayed {
 		plan.Relay = relay
 		plan.Key = s.opts.Self.String()
+		status := s.opts.RelayStatus()
+		plan.NeedsRelayWeb = status == nil || !status.Web
 	}
 	return site, plan, nil
 }

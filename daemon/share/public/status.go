@@ -42,9 +42,7 @@ func (s *Service) status() api.PublicStatus {
 		status.Relayed = current.Internet.Relayed
 		status.CAA = current.Internet.caa()
 		status.Renews = current.Internet.Renews
-		if cause := s.opts.relayObstacle(current.Internet); cause != nil {
-			status.Problem = &reason.Reason{Code: reason.SiteCutOff, Detail: current.url, Cause: cause}
-		}
+		status.Problem = cmp.Or(s.CutOff(), status.Problem)
 	case current.Mode == api.PublicLAN && s.opts.Listen.Addr().IsLoopback():
 		condition.Code = reason.SiteOnLoopback
 	case current.Mode == api.PublicLAN:
@@ -52,6 +50,19 @@ func (s *Service) status() api.PublicStatus {
 	}
 	status.Message = api.NewError(cmp.Or(status.Problem, condition)).Error()
 	return status
+}
+
+// CutOff returns a reason.SiteCutOff if that applies, or else nil.
+func (s *Service) CutOff() *reason.Reason {
+	current := s.site.Load()
+	if current.Mode != api.PublicInternet {
+		return nil
+	}
+	cause := s.opts.relayObstacle(current.Internet)
+	if cause == nil {
+		return nil
+	}
+	return &reason.Reason{Code: reason.SiteCutOff, Detail: current.url, Cause: cause}
 }
 
 // relayObstacle returns why a site that depends on the relay gets no visitors from it, or nil.

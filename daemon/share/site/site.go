@@ -31,6 +31,8 @@ type Site struct {
 	node   id.Node
 	server bool
 	self   bool
+	// cutOff is why visitors do not get through the relay, or nil.
+	cutOff *reason.Reason
 }
 
 // rank is greater for a better site. An audience counts for most, because a machine that is off comes back.
@@ -59,6 +61,7 @@ func compare(a, b Site) int {
 func (s Site) Describe() api.Serving {
 	out := api.Serving{ServedBy: &s.Site}
 	out.Warn(api.AudienceLimit(s.URL))
+	out.Warn(s.cutOff)
 	if !s.Online {
 		out.Warn(&reason.Reason{Code: reason.SiteOffline, Nodes: []string{s.Machine}})
 	}
@@ -74,6 +77,8 @@ type Finder struct {
 	Requests *peers.Requests
 	// OwnURL returns the origin at which this machine serves, or "".
 	OwnURL func() string
+	// OwnCutOff is public.Service.CutOff.
+	OwnCutOff func() *reason.Reason
 }
 
 // Best returns the site for new links and logins, if there is one.
@@ -99,7 +104,22 @@ func (f *Finder) Best() (best Site, found bool, err error) {
 	if len(sites) == 0 {
 		return Site{}, false, nil
 	}
-	return slices.MinFunc(sites, compare), true, nil
+	best = slices.MinFunc(sites, compare)
+	best.cutOff = f.cutOff(best)
+	return best, true, nil
+}
+
+// cutOff returns the value for s.cutOff. Other machines tell only that they are cut off, and not why.
+func (f *Finder) cutOff(s Site) *reason.Reason {
+	if s.self {
+		return f.OwnCutOff()
+	}
+	last, _ := f.Presence.Last(s.node)
+	if !s.Online || !last.SiteCutOff {
+		return nil
+	}
+	cause := &reason.Reason{Code: reason.SiteLostRelay, Nodes: []string{s.Machine}}
+	return &reason.Reason{Code: reason.SiteCutOff, Detail: s.URL, Cause: cause}
 }
 
 // Content is what a link or login shows. It is zero for one that only receives files.
@@ -113,13 +133,15 @@ type Content struct {
 
 // Await waits briefly until s can serve a share that has just been committed, and warns of what it still lacks.
 func (f *Finder) Await(ctx context.Context, s Site, c Content) api.Serving {
-	out := s.Describe()
 	if s.self || !s.Online {
-		return out
+		return s.Describe()
 	}
 	index := f.Machine.AppliedIndex()
 	knowsShare := func(h peers.Heartbeat) bool { return h.AppliedIndex >= index }
-	if !f.poll(ctx, s.node, shareTimeout, knowsShare) {
+	caughtUp := f.poll(ctx, s.node, shareTimeout, knowsShare)
+	s.cutOff = f.cutOff(s) // The heartbeat is fresh now.
+	out := s.Describe()
+	if !caughtUp {
 		out.Warn(&reason.Reason{Code: reason.SiteBehind, Nodes: []string{s.Machine}})
 		return out
 	}

@@ -281,6 +281,27 @@ func TestReachAfterInterruptions(t *testing.T) {
 	waitCause(reason.OwnAddress)
 }
 
+func TestReachWarnsOfLinksThatAreCutOff(t *testing.T) {
+	w := newTwoHomes(t)
+	ca := w.startAuthority(usualLifetime)
+	w.pair(w.relay.serve())
+	w.relay.publish(w.nas, ca)
+	w.linkTo(w.nas, "plan.txt", "Monday")
+	check := func(want bool) {
+		t.Helper()
+		for _, h := range []netHost{w.nas, w.laptop} {
+			out := w.command(h, "share", "link", w.status(h).Folders[0].Name, "--json")
+			if strings.Contains(out, string(reason.SiteCutOff)) != want {
+				t.Errorf("cut off is %v, but %s prints %s", want, h.Name, out)
+			}
+		}
+	}
+	check(false)
+	w.command(w.relay.netHost, "relay", "web", "off")
+	eventually(t, w.ctx, "the site to notice", func() bool { return !w.status(w.nas).Node.Relay.Web })
+	check(true)
+}
+
 func TestReachDirectlyAtHome(t *testing.T) {
 	w := newTwoHomes(t)
 	w.pair(w.relay.serve())

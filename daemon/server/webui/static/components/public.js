@@ -216,8 +216,7 @@ function Plan({ plan, request, change, node }) {
   const port = node.listen.split(":").at(-1);
   const throughRouter = html`<p>Your router must forward TCP port 443 to port ${port} of this machine.</p>
     <${Checkbox} ...${control("map_port")}>Ask the router to do that<//>`;
-  const throughRelay = html`<${RelayWarning} />
-    <p>Unless you have done so, first run this on the relay:</p>
+  const relayWeb = html`<p>Unless you have done so, first run this on the relay:</p>
     <${Command} text="lockstep relay web ${plan.key}" />`;
   const fixedAddress = html`<${Checkbox} required ...${control("fixed_address")}>This address stays mine<//>
     <p class="muted">
@@ -234,7 +233,8 @@ function Plan({ plan, request, change, node }) {
   return [
     html`<p>Lockstep will get a certificate for <strong>${plan.host}</strong>, which can take a few minutes.</p>`,
     replaces,
-    plan.relay ? throughRelay : throughRouter,
+    plan.relay ? html`<${RelayWarning} />` : throughRouter,
+    plan.needs_relay_web && relayWeb,
     plan.needs_fixed_address && fixedAddress,
     plan.needs_terms && terms,
   ];

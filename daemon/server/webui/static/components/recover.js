@@ -5,6 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Field, Loaded, Notice } from "./basic.js";
+import { RelayAdvice } from "./relay.js";
 
 const mayBeAway =
   "This machine may merely be away, as on a holiday. If so, do nothing: your changes are kept until it is back";
@@ -94,6 +95,7 @@ function RecoveredDialog({ result }) {
         : html`<p>If ${result.lost} comes back, it is an ordinary machine until you make it the server again.</p>`
     }
     ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
+    <${RelayAdvice} name=${result.lost} reasons=${result.relay} />
     <${Loaded} from=${shares}>${listShares}<//>
     <${Loaded} from=${status}>${(data) => html`<${LostRemotes} status=${data} next=${comeBack} />`}<//>
   <//>`;

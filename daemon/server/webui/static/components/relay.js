@@ -80,7 +80,8 @@ function OffDialog() {
 export function RelayAdvice({ name, reasons = [] }) {
   const has = (wanted) => reasons.some(({ code }) => code === wanted);
   const rotate = html`<p>
-      ${name} still knows the relay's secret. Run this on the relay, and paste the line that it prints under New token:
+      ${name} still knows the relay's secret. Run this on the relay, and paste the line that it prints under Machines,
+      New token:
     </p>
     <${Command} text="lockstep relay rotate" />`;
   const web = html`<p>The relay may still send the visitors of your links to ${name}. To stop that, run this there:</p>
