@@ -1,11 +1,9 @@
 package relay
 
 import (
-	"io"
-	"net"
-
 	"github.com/lockstep-sync/lockstep/daemon/network/clienthello"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
 const (
@@ -16,28 +14,20 @@ const (
 	recordOverhead = 512
 )
 
-// rationed is a node's TLS connection. It fails if TLS consumes much more than it is asked for. Package tls
-// would otherwise buffer 256 KiB of an unfinished handshake message, even long after the handshake.
+// rationed is a node's TLS connection. It fails if TLS consumes much more than it is asked for.
 type rationed struct {
 	*transport.Conn
-	ration *io.LimitedReader
+	ration *connlimit.Rationed
 }
 
 func acceptRationed(s *socket, identity *transport.Identity) (rationed, error) {
-	ration := &io.LimitedReader{R: s.stream, N: handshakeRation}
-	c, err := transport.AcceptKey(s.ctx, readingFrom{Conn: s.stream, from: ration}, identity, transport.ProtoRelay)
+	ration := connlimit.Ration(s.stream, handshakeRation)
+	c, err := transport.AcceptKey(s.ctx, ration, identity, transport.ProtoRelay)
 	return rationed{Conn: c, ration: ration}, err
 }
 
 // Read needs room for the next record. Calls must not overlap.
 func (r rationed) Read(b []byte) (int, error) {
-	r.ration.N = int64(min(len(b), maxRecord) + recordOverhead)
+	r.ration.Allow(int64(min(len(b), maxRecord) + recordOverhead))
 	return r.Conn.Read(b)
 }
-
-type readingFrom struct {
-	net.Conn
-	from io.Reader
-}
-
-func (r readingFrom) Read(b []byte) (int, error) { return r.from.Read(b) }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/netip"
 	"time"
@@ -24,6 +25,10 @@ const (
 	lingerTime  = time.Second
 	lingerBytes = 64 << 10
 )
+
+// handshakeRation has room for a ClientHello and a certificate. A limit on the first message is not enough, because
+// a client can have itself asked for a second ClientHello.
+const handshakeRation = 8 << 10
 
 var errUnexpected = errors.New("unexpected request")
 
@@ -140,10 +145,12 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.timeout)
 	defer cancel()
 	identity := t.Levels.identity()
-	tc := tls.Server(raw, serverConfig(identity, t.admit))
+	rationed := connlimit.Ration(raw, handshakeRation)
+	tc := tls.Server(rationed, serverConfig(identity, t.admit))
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, "", fmt.Errorf("TLS handshake: %w", err)
 	}
+	rationed.Allow(math.MaxInt64)
 	node, proto, err := peerOf(tc.ConnectionState())
 	if err != nil {
 		return nil, "", err

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 )
@@ -33,6 +34,9 @@ type Conn struct {
 // newConn wraps a connection whose handshake has authenticated node.
 func newConn(tc *tls.Conn, node id.Node, common level.Level) *Conn {
 	raw := tc.NetConn()
+	if rationed, ok := raw.(*connlimit.Rationed); ok {
+		raw = rationed.Conn // routeOf needs its type
+	}
 	return &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState()), route: routeOf(raw), level: common}
 }
 

@@ -1,10 +1,41 @@
 package transport
 
 import (
+	"crypto/tls"
+	"io"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
 )
+
+func TestHandshakeIsLimitedAfterItsFirstMessage(t *testing.T) {
+	t.Parallel()
+	node := start(t, &members{})
+	near, far := net.Pipe()
+	defer far.Close()
+	config := clientConfig(newTestIdentity(t), node.Self(), ProtoJoin)
+	config.Certificates[0].Certificate = [][]byte{make([]byte, 200<<10)}
+	go func() {
+		defer near.Close()
+		_, _ = io.Copy(io.Discard, tls.Client(near, config))
+	}()
+	counted := &countedReads{Conn: far}
+	if _, _, err := node.serverHandshake(counted); err == nil || counted.total > handshakeRation {
+		t.Errorf("got %v after %d bytes", err, counted.total)
+	}
+}
+
+type countedReads struct {
+	net.Conn
+	total int
+}
+
+func (c *countedReads) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.total += n
+	return n, err
+}
 
 func TestAFloodShutsOutOnlyItsOwnNetwork(t *testing.T) {
 	t.Parallel()
