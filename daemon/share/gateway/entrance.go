@@ -27,6 +27,14 @@ type budget struct {
 	clientOf    func(*http.Request) connlimit.Client
 }
 
+// track is for http.Server.ConnState.
+func (b *budget) track(conn net.Conn, state http.ConnState) {
+	if limited, ok := conn.(*headerConn); ok {
+		limited.track(state)
+	}
+	b.connections.Track(conn, state)
+}
+
 // caller is the sender of a request.
 type caller struct {
 	client  connlimit.Client
@@ -65,7 +73,6 @@ func (s *Server) OpenEntrance(
 		MinVersion: tls.VersionTLS12, NextProtos: []string{protocol}, GetCertificate: certificate,
 	}
 	e.server = s.httpServer(ctx, &e.budget, e.accept)
-	e.server.ConnState = e.track
 	return e
 }
 
@@ -100,23 +107,11 @@ func (e *Entrance) accept(ctx context.Context, conn net.Conn) context.Context {
 	return ctx
 }
 
-// track is for http.Server.ConnState.
-func (e *Entrance) track(conn net.Conn, state http.ConnState) {
-	if limited, ok := conn.(*headerConn); ok {
-		limited.track(state)
-	}
-	e.budget.connections.Track(conn, state)
-}
-
-// wrap adds TLS and the limits to a new connection.
-func (e *Entrance) wrap(conn net.Conn) net.Conn {
+// inTurn makes a new connection wait for its turn.
+func (e *Entrance) inTurn(conn net.Conn) net.Conn {
 	open, cancel := context.WithCancel(context.Background())
 	awaitTurn := sync.OnceValue(func() error { return e.awaitTurn(open, conn) })
-	encrypted := tls.Server(&waitingConn{Conn: conn, awaitTurn: awaitTurn, stopWaiting: cancel}, e.config)
-	if e.config.NextProtos[0] != ProtocolHTTP {
-		return encrypted // net/http ends another protocol only if it sees this type
-	}
-	return &headerConn{Conn: encrypted}
+	return &waitingConn{Conn: conn, awaitTurn: awaitTurn, stopWaiting: cancel}
 }
 
 // Serve takes over a connection that starts with a ClientHello, and serves it in the background. It returns
@@ -128,7 +123,8 @@ func (e *Entrance) Serve(conn net.Conn) bool {
 		return false
 	}
 	// A queue in between could overflow, and would then lose callers without regard to who floods it.
-	_ = e.server.Serve(&handover{conn: e.wrap(conn)}) // it reports that no more are coming
+	listener := limitedListener{Listener: &handover{conn: e.inTurn(conn)}, config: e.config}
+	_ = e.server.Serve(listener) // it reports that no more are coming
 	return true
 }
 

@@ -31,8 +31,8 @@ const (
 	headerTimeout  = 10 * time.Second // also limits the TLS handshake
 	idleTimeout    = time.Minute
 	maxHeaderBytes = 32 << 10 // enough for two escaped paths of the greatest length
-	// maxConnections limits the connections with a valid secret, and maxSpare the others. Together they leave
-	// syncing enough of the 2,048 file descriptors that doctor asks for.
+	// maxConnections limits the connections with a valid secret, and maxSpare the others. They must fit
+	// into the file descriptors that doctor asks for, as must those of the entrances.
 	maxConnections = 256
 	maxSpare       = 1024
 
@@ -116,13 +116,14 @@ func (s *Server) listen() *reason.Reason {
 	}
 	s.url = s.opts.baseURL(s.certificate)
 	s.opts.Log.Info("serving WebDAV and links", "address", listener.Addr().String(), "url", s.url)
-	s.listener = listener
+	var config *tls.Config
 	if s.certificate != nil {
-		s.listener = tls.NewListener(s.listener, &tls.Config{
+		config = &tls.Config{
 			MinVersion: tls.VersionTLS12, NextProtos: []string{ProtocolHTTP},
 			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.current(), nil },
-		})
+		}
 	}
+	s.listener = limitedListener{Listener: listener, config: config}
 	return nil
 }
 
@@ -228,7 +229,7 @@ func (s *Server) httpServer(
 		s.serve(w, r, caller{client: b.clientOf(r), guesses: &b.guesses})
 	}
 	return &http.Server{
-		Handler: http.HandlerFunc(serve), ConnContext: accept, ConnState: b.connections.Track,
+		Handler: http.HandlerFunc(serve), ConnContext: accept, ConnState: b.track,
 		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug), // strangers can cause these
