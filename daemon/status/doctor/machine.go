@@ -81,17 +81,34 @@ func checkDaemon(f Facts) []api.Finding {
 		render.FixNotRunning), render.CommandStart)}
 }
 
-// minFiles is the lowest acceptable file descriptor limit. The stores use a few hundred
-// descriptors, and each connection and file transfer uses another.
-const minFiles = 2048
+// neededFiles returns the lowest acceptable file descriptor limit. With it, a flood of every way in at once leaves
+// enough for syncing.
+func neededFiles(f Facts) uint64 {
+	const (
+		// The stores use a few hundred. Strangers can hold 448 at the sync port, and 576 through a relay.
+		forSyncing = 2048
+		// The gateway's budgets, with one open file for each connection that has a valid secret.
+		forListener  = 1024 + 2*256
+		forEntrances = 4*256 + 2*2*256
+	)
+	needed := uint64(forSyncing)
+	if f.Node.WebDAV != nil {
+		needed += forListener
+	}
+	if f.Node.Public != nil {
+		needed += forEntrances
+	}
+	return needed
+}
 
 func checkFiles(f Facts) []api.Finding {
 	l := f.Limits.Files
+	needed := neededFiles(f)
 	switch {
 	case l == nil:
 		return []api.Finding{skipped("this system does not report its open file limit")}
-	case l.Hard < minFiles:
-		return []api.Finding{withFix(problem("the open file limit is %d, but at least %d is needed", l.Hard, minFiles),
+	case l.Hard < needed:
+		return []api.Finding{withFix(problem("the open file limit is %d, but at least %d is needed", l.Hard, needed),
 			"set LimitNOFILE=65536 in the systemd unit, or run \"ulimit -Hn 65536\" before starting the daemon")}
 	case uint64(l.Open)*10 > l.Soft*8:
 		return []api.Finding{withFix(problem("%d files are open, which is close to the limit of %d", l.Open, l.Soft),
