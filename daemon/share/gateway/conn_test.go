@@ -42,6 +42,7 @@ func TestListenerLimitsHeadersButNotBodies(t *testing.T) {
 		last    = start + "Connection: close\r\n\r\n"
 	)
 	fields := func(n int) string { return strings.Repeat("A: b,c\r\n", n) + "\r\n" }
+	chunks := strings.Repeat("1\r\n\n\r\n", 900) + "0\r\n"
 	upload := start + "Content-Length: 200000\r\n" + fields(100) + strings.Repeat(",\n", 100_000)
 	for _, encrypted := range []bool{false, true} {
 		connect := startListener(t, encrypted)
@@ -51,7 +52,7 @@ func TestListenerLimitsHeadersButNotBodies(t *testing.T) {
 		}{
 			"pipelined":        {strings.Repeat(start+fields(20), 100), true},
 			"uploads":          {upload + upload, true},
-			"tiny chunks":      {chunked + "Trailer: A\r\n\r\n" + strings.Repeat("1\r\n\n\r\n", 900) + "0\r\n" + fields(1), true},
+			"tiny chunks":      {chunked + "Trailer: A\r\n\r\n" + chunks + fields(1), true},
 			"many fields":      {start + fields(2000), false},
 			"after an upload":  {upload + start + fields(2000), false},
 			"many trailers":    {chunked + "\r\n0\r\n" + fields(2000), false},

@@ -110,7 +110,7 @@ func TestFindings(t *testing.T) {
 		{"files", "not reported", func(f *Facts) { f.Limits.Files = nil }, skipped, "", "not report"},
 		{"files", "few", func(f *Facts) { f.Limits.Files.Hard = 256 }, problem, "", "LimitNOFILE"},
 		{"files", "few for all ways in", func(f *Facts) { f.Limits.Files.Hard = 4096 }, problem, "", "5632"},
-		{"files", "few for a site", func(f *Facts) { f.Limits.Files.Hard, f.Node.WebDAV = 2048, nil }, problem, "", "4096"},
+		{"files", "only site", func(f *Facts) { f.Limits.Files.Hard, f.Node.WebDAV = 2048, nil }, problem, "", "4096"},
 		{"files", "used up", func(f *Facts) { f.Limits.Files.Open = 4000 }, problem, "", "ulimit -n 16384"},
 		{"inotify", "not Linux", func(f *Facts) { f.OS = "darwin" }, skipped, "", "not applicable on darwin"},
 		{"inotify", "not reported", func(f *Facts) { f.Limits.Inotify = nil }, skipped, "", "not report"},
