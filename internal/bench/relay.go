@@ -173,6 +173,8 @@ type idleTransport struct{ registrations atomic.Int64 }
 
 func (t *idleTransport) RetryRelayed() { t.registrations.Add(1) }
 
+func (*idleTransport) RelayedEnded() <-chan struct{} { return nil }
+
 func (*idleTransport) AcceptRelayed(_ context.Context, c net.Conn, _ string, _ netip.Addr) {
 	_ = c.Close()
 }
