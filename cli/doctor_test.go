@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -51,5 +52,26 @@ func TestDoctor(t *testing.T) {
 	})
 	if out := w.run(t, 5, "doctor"); !strings.Contains(out, "Lockstep is not set up in") {
 		t.Errorf("got %s", out)
+	}
+}
+
+func TestDoctorNotesAProxyThatOnlyTheShellHas(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		variable string
+		report   api.DoctorReport
+		want     int
+	}{
+		{"HTTPS_PROXY", api.DoctorReport{Running: true}, 1},
+		{"all_proxy", api.DoctorReport{Running: true}, 1},
+		{"HTTP_PROXY", api.DoctorReport{Running: true}, 0},
+		{"HTTPS_PROXY", api.DoctorReport{}, 0},
+		{"HTTPS_PROXY", api.DoctorReport{Running: true, Findings: []api.Finding{{Check: api.CheckProxy}}}, 0},
+	} {
+		env := map[string]string{tt.variable: "http://me:secret@proxy.example"}
+		got := unusedProxy(tt.report, func(name string) string { return env[name] })
+		if len(got) != tt.want || strings.Contains(fmt.Sprint(got), "secret") {
+			t.Errorf("%+v: got %+v", tt, got)
+		}
 	}
 }
