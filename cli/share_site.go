@@ -26,14 +26,18 @@ func explainLostSite(machine, url string) string {
 		return ""
 	}
 	advice := "run `lockstep public on --lan` on another machine, make new links, and give WebDAV apps the new address"
+	remedy := "make your devices forget that certificate"
 	if api.AudienceOf(url) == api.AudienceInternet {
+		// Neither a CAA record nor a revocation, which many clients never check, stops the certificate that it has.
+		remedy = "change the password of any dynamic DNS service, delete that name, " +
+			"run `lockstep public on HOST` with a new name instead"
 		advice = "to keep them, make that name lead to another machine, and run `lockstep public on HOST` there"
 	}
 	var sb strings.Builder
 	text := fmt.Sprintf("without %s, the links and WebDAV logins at %s do not work; %s", machine, url, advice)
 	wrapPhrase(&sb, "warning: ", 2, text)
-	theft := fmt.Sprintf("if %s was stolen, it can still pose as that site and collect the links and passwords "+
-		"that reach it; change the password of any dynamic DNS service, and replace the links and logins", machine)
+	theft := fmt.Sprintf("if %s was stolen, it can still pose as that site with its certificate, and collect links "+
+		"and passwords; %s, and revoke and replace the links and logins", machine, remedy)
 	wrapPhrase(&sb, "warning: ", 2, theft)
 	return sb.String()
 }

@@ -95,7 +95,8 @@ func TestLinksOfAnotherMachine(t *testing.T) {
 	must(t, site.Stop(ctx))
 	laptop.awaitSite(origin, false)
 	laptop.expectWords(0, linkTo+"note", `"b" is offline`)
-	laptop.expectWords(0, "node rm b --force", "logins at "+origin+" do not work", "can still pose as that site")
+	laptop.expectWords(0, "node rm b --force", "logins at "+origin+" do not work", "can still pose as that site",
+		"revoke and replace")
 	laptop.expectWords(0, "share ls", "none of your machines serves", "lockstep public on")
 
 	t.Log("it returns with a new key")
