@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,6 +11,8 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/clienthello"
@@ -30,21 +34,73 @@ const (
 // a client can have itself asked for a second ClientHello.
 const handshakeRation = 8 << 10
 
+// These have room for the one request that a stranger may send after the handshake. Without them, TLS would buffer
+// a further handshake message of 256 KiB for each connection.
+const (
+	requestRation = 16 << 10
+	inviteeRation = 96 << 10
+)
+
 var errUnexpected = errors.New("unexpected request")
+
+// acceptor takes incoming connections as far as knowing who calls and for which protocol, and limits what
+// strangers can use. It hands members to the transport.
+type acceptor struct {
+	transport    *Transport
+	listener     net.Listener
+	timeout      time.Duration
+	isGuest      func(id.Node) bool
+	serveWeb     func(Visitor) bool
+	redirectHTTP func(Visitor) string
+
+	port, relay *entrance
+	calls       chan net.Conn // from AcceptRelayed
+
+	joinListener, guestListener *queueListener
+}
+
+func newAcceptor(t *Transport, o Options) *acceptor {
+	handshakes := cmp.Or(o.MaxHandshakes, maxHandshakes)
+	a := &acceptor{
+		transport: t, listener: o.Listener, timeout: cmp.Or(o.HandshakeTimeout, handshakeTimeout),
+		isGuest: o.IsGuest, serveWeb: o.ServeWeb, redirectHTTP: o.RedirectHTTP,
+		port: newEntrance(handshakes), relay: newEntrance(handshakes), calls: make(chan net.Conn),
+		joinListener: newQueueListener(t.Self()), guestListener: newQueueListener(t.Self()),
+	}
+	if a.isGuest == nil {
+		a.isGuest = func(id.Node) bool { return false }
+	}
+	if a.serveWeb == nil {
+		a.serveWeb = func(Visitor) bool { return false }
+	}
+	if a.redirectHTTP == nil {
+		a.redirectHTTP = func(Visitor) string { return "" }
+	}
+	return a
+}
+
+// close closes the listeners and the connections of strangers.
+func (a *acceptor) close() {
+	_ = a.listener.Close()
+	a.port.closeAll()
+	a.relay.closeAll()
+	_ = a.joinListener.Close()
+	_ = a.guestListener.Close()
+}
 
 // accept loops until the listener is closed. It backs off after other errors, such as running
 // out of file descriptors.
-func (t *Transport) accept(ctx context.Context) error {
+func (a *acceptor) accept(ctx context.Context) error {
 	pauses := retry.Doubling(5*time.Millisecond, time.Second)
 	var gate floodGate
 	for {
-		raw, err := t.listener.Accept()
+		raw, err := a.listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return err
 		}
 		if err != nil {
 			wait := pauses.NextBackOff()
-			t.log.Warn("accept failed", "err", err, "retry_in", wait)
+			a.transport.log.Warn("accept failed", "err", err, "retry_in", wait)
 			if ctxutil.Sleep(ctx, wait) != nil {
 				return err
 			}
@@ -58,33 +114,40 @@ func (t *Transport) accept(ctx context.Context) error {
 		if tcp, ok := raw.(*net.TCPConn); ok {
 			_ = tcp.SetKeepAlive(false) // sessions have their own keepalive
 		}
-		t.enter(t.port, raw)
+		a.enter(a.port, raw)
+	}
+}
+
+// acceptCalls serves AcceptRelayed until the transport stops.
+func (a *acceptor) acceptCalls() {
+	for {
+		select {
+		case c := <-a.calls:
+			a.enter(a.relay, c)
+		case <-a.transport.ctx.Done():
+			return
+		}
 	}
 }
 
 // enter serves a new connection in the background.
-func (t *Transport) enter(e *entrance, raw net.Conn) {
+func (a *acceptor) enter(e *entrance, raw net.Conn) {
 	e.arrivals.Add(raw, remoteNetwork(raw))
-	t.workers.Go(func() { t.closeOnError(raw, t.serveArrival(e, raw)) })
-}
-
-// closeOnError closes an incoming connection or stream that could not be served.
-func (t *Transport) closeOnError(c net.Conn, err error) {
-	if err != nil {
-		t.log.Debug("refused a connection", "remote", c.RemoteAddr(), "err", err)
-		_ = c.Close()
-	}
+	a.transport.workers.Go(func() { a.transport.closeOnError(raw, a.serveArrival(e, raw)) })
 }
 
 // serveArrival chooses a connection's server and budget by its ClientHello.
-func (t *Transport) serveArrival(e *entrance, raw net.Conn) error {
+func (a *acceptor) serveArrival(e *entrance, raw net.Conn) error {
 	defer e.arrivals.Remove(raw)
-	hello, conn, err := clienthello.Peek(raw, t.timeout)
+	hello, conn, err := clienthello.Peek(raw, a.timeout)
+	if errors.Is(err, clienthello.ErrPlainHTTP) {
+		return a.redirect(newVisitor(conn, hello))
+	}
 	if err != nil {
 		return err
 	}
 	if !hello.IsLockstep() {
-		if t.serveWeb(newVisitor(conn, hello)) {
+		if a.serveWeb(newVisitor(conn, hello)) {
 			return nil
 		}
 		return errUnexpected
@@ -95,31 +158,56 @@ func (t *Transport) serveArrival(e *entrance, raw net.Conn) error {
 	defer e.handshakes.Remove(raw)
 
 	arrived := time.Now()
-	c, proto, err := t.serverHandshake(t.countTraffic(conn))
+	c, proto, err := a.serverHandshake(a.transport.countTraffic(conn))
 	if err != nil {
 		linger(raw)
 		return err
 	}
-	if c.node == t.Self() && c.run != t.identity.run { // see FindOriginal
-		t.noteCopy(c)
+	if c.node == a.transport.Self() && c.run != a.transport.identity.run { // see FindOriginal
+		a.transport.noteCopy(c)
 	}
 	switch proto {
 	case ProtoMeet:
-		return t.serveMeeting(c)
+		return a.transport.serveMeeting(c)
 	case ProtoJoin:
 		limitUntilClosed(&e.joins, c)
-		t.closeOnError(c, t.joinListener.enqueue(c))
+		a.transport.closeOnError(c, a.joinListener.enqueue(c))
 		return nil
 	case ProtoGuest:
 		// Unknown keys are limited apart from guests and from joining machines, so that a flood displaces neither.
-		if t.isGuest == nil || !t.isGuest(c.node) {
+		if !a.isGuest(c.node) {
 			limitUntilClosed(&e.invitees, c)
 		}
-		t.closeOnError(c, t.guestListener.enqueue(c))
+		a.transport.closeOnError(c, a.guestListener.enqueue(c))
 		return nil
 	default:
-		return t.serveMember(c, arrived)
+		return a.transport.serveMember(c, arrived)
 	}
+}
+
+// redirect sends a browser that speaks plain HTTP to the same path on the site, if there is one for it.
+func (a *acceptor) redirect(v Visitor) error {
+	const answer = "HTTP/1.1 307 Temporary Redirect\r\nLocation: %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+	site := a.redirectHTTP(v)
+	if site == "" {
+		return clienthello.ErrPlainHTTP
+	}
+	// The header fields are not needed, and parsing them would multiply their size.
+	line, err := bufio.NewReader(v.Conn).ReadSlice('\n')
+	if err != nil {
+		return err
+	}
+	path, _, _ := strings.Cut(strings.TrimPrefix(string(line), "GET "), " ")
+	target, err := url.Parse(site + path)
+	if err != nil {
+		return errUnexpected // err has the path, which may be a link's secret
+	}
+	_ = v.Conn.SetWriteDeadline(time.Now().Add(lingerTime)) // If it fails, so does the write.
+	if _, err := fmt.Fprintf(v.Conn, answer, target); err != nil {
+		return err
+	}
+	linger(v.Conn)
+	return v.Conn.Close()
 }
 
 // AcceptKey is the other end of DialKey, for a program that has no Transport. It accepts any key that asks for
@@ -141,143 +229,53 @@ func AcceptKey(ctx context.Context, raw net.Conn, i *Identity, proto Proto) (*Co
 }
 
 // serverHandshake authenticates the client on raw.
-func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, t.timeout)
+func (a *acceptor) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
+	ctx, cancel := context.WithTimeout(a.transport.ctx, a.timeout)
 	defer cancel()
-	identity := t.Levels.identity()
+	identity := a.transport.Levels.identity()
 	rationed := connlimit.Ration(raw, handshakeRation)
-	tc := tls.Server(rationed, serverConfig(identity, t.admit))
+	tc := tls.Server(rationed, serverConfig(identity, a.admit))
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, "", fmt.Errorf("TLS handshake: %w", err)
 	}
-	rationed.Allow(math.MaxInt64)
 	node, proto, err := peerOf(tc.ConnectionState())
 	if err != nil {
 		return nil, "", err
 	}
+	rationed.Allow(a.ration(node, proto))
 	common, err := identity.commonLevel(tc.ConnectionState())
 	if err != nil {
-		t.links.noteLevelError(node, err)
+		a.transport.links.noteLevelError(node, err)
 		return nil, "", err
 	}
 	c := newConn(tc, node, common)
 	if proto == ProtoMember {
-		c.members = t.members
-		c.localLevel = t.Levels.Present
+		c.members = a.transport.members
+		c.localLevel = a.transport.Levels.Present
 	}
 	return c, proto, nil
 }
 
+// ration returns how many bytes node may send after its handshake.
+func (a *acceptor) ration(node id.Node, proto Proto) int64 {
+	switch {
+	case proto == ProtoMember, proto == ProtoGuest && a.isGuest(node):
+		return math.MaxInt64
+	case proto == ProtoGuest:
+		return inviteeRation
+	}
+	return requestRation
+}
+
 // admit returns an error unless node may use proto.
-func (t *Transport) admit(node id.Node, proto Proto) error {
+func (a *acceptor) admit(node id.Node, proto Proto) error {
 	if proto == ProtoJoin || proto == ProtoMeet || proto == ProtoGuest {
 		return nil
 	}
-	if node == t.Self() || !t.members.IsMember(node) {
+	if node == a.transport.Self() || !a.transport.members.IsMember(node) {
 		return fmt.Errorf("machine %s: %w", node.Short(), ErrNotMember)
 	}
 	return nil
-}
-
-// serveMember makes a new TLS connection from a member its session, or adds it to the session as a
-// bulk connection.
-func (t *Transport) serveMember(c *Conn, arrived time.Time) error {
-	h, err := c.readHeader()
-	if err != nil {
-		return err
-	}
-	switch h.purpose {
-	case purposeSession:
-		return t.acceptSession(c, arrived)
-	case purposeCopy:
-		t.links.noteRefusal(c.node)
-		return ErrCopy
-	}
-	s := t.links.session(c.node)
-	if s == nil {
-		return errUnexpected
-	}
-	if c.route.throughMember() && h.purpose != purposePeer {
-		return errUnexpected
-	}
-	if err := s.attach(c); err != nil {
-		return err
-	}
-	t.workers.Go(func() { t.closeOnError(c, t.dispatch(s, c, h, onBulk)) })
-	return nil
-}
-
-// acceptSession answers offerSession. An offer normally replaces the current session, because it
-// shows that the peer has given up on that one. If both nodes make an offer at once, the node with
-// the lower ID waits until its own is accepted, and then declines the other.
-func (t *Transport) acceptSession(c *Conn, arrived time.Time) error {
-	if err := t.refuseCopy(c); err != nil {
-		return err
-	}
-	if compareNodes(t.Self(), c.node) < 0 {
-		done, err := t.links.negotiate(t.ctx, c.node, c.route)
-		if err != nil {
-			return err
-		}
-		defer done()
-	}
-	switch current := t.links.session(c.node); {
-	case improves(c.route, current):
-	case current.started.After(arrived):
-		return errRedundant
-	case current.direct() && !c.route.direct():
-		current.probe() // if it is dead, the peer's next offer succeeds
-		return errRedundant
-	}
-	return t.startSession(c, newFrameConn(c), false)
-}
-
-// serveRequest reads the header of a stream or bulk connection of s, and serves it.
-func (t *Transport) serveRequest(s *session, c *Conn, on carrier) {
-	h, err := c.readHeader()
-	if err == nil {
-		err = t.dispatch(s, c, h, on)
-	}
-	t.closeOnError(c, err)
-}
-
-// dispatch hands c to the handler for its purpose. The caller closes c only after an error.
-func (t *Transport) dispatch(s *session, c *Conn, h header, on carrier) error {
-	switch h.purpose {
-	case purposeRaft:
-		return t.raftListener.enqueue(c)
-	case purposePeer:
-		return t.peerListener.enqueue(c)
-	case purposeAnnounce:
-		return t.receiveAnnouncements(s, c)
-	}
-	if s.route.throughMember() {
-		return errNotDirect
-	}
-	switch h.purpose {
-	case purposeRelay:
-		return t.serveRelay(s, c, h.target, on)
-	case purposeRelayed:
-		return t.serveRelayed(c)
-	case purposeCallMe:
-		_ = c.Close()
-		return t.callBack(s)
-	case purposeCallback:
-		return s.deliverCallback(c)
-	}
-	return errUnexpected
-}
-
-// callBack dials a bulk connection for a peer that may be unable to dial this node.
-func (t *Transport) callBack(s *session) error {
-	if !s.outbound {
-		return errUnexpected
-	}
-	c, err := t.open(s.ctx, s, header{purpose: purposeCallback}, onBulk)
-	if err == nil {
-		t.workers.Go(func() { t.serveRequest(s, c, onBulk) })
-	}
-	return err
 }
 
 // linger drains a refused connection. Closing it with unread data would send a TCP reset, which

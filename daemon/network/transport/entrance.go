@@ -71,7 +71,7 @@ func RelayName(node id.Node) string {
 func (t *Transport) AcceptRelayed(ctx context.Context, c net.Conn, hostPort string, caller netip.Addr) {
 	from := indirectAddr{address: addrbook.ThroughRelay(hostPort), caller: caller.Unmap().WithZone("")}
 	select {
-	case t.calls <- &indirectConn{Conn: c, remote: from}:
+	case t.acceptor.calls <- &indirectConn{Conn: c, remote: from}:
 		return
 	case <-ctx.Done():
 	case <-t.ctx.Done():
@@ -85,18 +85,6 @@ func (t *Transport) RetryRelayed() { t.links.retryRelayed() }
 
 // RelayedEnded returns a channel, for one receiver, that delivers after a session through a relay has ended.
 func (t *Transport) RelayedEnded() <-chan struct{} { return t.links.relayedEnded }
-
-// acceptCalls serves AcceptRelayed until the transport stops.
-func (t *Transport) acceptCalls() {
-	for {
-		select {
-		case c := <-t.calls:
-			t.enter(t.relay, c)
-		case <-t.ctx.Done():
-			return
-		}
-	}
-}
 
 // indirectConn is a connection whose socket leads to a relay or a proxy, and not to the remote end.
 type indirectConn struct {

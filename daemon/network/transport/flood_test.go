@@ -21,7 +21,7 @@ func TestHandshakeIsLimitedAfterItsFirstMessage(t *testing.T) {
 		_, _ = io.Copy(io.Discard, tls.Client(near, config))
 	}()
 	counted := &countedReads{Conn: far}
-	if _, _, err := node.serverHandshake(counted); err == nil || counted.total > handshakeRation {
+	if _, _, err := node.acceptor.serverHandshake(counted); err == nil || counted.total > handshakeRation {
 		t.Errorf("got %v after %d bytes", err, counted.total)
 	}
 }

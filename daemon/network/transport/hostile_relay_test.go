@@ -40,7 +40,7 @@ func TestWithheldOffersDoNotBlockDirectRoutes(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m, behindNAT), start(t, m, behindNAT)
-	direct := b.listener.(hiddenListener).Listener.Addr().String()
+	direct := b.acceptor.listener.(hiddenListener).Listener.Addr().String()
 	var withheld atomic.Int32
 	route := startHostileRelay(t, func(caller net.Conn) {
 		node, err := net.Dial("tcp", direct)

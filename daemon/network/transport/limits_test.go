@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
@@ -8,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"strconv"
 	"strings"
@@ -58,10 +60,10 @@ func TestSlowHandshakesDoNotBlock(t *testing.T) {
 			t.Errorf("connection %d was not evicted", i)
 		}
 	}
-	if n := b.port.handshakes.Len(); n > 8 {
+	if n := b.acceptor.port.handshakes.Len(); n > 8 {
 		t.Errorf("%d handshakes in progress, want at most 8", n)
 	}
-	if n := b.port.arrivals.Len(); n > 16 {
+	if n := b.acceptor.port.arrivals.Len(); n > 16 {
 		t.Errorf("%d silent connections, want at most 16", n)
 	}
 }
@@ -173,6 +175,60 @@ func TestConnectionLimits(t *testing.T) {
 				t.Fatalf("connection %d with a limit of %d: %v", i+1, limit, err)
 			}
 			exchange(t, c, accept(t, b.PeerListener()))
+		}
+	}
+}
+
+func TestStrangersAreRationedAfterTheHandshake(t *testing.T) {
+	t.Parallel()
+	const sent = 256 << 10
+	guest, stranger := newTestIdentity(t), newTestIdentity(t)
+	b := start(t, &members{}, func(o *Options) { o.IsGuest = func(n id.Node) bool { return n == guest.ID() } })
+	received := func(from *Identity, proto Proto, l net.Listener) int64 {
+		c, err := DialKey(t.Context(), from, b.ListenAddr().String(), b.Self(), proto)
+		must(t, err)
+		defer c.Close()
+		go c.Write(make([]byte, sent))
+		served := accept(t, l)
+		defer served.Close()
+		n, _ := io.CopyN(io.Discard, served, sent)
+		return n
+	}
+	if n := received(guest, ProtoJoin, b.JoinListener()); n > handshakeRation+requestRation {
+		t.Errorf("read %d bytes of a join", n)
+	}
+	if n := received(stranger, ProtoGuest, b.GuestListener()); n > handshakeRation+inviteeRation {
+		t.Errorf("read %d bytes from an invitee", n)
+	}
+	if n := received(guest, ProtoGuest, b.GuestListener()); n != sent {
+		t.Errorf("read only %d bytes from a guest", n)
+	}
+}
+
+func TestPlainHTTPIsRedirectedOnlyToTheSite(t *testing.T) {
+	t.Parallel()
+	const site = "https://192.168.1.2:7417"
+	for _, tt := range []struct{ site, request, want string }{
+		{site, "GET /link/a%20b?zip", site + "/link/a%20b?zip"},
+		{site, "GET //evil.example", site + "//evil.example"},
+		{site, "GET @evil.example", ""},
+		{site, "GET /?\rSet-Cookie:a", ""},
+		{site, "GET /" + strings.Repeat("a", 4096), ""},
+		{site, "PUT /dav/a", ""},
+		{"", "GET /", ""},
+	} {
+		b := start(t, &members{}, func(o *Options) { o.RedirectHTTP = func(Visitor) string { return tt.site } })
+		c, err := net.Dial("tcp", b.ListenAddr().String())
+		must(t, err)
+		_, _ = io.WriteString(c, tt.request+" HTTP/1.1\r\nHost: evil.example\r\n\r\n")
+		got := ""
+		if response, err := http.ReadResponse(bufio.NewReader(c), nil); err == nil {
+			got = response.Header.Get("Location")
+			response.Body.Close()
+		}
+		c.Close()
+		if got != tt.want {
+			t.Errorf("%.40q: got %q, want %q", tt.request, got, tt.want)
 		}
 	}
 }

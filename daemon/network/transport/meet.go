@@ -120,7 +120,7 @@ func (t *Transport) offerProof(ctx context.Context, address string, want id.Node
 
 // serveMeeting answers offerProof.
 func (t *Transport) serveMeeting(c *Conn) error {
-	if err := c.SetDeadline(time.Now().Add(t.timeout)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(t.acceptor.timeout)); err != nil {
 		return err
 	}
 	if _, err := t.receiveProof(c); err != nil {

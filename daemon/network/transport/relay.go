@@ -48,7 +48,7 @@ func (t *Transport) serveRelay(from *session, c *Conn, target id.Node, on carrie
 // serveRelayed authenticates and serves a connection that a relay forwards on hop.
 func (t *Transport) serveRelayed(hop *Conn) error {
 	arrived := time.Now()
-	c, proto, err := t.serverHandshake(hop)
+	c, proto, err := t.acceptor.serverHandshake(hop)
 	if err != nil {
 		return err
 	}

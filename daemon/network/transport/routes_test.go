@@ -119,7 +119,7 @@ func TestRelayUntilDirect(t *testing.T) {
 		t.Errorf("link = %+v", before)
 	}
 	// a learns b's new address through the relay.
-	must(t, b.book.Set(b.Self(), addrbook.Announced, b.listener.(hiddenListener).Listener.Addr().String()))
+	must(t, b.book.Set(b.Self(), addrbook.Announced, b.acceptor.listener.(hiddenListener).Listener.Addr().String()))
 	waitRoute(t, a, b, Direct)
 	connect(t, a, b)
 	wantClosed(t, ends...)

@@ -54,6 +54,9 @@ type Options struct {
 	// ServeWeb takes over a visitor's connection, or returns false to have it refused. It must not block, and
 	// must limit and close what it takes. It may be nil.
 	ServeWeb func(Visitor) bool
+	// RedirectHTTP returns the origin to which a visitor that speaks plain HTTP is sent, or "" to have it refused.
+	// It must not use the connection. It may be nil.
+	RedirectHTTP func(Visitor) string
 	// Addresses provides the addresses to dial and those to announce for this node. The transport
 	// adds the ones that it learns. The default is an empty book.
 	Addresses *addrbook.Book
@@ -70,25 +73,20 @@ type Transport struct {
 	Levels *Levels
 
 	identity *Identity
-	listener net.Listener
 	members  Members
 	proofs   Proofs
-	isGuest  func(id.Node) bool
-	serveWeb func(Visitor) bool
 	book     *addrbook.Book
 	log      *slog.Logger
-	timeout  time.Duration
 
+	acceptor       *acceptor
 	links          *linkTable
-	port, relay    *entrance
-	calls          chan net.Conn // from AcceptRelayed
 	circuits       circuitLimiter
 	sent, received atomic.Uint64
 
 	meetings  *rate.Limiter // see Meet
 	strangers chan string   // addresses from Meet
 
-	raftListener, peerListener, joinListener, guestListener *queueListener
+	raftListener, peerListener *queueListener
 
 	ctx     context.Context // canceled when Run shuts down
 	cancel  context.CancelCauseFunc
@@ -99,31 +97,20 @@ type Transport struct {
 func New(o Options) *Transport {
 	self := o.Identity.ID()
 	t := &Transport{
-		identity:      o.Identity,
-		listener:      o.Listener,
-		members:       o.Members,
-		proofs:        o.Proofs,
-		isGuest:       o.IsGuest,
-		meetings:      rate.NewLimiter(meetRate, meetBurst),
-		strangers:     make(chan string, meetBurst),
-		book:          cmp.Or(o.Addresses, addrbook.New()),
-		log:           cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "transport"),
-		timeout:       cmp.Or(o.HandshakeTimeout, handshakeTimeout),
-		serveWeb:      o.ServeWeb,
-		port:          newEntrance(cmp.Or(o.MaxHandshakes, maxHandshakes)),
-		relay:         newEntrance(cmp.Or(o.MaxHandshakes, maxHandshakes)),
-		calls:         make(chan net.Conn),
-		raftListener:  newQueueListener(self),
-		peerListener:  newQueueListener(self),
-		joinListener:  newQueueListener(self),
-		guestListener: newQueueListener(self),
+		identity:     o.Identity,
+		members:      o.Members,
+		proofs:       o.Proofs,
+		meetings:     rate.NewLimiter(meetRate, meetBurst),
+		strangers:    make(chan string, meetBurst),
+		book:         cmp.Or(o.Addresses, addrbook.New()),
+		log:          cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "transport"),
+		raftListener: newQueueListener(self),
+		peerListener: newQueueListener(self),
 	}
 	if t.proofs == nil {
 		t.proofs = noProofs{}
 	}
-	if t.serveWeb == nil {
-		t.serveWeb = func(Visitor) bool { return false }
-	}
+	t.acceptor = newAcceptor(t, o)
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	t.links = &linkTable{
 		ctx: t.ctx, self: self, members: t.members, book: t.book,
@@ -139,19 +126,16 @@ func New(o Options) *Transport {
 // closes all connections and waits for its goroutines. It returns nil if ctx is done. Run may be
 // called only once.
 func (t *Transport) Run(ctx context.Context) error {
-	defer context.AfterFunc(ctx, func() { _ = t.listener.Close() })()
+	defer context.AfterFunc(ctx, func() { _ = t.acceptor.listener.Close() })()
 	t.workers.Go(func() { t.links.run(t.dialOrMeet) })
 	t.workers.Go(t.meetStrangers)
-	t.workers.Go(t.acceptCalls)
-	err := t.accept(ctx)
+	t.workers.Go(t.acceptor.acceptCalls)
+	err := t.acceptor.accept(ctx)
 
 	t.cancel(net.ErrClosed)
-	_ = t.listener.Close()
-	t.port.closeAll()
-	t.relay.closeAll()
-	for _, l := range []*queueListener{t.raftListener, t.peerListener, t.joinListener, t.guestListener} {
-		_ = l.Close()
-	}
+	t.acceptor.close()
+	_ = t.raftListener.Close()
+	_ = t.peerListener.Close()
 	t.workers.Wait()
 	if ctx.Err() != nil {
 		return nil
@@ -232,7 +216,7 @@ func (t *Transport) Self() id.Node { return t.identity.ID() }
 func (t *Transport) IsMember(node id.Node) bool { return t.members.IsMember(node) }
 
 // ListenAddr returns the bound TCP address, which may differ from the advertised ones.
-func (t *Transport) ListenAddr() net.Addr { return t.listener.Addr() }
+func (t *Transport) ListenAddr() net.Addr { return t.acceptor.listener.Addr() }
 
 // Raft returns the stream layer for Raft. Its Addr, and the addresses that it dials, are node IDs
 // in hex.
@@ -243,11 +227,11 @@ func (t *Transport) PeerListener() net.Listener { return t.peerListener }
 
 // JoinListener returns the listener for join requests. Callers have proven that they own their
 // key but need not be members.
-func (t *Transport) JoinListener() net.Listener { return t.joinListener }
+func (t *Transport) JoinListener() net.Listener { return t.acceptor.joinListener }
 
 // GuestListener returns the listener for the guest protocol. Callers have proven that they own their
 // key, which may be any key. The receiver must limit and close the connections of guests.
-func (t *Transport) GuestListener() net.Listener { return t.guestListener }
+func (t *Transport) GuestListener() net.Listener { return t.acceptor.guestListener }
 
 // Traffic returns the bytes sent and received on all connections since New, including TLS
 // overhead, failed handshakes and relayed data.

@@ -126,8 +126,8 @@ func assertNoConnection(t *testing.T, tr *Transport) {
 	select {
 	case <-tr.raftListener.queue:
 	case <-tr.peerListener.queue:
-	case <-tr.joinListener.queue:
-	case <-tr.guestListener.queue:
+	case <-tr.acceptor.joinListener.queue:
+	case <-tr.acceptor.guestListener.queue:
 	default:
 		if len(tr.links.neighbors()) == 0 {
 			return
