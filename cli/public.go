@@ -30,7 +30,6 @@ Browsers will warn that the connection is not private, because this machine has
 signed its own certificate. Open the warning's details, check that the SHA-256
 fingerprint is the one above, and continue. Some WebDAV apps must be told to
 trust it. Links contain this machine's address, so have your router reserve it.
-If you type the address, begin with https://, or nothing answers.
 `
 
 func newPublicCommand(a *app) *cobra.Command {

@@ -63,8 +63,9 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	n.transport = transport.New(transport.Options{
 		Identity: identity, SaveLevel: n.saveLevel,
 		Listener: listener, Members: cluster.Trusted{Members: n.members}, Proofs: proofs, Addresses: n.addresses, Log: n.log,
-		IsGuest:  func(key id.Node) bool { return n.host.IsGuest(key) },
-		ServeWeb: func(v transport.Visitor) bool { return n.public.ServeWeb(v) },
+		IsGuest:      func(key id.Node) bool { return n.host.IsGuest(key) },
+		ServeWeb:     func(v transport.Visitor) bool { return n.public.ServeWeb(v) },
+		RedirectHTTP: func(v transport.Visitor) string { return n.public.RedirectHTTP(v) },
 	})
 	n.previousAddresses = n.addresses.Get(n.self, addrbook.Announced) // discovery replaces them
 	listen := listener.Addr().(*net.TCPAddr).AddrPort()

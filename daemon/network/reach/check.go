@@ -85,9 +85,7 @@ func (c *Checker) Gather(ctx context.Context, host string) Facts {
 		defer cancel()
 		f.Router = c.opts.Survey(ctx)
 	})
-	if relay, _, err := net.SplitHostPort(c.opts.Relay()); err == nil {
-		wg.Go(func() { f.Relay, _ = lookup(ctx, relay) }) // The relay's own status reports a failure.
-	}
+	wg.Go(func() { f.Relay = lookupRelay(ctx, c.opts.Relay()) })
 	addresses, err := lookup(ctx, host)
 	f.LookupFailed = err != nil
 	f.Records = make([]Record, len(addresses))
@@ -102,6 +100,26 @@ func (c *Checker) Gather(ctx context.Context, host string) Facts {
 	defer c.mu.Unlock()
 	f.Challenged = time.Since(c.challenged) < challengeLife
 	return f
+}
+
+// MayLeadTo reports whether host has an address of the relay, which is a host:port. In doubt it has.
+func MayLeadTo(ctx context.Context, host, relay string) bool {
+	ofRelay := lookupRelay(ctx, relay)
+	ofHost, _ := lookup(ctx, host) // A failure leaves none.
+	if len(ofRelay) == 0 || len(ofHost) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(ofHost, func(ip netip.Addr) bool { return slices.Contains(ofRelay, ip) })
+}
+
+// lookupRelay returns the addresses of the relay at hostPort, which may be empty.
+func lookupRelay(ctx context.Context, hostPort string) []netip.Addr {
+	host, _, err := net.SplitHostPort(hostPort)
+	if err != nil {
+		return nil
+	}
+	addresses, _ := lookup(ctx, host) // The relay's own status reports a failure.
+	return addresses
 }
 
 // lookup returns the addresses of host, IPv4 first. It is not an error if there are none.

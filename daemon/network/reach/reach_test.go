@@ -163,3 +163,11 @@ func TestProbeRecognizesOnlyItsOwnNode(t *testing.T) {
 		}
 	}
 }
+
+func TestMayLeadTo(t *testing.T) {
+	for relay, want := range map[string]bool{"192.0.2.1:443": true, "192.0.2.2:443": false, "no port": true} {
+		if got := MayLeadTo(t.Context(), "192.0.2.1", relay); got != want {
+			t.Errorf("%s: got %v", relay, got)
+		}
+	}
+}

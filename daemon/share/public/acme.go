@@ -1,7 +1,9 @@
 package public
 
 import (
+	"bytes"
 	"context"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -9,27 +11,34 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
 	"github.com/caddyserver/certmagic"
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
 const (
-	queryTimeout = 20 * time.Second
-	orderTimeout = 3 * time.Minute
+	queryTimeout   = 20 * time.Second
+	requestTimeout = 90 * time.Second
+	orderTimeout   = 3 * time.Minute
 	// addressProfile is the only profile in which Let's Encrypt certifies an IP address.
 	addressProfile = "shortlived"
+	// maxAnswers leaves room to ask about an order once a second until orderTimeout.
+	maxAnswers      = 256 << 10
+	maxAnswerHeader = 16 << 10
 )
+
+var errTooLong = errors.New("the authority's answers are too long")
 
 // authority is an ACME server.
 type authority struct {
@@ -48,12 +57,41 @@ func (a authority) roots() *x509.CertPool {
 	return pool
 }
 
-// client returns a client for the questions that need no account.
+// client returns a client for one question or order. That of certmagic's issuer cannot be replaced, and reads
+// answers of any size.
 func (a authority) client() *acme.Client {
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: a.roots()}, DisableKeepAlives: true,
+		MaxResponseHeaderBytes: maxAnswerHeader,
 	}
-	return &acme.Client{Directory: a.Directory, HTTPClient: &http.Client{Transport: transport}}
+	return &acme.Client{
+		Directory: a.Directory, UserAgent: "Lockstep", PollInterval: time.Second, Logger: slog.New(slog.DiscardHandler),
+		HTTPClient: &http.Client{Transport: &rationedTransport{next: transport}, Timeout: requestTimeout},
+	}
+}
+
+// rationedTransport limits the sum of all answers, because each can refer to any number of others.
+type rationedTransport struct {
+	next http.RoundTripper
+	used atomic.Int64
+}
+
+func (t *rationedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	const overhead = 256 // so that empty answers count too
+	response, err := t.next.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswers))
+	if err != nil {
+		return nil, err
+	}
+	if t.used.Add(int64(len(body))+overhead) > maxAnswers {
+		return nil, errTooLong
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, nil
 }
 
 // describe returns what the authority says about itself.
@@ -81,46 +119,52 @@ func (a authority) wantsRenewal(ctx context.Context, pair *keyPair) bool {
 	return err == nil && info.HasWindow() && time.Now().After(info.SuggestedWindow.Start)
 }
 
-// accounts stores the ACME accounts. The home's lock protects it, and lock files would outlast a crash.
-type accounts struct{ certmagic.Storage }
+// accountKey returns this machine's key for the authority. A new one is saved in dir first.
+func (a authority) accountKey(ctx context.Context, dir string) (crypto.Signer, error) {
+	storage := &certmagic.FileStorage{Path: dir}
+	name := "accounts/" + certmagic.StorageKeys.Safe(a.Directory) + ".key"
+	saved, err := storage.Load(ctx, name)
+	if err == nil {
+		return certmagic.PEMDecodePrivateKey(saved)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := certmagic.PEMEncodePrivateKey(key)
+	if err != nil {
+		return nil, err
+	}
+	return key, storage.Store(ctx, name, encoded)
+}
 
-func (accounts) Lock(context.Context, string) error   { return nil }
-func (accounts) Unlock(context.Context, string) error { return nil }
-
-// issuer returns certmagic's ACME client. Its cache is not used, because that checks at a fixed interval,
-// retries with another authority, and does not say why a renewal fails.
-func (o Options) issuer(a authority, profile string) *certmagic.ACMEIssuer {
-	lines := slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug).Writer() // failures are returned as well
-	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message"})
-	log := zap.New(zapcore.NewCore(encoder, zapcore.AddSync(lines), zapcore.InfoLevel))
-	config := &certmagic.Config{Storage: accounts{&certmagic.FileStorage{Path: o.Dir}}, Logger: log}
-	return certmagic.NewACMEIssuer(config, certmagic.ACMEIssuer{
-		CA: a.Directory, TestCA: a.Directory, TrustedRoots: a.roots(), Agreed: true, Profile: profile, Logger: log,
-		DisableHTTPChallenge: true, DisableDistributedSolvers: true,
-		// certmagic leaves the challenge to whoever has this address. It must be exactly that of our socket,
-		// because some systems let a specific address and the wildcard be bound side by side.
-		ListenHost: o.Listen.Addr().Unmap().String(), AltTLSALPNPort: int(o.Listen.Port()),
-		// With the field Email, another address would make another account, which the CAA record shuts out.
-		NewAccountFunc: func(_ context.Context, _ *certmagic.ACMEIssuer, account acme.Account) (acme.Account, error) {
-			if a.Email != "" {
-				account.Contact = []string{"mailto:" + a.Email}
-			}
-			return account, nil
-		},
-	})
+// account returns this machine's account, which the authority creates unless it knows the key.
+func (a authority) account(ctx context.Context, dir string) (acme.Account, error) {
+	key, err := a.accountKey(ctx, dir)
+	if err != nil {
+		return acme.Account{}, fmt.Errorf("get the account's key: %w", err)
+	}
+	account := acme.Account{PrivateKey: key, TermsOfServiceAgreed: true}
+	if a.Email != "" {
+		account.Contact = []string{"mailto:" + a.Email}
+	}
+	return a.client().NewAccount(ctx, account)
 }
 
 // order makes one attempt to get a certificate with a new key. It also returns the URL of the account.
-func (o Options) order(ctx context.Context, a authority, host string) (_ *keyPair, account string, _ error) {
+func (a authority) order(ctx context.Context, dir, host string, solver acmez.Solver) (*keyPair, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	about, err := a.describe(ctx)
 	if err != nil {
 		return nil, "", err
 	}
-	profile := ""
-	if _, offered := about.Profiles[addressProfile]; offered && isAddress(host) {
-		profile = addressProfile
+	account, err := a.account(ctx, dir)
+	if err != nil {
+		return nil, "", err
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -130,22 +174,24 @@ func (o Options) order(ctx context.Context, a authority, host string) (_ *keyPai
 	if err != nil {
 		return nil, "", fmt.Errorf("create a certificate request: %w", err)
 	}
-	issued, err := o.issuer(a, profile).Issue(ctx, request)
+	parameters, err := acmez.OrderParametersFromCSR(account, request)
+	if err != nil {
+		return nil, "", fmt.Errorf("create an order: %w", err)
+	}
+	if _, offered := about.Profiles[addressProfile]; offered && isAddress(host) {
+		parameters.Profile = addressProfile
+	}
+	solvers := map[string]acmez.Solver{acme.ChallengeTypeTLSALPN01: solver}
+	client := acmez.Client{Client: a.client(), ChallengeSolvers: solvers}
+	chains, err := client.ObtainCertificate(ctx, parameters)
 	if err != nil {
 		return nil, "", err
 	}
-	details, _ := issued.Metadata.(acme.Certificate)
-	pair, err := newKeyPair(issued.Certificate, key)
-	return pair, details.Account, err
-}
-
-// challengeCertificate answers the authority's validation.
-func challengeCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	pending, ok := certmagic.GetACMEChallenge(strings.ToLower(hello.ServerName))
-	if !ok {
-		return nil, errors.New("no validation is pending")
+	if len(chains) == 0 {
+		return nil, "", errors.New("the authority has sent no certificate")
 	}
-	return acmez.TLSALPN01ChallengeCert(pending.Challenge)
+	pair, err := newKeyPair(chains[0].ChainPEM, key)
+	return pair, account.Location, err
 }
 
 // explain returns the reason for a failure of order.
@@ -178,7 +224,7 @@ func shorten(text string) string {
 }
 
 // retryTime returns the time that Let's Encrypt names when it reports a rate limit, or zero. The header with
-// the same content does not get through certmagic.
+// the same content does not get through acmez.
 func retryTime(detail string) time.Time {
 	_, rest, _ := strings.Cut(detail, "retry after ")
 	stamp, _, _ := strings.Cut(rest, " UTC")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3"
+	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/clienthello"
 	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
@@ -117,5 +119,62 @@ func TestAStrangerDoesNotPassForTheAuthority(t *testing.T) {
 	cancel() // so that nothing is probed
 	if checker.Gather(ctx, "127.0.0.1").Challenged {
 		t.Error("the call counts as proof that the port is open")
+	}
+}
+
+// fakeAuthority has terms and opens accounts. It leaves all else to orders.
+func fakeAuthority(t *testing.T, orders http.HandlerFunc) authority {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.Header().Set("Replay-Nonce", "nonce")
+		switch r.URL.Path {
+		case "/":
+			fmt.Fprintf(w, `{"newOrder":"%[1]s/order","newNonce":"%[1]s/ok","newAccount":"%[1]s/ok",
+				"meta":{"termsOfService":"%[1]s/terms"}}`, "https://"+r.Host)
+		case "/ok":
+			io.WriteString(w, `{"status":"valid"}`)
+		default:
+			orders(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	root := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	return authority{Directory: server.URL, Root: string(root)}
+}
+
+func TestAnAuthorityCannotExhaustMemory(t *testing.T) {
+	padding := strings.Repeat(" ", maxAnswers/4)
+	for name, answer := range map[string]http.HandlerFunc{
+		"one huge answer": func(w http.ResponseWriter, _ *http.Request) {
+			for range 1000 {
+				io.WriteString(w, padding)
+			}
+		},
+		"many answers": func(w http.ResponseWriter, r *http.Request) {
+			more := strings.Repeat(`,"https://`+r.Host+`/more"`, 20)
+			fmt.Fprintf(w, `{"status":"valid","authorizations":[%s]}%s`, more[1:], padding)
+		},
+	} {
+		_, _, err := fakeAuthority(t, answer).order(t.Context(), t.TempDir(), "a.example", new(validation))
+		if !errors.Is(err, errTooLong) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestAStrangerCannotChangeTheRoute(t *testing.T) {
+	var v validation
+	must(t, v.Present(t.Context(), acme.Challenge{Identifier: acme.Identifier{Type: "dns", Value: "a.example"}}))
+	hello := clienthello.Hello{ServerName: "a.example"}
+	for _, want := range []bool{false, true} {
+		v.begin()
+		v.admit(transport.Visitor{Hello: hello, Relayed: want})
+		if got, known := v.route(); !known || got != want {
+			t.Errorf("relayed %v: got %v, known %v", want, got, known)
+		}
+		v.admit(transport.Visitor{Hello: hello, Relayed: !want})
+		if _, known := v.route(); known {
+			t.Errorf("relayed %v: one of two callers was believed", want)
+		}
 	}
 }

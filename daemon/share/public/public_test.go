@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/clienthello"
+	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
 )
@@ -82,6 +83,13 @@ func TestWhoIsAdmitted(t *testing.T) {
 		hello := clienthello.Hello{ServerName: tt.name}
 		if s.admits(transport.Visitor{Conn: connFrom{peer: tt.peer}, Hello: hello, Relayed: tt.relayed}) != tt.want {
 			t.Errorf("%+v: got the opposite", tt)
+		}
+		s.url = "https://site"
+		var service Service
+		service.site.Store(&s)
+		target := service.RedirectHTTP(transport.Visitor{Conn: connFrom{peer: tt.peer}, Relayed: tt.relayed})
+		if redirects := tt.want && tt.mode == api.PublicLAN; (target != "") != redirects {
+			t.Errorf("%+v: plain HTTP leads to %q", tt, target)
 		}
 	}
 }
@@ -223,6 +231,28 @@ func TestPlanAsksForRelayWebOnlyUntilItIsDone(t *testing.T) {
 		must(t, err)
 		if plan.Relay == "" || plan.NeedsRelayWeb == done {
 			t.Errorf("done is %v: got %+v", done, plan)
+		}
+	}
+}
+
+func TestTermsStayAcceptedAfterAFailure(t *testing.T) {
+	s := &Service{opts: Options{
+		Dir: t.TempDir(), Listen: netip.MustParseAddrPort("127.0.0.1:1"), Mapper: new(portmap.Mapper),
+		Gateway: gateway.Open(gateway.Options{Log: slog.New(slog.DiscardHandler)}),
+		Relay:   func() string { return "" },
+	}}
+	s.approach = newApproach(s.opts)
+	tried, other := fakeAuthority(t, http.NotFound), fakeAuthority(t, http.NotFound)
+	r := api.PublicOnRequest{Host: "a.example", ACMEDirectory: tried.Directory, ACMERoot: tried.Root, AgreeTOS: true}
+	if _, err := s.onInternet(t.Context(), r, state{}); err == nil {
+		t.Fatal("the order has succeeded")
+	}
+	for ca, want := range map[authority]bool{tried: false, other: true} {
+		r = api.PublicOnRequest{Host: "a.example", ACMEDirectory: ca.Directory, ACMERoot: ca.Root}
+		_, plan, err := s.prepare(t.Context(), r, internet{})
+		must(t, err)
+		if plan.NeedsTerms != want {
+			t.Errorf("NeedsTerms is not %v", want)
 		}
 	}
 }

@@ -51,14 +51,12 @@ func (i internet) failed(why *reason.Reason, now time.Time) internet {
 
 // certify returns site with a new certificate, or why there is none. Both On and renewals use it.
 func (s *Service) certify(ctx context.Context, site internet) (internet, *reason.Reason) {
-	s.validatedDirectly.Store(false)
-	s.validatedByRelay.Store(false)
-	pair, account, err := s.opts.order(ctx, site.Authority, site.Host)
+	s.validation.begin()
+	pair, account, err := site.Authority.order(ctx, s.opts.Dir, site.Host, &s.validation)
 	if err != nil {
 		return site, s.approach.explain(ctx, site.Host, err)
 	}
-	// An authority that has validated the name lately does not call again.
-	if relayed := s.validatedByRelay.Load(); relayed || s.validatedDirectly.Load() {
+	if relayed, known := s.validation.route(); known {
 		site.Relayed = relayed
 	}
 	site.Certificate = pair

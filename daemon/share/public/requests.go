@@ -5,9 +5,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
-	"net"
 	"net/mail"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/network/reach"
 )
 
 // Plan implements api.OpPublicPlan.
@@ -102,9 +101,10 @@ func (s *Service) prepare(
 	if err != nil {
 		return site, plan, err
 	}
+	agreed := r.AgreeTOS || about.TermsOfService == site.Terms || s.agreed.Load() == about.TermsOfService
 	plan = api.PublicPlan{
 		Host: host, ACMEDirectory: site.Authority.Directory, TermsURL: about.TermsOfService,
-		NeedsTerms:        !r.AgreeTOS && about.TermsOfService != "" && about.TermsOfService != site.Terms,
+		NeedsTerms:        !agreed && about.TermsOfService != "",
 		NeedsFixedAddress: !r.FixedAddress && isAddress(host) && host != previous.Host,
 	}
 	site.Terms = about.TermsOfService
@@ -112,7 +112,7 @@ func (s *Service) prepare(
 		site.Issuer = about.CAAIdentities[0]
 	}
 	relay := s.opts.Relay()
-	site.Relayed = relay != "" && mayLeadTo(ctx, host, relay)
+	site.Relayed = relay != "" && reach.MayLeadTo(ctx, host, relay)
 	if site.Relayed {
 		plan.Relay = relay
 		plan.Key = s.opts.Self.String()
@@ -120,23 +120,6 @@ func (s *Service) prepare(
 		plan.NeedsRelayWeb = status == nil || !status.Web
 	}
 	return site, plan, nil
-}
-
-// mayLeadTo reports whether host has an address of the relay. In doubt it has, so that the user is warned.
-func mayLeadTo(ctx context.Context, host, relay string) bool {
-	const lookupTimeout = 5 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	relayHost, _, _ := net.SplitHostPort(relay) // the lookup fails for an empty one
-	ofRelay, err := net.DefaultResolver.LookupHost(ctx, relayHost)
-	if err != nil {
-		return true
-	}
-	ofHost, err := net.DefaultResolver.LookupHost(ctx, host)
-	if err != nil {
-		return true
-	}
-	return slices.ContainsFunc(ofHost, func(a string) bool { return slices.Contains(ofRelay, a) })
 }
 
 // On implements api.OpPublicOn.
@@ -180,6 +163,7 @@ func (s *Service) onInternet(ctx context.Context, r api.PublicOnRequest, st stat
 		return st, reason.Errorf(reason.PublicTermsNotAccepted,
 			"the certificate authority's terms have not been accepted").WithDetail(plan.TermsURL)
 	}
+	s.agreed.Store(site.Terms)
 	wasMapping := st.Mode == api.PublicInternet && st.Internet.MapPort
 	site.MapPort = r.MapPort || wasMapping
 	s.approach.open(ctx, site)

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/caddyserver/certmagic"
 	"github.com/mholt/acmez/v3"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -57,8 +56,9 @@ type Service struct {
 
 	// The authority has entrances of its own, so that browsers cannot crowd it out. Both are nil until Run.
 	visitors, validators atomic.Pointer[entrances]
-	// These say how validations have arrived during the present order.
-	validatedDirectly, validatedByRelay atomic.Bool
+	validation           validation
+	// agreed is the URL of the terms that were last accepted. The state has it only once an order has succeeded.
+	agreed atomic.Value
 	// advised is when the authority was last asked whether to renew. It belongs to Run.
 	advised time.Time
 }
@@ -150,16 +150,21 @@ func (s *Service) ServeWeb(v transport.Visitor) bool {
 }
 
 func (s *Service) serveValidation(v transport.Visitor) bool {
-	if _, pending := certmagic.GetACMEChallenge(v.Hello.ServerName); !pending {
+	if !s.validation.admit(v) {
 		return false
 	}
 	s.approach.checker.Observe(v.Hello)
-	if v.Relayed {
-		s.validatedByRelay.Store(true)
-	} else {
-		s.validatedDirectly.Store(true)
-	}
 	return s.validators.Load().serve(v)
+}
+
+// RedirectHTTP is for transport.Options. Only a site on the local network needs it: browsers assume plain HTTP for
+// an address with a port.
+func (s *Service) RedirectHTTP(v transport.Visitor) string {
+	current := s.site.Load()
+	if current.Mode != api.PublicLAN || !current.admits(v) {
+		return ""
+	}
+	return current.url
 }
 
 func (s *site) admits(v transport.Visitor) bool {
@@ -195,7 +200,7 @@ func (s *Service) open(
 
 // Run serves the site until ctx is done and all requests have ended. It always returns nil.
 func (s *Service) Run(ctx context.Context) error {
-	s.validators.Store(s.open(ctx, acmez.ACMETLS1Protocol, challengeCertificate))
+	s.validators.Store(s.open(ctx, acmez.ACMETLS1Protocol, s.validation.certificate))
 	s.visitors.Store(s.open(ctx, gateway.ProtocolHTTP, s.siteCertificate))
 	s.NetworkChanged()
 	for ctx.Err() == nil {

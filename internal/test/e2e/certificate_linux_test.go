@@ -104,7 +104,11 @@ func TestCertificateIsValidatedDuringAFlood(t *testing.T) {
 	}
 	m.waitTrusted(certifiedName)
 	m.setName("other.example.org", m.home.address)
+	first := m.site()
 	lockstep(t, m.ctx, m.nas.Node, 0, m.ca.publicOn("other.example.org")...)
+	if caa := m.site().CAA; !strings.HasSuffix(caa, strings.TrimPrefix(first.CAA, certifiedName)) {
+		t.Errorf("the account has changed from %q to %q", first.CAA, caa)
+	}
 }
 
 func TestCertificateRenewalFailsAndRecovers(t *testing.T) {

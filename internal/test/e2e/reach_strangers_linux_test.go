@@ -212,10 +212,23 @@ func TestPublicPortServesOnlyLinksAndLogins(t *testing.T) {
 			}
 		}
 
+		expectPlain := func(when string, want int) {
+			if got := statusOf(connect(w.nas.namespace, "127.0.0.1:7417"), "GET", "/", siteName, ""); got != want {
+				t.Errorf("%s: a local GET without TLS got %d, want %d", when, got, want)
+			}
+			if got := statusOf(connect(w.services, siteName+":443"), "GET", "/", siteName, ""); got != 0 {
+				t.Errorf("%s: a GET without TLS from outside got %d", when, got)
+			}
+		}
+		expectPlain("on the internet", 0)
+
 		w.command(w.nas, "public", "off")
 		if asStranger(connect(w.services, siteName+":443"), siteName).Handshake() == nil {
 			t.Error("the site is still served after public off")
 		}
+		expectPlain("off", 0)
+		w.command(w.nas, "public", "on", "--lan")
+		expectPlain("with --lan", http.StatusTemporaryRedirect)
 	})
 }
 
