@@ -115,7 +115,8 @@ func TestRestartAfterPowerLossIsNoCopy(t *testing.T) {
 	peer.links.session(before.Self()).probe() // only to shorten the test
 
 	after := startCopy(t, before)
-	must(t, after.book.Set(peer.Self(), addrbook.Discovered, peer.acceptor.listener.(hiddenListener).Listener.Addr().String()))
+	socket := peer.acceptor.listener.(hiddenListener).Listener
+	must(t, after.book.Set(peer.Self(), addrbook.Discovered, socket.Addr().String()))
 	connect(t, after, peer)
 	if copies := peer.Copies(); len(copies) > 0 {
 		t.Errorf("the restart was taken for a copy: %v", copies)

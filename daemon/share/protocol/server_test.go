@@ -73,7 +73,10 @@ func serveScript(t *testing.T, owner Owner, o ServeOptions) []Contact {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	noError(t, err)
-	tr := transport.New(transport.Options{Identity: newKey(t), Listener: listener, Members: noMembers{}})
+	anyone := func(id.Node) bool { return true }
+	tr := transport.New(transport.Options{
+		Identity: newKey(t), Listener: listener, Members: noMembers{}, IsGuest: anyone,
+	})
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { _ = tr.Run(t.Context()) })
