@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
+	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -122,13 +123,23 @@ func (a authority) wantsRenewal(ctx context.Context, pair *keyPair) bool {
 // accountKey returns this machine's key for the authority. A new one is saved in dir first.
 func (a authority) accountKey(ctx context.Context, dir string) (crypto.Signer, error) {
 	storage := &certmagic.FileStorage{Path: dir}
-	name := "accounts/" + certmagic.StorageKeys.Safe(a.Directory) + ".key"
-	saved, err := storage.Load(ctx, name)
-	if err == nil {
-		return certmagic.PEMDecodePrivateKey(saved)
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	// This is certmagic's layout, in which a key may be named after any contact. There must be only one account,
+	// because the CAA record shuts out all others.
+	issuer := &certmagic.ACMEIssuer{CA: a.Directory}
+	users := path.Join("acme", certmagic.StorageKeys.Safe(issuer.IssuerKey()), "users")
+	names, err := storage.List(ctx, users, true)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
+	}
+	for _, name := range names {
+		if path.Ext(name) != ".key" {
+			continue
+		}
+		saved, err := storage.Load(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		return certmagic.PEMDecodePrivateKey(saved)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -138,7 +149,7 @@ func (a authority) accountKey(ctx context.Context, dir string) (crypto.Signer, e
 	if err != nil {
 		return nil, err
 	}
-	return key, storage.Store(ctx, name, encoded)
+	return key, storage.Store(ctx, path.Join(users, "default", "default.key"), encoded)
 }
 
 // account returns this machine's account, which the authority creates unless it knows the key.
