@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
-// limits bound a server's connections in each stage. Buffers have fixed sizes, so they also bound its memory.
+// limits bound a server's connections in each stage, and so its own memory, and what the kernel holds for circuits.
 type limits struct {
 	arrivals      int // have yet to send a ClientHello
 	handshakes    int // nodes that have yet to show the secret or a ticket
@@ -17,10 +17,13 @@ type limits struct {
 	calls         int // of each kind that wait for their turn, and as many that ring
 	syncCircuits  int
 	webCircuits   int
+	syncBacklog   int64 // bytes
+	webBacklog    int64
 }
 
 var defaultLimits = limits{
 	arrivals: 1024, handshakes: 256, registrations: 2048, calls: 256, syncCircuits: 1024, webCircuits: 512,
+	syncBacklog: 96 << 20, webBacklog: 48 << 20,
 }
 
 const (
@@ -37,11 +40,11 @@ type budget struct {
 	circuits circuitPool
 }
 
-func newBudget(calls, circuits int) *budget {
+func newBudget(calls, circuits int, maxBacklog int64) *budget {
 	return &budget{
 		waiting:  connlimit.Set{Limit: calls},
 		ringing:  connlimit.Set{Limit: calls},
-		circuits: circuitPool{limit: circuits},
+		circuits: circuitPool{limit: circuits, maxBacklog: maxBacklog},
 	}
 }
 
@@ -50,7 +53,8 @@ type circuit struct{ caller, node *socket }
 
 // circuitPool bounds circuits. It is safe for concurrent use.
 type circuitPool struct {
-	limit int
+	limit      int
+	maxBacklog int64
 
 	mu   sync.Mutex
 	open []circuit // oldest first

@@ -17,7 +17,10 @@ import (
 // Everyone is on one network here, which is the hardest case.
 func TestHeldConnectionsLockNobodyOut(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, limits{arrivals: 4, handshakes: 4, registrations: 4, calls: 4, syncCircuits: 4, webCircuits: 4})
+	f := startRelay(t, limits{
+		arrivals: 4, handshakes: 4, registrations: 4, calls: 4, syncCircuits: 4, webCircuits: 4,
+		syncBacklog: defaultLimits.syncBacklog, webBacklog: defaultLimits.webBacklog,
+	})
 	n := f.node()
 	f.setWeb(n)
 	established := f.connect(n, n.name(), member)

@@ -63,8 +63,8 @@ func newServer(dir Dir, log *slog.Logger, l limits) (*Server, error) {
 		arrivals:   connlimit.Set{Limit: l.arrivals},
 		handshakes: connlimit.Set{Limit: l.handshakes},
 		budgets: map[kind]*budget{
-			kindSyncCall: newBudget(l.calls, l.syncCircuits),
-			kindWebCall:  newBudget(l.calls, l.webCircuits),
+			kindSyncCall: newBudget(l.calls, l.syncCircuits, l.syncBacklog),
+			kindWebCall:  newBudget(l.calls, l.webCircuits, l.webBacklog),
 		},
 		visitorReloads: rate.NewLimiter(visitorReloadRate, visitorReloadRate),
 		reloadWarnings: rate.Sometimes{Interval: warningInterval},
@@ -81,6 +81,13 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 		defer listener.Close()
 		for ctxutil.Sleep(ctx, reloadInterval) == nil {
 			s.reload()
+		}
+	})
+	s.workers.Go(func() {
+		for ctxutil.Sleep(ctx, shedInterval) == nil {
+			for _, b := range s.budgets {
+				b.circuits.shed()
+			}
 		}
 	})
 	pauses := retry.Doubling(5*time.Millisecond, time.Second)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
@@ -28,6 +29,8 @@ type socket struct {
 	// end closes raw and cancels ctx. It does not block.
 	ctx context.Context
 	end context.CancelFunc
+	// pace counts the bytes written, and fades with each samplePace.
+	pace atomic.Int64
 }
 
 func newSocket(ctx context.Context, raw net.Conn) *socket {
@@ -51,7 +54,22 @@ func (s *socket) Write(b []byte) (int, error) {
 	if err := s.raw.SetWriteDeadline(time.Now().Add(stallTimeout)); err != nil {
 		return 0, err
 	}
-	return s.stream.Write(b)
+	n, err := s.stream.Write(b)
+	s.pace.Add(int64(n))
+	return n, err
+}
+
+func (s *socket) samplePace() int64 {
+	pace := s.pace.Load()
+	s.pace.Add(-pace / paceIntervals)
+	return pace
+}
+
+// discardOnClose keeps the kernel from holding on to undelivered data after s is closed.
+func (s *socket) discardOnClose() {
+	if tcp, ok := s.raw.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
 }
 
 // copyFrom passes on all that source sends, and then its end. The ends of the circuit detect any truncation.

@@ -1,6 +1,8 @@
 package relay
 
 import (
+	"crypto/rand"
+	"io"
 	"net"
 	"testing"
 
@@ -19,4 +21,24 @@ func TestKernelQueuesLittleForAStalledReceiver(t *testing.T) {
 			t.Errorf("the limit is %d, %v", limit, err)
 		}
 	}))
+}
+
+func TestStalledVisitorIsEndedAtTheLimit(t *testing.T) {
+	t.Parallel()
+	l := defaultLimits
+	l.webBacklog = 2 * smallBacklog
+	f := startRelay(t, l)
+	n := f.node()
+	f.setWeb(n)
+	syncing := f.connect(n, n.name(), member)
+	idle := f.connect(n, "files.example", browser)
+	stalled := f.connect(n, "files.example", browser)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = io.Copy(stalled.node, rand.Reader)
+	}()
+	next(t, ended)
+	syncing.exchange(t)
+	idle.exchange(t)
 }
