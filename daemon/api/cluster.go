@@ -169,7 +169,7 @@ type RecoverResult struct {
 	Following   []string `json:"following,omitempty"`
 	Unreachable []string `json:"unreachable,omitempty"`
 	Lost        string   `json:"lost,omitempty"`
-	// Relay lists what remains to be done on the relay if the others are removed. A stopped node omits it.
+	// Relay lists what remains to be done on the relay if the others are removed.
 	Relay []*reason.Reason `json:"relay,omitempty"`
 	// LostRemotes lists the remotes whose writers do not follow.
 	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`

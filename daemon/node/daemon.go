@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
 	"github.com/lockstep-sync/lockstep/daemon/share/accepted"
@@ -192,7 +193,7 @@ func (d *daemon) serveStopped(ctx context.Context, fatal func(error), cause *clu
 	ctx, restart := context.WithCancel(ctx)
 	defer restart()
 	return rejoin.Run(ctx, d.home, rejoin.Options{
-		Log: d.log, Fatal: fatal, Ready: d.ready, ReleaseStores: stopped.close,
+		Log: d.log, Fatal: fatal, Ready: d.ready, ReleaseStores: stopped.close, RelayAdvice: admin.StoppedRelayAdvice,
 		Serve: func(ctx context.Context, l net.Listener, handlers api.Handlers) error {
 			stopped.handle(handlers)
 			api.OpLeave.Handle(handlers, func(_ context.Context, r api.LeaveRequest) (api.LeaveResult, error) {

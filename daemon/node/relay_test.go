@@ -20,6 +20,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/relay"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -126,6 +128,11 @@ func TestRelayTokenWorksWithoutQuorum(t *testing.T) {
 	if saved := home.Dir(laptop).Addresses().Get(serverID, addrbook.Relayed); len(saved) != 1 {
 		t.Errorf("the stopped node has the relayed addresses %q", saved)
 	}
+	stoppedID, err := transport.LoadIdentity(home.Dir(laptop).IdentityDir())
+	f.must(err)
+	if len(admin.StoppedRelayAdvice(home.Dir(laptop), stoppedID.ID())) == 0 {
+		t.Error("the stopped node has no advice")
+	}
 	stopLaptop = startNode(t, f.ctx, laptop)
 	f.await(laptop, reason.RelayRegistered)
 	stopServer = startNode(t, f.ctx, server)
@@ -156,6 +163,11 @@ func TestRelayTokenWorksWithoutQuorum(t *testing.T) {
 	_, err = api.OpRelayOff.Call(f.ctx, api.NewClient(server), api.RelayOffRequest{})
 	f.must(err)
 	waitUntil(t, "the laptop follows", func() bool { return f.status(laptop).Node.Relay == nil })
+	recovery, err = api.OpRecover.Call(f.ctx, api.NewClient(laptop), theft)
+	f.must(err)
+	if advice = render.Text(recovery.Relay...); !strings.Contains(advice, "relay rotate") {
+		t.Errorf("after another machine's `relay off`, the recovery advises %q", advice)
+	}
 }
 
 func TestExistingGuestLearnsOnlyTheRelaysAddress(t *testing.T) {

@@ -414,7 +414,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 // recovery returns the service that carries on without lost machines.
 func (n *node) recovery() *admin.Recovery {
 	return &admin.Recovery{
-		OwnFolders: n.folders.States, LastHeartbeat: n.peers.Presence.Last,
+		Home: n.home, OwnFolders: n.folders.States, LastHeartbeat: n.peers.Presence.Last,
 		Members: n.members, Quorum: n.quorum, Follower: n.follower, Machine: n.machine, Local: n.local, Raft: n.raft,
 		Remotes: n.remotes, Online: n.peers.Presence.Online, Relay: n.relay.Status, Fail: n.failed.send,
 	}

@@ -40,6 +40,8 @@ type Options struct {
 	Serve func(ctx context.Context, l net.Listener, handlers api.Handlers) error
 	// ReleaseStores, if set, is called before a remedy opens or moves the stores. Until then, Serve may use them.
 	ReleaseStores func()
+	// RelayAdvice is admin.StoppedRelayAdvice.
+	RelayAdvice func(h home.Dir, self id.Node) []*reason.Reason
 }
 
 // Pending returns the halt of a copy, the rejoin or recovery that a crash interrupted, or nil.
@@ -82,6 +84,7 @@ func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) erro
 	if err != nil {
 		return errors.Join(c, err)
 	}
+	n.relayAdvice = o.RelayAdvice(h, n.self)
 	ctl, err := o.Listen()
 	if err != nil {
 		return errors.Join(c, err)
@@ -107,6 +110,7 @@ type stoppedNode struct {
 	remedy        cluster.Remedy // the initial remedy
 	started       time.Time
 	addresses     *addrbook.Book
+	relayAdvice   []*reason.Reason
 	joiner        *Joiner
 	folders       []api.FolderStatus
 	requested     chan *cluster.FatalError // a remedy requested by the user; capacity 1
@@ -295,6 +299,9 @@ func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.Reco
 	res := api.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
 	// A node that waits to rejoin has an outdated state, such as a backup's, which may lack a removal.
 	res.OthersRemoved = r.RemoveOthers || n.remedy == cluster.Rejoin || n.notice().Is(reason.StoppedRemoved)
+	if res.OthersRemoved {
+		res.Relay = n.relayAdvice
+	}
 	if r.DryRun {
 		return res, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -37,6 +38,7 @@ type Remotes interface {
 
 // Recovery carries on without machines that are lost. All fields are required.
 type Recovery struct {
+	Home     home.Dir
 	Members  *cluster.Members
 	Quorum   *cluster.Quorum
 	Follower *cluster.LogFollower
@@ -174,7 +176,9 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 	slices.Sort(res.Following)
 	slices.Sort(res.Unreachable)
 	if removeOthers {
-		res.Relay = relayAdviceAfterTheft(r.Relay())
+		relay := r.Relay()
+		losesWeb := relay != nil && relay.WebKey != "" && !relay.Web
+		res.Relay = relayAdvice(r.Home, relay, losesWeb)
 	} else {
 		res.Lost = r.Quorum.MostMissed().Name
 	}
@@ -194,19 +198,6 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 		}
 	}
 	return res, nil
-}
-
-// relayAdviceAfterTheft is like relayAdvice for the removal of all other machines.
-func relayAdviceAfterTheft(relay *api.RelayStatus) []*reason.Reason {
-	if relay == nil {
-		return nil
-	}
-	advice := []*reason.Reason{{Code: reason.RelaySecretKnown, Detail: relay.Address}}
-	webGoesElsewhere := relay.WebKey != "" && !relay.Web
-	if webGoesElsewhere || !relay.Registered {
-		advice = append(advice, &reason.Reason{Code: reason.RelayWebKept, Detail: relay.Address})
-	}
-	return advice
 }
 
 func (r *Recovery) saveLostRemotes(lost []api.LostRemote) error {

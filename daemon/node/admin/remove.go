@@ -44,7 +44,9 @@ func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.
 	if res.Suspended, err = s.sharesGrantedBy(node); err != nil {
 		return res, err
 	}
-	res.Relay = relayAdvice(s.opts.Relay(), res)
+	relay := s.opts.Relay()
+	losesWeb := relay != nil && relay.WebKey == res.ID
+	res.Relay = relayAdvice(s.opts.Home, relay, losesWeb, res.Name)
 	invites, err := s.opts.Admission.Invites(ctx, api.InvitesRequest{})
 	for _, inv := range invites {
 		if inv.Node != res.Name {
@@ -52,19 +54,6 @@ func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.
 		}
 	}
 	return res, err
-}
-
-// relayAdvice returns what the removal of a machine leaves to do on the relay, which knows nothing of members.
-func relayAdvice(relay *api.RelayStatus, removed api.NodeRemoveResult) []*reason.Reason {
-	if relay == nil {
-		return nil
-	}
-	names := []string{removed.Name}
-	advice := []*reason.Reason{{Code: reason.RelaySecretKnown, Nodes: names, Detail: relay.Address}}
-	if relay.WebKey == removed.ID || !relay.Registered {
-		advice = append(advice, &reason.Reason{Code: reason.RelayWebKept, Nodes: names, Detail: relay.Address})
-	}
-	return advice
 }
 
 func (s *Service) sharesGrantedBy(node id.Node) ([]api.ShareName, error) {

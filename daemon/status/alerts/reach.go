@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -14,6 +15,19 @@ import (
 // thief who dropped it still has its secret.
 func relayDropped(address string) *reason.Reason {
 	return &reason.Reason{Code: reason.RelayDropped, Detail: fmt.Sprintf("%.*s", meta.MaxAddress, address)}
+}
+
+// DroppedRelays returns the addresses of the former relays that the saved alerts name, oldest first. The node need
+// not be running.
+func DroppedRelays(h home.Dir) (addresses []string) {
+	var saved state
+	_ = home.ReadJSON(h.Path(home.AlertsFile), &saved) // Open reports a damaged file.
+	for _, a := range saved.Alerts {
+		if a.Cause.Code == reason.RelayDropped && !slices.Contains(addresses, a.Cause.Detail) {
+			addresses = append(addresses, a.Cause.Detail)
+		}
+	}
+	return addresses
 }
 
 // siteAdded returns the cause of an alert if m, whose public URL was old, may now draw new links away from another
