@@ -347,6 +347,9 @@ func (n *network) pidOf(c net.Conn) (int, error) {
 		pids = append(pids, p)
 	}
 	n.mu.Unlock()
+	if len(pids) == 0 { // as in WAN.Proxy, where the retries would add to the time that is measured
+		return 0, errors.New("no daemon is running")
+	}
 	// Reading the kernel's socket table can miss an entry while the table changes. Retry,
 	// because an unidentified connection would bypass partitions.
 	for try := 0; ; try++ {
