@@ -26,6 +26,15 @@ var defaultLimits = limits{
 	syncBacklog: 96 << 20, webBacklog: 48 << 20,
 }
 
+// sockets is more than all stages can hold together, so nobody reaches it by keeping connections open.
+func (l limits) sockets() int {
+	const kinds, endsOfCircuit = 2, 2
+	waitingOrRinging := kinds * (l.calls + l.calls)
+	joined := endsOfCircuit * (l.syncCircuits + l.webCircuits)
+	betweenStages := l.handshakes
+	return l.arrivals + l.handshakes + l.registrations + waitingOrRinging + joined + betweenStages
+}
+
 const (
 	// ordinaryNetwork is how many circuits or registrations one network can have without standing out.
 	ordinaryNetwork = 16

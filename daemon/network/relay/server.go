@@ -39,6 +39,8 @@ type Server struct {
 
 	arrivals, handshakes connlimit.Set
 	budgets              map[kind]*budget
+	// sockets also counts those between two stages, where a flood piles up if accepting is faster than evicting.
+	sockets semaphore
 
 	reloading                      sync.Mutex // keeps older settings from overtaking newer ones
 	visitorReloads                 *rate.Limiter
@@ -62,6 +64,7 @@ func newServer(dir Dir, log *slog.Logger, l limits) (*Server, error) {
 		dir: dir, identity: identity, log: log, registry: newRegistry(l.registrations, current),
 		arrivals:   connlimit.Set{Limit: l.arrivals},
 		handshakes: connlimit.Set{Limit: l.handshakes},
+		sockets:    make(semaphore, l.sockets()),
 		budgets: map[kind]*budget{
 			kindSyncCall: newBudget(l.calls, l.syncCircuits, l.syncBacklog),
 			kindWebCall:  newBudget(l.calls, l.webCircuits, l.webBacklog),
@@ -96,9 +99,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 		switch {
 		case err == nil:
 			pauses.Reset()
-			arrived := newSocket(ctx, raw)
-			s.arrivals.Add(arrived, arrived.network())
-			s.workers.Go(func() { s.serve(arrived) })
+			s.enter(newSocket(ctx, raw))
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, net.ErrClosed):
@@ -108,6 +109,18 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 			_ = ctxutil.Sleep(ctx, pauses.NextBackOff())
 		}
 	}
+}
+
+// enter waits until there is room for a new connection, and serves it in the background.
+func (s *Server) enter(arrived *socket) {
+	if s.sockets.acquire(arrived.ctx) != nil {
+		return // The end of its context closes it.
+	}
+	s.arrivals.Add(arrived, arrived.network())
+	s.workers.Go(func() {
+		defer s.sockets.release()
+		s.serve(arrived)
+	})
 }
 
 func (s *Server) reload() {
