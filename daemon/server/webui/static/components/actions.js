@@ -27,7 +27,7 @@ export function Overlays() {
       ${
         message &&
         html`<div class="toast">
-          <${Icon} name=${message.failed ? "triangle-alert" : "circle-check"} />
+          <${Icon} name=${message.failed ? "triangle-exclamation-point" : "circle-check"} />
           <span class="grow"><${Sentence} text=${message.text} /></span>
           ${message.undo && html`<${Button} action=${message.undo}>Undo<//>`}
           <button class="quiet" aria-label="Dismiss" onClick=${dismiss}><${Icon} name="x" /></button>

@@ -62,7 +62,7 @@ export function Empty({ icon, title, children }) {
 
 export function Notice({ tone = "info", role, actions, children }) {
   return html`<div class="notice ${tone}" role=${role}>
-    <${Icon} name=${tone === "info" ? "info" : "triangle-alert"} />
+    <${Icon} name=${tone === "info" ? "info" : "triangle-exclamation-point"} />
     <div class="grow">${children}</div>
     ${actions && html`<div class="inline">${actions}</div>`}
   </div>`;

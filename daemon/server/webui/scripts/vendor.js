@@ -1,0 +1,59 @@
+// Copies the libraries that package.json pins into static/third_party. Run it with `npm ci && npm run vendor`.
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+
+const modules = new URL("../node_modules/", import.meta.url);
+const destination = new URL("../static/third_party/", import.meta.url);
+
+// For each package, the name of each copy and the file that it comes from.
+const libraries = {
+  preact: { "preact.js": "dist/preact.mjs", "hooks.js": "hooks/dist/hooks.mjs" },
+  htm: { "htm.js": "dist/htm.mjs" },
+  "lucide-static": {},
+
+  "markdown-it": { "markdown-it.js": "dist/browser/markdown-it.esm.min.mjs" },
+  // The legacy build also runs on phones that are a few years old.
+  "pdfjs-dist": { "pdf.js": "legacy/build/pdf.min.mjs", "pdf.worker.js": "legacy/build/pdf.worker.min.mjs" },
+
+  photoswipe: { "photoswipe.js": "dist/photoswipe.esm.min.js", "photoswipe.css": "dist/photoswipe.css" },
+
+  "tus-js-client": { "tus.js": "dist/tus.min.js" },
+};
+
+// The icons that the pages use, by their names in Lucide.
+const icons = `
+  arrow-up chevron-left chevron-right circle-check clock copy download ellipsis-vertical
+  file file-plus file-text film folder folder-input folder-plus git-compare-arrows
+  headphones house image info laptop layout-dashboard link lock log-out menu
+  pause pencil play plus refresh-cw rotate-ccw search smartphone stethoscope
+  trash triangle-exclamation-point upload wifi-off x`;
+
+const read = (path) => readFileSync(new URL(path, modules), "utf8");
+const write = (name, text) => writeFileSync(new URL(name, destination), text);
+
+// A browser cannot resolve a package's name, and source maps are not copied.
+function forBrowser(text) {
+  const resolved = text.replace(/from\s*"preact"/, 'from"./preact.js"');
+  return resolved.replace(/^\/\/# sourceMappingURL=.*\n?/m, "");
+}
+
+function iconModule() {
+  const nodes = JSON.parse(read("lucide-static/icon-nodes.json"));
+  const lines = icons.match(/\S+/g).map((name) => {
+    if (!nodes[name]) throw new Error(`Lucide has no icon called ${name}`);
+    return `  "${name}": ${JSON.stringify(nodes[name])},\n`;
+  });
+  return `// A subset of Lucide. See LICENSES.txt.\nexport default {\n${lines.join("")}};\n`;
+}
+
+function license(library) {
+  const { version } = JSON.parse(read(`${library}/package.json`));
+  return `${library} ${version}\n\n${read(`${library}/LICENSE`)}`;
+}
+
+rmSync(destination, { recursive: true, force: true });
+mkdirSync(destination);
+for (const [library, files] of Object.entries(libraries)) {
+  for (const [name, source] of Object.entries(files)) write(name, forBrowser(read(`${library}/${source}`)));
+}
+write("lucide.js", iconModule());
+write("LICENSES.txt", Object.keys(libraries).map(license).join("\n----\n\n"));
