@@ -17,9 +17,11 @@ const (
 	Household Level = 19
 	// Reach adds the public URL of a machine, and a relay that is not a member.
 	Reach Level = 20
+	// Devices adds paired devices and their links, logins for one directory, and names as people write them.
+	Devices Level = 21
 
 	// Latest is the highest level that has been defined.
-	Latest = Reach
+	Latest = Devices
 )
 
 // Max returns the highest level at which this program can work. That is Latest, unless a failpoint makes the
