@@ -34,9 +34,13 @@ var templates = sync.OnceValue(func() *template.Template {
 	}).Parse(pageSource))
 })
 
-// pagePolicy allows no script or style but our own.
-var pagePolicy = "default-src 'none'; img-src 'self' data:; media-src 'self'; connect-src 'self'; form-action 'self'; " +
-	"base-uri 'none'; frame-ancestors 'none'; style-src " + hashSource(style) + "; script-src " + hashSource(script)
+// pagePolicy allows no script or style but our own, and lets no text become markup, because a device keeps its
+// secret in this origin. 'self' covers only the static files: no shared file has the type of a script or a style.
+var pagePolicy = "default-src 'none'; img-src 'self' data:; media-src 'self'; connect-src 'self'; frame-src 'self'; " +
+	"worker-src 'none'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; " +
+	"require-trusted-types-for 'script'; " +
+	"style-src 'self' " + hashSource(style) + "; " +
+	"script-src 'self' " + hashSource(script)
 
 func hashSource(text string) string {
 	sum := sha256.Sum256([]byte(text))
@@ -49,6 +53,8 @@ type frame struct {
 	// Parents lead from the link's root to the directory that contains this page's entry.
 	Parents []crumb
 	Expires time.Time
+	// Site is the relative URL of the directory with the static files. It ends in a slash.
+	Site string
 }
 
 type crumb struct{ Name, URL string }
@@ -56,6 +62,7 @@ type crumb struct{ Name, URL string }
 // frame describes the entry that the request is for.
 func (v *visit) frame() frame {
 	f := frame{Title: display(v.name()), Expires: v.link.Share().Expires}
+	f.Site = strings.Repeat("../", strings.Count(v.r.URL.EscapedPath(), "/")-1)
 	if v.path == "" {
 		return f
 	}
