@@ -9,7 +9,7 @@ exec </dev/null
 # Programs that Debian does not package are installed here.
 readonly conda="${XDG_CACHE_HOME:-$HOME/.cache}/lockstep-ci"
 export PATH="$PATH:$conda/weed/bin:$conda/syncthing/bin:$conda/rclone/bin:$conda/golangci-lint/bin:$conda/actionlint/bin"
-export PATH="$conda/pebble/bin:$PATH"
+export PATH="$conda/pebble/bin:$PATH:$conda/npm/bin"
 
 # Tests that need an S3, SSH or ACME server fail instead of skipping if none is installed.
 export LOCKSTEP_REQUIRE_S3=1 LOCKSTEP_REQUIRE_SSHD=1 LOCKSTEP_REQUIRE_PEBBLE=1

@@ -5,11 +5,14 @@ components:
       properties:
         allow_hooks:
           type: boolean
+          x-omitempty: true
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         expires:
           format: date-time
           type: string
+          x-omitempty: true
         folder:
           type: string
         guest:
@@ -17,6 +20,7 @@ components:
         last_contact:
           format: date-time
           type: string
+          x-omitempty: true
         owner:
           type: string
         quota:
@@ -44,6 +48,7 @@ components:
         first:
           format: date-time
           type: string
+          x-omitempty: true
       type: object
     ActivityBucket:
       additionalProperties: false
@@ -65,14 +70,17 @@ components:
         buckets:
           format: int64
           type: integer
+          x-omitempty: true
         folder:
           type: string
         since:
           format: date-time
           type: string
+          x-omitempty: true
         until:
           format: date-time
           type: string
+          x-omitempty: true
       type: object
     AdmittedNode:
       additionalProperties: false
@@ -110,12 +118,15 @@ components:
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         folder:
           type: string
+          x-omitempty: true
         path:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         reason:
           type: string
       type: object
@@ -134,27 +145,35 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
         deleted:
           description: List deleted paths instead of existing ones.
           type: boolean
+          x-omitempty: true
         descending:
           type: boolean
+          x-omitempty: true
         limit:
           format: int64
           type: integer
+          x-omitempty: true
         offset:
           description: Where to continue a sorted listing.
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         recursive:
           type: boolean
+          x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
           description: The default is the head.
+          x-omitempty: true
         search:
           description: Select the names that contain this, ignoring case.
           type: string
+          x-omitempty: true
         sort:
           description: Existing directories come first. The default is name, but over 1,000 entries may stay unsorted.
           enum:
@@ -162,6 +181,7 @@ components:
             - size
             - time
           type: string
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
       type: object
@@ -185,6 +205,7 @@ components:
           type: boolean
         notice:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -253,6 +274,7 @@ components:
             - "null"
         error:
           type: string
+          x-omitempty: true
         expires:
           format: date-time
           type:
@@ -268,6 +290,7 @@ components:
           type: string
         share:
           type: string
+          x-omitempty: true
         size:
           format: int64
           type:
@@ -285,6 +308,7 @@ components:
           type: integer
         folder:
           type: string
+          x-omitempty: true
         kind:
           type: string
         node:
@@ -302,6 +326,7 @@ components:
         head_time:
           format: date-time
           type: string
+          x-omitempty: true
         id:
           type: string
         name:
@@ -316,8 +341,10 @@ components:
       properties:
         name:
           type: string
+          x-omitempty: true
         sizes:
           type: boolean
+          x-omitempty: true
       type: object
     ClusterMember:
       additionalProperties: false
@@ -330,18 +357,23 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         connection:
           $ref: "#/components/schemas/Connection"
+          x-omitempty: true
         id:
           type: string
         invited_by:
           type: string
+          x-omitempty: true
         last_seen:
           format: date-time
           type: string
+          x-omitempty: true
         max_level:
           format: int64
           type: integer
+          x-omitempty: true
         name:
           type: string
         online:
@@ -350,8 +382,10 @@ components:
           type: string
         server:
           type: boolean
+          x-omitempty: true
         version:
           type: string
+          x-omitempty: true
         vote:
           type: string
       type: object
@@ -360,6 +394,7 @@ components:
       properties:
         halted:
           type: boolean
+          x-omitempty: true
         has_quorum:
           type: boolean
         id:
@@ -369,6 +404,7 @@ components:
         level:
           format: int64
           type: integer
+          x-omitempty: true
         nodes:
           items:
             $ref: "#/components/schemas/ClusterMember"
@@ -377,45 +413,57 @@ components:
             - "null"
         notice:
           type: string
+          x-omitempty: true
         reasons:
           items:
             $ref: "#/components/schemas/Reason"
           type:
             - array
             - "null"
+          x-omitempty: true
         removed:
           type: boolean
+          x-omitempty: true
         removed_by:
           type: string
+          x-omitempty: true
         split:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         stale:
           type: boolean
+          x-omitempty: true
         superseded:
           type: string
+          x-omitempty: true
         term:
           format: int64
           minimum: 0
           type: integer
         tolerance:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         unreported:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
         upgrade:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
       type: object
     CompareRequest:
       additionalProperties: false
       properties:
         new:
           $ref: "#/components/schemas/FileVersion"
+          x-omitempty: true
         old:
           $ref: "#/components/schemas/FileVersion"
           description: An absent side is empty.
+          x-omitempty: true
       type: object
     Comparison:
       additionalProperties: false
@@ -446,6 +494,7 @@ components:
           type: string
         copy_path_b64:
           type: string
+          x-omitempty: true
         folder:
           type: string
         id:
@@ -462,6 +511,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         resolution:
           type: string
         resolved_by:
@@ -493,6 +543,7 @@ components:
           type: string
         copy_path_b64:
           type: string
+          x-omitempty: true
         current:
           anyOf:
             - $ref: "#/components/schemas/ConflictSide"
@@ -517,6 +568,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         resolution:
           type: string
         resolved_by:
@@ -600,6 +652,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -616,29 +669,36 @@ components:
       properties:
         all:
           type: boolean
+          x-omitempty: true
         folder:
           type: string
+          x-omitempty: true
       type: object
     Connection:
       additionalProperties: false
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         error:
           type: string
+          x-omitempty: true
         route:
           type: string
         rtt_s:
           format: double
           type: number
+          x-omitempty: true
         via:
           type: string
+          x-omitempty: true
       type: object
     Deletion:
       additionalProperties: false
       properties:
         carrier:
           type: string
+          x-omitempty: true
         last_revision:
           format: int64
           minimum: 0
@@ -647,6 +707,7 @@ components:
           type: string
         queued:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -654,6 +715,7 @@ components:
         saved:
           format: date-time
           type: string
+          x-omitempty: true
         time:
           format: date-time
           type: string
@@ -665,10 +727,12 @@ components:
           description: The line number on the new side, from 1.
           format: int64
           type: integer
+          x-omitempty: true
         old:
           description: The line number on the old side, from 1.
           format: int64
           type: integer
+          x-omitempty: true
         op:
           enum:
             - equal
@@ -742,6 +806,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     DismissResult:
       additionalProperties: false
@@ -770,10 +835,12 @@ components:
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         code:
           type: string
         hint:
           type: string
+          x-omitempty: true
         message:
           type: string
         paths:
@@ -782,6 +849,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     ExcludedRequest:
       additionalProperties: false
@@ -823,6 +891,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         stored_bytes:
           format: int64
           type: integer
@@ -846,16 +915,20 @@ components:
           type: string
         command:
           type: string
+          x-omitempty: true
         connection:
           $ref: "#/components/schemas/Connection"
+          x-omitempty: true
         fix:
           type: string
+          x-omitempty: true
         level:
           type: string
         message:
           type: string
         subject:
           type: string
+          x-omitempty: true
       type: object
     Folder:
       additionalProperties: false
@@ -866,6 +939,7 @@ components:
           type: integer
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         files:
           format: int64
           minimum: 0
@@ -880,6 +954,7 @@ components:
           type: string
         notice:
           type: string
+          x-omitempty: true
         path:
           type: string
         settings:
@@ -890,8 +965,10 @@ components:
             - type: "null"
         share:
           $ref: "#/components/schemas/AcceptedShare"
+          x-omitempty: true
         state:
           type: string
+          x-omitempty: true
         subscribed:
           type: boolean
       type: object
@@ -900,12 +977,16 @@ components:
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         mode:
           type: string
+          x-omitempty: true
         name:
           type: string
+          x-omitempty: true
         only:
           type: string
+          x-omitempty: true
         path:
           oneOf:
             - type: string
@@ -919,12 +1000,14 @@ components:
               type: object
         prefer:
           type: string
+          x-omitempty: true
       type: object
     FolderAddResult:
       additionalProperties: false
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         dry_run:
           type: boolean
         id:
@@ -933,36 +1016,46 @@ components:
           type: boolean
         mode:
           type: string
+          x-omitempty: true
         name:
           type: string
         notice:
           type: string
+          x-omitempty: true
         path:
           type: string
         pending:
           type: boolean
+          x-omitempty: true
         plan:
           $ref: "#/components/schemas/FolderPlan"
+          x-omitempty: true
         read_only:
           type: boolean
+          x-omitempty: true
         saved:
           $ref: "#/components/schemas/SavedFiles"
+          x-omitempty: true
         space:
           $ref: "#/components/schemas/FolderEstimate"
+          x-omitempty: true
         stignore:
           $ref: "#/components/schemas/TranslatedRules"
+          x-omitempty: true
         unmatched:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     FolderAllowRequest:
       additionalProperties: false
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         name:
           type: string
         user:
@@ -978,21 +1071,25 @@ components:
           type: boolean
         from_backup:
           type: boolean
+          x-omitempty: true
         id:
           type: string
         missing:
           $ref: "#/components/schemas/PlanPaths"
+          x-omitempty: true
         name:
           type: string
         outdated:
           format: int64
           type: integer
+          x-omitempty: true
         restored:
           format: int64
           type: integer
         suspect_files:
           format: int64
           type: integer
+          x-omitempty: true
       type: object
     FolderEstimate:
       additionalProperties: false
@@ -1013,6 +1110,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         room_bytes:
           format: int64
           type: integer
@@ -1024,8 +1122,10 @@ components:
       properties:
         accept_fewer_copies:
           type: boolean
+          x-omitempty: true
         dry_run:
           type: boolean
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
       type: object
@@ -1060,6 +1160,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         stayed:
           items:
             $ref: "#/components/schemas/StayedPath"
@@ -1092,12 +1193,14 @@ components:
         ignored:
           format: int64
           type: integer
+          x-omitempty: true
         only:
           type: string
         path:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
       type: object
     FolderMoveRequest:
       additionalProperties: false
@@ -1140,45 +1243,57 @@ components:
         behind_since:
           format: date-time
           type: string
+          x-omitempty: true
         blocked:
           format: int64
           type: integer
+          x-omitempty: true
         error:
           type: string
+          x-omitempty: true
         halted:
           type: boolean
+          x-omitempty: true
         held:
           format: int64
           type: integer
+          x-omitempty: true
         local_only:
           format: int64
           type: integer
+          x-omitempty: true
         name:
           type: string
         never_synced:
           format: int64
           type: integer
+          x-omitempty: true
         online:
           type: boolean
         partial:
           type: boolean
+          x-omitempty: true
         paths:
           items:
             $ref: "#/components/schemas/BlockedPath"
           type:
             - array
             - "null"
+          x-omitempty: true
         paused:
           type: boolean
         self:
           type: boolean
+          x-omitempty: true
         skipped:
           format: int64
           type: integer
+          x-omitempty: true
         state:
           type: string
         unknown:
           type: boolean
+          x-omitempty: true
       type: object
     FolderPauseRequest:
       additionalProperties: false
@@ -1216,12 +1331,14 @@ components:
           $ref: "#/components/schemas/PlanPaths"
         may_be_outdated:
           type: boolean
+          x-omitempty: true
         needs_preference:
           type: boolean
         outdated:
           $ref: "#/components/schemas/PlanPaths"
         prefer:
           type: string
+          x-omitempty: true
         remote_only:
           $ref: "#/components/schemas/PlanPaths"
         unreadable:
@@ -1232,10 +1349,13 @@ components:
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         everywhere:
           type: boolean
+          x-omitempty: true
         force:
           type: boolean
+          x-omitempty: true
         name:
           type: string
       type: object
@@ -1244,6 +1364,7 @@ components:
       properties:
         archive:
           type: string
+          x-omitempty: true
         dry_run:
           type: boolean
         everywhere:
@@ -1254,8 +1375,10 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         history_dir:
           type: string
+          x-omitempty: true
         id:
           type: string
         name:
@@ -1263,17 +1386,20 @@ components:
         not_packed:
           format: int64
           type: integer
+          x-omitempty: true
         path:
           type: string
         unsent:
           format: int64
           type: integer
+          x-omitempty: true
       type: object
     FolderRevertRequest:
       additionalProperties: false
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         name:
           type: string
       type: object
@@ -1285,13 +1411,16 @@ components:
           type: integer
         displaced_dir:
           type: string
+          x-omitempty: true
         dry_run:
           type: boolean
         edited:
           format: int64
           type: integer
+          x-omitempty: true
         from_backup:
           type: boolean
+          x-omitempty: true
         id:
           type: string
         name:
@@ -1302,6 +1431,7 @@ components:
         undone:
           format: int64
           type: integer
+          x-omitempty: true
       type: object
     FolderSetRequest:
       additionalProperties: false
@@ -1312,6 +1442,7 @@ components:
           additionalProperties:
             type: string
           type: object
+          x-omitempty: true
       type: object
     FolderSetting:
       additionalProperties: false
@@ -1344,6 +1475,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     FolderSpace:
       additionalProperties: false
@@ -1351,6 +1483,7 @@ components:
         awaited_bytes:
           format: int64
           type: integer
+          x-omitempty: true
         compression_saved_bytes:
           format: int64
           type: integer
@@ -1370,6 +1503,7 @@ components:
           type: integer
         removed:
           type: boolean
+          x-omitempty: true
         stored_bytes:
           format: int64
           type: integer
@@ -1396,6 +1530,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         blocked:
           items:
             $ref: "#/components/schemas/BlockedPath"
@@ -1408,6 +1543,7 @@ components:
           type: integer
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         conflicts_open:
           format: int64
           type: integer
@@ -1417,21 +1553,25 @@ components:
           type: integer
         error:
           type: string
+          x-omitempty: true
         events_lost:
           format: date-time
           type: string
+          x-omitempty: true
         files:
           format: int64
           minimum: 0
           type: integer
         first_skipped:
           type: string
+          x-omitempty: true
         guests:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
         head_revision:
           format: int64
           minimum: 0
@@ -1449,6 +1589,7 @@ components:
         ignored_here:
           format: int64
           type: integer
+          x-omitempty: true
         in_sync:
           type: boolean
         local_changes:
@@ -1472,6 +1613,7 @@ components:
             - "null"
         only:
           type: string
+          x-omitempty: true
         path:
           type: string
         pending_bytes:
@@ -1483,6 +1625,7 @@ components:
         queued_saves:
           format: int64
           type: integer
+          x-omitempty: true
         reasons:
           items:
             $ref: "#/components/schemas/Reason"
@@ -1494,10 +1637,13 @@ components:
           type: integer
         replication:
           $ref: "#/components/schemas/Replication"
+          x-omitempty: true
         rescanning:
           type: boolean
+          x-omitempty: true
         share:
           $ref: "#/components/schemas/AcceptedShare"
+          x-omitempty: true
         skipped:
           format: int64
           type: integer
@@ -1512,8 +1658,10 @@ components:
         still_synced:
           format: int64
           type: integer
+          x-omitempty: true
         stranded:
           $ref: "#/components/schemas/Stranded"
+          x-omitempty: true
         summary:
           type: string
         symlinks:
@@ -1522,18 +1670,21 @@ components:
           type: integer
         tentative:
           $ref: "#/components/schemas/Tentative"
+          x-omitempty: true
         transactions:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
         transfers:
           items:
             $ref: "#/components/schemas/Transfer"
           type:
             - array
             - "null"
+          x-omitempty: true
         unprotected_bytes:
           format: int64
           type: integer
@@ -1543,12 +1694,15 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         unstored_versions:
           format: int64
           type: integer
+          x-omitempty: true
         unwatched:
           format: int64
           type: integer
+          x-omitempty: true
         wire_bytes_received:
           format: int64
           type: integer
@@ -1558,24 +1712,28 @@ components:
         withheld:
           format: int64
           type: integer
+          x-omitempty: true
         withheld_paths:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     FoldersRequest:
       additionalProperties: false
       properties:
         pending:
           type: boolean
+          x-omitempty: true
       type: object
     ForgetIgnoredRequest:
       additionalProperties: false
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         folder:
           type: string
       type: object
@@ -1606,6 +1764,7 @@ components:
           type: boolean
         shared:
           type: boolean
+          x-omitempty: true
       type: object
     Guest:
       additionalProperties: false
@@ -1613,10 +1772,12 @@ components:
         accept_by:
           format: date-time
           type: string
+          x-omitempty: true
         accepted:
           type: boolean
         allow_hooks:
           type: boolean
+          x-omitempty: true
         created:
           format: date-time
           type: string
@@ -1625,21 +1786,26 @@ components:
         expires:
           format: date-time
           type: string
+          x-omitempty: true
         folder:
           type: string
         gone:
           type: boolean
+          x-omitempty: true
         kind:
           type: string
         last_contact:
           format: date-time
           type: string
+          x-omitempty: true
         left:
           type: boolean
+          x-omitempty: true
         name:
           type: string
         needs_quota:
           type: boolean
+          x-omitempty: true
         online:
           type: boolean
         path:
@@ -1653,6 +1819,7 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
         quota:
           format: int64
           type: integer
@@ -1660,10 +1827,12 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         state:
           type: string
         upload_only:
           type: boolean
+          x-omitempty: true
         used:
           format: int64
           type: integer
@@ -1675,6 +1844,7 @@ components:
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         deletes:
           format: int64
           type: integer
@@ -1696,6 +1866,7 @@ components:
         until:
           format: date-time
           type: string
+          x-omitempty: true
       type: object
     Holder:
       additionalProperties: false
@@ -1717,6 +1888,7 @@ components:
         until:
           format: date-time
           type: string
+          x-omitempty: true
       type: object
     IgnoreRules:
       additionalProperties: false
@@ -1739,6 +1911,7 @@ components:
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         expires:
           format: date-time
           type: string
@@ -1746,6 +1919,7 @@ components:
           type: string
         notice:
           type: string
+          x-omitempty: true
         role:
           type: string
         token:
@@ -1765,8 +1939,10 @@ components:
       properties:
         all:
           type: boolean
+          x-omitempty: true
         invite:
           type: string
+          x-omitempty: true
       type: object
     InvitesRequest:
       additionalProperties: false
@@ -1788,8 +1964,10 @@ components:
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         force:
           type: boolean
+          x-omitempty: true
       type: object
     LeaveResult:
       additionalProperties: false
@@ -1814,6 +1992,7 @@ components:
             - "null"
         last:
           type: boolean
+          x-omitempty: true
         name:
           type: string
         not_archived:
@@ -1822,10 +2001,13 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         previous_home:
           type: string
+          x-omitempty: true
         public_url:
           type: string
+          x-omitempty: true
         removed:
           type: boolean
         shares:
@@ -1834,12 +2016,14 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         suspended_shares:
           items:
             $ref: "#/components/schemas/ShareName"
           type:
             - array
             - "null"
+          x-omitempty: true
         unsent:
           items:
             type: string
@@ -1879,12 +2063,15 @@ components:
       properties:
         carrier:
           type: string
+          x-omitempty: true
         content:
           type: string
         deleted:
           $ref: "#/components/schemas/Deletion"
+          x-omitempty: true
         group:
           type: string
+          x-omitempty: true
         kind:
           type: string
         mode:
@@ -1900,12 +2087,16 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         provisional:
           type: boolean
+          x-omitempty: true
         purged:
           type: boolean
+          x-omitempty: true
         queued:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -1913,21 +2104,26 @@ components:
         saved:
           format: date-time
           type: string
+          x-omitempty: true
         size:
           format: int64
           type: integer
         target:
           type: string
+          x-omitempty: true
         target_b64:
           type: string
+          x-omitempty: true
         time:
           format: date-time
           type: string
         user:
           type: string
+          x-omitempty: true
         xattrs:
           contentEncoding: base64
           type: string
+          x-omitempty: true
       type: object
     ListFolder:
       additionalProperties: false
@@ -1972,12 +2168,15 @@ components:
             - "null"
         next:
           type: string
+          x-omitempty: true
         notice:
           type: string
+          x-omitempty: true
         path:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -2017,13 +2216,17 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
         cursor:
           type: string
+          x-omitempty: true
         deleted:
           type: boolean
+          x-omitempty: true
         limit:
           format: int64
           type: integer
+          x-omitempty: true
         prefix:
           oneOf:
             - type: string
@@ -2035,12 +2238,16 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
         recursive:
           type: boolean
+          x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
+          x-omitempty: true
         search:
           type: string
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
       type: object
@@ -2059,6 +2266,7 @@ components:
       properties:
         carrier:
           type: string
+          x-omitempty: true
         changes:
           format: int64
           minimum: 0
@@ -2075,12 +2283,15 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         pruned_before:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         queued:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -2091,13 +2302,16 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         saved:
           format: date-time
           type: string
+          x-omitempty: true
         target:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         time:
           format: date-time
           type: string
@@ -2107,8 +2321,10 @@ components:
       properties:
         commit:
           $ref: "#/components/schemas/LogCommit"
+          x-omitempty: true
         version:
           $ref: "#/components/schemas/LogVersion"
+          x-omitempty: true
       type: object
     LogRequest:
       additionalProperties: false
@@ -2117,11 +2333,14 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         limit:
           format: int64
           type: integer
+          x-omitempty: true
         linearizable:
           type: boolean
+          x-omitempty: true
         match:
           items:
             oneOf:
@@ -2137,23 +2356,29 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         sample:
           format: int64
           type: integer
+          x-omitempty: true
         since:
           format: date-time
           type: string
+          x-omitempty: true
         steps:
           type: boolean
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
         through:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         until:
           format: date-time
           type: string
+          x-omitempty: true
       type: object
     LogVersion:
       additionalProperties: false
@@ -2162,14 +2387,18 @@ components:
           type: string
         carrier:
           type: string
+          x-omitempty: true
         content:
           type: string
         edited:
           type: boolean
+          x-omitempty: true
         from:
           type: string
+          x-omitempty: true
         from_b64:
           type: string
+          x-omitempty: true
         kind:
           type: string
         mode:
@@ -2185,12 +2414,16 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         provisional:
           type: boolean
+          x-omitempty: true
         purged:
           type: boolean
+          x-omitempty: true
         queued:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -2198,6 +2431,7 @@ components:
         saved:
           format: date-time
           type: string
+          x-omitempty: true
         size:
           format: int64
           type: integer
@@ -2206,8 +2440,10 @@ components:
           type: string
         to:
           type: string
+          x-omitempty: true
         to_b64:
           type: string
+          x-omitempty: true
       type: object
     LoginRequest:
       additionalProperties: false
@@ -2240,6 +2476,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         reasons:
           items:
             $ref: "#/components/schemas/Reason"
@@ -2248,6 +2485,7 @@ components:
             - "null"
         remote:
           type: boolean
+          x-omitempty: true
         summary:
           type: string
         unsent:
@@ -2292,6 +2530,7 @@ components:
         text:
           description: The edited draft, at most 1 MiB. It gets the file's line endings. Without it, the merge must be clean.
           type: string
+          x-omitempty: true
       required:
         - if_unchanged_since
       type: object
@@ -2300,8 +2539,10 @@ components:
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         error:
           type: string
+          x-omitempty: true
         folder:
           type: string
         history:
@@ -2309,13 +2550,16 @@ components:
         ignored:
           format: int64
           type: integer
+          x-omitempty: true
         ignored_dir:
           type: string
+          x-omitempty: true
         path:
           type: string
         pid:
           format: int64
           type: integer
+          x-omitempty: true
         state:
           type: string
         unsaved:
@@ -2323,14 +2567,17 @@ components:
           type: integer
         unsaved_dir:
           type: string
+          x-omitempty: true
       type: object
     NodeRemoveRequest:
       additionalProperties: false
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         force:
           type: boolean
+          x-omitempty: true
         name:
           type: string
       type: object
@@ -2366,18 +2613,21 @@ components:
           type: integer
         public_url:
           type: string
+          x-omitempty: true
         relay:
           items:
             $ref: "#/components/schemas/Reason"
           type:
             - array
             - "null"
+          x-omitempty: true
         suspended_shares:
           items:
             $ref: "#/components/schemas/ShareName"
           type:
             - array
             - "null"
+          x-omitempty: true
         voter:
           type: boolean
         voters:
@@ -2386,6 +2636,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     NodeSetRequest:
       additionalProperties: false
@@ -2394,14 +2645,18 @@ components:
           items:
             type: string
           type: array
+          x-omitempty: true
         name:
           type: string
         only_server:
           type: boolean
+          x-omitempty: true
         server:
           type: string
+          x-omitempty: true
         vote:
           type: string
+          x-omitempty: true
       type: object
     NodeSetResult:
       additionalProperties: false
@@ -2426,6 +2681,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         vote:
           type: string
         voters:
@@ -2448,21 +2704,26 @@ components:
           type: string
         notice:
           type: string
+          x-omitempty: true
         pid:
           format: int64
           type: integer
         port_mapping:
           $ref: "#/components/schemas/PortMapping"
+          x-omitempty: true
         public:
           $ref: "#/components/schemas/PublicStatus"
+          x-omitempty: true
         reasons:
           items:
             $ref: "#/components/schemas/Reason"
           type:
             - array
             - "null"
+          x-omitempty: true
         relay:
           $ref: "#/components/schemas/RelayStatus"
+          x-omitempty: true
         uptime_s:
           format: double
           type: number
@@ -2470,14 +2731,17 @@ components:
           type: string
         webdav:
           $ref: "#/components/schemas/WebDAVStatus"
+          x-omitempty: true
       type: object
     Occupant:
       additionalProperties: false
       properties:
         kind:
           type: string
+          x-omitempty: true
         version:
           type: string
+          x-omitempty: true
       type: object
     OpenInvite:
       additionalProperties: false
@@ -2502,12 +2766,16 @@ components:
           type: string
         edited:
           type: boolean
+          x-omitempty: true
         from:
           type: string
+          x-omitempty: true
         from_b64:
           type: string
+          x-omitempty: true
         moved_with_parent:
           type: boolean
+          x-omitempty: true
         new:
           anyOf:
             - $ref: "#/components/schemas/PathState"
@@ -2520,6 +2788,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
       type: object
     PathState:
       additionalProperties: false
@@ -2528,6 +2797,7 @@ components:
           type: string
         group:
           type: string
+          x-omitempty: true
         kind:
           type: string
         mode:
@@ -2539,8 +2809,10 @@ components:
             - "null"
         provisional:
           type: boolean
+          x-omitempty: true
         purged:
           type: boolean
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -2550,13 +2822,17 @@ components:
           type: integer
         target:
           type: string
+          x-omitempty: true
         target_b64:
           type: string
+          x-omitempty: true
         user:
           type: string
+          x-omitempty: true
         xattrs:
           contentEncoding: base64
           type: string
+          x-omitempty: true
       type: object
     PlanPath:
       additionalProperties: false
@@ -2565,6 +2841,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
       type: object
     PlanPaths:
       additionalProperties: false
@@ -2590,6 +2867,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         size:
           format: int64
           type: integer
@@ -2599,6 +2877,7 @@ components:
       properties:
         address:
           type: string
+          x-omitempty: true
         cause:
           anyOf:
             - $ref: "#/components/schemas/Reason"
@@ -2607,6 +2886,7 @@ components:
           type: string
         protocol:
           type: string
+          x-omitempty: true
         state:
           type: string
       type: object
@@ -2618,30 +2898,41 @@ components:
       properties:
         acme_directory:
           type: string
+          x-omitempty: true
         acme_root:
           type: string
+          x-omitempty: true
         agree_tos:
           type: boolean
+          x-omitempty: true
         email:
           type: string
+          x-omitempty: true
         fixed_address:
           type: boolean
+          x-omitempty: true
         host:
           type: string
+          x-omitempty: true
         lan:
           type: boolean
+          x-omitempty: true
         map_port:
           type: boolean
+          x-omitempty: true
       type: object
     PublicPlan:
       additionalProperties: false
       properties:
         acme_directory:
           type: string
+          x-omitempty: true
         host:
           type: string
+          x-omitempty: true
         key:
           type: string
+          x-omitempty: true
         needs_fixed_address:
           type: boolean
         needs_relay_web:
@@ -2650,56 +2941,73 @@ components:
           type: boolean
         relay:
           type: string
+          x-omitempty: true
         replaces:
           type: string
+          x-omitempty: true
         terms_url:
           type: string
+          x-omitempty: true
       type: object
     PublicStatus:
       additionalProperties: false
       properties:
         acme_directory:
           type: string
+          x-omitempty: true
         caa:
           type: string
+          x-omitempty: true
         expires:
           format: date-time
           type: string
+          x-omitempty: true
         fingerprint:
           type: string
+          x-omitempty: true
         host:
           type: string
+          x-omitempty: true
         message:
           type: string
         mode:
           type: string
         notice:
           type: string
+          x-omitempty: true
         problem:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         relayed:
           type: boolean
+          x-omitempty: true
         renews:
           format: date-time
           type: string
+          x-omitempty: true
         url:
           type: string
+          x-omitempty: true
         warning:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
       type: object
     PublicStatusRequest:
       additionalProperties: false
       properties:
         check:
           type: boolean
+          x-omitempty: true
       type: object
     Purge:
       additionalProperties: false
       properties:
         advice:
           type: string
+          x-omitempty: true
         destroyed:
           type: boolean
+          x-omitempty: true
         erased:
           type: boolean
         erased_everywhere:
@@ -2712,12 +3020,14 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         node:
           type: string
         path:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -2739,6 +3049,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         versions:
           format: int64
           minimum: 0
@@ -2749,10 +3060,13 @@ components:
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         keep_current:
           type: boolean
+          x-omitempty: true
         plan:
           type: string
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
       type: object
@@ -2761,6 +3075,7 @@ components:
       properties:
         advice:
           type: string
+          x-omitempty: true
         bytes:
           format: int64
           type: integer
@@ -2790,6 +3105,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         identical:
           items:
             $ref: "#/components/schemas/PurgePath"
@@ -2812,6 +3128,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         paths:
           format: int64
           type: integer
@@ -2827,6 +3144,7 @@ components:
       properties:
         folder:
           type: string
+          x-omitempty: true
       type: object
     QrRequest:
       additionalProperties: false
@@ -2848,54 +3166,70 @@ components:
         bytes:
           format: int64
           type: integer
+          x-omitempty: true
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         code:
           type: string
         count:
           format: int64
           type: integer
+          x-omitempty: true
         detail:
           type: string
+          x-omitempty: true
         folder:
           type: string
+          x-omitempty: true
         nodes:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
         path:
           type: string
+          x-omitempty: true
         rate:
           format: int64
           type: integer
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         seconds:
           format: int64
           type: integer
+          x-omitempty: true
         since:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         time:
           format: date-time
           type: string
+          x-omitempty: true
         total:
           format: int64
           type: integer
+          x-omitempty: true
         total_bytes:
           format: int64
           type: integer
+          x-omitempty: true
       type: object
     RecoverRequest:
       additionalProperties: false
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         remove_others:
           type: boolean
+          x-omitempty: true
       type: object
     RecoverResult:
       additionalProperties: false
@@ -2908,20 +3242,24 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         lost:
           type: string
+          x-omitempty: true
         lost_folders:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
         lost_remotes:
           items:
             $ref: "#/components/schemas/LostRemote"
           type:
             - array
             - "null"
+          x-omitempty: true
         others:
           items:
             type: string
@@ -2936,28 +3274,34 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         suspended_shares:
           items:
             $ref: "#/components/schemas/ShareName"
           type:
             - array
             - "null"
+          x-omitempty: true
         unreachable:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     RejoinRequest:
       additionalProperties: false
       properties:
         name:
           type: string
+          x-omitempty: true
         resume:
           type: boolean
+          x-omitempty: true
         take_over:
           type: boolean
+          x-omitempty: true
       type: object
     RejoinResult:
       additionalProperties: false
@@ -2966,6 +3310,7 @@ components:
           type: string
         name:
           type: string
+          x-omitempty: true
       type: object
     RelayOffRequest:
       additionalProperties: false
@@ -2975,6 +3320,7 @@ components:
       properties:
         address:
           type: string
+          x-omitempty: true
         queued:
           type: boolean
       type: object
@@ -2995,6 +3341,7 @@ components:
           type: boolean
         web_key:
           type: string
+          x-omitempty: true
       type: object
     RelayUseRequest:
       additionalProperties: false
@@ -3007,10 +3354,12 @@ components:
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         name:
           type: string
         removable:
           type: boolean
+          x-omitempty: true
         revisions_behind:
           format: int64
           minimum: 0
@@ -3018,13 +3367,16 @@ components:
         saved:
           format: date-time
           type: string
+          x-omitempty: true
         state:
           type: string
         stored_bytes:
           format: int64
           type: integer
+          x-omitempty: true
         url:
           type: string
+          x-omitempty: true
         writer:
           type: string
       type: object
@@ -3033,26 +3385,36 @@ components:
       properties:
         access_key:
           type: string
+          x-omitempty: true
         endpoint:
           type: string
+          x-omitempty: true
         name:
           type: string
         profile:
           type: string
+          x-omitempty: true
         recovery_key:
           type: string
+          x-omitempty: true
         region:
           type: string
+          x-omitempty: true
         secret_key:
           type: string
+          x-omitempty: true
         session_token:
           type: string
+          x-omitempty: true
         ssh_agent:
           type: string
+          x-omitempty: true
         ssh_key:
           type: string
+          x-omitempty: true
         stays_attached:
           type: boolean
+          x-omitempty: true
         url:
           type: string
       type: object
@@ -3065,28 +3427,35 @@ components:
           type: string
         recovery_key:
           type: string
+          x-omitempty: true
         removable:
           type: boolean
+          x-omitempty: true
         rescued:
           items:
             $ref: "#/components/schemas/Rescued"
           type:
             - array
             - "null"
+          x-omitempty: true
         same_disk:
           type: boolean
+          x-omitempty: true
         url:
           type: string
         versioned:
           type: boolean
+          x-omitempty: true
       type: object
     RemovedFolder:
       additionalProperties: false
       properties:
         advice:
           type: string
+          x-omitempty: true
         dry_run:
           type: boolean
+          x-omitempty: true
         expires:
           format: date-time
           type: string
@@ -3100,6 +3469,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         id:
           type: string
         name:
@@ -3117,8 +3487,10 @@ components:
       properties:
         as:
           type: string
+          x-omitempty: true
         dry_run:
           type: boolean
+          x-omitempty: true
         name:
           type: string
       type: object
@@ -3127,6 +3499,7 @@ components:
       properties:
         auto:
           type: boolean
+          x-omitempty: true
         complete_copies:
           format: int64
           type: integer
@@ -3151,6 +3524,7 @@ components:
             - "null"
         sole_server:
           type: string
+          x-omitempty: true
         summary:
           type: string
         under_replicated:
@@ -3170,6 +3544,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         path:
           type: string
         synced:
@@ -3184,18 +3559,22 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         keep:
           type: string
         message:
           type: string
+          x-omitempty: true
         number:
           format: int64
           minimum: 0
           type: integer
         strict:
           type: boolean
+          x-omitempty: true
         with:
           $ref: "#/components/schemas/WithFile"
+          x-omitempty: true
       type: object
     ResolveResult:
       additionalProperties: false
@@ -3208,16 +3587,19 @@ components:
           type: string
         copy_path_b64:
           type: string
+          x-omitempty: true
         folder:
           type: string
         id:
           type: string
         kept_as:
           type: string
+          x-omitempty: true
         kind:
           type: string
         local:
           type: boolean
+          x-omitempty: true
         loser_node:
           type: string
         loser_revision:
@@ -3230,6 +3612,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         resolution:
           type: string
         resolved_by:
@@ -3255,6 +3638,7 @@ components:
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
           description: The default is the head.
@@ -3318,10 +3702,12 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         path:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         problems:
           items:
             $ref: "#/components/schemas/BlockedPath"
@@ -3377,6 +3763,7 @@ components:
           type: integer
         notice:
           type: string
+          x-omitempty: true
         policy:
           type: string
         pruned:
@@ -3414,17 +3801,20 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         kind:
           type: string
         number:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         text:
           type: string
         time:
           format: date-time
           type: string
+          x-omitempty: true
       type: object
     RollbackChange:
       additionalProperties: false
@@ -3433,31 +3823,38 @@ components:
           type: string
         from:
           type: string
+          x-omitempty: true
         from_b64:
           type: string
+          x-omitempty: true
         kind:
           type: string
         path:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         size:
           format: int64
           type: integer
         why:
           type: string
+          x-omitempty: true
       type: object
     RollbackRequest:
       additionalProperties: false
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         if_unchanged_since:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         message:
           type: string
+          x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
         target:
@@ -3476,20 +3873,24 @@ components:
             minimum: 0
             type: integer
           type: object
+          x-omitempty: true
         dry_run:
           type: boolean
         folder:
           type: string
         local:
           type: boolean
+          x-omitempty: true
         notice:
           type: string
+          x-omitempty: true
         on_disk:
           type: boolean
         path:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         previous:
           format: int64
           minimum: 0
@@ -3497,6 +3898,7 @@ components:
         purged:
           format: int64
           type: integer
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -3505,12 +3907,14 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         target:
           format: int64
           minimum: 0
           type: integer
         warning:
           type: string
+          x-omitempty: true
       type: object
     SavedFiles:
       additionalProperties: false
@@ -3537,20 +3941,24 @@ components:
         last:
           format: date-time
           type: string
+          x-omitempty: true
         next:
           format: date-time
           type: string
+          x-omitempty: true
         problems:
           format: int64
           type: integer
         progress:
           format: double
           type: number
+          x-omitempty: true
         running:
           type: boolean
         started:
           format: date-time
           type: string
+          x-omitempty: true
       type: object
     SelectedPath:
       additionalProperties: false
@@ -3579,6 +3987,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
       type: object
     Selection:
       additionalProperties: false
@@ -3616,6 +4025,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
       type: object
     SelectionRequest:
       additionalProperties: false
@@ -3638,8 +4048,10 @@ components:
       properties:
         name:
           type: string
+          x-omitempty: true
         token:
           type: string
+          x-omitempty: true
       type: object
     SetUpResult:
       additionalProperties: false
@@ -3652,10 +4064,13 @@ components:
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         name:
           type: string
+          x-omitempty: true
         only:
           type: string
+          x-omitempty: true
         path:
           oneOf:
             - type: string
@@ -3669,10 +4084,12 @@ components:
               type: object
         send_existing:
           type: boolean
+          x-omitempty: true
         token:
           type: string
         trust:
           type: boolean
+          x-omitempty: true
       type: object
     ShareAcceptResult:
       additionalProperties: false
@@ -3698,9 +4115,11 @@ components:
       properties:
         allow_hooks:
           type: boolean
+          x-omitempty: true
         expires:
           format: date-time
           type: string
+          x-omitempty: true
         folder:
           type: string
         name:
@@ -3708,12 +4127,16 @@ components:
         quota:
           format: int64
           type: integer
+          x-omitempty: true
         upload_only:
           type: boolean
+          x-omitempty: true
         webdav:
           type: boolean
+          x-omitempty: true
         write:
           type: boolean
+          x-omitempty: true
       type: object
     ShareInvitation:
       additionalProperties: false
@@ -3721,12 +4144,15 @@ components:
         accept_by:
           format: date-time
           type: string
+          x-omitempty: true
         accepted:
           type: boolean
         allow_hooks:
           type: boolean
+          x-omitempty: true
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         created:
           format: date-time
           type: string
@@ -3735,27 +4161,34 @@ components:
         expires:
           format: date-time
           type: string
+          x-omitempty: true
         folder:
           type: string
         gone:
           type: boolean
+          x-omitempty: true
         kind:
           type: string
         last_contact:
           format: date-time
           type: string
+          x-omitempty: true
         left:
           type: boolean
+          x-omitempty: true
         name:
           type: string
         needs_quota:
           type: boolean
+          x-omitempty: true
         notice:
           type: string
+          x-omitempty: true
         online:
           type: boolean
         password:
           type: string
+          x-omitempty: true
         path:
           oneOf:
             - type: string
@@ -3767,36 +4200,45 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
         quota:
           format: int64
           type: integer
         replaced:
           type: boolean
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         served_by:
           $ref: "#/components/schemas/Site"
+          x-omitempty: true
         state:
           type: string
         token:
           type: string
+          x-omitempty: true
         upload_only:
           type: boolean
+          x-omitempty: true
         url:
           type: string
+          x-omitempty: true
         used:
           format: int64
           type: integer
         user:
           type: string
+          x-omitempty: true
         warnings:
           items:
             $ref: "#/components/schemas/SiteWarning"
           type:
             - array
             - "null"
+          x-omitempty: true
         write:
           type: boolean
       type: object
@@ -3806,10 +4248,12 @@ components:
         accept_by:
           format: date-time
           type: string
+          x-omitempty: true
         accepted:
           type: boolean
         allow_hooks:
           type: boolean
+          x-omitempty: true
         created:
           format: date-time
           type: string
@@ -3818,21 +4262,26 @@ components:
         expires:
           format: date-time
           type: string
+          x-omitempty: true
         folder:
           type: string
         gone:
           type: boolean
+          x-omitempty: true
         kind:
           type: string
         last_contact:
           format: date-time
           type: string
+          x-omitempty: true
         left:
           type: boolean
+          x-omitempty: true
         name:
           type: string
         needs_quota:
           type: boolean
+          x-omitempty: true
         online:
           type: boolean
         path:
@@ -3846,6 +4295,7 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
         quota:
           format: int64
           type: integer
@@ -3853,12 +4303,15 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         served_by:
           $ref: "#/components/schemas/Site"
+          x-omitempty: true
         state:
           type: string
         upload_only:
           type: boolean
+          x-omitempty: true
         url:
           type: string
         used:
@@ -3870,6 +4323,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         write:
           type: boolean
       type: object
@@ -3879,21 +4333,28 @@ components:
         expires:
           format: date-time
           type: string
+          x-omitempty: true
         name:
           type: string
+          x-omitempty: true
         never_expires:
           type: boolean
+          x-omitempty: true
         no_quota:
           type: boolean
+          x-omitempty: true
         quota:
           format: int64
           type: integer
+          x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
         upload_only:
           type: boolean
+          x-omitempty: true
       type: object
     ShareName:
       additionalProperties: false
@@ -3916,22 +4377,28 @@ components:
       properties:
         allow_hooks:
           type: boolean
+          x-omitempty: true
         expires:
           format: date-time
           type: string
+          x-omitempty: true
         folder:
           type: string
         name:
           type: string
         never_expires:
           type: boolean
+          x-omitempty: true
         quota:
           format: int64
           type: integer
+          x-omitempty: true
         resume:
           type: boolean
+          x-omitempty: true
         write:
           type: boolean
+          x-omitempty: true
       type: object
     SharedFolder:
       additionalProperties: false
@@ -3960,24 +4427,28 @@ components:
             - "null"
         served_by:
           $ref: "#/components/schemas/Site"
+          x-omitempty: true
         warnings:
           items:
             $ref: "#/components/schemas/SiteWarning"
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     SharesRequest:
       additionalProperties: false
       properties:
         folder:
           type: string
+          x-omitempty: true
       type: object
     ShowCommit:
       additionalProperties: false
       properties:
         carrier:
           type: string
+          x-omitempty: true
         changes:
           format: int64
           minimum: 0
@@ -3992,18 +4463,22 @@ components:
           type: string
         notice:
           type: string
+          x-omitempty: true
         origin:
           type: string
         previous:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         pruned_before:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         queued:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -4014,9 +4489,11 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         saved:
           format: date-time
           type: string
+          x-omitempty: true
         tags:
           items:
             type: string
@@ -4027,6 +4504,7 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         time:
           format: date-time
           type: string
@@ -4037,6 +4515,7 @@ components:
         limit:
           format: int64
           type: integer
+          x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
         target:
@@ -4075,6 +4554,7 @@ components:
             - type: "null"
         hint:
           type: string
+          x-omitempty: true
         message:
           type: string
       type: object
@@ -4098,6 +4578,7 @@ components:
             - "null"
         held_back:
           $ref: "#/components/schemas/HeldBack"
+          x-omitempty: true
         largest:
           items:
             $ref: "#/components/schemas/FileSpace"
@@ -4106,6 +4587,7 @@ components:
             - "null"
         loss_notice:
           type: string
+          x-omitempty: true
         losses:
           items:
             $ref: "#/components/schemas/Loss"
@@ -4118,8 +4600,10 @@ components:
         read_cache_bytes:
           format: int64
           type: integer
+          x-omitempty: true
         warning:
           type: string
+          x-omitempty: true
       type: object
     SpaceAdvice:
       additionalProperties: false
@@ -4136,6 +4620,7 @@ components:
       properties:
         folder:
           type: string
+          x-omitempty: true
       type: object
     StatusMessages:
       additionalProperties: false
@@ -4183,8 +4668,10 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         linearizable:
           type: boolean
+          x-omitempty: true
       type: object
     StatusResponse:
       additionalProperties: false
@@ -4215,6 +4702,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         messages:
           $ref: "#/components/schemas/StatusMessages"
         mounts:
@@ -4223,6 +4711,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         node:
           $ref: "#/components/schemas/NodeStatus"
         notice_reasons:
@@ -4231,12 +4720,14 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         notices:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
         problems:
           items:
             $ref: "#/components/schemas/Reason"
@@ -4249,6 +4740,7 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         scrub:
           $ref: "#/components/schemas/ScrubStatus"
         unsubscribed:
@@ -4274,6 +4766,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         reason:
           type: string
       type: object
@@ -4287,8 +4780,10 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         unsent:
           type: boolean
+          x-omitempty: true
       type: object
     Tag:
       additionalProperties: false
@@ -4301,6 +4796,7 @@ components:
           type: string
         notice:
           type: string
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -4317,16 +4813,20 @@ components:
       properties:
         checkpoint:
           type: string
+          x-omitempty: true
         folder:
           type: string
+          x-omitempty: true
       type: object
     Target:
       additionalProperties: false
       properties:
         checkpoint:
           type: string
+          x-omitempty: true
         folder:
           type: string
+          x-omitempty: true
         local:
           oneOf:
             - type: string
@@ -4338,6 +4838,7 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
         rel:
           oneOf:
             - type: string
@@ -4349,6 +4850,7 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
       type: object
     Tentative:
       additionalProperties: false
@@ -4359,22 +4861,28 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         by_former_machines:
           format: int64
           type: integer
+          x-omitempty: true
         carried_saves:
           format: int64
           type: integer
         edited_on_both_sides:
           format: int64
           type: integer
+          x-omitempty: true
         full:
           type: boolean
+          x-omitempty: true
         git_directories:
           format: int64
           type: integer
+          x-omitempty: true
         installing:
           type: boolean
+          x-omitempty: true
         own_saves:
           format: int64
           type: integer
@@ -4384,29 +4892,35 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         scanning:
           type: boolean
+          x-omitempty: true
         synced_with:
           items:
             type: string
           type:
             - array
             - "null"
+          x-omitempty: true
         unsaved:
           format: int64
           type: integer
+          x-omitempty: true
         waiting:
           items:
             $ref: "#/components/schemas/BlockedPath"
           type:
             - array
             - "null"
+          x-omitempty: true
       type: object
     TentativePeer:
       additionalProperties: false
       properties:
         cause:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         exchanged:
           type: boolean
         name:
@@ -4414,6 +4928,7 @@ components:
         waiting:
           format: int64
           type: integer
+          x-omitempty: true
       type: object
     Text:
       additionalProperties: false
@@ -4451,6 +4966,7 @@ components:
         already_synced:
           format: int64
           type: integer
+          x-omitempty: true
         file:
           type: string
         rules:
@@ -4464,11 +4980,14 @@ components:
       properties:
         all:
           type: boolean
+          x-omitempty: true
         dry_run:
           type: boolean
+          x-omitempty: true
         since:
           format: date-time
           type: string
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
       type: object
@@ -4489,8 +5008,10 @@ components:
           type: integer
         local:
           type: boolean
+          x-omitempty: true
         notice:
           type: string
+          x-omitempty: true
         occupied:
           format: int64
           minimum: 0
@@ -4505,6 +5026,7 @@ components:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         previous:
           format: int64
           minimum: 0
@@ -4513,6 +5035,7 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -4521,20 +5044,25 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
       type: object
     UndoRequest:
       additionalProperties: false
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
         if_unchanged_since:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
+          x-omitempty: true
         save_first:
           type: boolean
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
       type: object
@@ -4543,6 +5071,7 @@ components:
       properties:
         arrival:
           $ref: "#/components/schemas/DirectoryArrival"
+          x-omitempty: true
         changes:
           format: int64
           minimum: 0
@@ -4561,20 +5090,24 @@ components:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
         folder:
           type: string
         local:
           type: boolean
+          x-omitempty: true
         node:
           type: string
         notice:
           type: string
+          x-omitempty: true
         on_disk:
           type: boolean
         path:
           type: string
         path_b64:
           type: string
+          x-omitempty: true
         previous:
           format: int64
           minimum: 0
@@ -4593,12 +5126,14 @@ components:
           type: integer
         warning:
           type: string
+          x-omitempty: true
       type: object
     UpgradeFinishRequest:
       additionalProperties: false
       properties:
         dry_run:
           type: boolean
+          x-omitempty: true
       type: object
     UpgradeFinishResult:
       additionalProperties: false
@@ -4660,24 +5195,30 @@ components:
       properties:
         folder:
           type: string
+          x-omitempty: true
         message:
           type: string
         note:
           type: string
+          x-omitempty: true
         pack:
           type: string
+          x-omitempty: true
         part:
           type: string
         path:
           type: string
+          x-omitempty: true
         path_b64:
           type: string
+          x-omitempty: true
         repaired:
           type: boolean
         revision:
           format: int64
           minimum: 0
           type: integer
+          x-omitempty: true
       type: object
     WebDAVStatus:
       additionalProperties: false
@@ -4688,8 +5229,10 @@ components:
           type: string
         problem:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         url:
           type: string
+          x-omitempty: true
       type: object
     WithFile:
       additionalProperties: false
@@ -4725,9 +5268,11 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         rev:
           $ref: "#/components/schemas/Rev"
           description: The default is the head.
+          x-omitempty: true
         target:
           $ref: "#/components/schemas/Target"
           description: A directory.

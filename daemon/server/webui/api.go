@@ -64,6 +64,7 @@ func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home
 		func(context.Context, *struct{}) (*message[any], error) { return &message[any]{web.OpenAPI()}, nil })
 
 	allowNullObjects(web.OpenAPI().Components.Schemas)
+	markOmittedFields(web.OpenAPI().Components.Schemas)
 	return web.OpenAPI()
 }
 
@@ -182,6 +183,19 @@ func allowNullObjects(schemas huma.Registry) {
 			pointsToStruct := f.Type.Kind() == reflect.Pointer && p.Ref != ""
 			if pointsToStruct || f.Type.Kind() == reflect.Map {
 				schema.Properties[key] = &huma.Schema{AnyOf: []*huma.Schema{p, {Type: "null"}}}
+			}
+		}
+	}
+}
+
+// markOmittedFields marks the fields that a response can lack. The keyword "required" cannot say
+// that, because requests share schemas with responses, and may leave out almost any field.
+func markOmittedFields(schemas huma.Registry) {
+	for name, schema := range schemas.Map() {
+		for _, f := range reflect.VisibleFields(schemas.TypeFromRef("#/components/schemas/" + name)) {
+			key, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+			if p := schema.Properties[key]; p != nil && strings.Contains(options, "omit") {
+				p.Extensions = map[string]any{"x-omitempty": true}
 			}
 		}
 	}

@@ -61,7 +61,8 @@ func files(t *testing.T) []string {
 		}
 		name := d.Name()
 		hidden := strings.HasPrefix(name, ".") && name != ".ci" && rel != "."
-		if d.IsDir() && (hidden || name == "testdata") {
+		skipped := hidden || name == "testdata" || name == "node_modules"
+		if d.IsDir() && skipped {
 			return fs.SkipDir
 		}
 		if d.Type().IsRegular() && !hidden {

@@ -19,6 +19,19 @@ const libraries = {
   "tus-js-client": { "tus.js": "dist/tus.min.js" },
 };
 
+// tsc reads these in place of the copies, and so finds the types in the packages.
+const declarations = {
+  preact: 'export * from "preact";',
+  hooks: 'export * from "preact/hooks";',
+  htm: 'export { default } from "htm";',
+  "markdown-it": 'export { default } from "markdown-it";',
+  pdf: 'export * from "pdfjs-dist";',
+  "pdf.worker": "export {};",
+  photoswipe: 'export { default } from "photoswipe";',
+  tus: "export {};",
+  lucide: "declare const icons: Record<string, [string, Record<string, string>][]>;\nexport default icons;",
+};
+
 // The icons that the pages use, by their names in Lucide.
 const icons = `
   arrow-up chevron-left chevron-right circle-check clock copy download ellipsis-vertical
@@ -27,10 +40,15 @@ const icons = `
   pause pencil play plus refresh-cw rotate-ccw search smartphone stethoscope
   trash triangle-exclamation-point upload wifi-off x`;
 
+/** @param {string} path */
 const read = (path) => readFileSync(new URL(path, modules), "utf8");
+/** @type {(name: string, text: string) => void} */
 const write = (name, text) => writeFileSync(new URL(name, destination), text);
 
-// A browser cannot resolve a package's name, and source maps are not copied.
+/**
+ * A browser cannot resolve a package's name, and source maps are not copied.
+ * @param {string} text
+ */
 function forBrowser(text) {
   const resolved = text.replace(/from\s*"preact"/, 'from"./preact.js"');
   return resolved.replace(/^\/\/# sourceMappingURL=.*\n?/m, "");
@@ -38,13 +56,15 @@ function forBrowser(text) {
 
 function iconModule() {
   const nodes = JSON.parse(read("lucide-static/icon-nodes.json"));
-  const lines = icons.match(/\S+/g).map((name) => {
+  const names = icons.trim().split(/\s+/);
+  const lines = names.map((name) => {
     if (!nodes[name]) throw new Error(`Lucide has no icon called ${name}`);
     return `  "${name}": ${JSON.stringify(nodes[name])},\n`;
   });
   return `// A subset of Lucide. See LICENSES.txt.\nexport default {\n${lines.join("")}};\n`;
 }
 
+/** @param {string} library */
 function license(library) {
   const { version } = JSON.parse(read(`${library}/package.json`));
   return `${library} ${version}\n\n${read(`${library}/LICENSE`)}`;
@@ -55,5 +75,6 @@ mkdirSync(destination);
 for (const [library, files] of Object.entries(libraries)) {
   for (const [name, source] of Object.entries(files)) write(name, forBrowser(read(`${library}/${source}`)));
 }
+for (const [name, text] of Object.entries(declarations)) write(`${name}.d.ts`, `${text}\n`);
 write("lucide.js", iconModule());
 write("LICENSES.txt", Object.keys(libraries).map(license).join("\n----\n\n"));

@@ -1,17 +1,33 @@
 // Buttons, forms, dialogs and the toast that reports their results.
 import { Store, useAction, useStore } from "../lib/hooks.js";
-import { h, html, useEffect, useLayoutEffect, useRef } from "../lib/view.js";
+import { html, useEffect, useLayoutEffect, useRef } from "../lib/view.js";
 import { ErrorNotice, Icon, Sentence } from "./basic.js";
 
-const toast = new Store(null);
-const dialog = new Store(null);
+/** @typedef {{text: string, undo?: (() => unknown) | null, failed?: boolean}} Toast */
 
-/** notify shows a message. It stays until dismissed if it reports a failure or offers an undo. */
+/**
+ * @typedef {{action: () => unknown, submit?: string, danger?: boolean, disabled?: boolean, buttons?: Children,
+ *   children?: Children}} FormProps
+ */
+
+const toast = new Store(/** @type {Toast | null} */ (null));
+const dialog = new Store(/** @type {Children} */ (null));
+
+/**
+ * notify shows a message. It stays until dismissed if it reports a failure or offers an undo.
+ * @param {string} text
+ * @param {Omit<Toast, "text">} options
+ */
 export function notify(text, { undo, failed } = {}) {
   toast.set({ text, undo, failed });
 }
 
-export const openDialog = (component, props) => dialog.set(h(component, { ...props, key: Symbol() }));
+/**
+ * @template {object} Props
+ * @param {(props: Props) => Children} component
+ * @param {NoInfer<Props>} [props]
+ */
+export const openDialog = (component, props) => dialog.set(html`<${component} ...${props} key=${Symbol()} />`);
 
 /** Overlays shows the current dialog and toast. */
 export function Overlays() {
@@ -36,22 +52,30 @@ export function Overlays() {
     </div>`;
 }
 
-/** Button runs an action, shows that it is in progress, and reports a failure in the toast. */
+/**
+ * Button runs an action, shows that it is in progress, and reports a failure in the toast.
+ * @param {{action: () => unknown, icon?: string, children?: Children} & Attributes} props
+ */
 export function Button({ action, icon, children, ...props }) {
   const { run, busy, error } = useAction(action);
   useEffect(() => {
     if (error) notify([error.message, error.hint].filter(Boolean).join("; "), { failed: true });
   }, [error]);
   // The second half of a double click could hit the next item, which has taken this one's place.
+  /** @param {MouseEvent} event */
   const onClick = (event) => event.detail > 1 || run();
   return html`<button type="button" aria-busy=${busy} onClick=${onClick} ...${props}>
     ${icon && html`<${Icon} name=${icon} />`}${children}
   </button>`;
 }
 
-/** Form runs an action on submission and shows its error. submit is the button's label, if any. */
+/**
+ * Form runs an action on submission and shows its error. submit is the button's label, if any.
+ * @param {FormProps} props
+ */
 export function Form({ action, submit, danger, disabled, buttons, children }) {
   const { run, busy, error } = useAction(action);
+  /** @param {SubmitEvent} event */
   function onSubmit(event) {
     event.preventDefault();
     run();
@@ -66,16 +90,19 @@ export function Form({ action, submit, danger, disabled, buttons, children }) {
   </form>`;
 }
 
-/** Dialog is a modal Form. It closes when its action succeeds, unless the action returns false. */
+/**
+ * Dialog is a modal Form. It closes when its action succeeds, unless the action returns false.
+ * @param {FormProps & {title: string}} props
+ */
 export function Dialog({ title, action, children, ...form }) {
-  const ref = useRef();
+  const ref = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const close = () => ref.current?.close();
   // As with Escape, a listener for "cancel" can keep the dialog open.
   function dismiss() {
     if (ref.current?.dispatchEvent(new Event("cancel", { cancelable: true }))) close();
   }
   useLayoutEffect(() => {
-    ref.current.showModal();
+    ref.current?.showModal();
     addEventListener("hashchange", dismiss);
     return () => removeEventListener("hashchange", dismiss);
   }, []);
@@ -84,7 +111,7 @@ export function Dialog({ title, action, children, ...form }) {
       if ((await action()) !== false) close();
     } catch (error) {
       if (ref.current) throw error;
-      notify(error.message, { failed: true }); // The user closed the dialog without waiting.
+      notify(/** @type {Failure} */ (error).message, { failed: true }); // The user closed the dialog without waiting.
     }
   }
   const cancel = html`<button type="button" onClick=${dismiss}>${form.submit ? "Cancel" : "Close"}</button>`;

@@ -4,29 +4,36 @@ import { actionNames, capitalize } from "../lib/format.js";
 import { display, pathOf } from "../lib/path.js";
 import { h, html, useEffect, useId } from "../lib/view.js";
 
+/** @param {{name: string}} props */
 export function Icon({ name }) {
   return html`<svg class="icon" viewBox="0 0 24 24" aria-hidden="true">
     ${icons[name].map(([tag, attributes]) => h(tag, attributes))}
   </svg>`;
 }
 
+/** @param {{tone?: string, label: Children}} props */
 export const Badge = ({ tone = "neutral", label }) => html`<span class="badge ${tone}">${label}</span>`;
 
 /** Provisional marks a conflict copy that queued saves would create. */
 export const Provisional = () => html`<${Badge} tone="warn" label="Provisional, not on disk" />`;
 
+/** @param {{action: string, edited?: boolean, names?: Record<string, string>}} props */
 export function ActionBadge({ action, edited, names = actionNames }) {
   const tone = { create: "good", modify: "info", delete: "bad" }[action];
   return html`<${Badge} tone=${tone} label=${edited ? "Renamed and edited" : names[action]} />`;
 }
 
-/** Sentence shows a message from the daemon, in which commands are enclosed in backquotes. */
+/**
+ * Sentence shows a message from the daemon, in which commands are enclosed in backquotes.
+ * @param {{text?: string}} props
+ */
 export function Sentence({ text }) {
   if (!text) return null;
   const parts = `${capitalize(text).replace(/\.$/, "")}. `.replace(/…\. $/, "… ").split("`");
   return parts.map((part, i) => (i % 2 ? html`<code>${part}</code>` : part));
 }
 
+/** @param {{title: string, badge?: Children, subtitle?: Children, children?: Children}} props */
 export function PageHeader({ title, badge, subtitle, children }) {
   useEffect(() => {
     document.title = `${title} · Lockstep`;
@@ -43,6 +50,7 @@ export function PageHeader({ title, badge, subtitle, children }) {
   </header>`;
 }
 
+/** @param {{title?: Children, actions?: Children, children?: Children}} props */
 export function Card({ title, actions, children }) {
   return html`<section class="card">
     ${
@@ -56,10 +64,12 @@ export function Card({ title, actions, children }) {
   </section>`;
 }
 
+/** @param {{icon: string, title: string, children?: Children}} props */
 export function Empty({ icon, title, children }) {
   return html`<div class="empty"><${Icon} name=${icon} /><strong>${title}</strong>${children}</div>`;
 }
 
+/** @param {{tone?: string, role?: string, actions?: Children, children?: Children}} props */
 export function Notice({ tone = "info", role, actions, children }) {
   return html`<div class="notice ${tone}" role=${role}>
     <${Icon} name=${tone === "info" ? "info" : "triangle-exclamation-point"} />
@@ -68,10 +78,14 @@ export function Notice({ tone = "info", role, actions, children }) {
   </div>`;
 }
 
-/** Warning shows a warning from the daemon, if there is one. */
+/**
+ * Warning shows a warning from the daemon, if there is one.
+ * @param {{text?: string}} props
+ */
 export const Warning = ({ text }) =>
   text ? html`<${Notice} tone="warn" role="alert"><${Sentence} text=${text} /><//>` : null;
 
+/** @param {{error?: Failure, retry?: () => void}} props */
 export function ErrorNotice({ error, retry }) {
   if (!error) return null;
   const actions = retry && html`<button type="button" onClick=${retry}>Try again</button>`;
@@ -81,7 +95,10 @@ export function ErrorNotice({ error, retry }) {
   <//>`;
 }
 
-/** PathReasons lists the first few of some blocked paths. */
+/**
+ * PathReasons lists the first few of some blocked paths.
+ * @param {{paths?: Api.BlockedPath[] | null}} props
+ */
 export function PathReasons({ paths }) {
   if (!paths?.length) return null;
   return html`<ul class="path-reasons">
@@ -92,14 +109,21 @@ export function PathReasons({ paths }) {
 
 export const Loading = () => html`<div class="empty loading" role="status"><span class="spinner" />Loading…</div>`;
 
-/** Loaded shows the state of a useLoad result. Its child is a function of the data. */
+/**
+ * Loaded shows the state of a useLoad result. Its child is a function of the data.
+ * @template T
+ * @param {{from: import("../lib/hooks.js").Load<T>, children: (data: T) => Children}} props
+ */
 export function Loaded({ from, children }) {
   if (from.error) return html`<${ErrorNotice} error=${from.error} retry=${from.reload} />`;
   return from.data === undefined ? html`<${Loading} />` : children(from.data);
 }
 
-/** Pager moves through a usePages result. Its buttons keep the focus while a page loads. */
-export function Pager({ pages, total }) {
+/**
+ * Pager moves through a usePages result. Its buttons keep the focus while a page loads.
+ * @param {{pages: import("../lib/hooks.js").Pages<unknown>, total?: number}} props
+ */
+export function Pager({ pages, total = 0 }) {
   if (!pages.previous && !pages.next) return null;
   return html`<div class="pager">
     <button aria-disabled=${!pages.previous} onClick=${pages.previous}>Previous</button>
@@ -108,7 +132,11 @@ export function Pager({ pages, total }) {
   </div>`;
 }
 
-/** Field is a labeled input, or a select if options maps values to labels. Children go beside it. */
+/**
+ * Field is a labeled input, or a select if options maps values to labels. Children go beside it.
+ * @param {{label: string, help?: Children, options?: Record<string, string>, onValue: (value: string) => void,
+ *   tag?: string, inputRef?: import("preact").Ref<HTMLElement>, children?: Children} & Attributes} props
+ */
 export function Field({ label, help, options, onValue, tag = "input", inputRef, children, ...props }) {
   const id = useId();
   const control = h(
@@ -120,7 +148,7 @@ export function Field({ label, help, options, onValue, tag = "input", inputRef, 
       autocomplete: "off",
       autocapitalize: "off",
       spellcheck: false,
-      onInput: (event) => onValue(event.target.value),
+      onInput: (/** @type {EventOn<HTMLInputElement>} */ event) => onValue(event.target.value),
       ...props,
     },
     options && Object.entries(options).map(([value, text]) => html`<option value=${value}>${text}</option>`),
@@ -132,8 +160,12 @@ export function Field({ label, help, options, onValue, tag = "input", inputRef, 
   </div>`;
 }
 
-/** Checkbox is labeled by its children. */
+/**
+ * Checkbox is labeled by its children.
+ * @param {{value?: boolean, onValue: (checked: boolean) => void, children?: Children} & Attributes} props
+ */
 export function Checkbox({ value, onValue, children, ...props }) {
+  /** @param {EventOn<HTMLInputElement>} event */
   const onChange = (event) => onValue(event.target.checked);
   return html`<label class="check">
     <input type="checkbox" checked=${Boolean(value)} onChange=${onChange} ...${props} />${children}

@@ -7,14 +7,21 @@ const tokenKey = `lockstep-token:${location.pathname}`;
 export const token = new Store(localStorage.getItem(tokenKey));
 addEventListener("storage", () => token.set(localStorage.getItem(tokenKey)));
 
-/** call sends an API request. It throws an Error with the code, hint and paths of the API's error. */
-export async function call(operation, request = {}, signal = undefined, bearer = token.value) {
+/**
+ * call sends an API request. It throws an Error with the code, hint and paths of the API's error.
+ * @template {Api.Name} N
+ * @param {N} operation
+ * @param {Api.RequestOf<N>} [request]
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Api.ResponseOf<N>>}
+ */
+export async function call(operation, request, signal, bearer = token.value) {
   let response, body;
   try {
     response = await fetch(`api/v1/${operation}`, {
       method: "POST",
       headers: { "Content-Type": "application/json", Authorization: `Bearer ${bearer}` },
-      body: JSON.stringify(request),
+      body: JSON.stringify(request ?? {}),
       signal,
     });
     body = await response.json();
@@ -26,14 +33,21 @@ export async function call(operation, request = {}, signal = undefined, bearer =
   return body;
 }
 
-/** isNotSetUp reports whether an error comes from a machine that belongs to no cluster. */
+/**
+ * isNotSetUp reports whether an error comes from a machine that belongs to no cluster.
+ * @param {Failure} error
+ */
 export const isNotSetUp = (error) => error.cause?.code === "not_set_up";
 
-/** signIn accepts a login URL or a token. An invalid one does not replace the current token. */
+/**
+ * signIn accepts a login URL or a token. An invalid one does not replace the current token.
+ * @param {string} text
+ */
 export async function signIn(text) {
   const params = new URLSearchParams(text.split("#")[1]);
   let candidate = params.get("token") ?? text.trim();
-  if (params.has("code")) candidate = (await call("login", { code: params.get("code") }, undefined, "")).token;
+  const code = params.get("code");
+  if (code) candidate = (await call("login", { code }, undefined, "")).token;
   await call("status", {}, undefined, candidate).catch((error) => {
     if (!isNotSetUp(error)) throw error;
   });
@@ -46,18 +60,34 @@ export function signOut() {
   token.set(null);
 }
 
-/** revision returns the API's form of a revision number. Without a number, it means the head. */
+/**
+ * revision returns the API's form of a revision number. Without a number, it means the head.
+ * @param {number | string | null} [number]
+ */
 export function revision(number) {
   return number == null ? { kind: "head", text: "head" } : { kind: "number", number: +number, text: `${number}` };
 }
 
-/** download saves a version, given as {target, rev}, through the browser's download manager. A directory needs zip-link. */
+/**
+ * download saves a version, given as {target, rev}, through the browser's download manager. A directory needs zip-
+ * link.
+ * @param {Api.RequestOf<"zip-link">} version
+ * @param {"link" | "zip-link"} operation
+ */
 export async function download(version, operation = "link") {
   const { url } = await call(operation, version);
   Object.assign(document.createElement("a"), { href: url, download: "" }).click();
 }
 
-/** upload saves a File at a percent-encoded path, in place of version if that is set. It reports the bytes sent, and throws like call. */
+/**
+ * upload saves a File at a percent-encoded path, in place of version if that is set. It reports the bytes sent, and
+ * throws like call.
+ * @param {string} folder
+ * @param {{file: File, path: string, version?: string}} item
+ * @param {(sent: number) => void} onProgress
+ * @param {AbortSignal} signal
+ * @returns {Promise<void>}
+ */
 export function upload(folder, { file, path, version }, onProgress, signal) {
   const query = new URLSearchParams({
     folder,

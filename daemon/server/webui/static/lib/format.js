@@ -1,9 +1,15 @@
+/** @param {number} n */
 export const number = (n) => n.toLocaleString("en");
+/** @type {(n: number, noun: string) => string} */
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
-/** capitalize leaves text unchanged if it starts with something like a file name. */
+/**
+ * capitalize leaves text unchanged if it starts with something like a file name.
+ * @param {string} text
+ */
 export const capitalize = (text) => text.replace(/^[a-z](?=[a-z]*:?( |$))/, (letter) => letter.toUpperCase());
 
+/** @param {number} n */
 export function bytes(n) {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(n, 1)) / 10));
@@ -11,8 +17,13 @@ export function bytes(n) {
   return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${units[power]}`;
 }
 
+/** @param {number} bytesPerSecond */
 export const rate = (bytesPerSecond) => `${bytes(bytesPerSecond)}/s`;
 
+/**
+ * @param {Intl.DateTimeFormatOptions} options
+ * @returns {(time: string | number | Date) => string}
+ */
 function timeFormat(options) {
   const format = new Intl.DateTimeFormat(undefined, options);
   return (time) => format.format(new Date(time));
@@ -22,12 +33,16 @@ export const dateTime = timeFormat({ dateStyle: "medium", timeStyle: "short" });
 export const day = timeFormat({ dateStyle: "full" });
 export const clock = timeFormat({ timeStyle: "short" });
 
-/** inputTime formats a time as the value of a datetime-local input. */
+/**
+ * inputTime formats a time as the value of a datetime-local input.
+ * @param {string | number | Date} time
+ */
 export function inputTime(time) {
   const date = new Date(time);
-  return new Date(date - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }
 
+/** @type {Record<string, string>} */
 export const actionNames = {
   create: "Added",
   modify: "Edited",
@@ -37,8 +52,14 @@ export const actionNames = {
   conflict: "Conflict",
 };
 
-/** revisionName names a revision within a sentence. Numbers from 2^52 on identify queued saves. */
+/**
+ * revisionName names a revision within a sentence. Numbers from 2^52 on identify queued saves.
+ * @param {number} n
+ */
 export const revisionName = (n) => (n >= 2 ** 52 ? "a queued save" : `revision ${n}`);
 
-/** revisionTitle names an entry of the log. */
+/**
+ * revisionTitle names an entry of the log.
+ * @param {{revision: number, queued?: unknown}} entry
+ */
 export const revisionTitle = ({ revision, queued }) => (queued ? "Queued save" : `Revision ${revision}`);

@@ -2,29 +2,45 @@
 // and decodes them only for display and for requests.
 import { revision } from "./api.js";
 
-const hex = (char) => char.codePointAt(0).toString(16).padStart(2, "0");
+/** @param {string} char */
+const hex = (char) => char.charCodeAt(0).toString(16).padStart(2, "0");
+/** @param {string} path */
 const toBytes = (path) => path.replace(/%([0-9a-f]{2})/gi, (_, code) => String.fromCharCode(parseInt(code, 16)));
 
-/** pathOf returns the path in a field of an API response. */
+/**
+ * pathOf returns the path in a field of an API response.
+ * @param {Record<string, any>} object
+ * @returns {string}
+ */
 export function pathOf(object, field = "path") {
   const base64 = object[`${field}_b64`];
   if (base64) return atob(base64).replace(/[^\w./-]/g, (char) => `%${hex(char)}`);
   return object[field].split("/").map(encodeURIComponent).join("/");
 }
 
+/** @param {string} folder */
 export function target(folder, path = "") {
   return { folder, rel: { b64: btoa(toBytes(path)) } };
 }
 
-/** versionAt identifies the content of a path at a revision. */
+/**
+ * versionAt identifies the content of a path at a revision.
+ * @param {string} folder
+ * @param {string} path
+ * @param {number | string | null} [number]
+ */
 export function versionAt(folder, path, number) {
   return { target: target(folder, path), rev: revision(number) };
 }
 
-/** display escapes control characters, and those that can disguise a name by reordering it. */
+/**
+ * display escapes control characters, and those that can disguise a name by reordering it.
+ * @param {string} path
+ */
 export function display(path) {
   const text = new TextDecoder().decode(Uint8Array.from(toBytes(path), (char) => char.charCodeAt(0)));
   return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (char) => `\\u{${hex(char)}}`);
 }
 
+/** @param {string} path */
 export const baseName = (path) => path.slice(path.lastIndexOf("/") + 1);
