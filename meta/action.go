@@ -27,7 +27,7 @@ const (
 	ActionKeeperResign  ActionKind = "keeper-resign"  // Folder; Node is an active keeper that others have replaced
 	ActionKeeperDrop    ActionKind = "keeper-drop"    // Folder; Node is an active keeper whose record is deleted
 	ActionRecover       ActionKind = "recover"        // none; it ends the role of every keeper
-	ActionShareAdd      ActionKind = "share-add"      // Folder; Share; NodeName is the share's name
+	ActionShareAdd      ActionKind = "share-add"      // Folder, unless for a device; Share, ShareID; NodeName is its name
 	ActionRelayDrop     ActionKind = "relay-drop"     // Old is the address of a relay that is removed or replaced
 	ActionPublicURL     ActionKind = "public-url"     // Node, Old, New
 	// ActionSnapshot is not a command: a peer's snapshot replaces the whole state. It has only an Index.
@@ -56,8 +56,9 @@ type Action struct {
 	Path     id.Path `json:"path,omitempty"`
 	Versions int     `json:"versions,omitempty"`
 	Tag      string  `json:"tag,omitempty"`
-	// Share is the kind of a new share.
-	Share command.ShareKind `json:"share,omitempty"`
+	// Share is the kind of a new share, and ShareID is its ID or that of a new device.
+	Share   command.ShareKind `json:"share,omitempty"`
+	ShareID command.ShareID   `json:"-"`
 	// Pruned lists what a prune drops, in ascending order. It is empty if it only finishes an earlier prune.
 	Pruned []command.RevisionRange `json:"-"`
 	// Old and New are the values of a setting. They are empty if it is not set.

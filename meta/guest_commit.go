@@ -168,10 +168,12 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 // chargeGrowth adds the growth of each file to g.least. A login's rename over a file deletes one entry and
 // edits another. That costs nothing, because the folder does not grow.
 func (g *guestSave) chargeGrowth(versions []entry.Version) {
+	kind := g.tree.share.Kind
+	usesDrive := kind == command.ShareLogin || kind == command.ShareDevice
 	deleted := make(map[entry.Content]int)
 	for _, v := range versions {
 		old := g.c.base.Head(v.ID)
-		if g.tree.share.Kind == command.ShareLogin && old.IsLive() && !v.IsLive() {
+		if usesDrive && old.IsLive() && !v.IsLive() {
 			deleted[old.Content]++
 		}
 	}

@@ -15,7 +15,11 @@ import (
 
 // VisibleRecords yields the stored versions of an entry that the guest may know, newest first: those
 // created after the grant, and the one that was live at it. t is the history of the share's folder.
+// A device may know them all.
 func (s Share) VisibleRecords(t *history.Tree, i entry.ID) iter.Seq[history.Record] {
+	if s.Kind == command.ShareDevice {
+		return t.Records(i, ^id.Revision(0))
+	}
 	return func(yield func(history.Record) bool) {
 		replaced := ^id.Revision(0) // when the entry got its next version, even if that is pruned
 		for x := range t.Records(i, ^id.Revision(0)) {

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/wire"
@@ -8,6 +10,9 @@ import (
 
 // MaxShares limits the shares of a cluster that are not revoked.
 const MaxShares = 4096
+
+// MaxLabel is the longest Share.Label in bytes.
+const MaxLabel = 255
 
 // Values of Outcome.Reason for shares. ShareAccept is also refused with ReasonUnknownInvite and ReasonUsedInvite.
 const (
@@ -39,6 +44,12 @@ func (w shareWriter) shareCmd(e logEntry, c command.ShareCmd) (Outcome, error) {
 		return w.changeShare(e, c)
 	case command.ShareSalt:
 		return w.saltShare(c)
+	case command.DeviceAdd:
+		return w.addDevice(e, c)
+	case command.DevicePair:
+		return w.pairDevice(e, c)
+	case command.DeviceRevoke:
+		return w.updateDevice(e, c.ID, func(s *Share) { s.Revoked = true })
 	}
 	return refused("unknown share operation %d", c.Op), nil
 }
@@ -47,20 +58,25 @@ func (s Share) outcome(kind OutcomeKind) Outcome {
 	return Outcome{Kind: kind, Detail: wire.PutFixed(s.ID)}
 }
 
-func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
+// checkNew judges what all new shares have in common. It returns Accepted if c may add one to each of the folders.
+func (w shareWriter) checkNew(e logEntry, c command.ShareCmd, folders ...id.Folder) (Outcome, error) {
 	if c.ID == (command.ShareID{}) || c.Invitation.IsZero() {
 		return refused("a share needs an ID and an invitation"), nil
 	}
 	if err := id.CheckName(c.Name); err != nil {
 		return refused("%v", err), nil
 	}
-	d := reader{w.txn}
-	folder, ok, err := d.folder(c.Folder)
-	if err != nil {
-		return Outcome{}, err
+	if len(c.Label) > MaxLabel {
+		return refused("the name is too long"), nil
 	}
-	if !ok || folder.Removed {
-		return refused("unknown or removed folder"), nil
+	for _, f := range folders {
+		folder, ok, err := reader{w.txn}.folder(f)
+		if err != nil {
+			return Outcome{}, err
+		}
+		if !ok || folder.Removed {
+			return refused("unknown or removed folder"), nil
+		}
 	}
 	all, err := w.txn.shares().records()
 	if err != nil {
@@ -75,8 +91,9 @@ func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 			return refused("another share has the same ID or invitation"), nil
 		case s.State(e.timestamp()) == ShareRevoked:
 			continue
-		case s.Folder == c.Folder && s.Name == c.Name:
-			nameTaken = true
+		case s.Name == c.Name:
+			bothDevices := s.Kind == command.ShareDevice && c.Op == command.DeviceAdd
+			nameTaken = nameTaken || bothDevices || slices.Contains(folders, s.Folder)
 		}
 		count++
 	}
@@ -90,10 +107,25 @@ func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if nameTaken {
 		return refused(ReasonNameTaken), nil
 	}
-	if count >= MaxShares {
+	if count+len(folders) > MaxShares {
 		return refused("the cluster has reached its limit of %d shares; remove one with `lockstep share rm`", MaxShares), nil
 	}
-	state, err := d.state(c.Folder)
+	return Outcome{Kind: Accepted}, nil
+}
+
+// revokeLapsed keeps a later leader's clock from bringing back a share whose name or place is given away.
+func (w shareWriter) revokeLapsed(e logEntry) error {
+	return w.updateShares(func(s *Share) { s.Revoked = s.State(e.timestamp()) == ShareRevoked })
+}
+
+func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
+	if out, err := w.checkNew(e, c, c.Folder); err != nil || out.Kind != Accepted {
+		return out, err
+	}
+	if out, err := w.checkMaker(e, c); err != nil || out.Kind != Accepted {
+		return out, err
+	}
+	state, err := reader{w.txn}.state(c.Folder)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -104,18 +136,18 @@ func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if problem != "" {
 		return refused("%s", problem), nil
 	}
-	action := Action{Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind}
+	action := Action{Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind, ShareID: c.ID}
 	if err := w.actions.announce(e, action); err != nil {
 		return Outcome{}, err
 	}
-	// A later leader's clock must not bring back a link whose name or place has been given away.
-	if err := w.updateShares(func(s *Share) { s.Revoked = s.State(e.timestamp()) == ShareRevoked }); err != nil {
+	if err := w.revokeLapsed(e); err != nil {
 		return Outcome{}, err
 	}
 	s := Share{
 		ID: c.ID, Folder: c.Folder, Name: c.Name, Invitation: c.Invitation, Write: c.Write, First: id.Revision(state.Revision),
 		Quota: c.Quota, Expires: c.Expires, Created: e.timestamp(), CreatedBy: e.env.Node,
 		Kind: c.Kind, UploadOnly: c.UploadOnly, Root: c.Root, Revision: c.Revision, AllowHooks: c.AllowHooks,
+		Label: c.Label, Maker: c.Maker,
 	}
 	if s.Kind != command.ShareWithGuest {
 		s.Guest = c.Guest
@@ -178,6 +210,10 @@ func (w shareWriter) changeShare(e logEntry, c command.ShareCmd) (Outcome, error
 		return refused(ReasonShareEnded), nil
 	case pruned:
 		return refused(ReasonRootGone), nil
+	case c.Set&old.fixedFields() != 0:
+		return refused(ReasonFixedRights), nil
+	case old.Kind == command.ShareDevice:
+		return w.updateDevice(e, old.Device, func(s *Share) { *s = s.withSettings(c) })
 	default:
 		s = s.withSettings(c)
 	}

@@ -15,18 +15,23 @@ const LinkGrace = 3 * 24 * time.Hour
 // ReasonRootGone refuses a link whose entry or revision does not exist, or no longer does.
 const ReasonRootGone = "what the link is for does not exist any more"
 
-// hasLapsed reports whether s is a link that expired more than LinkGrace ago.
+// hasLapsed reports whether s is a link that expired more than LinkGrace ago, or a device that was not
+// paired in time.
 func (s Share) hasLapsed(now time.Time) bool {
+	if s.Kind == command.ShareDevice {
+		return s.Guest.IsZero() && !now.Before(s.Deadline())
+	}
 	return s.Kind == command.ShareLink && !s.Expires.IsZero() && !now.Before(s.Expires.Add(LinkGrace))
 }
 
 // checkKind returns the reason to refuse a ShareAdd for the fields that depend on its kind, or "".
 func (w shareWriter) checkKind(c command.ShareCmd, head id.Revision) (string, error) {
 	isNarrowed := c.Root != entry.Root || c.Revision != 0
+	isLoginAtHead := c.Kind == command.ShareLogin && c.Revision == 0
 	switch {
 	case c.Kind > command.ShareLink:
 		return "unknown kind of share", nil
-	case isNarrowed && c.Kind != command.ShareLink:
+	case isNarrowed && c.Kind != command.ShareLink && !isLoginAtHead:
 		return "only a link can name an entry or a revision", nil
 	case c.UploadOnly && c.Kind == command.ShareWithGuest:
 		return "only a login or a link can be limited to uploads", nil
@@ -44,7 +49,7 @@ func (w shareWriter) checkKind(c command.ShareCmd, head id.Revision) (string, er
 	return w.checkRoot(c, head)
 }
 
-// checkRoot is like checkKind, for the entry and the revision of a link.
+// checkRoot is like checkKind, for the entry and the revision of a link or login.
 func (w shareWriter) checkRoot(c command.ShareCmd, head id.Revision) (string, error) {
 	pruned, err := reader{w.txn}.isPruned(c.Folder, c.Revision)
 	if err != nil || pruned || c.Revision > head {
@@ -67,6 +72,8 @@ func (w shareWriter) checkRoot(c command.ShareCmd, head id.Revision) (string, er
 	switch {
 	case !root.IsLive():
 		return ReasonRootGone, nil
+	case c.Kind == command.ShareLogin && root.Kind != entry.Dir:
+		return "a login needs a directory", nil
 	case root.Kind == entry.Symlink:
 		return "a link cannot be for a symlink", nil
 	case c.UploadOnly && root.Kind != entry.Dir:
@@ -96,7 +103,7 @@ func (s Share) Contains(dir entry.ID, head func(entry.ID) entry.Version) bool {
 	return true
 }
 
-// checkReach refuses the versions that are beyond the rights of a link or of an upload-only share. If they
+// checkReach refuses the versions that are outside Share.Root, or beyond an upload-only share. If they
 // only set the time of a directory, it leaves them out instead.
 func (g *guestSave) checkReach(versions []entry.Version) ([]entry.Version, error) {
 	share := g.tree.share

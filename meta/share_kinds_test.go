@@ -67,16 +67,18 @@ func TestInvalidLinksAreRefused(t *testing.T) {
 	w.commit(nodeA, put("f", command.Base{}, file("one")), put("l", command.Base{}, link("f")))
 	w.commit(nodeA, put("later", command.Base{}, file("one")))
 	for name, c := range map[string]command.ShareCmd{
-		"unknown kind":         {Kind: command.ShareLink + 1},
-		"guest with a root":    {Root: w.current("f").ID},
-		"upload-only guest":    {UploadOnly: true},
-		"login at a revision":  {Kind: command.ShareLogin, Revision: 1},
-		"unknown entry":        {Kind: command.ShareLink, Root: entry.ID{9}},
-		"symlink":              {Kind: command.ShareLink, Root: w.current("l").ID},
-		"future revision":      {Kind: command.ShareLink, Revision: 3},
-		"before the entry":     {Kind: command.ShareLink, Revision: 1, Root: w.current("later").ID},
-		"upload to a file":     {Kind: command.ShareLink, UploadOnly: true, Root: w.current("f").ID},
-		"upload to a revision": {Kind: command.ShareLink, UploadOnly: true, Revision: 1},
+		"unknown kind":          {Kind: command.ShareDevice + 1},
+		"device without a code": {Kind: command.ShareDevice},
+		"login for a file":      {Kind: command.ShareLogin, Root: w.current("f").ID},
+		"guest with a root":     {Root: w.current("f").ID},
+		"upload-only guest":     {UploadOnly: true},
+		"login at a revision":   {Kind: command.ShareLogin, Revision: 1},
+		"unknown entry":         {Kind: command.ShareLink, Root: entry.ID{9}},
+		"symlink":               {Kind: command.ShareLink, Root: w.current("l").ID},
+		"future revision":       {Kind: command.ShareLink, Revision: 3},
+		"before the entry":      {Kind: command.ShareLink, Revision: 1, Root: w.current("later").ID},
+		"upload to a file":      {Kind: command.ShareLink, UploadOnly: true, Root: w.current("f").ID},
+		"upload to a revision":  {Kind: command.ShareLink, UploadOnly: true, Revision: 1},
 	} {
 		w.equal(name, w.do(nodeA, w.withSecret("x", c)).Kind, Refused)
 	}
@@ -84,9 +86,18 @@ func TestInvalidLinksAreRefused(t *testing.T) {
 
 func TestLinkWritesStayBelowTheRoot(t *testing.T) {
 	t.Parallel()
+	checkWritesStayBelowTheRoot(t, command.ShareLink)
+}
+
+func TestLoginWritesStayBelowTheRoot(t *testing.T) {
+	t.Parallel()
+	checkWritesStayBelowTheRoot(t, command.ShareLogin)
+}
+
+func checkWritesStayBelowTheRoot(t *testing.T, kind command.ShareKind) {
 	w := newWorld(t)
 	w.commit(nodeA, put("in/f", command.Base{}, file("one")), put("out/f", command.Base{}, file("two")))
-	s := w.addWithSecret("l", command.ShareCmd{Kind: command.ShareLink, Write: true, Root: w.current("in").ID})
+	s := w.addWithSecret("l", command.ShareCmd{Kind: kind, Write: true, Root: w.current("in").ID})
 	h := w.head()
 	for _, o := range []op{
 		put("new", command.Base{}, file("x")), put("out/f", h, file("x")), del("out/f", h), del("in", h),

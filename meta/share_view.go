@@ -41,7 +41,36 @@ func (v ShareView) records() (out []Share, err error) {
 		out = append(out, s)
 		return err
 	})
-	return out, err
+	if err != nil {
+		return nil, err
+	}
+	for i := range out {
+		if err := v.followMaker(&out[i]); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// record returns a share as it is stored.
+func (v ShareView) record(i command.ShareID) (Share, bool, error) {
+	b, ok, err := v.d.r.Get(shareKey(keyShare, i))
+	if err != nil || !ok {
+		return Share{}, false, err
+	}
+	s, err := decodeShare(i, b)
+	return s, err == nil, err
+}
+
+// followMaker ends a device's link with the device. Every read does this, so no way to end a device can miss a link.
+func (v ShareView) followMaker(s *Share) error {
+	if s.Maker == (command.ShareID{}) {
+		return nil
+	}
+	maker, ok, err := v.record(s.Maker)
+	s.Revoked = s.Revoked || maker.Revoked || !ok
+	s.MakerSuspended = maker.Suspended
+	return err
 }
 
 func (v ShareView) usage(i command.ShareID) (int64, error) {
@@ -52,12 +81,11 @@ func (v ShareView) usage(i command.ShareID) (int64, error) {
 
 // Get returns a share in any state, and reports whether it exists.
 func (v ShareView) Get(i command.ShareID) (Share, bool, error) {
-	b, ok, err := v.d.r.Get(shareKey(keyShare, i))
+	s, ok, err := v.record(i)
 	if err != nil || !ok {
 		return Share{}, false, err
 	}
-	s, err := decodeShare(i, b)
-	if err != nil {
+	if err := v.followMaker(&s); err != nil {
 		return Share{}, false, err
 	}
 	s.Used, err = v.usage(i)
@@ -76,6 +104,7 @@ func (v ShareView) OfInvitation(h id.Digest) (Share, bool, error) {
 }
 
 // OfSecret returns the share, in any state, that has the given kind and a secret with the hash h.
+// For a device it returns the first share, which may have ended alone: pass its Device to OfDevice.
 func (v ShareView) OfSecret(kind command.ShareKind, h id.Digest) (Share, bool, error) {
 	return v.shareOfKind(kind, invitationKey(h))
 }
@@ -132,6 +161,7 @@ func (v ShareView) LinkedRevisions(f id.Folder, now time.Time) ([]id.Revision, e
 	var out []id.Revision
 	for _, s := range all {
 		s.Suspended = false // It can be resumed.
+		s.MakerSuspended = false
 		if s.Folder == f && s.Revision != 0 && s.State(now) == ShareActive {
 			out = append(out, s.Revision)
 		}

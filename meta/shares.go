@@ -10,16 +10,24 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
-// Share lets one guest, login or link, which is not a member, use one folder. Its record is never deleted,
-// because history needs its name.
+// Share lets one guest, login, link or device, which is not a member, use one folder. Its record is never
+// deleted, because history needs its name.
 type Share struct {
 	ID     command.ShareID
 	Kind   command.ShareKind
 	Folder id.Folder
 	// Name is the guest's. No member has it, and no other share of the folder that is not revoked.
 	Name string
+	// Label is the name as the owner wrote it, or empty. It may be hostile, and is only shown beside Name.
+	Label string
+	// Device is the same for all shares of one device, and zero for other kinds.
+	Device command.ShareID
+	// Maker is the share of the device that made this link, or zero. The link works only while that is active.
+	Maker command.ShareID
+	// MakerSuspended is not stored, but read from Maker.
+	MakerSuspended bool
 	// Invitation is id.Sum of the secret. Guest is the key that redeemed it, or zero. A login or
-	// link has a random one, which only names it as an author.
+	// link has a random one, which only names it as an author. So has a device, once it is paired.
 	Invitation id.Digest
 	Guest      id.Node
 	Write      bool
@@ -27,8 +35,8 @@ type Share struct {
 	UploadOnly bool
 	// AllowHooks lets a writer change hooks and settings that run code, such as .husky and .vscode.
 	AllowHooks bool
-	// Root is a link's file or directory, or zero for the whole folder. Revision is the state that a link
-	// shows, or 0 for the head. It is not pruned before the link ends.
+	// Root is a link's file or directory, a login's directory, or zero for the whole folder.
+	// Revision is the state that a link shows, or 0 for the head. It is not pruned before the link ends.
 	Root     entry.ID
 	Revision id.Revision
 	// First is the folder's head when the share was created. It may be 0, or pruned since.
@@ -79,6 +87,9 @@ func (s Share) Deadline() time.Time {
 		return s.Expires
 	}
 	acceptBy := s.Created.Add(InvitationLifetime)
+	if s.Kind == command.ShareDevice {
+		acceptBy = s.Created.Add(PairingLifetime)
+	}
 	if s.Expires.IsZero() || acceptBy.Before(s.Expires) {
 		return acceptBy
 	}
@@ -94,7 +105,7 @@ func (s Share) State(now time.Time) ShareState {
 	switch {
 	case s.Revoked, s.hasLapsed(now):
 		return ShareRevoked
-	case s.Suspended:
+	case s.Suspended, s.MakerSuspended:
 		return ShareSuspended
 	case !deadline.IsZero() && !now.Before(deadline):
 		return ShareExpired
@@ -126,6 +137,9 @@ type rowShare struct {
 	AllowHooks   bool   `codec:"h,omitempty"`
 	Salt         []byte `codec:"x,omitempty"`
 	StaleSalt    bool   `codec:"y,omitempty"`
+	Label        string `codec:"l,omitempty"`
+	Device       []byte `codec:"a,omitempty"`
+	Maker        []byte `codec:"m,omitempty"`
 }
 
 // rowUsage is apart from rowShare so that a guest's save does not wake the watchers of records.
@@ -142,6 +156,7 @@ func (w shareWriter) putShare(s Share) {
 		ChangedBy: wire.PutFixed(s.ChangedBy), Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
 		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: wire.PutFixed(s.Root), Revision: uint64(s.Revision),
 		AllowHooks: s.AllowHooks, Salt: wire.PutFixed(s.Salt), StaleSalt: s.StaleSalt,
+		Label: s.Label, Device: wire.PutFixed(s.Device), Maker: wire.PutFixed(s.Maker),
 	}))
 }
 
@@ -154,9 +169,9 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 		ID: i, Name: w.Name, Write: w.Write, First: id.Revision(w.First), Quota: w.Quota,
 		Expires: wire.FromNanos(w.Expires), Created: wire.FromNanos(w.Created), Revoked: w.Revoked,
 		Suspended: w.Suspended, SuspendedFor: w.SuspendedFor, Kind: command.ShareKind(w.Kind), UploadOnly: w.UploadOnly,
-		Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks, StaleSalt: w.StaleSalt,
+		Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks, StaleSalt: w.StaleSalt, Label: w.Label,
 	}
-	var errs [7]error
+	var errs [9]error
 	s.Folder, errs[0] = wire.GetFixed[id.Folder](w.Folder)
 	s.Invitation, errs[1] = wire.GetFixed[id.Digest](w.Invitation)
 	s.Guest, errs[2] = wire.GetFixed[id.Node](w.Guest)
@@ -164,5 +179,7 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 	s.ChangedBy, errs[4] = wire.GetFixed[id.Node](w.ChangedBy)
 	s.Root, errs[5] = wire.GetFixed[entry.ID](w.Root)
 	s.Salt, errs[6] = wire.GetFixed[id.Digest](w.Salt)
+	s.Device, errs[7] = wire.GetFixed[command.ShareID](w.Device)
+	s.Maker, errs[8] = wire.GetFixed[command.ShareID](w.Maker)
 	return s, errors.Join(errs[:]...)
 }

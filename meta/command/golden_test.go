@@ -141,6 +141,9 @@ func goldenCommands() []Command {
 		ResolveCmd{Folder: f, Keep: KeepWith, Entry: link("../x")},
 		ShareCmd{Op: ShareSalt, ID: ShareID{5}, Salt: h},
 		RelayCmd{Relay: Relay{Address: "relay.example:443", Key: id.Node{1}, Secret: [32]byte{2}}},
+		ShareCmd{Op: DeviceAdd, ID: ShareID{5}, Label: "Sam Müller", Grants: []Grant{{Folder: f, Write: true}}},
+		ShareCmd{Op: DevicePair, Invitation: h, Secret: id.Digest{1}},
+		ShareCmd{Op: ShareAdd, ID: ShareID{6}, Kind: ShareLink, Maker: ShareID{5}},
 	}
 }
 

@@ -1,6 +1,9 @@
 package command
 
-import "github.com/lockstep-sync/lockstep/internal/level"
+import (
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
 
 // addition is a command, a field or a value that machines below some level cannot read, or would misunderstand.
 type addition struct {
@@ -16,6 +19,9 @@ var additions = []addition{
 	{level.Household, setsRemovable},
 	{level.Reach, setsPublicURL},
 	{level.Reach, setsRelay},
+	{level.Devices, concernsDevice},
+	{level.Devices, narrowsLogin},
+	{level.Devices, labelsShare},
 }
 
 func setsServer(c Command) bool {
@@ -59,6 +65,28 @@ func setsPublicURL(c Command) bool {
 func setsRelay(c Command) bool {
 	_, ok := c.(RelayCmd)
 	return ok
+}
+
+func concernsDevice(c Command) bool {
+	share, ok := c.(ShareCmd)
+	if !ok {
+		return false
+	}
+	switch share.Op {
+	case DeviceAdd, DevicePair, DeviceRevoke:
+		return true
+	}
+	return share.Kind == ShareDevice || share.Maker != ShareID{} || len(share.Grants) > 0 || !share.Secret.IsZero()
+}
+
+func narrowsLogin(c Command) bool {
+	share, ok := c.(ShareCmd)
+	return ok && share.Kind == ShareLogin && share.Root != entry.Root
+}
+
+func labelsShare(c Command) bool {
+	share, ok := c.(ShareCmd)
+	return ok && share.Label != ""
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

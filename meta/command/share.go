@@ -23,6 +23,8 @@ const (
 	ShareLogin ShareKind = 1
 	// ShareLink is a secret URL for one file or directory.
 	ShareLink ShareKind = 2
+	// ShareDevice is one folder of a paired browser. Only DeviceAdd creates it.
+	ShareDevice ShareKind = 3
 )
 
 // ShareOp is the operation of a ShareCmd. The values are part of the stored format.
@@ -30,12 +32,22 @@ type ShareOp uint8
 
 // Share operations. Each comment names the fields that the operation reads.
 const (
-	ShareAdd    ShareOp = 1 // ID, Folder, Name, Invitation, the settings, Kind, and the fields for that kind
+	ShareAdd    ShareOp = 1 // ID, Folder, Name, Label, Invitation, the settings, Kind, and the fields for that kind
 	ShareAccept ShareOp = 2 // Invitation, Guest, Salt
 	ShareSet    ShareOp = 3 // ID, Resume, and the settings that Set names
 	ShareRevoke ShareOp = 4 // ID
 	ShareSalt   ShareOp = 5 // ID, Salt
+
+	DeviceAdd    ShareOp = 6 // ID, Name, Label, Grants; Invitation is the hash of the pairing code
+	DevicePair   ShareOp = 7 // Invitation, Secret
+	DeviceRevoke ShareOp = 8 // ID
 )
+
+// Grant gives a device one folder.
+type Grant struct {
+	Folder id.Folder
+	Write  bool
+}
 
 // ShareFields is a set of a share's settings. The values are part of the stored format.
 type ShareFields uint8
@@ -63,7 +75,7 @@ type ShareCmd struct {
 	Quota      int64
 	// Expires is zero for never. A time after the year 2262 counts as that year.
 	Expires time.Time
-	// Resume ends a suspension.
+	// Resume ends a suspension. For a device, it does so in all folders.
 	Resume bool
 	// These are as in Share. A login or link also needs Guest.
 	Kind       ShareKind
@@ -71,33 +83,52 @@ type ShareCmd struct {
 	Root       entry.ID
 	Revision   id.Revision
 	Salt       id.Digest
+	Label      string
+	Maker      ShareID
+	// Grants lists the folders of a new device.
+	Grants []Grant
+	// Secret is the hash of the secret that replaces a pairing code.
+	Secret id.Digest
 }
 
 func (ShareCmd) isCommand() {}
 
 type wireShareCmd struct {
-	Op         uint8  `codec:"o"`
-	ID         []byte `codec:"i,omitempty"`
-	Folder     []byte `codec:"f,omitempty"`
-	Name       string `codec:"n,omitempty"`
-	Invitation []byte `codec:"h,omitempty"`
-	Guest      []byte `codec:"g,omitempty"`
-	Set        uint8  `codec:"s,omitempty"`
-	Write      bool   `codec:"w,omitempty"`
-	Quota      int64  `codec:"q,omitempty"`
-	Expires    int64  `codec:"e,omitempty"`
-	Resume     bool   `codec:"r,omitempty"`
-	Kind       uint8  `codec:"k,omitempty"`
-	UploadOnly bool   `codec:"u,omitempty"`
-	Root       []byte `codec:"t,omitempty"`
-	Revision   uint64 `codec:"v,omitempty"`
-	AllowHooks bool   `codec:"a,omitempty"`
-	Salt       []byte `codec:"x,omitempty"`
+	Op         uint8       `codec:"o"`
+	ID         []byte      `codec:"i,omitempty"`
+	Folder     []byte      `codec:"f,omitempty"`
+	Name       string      `codec:"n,omitempty"`
+	Invitation []byte      `codec:"h,omitempty"`
+	Guest      []byte      `codec:"g,omitempty"`
+	Set        uint8       `codec:"s,omitempty"`
+	Write      bool        `codec:"w,omitempty"`
+	Quota      int64       `codec:"q,omitempty"`
+	Expires    int64       `codec:"e,omitempty"`
+	Resume     bool        `codec:"r,omitempty"`
+	Kind       uint8       `codec:"k,omitempty"`
+	UploadOnly bool        `codec:"u,omitempty"`
+	Root       []byte      `codec:"t,omitempty"`
+	Revision   uint64      `codec:"v,omitempty"`
+	AllowHooks bool        `codec:"a,omitempty"`
+	Salt       []byte      `codec:"x,omitempty"`
+	Label      string      `codec:"l,omitempty"`
+	Maker      []byte      `codec:"m,omitempty"`
+	Grants     []wireGrant `codec:"d,omitempty"`
+	Secret     []byte      `codec:"p,omitempty"`
+}
+
+type wireGrant struct {
+	Folder []byte `codec:"f"`
+	Write  bool   `codec:"w,omitempty"`
 }
 
 func toWireShareCmd(c ShareCmd) *wireShareCmd {
 	if last := time.Unix(0, math.MaxInt64); c.Expires.After(last) {
 		c.Expires = last
+	}
+	var grants []wireGrant
+	for _, g := range c.Grants {
+		grants = append(grants, wireGrant{Folder: wire.PutFixed(g.Folder), Write: g.Write})
 	}
 	return &wireShareCmd{
 		Op: uint8(c.Op), ID: wire.PutFixed(c.ID), Folder: wire.PutFixed(c.Folder), Name: c.Name,
@@ -105,6 +136,7 @@ func toWireShareCmd(c ShareCmd) *wireShareCmd {
 		Set: uint8(c.Set), Write: c.Write, Quota: c.Quota, Expires: wire.Nanos(c.Expires), Resume: c.Resume,
 		Kind: uint8(c.Kind), UploadOnly: c.UploadOnly, Root: wire.PutFixed(c.Root), Revision: uint64(c.Revision),
 		AllowHooks: c.AllowHooks, Salt: wire.PutFixed(c.Salt),
+		Label: c.Label, Maker: wire.PutFixed(c.Maker), Grants: grants, Secret: wire.PutFixed(c.Secret),
 	}
 }
 
@@ -113,14 +145,24 @@ func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
 		Op: ShareOp(w.Op), Name: w.Name, Set: ShareFields(w.Set),
 		Write: w.Write, Quota: w.Quota, Expires: wire.FromNanos(w.Expires), Resume: w.Resume,
 		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
+		Label: w.Label,
 	}
-	var errs [6]error
+	for _, g := range w.Grants {
+		folder, err := wire.GetFixed[id.Folder](g.Folder)
+		if err != nil {
+			return c, err
+		}
+		c.Grants = append(c.Grants, Grant{Folder: folder, Write: g.Write})
+	}
+	var errs [8]error
 	c.ID, errs[0] = wire.GetFixed[ShareID](w.ID)
 	c.Folder, errs[1] = wire.GetFixed[id.Folder](w.Folder)
 	c.Invitation, errs[2] = wire.GetFixed[id.Digest](w.Invitation)
 	c.Guest, errs[3] = wire.GetFixed[id.Node](w.Guest)
 	c.Root, errs[4] = wire.GetFixed[entry.ID](w.Root)
 	c.Salt, errs[5] = wire.GetFixed[id.Digest](w.Salt)
+	c.Maker, errs[6] = wire.GetFixed[ShareID](w.Maker)
+	c.Secret, errs[7] = wire.GetFixed[id.Digest](w.Secret)
 	return c, errors.Join(errs[:]...)
 }
 
