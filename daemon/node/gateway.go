@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/lockstep-sync/lockstep/daemon/server/webui"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
 )
 
@@ -18,7 +19,7 @@ func (n *node) wireGateway(uiPort uint16) {
 	n.gateway = gateway.Open(gateway.Options{
 		Listen: n.settings.WebDAVListen, PublicURL: n.settings.WebDAVURL, Proxy: n.settings.WebDAVProxy,
 		CertFile: n.fromHome(n.settings.WebDAVCert), KeyFile: n.fromHome(n.settings.WebDAVKey),
-		UIURL: n.settings.UIURL, UIPorts: uiPorts, Shares: n.newAccess(), Log: n.log,
+		UIURL: n.settings.UIURL, UIPorts: uiPorts, Shares: n.newAccess(), App: webui.NewPublic(), Log: n.log,
 	})
 }
 

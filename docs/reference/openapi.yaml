@@ -224,6 +224,76 @@ components:
           description: Whether the items are in byte order of paths. The totals and offsets then cover only what was read for this page.
           type: boolean
       type: object
+    ChangeRequest:
+      additionalProperties: false
+      properties:
+        action:
+          enum:
+            - mkdir
+            - rename
+            - remove
+            - save
+          type: string
+        base:
+          description: The version that a save edits, from link or change.
+          type: string
+          x-omitempty: true
+        folder:
+          type: string
+        from:
+          description: What is renamed to path.
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+          x-omitempty: true
+        path:
+          description: A directory is removed with all that is in it.
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+        text:
+          description: What is saved. At most 1 MiB.
+          type: string
+          x-omitempty: true
+      required:
+        - folder
+        - action
+        - path
+      type: object
+    ChangeResponse:
+      additionalProperties: false
+      properties:
+        conflict:
+          description: Whether the file was changed meanwhile, so that the text is in a conflict copy.
+          type: boolean
+        name:
+          description: The name of the file that has the text, for display.
+          type: string
+          x-omitempty: true
+        revision:
+          description: What to give to undo. It is 0 if nothing has changed.
+          format: int64
+          minimum: 0
+          type: integer
+        version:
+          description: The base for the next save.
+          type: string
+          x-omitempty: true
+      type: object
     ChangesWithRollbackResult:
       additionalProperties: false
       properties:
@@ -828,6 +898,9 @@ components:
           type: boolean
       type: object
     DoctorRequest:
+      additionalProperties: false
+      type: object
+    EmptyRequest:
       additionalProperties: false
       type: object
     Error:
@@ -2034,8 +2107,14 @@ components:
     LinkResponse:
       additionalProperties: false
       properties:
+        size:
+          format: int64
+          type: integer
         url:
           description: Relative to the UI's address. It needs no token.
+          type: string
+        version:
+          description: The base for a save through change.
           type: string
       type: object
     ListCheckpoint:
@@ -4033,6 +4112,50 @@ components:
         target:
           $ref: "#/components/schemas/Target"
       type: object
+    SessionFolder:
+      additionalProperties: false
+      properties:
+        history:
+          description: Whether the caller sees earlier versions and deleted files.
+          type: boolean
+        links:
+          description: Whether the caller can use share/link.
+          type: boolean
+        name:
+          description: For use in requests.
+          type: string
+        title:
+          description: For display.
+          type: string
+        upload_only:
+          type: boolean
+        write:
+          type: boolean
+      type: object
+    SessionResponse:
+      additionalProperties: false
+      properties:
+        change:
+          description: Differs after a change to any of the folders.
+          type: string
+        folders:
+          items:
+            $ref: "#/components/schemas/SessionFolder"
+          type: array
+        kind:
+          enum:
+            - admin
+            - device
+            - login
+          type: string
+        name:
+          description: The name under which the caller's changes appear.
+          type: string
+        problems:
+          items:
+            $ref: "#/components/schemas/Text"
+          type: array
+      type: object
     SetIgnoreRulesRequest:
       additionalProperties: false
       properties:
@@ -4544,6 +4667,13 @@ components:
           type: boolean
         url:
           type: string
+      type: object
+    SiteResponse:
+      additionalProperties: false
+      properties:
+        public:
+          description: Whether this is the site for devices and logins, which has only the files API.
+          type: boolean
       type: object
     SiteWarning:
       additionalProperties: false
@@ -5277,6 +5407,13 @@ components:
           $ref: "#/components/schemas/Target"
           description: A directory.
       type: object
+    ZipLinkResponse:
+      additionalProperties: false
+      properties:
+        url:
+          description: Relative to the UI's address. It needs no token.
+          type: string
+      type: object
   securitySchemes:
     token:
       description: The token from `lockstep ui --json`.
@@ -5357,6 +5494,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: List one page of a directory, sorted by name, size or time
+  /api/v1/change:
+    post:
+      operationId: change
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ChangeRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ChangeResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Create a directory, rename or remove a path, or save a text
   /api/v1/checkpoints:
     post:
       operationId: checkpoints
@@ -5531,7 +5691,9 @@ paths:
         "200":
           content:
             application/octet-stream: {}
+            audio/*: {}
             image/*: {}
+            video/*: {}
           description: OK
         default:
           content:
@@ -5541,7 +5703,7 @@ paths:
           description: Error
       security:
         - {}
-      summary: Download the version that a link refers to
+      summary: Download the version that a link refers to, or one range of it
   /api/v1/directories:
     post:
       operationId: directories
@@ -6139,7 +6301,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Create a download link for one version, valid for ten minutes
+      summary: Create a download link for one version, valid for twelve hours
   /api/v1/list:
     post:
       operationId: list
@@ -6618,6 +6780,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Restore an earlier state as a new revision, or preview that
+  /api/v1/session:
+    post:
+      operationId: session
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EmptyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SessionResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Describe the caller and its folders
   /api/v1/setup:
     post:
       operationId: setup
@@ -6802,6 +6987,31 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Get a commit and its changes
+  /api/v1/site:
+    post:
+      operationId: site
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EmptyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SiteResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      security:
+        - {}
+      summary: Find out whether this is the public site
   /api/v1/space:
     post:
       operationId: space
@@ -7046,7 +7256,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/LinkResponse"
+                $ref: "#/components/schemas/ZipLinkResponse"
           description: OK
         default:
           content:

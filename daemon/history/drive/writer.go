@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -159,7 +160,12 @@ func (w *Writer) change(ctx context.Context, c api.DriveChange, data io.Reader, 
 	if err := wait(ctx); err != nil {
 		return api.DriveEntry{}, err
 	}
-	return via.saved(plan)
+	saved, err := via.saved(plan)
+	if err != nil || c.FromMount { // A mount has no use for the revision.
+		return saved, err
+	}
+	saved.Revision, err = via.revisionOf(plan)
+	return saved, err
 }
 
 // checkEarly refuses what it can without the data.
@@ -320,6 +326,27 @@ func (via route) saved(plan changePlan) (api.DriveEntry, error) {
 		return nil
 	})
 	return EntryOf(result), err
+}
+
+// revisionOf returns the number by which clients know a plan's commit, or 0 if that has had no effect. The number of
+// a queued save stays valid when it is committed.
+func (via route) revisionOf(plan changePlan) (number uint64, err error) {
+	err = via.readTree(func(v *meta.View, tree *history.Tree) error {
+		for _, c := range plan.changes {
+			heir := heirOf(tree, entry.Version{ID: c.ID, Version: c.Version})
+			for x := range tree.Records(heir.ID, tree.Revision(heir.ID)) {
+				if x.Revision <= plan.committed {
+					break
+				}
+				if x.Version.Version == c.Version {
+					number = revisions.PublicNumber(v.In(via.folder), x.Revision)
+					return nil
+				}
+			}
+		}
+		return nil
+	})
+	return number, err
 }
 
 // nameOriginals makes the changes to a conflict copy that is not committed yet name its original instead.

@@ -12,54 +12,42 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
-	"github.com/lockstep-sync/lockstep/internal/connlimit"
-	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
 const (
 	apiPrefix = "/api/v1/"
 )
 
-// registerAPI adds the operations to mux and returns their description.
+// registerAPI adds the files API and administration to mux, and returns their description.
 func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home string) *huma.OpenAPI {
-	web := newAPI(mux, auth)
-	h := handlers{node: node, auth: auth, home: home, listings: newListings(), selections: &selections{}, thumbnails: thumbnail.NewCache()}
+	entry := adminDoor{auth, node}
+	web := newAPI(mux, entry)
+	files := newFilesAPI(entry)
+	files.register(web)
+	h := handlers{node: node, auth: auth, home: home}
+	registerSite(web, siteResponse{Public: false}, h.session)
 
 	// These operations exist only on the web.
 	post(web, "login", "Exchange a one-time code for the token", h.login, withoutToken)
 	post(web, "directories", "List the subdirectories of a directory on this machine", directories)
-	post(web, "browse", "List one page of a directory, sorted by name, size or time", h.browse)
-	post(web, "thumbnail", "Get a small preview of an image", h.thumbnail)
-	post(web, "zip-link", "Create a download link for a directory or some of its paths, valid for ten minutes", h.zipLink)
 	post(web, "retention-preview", "Check a retention policy, and count the revisions that it would delete", h.previewRetention)
-	post(web, "compare", "Compare two versions line by line", h.compare)
-	post(web, "link", "Create a download link for one version, valid for ten minutes", h.link)
-	post(web, "qr", "Draw a text as a QR code", drawQR)
-	post(web, "upload-check", "Find out which files an upload would replace", h.checkUpload)
 	post(web, "restore", "Write a path at a revision to a directory on this machine, or preview that", h.restore)
 	post(web, "conflicts/draft", "Preview the merge of a conflict's two versions", h.draft)
 	post(web, "conflicts/merge", "Resolve a conflict with the merge of its versions, or with edited text", h.merge, withEditedText)
 
 	adapters := h.adapters()
+	registered := files.adapters()
 	for _, op := range api.Operations() {
 		switch register := adapters[op]; {
-		case !op.Web:
+		case !op.Web, registered[op] != nil:
 		case register != nil:
 			register(web, op)
 		default:
-			forward(web, op, node)
+			forward(web, op)
 		}
 	}
 
-	content := operation(http.MethodGet, "content", "Download the version that a link refers to", withoutToken)
-	content.Path += "/{ticket}"
-	content.Responses = map[string]*huma.Response{"200": {Content: map[string]*huma.MediaType{binaryType: {}, "image/*": {}}}}
-	huma.Register(web, content, h.content)
-	zip := operation(http.MethodGet, "zip", "Download the zip archive that a link refers to", withoutToken)
-	zip.Path += "/{ticket}"
-	zip.Responses = map[string]*huma.Response{"200": {Content: map[string]*huma.MediaType{"application/zip": {}}}}
-	huma.Register(web, zip, h.zip)
-	huma.Register(web, uploadOperation(), h.upload)
+	huma.Register(web, uploadOperation(), files.upload)
 	huma.Register(web, operation(http.MethodGet, "openapi.json", "Get this description"),
 		func(context.Context, *struct{}) (*message[any], error) { return &message[any]{web.OpenAPI()}, nil })
 
@@ -75,8 +63,8 @@ func adapt[In, Out any](do func(context.Context, In) (Out, error)) adapter {
 	return func(web huma.API, op *api.Operation) { post(web, op.Name, op.Summary, do) }
 }
 
-// forward registers an operation that passes its request to node and returns the result unchanged.
-func forward(web huma.API, op *api.Operation, node api.Service) {
+// forward registers an operation that passes its request to the caller's node and returns the result unchanged.
+func forward(web huma.API, op *api.Operation) {
 	if op.Form != api.FormUnary || op.Result.Kind() != reflect.Struct {
 		panic("webui: the operation " + op.Name + " needs an adapter that limits its response")
 	}
@@ -92,13 +80,13 @@ func forward(web huma.API, op *api.Operation, node api.Service) {
 		if err := json.Unmarshal(request, call.Request); err != nil {
 			return nil, huma.Error422UnprocessableEntity("validation failed", err)
 		}
-		err := node.Do(ctx, call)
+		err := callerOf(ctx).Node.Do(ctx, call)
 		return call.Result, err
 	}, withSchemas)
 }
 
 // newAPI returns an API whose operations require the token unless they use withoutToken.
-func newAPI(mux *http.ServeMux, auth *authenticator) huma.API {
+func newAPI(mux *http.ServeMux, entry door) huma.API {
 	config := huma.Config{Formats: huma.DefaultFormats, OpenAPI: &huma.OpenAPI{
 		Info: &huma.Info{Title: "Lockstep", Version: "1",
 			Description: "The HTTP API of a Lockstep node. Sizes are in bytes. Fields that end in _s are seconds, and those " +
@@ -118,14 +106,8 @@ func newAPI(mux *http.ServeMux, auth *authenticator) huma.API {
 			next(ctx)
 			return
 		}
-		if !auth.allows(ctx.Header("Authorization")) {
-			_, w := humago.Unwrap(ctx)
-			w.Header().Set("WWW-Authenticate", "Bearer")
-			newError(http.StatusUnauthorized, "the token is missing or not valid", render.HintSignIn).write(w)
-			return
-		}
-		connlimit.Keep(ctx.Context(), connlimit.Holder{Credential: "token"})
-		next(ctx)
+		r, w := humago.Unwrap(ctx)
+		entry.admit(w, r, func(w http.ResponseWriter, r *http.Request) { next(humago.NewContext(ctx.Operation(), r, w)) })
 	})
 	return web
 }

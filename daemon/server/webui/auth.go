@@ -4,10 +4,8 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base64"
 	"fmt"
 	"maps"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -17,7 +15,6 @@ import (
 
 const (
 	codeLifetime = 2 * time.Minute
-	linkLifetime = 10 * time.Minute
 	// minTokenLength is the length of 128 bits in base32.
 	minTokenLength = 26
 )
@@ -76,33 +73,9 @@ func (a *authenticator) redeem(code string) string {
 
 // allows reports whether an Authorization header carries the token.
 func (a *authenticator) allows(header string) bool {
-	scheme, got, _ := strings.Cut(header, " ")
 	token := a.token()
-	return token != "" && strings.EqualFold(scheme, "Bearer") && hmac.Equal([]byte(got), []byte(token))
+	return token != "" && hmac.Equal([]byte(bearerOf(header)), []byte(token))
 }
 
-// sign returns a URL-safe ticket, MAC.EXPIRY.DATA, that is valid for linkLifetime.
-func (a *authenticator) sign(data []byte) string {
-	body := fmt.Sprintf("%d.%s", time.Now().Add(linkLifetime).Unix(), base64.RawURLEncoding.EncodeToString(data))
-	return mac(a.token(), body) + "." + body
-}
-
-// verify returns the data of a ticket if it is authentic and has not expired.
-func (a *authenticator) verify(ticket string) (data []byte, ok bool) {
-	sum, body, _ := strings.Cut(ticket, ".")
-	if token := a.token(); token == "" || !hmac.Equal([]byte(sum), []byte(mac(token, body))) {
-		return nil, false
-	}
-	expiry, encoded, _ := strings.Cut(body, ".")
-	if t, err := strconv.ParseInt(expiry, 10, 64); err != nil || time.Now().Unix() > t {
-		return nil, false
-	}
-	data, err := base64.RawURLEncoding.DecodeString(encoded)
-	return data, err == nil
-}
-
-func mac(key, message string) string {
-	h := hmac.New(sha256.New, []byte(key))
-	h.Write([]byte(message))
-	return base64.RawURLEncoding.EncodeToString(h.Sum(nil))
-}
+// signer returns the token, so that replacing it revokes all tickets.
+func (a *authenticator) signer() signer { return signer(a.token()) }

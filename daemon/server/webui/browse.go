@@ -207,7 +207,7 @@ func (o order) compare(a, b *listedEntry) int {
 
 // browse returns one page of a listing. Unless r names an order, a large listing keeps that of the
 // history's index, so that the cost of a page does not depend on the size of the directory.
-func (h handlers) browse(ctx context.Context, r browseRequest) (browseResponse, error) {
+func (h filesAPI) browse(ctx context.Context, r browseRequest) (browseResponse, error) {
 	page := newList[api.ListEntry](r.Limit)
 	request := api.ListRequest{Target: r.Target, Rev: r.Rev, Deleted: r.Deleted, Recursive: r.Recursive, Search: r.Search, After: r.After}
 	if r.After != "" {

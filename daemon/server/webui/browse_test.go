@@ -16,16 +16,17 @@ type largeDirectory struct {
 	revision uint64
 	read     int
 	onList   func()
+	files    filesAPI
 }
 
-func newLargeDirectory(size int) (*largeDirectory, handlers) {
-	d := &largeDirectory{revision: 1, onList: func() {}}
+func newLargeDirectory(size int) (*largeDirectory, caller) {
+	d := &largeDirectory{revision: 1, onList: func() {}, files: newFilesAPI(nil)}
 	for i := range size {
 		d.paths = append(d.paths, fmt.Sprintf("%06d.jpg", i))
 	}
 	node := api.Handlers{}
 	api.OpList.Handle(node, d.list)
-	return d, handlers{node: node, listings: newListings()}
+	return d, caller{Node: node}
 }
 
 func (d *largeDirectory) list(_ context.Context, r api.ListRequest) (api.ListPage, error) {
@@ -50,11 +51,11 @@ func (d *largeDirectory) list(_ context.Context, r api.ListRequest) (api.ListPag
 }
 
 // browseWithin fails the test if a request reads more than budget entries.
-func (d *largeDirectory) browseWithin(t *testing.T, h handlers, budget int, r browseRequest) browseResponse {
+func (d *largeDirectory) browseWithin(t *testing.T, h caller, budget int, r browseRequest) browseResponse {
 	t.Helper()
 	d.read = 0
 	r.Limit = 100
-	page, err := h.browse(t.Context(), r)
+	page, err := d.files.browse(withCaller(t.Context(), h), r)
 	must(t, err)
 	if d.read > budget {
 		t.Fatalf("%+v read %d entries, want at most %d", r, d.read, budget)
@@ -108,7 +109,7 @@ func TestSortingCanBeCancelled(t *testing.T) {
 			cancel()
 		}
 	}
-	_, err := h.browse(ctx, browseRequest{Sort: "size"})
+	_, err := d.files.browse(withCaller(ctx, h), browseRequest{Sort: "size"})
 	if !errors.Is(err, context.Canceled) || d.read > 3000 {
 		t.Errorf("read %d entries, with the error %v", d.read, err)
 	}

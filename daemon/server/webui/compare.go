@@ -33,20 +33,24 @@ type diffLine struct {
 	Text string `json:"text"`
 }
 
-func (h handlers) compare(ctx context.Context, r compareRequest) (comparison, error) {
+func (h filesAPI) compare(ctx context.Context, r compareRequest) (comparison, error) {
 	var sides [2]string
 	for i, v := range []*fileVersion{r.Old, r.New} {
 		if v == nil {
 			continue
 		}
-		info, content, err := h.read(ctx, *v, maxCompareBytes)
+		file, err := h.open(ctx, *v)
 		if err != nil {
 			return comparison{}, err
 		}
-		if info.Size > maxCompareBytes {
+		if file.size > maxCompareBytes {
 			return comparison{Kind: "too_large", Lines: []diffLine{}}, nil
 		}
-		sides[i] = content
+		content, err := h.readAll(ctx, file)
+		if err != nil {
+			return comparison{}, err
+		}
+		sides[i] = string(content)
 	}
 	return diff(sides[0], sides[1])
 }

@@ -3,47 +3,21 @@ package webui
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 	"path"
 	"strconv"
 	"strings"
 
-	"github.com/danielgtaylor/huma/v2"
-	"github.com/danielgtaylor/huma/v2/adapters/humago"
-
-	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/internal/connlimit"
-	"github.com/lockstep-sync/lockstep/internal/thumbnail"
+	"github.com/lockstep-sync/lockstep/daemon/share/gateway/link"
 )
 
 const binaryType = "application/octet-stream"
 
-type fileVersion struct {
-	Target api.Target `json:"target"`
-	Rev    api.Rev    `json:"rev" doc:"The default is the head."`
-}
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
-
-// read returns a version's content. Of a version larger than limit bytes, it only checks that the
-// start can be read.
-func (h handlers) read(ctx context.Context, v fileVersion, limit int64) (info api.CatInfo, content string, _ error) {
-	var buf strings.Builder
-	v.Rev.Kind = cmp.Or(v.Rev.Kind, api.RevHead)
-	err := api.OpCat.Call(ctx, h.node, api.CatRequest{Target: v.Target, Rev: v.Rev}, func(i api.CatInfo) io.Writer {
-		info = i
-		if info.Size > limit {
-			return writerFunc(func([]byte) (int, error) { return 0, errEnough })
-		}
-		return &buf
-	})
-	return info, buf.String(), ignoreEnough(err)
-}
+var errVersionGone = newError(http.StatusGone, "this version is no longer available", "choose another version")
 
 // grant is the signed part of a link. Content is the version's hash, because a revision number
 // refers to something else once it is pruned or the folder is recreated.
@@ -53,74 +27,152 @@ type grant struct {
 }
 
 type linkResponse struct {
-	URL string `json:"url" doc:"Relative to the UI's address. It needs no token."`
+	URL     string `json:"url" doc:"Relative to the UI's address. It needs no token."`
+	Size    int64  `json:"size"`
+	Version string `json:"version" doc:"The base for a save through change."`
 }
 
-func (h handlers) link(ctx context.Context, v fileVersion) (linkResponse, error) {
-	if v.Rev.Kind != api.RevNumber {
-		page, err := api.OpList.Call(ctx, h.node, api.ListRequest{Target: v.Target, Rev: v.Rev, Limit: 1})
-		if err != nil {
-			return linkResponse{}, err
-		}
-		path, err := api.DecodePath(page.Path, page.PathB64) // A time can select a conflict copy.
-		if err != nil {
-			return linkResponse{}, err
-		}
-		v.Target = api.Target{Folder: page.Folder, Rel: api.RawPath(path), Checkpoint: v.Target.Checkpoint}
-		v.Rev.Number = page.Revision
-	}
-	v.Rev = revisionNumber(v.Rev.Number)
-	info, _, err := h.read(ctx, v, 0)
+func (h filesAPI) link(ctx context.Context, v fileVersion) (linkResponse, error) {
+	file, err := h.open(ctx, v)
 	if err != nil {
 		return linkResponse{}, err
 	}
-	data, err := json.Marshal(grant{v, info.Content})
-	return linkResponse{apiPrefix[1:] + "content/" + h.auth.sign(data)}, err
-}
-
-type contentRequest struct {
-	Ticket string `path:"ticket"`
-}
-
-func (h handlers) content(ctx context.Context, r *contentRequest) (*huma.StreamResponse, error) {
-	var g grant
-	if data, ok := h.auth.verify(r.Ticket); !ok || json.Unmarshal(data, &g) != nil {
-		return nil, newError(http.StatusForbidden, "the link has expired or is not valid", "start the download again")
-	}
-	connlimit.Keep(ctx, connlimit.Holder{Credential: r.Ticket})
-	return &huma.StreamResponse{Body: func(c huma.Context) {
-		_, w := humago.Unwrap(c)
-		h.download(ctx, w, g)
-	}}, nil
-}
-
-func (h handlers) download(ctx context.Context, w http.ResponseWriter, g grant) {
-	var started bool
-	// Cat can fail after its last write. Staying one write behind keeps such a download incomplete.
-	var pending []byte
-	err := api.OpCat.Call(ctx, h.node, api.CatRequest{Target: g.Version.Target, Rev: g.Version.Rev}, func(info api.CatInfo) io.Writer {
-		started = info.Content == g.Content
-		if !started {
-			return writerFunc(func([]byte) (int, error) { return 0, errEnough })
+	if file.isOnDrive() { // The page can say why a file cannot be read, which a download or a player cannot.
+		if err := h.copyRange(ctx, io.Discard, file, 0, min(file.size, 1)); err != nil {
+			return linkResponse{}, err
 		}
-		name := path.Base(info.Path)
-		w.Header().Set("Content-Type", cmp.Or(thumbnail.ImageType(name), binaryType))
-		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-		w.Header().Set("Content-Length", strconv.FormatInt(info.Size, 10))
-		return writerFunc(func(p []byte) (int, error) {
-			_, err := w.Write(pending)
-			pending = append(pending[:0], p...)
-			return len(p), err
-		})
-	})
-	switch {
-	case started && err == nil:
-		_, _ = w.Write(pending) // fails only if the client is gone
-	case started:
-		panic(http.ErrAbortHandler)
-	case ignoreEnough(err) == nil:
-		newError(http.StatusGone, "this version is no longer in history", "choose another version").write(w)
-	default:
-		toAPIError(err).write(w)
 	}
+	signed, err := sign(h.door.signer(), callerOf(ctx).Owner, grant{h.pin(ctx, file), file.content})
+	if err != nil {
+		return linkResponse{}, err
+	}
+	version, err := encodeBase(file.entry)
+	return linkResponse{URL: apiPrefix[1:] + "content/" + signed, Size: file.size, Version: version}, err
+}
+
+// pin returns a name for file that outlasts its next change, if there is one. There is none for a caller without
+// history, or for a save that is just being committed.
+func (h filesAPI) pin(ctx context.Context, file openFile) fileVersion {
+	if !file.at.isCurrent() {
+		return file.at
+	}
+	at, err := h.resolve(ctx, file.at)
+	if err != nil {
+		return file.at
+	}
+	pinned, err := h.openExactly(ctx, at)
+	if err != nil || pinned.content != file.content {
+		return file.at
+	}
+	return at
+}
+
+// content opens the file again for each request, so that a link ends with the right to read it.
+func (h filesAPI) content(w http.ResponseWriter, r *http.Request, g grant) error {
+	file, err := h.open(r.Context(), g.Version)
+	if err != nil {
+		return err
+	}
+	if file.content != g.Content {
+		return errVersionGone
+	}
+	name := path.Base(string(file.at.Target.Rel))
+	out := newDownload(w, name, cmp.Or(link.MediaType(name), binaryType))
+	offset, length := int64(0), file.size
+	if file.isOnDrive() {
+		out.header.Set("Accept-Ranges", "bytes")
+		out.header.Set("ETag", strconv.Quote(file.content)) // A link has one content, so If-Range always holds.
+		offset, length, out.status = selectRange(r.Header.Get("Range"), file.size)
+	}
+	switch out.status {
+	case http.StatusPartialContent:
+		out.header.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", offset, offset+length-1, file.size))
+	case http.StatusRequestedRangeNotSatisfiable:
+		out.header.Set("Content-Range", fmt.Sprintf("bytes */%d", file.size))
+	}
+	out.header.Set("Content-Length", strconv.FormatInt(length, 10))
+	if r.Method == http.MethodHead {
+		return out.finish(nil)
+	}
+	return out.finish(h.copyRange(r.Context(), out, file, offset, length))
+}
+
+// selectRange interprets a Range header. Anything but one valid range gets the whole file, as RFC 9110 allows.
+// http.ServeContent would need a buffer for each download, and cannot report a failure to read.
+func selectRange(header string, size int64) (offset, length int64, status int) {
+	bounds, isBytes := strings.CutPrefix(header, "bytes=")
+	firstText, lastText, isRange := strings.Cut(bounds, "-")
+	first, firstErr := strconv.ParseUint(firstText, 10, 62)
+	last, lastErr := strconv.ParseUint(lastText, 10, 62)
+	end := size
+	switch {
+	case !isBytes, !isRange, size == 0:
+		return 0, size, http.StatusOK
+	case firstText == "" && lastErr == nil:
+		offset = max(size-int64(last), 0)
+	case firstErr == nil && lastText == "":
+		offset = int64(first)
+	case firstErr == nil && lastErr == nil && first <= last:
+		offset = int64(first)
+		end = min(int64(last)+1, size)
+	default:
+		return 0, size, http.StatusOK
+	}
+	if offset >= size {
+		return 0, 0, http.StatusRequestedRangeNotSatisfiable
+	}
+	return offset, end - offset, http.StatusPartialContent
+}
+
+// download is the response with a file. It sends its header only with the first bytes, so that an early failure can
+// be explained. It holds back the last byte, because a read can fail after writing it.
+type download struct {
+	w       http.ResponseWriter
+	header  http.Header
+	status  int
+	started bool
+	held    []byte
+}
+
+func newDownload(w http.ResponseWriter, name, mediaType string) *download {
+	return &download{w: w, status: http.StatusOK, header: http.Header{
+		"Content-Type":        {mediaType},
+		"Content-Disposition": {mime.FormatMediaType("attachment", map[string]string{"filename": name})},
+	}}
+}
+
+func (d *download) Write(p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	if err := d.sendHeld(); err != nil {
+		return 0, err
+	}
+	last := len(p) - 1
+	d.held = append(d.held[:0], p[last])
+	if n, err := d.w.Write(p[:last]); err != nil {
+		return n, err
+	}
+	return len(p), nil
+}
+
+func (d *download) sendHeld() error {
+	if !d.started {
+		maps.Copy(d.w.Header(), d.header)
+		d.w.WriteHeader(d.status)
+		d.started = true
+	}
+	_, err := d.w.Write(d.held)
+	return err
+}
+
+// finish completes the download, unless there was a failure. It returns that if nothing has been sent, and otherwise
+// breaks the connection, so that the file does not look complete.
+func (d *download) finish(failure error) error {
+	if failure == nil {
+		_ = d.sendHeld() // fails only if the client is gone
+	} else if d.started {
+		panic(http.ErrAbortHandler)
+	}
+	return failure
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
-	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
 const (
@@ -53,15 +52,11 @@ func (l *list[T]) add(item T) error {
 	return nil
 }
 
-// handlers implements the operations that are more than one call of api.Service.
+// handlers implements the operations of administration that are more than one call of api.Service.
 type handlers struct {
 	node api.Service
 	auth *authenticator
 	home string // the node's home directory
-
-	listings   *listings
-	selections *selections
-	thumbnails *thumbnail.Cache
 }
 
 // adapters returns the web form of each operation that cannot be forwarded unchanged.
@@ -75,13 +70,8 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpFolderMove.Operation:      adapt(h.folderMove),
 		api.OpShareAccept.Operation:     adapt(h.shareAccept),
 		api.OpFolderAllow.Operation:     adapt(h.folderAllow),
-		api.OpLog.Operation:             adapt(h.log),
-		api.OpShow.Operation:            adapt(h.show),
 		api.OpTags.Operation:            asList(h.node, api.OpTags),
 		api.OpCheckpoints.Operation:     asList(h.node, api.OpCheckpoints),
-		api.OpRollback.Operation:        withChanges(h.node, api.OpRollback),
-		api.OpUndo.Operation:            withChanges(h.node, api.OpUndo),
-		api.OpUndelete.Operation:        withChanges(h.node, api.OpUndelete),
 		api.OpPurges.Operation:          asList(h.node, api.OpPurges),
 		api.OpInvites.Operation:         asList(h.node, api.OpInvites),
 		api.OpInviteRevoke.Operation:    asList(h.node, api.OpInviteRevoke),
@@ -176,49 +166,6 @@ func (h handlers) folderAllow(ctx context.Context, r api.FolderAllowRequest) (ap
 		r.User = u.Username
 	}
 	return api.OpFolderAllow.Call(ctx, h.node, r)
-}
-
-func (h handlers) log(ctx context.Context, r api.LogRequest) (*list[api.LogEntry], error) {
-	entries := newList[api.LogEntry](r.Limit)
-	r.Limit = entries.limit + 1
-	_, err := api.OpLog.Call(ctx, h.node, r, entries.add)
-	return entries, ignoreEnough(err)
-}
-
-type showResponse struct {
-	Commit api.ShowCommit   `json:"commit"`
-	Items  []api.PathChange `json:"items" nullable:"false"`
-	More   bool             `json:"more"`
-}
-
-func (h handlers) show(ctx context.Context, r api.ShowRequest) (showResponse, error) {
-	var commit api.ShowCommit
-	changes := newList[api.PathChange](r.Limit)
-	r.Limit = changes.limit + 1
-	err := api.OpShow.Call(ctx, h.node, r, func(item api.ShowItem) error {
-		if item.Commit != nil {
-			commit = *item.Commit
-			return nil
-		}
-		return changes.add(*item.Change)
-	})
-	return showResponse{commit, changes.Items, changes.More}, ignoreEnough(err)
-}
-
-type changesWith[T any] struct {
-	Result T                    `json:"result"`
-	Items  []api.RollbackChange `json:"items" nullable:"false" doc:"The changes that a dry run would make."`
-	More   bool                 `json:"more"`
-}
-
-// withChanges adapts Rollback or Undelete.
-func withChanges[In, Out any](node api.Service, op api.Stream[In, api.RollbackChange, Out]) adapter {
-	return adapt(func(ctx context.Context, r In) (changesWith[Out], error) {
-		changes := newList[api.RollbackChange](0)
-		// The result follows the changes, so all of them must be read.
-		result, err := op.Call(ctx, node, r, func(c api.RollbackChange) error { return ignoreEnough(changes.add(c)) })
-		return changesWith[Out]{result, changes.Items, changes.More}, err
-	})
 }
 
 func (h handlers) conflicts(ctx context.Context, r api.ConflictsRequest) (*list[api.Conflict], error) {

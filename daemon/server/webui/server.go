@@ -7,10 +7,8 @@
 package webui
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"embed"
 	"errors"
 	"fmt"
@@ -190,9 +188,9 @@ func (s *Server) allowsOrigin(r *http.Request) bool {
 
 func serveStatic(w http.ResponseWriter, r *http.Request) {
 	name := cmp.Or(strings.TrimPrefix(r.URL.Path, "/"), "index.html")
-	data, err := static.ReadFile("static/" + name)
+	load := assets()[name]
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if err != nil || !isRead {
+	if load == nil || !isRead {
 		newError(http.StatusNotFound, "no such page or operation", "API calls use POST; see "+apiPrefix+"openapi.json").write(w)
 		return
 	}
@@ -201,6 +199,5 @@ func serveStatic(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", pagePolicy)
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache")
-	h.Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256(data)))
-	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(data))
+	load().send(w, r)
 }

@@ -28,7 +28,7 @@ type occupant struct {
 	Version string        `json:"version,omitempty"`
 }
 
-func (h handlers) checkUpload(ctx context.Context, r uploadCheckRequest) (uploadCheckResponse, error) {
+func (h filesAPI) checkUpload(ctx context.Context, r uploadCheckRequest) (uploadCheckResponse, error) {
 	items := make([]occupant, len(r.Paths))
 	for i, path := range r.Paths {
 		found, err := h.stat(ctx, r.Folder, path)
@@ -41,7 +41,7 @@ func (h handlers) checkUpload(ctx context.Context, r uploadCheckRequest) (upload
 }
 
 // stat returns a zero entry if path is free.
-func (h handlers) stat(ctx context.Context, folder string, path api.RawPath) (api.DriveEntry, error) {
+func (h filesAPI) stat(ctx context.Context, folder string, path api.RawPath) (api.DriveEntry, error) {
 	found, err := api.OpDriveStat.Call(ctx, h.node, api.DriveStatRequest{DriveTree: api.DriveTree{Folder: folder}, Path: path})
 	if err != nil && api.AsError(err).Cause.Is(reason.DriveNotFound) {
 		return api.DriveEntry{}, nil
@@ -63,7 +63,7 @@ func uploadOperation() huma.Operation {
 	return op
 }
 
-func (h handlers) upload(ctx context.Context, r *uploadRequest) (*huma.StreamResponse, error) {
+func (h filesAPI) upload(ctx context.Context, r *uploadRequest) (*huma.StreamResponse, error) {
 	change := api.DriveChange{
 		Folder: r.Folder, Action: api.DriveSave, Path: api.RawPath(r.Path), ModTime: r.Modified, Exclusive: r.Replace == "",
 	}

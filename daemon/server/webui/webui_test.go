@@ -3,6 +3,7 @@ package webui
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -57,7 +58,7 @@ func FuzzForward(f *testing.F) {
 		return api.PurgeResult{Plan: r.Plan}, nil
 	})
 	mux := http.NewServeMux()
-	forward(newAPI(mux, auth), api.OpPurge.Operation, node)
+	forward(newAPI(mux, adminDoor{auth, node}), api.OpPurge.Operation)
 
 	const valid = `{"plan":"p","target":{"rel":{"b64":"/w=="}}}`
 	known := map[string]int{valid: 200, ``: 400, `{`: 400, `{"future":1}`: 422, `{"plan":1}`: 422, `{"target":{"rel":{"b64":"!"}}}`: 422}
@@ -83,16 +84,20 @@ func TestCodesAndLinksExpire(t *testing.T) {
 		a := &authenticator{file: filepath.Join(t.TempDir(), "token")}
 		_, code, err := a.issue(false)
 		must(t, err)
-		ticket := a.sign([]byte("data"))
+		ticket, err := sign(a.signer(), "", "data")
+		must(t, err)
 		time.Sleep(codeLifetime + time.Second)
 		if a.redeem(code) != "" {
 			t.Error("an expired code was accepted")
 		}
-		if data, ok := a.verify(ticket); !ok || string(data) != "data" {
-			t.Errorf("verify = %q, %v", data, ok)
+		if data, ok := verify[string](a.signer(), ticket); !ok || data.Value != "data" {
+			t.Errorf("verify = %v, %v", data, ok)
 		}
-		time.Sleep(linkLifetime - codeLifetime)
-		if _, ok := a.verify(ticket); ok {
+		if _, ok := verify[api.RawPath](a.signer(), ticket); ok {
+			t.Error("a ticket was accepted for another purpose")
+		}
+		time.Sleep(ticketLifetime - codeLifetime)
+		if _, ok := verify[string](a.signer(), ticket); ok {
 			t.Error("an expired link was accepted")
 		}
 	})
@@ -102,24 +107,23 @@ func TestTruncatedTokenGrantsNothing(t *testing.T) {
 	for _, token := range []string{"", "A"} {
 		a := &authenticator{file: filepath.Join(t.TempDir(), "token")}
 		must(t, os.WriteFile(a.file, []byte(token), 0o600))
-		if _, ok := a.verify(a.sign(nil)); ok || a.allows("Bearer "+token) {
+		ticket, err := sign(a.signer(), "", "data")
+		must(t, err)
+		if _, ok := verify[string](a.signer(), ticket); ok || a.allows("Bearer "+token) {
 			t.Errorf("the token %q gave access", token)
 		}
 	}
 }
 
 func FuzzContentTicket(f *testing.F) {
-	h := handlers{auth: &authenticator{file: filepath.Join(f.TempDir(), "token")}}
-	if _, _, err := h.auth.issue(false); err != nil {
-		f.Fatal(err)
-	}
-	f.Add(mac("", "99999999999.e30") + ".99999999999.e30")
-	f.Add(`{"version":{"target":{"rel":{"b64":"/w=="}}}}`)
+	f.Add(mac[grant]("", "e30") + ".e30")
+	f.Add(`{"value":{"version":{"target":{"rel":{"b64":"/w=="}}}}}`)
 	f.Fuzz(func(t *testing.T, input string) {
-		if _, err := h.content(t.Context(), &contentRequest{input}); err == nil {
+		if _, ok := verify[grant]("key", input); ok {
 			t.Error("a forged ticket was accepted")
 		}
-		_, _ = h.content(t.Context(), &contentRequest{h.auth.sign([]byte(input))}) // must not panic
+		body := base64.RawURLEncoding.EncodeToString([]byte(input))
+		verify[grant]("key", mac[grant]("key", body)+"."+body) // must not panic
 	})
 }
 

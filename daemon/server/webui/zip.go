@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"mime"
 	"net/http"
 	"path"
 	"strconv"
@@ -16,12 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/danielgtaylor/huma/v2"
-	"github.com/danielgtaylor/huma/v2/adapters/humago"
-
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/archive"
-	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
 type zipLinkRequest struct {
@@ -29,6 +24,12 @@ type zipLinkRequest struct {
 	Rev    api.Rev       `json:"rev,omitzero" doc:"The default is the head."`
 	Paths  []api.RawPath `json:"paths,omitempty" maxItems:"5000" doc:"Paths below the directory, relative to the folder. The default is all of it."`
 }
+
+type zipLinkResponse struct {
+	URL string `json:"url" doc:"Relative to the UI's address. It needs no token."`
+}
+
+const selectionLifetime = 10 * time.Minute
 
 // selection is what a link to an archive gives access to.
 type selection struct {
@@ -44,7 +45,7 @@ type selections struct{ byKey sync.Map }
 func (s *selections) add(selected selection) (key string) {
 	key = rand.Text()
 	s.byKey.Store(key, selected)
-	time.AfterFunc(linkLifetime, func() { s.byKey.Delete(key) })
+	time.AfterFunc(selectionLifetime, func() { s.byKey.Delete(key) })
 	return key
 }
 
@@ -58,21 +59,21 @@ func revisionNumber(n uint64) api.Rev {
 	return api.Rev{Kind: api.RevNumber, Number: n, Text: strconv.FormatUint(n, 10)}
 }
 
-func (h handlers) zipLink(ctx context.Context, r zipLinkRequest) (linkResponse, error) {
+func (h filesAPI) zipLink(ctx context.Context, r zipLinkRequest) (zipLinkResponse, error) {
 	page, err := api.OpList.Call(ctx, h.node, api.ListRequest{Target: r.Target, Rev: r.Rev, Limit: 1})
 	if err != nil {
-		return linkResponse{}, err
+		return zipLinkResponse{}, err
 	}
 	dir, err := api.DecodePath(page.Path, page.PathB64)
 	if err != nil {
-		return linkResponse{}, err
+		return zipLinkResponse{}, err
 	}
 	if len(page.List) == 1 && page.List[0].Path == page.Path {
-		return linkResponse{}, newError(http.StatusUnprocessableEntity, "the target is not a directory", "use link to download a file")
+		return zipLinkResponse{}, newError(http.StatusUnprocessableEntity, "the target is not a directory", "use link to download a file")
 	}
 	for _, p := range r.Paths {
 		if dir != "" && !strings.HasPrefix(string(p), dir+"/") {
-			return linkResponse{}, newError(http.StatusUnprocessableEntity, fmt.Sprintf("%q is not in %q", p, dir), "give paths relative to the folder")
+			return zipLinkResponse{}, newError(http.StatusUnprocessableEntity, fmt.Sprintf("%q is not in %q", p, dir), "give paths relative to the folder")
 		}
 	}
 	if len(r.Paths) == 0 {
@@ -80,42 +81,20 @@ func (h handlers) zipLink(ctx context.Context, r zipLinkRequest) (linkResponse, 
 	}
 	directory := api.Target{Folder: page.Folder, Rel: api.RawPath(dir), Checkpoint: r.Target.Checkpoint}
 	key := h.selections.add(selection{directory, page.Revision, r.Paths})
-	return linkResponse{apiPrefix[1:] + "zip/" + h.auth.sign([]byte(key))}, nil
+	signed, err := sign(h.door.signer(), callerOf(ctx).Owner, key)
+	return zipLinkResponse{apiPrefix[1:] + "zip/" + signed}, err
 }
 
-func (h handlers) zip(ctx context.Context, r *contentRequest) (*huma.StreamResponse, error) {
-	key, authentic := h.auth.verify(r.Ticket)
-	selected, known := h.selections.get(string(key))
-	if !authentic || !known {
-		return nil, newError(http.StatusForbidden, "the link has expired or is not valid", "start the download again")
-	}
-	connlimit.Keep(ctx, connlimit.Holder{Credential: r.Ticket})
-	return &huma.StreamResponse{Body: func(c huma.Context) {
-		_, w := humago.Unwrap(c)
-		h.downloadZip(ctx, w, selected)
-	}}, nil
-}
-
-// downloadZip streams an archive. After a failure it breaks the connection without writing the
+// zip streams an archive. After a failure it breaks the connection without writing the
 // archive's index, so that neither a browser nor an unzip program takes it for complete.
-func (h handlers) downloadZip(ctx context.Context, w http.ResponseWriter, selected selection) {
+func (h filesAPI) zip(w http.ResponseWriter, r *http.Request, key string) error {
+	selected, known := h.selections.get(key)
+	if !known {
+		return errBadTicket
+	}
 	name := archive.SafeName(path.Base(cmp.Or(string(selected.directory.Rel), selected.directory.Folder))) + ".zip"
-	started := false
-	err := writeArchive(ctx, h.node, selected, writerFunc(func(p []byte) (int, error) {
-		if !started {
-			w.Header().Set("Content-Type", "application/zip")
-			w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-			started = true
-		}
-		return w.Write(p)
-	}))
-	if err == nil {
-		return
-	}
-	if started {
-		panic(http.ErrAbortHandler)
-	}
-	toAPIError(err).write(w)
+	out := newDownload(w, name, "application/zip")
+	return out.finish(writeArchive(r.Context(), h.node, selected, out))
 }
 
 // selectionWriter writes a selection as a zip file.

@@ -59,7 +59,9 @@ type Options struct {
 	UIURL   string
 	UIPorts []string
 	Shares  *access.Shares
-	Log     *slog.Logger
+	// App serves the files app, at all paths but those of WebDAV and links. It may be nil.
+	App http.Handler
+	Log *slog.Logger
 }
 
 // Server serves logins and links. It is safe for concurrent use.
@@ -264,6 +266,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, from caller) {
 		s.serveLink(response, r, from)
 	case r.Method == http.MethodOptions:
 		h.Set("DAV", "1, 2") // Windows asks the root whether this is a WebDAV server
+	case s.opts.App != nil:
+		s.opts.App.ServeHTTP(response, r)
 	default:
 		http.Error(response, "There is nothing at this address.", http.StatusNotFound)
 	}

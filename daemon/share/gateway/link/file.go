@@ -34,8 +34,8 @@ var playableTypes = map[string]string{
 	".mp4": "video/mp4", ".m4v": "video/mp4", ".mov": "video/mp4", ".webm": "video/webm", ".ogv": "video/ogg",
 }
 
-// mediaType returns the type under which a browser may show a file, or "" if it may only download it.
-func mediaType(name string) string {
+// MediaType returns the type under which a browser may show a file, or "" if it may only download it.
+func MediaType(name string) string {
 	if image := thumbnail.ImageType(name); image != "" {
 		return image
 	}
@@ -48,7 +48,7 @@ func (v *visit) serveFile(ctx context.Context, entry api.DriveEntry) error {
 	case query.Has("download"):
 		return v.sendFile(ctx, "")
 	case query.Has("view"):
-		return v.sendFile(ctx, mediaType(v.name()))
+		return v.sendFile(ctx, MediaType(v.name()))
 	case query.Has("thumbnail"):
 		return v.sendThumbnail(ctx)
 	default:
@@ -70,7 +70,7 @@ type filePage struct {
 
 func (v *visit) showFile(ctx context.Context, entry api.DriveEntry) {
 	page := filePage{frame: v.frame(), Size: entry.Size, Modified: entry.ModTime}
-	page.Preview, _, _ = strings.Cut(mediaType(v.name()), "/")
+	page.Preview, _, _ = strings.Cut(MediaType(v.name()), "/")
 	if page.Preview == "" {
 		if text, ok := v.readText(ctx); ok {
 			page.Preview = "text"

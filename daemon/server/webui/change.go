@@ -1,0 +1,78 @@
+package webui
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+type changeRequest struct {
+	Folder string          `json:"folder" required:"true"`
+	Action api.DriveAction `json:"action" required:"true" enum:"mkdir,rename,remove,save"`
+	Path   api.RawPath     `json:"path" required:"true" doc:"A directory is removed with all that is in it."`
+	From   api.RawPath     `json:"from,omitempty" doc:"What is renamed to path."`
+	Text   string          `json:"text,omitempty" doc:"What is saved. At most 1 MiB."`
+	Base   string          `json:"base,omitempty" doc:"The version that a save edits, from link or change."`
+}
+
+type changeResponse struct {
+	Revision uint64 `json:"revision" doc:"What to give to undo. It is 0 if nothing has changed."`
+	Version  string `json:"version,omitempty" doc:"The base for the next save."`
+	Conflict bool   `json:"conflict" doc:"Whether the file was changed meanwhile, so that the text is in a conflict copy."`
+	Name     string `json:"name,omitempty" doc:"The name of the file that has the text, for display."`
+}
+
+// change replaces nothing but the base of a save.
+func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeResponse, err error) {
+	if len(r.Text) > maxEditBytes {
+		return res, newError(http.StatusUnprocessableEntity, "the text is larger than 1 MiB", "upload it as a file")
+	}
+	removes := r.Action == api.DriveRemove
+	change := api.DriveChange{
+		Folder: r.Folder, Action: r.Action, Path: r.Path, From: r.From, Size: int64(len(r.Text)),
+		Exclusive: !removes, Recursive: removes,
+	}
+	isEdit := r.Action == api.DriveSave && r.Base != ""
+	if isEdit {
+		base, err := decodeBase(r.Base)
+		if err != nil {
+			return res, err
+		}
+		change.Base = &base
+		change.Exclusive = false
+	}
+	saved, err := api.OpDriveChange.Call(ctx, h.node, change, strings.NewReader(r.Text))
+	if err != nil {
+		return res, err
+	}
+	res.Revision = saved.Revision
+	if r.Action != api.DriveSave {
+		return res, nil
+	}
+	res.Name = string(saved.Name)
+	// A file that was only renamed meanwhile has kept its ID.
+	res.Conflict = isEdit && saved.ID != change.Base.ID && res.Name != path.Base(string(r.Path))
+	res.Version, err = encodeBase(saved)
+	return res, err
+}
+
+// encodeBase returns what a client must send to edit file. It needs no signature, because the Node of a device or a
+// login believes only its IDs, and checks those.
+func encodeBase(file api.DriveEntry) (string, error) {
+	file.Revision = 0
+	data, err := json.Marshal(file)
+	return base64.RawURLEncoding.EncodeToString(data), err
+}
+
+func decodeBase(text string) (file api.DriveEntry, _ error) {
+	decoded := base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(text))
+	if err := json.NewDecoder(decoded).Decode(&file); err != nil {
+		return file, newError(http.StatusUnprocessableEntity, "the base is not valid", "send the version from link")
+	}
+	return file, nil
+}
