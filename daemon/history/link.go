@@ -59,3 +59,10 @@ func (s *Service) OpenRevision(f meta.Folder, r api.Rev) (v *meta.View, c meta.C
 	}
 	return v, found.Commit, revisions.PublicNumber(v.In(f.ID), found.Revision), nil
 }
+
+// CommittedOnly returns a Library for clients that may see neither queued saves nor checkpoints. It needs no Close.
+func (s *Service) CommittedOnly() *Library {
+	committed := *s.current
+	committed.views = committed.views.WithoutQueue()
+	return newLibrary(&committed, nil, nil, nil)
+}

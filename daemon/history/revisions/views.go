@@ -46,6 +46,9 @@ func (s *Views) Close() { s.cache.clear() }
 // Committed returns the history without queued saves. The caller must close it.
 func (s *Views) Committed() *meta.View { return s.machine.View() }
 
+// WithoutQueue returns views of the same history that never include queued saves. They need no Close.
+func (s *Views) WithoutQueue() *Views { return NewViews(s.self, s.machine, nil, s.hasLeader) }
+
 // For returns the history in which to resolve r. It includes the folders' queued saves, unless those
 // are about to be committed. The caller must close it.
 func (s *Views) For(r api.Rev, folders ...id.Folder) (*meta.View, error) {

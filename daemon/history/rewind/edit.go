@@ -20,6 +20,9 @@ import (
 // Without a quorum, it only queues them and reports that the rollback must be a local edit. That takes an
 // engine, and e may be nil.
 func (s *Service) saveChanges(ctx context.Context, by author.Author, e *folder.Engine) (offline bool, err error) {
+	if s.delegate != nil {
+		return false, nil
+	}
 	if e != nil && e.Editor().SendsEdits() && s.quorum.Unreachable(ctx) {
 		return true, e.Capture(ctx)
 	}
@@ -29,6 +32,7 @@ func (s *Service) saveChanges(ctx context.Context, by author.Author, e *folder.E
 // planningView returns the history in which to plan a rollback or an undelete.
 func (s *Service) planningView(f id.Folder, r api.Rev, dryRun, offline bool) (*meta.View, error) {
 	switch {
+	case s.delegate != nil: // Queued saves are no business of a share.
 	case offline, dryRun && api.IsQueued(r.Number):
 		return s.views.Queued(f)
 	case dryRun:

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -25,14 +26,22 @@ type guestLimits struct {
 	root   string // the folder's directory, or "" if it is not running
 	// left has the paths that a rollback or an undelete leaves alone.
 	left map[id.Path]bool
+	// oneCommit is set if the result is committed as it is, and not made by editing files.
+	oneCommit bool
 }
 
-// guestLimits returns nil unless the folder is an accepted share. e may be nil.
+// guestLimits returns nil unless the folder is an accepted share, or the Service acts for a share. e may be nil.
 func (s *Service) guestLimits(v *meta.View, f id.Folder, e *folder.Engine) *guestLimits {
-	if s.guest == nil {
+	if s.guest == nil && s.delegate == nil {
 		return nil
 	}
-	g := &guestLimits{view: v, folder: f, head: v.In(f).Entries(), paths: s.guest.Paths(), left: map[id.Path]bool{}}
+	g := &guestLimits{view: v, folder: f, head: v.In(f).Entries(), left: map[id.Path]bool{}}
+	if s.delegate != nil {
+		g.paths = s.delegate.share.Paths()
+		g.oneCommit = true
+		return g
+	}
+	g.paths = s.guest.Paths()
 	if e != nil {
 		g.root = e.Root()
 	}
@@ -42,6 +51,12 @@ func (s *Service) guestLimits(v *meta.View, f id.Folder, e *folder.Engine) *gues
 // forbids reports whether only the owner can change, create or delete e at p.
 func (g *guestLimits) forbids(p id.Path, e entry.Entry) bool {
 	return e.Exists() && !g.paths.MayChangeIn(g.head, p, e.Kind)
+}
+
+// ignores reports whether going from now to next sets only attributes that the save of a share cannot carry.
+func (g *guestLimits) ignores(now, next entry.Entry) bool {
+	staysAsItIs := now.Exists() && now.SameContent(next) && now.Location == next.Location
+	return g.oneCommit && staysAsItIs && now.Diff(next.Attributes)&^entry.ModTime != 0
 }
 
 // forbidsRestoring is like forbids, but also knows the repositories of the revision that e comes from.
@@ -87,7 +102,10 @@ func (g *guestLimits) limitRollback(changes editList, target id.Revision) (editL
 	needed := map[id.Path]bool{} // directories with contents that stay
 	err := changes(func(x folder.Edit) error {
 		edits = append(edits, x)
-		if !g.forbids(x.Path, x.Old) && !g.forbidsRestoring(x.Path, x.New, target) {
+		if g.oneCommit && len(edits) > command.MaxChanges {
+			return errTooManyForShare()
+		}
+		if !g.forbids(x.Path, x.Old) && !g.forbidsRestoring(x.Path, x.New, target) && !g.ignores(x.Old, x.New) {
 			return nil
 		}
 		forbidden[x.Path] = true
@@ -113,14 +131,7 @@ func (g *guestLimits) limitRollback(changes editList, target id.Revision) (editL
 		g.left[x.Path] = true
 		missing[x.Path] = x.Old.Kind != entry.Dir
 	}
-	return func(fn func(folder.Edit) error) error {
-		for _, x := range allowed {
-			if err := fn(x); err != nil {
-				return err
-			}
-		}
-		return nil
-	}, g.head.Err()
+	return listOf(allowed), g.head.Err()
 }
 
 // limitUndo skips the steps of p that a guest may not take.
@@ -141,7 +152,7 @@ func (g *guestLimits) limitUndo(p *undoPlan) {
 
 func (g *guestLimits) forbidsStep(p *undoPlan, s *undoStep) bool {
 	from := p.tree.Path(s.id)
-	if g.forbids(from, s.now) {
+	if g.forbids(from, s.now) || g.ignores(s.now, s.value) {
 		return true
 	}
 	if s.value.Exists() && g.forbids(p.pathAfter(s.id), s.value) {
@@ -152,6 +163,9 @@ func (g *guestLimits) forbidsStep(p *undoPlan, s *undoStep) bool {
 	}
 	if s.now.Kind != entry.Dir || !s.relocates() {
 		return false
+	}
+	if g.oneCommit && s.value.Exists() { // It is a real move, which takes the contents along untouched.
+		return !g.paths.MayMove(g.head, s.id, p.pathAfter(s.id))
 	}
 	return g.hasForbiddenInHead(s.id, from) || g.hasForbiddenOnDisk(from)
 }

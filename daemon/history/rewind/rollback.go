@@ -36,7 +36,7 @@ func (s *Service) rollback(
 	res.Folder = f.Name
 	res.DryRun = r.DryRun
 	res.Path, res.PathB64 = api.EncodePath(string(p))
-	by, err := s.authors.Of(f, engine)
+	by, err := s.authorOf(f, engine)
 	if err != nil {
 		return res, err
 	}
@@ -111,6 +111,11 @@ func (s *Service) rollback(
 		err := previewRollback(ctx, changes, &res, emit)
 		return res, err
 	}
+	if s.delegate != nil {
+		res.Revision, res.Changes, err = s.delegate.saveEdits(ctx, folderView, target.Revision, changes)
+		res.OnDisk = true // A share sees history itself.
+		return res, err
+	}
 	// The command names the target, not the changes, which the state machine computes when it applies it.
 	cmd := command.RollbackCmd{
 		Folder: f.ID, Path: p, Target: target.Revision, TargetHash: target.Hash.Prefix(), Message: r.Message,
@@ -163,6 +168,17 @@ func (s *Service) prepareRollback(
 
 // editList calls fn for each change of a rollback, parents first.
 type editList func(fn func(folder.Edit) error) error
+
+func listOf(edits []folder.Edit) editList {
+	return func(fn func(folder.Edit) error) error {
+		for _, x := range edits {
+			if err := fn(x); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
 
 func (s *Service) rollBackLocally(
 	ctx context.Context, e *folder.Engine, f meta.Folder, changes editList, res *api.RollbackResult,

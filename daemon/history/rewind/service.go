@@ -51,6 +51,8 @@ type Service struct {
 	checker        RestoreChecker
 	hasCheckpoints func() bool
 	guest          *guestgate.Policy
+	// delegate is nil unless the Service is from OnBehalfOf.
+	delegate *delegate
 }
 
 // New returns a Service.

@@ -48,7 +48,7 @@ func (s *Service) Undelete(
 	plan := undeletePlan{req: r, target: p, emit: emit, dirs: map[id.Path]*plannedDir{"": {exists: true}}}
 	plan.res = api.UndeleteResult{Folder: f.Name, DryRun: r.DryRun}
 	plan.res.Path, plan.res.PathB64 = api.EncodePath(string(p))
-	by, err := s.authors.Of(f, e)
+	by, err := s.authorOf(f, e)
 	if err != nil {
 		return plan.res, err
 	}
@@ -73,7 +73,7 @@ func (s *Service) Undelete(
 	if err != nil {
 		return plan.res, err
 	}
-	plan.offline = offline
+	plan.needsEdits = offline || s.delegate != nil
 	plan.folder = folderView
 	plan.saves = saves.NewFinder(v, f.ID, folderView.Entries())
 	plan.limits = s.guestLimits(v, f.ID, e)
@@ -92,6 +92,9 @@ func (s *Service) Undelete(
 	err = folderView.List(meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
 		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if s.delegate != nil && plan.size() > command.MaxChanges {
+			return errTooManyForShare()
 		}
 		return plan.add(x)
 	})
@@ -127,6 +130,11 @@ func (s *Service) Undelete(
 	}
 	if r.DryRun || len(plan.paths) == 0 {
 		return plan.res, nil
+	}
+	if s.delegate != nil {
+		plan.res.Revision, _, err = s.delegate.saveEdits(ctx, folderView, head.Revision, listOf(plan.edits))
+		plan.res.OnDisk = true // A share sees history itself.
+		return plan.res, err
 	}
 	return s.commitUndelete(ctx, by, &plan)
 }
@@ -184,17 +192,20 @@ type undeletePlan struct {
 	target id.Path
 	root   string // the folder's directory, or "" if this node does not sync it
 	emit   func(api.RollbackChange) error
-	limits *guestLimits // nil except on a guest
+	limits *guestLimits // nil except on a guest, or for a share
 
 	dirs  map[id.Path]*plannedDir
 	paths []revisions.Deletion
 	res   api.UndeleteResult
 
-	offline bool
-	edits   []folder.Edit // collected only if offline
+	needsEdits bool
+	edits      []folder.Edit // collected only if needsEdits
 
 	targetDiscarded bool // the user asked for a discarded conflict version by name
 }
+
+// size returns roughly how many paths a plan with limits holds in memory.
+func (u *undeletePlan) size() int { return max(len(u.dirs)-1, len(u.limits.left)) }
 
 // plannedDir describes a path as the parent of deleted paths.
 type plannedDir struct {
@@ -336,7 +347,7 @@ func (u *undeletePlan) create(p id.Path, e entry.Entry, at id.Revision) error {
 		return err
 	}
 	u.res.Changes++
-	if u.offline {
+	if u.needsEdits {
 		u.edits = append(u.edits, folder.Edit{Path: p, New: e})
 	}
 	if !u.req.DryRun {

@@ -48,7 +48,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	}
 	res.Folder = f.Name
 	res.Path, res.PathB64 = api.EncodePath(string(p))
-	by, err := s.authors.Of(f, e)
+	by, err := s.authorOf(f, e)
 	if err != nil {
 		return res, nil, err
 	}
@@ -78,6 +78,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	}
 	res.Previous = revisions.PublicNumber(folder, head.Revision)
 	selector := undoSelector{view: v, folderView: folder, tree: folder.Entries(), folder: f, head: head.Revision}
+	selector.oneCommit = s.delegate != nil
 	changes, err := s.selectUndo(selector, e, p, r)
 	if err != nil {
 		return res, nil, err
@@ -132,7 +133,12 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if !fitsOneCommit(cmd.Changes) {
 		return res, nil, errUndoTooLarge(selector.name(p), changes[len(changes)-1].base)
 	}
-	if !r.DryRun {
+	switch {
+	case r.DryRun:
+	case s.delegate != nil:
+		res.Revision, err = s.delegate.save(ctx, plan.tree, cmd.Changes)
+		res.OnDisk = true // A share sees history itself.
+	default:
 		err = s.commitUndo(ctx, by, cmd, &res)
 	}
 	return res, list, err

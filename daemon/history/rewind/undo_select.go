@@ -22,6 +22,8 @@ type undoSelector struct {
 	tree       *history.Tree
 	folder     meta.Folder
 	head       id.Revision
+	// oneCommit is set if no more changes are of use than fit into one commit.
+	oneCommit bool
 }
 
 // name formats p as an argument of a command.
@@ -136,6 +138,9 @@ func (u undoSelector) wholeDeletion(p id.Path, changes []pastChange) ([]pastChan
 		if len(earlier) > 0 && commit.Node == first.Node {
 			changes = append(changes, earlier...)
 			first = commit
+		}
+		if u.oneCommit && len(changes) > command.MaxChanges {
+			return nil, errTooManyForShare()
 		}
 	}
 	return changes, nil
@@ -262,7 +267,7 @@ func (u undoSelector) changesIn(p id.Path, r id.Revision) ([]pastChange, error) 
 		}
 		if c.oldPath.Within(p) || c.newPath.Within(p) {
 			changes = append(changes, c)
-		} else if c.deletes() && before.Size > 0 {
+		} else if c.deletes() && before.Size > 0 && len(deletedElsewhere) < command.MaxChanges {
 			deletedElsewhere = append(deletedElsewhere, c)
 		}
 		if c.newPath == p && !before.SameContent(after) {
