@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
@@ -33,10 +34,14 @@ func (n *node) wireHost() {
 	})
 }
 
-// newAccess returns what admits logins and links. It must follow wireDrive and wireHost.
+// newAccess returns what admits logins, links and devices. It must follow wireDrive and wireHost.
 func (n *node) newAccess() *access.Shares {
 	return access.New(access.Options{
 		Machine: n.machine, Reader: n.reader, Writer: n.writer, Receiver: n.receiver,
 		Now: n.quorum.LeaderTime, CheckMember: n.host.CheckMember, Touch: n.host.Touch,
+		History: n.history.CommittedOnly(), Rewind: n.rewind, Log: n.log,
+		HasLeader: func() bool { return !n.quorum.Leader().IsZero() },
+		// The reporter is wired later, because it reports on the gateway.
+		Status: func(ctx context.Context, r api.StatusRequest) (api.Status, error) { return n.reporter.Status(ctx, r) },
 	})
 }

@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"fmt"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -17,6 +19,7 @@ type StoredSave struct {
 	receiver *Receiver
 	guest    *guest
 	share    meta.Share
+	revision id.Revision
 }
 
 // Begin waits until a share may start another save. It fails if the cluster cannot commit.
@@ -84,8 +87,35 @@ func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge
 		if err != nil {
 			return err
 		}
+		s.revision = outcome.Revision
 		return r.outcomeError(s.share, outcome)
 	}, nil
+}
+
+// Revision returns the revision that the save has made, once it has been waited for. It is 0 if there is none.
+func (s *StoredSave) Revision() id.Revision { return s.revision }
+
+// Keep makes content from the folder's history durable on this member, and leases it until release is called.
+// Its versions could otherwise be pruned before a save that brings them back is committed.
+func (s *StoredSave) Keep(ctx context.Context, files map[chunks.File]bool) (release func(), _ error) {
+	r := s.receiver
+	o := openObjects(r.opts.Chunks.For(s.share.Folder), r.opts.Peers, s.share.Folder)
+	defer o.close()
+	p := &plan{copies: files}
+	// Collection waits for the lease, so the copies are pulled first. The second pass replaces what was collected.
+	if err := r.storeCopies(ctx, o, p); err != nil {
+		return nil, err
+	}
+	release = o.store.Lease()
+	if err := r.storeCopies(ctx, o, p); err != nil {
+		release()
+		return nil, err
+	}
+	if err := o.store.Sync(ctx); err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
 }
 
 // Abandon accounts for a save that has failed after it may have stored the given bytes and proposed

@@ -19,14 +19,17 @@ import (
 // listPage is how many entries List examines in one view.
 const listPage = 1024
 
-// Access is an admitted login or link. Paths are relative to its root, which is "" and may be a file. What it
-// may not see does not exist for it. Every call fails with ErrEnded once the share has ended. It is safe for
-// concurrent use.
+// Access is an admitted login or link, or one folder of a device. Paths are relative to its root, which is "" and
+// may be a file. What it may not see does not exist for it. Every call fails with ErrEnded once the share has ended.
+// It is safe for concurrent use.
 type Access struct {
 	shares *Shares
 	share  meta.Share
 	memory *memory
+	folder string
 	title  string
+	// revision, if not zero, is the earlier state that a device reads.
+	revision id.Revision
 }
 
 // Share returns the record as it was at admission.
@@ -34,8 +37,7 @@ func (a *Access) Share() meta.Share { return a.share }
 
 // HasEnded reports whether the share has expired, or was revoked or suspended, since its admission.
 func (a *Access) HasEnded() bool {
-	g := guard{shares: a.shares, share: a.share}
-	return errors.Is(g.check(), ErrEnded)
+	return errors.Is(a.newGuard().check(), ErrEnded)
 }
 
 // Title returns the name of the root, or of the folder if that is the root. It is empty if the root is gone.
@@ -43,8 +45,7 @@ func (a *Access) Title() string { return a.title }
 
 func (a *Access) findTitle(v *meta.View) (title string, err error) {
 	if a.share.Root == entry.Root {
-		folder, _, err := v.Folder(a.share.Folder)
-		return folder.Name, err
+		return a.folder, nil
 	}
 	err = a.lookIn(v, func(s *sight) error {
 		title = s.root.Name
@@ -122,6 +123,9 @@ func (a *Access) lookIn(v *meta.View, fn func(*sight) error) error {
 	if err != nil {
 		return err
 	}
+	if a.revision != 0 {
+		share.Revision = a.revision
+	}
 	s := &sight{access: a, view: v, tree: linkroot.Open(v, share), share: share, uploads: &a.memory.uploads}
 	if a.memory.findRoot(s) {
 		err = fn(s)
@@ -180,6 +184,11 @@ func (s *sight) child(dir history.Record, name string) history.Record {
 }
 
 func (s *sight) current(i entry.ID) history.Record { return s.tree.At(i, ^id.Revision(0)) }
+
+// contains reports whether an entry is below the share's root, or was when it was deleted.
+func (s *sight) contains(i entry.ID) bool {
+	return s.share.Contains(s.tree.Head(i).Parent, s.tree.Head)
+}
 
 // sees reports whether the share sees an entry below its root.
 func (s *sight) sees(x history.Record) bool {

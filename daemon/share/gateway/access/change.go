@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/history/drive"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -31,10 +32,11 @@ const (
 	randomSuffix  = 8
 )
 
-// Change makes one change for a login, and returns once this machine has applied it. c.Folder is ignored. data is
-// only for api.DriveSave. An upload-only login can make a directory that exists, and then sees it.
+// Change makes one change for a login or a device, and returns once this machine has applied it. The result has
+// the new revision, if there is one. c.Folder is ignored, and c.Base must be from this package. data is only for
+// api.DriveSave. An upload-only login can make a directory that exists, and then sees it.
 func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) (api.DriveEntry, error) {
-	if a.share.Kind != command.ShareLogin {
+	if a.share.Kind != command.ShareLogin && a.share.Kind != command.ShareDevice {
 		return api.DriveEntry{}, errForbidden
 	}
 	var existing *api.DriveEntry
@@ -89,6 +91,9 @@ func (s *sight) checkChange(c api.DriveChange) error {
 	}
 	switch c.Action {
 	case api.DriveRename, api.DriveCopy:
+		if c.From == "" { // The root's own name and place are outside it.
+			return pathError(reason.DriveInvalidPath, "")
+		}
 		_, err = s.find(id.Path(c.From))
 	case api.DriveRemove, api.DriveSetAttributes:
 		_, err = s.find(p)
@@ -134,14 +139,12 @@ func (a *Access) Add(ctx context.Context, name string, size int64, data io.Reade
 	if !a.share.Paths().MayChange(id.Path(name), entry.File) {
 		return errProtected
 	}
-	var dir id.Path
 	var free string
 	defer func() { a.memory.releaseName(free) }()
 	err := a.look(func(s *sight) error {
 		if !s.share.Write {
 			return pathError(reason.DriveReadOnly, "")
 		}
-		dir = s.tree.Path(s.root.ID)
 		free = a.memory.reserveName(s, name)
 		return nil
 	})
@@ -149,7 +152,7 @@ func (a *Access) Add(ctx context.Context, name string, size int64, data io.Reade
 		return err
 	}
 	// With this Base, a file that takes the name meanwhile is kept, and the upload gets a conflict name.
-	_, err = a.commit(ctx, api.DriveChange{Action: api.DriveSave, Path: api.RawPath(dir.Join(free)), Base: &api.DriveEntry{}, Size: size}, data)
+	_, err = a.commit(ctx, api.DriveChange{Action: api.DriveSave, Path: api.RawPath(free), Base: &api.DriveEntry{}, Size: size}, data)
 	return err
 }
 
@@ -196,7 +199,7 @@ func (m *memory) takeTurn(ctx context.Context, action api.DriveAction) (release 
 	return func() { turns.Release(1) }, nil
 }
 
-// commit makes a change whose paths are relative to the folder.
+// commit makes a change whose paths are relative to the share's root.
 func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) (api.DriveEntry, error) {
 	release, err := a.memory.takeTurn(ctx, c.Action)
 	if err != nil {
@@ -204,12 +207,11 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	}
 	defer release()
 
-	to := &committer{access: a}
+	to := &committer{access: a, base: c.Base}
 	err = a.look(func(s *sight) error {
-		folder, _, err := s.view.Folder(s.share.Folder)
-		c.Folder = folder.Name
 		to.share = s.share
-		return err
+		to.root = s.tree.Path(s.root.ID)
+		return nil
 	})
 	if err != nil {
 		return api.DriveEntry{}, err
@@ -218,17 +220,16 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	if room >= 0 && c.Size > room {
 		return api.DriveEntry{}, ErrOverQuota
 	}
-	begin, cancel := context.WithTimeout(ctx, beginTimeout)
-	defer cancel()
-	if to.save, err = a.shares.opts.Receiver.Begin(begin, to.share); err != nil {
-		return api.DriveEntry{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	if err := to.begin(ctx); err != nil {
+		return api.DriveEntry{}, err
 	}
 	body := &upload{data: data, guard: guard{shares: a.shares, share: to.share}, arriving: &a.memory.arriving}
 	body.cleanUp = func() error { return to.save.CleanUp(ctx) }
 	defer body.release()
 	to.body = body
-	saved, err := a.shares.opts.Writer.ChangeWith(ctx, c, body, to)
+	saved, err := a.shares.opts.Writer.ChangeWith(ctx, to.inFolder(c), body, to)
 	if err == nil {
+		saved.Revision = uint64(to.save.Revision())
 		return saved, nil
 	}
 	if body.ended || body.size == c.Size { // An interrupted upload never reaches the store.
@@ -239,6 +240,9 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 		return api.DriveEntry{}, body.refusal
 	case room >= 0 && body.size > room:
 		return api.DriveEntry{}, ErrOverQuota
+	}
+	if moved := a.look(to.checkInPlace); moved != nil { // err may be about whatever has taken the root's path.
+		return api.DriveEntry{}, moved
 	}
 	return api.DriveEntry{}, fromRefusal(err)
 }
@@ -308,6 +312,48 @@ type committer struct {
 	save     *transfer.StoredSave
 	body     *upload
 	proposed int // the number of changes
+	// root is the path of the share's root at the start.
+	root id.Path
+	base *api.DriveEntry // may be nil
+}
+
+// begin waits until the share may start a save.
+func (c *committer) begin(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, beginTimeout)
+	defer cancel()
+	if c.save, err = c.access.shares.opts.Receiver.Begin(ctx, c.share); err != nil {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return nil
+}
+
+// inFolder returns a change with the paths that the drive needs.
+func (c *committer) inFolder(change api.DriveChange) api.DriveChange {
+	change.Folder = c.access.folder
+	change.Path = api.RawPath(c.root.Join(string(change.Path)))
+	if change.From != "" {
+		change.From = api.RawPath(c.root.Join(string(change.From)))
+	}
+	return change
+}
+
+// checkInPlace fails if the change's paths or its base have come to lead outside the root. Judging the planned
+// changes is not enough, because a save of what a file has already plans none, and would so confirm a guess.
+func (c *committer) checkInPlace(s *sight) error {
+	if s.tree.Path(s.root.ID) != c.root {
+		return errMoved
+	}
+	if c.base == nil {
+		return nil
+	}
+	base, _, err := drive.ParseIDs(*c.base)
+	if err != nil {
+		return err
+	}
+	if base != entry.Root && !s.contains(base) {
+		return errMoved
+	}
+	return nil
 }
 
 // Room implements drive.Committer.
@@ -321,19 +367,27 @@ func (c *committer) Room() int64 {
 // Allow implements drive.Committer.
 func (c *committer) Allow(v *meta.View, changes []entry.Change) error {
 	return c.access.lookIn(v, func(s *sight) error {
-		if !s.share.Write {
-			return pathError(reason.DriveReadOnly, "")
+		if err := c.checkInPlace(s); err != nil {
+			return err
 		}
-		if s.share.Quota != 0 && chargeFor(changes) > s.share.Quota-s.share.Used {
-			return ErrOverQuota
-		}
-		for _, change := range changes {
-			if err := s.checkPlanned(change); err != nil {
-				return err
-			}
-		}
-		return nil
+		return s.checkPlan(changes)
 	})
+}
+
+// checkPlan refuses a commit that is beyond the share's rights or quota.
+func (s *sight) checkPlan(changes []entry.Change) error {
+	if !s.share.Write {
+		return pathError(reason.DriveReadOnly, "")
+	}
+	if s.share.Quota != 0 && chargeFor(changes) > s.share.Quota-s.share.Used {
+		return ErrOverQuota
+	}
+	for _, change := range changes {
+		if err := s.checkPlanned(change); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkPlanned refuses a change that the share may not make, as far as that can be told without applying it.
@@ -352,12 +406,12 @@ func (s *sight) checkPlanned(change entry.Change) error {
 		if isParentNew { // It has no path yet, and is judged itself.
 			continue
 		}
+		if !s.share.Contains(value.Parent, s.tree.Head) {
+			return errForbidden
+		}
 		p := s.tree.Path(value.Parent).Join(value.Name)
 		if !s.share.Paths().MayChangeIn(s.tree, p, value.Kind) {
 			return errProtected
-		}
-		if !s.share.Contains(value.Parent, s.tree.Head) {
-			return errForbidden
 		}
 	}
 	arrives := change.New.Exists() && change.New.Location != change.Old.Location
@@ -369,8 +423,12 @@ func (s *sight) checkPlanned(change entry.Change) error {
 
 // Commit implements drive.Committer.
 func (c *committer) Commit(ctx context.Context, changes []entry.Change) (func(context.Context) error, error) {
-	c.proposed = len(changes)
 	c.body.release() // The commit charges it, and it must not count twice.
+	return c.propose(ctx, changes)
+}
+
+func (c *committer) propose(ctx context.Context, changes []entry.Change) (func(context.Context) error, error) {
+	c.proposed = len(changes)
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	wait, err := c.save.Propose(ctx, changes, chargeFor(changes))

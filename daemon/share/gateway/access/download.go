@@ -26,15 +26,19 @@ func (a *Access) Open(ctx context.Context, p id.Path) (io.ReadSeekCloser, api.Dr
 	case file.Kind != api.DriveFile:
 		return nil, api.DriveEntry{}, pathError(reason.DriveIsDirectory, p)
 	}
+	return a.download(ctx, file), file, nil
+}
+
+func (a *Access) download(ctx context.Context, file api.DriveEntry) *download {
 	fetch := func(offset, length int64, w io.Writer) error {
 		return a.shares.opts.Reader.ReadTo(ctx, a.share.Folder, file, offset, length, w)
 	}
-	return &download{fetch: fetch, guard: guard{shares: a.shares, share: a.share}, size: file.Size}, file, nil
+	return &download{fetch: fetch, guard: a.newGuard(), size: file.Size}
 }
 
 type download struct {
 	fetch func(offset, length int64, w io.Writer) error
-	guard guard
+	guard *guard
 	size  int64
 	// ahead has the bytes from offset on that have been fetched.
 	offset int64

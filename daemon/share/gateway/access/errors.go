@@ -5,8 +5,10 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -27,6 +29,8 @@ var (
 	ErrEnded error = &publicError{http.StatusGone, "This login or link has expired or was withdrawn."}
 	// ErrOverQuota means that a change would exceed the share's quota.
 	ErrOverQuota error = &publicError{http.StatusInsufficientStorage, "This would exceed the upload limit of this login or link."}
+	// ErrNotOffered means that a Session lacks an operation, or an option of one.
+	ErrNotOffered = forbidden("This cannot be done from here.")
 	// ErrUnavailable means that the request may work later.
 	ErrUnavailable error = &publicError{http.StatusServiceUnavailable, "The server cannot do this at the moment. Try again later."}
 )
@@ -38,14 +42,25 @@ var (
 		"Nor can files named like part of a database (ending in -wal, -shm or -journal) or, unless the owner " +
 		"allows it, hooks and settings that run code (such as .vscode). " +
 		"That can also keep the directory around them from being moved, copied or deleted.")
-	errSymlink    = forbidden("Symbolic links cannot be created or replaced from here.")
-	errNoDownload = forbidden("This login can only upload, so it cannot download files.")
-	errOnlyAdds   = forbidden("This login can only upload, so it cannot delete or copy files.")
-	errNotOwn     = forbidden("This login can only upload, so it can replace or rename only the files that it has uploaded.")
-	errHiddenName = forbidden("This login can only upload, so it cannot use names that start with a dot.")
+	errSymlink     = forbidden("Symbolic links cannot be created or replaced from here.")
+	errNoDownload  = forbidden("This login can only upload, so it cannot download files.")
+	errOnlyAdds    = forbidden("This login can only upload, so it cannot delete or copy files.")
+	errNotOwn      = forbidden("This login can only upload, so it can replace or rename only the files that it has uploaded.")
+	errHiddenName  = forbidden("This login can only upload, so it cannot use names that start with a dot.")
+	errNoHistory   = forbidden("This login cannot see earlier versions.")
+	errNotUndoable = forbidden("This login can undo only its own changes, for an hour, while it still has the files.")
+	errMoved       = forbidden("The file or its directory was moved meanwhile, so nothing was changed. Try again.")
 )
 
 func forbidden(text string) error { return &publicError{http.StatusForbidden, text} }
+
+var (
+	errNoFolder     = &publicError{http.StatusNotFound, "There is no such folder."}
+	errInvalid      = &publicError{http.StatusBadRequest, "The request is not valid."}
+	errNotInHistory = &publicError{http.StatusNotFound, "History does not have this version, or no longer does."}
+	errPurged       = &publicError{http.StatusNotFound, "The content of this version has been erased."}
+	errObstructed   = &publicError{http.StatusConflict, "Another file is in its place. Rename that first."}
+)
 
 var errInternal = &publicError{http.StatusInternalServerError, "Something went wrong on the server."}
 
@@ -62,7 +77,58 @@ var driveErrors = map[reason.Code]*publicError{
 	reason.DriveNoSpace:      {http.StatusInsufficientStorage, "The server does not have enough free space."},
 	reason.DrivePaused:       {http.StatusServiceUnavailable, "The file cannot be read while syncing is paused."},
 	reason.DriveUnavailable:  {http.StatusServiceUnavailable, "The file is on a machine that cannot be reached. Try again later."},
-	reason.InvalidRequest:    {http.StatusBadRequest, "The request is not valid."},
+	reason.InvalidRequest:    errInvalid,
+	reason.DrivePurged:       errPurged,
+}
+
+// historyErrors replaces texts that name commands, and may name machines or local paths.
+var historyErrors = map[reason.Code]*publicError{
+	reason.InvalidCursor:         errInvalid,
+	reason.InvalidSampleSize:     errInvalid,
+	reason.UnknownFolder:         errNoFolder,
+	reason.FolderOrFileName:      errNoFolder,
+	reason.NotInHistory:          errNotInHistory,
+	reason.UnknownRevisionName:   errNotInHistory,
+	reason.UnknownSave:           errNotInHistory,
+	reason.RollbackIncomplete:    errNotInHistory,
+	reason.ContentPurged:         errPurged,
+	reason.UndeleteObstructed:    errObstructed,
+	reason.RollbackParentChanged: errObstructed,
+	reason.PathNeverTracked:      driveErrors[reason.DriveNotFound],
+	reason.PathWasDeleted:        {http.StatusNotFound, "This file or directory has been deleted or moved."},
+	reason.PathHadOtherName:      {http.StatusNotFound, "This file or directory had another name at that time."},
+	reason.AmbiguousTime:         {http.StatusBadRequest, "Several versions match this time. Choose one of them."},
+	reason.NotDeleted:            {http.StatusConflict, "This file is not deleted."},
+	reason.RollbackPreviewStale:  {http.StatusConflict, "The files have changed since your preview. Try again."},
+	reason.RollbackRenamed:       {http.StatusConflict, "The directory has been renamed since. Undo that first."},
+	reason.RollbackNotSent:       {http.StatusConflict, "This version became a conflict copy. Open that instead."},
+	reason.UndoTooLarge: {
+		http.StatusForbidden, "This is too much to restore at once from here. Do it in parts, or on a computer.",
+	},
+}
+
+// forClient returns an error that keeps nothing of err but its fixed text, and its code if that is a known one.
+func forClient(err error) error {
+	shown := public(err)
+	e := api.Errorf(api.CodeFailed, "%w", shown)
+	if errors.Is(shown, ErrUnavailable) {
+		e.Code = api.CodeNoQuorum
+	}
+	if code := codeOf(err); driveErrors[code] != nil || historyErrors[code] != nil {
+		e.Cause = reason.New(code)
+	}
+	return e
+}
+
+// keepFailure translates a failure to get the content that a share wants to bring back.
+func keepFailure(err error) error {
+	if _, isMissing := errors.AsType[*protocol.Refusal](err); isMissing {
+		return pathError(reason.DriveUnavailable, "")
+	}
+	if errors.Is(err, spool.ErrNoSpace) {
+		return pathError(reason.DriveNoSpace, "")
+	}
+	return err
 }
 
 // IsProtected reports whether err means that the share may not use a name.
@@ -84,6 +150,9 @@ func public(err error) *publicError {
 		return e
 	}
 	if e := driveErrors[codeOf(err)]; e != nil {
+		return e
+	}
+	if e := historyErrors[codeOf(err)]; e != nil {
 		return e
 	}
 	return errInternal

@@ -1,4 +1,4 @@
-// Package access decides what a WebDAV login or a link can see and do. It is the only way from the
+// Package access decides what a login, a link or a device can see and do. It is the only way from the
 // gateway's hostile clients to a folder.
 //
 // It reads committed history only, follows no symlinks, and checks the share again for every call and for
@@ -8,6 +8,7 @@ package access
 import (
 	"context"
 	"io"
+	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
+	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -53,9 +56,17 @@ type Options struct {
 	CheckMember func(*meta.View) error
 	// Touch records that a share is in use.
 	Touch func(command.ShareID)
+	// History must have neither queued saves nor checkpoints.
+	History *history.Library
+	Rewind  *rewind.Service
+	// HasLeader reports whether changes can be committed.
+	HasLeader func() bool
+	// Status handles api.OpStatus.
+	Status func(context.Context, api.StatusRequest) (api.Status, error)
+	Log    *slog.Logger
 }
 
-// Shares admits logins and links. It is safe for concurrent use.
+// Shares admits logins, links and devices. It is safe for concurrent use.
 type Shares struct {
 	opts Options
 
@@ -67,7 +78,9 @@ type Shares struct {
 type memory struct {
 	// saves is apart from changes, because a save keeps its turn while its data arrives.
 	saves, changes *semaphore.Weighted
+	rewinds        *semaphore.Weighted
 	uploads        uploads
+	activity       activity
 	// arriving counts the bytes that saves have received, and that Share.Used does not include yet.
 	arriving atomic.Int64
 
@@ -108,7 +121,16 @@ func (s *Shares) admit(kind command.ShareKind, secret string, matches func(meta.
 		s.forget(share.ID)
 		return nil, err
 	}
-	a := &Access{shares: s, share: share, memory: s.memoryOf(share)}
+	return s.open(v, share)
+}
+
+// open returns the Access of an active share.
+func (s *Shares) open(v *meta.View, share meta.Share) (*Access, error) {
+	folder, _, err := v.Folder(share.Folder)
+	if err != nil {
+		return nil, err
+	}
+	a := &Access{shares: s, share: share, folder: folder.Name, memory: s.memoryOf(share)}
 	if a.title, err = a.findTitle(v); err != nil {
 		return nil, err
 	}
@@ -139,7 +161,7 @@ func (s *Shares) memoryOf(share meta.Share) *memory {
 	if s.memories[share.ID] == nil {
 		s.memories[share.ID] = &memory{
 			saves: semaphore.NewWeighted(maxChanges), changes: semaphore.NewWeighted(maxChanges),
-			root: share.Root, adding: make(map[string]bool),
+			rewinds: semaphore.NewWeighted(1), root: share.Root, adding: make(map[string]bool),
 		}
 	}
 	return s.memories[share.ID]
@@ -167,6 +189,8 @@ type guard struct {
 	share  meta.Share
 	index  uint64 // the applied index before share was read, or 0
 }
+
+func (a *Access) newGuard() *guard { return &guard{shares: a.shares, share: a.share} }
 
 func (g *guard) check() error {
 	machine := g.shares.opts.Machine

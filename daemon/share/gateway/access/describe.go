@@ -1,0 +1,196 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Description is what a session may know about itself.
+type Description struct {
+	// Kind is "device" or "login".
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Change differs after a change to anything that the session sees.
+	Change   string    `json:"change"`
+	Problems []Problem `json:"problems"`
+	Folders  []Folder  `json:"folders"`
+}
+
+// Problem is something that the user should know, in plain words. It names no machine, path or other folder.
+type Problem struct {
+	Message string `json:"message"`
+	Hint    string `json:"hint,omitempty"`
+}
+
+// Folder is one folder of a session, with the rights to it.
+type Folder struct {
+	// Name is for requests. Title is that of a login's directory, if it has one.
+	Name       string `json:"name"`
+	Title      string `json:"title"`
+	Write      bool   `json:"write"`
+	UploadOnly bool   `json:"upload_only"`
+	History    bool   `json:"history"`
+	Links      bool   `json:"links"`
+}
+
+const hintOpenOnComputer = "Open Lockstep on one of your computers to see what to do."
+
+// Describe returns the session's folders, sorted by name, and their problems. Its errors are like those of Do.
+func (s *Session) Describe(ctx context.Context) (Description, error) {
+	d, err := s.describe(ctx)
+	if err != nil {
+		return Description{}, forClient(err)
+	}
+	return d, nil
+}
+
+func (s *Session) describe(ctx context.Context) (Description, error) {
+	all, err := s.accesses()
+	if err != nil {
+		return Description{}, err
+	}
+	slices.SortFunc(all, func(a, b *Access) int { return strings.Compare(a.folder, b.folder) })
+	d := Description{Kind: "login", Name: cmp.Or(all[0].share.Label, all[0].share.Name), Problems: []Problem{}}
+	var state []byte
+	for _, a := range all {
+		d.Folders = append(d.Folders, Folder{
+			Name: a.folder, Title: cmp.Or(a.title, "Shared files"), Write: a.share.Write, UploadOnly: a.share.UploadOnly,
+			History: s.isDevice(), Links: s.isDevice(),
+		})
+		err := a.look(func(s *sight) error {
+			state = fmt.Appendln(state, s.share.ID, s.changeMark())
+			d.Problems = append(d.Problems, s.problems()...)
+			return nil
+		})
+		if isNotFound(err) {
+			gone := Problem{"The directory that was shared with you has been deleted.", "Ask whoever shared it."}
+			d.Problems = append(d.Problems, gone)
+		} else if err != nil {
+			return Description{}, err
+		}
+	}
+	d.Change = id.Sum(state).String()
+	if !s.shares.opts.HasLeader() {
+		d.Problems = append(d.Problems, Problem{
+			"Changes cannot be saved at the moment, and the files may be out of date.",
+			"This ends when enough of the computers that keep them are switched on and connected.",
+		})
+	}
+	if s.isDevice() {
+		d.Kind = "device"
+		status, err := s.shares.opts.Status(ctx, api.StatusRequest{})
+		if err != nil {
+			return Description{}, err
+		}
+		d.Problems = append(d.Problems, problemsIn(status.Problems, d.Folders)...)
+	}
+	return d, nil
+}
+
+// problems returns those that history shows, whether or not this machine syncs the folder.
+func (s *sight) problems() []Problem {
+	if s.share.Kind != command.ShareDevice {
+		return nil
+	}
+	conflicts, err := s.view.In(s.share.Folder).OpenConflicts()
+	s.tree.Fail(err)
+	if conflicts == 0 {
+		return nil
+	}
+	subject := fmt.Sprintf("%d files in %s were", conflicts, s.access.folder)
+	if conflicts == 1 {
+		subject = fmt.Sprintf("A file in %s was", s.access.folder)
+	}
+	return []Problem{{
+		subject + " changed in two places at once. Both versions are kept.",
+		"Open Lockstep on one of your computers to choose between them.",
+	}}
+}
+
+// problemsIn puts those of a machine's problems into words that concern folders. It uses none of their data.
+func problemsIn(all []*reason.Reason, folders []Folder) (problems []Problem) {
+	for _, r := range all {
+		isOwn := slices.ContainsFunc(folders, func(f Folder) bool { return f.Name == r.Folder })
+		problem := Problem{Hint: hintOpenOnComputer}
+		switch {
+		case r.Is(reason.NoQuorum), r.Cause.Is(reason.ConflictsOpen): // They have words of their own.
+			continue
+		case r.Folder == "":
+			problem.Message = "The computer that serves your files needs attention."
+		case !isOwn:
+			continue
+		case r.Cause.Is(reason.Paused):
+			problem.Message = fmt.Sprintf("Syncing of %s is paused.", r.Folder)
+		case r.Is(reason.FolderProblem):
+			problem.Message = fmt.Sprintf("%s is not in sync on all of your computers.", r.Folder)
+		default:
+			problem.Message = fmt.Sprintf("%s needs attention.", r.Folder)
+		}
+		if !slices.Contains(problems, problem) {
+			problems = append(problems, problem)
+		}
+	}
+	return problems
+}
+
+// changeMark returns a value that differs after a change to what the share sees.
+func (s *sight) changeMark() string {
+	if s.share.UploadOnly {
+		return fmt.Sprint(s.share.Used)
+	}
+	head, err := s.view.In(s.share.Folder).Head()
+	s.tree.Fail(err)
+	if s.share.Root != entry.Root {
+		return fmt.Sprint(s.access.memory.activity.lastChange(s, head.Revision))
+	}
+	folder, _, err := s.view.Folder(s.share.Folder)
+	s.tree.Fail(err)
+	return fmt.Sprint(head.Revision, folder.Purges)
+}
+
+// maxActivityScan limits the versions that lastChange reads. If there are more, it assumes a change.
+const maxActivityScan = 50_000
+
+// activity follows the changes in a login's directory, so that the login is not told of those outside. It is safe
+// for concurrent use.
+type activity struct {
+	mu sync.Mutex // guards the fields below
+	// read is the last revision that was examined. changed is what read was when a change was last found.
+	read, changed id.Revision
+}
+
+func (a *activity) lastChange(s *sight, head id.Revision) id.Revision {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if head <= a.read {
+		return a.changed
+	}
+	if a.read == 0 || s.hasChanged(a.read, head) {
+		a.changed = head
+	}
+	a.read = head
+	return a.changed
+}
+
+// hasChanged reports whether an entry has changed within the root, or has left it, after the revision since.
+func (s *sight) hasChanged(since, head id.Revision) bool {
+	examined := 0
+	for position := range s.tree.Between(since+1, head) {
+		examined++
+		wasInside := s.share.Contains(s.tree.At(position.ID, since).Parent, s.tree.Head)
+		if wasInside || s.contains(position.ID) || examined == maxActivityScan {
+			return true
+		}
+	}
+	return false
+}

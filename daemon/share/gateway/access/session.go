@@ -1,0 +1,229 @@
+package access
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// Session is a device or a login that uses the files app. It is an api.Service with a few operations, each of which
+// it confines to its own folders, directory and rights. It holds no resources, checks its shares again for every
+// call, and is safe for concurrent use.
+type Session struct {
+	shares *Shares
+	kind   command.ShareKind
+	// id is that of a login's share, or of a device.
+	id command.ShareID
+}
+
+// SignIn returns the bearer token for a login. It fails like Login.
+func (s *Shares) SignIn(user, password string) (token string, _ error) {
+	if _, err := s.Login(user, password); err != nil {
+		return "", err
+	}
+	// A token of its own would grant the same, but would not work on other machines or after a restart.
+	return password, nil
+}
+
+// Session admits the token of a device or a login. It fails with ErrDenied, or with ErrEnded if that was once right.
+func (s *Shares) Session(bearer string) (*Session, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	for _, kind := range []command.ShareKind{command.ShareDevice, command.ShareLogin} {
+		share, ok, err := v.Shares().OfSecret(kind, id.Sum([]byte(bearer)))
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			return s.sessionOf(v, share)
+		}
+	}
+	return nil, ErrDenied
+}
+
+// Resume admits a session again by its Owner. That is no secret, so the caller must have authenticated it.
+func (s *Shares) Resume(owner string) (*Session, error) {
+	raw, err := hex.DecodeString(owner)
+	if err != nil || len(raw) != len(command.ShareID{}) {
+		return nil, ErrDenied
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	share, ok, err := v.Shares().Get(command.ShareID(raw))
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return nil, ErrDenied
+	}
+	return s.sessionOf(v, share)
+}
+
+func (s *Shares) sessionOf(v *meta.View, share meta.Share) (*Session, error) {
+	session := &Session{shares: s, kind: share.Kind}
+	switch {
+	case share.Kind == command.ShareLogin:
+		session.id = share.ID
+	case share.Kind == command.ShareDevice && !share.Guest.IsZero():
+		session.id = share.Device
+	default:
+		return nil, ErrDenied
+	}
+	if _, err := session.grants(v); err != nil {
+		return nil, err
+	}
+	return session, nil
+}
+
+// ID identifies the device or login, for limits.
+func (s *Session) ID() command.ShareID { return s.id }
+
+// Owner identifies the device or login for Shares.Resume, and as a key of caches. It is never empty.
+func (s *Session) Owner() string { return hex.EncodeToString(s.id[:]) }
+
+// HasEnded reports whether the device or login has lost access to all of its folders.
+func (s *Session) HasEnded() bool {
+	v := s.shares.opts.Machine.View()
+	defer v.Close()
+	_, err := s.grants(v)
+	return errors.Is(err, ErrEnded)
+}
+
+func (s *Session) isDevice() bool { return s.kind == command.ShareDevice }
+
+// grant is an active share with the name of its folder.
+type grant struct {
+	share  meta.Share
+	folder string
+}
+
+// grants returns the session's active shares. It fails if there is none.
+func (s *Session) grants(v *meta.View) (active []grant, err error) {
+	all := []meta.Share{{ID: s.id}}
+	if s.isDevice() {
+		if all, err = v.Shares().OfDevice(s.id); err != nil {
+			return nil, err
+		}
+	}
+	for _, candidate := range all {
+		share, err := s.shares.active(v, candidate.ID)
+		if errors.Is(err, ErrEnded) { // Removing a folder ends only one of a device's shares.
+			s.shares.forget(candidate.ID)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		folder, _, err := v.Folder(share.Folder)
+		if err != nil {
+			return nil, err
+		}
+		active = append(active, grant{share: share, folder: folder.Name})
+	}
+	if len(active) == 0 {
+		return nil, ErrEnded
+	}
+	return active, nil
+}
+
+// Access returns the session's access to the folder with a name. It fails in the same way whether or not another
+// folder has that name.
+func (s *Session) Access(folder string) (*Access, error) {
+	v := s.shares.opts.Machine.View()
+	defer v.Close()
+	grants, err := s.grants(v)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range grants {
+		if g.folder == folder {
+			return s.shares.open(v, g.share)
+		}
+	}
+	return nil, errNoFolder
+}
+
+// accesses returns the session's access to each of its folders. There is at least one.
+func (s *Session) accesses() ([]*Access, error) {
+	v := s.shares.opts.Machine.View()
+	defer v.Close()
+	grants, err := s.grants(v)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]*Access, len(grants))
+	for i, g := range grants {
+		if all[i], err = s.shares.open(v, g.share); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// operations returns all that the session can do. This list is a security boundary. Each handler builds a new
+// request from the fields that it allows, so that a field which is added later is not passed on by accident.
+func (s *Session) operations() api.Handlers {
+	h := api.Handlers{}
+	files := driveOperations{s}
+	past := historyOperations{s}
+	api.OpDriveStat.Handle(h, files.stat)
+	api.OpDriveList.Handle(h, files.list)
+	api.OpDriveRead.Handle(h, files.read)
+	api.OpDriveChange.Handle(h, files.change)
+	if !s.isDevice() {
+		api.OpUndo.Handle(h, past.undoOwn)
+		return h
+	}
+	api.OpList.Handle(h, past.list)
+	api.OpLog.Handle(h, past.log)
+	api.OpShow.Handle(h, past.show)
+	api.OpUndo.Handle(h, past.undo)
+	api.OpUndelete.Handle(h, past.undelete)
+	api.OpRollback.Handle(h, past.rollback)
+	return h
+}
+
+// Do implements api.Service. The errors of the caller's own Emit and writer are returned as they are. Any other is
+// an *api.Error with a fixed text, for which api.DriveCode, HTTPStatus and errors.Is work.
+func (s *Session) Do(ctx context.Context, c *api.Call) error {
+	handle := s.operations()[c.Op]
+	if handle == nil {
+		return forClient(ErrNotOffered)
+	}
+	err := handle(ctx, c)
+	if err == nil {
+		return nil
+	}
+	if own, ok := errors.AsType[callerError](err); ok {
+		return own.error
+	}
+	if errors.Is(public(err), errInternal) {
+		s.shares.opts.Log.Warn("a request of a device or login failed", "operation", c.Op.Name, "error", err)
+	}
+	return forClient(err)
+}
+
+// callerError marks a failure of a function that the caller of Do has supplied.
+type callerError struct{ error }
+
+// guarded returns an emit that fails once a share has ended.
+//
+// Inner requests name their folder, and a new folder can take the name of a removed one. The removal ends the share
+// first, so this check after reading also proves that the item is from the right folder.
+func guarded[Item any](a *Access, emit func(Item) error) func(Item) error {
+	g := a.newGuard()
+	return func(item Item) error {
+		if err := g.check(); err != nil {
+			return err
+		}
+		if err := emit(item); err != nil {
+			return callerError{err}
+		}
+		return nil
+	}
+}
