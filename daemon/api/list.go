@@ -35,7 +35,7 @@ type ListRequest struct {
 	Recursive bool `json:"recursive,omitempty"`
 	// Prefix selects the paths in a directory that start with it, relative to Target.
 	Prefix RawPath `json:"prefix,omitempty"`
-	// Search selects the entries whose name contains it, ignoring case.
+	// Search selects the entries whose name matches all its words, as in FindRequest.Query.
 	Search string `json:"search,omitempty"`
 	// After selects the paths that sort after it. It is relative to the folder. Unlike Cursor, it
 	// leaves the choice of the revision to Rev.

@@ -79,6 +79,8 @@ func (l *Library) Close() { l.current.views.Close() }
 // Handle binds the operations that a Library performs.
 func (l *Library) Handle(h api.Handlers) {
 	api.OpList.Handle(h, l.List)
+	api.OpFind.Handle(h, l.Find)
+	api.OpRecent.Handle(h, l.Recent)
 	api.OpLog.Handle(h, l.Log)
 	api.OpShow.Handle(h, l.Show)
 	api.OpDiff.Handle(h, l.Diff)

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
+	"github.com/lockstep-sync/lockstep/daemon/history/search"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -73,7 +74,10 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	}
 	page.Path, page.PathB64 = api.EncodePath(string(p))
 
-	search := strings.ToLower(r.Search)
+	query, err := search.Compile(r.Search)
+	if err != nil {
+		return page, err
+	}
 	scanned := 0
 	origins := make(map[id.Revision]origin)
 	finder := saves.NewFinder(v, f.ID, folder.Entries())
@@ -84,7 +88,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		}
 		after = x.Path
 		scanned++
-		if r.Deleted != (x.Entry.Kind == entry.Absent) || !strings.Contains(strings.ToLower(x.Path.Base()), search) {
+		if r.Deleted != (x.Entry.Kind == entry.Absent) || !query.Matches(x.Path.Base()) {
 			return nil
 		}
 		var deleted *api.Deletion
@@ -93,16 +97,12 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 			if err != nil {
 				return err
 			}
-			isAskedFor := x.Path == p || search != ""
+			isAskedFor := x.Path == p || !query.IsEmpty()
 			isTemporary := ok && !isAskedFor && finder.WasTemporary(d.Last, x.Revision)
 			if !ok || isTemporary {
 				return ctx.Err()
 			}
-			deleted = &api.Deletion{
-				Revision: revisions.PublicNumber(folder, x.Revision), Time: d.Commit.Time,
-				Node: s.source.nodeName(d.Commit.Node),
-				Save: s.saveOf(v, d.Commit), LastRevision: revisions.PublicNumber(folder, d.Until),
-			}
+			deleted = s.describeDeletion(v, d)
 			x = d.Last
 		}
 		e, err := s.listEntry(v, f.ID, x, origins)
@@ -126,6 +126,15 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		return page, err
 	}
 	return page, finder.Err()
+}
+
+func (s *reader) describeDeletion(v *meta.View, d revisions.Deletion) *api.Deletion {
+	folder := v.In(d.Commit.Folder)
+	return &api.Deletion{
+		Revision: revisions.PublicNumber(folder, d.Commit.Revision), Time: d.Commit.Time,
+		Node: s.source.nodeName(d.Commit.Node),
+		Save: s.saveOf(v, d.Commit), LastRevision: revisions.PublicNumber(folder, d.Until),
+	}
 }
 
 // origin says when and where a revision was made.

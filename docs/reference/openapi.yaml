@@ -981,6 +981,39 @@ components:
         target:
           $ref: "#/components/schemas/Target"
       type: object
+    FindRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+          x-omitempty: true
+        folders:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        limit:
+          format: int64
+          type: integer
+          x-omitempty: true
+        query:
+          type: string
+      type: object
+    FindResult:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Found"
+          type: array
+        more:
+          type: boolean
+        notice:
+          type: string
+          x-omitempty: true
+      type: object
     Finding:
       additionalProperties: false
       properties:
@@ -1826,6 +1859,84 @@ components:
           format: int64
           minimum: 0
           type: integer
+      type: object
+    Found:
+      additionalProperties: false
+      properties:
+        carrier:
+          type: string
+          x-omitempty: true
+        content:
+          type: string
+        deleted:
+          $ref: "#/components/schemas/Deletion"
+          x-omitempty: true
+        earlier_path:
+          type: string
+          x-omitempty: true
+        earlier_path_b64:
+          type: string
+          x-omitempty: true
+        folder:
+          type: string
+        group:
+          type: string
+          x-omitempty: true
+        kind:
+          type: string
+        mode:
+          type: string
+        mtime:
+          format: date-time
+          type:
+            - string
+            - "null"
+        node:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+          x-omitempty: true
+        provisional:
+          type: boolean
+          x-omitempty: true
+        purged:
+          type: boolean
+          x-omitempty: true
+        queued:
+          type: string
+          x-omitempty: true
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        saved:
+          format: date-time
+          type: string
+          x-omitempty: true
+        score:
+          format: int64
+          type: integer
+        size:
+          format: int64
+          type: integer
+        target:
+          type: string
+          x-omitempty: true
+        target_b64:
+          type: string
+          x-omitempty: true
+        time:
+          format: date-time
+          type: string
+        user:
+          type: string
+          x-omitempty: true
+        xattrs:
+          contentEncoding: base64
+          type: string
+          x-omitempty: true
       type: object
     Freshness:
       additionalProperties: false
@@ -3298,6 +3409,120 @@ components:
         total_bytes:
           format: int64
           type: integer
+          x-omitempty: true
+      type: object
+    RecentChange:
+      additionalProperties: false
+      properties:
+        action:
+          type: string
+        carrier:
+          type: string
+          x-omitempty: true
+        content:
+          type: string
+        count:
+          format: int64
+          minimum: 0
+          type: integer
+          x-omitempty: true
+        current_path:
+          type: string
+          x-omitempty: true
+        current_path_b64:
+          type: string
+          x-omitempty: true
+        edited:
+          type: boolean
+          x-omitempty: true
+        first_revision:
+          format: int64
+          minimum: 0
+          type: integer
+          x-omitempty: true
+        folder:
+          type: string
+        from:
+          type: string
+          x-omitempty: true
+        from_b64:
+          type: string
+          x-omitempty: true
+        kind:
+          type: string
+        mode:
+          type: string
+        mtime:
+          format: date-time
+          type:
+            - string
+            - "null"
+        node:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+          x-omitempty: true
+        provisional:
+          type: boolean
+          x-omitempty: true
+        purged:
+          type: boolean
+          x-omitempty: true
+        queued:
+          type: string
+          x-omitempty: true
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        saved:
+          format: date-time
+          type: string
+          x-omitempty: true
+        size:
+          format: int64
+          type: integer
+        time:
+          format: date-time
+          type: string
+        to:
+          type: string
+          x-omitempty: true
+        to_b64:
+          type: string
+          x-omitempty: true
+      type: object
+    RecentRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+          x-omitempty: true
+        folders:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        limit:
+          format: int64
+          type: integer
+          x-omitempty: true
+      type: object
+    RecentResult:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/RecentChange"
+          type: array
+        more:
+          type: boolean
+        notice:
+          type: string
           x-omitempty: true
       type: object
     RecoverRequest:
@@ -5750,6 +5975,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Check this machine and its connections
+  /api/v1/find:
+    post:
+      operationId: find
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FindRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FindResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Find files by name, including deleted files and earlier names
   /api/v1/folder/add:
     post:
       operationId: folder-add
@@ -6596,6 +6844,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Draw a text as a QR code
+  /api/v1/recent:
+    post:
+      operationId: recent
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RecentRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RecentResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the files that changed last, with one item for many that changed together
   /api/v1/recover:
     post:
       operationId: recover

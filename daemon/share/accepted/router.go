@@ -34,6 +34,8 @@ func (set *Set) Route(own api.Service) api.Service {
 	api.OpFolderMove.Handle(r.unnamed, r.moveOwnFolder)
 	api.OpIgnored.Handle(r.unnamed, r.ignored)
 	api.OpConflicts.Handle(r.unnamed, r.conflicts)
+	api.OpFind.Handle(r.unnamed, r.find)
+	api.OpRecent.Handle(r.unnamed, r.recent)
 	api.OpSpace.Handle(r.unnamed, r.space)
 	api.OpCheckpoints.Handle(r.unnamed, r.checkpoints)
 	api.OpGC.Handle(r.unnamed, r.collect)

@@ -1,0 +1,212 @@
+package history
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+const (
+	// burstPause is the pause that ends a burst.
+	burstPause = 2 * time.Minute
+	// maxListed is the size of the largest burst whose files are listed one by one.
+	maxListed = 5
+	// maxRecentCommits limits the commits that are read in one folder. maxRecentChanges limits the changes,
+	// after which large commits are only counted.
+	maxRecentCommits = 10_000
+	maxRecentChanges = 10_000
+)
+
+// Recent handles api.OpRecent.
+func (l *Library) Recent(ctx context.Context, r api.RecentRequest) (api.RecentResult, error) {
+	res := api.RecentResult{Items: []api.RecentChange{}}
+	err := l.current.eachHead(r.Folder, r.Folders, func(h *folderHead) error {
+		q := recentQuery{
+			folderHead: h, limit: api.FindLimit(r.Limit),
+			open: map[burstKey]*burst{}, seenEntries: map[entry.ID]bool{}, seenPaths: map[id.Path]bool{},
+		}
+		part, err := q.run(ctx)
+		res.Merge(part, r.Limit)
+		return err
+	})
+	return res, err
+}
+
+// burstKey is what the changes of a burst have in common. The action keeps an edit or a deletion from
+// disappearing in an import.
+type burstKey struct {
+	author id.Node
+	action string
+}
+
+type burst struct {
+	action         string
+	newest, oldest meta.Commit
+	count          uint64
+	dir            id.Path
+	listed         []api.RecentChange // the first maxListed changes
+}
+
+func (b *burst) continuesWith(c meta.Commit) bool {
+	return b != nil && b.oldest.SavedAt().Sub(c.SavedAt()).Abs() <= burstPause
+}
+
+// recentQuery groups the changes of one folder, from the newest back.
+type recentQuery struct {
+	*folderHead
+	limit int
+
+	bursts   []*burst
+	open     map[burstKey]*burst // the oldest burst of each kind
+	growing  *burst              // the one that was last added to
+	examined uint64
+	// A file keeps its entry when it is renamed, and its path when it is replaced.
+	seenEntries map[entry.ID]bool
+	seenPaths   map[id.Path]bool
+}
+
+func (q *recentQuery) run(ctx context.Context) (res api.RecentResult, err error) {
+	oldest := max(q.revision, maxRecentCommits) - maxRecentCommits + 1
+	err = q.folder.Commits(q.revision, oldest, func(c meta.Commit) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if len(q.bursts) > q.limit && !q.growing.continuesWith(c) {
+			return errStop
+		}
+		return q.addCommit(c)
+	})
+	if err := ignoreStop(err); err != nil {
+		return res, err
+	}
+	for _, b := range q.bursts {
+		if b.count > maxListed {
+			res.Items = append(res.Items, q.summarize(b))
+		} else {
+			res.Items = append(res.Items, b.listed...)
+		}
+	}
+	return res, q.tree.Err()
+}
+
+func (q *recentQuery) addCommit(c meta.Commit) error {
+	if c.Origin == command.OriginForget { // The files are still on every disk.
+		return nil
+	}
+	if c.Changes > maxListed && q.examined+c.Changes > maxRecentChanges {
+		q.addUnexamined(c)
+		return nil
+	}
+	q.examined += c.Changes
+	save := q.saves.Of(c.Revision)
+	if save == nil {
+		return q.folder.Log("", c.Revision, c.Revision, command.MaxChanges, func(before, after meta.Version) error {
+			q.addChange(c, before, after)
+			return nil
+		})
+	}
+	if q.saves.Last(save) != c.Revision {
+		return nil
+	}
+	before, after, err := versionsOf(q.folder, save)
+	if err != nil {
+		return err
+	}
+	after.Revision = c.Revision
+	q.addChange(c, before, after)
+	return nil
+}
+
+// addUnexamined counts the changes of c, as part of the large burst that follows it if there is one.
+func (q *recentQuery) addUnexamined(c meta.Commit) {
+	b := q.growing
+	isSameImport := b.continuesWith(c) && b.count > maxListed && b.newest.Node == c.Node
+	if !isSameImport {
+		b = q.extend(c, api.ActionMixed)
+	}
+	b.action = api.ActionMixed
+	b.dir = ""
+	b.oldest = c
+	b.count += c.Changes
+}
+
+// extend returns the burst to which a change of c belongs.
+func (q *recentQuery) extend(c meta.Commit, action string) *burst {
+	key := burstKey{c.Node, action}
+	b := q.open[key]
+	if !b.continuesWith(c) {
+		b = &burst{action: action, newest: c}
+		q.open[key] = b
+		q.bursts = append(q.bursts, b)
+	}
+	b.oldest = c
+	q.growing = b
+	return b
+}
+
+func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
+	if before.ID != after.ID { // A conflict copy has a From too, but is a new file.
+		after.From = ""
+	}
+	action := revisions.Action(before.Entry, after.Entry, after.From)
+	subject := after
+	if !after.Entry.Exists() {
+		subject = before
+	}
+	if !isNews(action, subject) {
+		return
+	}
+	path := q.tree.Path(subject.ID)
+	isGoneSince := after.Entry.Exists() && !q.tree.Head(subject.ID).IsLive()
+	if isGoneSince || q.seenEntries[subject.ID] || q.seenPaths[path] {
+		return
+	}
+	q.seenEntries[subject.ID] = true
+	q.seenPaths[path] = true
+
+	b := q.extend(c, action)
+	if b.count == 0 {
+		b.dir = path.Dir()
+	}
+	for !path.Within(b.dir) {
+		b.dir = b.dir.Dir()
+	}
+	b.count++
+	if b.count > maxListed {
+		return
+	}
+	change := api.RecentChange{Folder: q.name, LogVersion: *q.reader.logVersion(q.view, c, after, before)}
+	if after.Entry.Exists() && path != after.Path {
+		change.CurrentPath, change.CurrentPathB64 = api.EncodePath(string(path))
+	}
+	b.listed = append(b.listed, change)
+}
+
+// isNews reports whether a person would want to hear of an action on x.
+func isNews(action string, x meta.Version) bool {
+	isInHiddenDirectory := strings.Contains("/"+string(x.Path.Dir()), "/.")
+	switch {
+	case !x.Entry.Exists(), x.Purged, isInHiddenDirectory, onlyScratch(x):
+		return false
+	case x.Entry.Kind == entry.Dir: // Otherwise its files tell the story.
+		return action == "rename"
+	}
+	return action != "attributes"
+}
+
+func (q *recentQuery) summarize(b *burst) api.RecentChange {
+	dir := meta.Version{Path: b.dir, Revision: b.newest.Revision, Entry: entry.Entry{Kind: entry.Dir}}
+	change := api.RecentChange{
+		Folder: q.name, LogVersion: *q.reader.logVersion(q.view, b.newest, dir, dir),
+		Count: b.count, FirstRevision: revisions.PublicNumber(q.folder, b.oldest.Revision),
+	}
+	change.Action = b.action
+	return change
+}
