@@ -46,6 +46,7 @@
 //	W21  reading and listing through a mount on the link of W12, beside rclone mount
 //	W22  a large file through a relay, as a ratio to the same through a relaying member
 //	W22b the memory of a relay with 1,000 idle nodes, which run only its client
+//	W23  searches and sorted listings of 100,000 files through the web API, each after a restart
 //
 // # Method
 //

@@ -85,6 +85,7 @@ func scenarios() []scenario {
 		mountScenario(),
 		relayScenario(),
 		idleRelayScenario(),
+		webScenario(),
 	}
 }
 
