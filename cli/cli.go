@@ -137,6 +137,7 @@ change becomes a numbered revision that you can look at or take back.
 		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newShareCommand(a), newConflictsCommand(a), newWaitCommand(a),
 		newPublicCommand(a), newMountCommand(a), newUnmountCommand(a))
 	addGroup("history", "Reading history:",
+		newFindCommand(a),
 		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newBisectCommand(a),
 		newCheckpointsCommand(a))
 	addGroup("marking", "Marking history:", newCommitCommand(a), newTagCommand(a), newTagsCommand(a))

@@ -31,7 +31,8 @@ func newLogCommand(a *app) *cobra.Command {
 		Long: `List a folder's revisions or a path's versions, newest first. Each revision
 names its first five changes; "lockstep show" lists them all. Renames are
 followed, and deleted paths still have a log. For a directory, the log covers
-everything in it. You can omit PATH if this machine syncs only one folder.
+everything in it. Without PATH, it covers the only folder that this machine
+syncs, or else all folders.
 
 Saves that wait for other machines have a name such as queued~hq3k2m9x1a instead
 of a number. If a revision was committed late, the log also shows when it was
@@ -39,7 +40,8 @@ saved.
 
 A --match pattern without a slash, such as '*.go', matches file names. One with
 a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
-		Example: `  lockstep log docs -n 10
+		Example: `  lockstep log --since 2h
+  lockstep log docs -n 10
   lockstep log docs:gone.txt
   lockstep log docs --match '*.go' --since "monday"`,
 		Args: cobra.MaximumNArgs(1),
@@ -80,37 +82,58 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	if r.Until, err = a.env.parseTimeFlag("until", o.until); err != nil {
 		return err
 	}
-	if hasPath {
+	var folders []api.Folder
+	if !hasPath {
+		if folders, err = foldersToLog(ctx, a.env, svc, o.checkpoint); err != nil {
+			return err
+		}
+	}
+	switch {
+	case hasPath:
 		r.Target, err = a.env.targetOfAnyVersion(o.path)
-	} else {
+	case len(folders) == 0:
 		r.Target, err = defaultFolder(ctx, a.env, svc, "log", o.checkpoint)
+	case o.before != 0:
+		err = badUsage("log: each folder has its own revision numbers, so name a folder, or use --until")
 	}
 	if err != nil {
 		return err
 	}
 	r.Target.Checkpoint = o.checkpoint
+	read := singleLog(ctx, svc, r)
+	if len(folders) > 0 {
+		read = mergedLog(ctx, svc, r, folders)
+	}
 	if a.out.json {
 		out := jsonArray{w: a.out.stdout}
-		if _, err := api.OpLog.Call(ctx, svc, r, func(e api.LogEntry) error { return out.add(logItem(e)) }); err != nil {
+		_, err := read(func(folder string, e api.LogEntry) error { return out.add(logItem(folder, e)) })
+		if err != nil {
 			return err
 		}
 		return out.close()
 	}
-	return printLog(ctx, a, svc, r, o.hashes)
+	return printLog(a, read, o.hashes)
 }
 
 // printLog prints a folder's revisions as they arrive, or a path's versions as a table.
-func printLog(ctx context.Context, a *app, svc api.Service, r api.LogRequest, withHashes bool) error {
+func printLog(a *app, read logReader, withHashes bool) error {
 	var versions *table
 	shortened := false
-	fresh, err := api.OpLog.Call(ctx, svc, r, func(e api.LogEntry) error {
+	fresh, err := read(func(folder string, e api.LogEntry) error {
 		if e.Commit != nil {
 			shortened = shortened || unlistedChanges(*e.Commit) > 0
-			_, err := io.WriteString(a.out.stdout, formatRevision(*e.Commit, withHashes))
+			text := formatRevision(*e.Commit, withHashes)
+			if folder != "" {
+				text = folder + "  " + text
+			}
+			_, err := io.WriteString(a.out.stdout, text)
 			return err
 		}
 		if versions == nil {
 			versions = newVersionTable(withHashes)
+		}
+		if folder != "" {
+			e.Version.Path = folder + ":" + e.Version.Path
 		}
 		return versions.addTo(a.out.stdout, versionRow(*e.Version, withHashes)...)
 	})
@@ -129,11 +152,17 @@ func printLog(ctx context.Context, a *app, svc api.Service, r api.LogRequest, wi
 	return nil
 }
 
-func logItem(e api.LogEntry) any {
+func logItem(folder string, e api.LogEntry) any {
 	if e.Version != nil {
-		return e.Version
+		return struct {
+			Folder string `json:"folder,omitempty"`
+			*api.LogVersion
+		}{folder, e.Version}
 	}
-	return e.Commit
+	return struct {
+		Folder string `json:"folder,omitempty"`
+		*api.LogCommit
+	}{folder, e.Commit}
 }
 
 func newVersionTable(withHashes bool) *table {

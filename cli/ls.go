@@ -62,7 +62,7 @@ PATH contains an @, add @head.`,
 	f := cmd.Flags()
 	f.BoolVar(&r.Deleted, "deleted", false, "list deleted paths")
 	f.BoolVarP(&r.Recursive, "recursive", "R", false, "include subdirectories")
-	f.StringVar(&r.Search, "search", "", "list only names that contain `TEXT`, ignoring case")
+	f.StringVar(&r.Search, "search", "", "list only names that match all `WORDS`, as in find")
 	addCheckpointFlag(cmd, &checkpoint)
 	return cmd
 }

@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func newFindCommand(a *app) *cobra.Command {
+	var r api.FindRequest
+	cmd := &cobra.Command{
+		Use:   "find WORD...",
+		Short: "Find files by name, even deleted or renamed ones",
+		Long: `Search the names in all folders, including those that this machine does not
+sync. Deleted files and earlier names are found too, while history has them.
+Temporary and purged files are not. The best matches come first.
+
+All words must match, in any order, without regard to case or accents. If one is
+in a file's name, the others may be in the directories above it. A word with *
+or ? is a pattern for the whole name. Quote it, or your shell may expand it.`,
+		Example: `  lockstep find tax 2025
+  lockstep find '*.pdf' --folder docs`,
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if r.Limit < 1 || r.Limit > api.MaxListLimit {
+				return badUsage("find: invalid -n %d: use a number from 1 to %d", r.Limit, api.MaxListLimit)
+			}
+			r.Query = strings.Join(args, " ")
+			return runFind(cmd.Context(), a, r)
+		},
+	}
+	cmd.Flags().StringVar(&r.Folder, "folder", "", "search only the folder `NAME`")
+	cmd.Flags().IntVarP(&r.Limit, "number", "n", api.DefaultFindLimit, "list at most `N` matches")
+	return cmd
+}
+
+func runFind(ctx context.Context, a *app, r api.FindRequest) error {
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	res, err := api.OpFind.Call(ctx, svc, r)
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
+	}
+	a.out.notice(res.Notice)
+	if len(res.Items) == 0 {
+		a.out.notice("no names match")
+		return nil
+	}
+	t := newTable("MODIFIED", "SIZE", "PATH")
+	t.right = map[int]bool{1: true}
+	for _, x := range res.Items {
+		if err := t.addTo(a.out.stdout, foundRow(x)...); err != nil {
+			return err
+		}
+	}
+	if err := t.print(a.out.stdout); err != nil {
+		return err
+	}
+	if res.More {
+		a.out.notice("more names match; add a word, or list all in a folder with `lockstep ls FOLDER --search WORDS`")
+	}
+	if i := slices.IndexFunc(res.Items, func(x api.Found) bool { return x.Deleted != nil }); i >= 0 {
+		target := shellQuote(foundPath(res.Items[i]))
+		a.out.notice(fmt.Sprintf("to bring back a deleted file, run for example `lockstep undelete %s`", target))
+	}
+	return nil
+}
+
+func foundPath(x api.Found) string { return x.Folder + ":" + printable(x.Path) }
+
+func foundRow(x api.Found) []string {
+	modified := "-"
+	if x.MTime != nil {
+		modified = formatTime(*x.MTime)
+	}
+	path := foundPath(x)
+	length := size(x.Size)
+	if x.Kind == "directory" {
+		path += "/"
+		length = "-"
+	}
+	if x.EarlierPath != "" {
+		path += " (was " + printable(x.EarlierPath) + ")"
+	}
+	if x.Deleted != nil {
+		path += " (deleted " + formatTime(x.Deleted.Time) + ")"
+	}
+	if x.Provisional {
+		path += provisionalNote
+	}
+	return []string{modified, length, path}
+}
