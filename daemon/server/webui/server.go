@@ -32,10 +32,6 @@ const (
 	clientTimeout = 30 * time.Second
 	// maxConnections keeps clients from using up the file descriptors that syncing needs.
 	maxConnections = 128
-
-	pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
-		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
-	apiPolicy = "default-src 'none'; frame-ancestors 'none'; sandbox"
 )
 
 //go:embed static
@@ -196,7 +192,7 @@ func serveStatic(w http.ResponseWriter, r *http.Request) {
 	}
 	h := w.Header()
 	h.Set("Content-Type", cmp.Or(staticTypes[path.Ext(name)], "text/plain; charset=utf-8"))
-	h.Set("Content-Security-Policy", pagePolicy)
+	setStaticPolicy(h, name, data)
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache")
 	load().send(w, r)

@@ -1,5 +1,5 @@
 // Copies the libraries that package.json pins into static/third_party. Run it with `npm ci && npm run vendor`.
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 
 const modules = new URL("../node_modules/", import.meta.url);
 const destination = new URL("../static/third_party/", import.meta.url);
@@ -12,21 +12,27 @@ const libraries = {
 
   "markdown-it": { "markdown-it.js": "dist/browser/markdown-it.esm.min.mjs" },
   // The legacy build also runs on phones that are a few years old.
-  "pdfjs-dist": { "pdf.js": "legacy/build/pdf.min.mjs", "pdf.worker.js": "legacy/build/pdf.worker.min.mjs" },
+  "pdfjs-dist": {
+    "pdf.js": "legacy/build/pdf.min.mjs",
+    "pdf.worker.js": "legacy/build/pdf.worker.min.mjs",
+    "pdf.viewer.js": "legacy/web/pdf_viewer.mjs",
+    "pdf.viewer.css": "legacy/web/pdf_viewer.css",
+  },
 
   photoswipe: { "photoswipe.js": "dist/photoswipe.esm.min.js", "photoswipe.css": "dist/photoswipe.css" },
 
   "tus-js-client": { "tus.js": "dist/tus.min.js" },
 };
 
+// What pdf.js loads for some documents, with the licenses: the character maps of East Asian fonts, the decoders for
+// scans, and the two standard fonts that a system's own cannot replace.
+const pdfData = { cmaps: /./, wasm: /(jbig2|openjpeg)(\.wasm)?$/i, standard_fonts: /Symbol|Dingbats|LICENSE_FOXIT/ };
+
 // tsc reads these in place of the copies, and so finds the types in the packages.
 const declarations = {
   preact: 'export * from "preact";',
   hooks: 'export * from "preact/hooks";',
   htm: 'export { default } from "htm";',
-  "markdown-it": 'export { default } from "markdown-it";',
-  pdf: 'export * from "pdfjs-dist";',
-  "pdf.worker": "export {};",
   photoswipe: 'export { default } from "photoswipe";',
   tus: "export {};",
   lucide: "declare const icons: Record<string, [string, Record<string, string>][]>;\nexport default icons;",
@@ -70,11 +76,22 @@ function license(library) {
   return `${library} ${version}\n\n${read(`${library}/LICENSE`)}`;
 }
 
+function copyPDFData() {
+  mkdirSync(new URL("pdf/", destination));
+  for (const [directory, wanted] of Object.entries(pdfData)) {
+    const source = new URL(`pdfjs-dist/${directory}/`, modules);
+    for (const name of readdirSync(source)) {
+      if (wanted.test(name)) copyFileSync(new URL(name, source), new URL(`pdf/${name}`, destination));
+    }
+  }
+}
+
 rmSync(destination, { recursive: true, force: true });
 mkdirSync(destination);
 for (const [library, files] of Object.entries(libraries)) {
   for (const [name, source] of Object.entries(files)) write(name, forBrowser(read(`${library}/${source}`)));
 }
 for (const [name, text] of Object.entries(declarations)) write(`${name}.d.ts`, `${text}\n`);
+copyPDFData();
 write("lucide.js", iconModule());
 write("LICENSES.txt", Object.keys(libraries).map(license).join("\n----\n\n"));

@@ -57,6 +57,9 @@ func (v *visit) serveFile(ctx context.Context, entry api.DriveEntry) error {
 	}
 }
 
+// scriptedPreviews lists the formats that are never sent with their own type. The app's preview/link.js shows them.
+var scriptedPreviews = map[string]string{".pdf": "pdf", ".md": "markdown", ".markdown": "markdown", ".svg": "svg"}
+
 type filePage struct {
 	frame
 	Size     int64
@@ -66,6 +69,8 @@ type filePage struct {
 	Text    string
 	// Shortened is true if Text is only the start of the file.
 	Shortened bool
+	// Scripted is one of scriptedPreviews, which takes the place of the text, or empty.
+	Scripted string
 }
 
 func (v *visit) showFile(ctx context.Context, entry api.DriveEntry) {
@@ -77,6 +82,9 @@ func (v *visit) showFile(ctx context.Context, entry api.DriveEntry) {
 			page.Text = text
 			page.Shortened = entry.Size > maxTextPreview
 		}
+	}
+	if entry.Size > 0 {
+		page.Scripted = scriptedPreviews[strings.ToLower(path.Ext(v.name()))]
 	}
 	writePage(v.w, http.StatusOK, "file", page)
 }

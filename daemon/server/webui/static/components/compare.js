@@ -1,70 +1,74 @@
-// Previews and comparisons of file content. Text is shown as text, and images only through <img>,
-// in which scripts do not run.
+// Comparisons of two versions: line by line for text, and side by side for everything else.
 import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
-import { html, useState } from "../lib/view.js";
+import { html } from "../lib/view.js";
+import { kindOf } from "../preview/content.js";
 import { Empty, Loaded } from "./basic.js";
+import { Preview } from "./preview.js";
 
-const MAX_PREVIEW_BYTES = 32 << 20;
+/** @typedef {Omit<Api.DiffLine, "op"> & {op: string}} Line */
 
-export const isImage = (path) => /\.(png|jpe?g|gif|webp|avif|bmp|svg)$/i.test(path);
+/**
+ * isComparedAsText judges by the name. Versions of other files are shown side by side, each in a LabeledPreview.
+ * @param {string} path
+ */
+export const isComparedAsText = (path) => ["text", "markdown"].includes(kindOf(path));
 
-async function imageURL(version, path, signal) {
-  const { url } = await call("link", version, signal);
-  if (!/\.svg$/i.test(path)) return url;
-  // The daemon never serves content as SVG. A data URL has no origin, even in a tab of its own.
-  const response = await fetch(url, { signal });
-  return `data:image/svg+xml,${encodeURIComponent(await response.text())}`;
-}
-
-export function ImagePreview({ version, path, size, label }) {
-  const source = useLoad(
-    async (signal) => (size > MAX_PREVIEW_BYTES ? null : imageURL(version, path, signal)),
-    version,
-  );
-  const [broken, setBroken] = useState(null);
-  const image = (url) =>
-    url === null || url === broken
-      ? html`<${Empty} icon="file" title="No preview">Download this version to open it.<//>`
-      : html`<img src=${url} alt=${label} onError=${() => setBroken(url)} />`;
-  return html`<figure>
-    <${Loaded} from=${source}>${image}<//>
+/** @param {import("./preview.js").FileVersion & {label: string}} props */
+export function LabeledPreview({ label, ...file }) {
+  return html`<figure class="preview-version">
+    <${Preview} ...${file} />
     <figcaption>${label}</figcaption>
   </figure>`;
 }
 
-/** TextDiff compares two versions, in two columns if split is set. Without before, it shows after. */
+/**
+ * TextDiff compares two versions, in two columns if split is set. An absent version is empty.
+ * @param {{before?: Api.FileVersion, after?: Api.FileVersion, split?: boolean}} props
+ */
 export function TextDiff({ before, after, split }) {
   const diff = useLoad((signal) => call("compare", { old: before, new: after }, signal), [before, after]);
+  /** @param {Api.Comparison} comparison */
   function table({ kind, lines, more }) {
     if (kind !== "text") {
-      const title = kind === "binary" ? "This file is not text" : "This file is too large to show";
-      return html`<${Empty} icon="file" title=${title}>Download it to open it.<//>`;
+      const title =
+        kind === "binary" ? "These versions cannot be compared here" : "These versions are too large to compare";
+      return html`<${Empty} icon="file" title=${title}>Download them to see what differs.<//>`;
     }
     if (!lines?.length)
       return html`<${Empty} icon="file" title=${before ? "The content is the same" : "This file is empty"} />`;
-    const rows = split ? pairLines(lines).map(splitRow) : lines.map(before ? unifiedRow : plainRow);
+    const rows = split ? pairLines(lines).map(splitRow) : lines.map(unifiedRow);
     return html`<div class="diff" tabindex="0" role="group" aria-label="File content">${rows}</div>
       ${more && html`<p class="padded muted">Only the first part is shown. Download the file to see the rest.</p>`}`;
   }
   return html`<${Loaded} from=${diff}>${table}<//>`;
 }
 
+/** @param {number} [n] */
 const lineNumber = (n) => html`<span class="line-number">${n || ""}</span>`;
-const plainRow = (line) => html`<div class="line">${lineNumber(line.new)}<span class="text">${line.text}</span></div>`;
+/** @param {Line} line */
 const unifiedRow = (line) => diffLine(line, line.old, line.new);
+/** @param {(Line | undefined)[]} row */
 const splitRow = ([left, right]) =>
   html`<div class="halves">${diffLine(left, left?.old)}${diffLine(right, right?.new)}</div>`;
 
-function diffLine(line = { op: "absent" }, ...numbers) {
+/**
+ * @param {Line} line
+ * @param {(number | undefined)[]} numbers
+ */
+function diffLine(line = { op: "absent", text: "" }, ...numbers) {
   const sign = { insert: "+", delete: "−", gap: "⋯" }[line.op];
   return html`<div class="line ${line.op}">
     ${numbers.map(lineNumber)}<span class="sign">${sign}</span><span class="text">${line.text}</span>
   </div>`;
 }
 
-// pairLines aligns each run of deleted lines with the inserted lines that replace it.
+/**
+ * pairLines aligns each run of deleted lines with the inserted lines that replace it.
+ * @param {Line[]} lines
+ */
 function pairLines(lines) {
+  /** @type {Line[][]} */
   const rows = [];
   let left = 0;
   let right = 0;

@@ -2,15 +2,20 @@
 import { display } from "../lib/path.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Button, Dialog, openDialog } from "./actions.js";
-import { Field, Notice, Sentence } from "./basic.js";
+import { Checkbox, Field, Notice, Sentence } from "./basic.js";
 
 const MARKER = /^(?:[<>]{7}(?: .*)?|={7})$/m;
 
-/** MergeOffer offers the ways to merge a conflicts/draft result. save takes the edited text, if any. */
+/** @typedef {(text?: string) => Promise<void>} Save takes the edited text, if any */
+
+/**
+ * MergeOffer offers the ways to merge a conflict.
+ * @param {{draft: Api.ConflictDraft, path: string, save: Save}} props
+ */
 export function MergeOffer({ draft, path, save }) {
   const clean = draft.state === "clean";
   const editable = draft.text !== null;
-  const edit = () => openDialog(MergeEditor, { initial: draft.text, path, save });
+  const edit = () => openDialog(MergeEditor, { initial: draft.text ?? "", path, save });
   return html`<div class="inline padded merge-offer">
     <p class="grow">${explain(draft).map((text) => html`<${Sentence} text=${text} />`)}</p>
     ${editable && html`<${Button} class=${clean ? "" : "primary"} action=${edit}>Edit and merge<//>`}
@@ -18,6 +23,7 @@ export function MergeOffer({ draft, path, save }) {
   </div>`;
 }
 
+/** @param {Api.ConflictDraft} draft */
 function explain({ state, note, text, conflict }) {
   if (state === "unavailable") return [`these versions cannot be merged, because ${note}`];
   if (state === "clean") return ["the edits do not overlap, so you can keep both"];
@@ -26,18 +32,21 @@ function explain({ state, note, text, conflict }) {
   return [why, `the browser cannot edit this file; run \`lockstep conflicts resolve ${conflict.id} --tool\``];
 }
 
+/** @param {{initial: string, path: string, save: Save}} props */
 function MergeEditor({ initial, path, save }) {
   const [text, setText] = useState(initial);
   const [keepMarkers, setKeepMarkers] = useState(false);
   const marked = MARKER.test(text);
-  const editor = useRef();
+  const editor = useRef(/** @type {HTMLElement | null} */ (null));
   const edited = text !== initial;
 
   // Closing the dialog and reloading must not discard the user's work without asking.
   useEffect(() => {
-    if (!edited) return;
-    const dialog = editor.current.closest("dialog");
+    const dialog = editor.current?.closest("dialog");
+    if (!edited || !dialog) return;
+    /** @param {Event} event */
     const prevent = (event) => event.preventDefault();
+    /** @param {Event} event */
     const ask = (event) => confirm("Discard your edits?") || event.preventDefault();
     dialog.addEventListener("cancel", ask);
     addEventListener("beforeunload", prevent);
@@ -47,20 +56,14 @@ function MergeEditor({ initial, path, save }) {
     };
   }, [edited]);
 
-  async function action() {
-    try {
-      await save(text);
-    } catch (error) {
+  const action = () =>
+    save(text).catch((error) => {
       if (error.code === "failed") error.hint = "copy your text before you close the editor, and then try again";
       throw error;
-    }
-  }
+    });
   const warning = html`<${Notice} tone="warn">
     <p>Conflict markers remain. Keep the lines that you want, and delete the markers around them.</p>
-    <label class="inline">
-      <input type="checkbox" checked=${keepMarkers} onChange=${(event) => setKeepMarkers(event.target.checked)} />
-      Save with the markers
-    </label>
+    <${Checkbox} value=${keepMarkers} onValue=${setKeepMarkers}>Save with the markers<//>
   <//>`;
   return html`<${Dialog}
     title="Merge ${display(path)}"

@@ -7,7 +7,7 @@ import { folderURL } from "../lib/router.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Button, Dialog } from "./actions.js";
 import { ErrorNotice, Icon } from "./basic.js";
-import { ImagePreview } from "./compare.js";
+import { LabeledPreview } from "./compare.js";
 
 // A browser opens only six connections to a host. Thumbnails take turns on two, so that the rest
 // of the page never waits for them.
@@ -111,9 +111,10 @@ export function Viewer({ folder, request, start }) {
     <button type="button" aria-disabled=${isLast} onClick=${() => step(1)}>Next</button>`;
   return html`<${Dialog} title="Photos">
     <div class="viewer">
-      <${ImagePreview}
+      <${LabeledPreview}
         key=${path}
-        version=${version}
+        folder=${folder}
+        rev=${rev}
         path=${path}
         size=${entry.size}
         label="${display(baseName(path))} · ${bytes(entry.size)}"

@@ -1,6 +1,6 @@
 import { Button, notify } from "../components/actions.js";
 import { Card, Empty, Loaded, PageHeader } from "../components/basic.js";
-import { ImagePreview, isImage, TextDiff } from "../components/compare.js";
+import { isComparedAsText, LabeledPreview, TextDiff } from "../components/compare.js";
 import { MergeOffer } from "../components/merge.js";
 import { ComingConflicts } from "../components/waiting.js";
 import { call, download } from "../lib/api.js";
@@ -83,14 +83,14 @@ function Conflict({ conflict, onResolved }) {
         </div>
       </div>
       ${base && html`<${TextDiff} before=${base} after=${content(side)} />`}
-      ${isImage(path) && content(side) && html`<${ImagePreview} version=${content(side)} path=${path} size=${side.size} label="From ${author}" />`}
+      ${!isComparedAsText(path) && content(side) && html`<${LabeledPreview} folder=${folder} path=${pathOf(side)} rev=${side.revision} size=${side.size} label="From ${author}" />`}
     </div>`;
   }
 
   function sides(draft) {
     const { current, other } = draft.conflict;
-    const base = draft.has_base && !isImage(path) ? content(draft.conflict.base) : undefined;
-    const comparesSides = !base && !isImage(path) && Boolean(content(current) ?? content(other));
+    const base = draft.has_base && isComparedAsText(path) ? content(draft.conflict.base) : undefined;
+    const comparesSides = !base && isComparedAsText(path) && Boolean(content(current) ?? content(other));
     return html`<${MergeOffer} draft=${draft} path=${path} save=${(text) => submit("conflicts/merge", { text })} />
       <div class="halves ${base ? "changes" : ""}">
         ${column(current, "current", draft.current_author, base)}${column(other, "other", draft.other_author, base)}

@@ -1,9 +1,10 @@
 // The versions of one file.
 import { Button, openDialog } from "../components/actions.js";
 import { ActionBadge, Card, Empty, Loaded, Pager } from "../components/basic.js";
-import { ImagePreview, isImage, TextDiff } from "../components/compare.js";
+import { isComparedAsText, LabeledPreview, TextDiff } from "../components/compare.js";
 import { Breadcrumbs, historyVersion, loadLog } from "../components/history.js";
 import { LinkDialog } from "../components/links.js";
+import { Preview } from "../components/preview.js";
 import { erasures, PurgeOption } from "../components/purge.js";
 import { RollbackDialog } from "../components/restore.js";
 import { call, download } from "../lib/api.js";
@@ -103,10 +104,19 @@ function Version({ folder, canLink, version, previous, latest, mode, setMode }) 
   function preview() {
     if (!hasContent(version))
       return html`<${Empty} icon="link" title=${version.kind === "symlink" ? "Symbolic link" : "Directory"} />`;
-    if (!isImage(path)) return html`<${TextDiff} before=${content(before)} after=${content(after)} />`;
-    const image = (v) =>
-      v && html`<${ImagePreview} version=${content(v)} path=${path} size=${v.size} label=${revisionTitle(v)} />`;
-    return html`<div class=${before ? "halves" : ""}>${image(before)}${image(after)}</div>`;
+    if (!before) return html`<${Preview} folder=${folder} path=${path} rev=${version.revision} size=${version.size} />`;
+    if (isComparedAsText(path)) return html`<${TextDiff} before=${content(before)} after=${content(after)} />`;
+    const sides = [before, after].map(
+      (v) =>
+        html`<${LabeledPreview}
+          folder=${folder}
+          path=${pathOf(v)}
+          rev=${v.revision}
+          size=${v.size}
+          label=${revisionTitle(v)}
+        />`,
+    );
+    return html`<div class="halves">${sides}</div>`;
   }
   return html`<header>
       <div class="push">
