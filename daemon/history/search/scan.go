@@ -136,12 +136,16 @@ func (s *scanner) readAll(ctx context.Context) error {
 
 // consider reports whether the name of version matches, and adds the entry if it may be among the best.
 func (s *scanner) consider(newest, version *history.Record) bool {
+	// Names outside the root are not even compared, so that the duration of a search does not give them away.
+	if s.Root != entry.Root && !s.directory(newest.Parent, 0).isInRoot {
+		return false
+	}
 	m := s.Query.match(version.Name)
 	if m.terms == 0 {
 		return false
 	}
 	parent := s.directory(newest.Parent, 0)
-	if !parent.isInRoot || m.terms|parent.words != s.Query.all() {
+	if m.terms|parent.words != s.Query.all() {
 		return false
 	}
 	c := candidate{Hit: Hit{Record: *newest}}
@@ -216,7 +220,9 @@ func (s *scanner) directory(dir entry.ID, depth int) directory {
 	}
 	version := s.Tree.Head(dir)
 	d := s.directory(version.Parent, depth+1)
-	d.words |= s.Query.match(version.Name).words
+	if d.isInRoot {
+		d.words |= s.Query.match(version.Name).words
+	}
 	d.isHidden = d.isHidden || strings.HasPrefix(version.Name, ".")
 	if len(s.directories) == maxDirectories {
 		clear(s.directories)

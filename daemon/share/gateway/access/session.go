@@ -171,15 +171,19 @@ func (s *Session) operations() api.Handlers {
 	h := api.Handlers{}
 	files := driveOperations{s}
 	past := historyOperations{s}
+	names := findOperations{s}
 	api.OpDriveStat.Handle(h, files.stat)
 	api.OpDriveList.Handle(h, files.list)
 	api.OpDriveRead.Handle(h, files.read)
 	api.OpDriveChange.Handle(h, files.change)
 	if !s.isDevice() {
 		api.OpUndo.Handle(h, past.undoOwn)
+		api.OpFind.Handle(h, names.findCurrent)
 		return h
 	}
 	api.OpList.Handle(h, past.list)
+	api.OpFind.Handle(h, names.find)
+	api.OpRecent.Handle(h, names.recent)
 	api.OpLog.Handle(h, past.log)
 	api.OpShow.Handle(h, past.show)
 	api.OpUndo.Handle(h, past.undo)

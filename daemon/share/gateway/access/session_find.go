@@ -1,0 +1,100 @@
+package access
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/history/search"
+)
+
+// findOperations has a session's handlers that span its folders. Only findCurrent is for logins.
+type findOperations struct{ session *Session }
+
+func (o findOperations) find(ctx context.Context, r api.FindRequest) (api.FindResult, error) {
+	return acrossFolders(o.session, r.Folder, func(folders []string) (api.FindResult, error) {
+		request := api.FindRequest{Query: r.Query, Folders: folders, Limit: r.Limit}
+		return o.session.shares.opts.History.Find(ctx, request)
+	})
+}
+
+func (o findOperations) recent(ctx context.Context, r api.RecentRequest) (api.RecentResult, error) {
+	return acrossFolders(o.session, r.Folder, func(folders []string) (api.RecentResult, error) {
+		return o.session.shares.opts.History.Recent(ctx, api.RecentRequest{Folders: folders, Limit: r.Limit})
+	})
+}
+
+// accessesTo is like accesses, but returns only one if folder is not empty.
+func (s *Session) accessesTo(folder string) ([]*Access, error) {
+	if folder == "" {
+		return s.accesses()
+	}
+	a, err := s.Access(folder)
+	return []*Access{a}, err
+}
+
+// acrossFolders calls read with the names of the session's folders, or only with the given one.
+func acrossFolders[Result any](s *Session, folder string, read func([]string) (Result, error)) (Result, error) {
+	var none Result
+	accesses, err := s.accessesTo(folder)
+	if err != nil {
+		return none, err
+	}
+	names := make([]string, len(accesses))
+	for i, a := range accesses {
+		names[i] = a.folder
+	}
+	result, err := read(names)
+	if err != nil {
+		return none, err
+	}
+	for _, a := range accesses {
+		// See guarded. The session may still have its other folders, which the next request finds out.
+		if a.newGuard().check() != nil {
+			return none, ErrUnavailable
+		}
+	}
+	return result, nil
+}
+
+// findCurrent searches what a login can list.
+func (o findOperations) findCurrent(ctx context.Context, r api.FindRequest) (result api.FindResult, err error) {
+	accesses, err := o.session.accessesTo(r.Folder)
+	if err != nil {
+		return result, err
+	}
+	a := accesses[0]
+	if a.share.UploadOnly { // Even the duration of a search would say something about the files of others.
+		return result, ErrNotOffered
+	}
+	query, err := search.Compile(r.Query)
+	if err != nil {
+		return result, err
+	}
+	err = a.look(func(s *sight) error {
+		head, err := s.view.In(s.share.Folder).Head()
+		if err != nil {
+			return err
+		}
+		scan := search.Scan{
+			Query: query, Tree: s.tree, Head: head.Revision, Root: s.root.ID, Limit: r.Limit, Describe: s.describeHit,
+		}
+		result, err = scan.Run(ctx)
+		return err
+	})
+	return result, err
+}
+
+// describeHit says no more than a listing does, so nothing about machines or revisions.
+func (s *sight) describeHit(hit search.Hit) (found api.Found, ok bool, _ error) {
+	path := s.tree.Path(hit.ID)
+	// A path that is too long may lack its beginning.
+	if !s.sees(hit.Record) || path.Check() != nil {
+		return found, false, nil
+	}
+	found.Folder = s.access.folder
+	found.Path, found.PathB64 = api.EncodePath(string(path.Rebase(s.tree.Path(s.root.ID), "")))
+	found.Kind = hit.Kind.String()
+	found.Size = hit.Size
+	found.MTime = new(s.describe(hit.Record).ModTime)
+	return found, true, nil
+}
