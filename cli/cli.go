@@ -135,7 +135,7 @@ change becomes a numbered revision that you can look at or take back.
 	addGroup("start", "Getting started:", newUpCommand(a), newUICommand(a), newStopCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newShareCommand(a), newConflictsCommand(a), newWaitCommand(a),
-		newPublicCommand(a), newMountCommand(a), newUnmountCommand(a))
+		newDeviceCommand(a), newPublicCommand(a), newMountCommand(a), newUnmountCommand(a))
 	addGroup("history", "Reading history:",
 		newFindCommand(a),
 		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newBisectCommand(a),

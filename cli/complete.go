@@ -72,7 +72,7 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 		return c.fromDaemon(toComplete, tagNames)
 	case strings.HasPrefix(word, "PATH@"), strings.HasPrefix(word, "PATH[@"), strings.HasPrefix(word, "FOLDER@"), strings.HasPrefix(word, "FOLDER[@"):
 		return c.version(word, toComplete)
-	case word == "FOLDER", word == "NAME" && parent == "folder":
+	case word == "FOLDER", strings.HasPrefix(word, "FOLDER[:"), word == "NAME" && parent == "folder":
 		return c.fromDaemon(toComplete, folderNames)
 	case word == "NAME" && parent == "node":
 		return c.fromDaemon(toComplete, nodeNames)
@@ -80,6 +80,8 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 		return c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) ([]string, error) {
 			return guestNames(ctx, svc, args[0])
 		})
+	case word == "NAME" && parent == "device" && cmd.Name() == "rm":
+		return c.fromDaemon(toComplete, deviceNames)
 	case word == "ID" && parent == "conflicts":
 		return c.fromDaemon(toComplete, conflictIDs)
 	case word == "PATH" && addsFolder, word == "DIR", word == "NEWPATH":

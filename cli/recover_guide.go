@@ -74,12 +74,18 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 		return nil, err
 	}
 	declined := errors.New("declined")
+	devices := make(map[string]bool)
 	for _, g := range shares.Guests {
-		if g.State != api.GuestSuspended {
+		isRepeat := g.Kind == api.ShareKindDevice && devices[g.Name]
+		if g.State != api.GuestSuspended || isRepeat {
 			continue
 		}
 		question := fmt.Sprintf("Resume the %s %q of %s (%s)? Say no if you had revoked it.",
 			g.Kind, g.Name, g.Folder, shareTerms(g))
+		if g.Kind == api.ShareKindDevice {
+			devices[g.Name] = true
+			question = fmt.Sprintf("Resume the device %q in all its folders? Say no if you had revoked any.", g.Name)
+		}
 		err := a.prompt.confirm(ctx, question, declined)
 		if err == nil {
 			err = runShareSet(ctx, a, api.ShareSetRequest{Folder: g.Folder, Name: g.Name, Resume: true})

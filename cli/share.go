@@ -71,8 +71,8 @@ func newShareAddCommand(a *app) *cobra.Command {
 	var r api.ShareAddRequest
 	var limits shareLimits
 	cmd := &cobra.Command{
-		Use:   "add FOLDER NAME",
-		Short: "Invite a guest to one folder, or create a WebDAV login",
+		Use:   "add FOLDER[:DIR] NAME",
+		Short: "Invite a guest to one folder, or create a login",
 		Long: `Print an invitation to FOLDER, which the guest passes to "lockstep share accept".
 It works once, for one machine, within seven days. Anyone who has it can use it.
 The guest's changes appear in history under NAME. Running this again before the
@@ -81,10 +81,10 @@ guest has accepted replaces the invitation.
 The guest gets the files that the folder has now, and every version from now on.
 It must be able to connect to one of your machines.
 
-With --webdav, print an address, user name and password for a phone or a file
-manager instead. That needs "lockstep public on" on one of your machines. With
---upload-only, the login can add files and list its own, but cannot download
-anything or change other files.
+With --webdav, print an address, user name and password for a browser or a
+WebDAV app instead. That needs "lockstep public on" on one of your machines.
+Such a login can be limited to the directory DIR. With --upload-only, it can add
+files and list its own, but cannot download anything or change other files.
 
 A writer cannot change hooks and settings that run code on your machines, such
 as .husky, .envrc and .vscode, unless you give --allow-hooks. A guest also has
@@ -93,10 +93,19 @@ to accept with --trust to sync them.
 A quota counts all that the guest has ever added, because history keeps it.`,
 		Example: `  lockstep share add photos alice
   lockstep share add trip bob --write --quota 5GiB --expires 30d
+  lockstep share add photos:wedding "Sam Müller" --webdav --write
   lockstep share add photos phone --webdav --upload-only`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r.Folder = folderArg(args[0])
+			r.Folder = args[0]
+			if strings.Contains(args[0], ":") {
+				target, err := a.env.target(args[0])
+				if err != nil {
+					return err
+				}
+				r.Folder = target.Folder
+				r.Path = target.Rel
+			}
 			r.Name = args[1]
 			if err := checkLoginFlags(r); err != nil {
 				return err
@@ -145,7 +154,7 @@ func runShareAdd(ctx context.Context, a *app, r api.ShareAddRequest, limits shar
 func explainInvitation(inv api.ShareInvitation) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
-	say("invited %s to %s: %s", inv.Name, inv.Folder, shareTerms(inv.Guest))
+	say("invited %s to %s: %s", shareLabel(inv.Name, inv.Label), inv.Folder, shareTerms(inv.Guest))
 	if inv.Replaced {
 		say("the earlier invitation for %s no longer works", inv.Name)
 	}
@@ -278,20 +287,20 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	if g.Kind == api.ShareKindLink {
 		fmt.Fprintf(a.out.stdout, "the link %s to %s is %s\n", g.Name, linkTarget(g), shareTerms(g))
 	} else {
-		fmt.Fprintf(a.out.stdout, "%s is shared with %s: %s\n", g.Folder, g.Name, shareTerms(g))
+		fmt.Fprintf(a.out.stdout, "%s is shared with %s: %s\n", sharedPlace(g), g.Name, shareTerms(g))
 	}
 	setsExpiry := r.NeverExpires || !r.Expires.IsZero()
 	if setsExpiry && g.Kind == api.ShareKindLink && g.State == api.GuestActive {
 		fmt.Fprintln(a.out.stdout, "its URL stays the same, and works again if it had expired")
 	}
-	if r.AllowHooks != nil && g.AllowHooks && g.Accepted && !isLoginOrLink(g) {
+	if r.AllowHooks != nil && g.AllowHooks && g.Accepted && !usesSite(g) {
 		fmt.Fprintf(a.out.stdout, "hooks sync only if %s accepted with --trust; if not, run `lockstep share rm %s %s` and invite %[1]s again with --write --allow-hooks\n",
 			g.Name, g.Folder, g.Name)
 	}
-	if r.Write != nil && g.Write && g.Accepted && !isLoginOrLink(g) {
+	if r.Write != nil && g.Write && g.Accepted && !usesSite(g) {
 		fmt.Fprintf(a.out.stdout, "any changes that %s made while the share was read-only will now be sent\n", g.Name)
 	}
-	if r.Resume && g.State == api.GuestActive && !g.Online && !isLoginOrLink(g) {
+	if r.Resume && g.State == api.GuestActive && !g.Online && !usesSite(g) {
 		var sb strings.Builder
 		wrapPhrase(&sb, "", 2, fmt.Sprintf(resumeAdvice, g.Folder, g.Name))
 		fmt.Fprint(a.out.stdout, sb.String())
@@ -310,6 +319,9 @@ func printShareAdvice(w io.Writer, guests []api.Guest) error {
 			format = "%[2]s has left %[1]s; to end its access, run `lockstep share rm %[1]s %[2]s`"
 		case g.NeedsQuota:
 			format = "%[2]s has files waiting for quota; to allow more, run `lockstep share set %[1]s %[2]s --quota SIZE`"
+		case g.State == api.GuestSuspended && g.Device != "" && !advised[g.State]:
+			format = "the link %[2]s is suspended; resume its device (see `lockstep device ls`), " +
+				"and if that is not enough, run `lockstep share set %[1]s %[2]s --resume`"
 		case advised[g.State]:
 			continue
 		case g.State == api.GuestSuspended:
@@ -359,9 +371,12 @@ func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
 		return printJSON(a.out.stdout, g)
 	}
 	format := "revoked the invitation to %s for %s\n"
-	if isLoginOrLink(g) {
+	switch {
+	case g.Kind == api.ShareKindDevice:
+		format = "took %s away from the device %s; to revoke any other folders too, run `lockstep device rm %[2]s`\n"
+	case usesSite(g):
 		format = "revoked the " + string(g.Kind) + " %[2]s for %[1]s\n"
-	} else if g.Accepted {
+	case g.Accepted:
 		format = "stopped sharing %s with %s, who keeps the files received so far\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, g.Folder, g.Name)
@@ -389,7 +404,7 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 		return err
 	}
 	w := a.out.stdout
-	needsSite := slices.ContainsFunc(shares.Guests, isLoginOrLink)
+	needsSite := slices.ContainsFunc(shares.Guests, usesSite)
 	if !needsSite {
 		shares.Warnings = nil // They concern only links and logins.
 	}
@@ -419,7 +434,7 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 
 func printGuests(w io.Writer, guests []api.Guest) error {
 	header := []string{"FOLDER", "GUEST", "STATE", "ACCESS", "USED", "EXPIRES", "LAST CONTACT"}
-	withKinds := slices.ContainsFunc(guests, isLoginOrLink)
+	withKinds := slices.ContainsFunc(guests, usesSite)
 	if withKinds {
 		header[1] = "NAME"
 		header = append(header, "KIND")
@@ -430,7 +445,10 @@ func printGuests(w io.Writer, guests []api.Guest) error {
 		if !g.Accepted {
 			expires = g.AcceptBy
 		}
-		row := []string{g.Folder, g.Name, guestStateLabel(g), rightsLabel(g), usageLabel(g.Used, g.Quota), formatMinute(expires), contactLabel(g.Online, g.LastContact)}
+		row := []string{
+			g.Folder, shareLabel(g.Name, g.Label), guestStateLabel(g), rightsLabel(g), usageLabel(g.Used, g.Quota),
+			formatMinute(expires), contactLabel(g.Online, g.LastContact),
+		}
 		if withKinds {
 			row = append(row, kindLabel(g))
 		}

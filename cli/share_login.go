@@ -25,15 +25,33 @@ func checkLoginFlags(r api.ShareAddRequest) error {
 func printLogin(out *printer, login api.ShareInvitation) error {
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
-	say("created the WebDAV login %s for %s: %s", login.Name, login.Folder, shareTerms(login.Guest))
+	say("created the WebDAV login %s for %s: %s",
+		shareLabel(login.Name, login.Label), sharedPlace(login.Guest), shareTerms(login.Guest))
 	say("the password is not shown again; to revoke it, run `lockstep share rm %s %s`", login.Folder, login.Name)
 	fmt.Fprint(out.stderr, sb.String(), explainServing("it", login.Serving))
-	_, err := fmt.Fprintf(out.stdout, "url       %s\nuser      %s\npassword  %s\n", login.URL, login.User, login.Password)
+	_, err := fmt.Fprintf(out.stdout, "url       %s\nuser      %s\npassword  %s\nbrowser   %s\n",
+		login.URL, login.User, login.Password, login.BrowserURL)
 	return err
 }
 
-func isLoginOrLink(g api.Guest) bool {
-	return g.Kind == api.ShareKindLogin || g.Kind == api.ShareKindLink
+// shareLabel shows a plain name, and how it was written. A label alone could pose as another name.
+func shareLabel(name, label string) string {
+	if label == "" || strings.ToLower(label) == name {
+		return name
+	}
+	return fmt.Sprintf("%s (%s)", name, printable(label))
+}
+
+// sharedPlace names the folder of a share, or the directory of a login.
+func sharedPlace(g api.Guest) string {
+	if g.Path == "" && !g.Gone {
+		return g.Folder
+	}
+	return linkTarget(g)
+}
+
+func usesSite(g api.Guest) bool {
+	return g.Kind == api.ShareKindLogin || g.Kind == api.ShareKindLink || g.Kind == api.ShareKindDevice
 }
 
 // rightsLabel says what a guest, login or link may do.
@@ -47,6 +65,10 @@ func rightsLabel(g api.Guest) string {
 // kindLabel says how a share is used, and what a link leads to.
 func kindLabel(g api.Guest) string {
 	switch {
+	case g.Kind == api.ShareKindDevice:
+		return "device"
+	case g.Kind == api.ShareKindLogin && sharedPlace(g) != g.Folder:
+		return "WebDAV login for " + sharedPlace(g)
 	case g.Kind == api.ShareKindLogin:
 		return "WebDAV login"
 	case g.Kind != api.ShareKindLink:
@@ -57,6 +79,9 @@ func kindLabel(g api.Guest) string {
 	label := "link to " + g.Folder + ":" + printable(string(g.Path))
 	if g.Revision != 0 {
 		label += fmt.Sprintf("@%d", g.Revision)
+	}
+	if g.Device != "" {
+		label += ", made by " + g.Device
 	}
 	return label
 }

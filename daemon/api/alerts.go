@@ -22,6 +22,14 @@ type Alert struct {
 	// Urgent is true if history is being lost, and this machine did not ask for that. An urgent
 	// alert is also listed in Status.Problems.
 	Urgent bool `json:"urgent"`
+	// Shares lists the newest shares and devices that the alert reports, unless they are revoked.
+	Shares []AlertShare `json:"shares,omitempty"`
+}
+
+// AlertShare is a share or a device that OpShareRevoke can end.
+type AlertShare struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
 }
 
 // DismissRequest selects the alerts to dismiss on this machine.

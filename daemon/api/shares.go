@@ -30,6 +30,12 @@ var (
 		Summary: "Revoke a guest's access or invitation, a login or a link",
 		Web:     true, Route: ByFolder, OwnerOnly: "change who it is shared with",
 	})
+	// OpShareRevoke never hits a later share that has the same name.
+	OpShareRevoke = unary[ShareRevokeRequest, ShareRevokeResult](Operation{
+		Name: "share/revoke", Timeout: quickTimeout,
+		Summary: "Revoke the share or device that an alert reports",
+		Web:     true,
+	})
 	OpShares = unary[SharesRequest, Shares](Operation{
 		Name: "shares", Timeout: quickTimeout,
 		Summary: "List the guests, logins and links of this cluster's folders, and the shares that this machine has accepted",
@@ -61,24 +67,31 @@ type ShareKind string
 
 // Kinds of share.
 const (
-	ShareKindGuest ShareKind = "guest"
-	ShareKindLogin ShareKind = "login" // for WebDAV
-	ShareKindLink  ShareKind = "link"
+	ShareKindGuest  ShareKind = "guest"
+	ShareKindLogin  ShareKind = "login" // for WebDAV
+	ShareKindLink   ShareKind = "link"
+	ShareKindDevice ShareKind = "device" // one folder of a Device
 )
 
 // Guest describes a share as its owner sees it.
 type Guest struct {
-	Folder string     `json:"folder"`
-	Name   string     `json:"name"`
-	State  GuestState `json:"state"`
-	Kind   ShareKind  `json:"kind"`
+	Folder string `json:"folder"`
+	// Name is plain, such as "sam-muller". Label is what was typed, such as "Sam Müller", if that differs.
+	// Requests accept both.
+	Name  string     `json:"name"`
+	Label string     `json:"label,omitempty"`
+	State GuestState `json:"state"`
+	Kind  ShareKind  `json:"kind"`
+	// Device names the device that made a link, if one did.
+	Device string `json:"device,omitempty"`
 	// UploadOnly is true for a login or link that can add files, but not download any.
 	UploadOnly bool `json:"upload_only,omitempty"`
-	// Path is where a link's file or directory is now, or was at Revision. It is omitted for the whole folder.
+	// Path is where the file or directory of a link or login is now, or was at Revision.
+	// It is omitted for the whole folder.
 	Path RawPath `json:"path,omitempty"`
 	// Revision is omitted if the link follows the head.
 	Revision uint64 `json:"revision,omitempty"`
-	// Gone is true if a link shows nothing, because its file or directory has been deleted.
+	// Gone is true if a link or login shows nothing, because its file or directory has been deleted.
 	Gone bool `json:"gone,omitempty"`
 	// Accepted is true once the invitation has been used, and always for a login or link.
 	Accepted bool `json:"accepted"`
@@ -113,6 +126,8 @@ type ShareName struct {
 // ShareAddRequest invites a guest to a folder.
 type ShareAddRequest struct {
 	Folder string `json:"folder"`
+	// Path limits a login to one directory.
+	Path RawPath `json:"path,omitempty"`
 	// Name is the name under which the guest's changes appear.
 	Name  string `json:"name"`
 	Write bool   `json:"write,omitempty"`
@@ -164,6 +179,8 @@ type ShareInvitation struct {
 	URL      string `json:"url,omitempty"`
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
+	// BrowserURL is where the same login works in a browser.
+	BrowserURL string `json:"browser_url,omitempty"`
 	// Serving is set only for a login.
 	Serving
 	// Replaced is true if an earlier invitation for this name has stopped working.
@@ -193,6 +210,17 @@ type ShareSetRequest struct {
 type ShareRemoveRequest struct {
 	Folder string `json:"folder"`
 	Name   string `json:"name"`
+}
+
+// ShareRevokeRequest revokes a share, or all of a device, for good.
+type ShareRevokeRequest struct {
+	ID string `json:"id"` // from AlertShare
+}
+
+// ShareRevokeResult says what was revoked.
+type ShareRevokeResult struct {
+	Kind ShareKind `json:"kind"`
+	Name string    `json:"name"`
 }
 
 // SharesRequest asks for the shares of one folder, or of all folders if Folder is empty.

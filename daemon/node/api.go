@@ -123,6 +123,10 @@ func (n *node) api() api.Handlers {
 	api.OpShareLink.Handle(h, shares.Link)
 	api.OpShareSet.Handle(h, shares.Set)
 	api.OpShareRemove.Handle(h, shares.Remove)
+	api.OpShareRevoke.Handle(h, shares.Revoke)
+	api.OpDeviceAdd.Handle(h, shares.AddDevice)
+	api.OpDeviceRemove.Handle(h, shares.RemoveDevice)
+	api.OpDevices.Handle(h, shares.Devices)
 	api.OpShares.Handle(h, shares.List)
 
 	api.OpPublicPlan.Handle(h, n.public.Plan)

@@ -25,7 +25,7 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 			}
 			suspended.Count++
 		case meta.ShareActive:
-			if share.Kind != command.ShareLink {
+			if share.Kind == command.ShareWithGuest || share.Kind == command.ShareLogin {
 				guests[share.FolderName] = append(guests[share.FolderName], share.Name)
 			}
 			if isNearQuota(share.Share) {

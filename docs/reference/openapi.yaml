@@ -110,8 +110,23 @@ components:
           type: integer
         message:
           type: string
+        shares:
+          items:
+            $ref: "#/components/schemas/AlertShare"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         urgent:
           type: boolean
+      type: object
+    AlertShare:
+      additionalProperties: false
+      properties:
+        id:
+          type: string
+        name:
+          type: string
       type: object
     BlockedPath:
       additionalProperties: false
@@ -789,6 +804,81 @@ components:
         time:
           format: date-time
           type: string
+      type: object
+    Device:
+      additionalProperties: false
+      properties:
+        created:
+          format: date-time
+          type: string
+        created_by:
+          type: string
+        folders:
+          items:
+            $ref: "#/components/schemas/DeviceFolder"
+          type:
+            - array
+            - "null"
+        label:
+          type: string
+          x-omitempty: true
+        last_contact:
+          format: date-time
+          type: string
+          x-omitempty: true
+        links:
+          format: int64
+          type: integer
+        name:
+          type: string
+        pair_by:
+          format: date-time
+          type: string
+          x-omitempty: true
+        state:
+          type: string
+      type: object
+    DeviceAddRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+          x-omitempty: true
+        folders:
+          items:
+            $ref: "#/components/schemas/DeviceFolder"
+          type:
+            - array
+            - "null"
+        name:
+          type: string
+      type: object
+    DeviceFolder:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        write:
+          type: boolean
+      type: object
+    DeviceRemoveRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+      type: object
+    Devices:
+      additionalProperties: false
+      properties:
+        devices:
+          items:
+            $ref: "#/components/schemas/Device"
+          type:
+            - array
+            - "null"
+      type: object
+    DevicesRequest:
+      additionalProperties: false
       type: object
     DiffLine:
       additionalProperties: false
@@ -1967,6 +2057,9 @@ components:
           type: string
         created_by:
           type: string
+        device:
+          type: string
+          x-omitempty: true
         expires:
           format: date-time
           type: string
@@ -1978,6 +2071,9 @@ components:
           x-omitempty: true
         kind:
           type: string
+        label:
+          type: string
+          x-omitempty: true
         last_contact:
           format: date-time
           type: string
@@ -2948,6 +3044,53 @@ components:
           type: string
         role:
           type: string
+      type: object
+    Pairing:
+      additionalProperties: false
+      properties:
+        code:
+          type: string
+        created:
+          format: date-time
+          type: string
+        created_by:
+          type: string
+        folders:
+          items:
+            $ref: "#/components/schemas/DeviceFolder"
+          type:
+            - array
+            - "null"
+        label:
+          type: string
+          x-omitempty: true
+        last_contact:
+          format: date-time
+          type: string
+          x-omitempty: true
+        links:
+          format: int64
+          type: integer
+        name:
+          type: string
+        pair_by:
+          format: date-time
+          type: string
+          x-omitempty: true
+        served_by:
+          $ref: "#/components/schemas/Site"
+          x-omitempty: true
+        state:
+          type: string
+        url:
+          type: string
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
       type: object
     PathChange:
       additionalProperties: false
@@ -4472,6 +4615,18 @@ components:
           type: string
         name:
           type: string
+        path:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+          x-omitempty: true
         quota:
           format: int64
           type: integer
@@ -4498,6 +4653,9 @@ components:
         allow_hooks:
           type: boolean
           x-omitempty: true
+        browser_url:
+          type: string
+          x-omitempty: true
         cause:
           $ref: "#/components/schemas/Reason"
           x-omitempty: true
@@ -4506,6 +4664,9 @@ components:
           type: string
         created_by:
           type: string
+        device:
+          type: string
+          x-omitempty: true
         expires:
           format: date-time
           type: string
@@ -4517,6 +4678,9 @@ components:
           x-omitempty: true
         kind:
           type: string
+        label:
+          type: string
+          x-omitempty: true
         last_contact:
           format: date-time
           type: string
@@ -4607,6 +4771,9 @@ components:
           type: string
         created_by:
           type: string
+        device:
+          type: string
+          x-omitempty: true
         expires:
           format: date-time
           type: string
@@ -4618,6 +4785,9 @@ components:
           x-omitempty: true
         kind:
           type: string
+        label:
+          type: string
+          x-omitempty: true
         last_contact:
           format: date-time
           type: string
@@ -4716,6 +4886,20 @@ components:
       additionalProperties: false
       properties:
         folder:
+          type: string
+        name:
+          type: string
+      type: object
+    ShareRevokeRequest:
+      additionalProperties: false
+      properties:
+        id:
+          type: string
+      type: object
+    ShareRevokeResult:
+      additionalProperties: false
+      properties:
+        kind:
           type: string
         name:
           type: string
@@ -5929,6 +6113,75 @@ paths:
       security:
         - {}
       summary: Download the version that a link refers to, or one range of it
+  /api/v1/device/add:
+    post:
+      operationId: device-add
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeviceAddRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Pairing"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Create a code that pairs a phone or another browser
+  /api/v1/device/rm:
+    post:
+      operationId: device-rm
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeviceRemoveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Device"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Revoke a device and its links
+  /api/v1/devices:
+    post:
+      operationId: devices
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DevicesRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Devices"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the devices
   /api/v1/directories:
     post:
       operationId: directories
@@ -7166,6 +7419,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Create a link to one file or directory
+  /api/v1/share/revoke:
+    post:
+      operationId: share-revoke
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ShareRevokeRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ShareRevokeResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Revoke the share or device that an alert reports
   /api/v1/share/rm:
     post:
       operationId: share-rm

@@ -531,6 +531,7 @@ const (
 	FolderShared       Code = "folder_shared"       // Folder, Detail (the guest's name)
 	LoginAdded         Code = "login_added"         // Folder, Detail (the login's name)
 	LinkAdded          Code = "link_added"          // Folder, Detail (the link's name)
+	DeviceAdded        Code = "device_added"        // Detail (the device's name)
 	AccessAdded        Code = "access_added"        // Folder, Count (logins and links), Detail (the name of the last)
 	KeeperEnded        Code = "keeper_ended"        // Folder
 	AlertsFolded       Code = "alerts_folded"       // Cause (the newest alert of a kind), Count (those left out)

@@ -530,7 +530,7 @@ var (
 	NoSuchGuest = failure("no_such_guest", ClassFailed,
 		"see `lockstep share ls`")
 	GuestNameTaken = failure("guest_name_taken", ClassFailed,
-		"choose another name for the guest")
+		"choose another name")
 	// The Detail of GuestExists and ShareNameInUse is the name.
 	GuestExists = failure("guest_exists", ClassFailed,
 		"each machine needs its own name; "+
@@ -553,6 +553,23 @@ var (
 	})
 	NoUploadDirectory = failure("no_upload_directory", ClassFailed,
 		"create that directory first; if it exists, `lockstep why {detail:plain}` says why it does not sync")
+	// The Detail of GuestNeedsFolder is the guest's name.
+	GuestNeedsFolder = failure("guest_needs_folder", ClassUsage,
+		"add --webdav to share only that directory, which then opens in a browser; "+
+			"or share all of the folder with `lockstep share add {folder} {detail:plain}`")
+	NoTrustedSite = failure("no_trusted_site", ClassFailed,
+		"on a machine that stays on, run `lockstep public on HOST`; without a public name, "+
+			"a login from `lockstep share add FOLDER NAME --webdav` opens one folder on your home network")
+	DeviceExists = failure("device_exists", ClassFailed,
+		"choose another name, or to pair it again, first run `lockstep device rm {detail:plain}`")
+	NoSuchDevice = failure("no_such_device", ClassFailed,
+		"see `lockstep device ls`")
+	DeviceRightsFixed = failure("device_rights_fixed", ClassFailed,
+		"to choose other rights, run `lockstep device rm NAME` and pair it again")
+	WrongPairingCode = failure("wrong_pairing_code", ClassFailed,
+		"for a new one, run `lockstep device add NAME` on one of your machines")
+	TooManyLinks = failure("too_many_links", ClassFailed,
+		"on one of your machines, revoke some with `lockstep share rm FOLDER NAME`")
 	LinkTooEarly = failure("link_too_early", ClassFailed,
 		"check the path, and try again after `lockstep wait {folder}`")
 )

@@ -112,6 +112,10 @@ var alertMessages = table{
 		text: "{author} made the link {detail:quoted} in the folder {folder} {when}",
 		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",
 	},
+	reason.DeviceAdded: {
+		text: "{author} added the device {detail:quoted} {when}",
+		hint: "if that was not intended, run `lockstep device rm {detail:plain}`",
+	},
 	reason.AccessAdded: {
 		text: "{author} added {count} logins or links to the folder {folder}, the last of them {detail:quoted} {when}",
 		hint: "`lockstep share ls {folder}` lists those that are not revoked; any of them may have been used",

@@ -1,13 +1,15 @@
-// Package admin implements the operations with which a folder's owner invites guests and makes logins and
-// links, lists them, changes their rights and revokes them.
+// Package admin implements the operations with which a folder's owner invites guests, makes logins and
+// links, pairs devices, lists them, changes their rights and revokes them.
 package admin
 
 import (
 	"context"
 	"crypto/rand"
+	"encoding/hex"
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -16,10 +18,13 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Folders finds the cluster's folders. It is implemented by *manager.Registry.
@@ -69,8 +74,19 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 	if r.UploadOnly {
 		return none, reason.Errorf(reason.InvalidRequest, "%s: only a WebDAV login or a link can be limited to uploads", action)
 	}
-	if err := id.CheckName(r.Name); err != nil {
-		return none, reason.Errorf(reason.InvalidRequest, "%s: invalid %w", action, err)
+	return s.invite(ctx, action, r)
+}
+
+// invite is Add for a guest that syncs.
+func (s *Service) invite(ctx context.Context, action string, r api.ShareAddRequest) (api.ShareInvitation, error) {
+	var none api.ShareInvitation
+	name, label, err := s.names(action, r.Name)
+	if err != nil {
+		return none, err
+	}
+	if r.Path != "" {
+		return none, reason.Errorf(reason.GuestNeedsFolder, "%s: a guest that syncs gets a whole folder", action).
+			WithFolder(r.Folder).WithDetail(name)
 	}
 	if err := s.checkLimits(action, r.Quota, r.Expires); err != nil {
 		return none, err
@@ -83,8 +99,8 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 		return none, nameInUse(action, folder.Name, earlier)
 	}
 	if exists && !earlier.Guest.IsZero() {
-		return none, reason.Errorf(reason.GuestExists, "%s: %s has already accepted an invitation to %s", action, r.Name, folder.Name).
-			WithFolder(folder.Name).WithDetail(r.Name)
+		return none, reason.Errorf(reason.GuestExists, "%s: %s has already accepted an invitation to %s", action, name, folder.Name).
+			WithFolder(folder.Name).WithDetail(name)
 	}
 	token := protocol.Token{
 		Secret: protocol.NewSecret(), Folder: folder.Name, Owner: s.opts.Members.Name(s.opts.Members.Self()),
@@ -99,7 +115,7 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 		}
 	}
 	cmd := command.ShareCmd{
-		Op: command.ShareAdd, Folder: folder.ID, Name: r.Name, Invitation: token.Secret.Hash(),
+		Op: command.ShareAdd, Folder: folder.ID, Name: name, Label: label, Invitation: token.Secret.Hash(),
 		Write: r.Write, AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
 	}
 	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
@@ -112,6 +128,20 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 		invitation.Cause = reason.New(reason.GuestOnlyLoopback)
 	}
 	return invitation, nil
+}
+
+// names returns the plain name and the label of a new share. Older machines cannot store a label, and the share
+// works as well without.
+func (s *Service) names(action, written string) (name, label string, _ error) {
+	if err := sharename.Check(written); err != nil {
+		return "", "", reason.Errorf(reason.InvalidRequest, "%s: invalid %w", action, err)
+	}
+	name = sharename.Plain(written)
+	label = strings.TrimSpace(written)
+	if label == name || s.opts.Proposer.Level() < level.Devices {
+		return name, "", nil
+	}
+	return name, label, nil
 }
 
 func hooksNeedWriter(action string) error {
@@ -170,6 +200,27 @@ func (s *Service) Remove(ctx context.Context, r api.ShareRemoveRequest) (api.Gue
 	return s.change(ctx, "revoke share", r.Folder, r.Name, command.ShareCmd{Op: command.ShareRevoke})
 }
 
+// Revoke handles api.OpShareRevoke.
+func (s *Service) Revoke(ctx context.Context, r api.ShareRevokeRequest) (none api.ShareRevokeResult, _ error) {
+	const action = "revoke share"
+	raw, err := hex.DecodeString(r.ID)
+	if err != nil || len(raw) != len(command.ShareID{}) {
+		return none, reason.Errorf(reason.InvalidRequest, "%s: invalid ID %q", action, r.ID)
+	}
+	cmd := command.ShareCmd{Op: command.ShareRevoke, ID: command.ShareID(raw)}
+	share, err := s.get(cmd.ID)
+	if err != nil {
+		return none, err
+	}
+	if share.Kind == command.ShareDevice {
+		cmd = command.ShareCmd{Op: command.DeviceRevoke, ID: share.Device}
+	}
+	if _, err := s.commit(ctx, action, cmd); err != nil {
+		return none, err
+	}
+	return api.ShareRevokeResult{Kind: kinds[share.Kind], Name: share.Name}, nil
+}
+
 // List handles api.OpShares, except for the shares that this machine has accepted. It needs no quorum.
 func (s *Service) List(_ context.Context, r api.SharesRequest) (api.Shares, error) {
 	out := api.Shares{Guests: []api.Guest{}, Accepted: []api.SharedFolder{}}
@@ -225,7 +276,7 @@ func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Fold
 	}
 	shares, err := s.current()
 	for _, share := range shares {
-		if share.Folder == folder.ID && share.Name == guest {
+		if share.Folder == folder.ID && share.Name == sharename.Plain(guest) {
 			return folder, share.Share, true, nil
 		}
 	}
@@ -270,14 +321,33 @@ func (s *Service) commit(ctx context.Context, action string, cmd command.ShareCm
 		return meta.Share{}, s.opts.Quorum.CommitError(action, err, "no invitation was issued; try again later")
 	case err != nil:
 		return meta.Share{}, s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
-	case out.Kind == meta.Refused && out.Reason == meta.ReasonNameTaken:
-		return meta.Share{}, reason.Errorf(reason.GuestNameTaken, "%s: one of your machines or guests is already called %s", action, cmd.Name)
 	case out.Kind == meta.Refused:
-		return meta.Share{}, fmt.Errorf("%s: %s", action, out.Reason)
+		return meta.Share{}, refusal(action, cmd, out.Reason)
 	}
+	return s.get(cmd.ID)
+}
+
+// refusal returns the error for a command that the state machine has refused.
+func refusal(action string, cmd command.ShareCmd, why string) error {
+	switch why {
+	case meta.ReasonNameTaken:
+		return reason.Errorf(reason.GuestNameTaken,
+			"%s: one of your machines or guests is already called %s", action, cmd.Name)
+	case meta.ReasonUnknownInvite:
+		return wrongCode()
+	case meta.ReasonTooManyLinks:
+		return reason.Errorf(reason.TooManyLinks, "%s: this device already has %d links", action, meta.MaxDeviceLinks)
+	case meta.ReasonFixedRights:
+		return reason.Errorf(reason.DeviceRightsFixed, "%s: %s", action, why)
+	}
+	return fmt.Errorf("%s: %s", action, why)
+}
+
+// get returns a share, or zero if it is unknown.
+func (s *Service) get(i command.ShareID) (meta.Share, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	share, _, err := v.Shares().Get(cmd.ID)
+	share, _, err := v.Shares().Get(i)
 	return share, err
 }
 
@@ -288,8 +358,14 @@ func (s *Service) describe(folder string, share meta.Share) api.Guest {
 		Created: share.Created, CreatedBy: s.opts.Members.NameInHistory(share.CreatedBy),
 		Kind: kinds[share.Kind], UploadOnly: share.UploadOnly, AllowHooks: share.AllowHooks,
 	}
-	if share.Kind == command.ShareLink {
-		s.describeLink(&guest, share)
+	if sharename.Check(share.Label) == nil { // A hostile machine can store anything.
+		guest.Label = share.Label
+	}
+	if maker, err := s.get(share.Maker); err == nil {
+		guest.Device = maker.Name
+	}
+	if share.Kind == command.ShareLink || share.Root != entry.Root {
+		s.describeRoot(&guest, share)
 	}
 	if guest.Accepted {
 		guest.LastContact, guest.Online = s.opts.Host.LastContact(share.ID)

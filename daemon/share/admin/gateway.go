@@ -24,7 +24,7 @@ const linkNameLength = 6
 
 var kinds = map[command.ShareKind]api.ShareKind{
 	command.ShareWithGuest: api.ShareKindGuest, command.ShareLogin: api.ShareKindLogin,
-	command.ShareLink: api.ShareKindLink,
+	command.ShareLink: api.ShareKindLink, command.ShareDevice: api.ShareKindDevice,
 }
 
 // randomText returns 26 characters of lower-case base32, which have 130 random bits.
@@ -55,7 +55,7 @@ func (s *Service) chooseSite(ctx context.Context) (site.Site, error) {
 	return best, nil
 }
 
-// contentOf returns what cmd, which adds a link or a login, shows of a folder. root is zero for a login.
+// contentOf returns what cmd, which adds a link or a login, shows of a folder. root is zero for all of it.
 func (s *Service) contentOf(folder meta.Folder, root meta.Version, cmd command.ShareCmd) (site.Content, error) {
 	if cmd.UploadOnly {
 		return site.Content{}, nil
@@ -86,11 +86,18 @@ func (s *Service) addLogin(ctx context.Context, r api.ShareAddRequest) (api.Shar
 	if err != nil {
 		return none, err
 	}
+	root, err := s.loginRoot(ctx, action, api.Target{Folder: r.Folder, Rel: r.Path})
+	if err != nil {
+		return none, err
+	}
 	cmd := command.ShareCmd{
-		Kind: command.ShareLogin, Name: r.Name, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly,
+		Kind: command.ShareLogin, Root: root.ID, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly,
 		AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
 	}
-	content, err := s.contentOf(folder, meta.Version{}, cmd)
+	if cmd.Name, cmd.Label, err = s.names(action, r.Name); err != nil {
+		return none, err
+	}
+	content, err := s.contentOf(folder, root, cmd)
 	if err != nil {
 		return none, err
 	}
@@ -101,11 +108,38 @@ func (s *Service) addLogin(ctx context.Context, r api.ShareAddRequest) (api.Shar
 	serving := s.opts.Sites.Await(ctx, at, content)
 	return api.ShareInvitation{
 		Guest: login, Serving: serving, URL: at.URL + "/dav/", User: login.Name, Password: password,
+		BrowserURL: at.URL + "/",
 	}, nil
+}
+
+// loginRoot returns the directory of a login, or zero for the whole folder.
+func (s *Service) loginRoot(ctx context.Context, action string, target api.Target) (meta.Version, error) {
+	if target.Rel == "" {
+		return meta.Version{}, nil
+	}
+	// The directory may have been made a moment ago. If this fails, history may have it anyway.
+	_ = s.opts.Flush(ctx, target)
+	_, root, _, err := s.opts.Resolve(target, api.Rev{})
+	switch {
+	case isMissing(err):
+		return root, reason.Errorf(reason.NoUploadDirectory, "%s: there is no directory %s", action, target).
+			WithDetail(target.String())
+	case err != nil:
+		return root, err
+	case root.Entry.Kind != entry.Dir:
+		return root, reason.Errorf(reason.InvalidRequest,
+			"%s: %s is not a directory; to share one file, make a link", action, target)
+	}
+	return root, nil
 }
 
 // Link handles api.OpShareLink.
 func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLink, error) {
+	return s.link(ctx, r, command.ShareID{})
+}
+
+// link makes a link for the owner or, unless maker is zero, for a device.
+func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker command.ShareID) (api.ShareLink, error) {
 	const action = "make link"
 	var none api.ShareLink
 	if err := checkLinkRequest(action, r); err != nil {
@@ -116,7 +150,8 @@ func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLi
 		return none, err
 	}
 	// The file may have been saved a moment ago. A paused or busy folder still gets links to what history has.
-	flushed := s.opts.Flush(ctx, r.Target) == nil
+	// A device sees only history, and must not be able to keep this machine scanning.
+	flushed := maker != command.ShareID{} || s.opts.Flush(ctx, r.Target) == nil
 	folder, root, revision, err := s.opts.Resolve(r.Target, r.Rev)
 	switch {
 	case isMissing(err) && r.UploadOnly:
@@ -135,6 +170,10 @@ func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLi
 		return none, reason.Errorf(reason.InvalidRequest, "%s: %s is a file; name a directory to receive the uploads", action, r.Target)
 	}
 	cmd := s.linkCommand(r, root, revision)
+	cmd.Maker = maker
+	if cmd.Name, cmd.Label, err = s.linkNames(action, r.Name, maker); err != nil {
+		return none, err
+	}
 	content, err := s.contentOf(folder, root, cmd)
 	if err != nil {
 		return none, err
@@ -159,14 +198,24 @@ func isMissing(err error) bool {
 	return failure.Reason.Is(reason.PathNeverTracked) || failure.Reason.Is(reason.PathWasDeleted)
 }
 
+// linkNames is like names. It generates the plain name unless the owner has chosen one.
+func (s *Service) linkNames(action, written string, maker command.ShareID) (name, label string, err error) {
+	generated := "link-" + randomText()[:linkNameLength]
+	if written == "" {
+		return generated, "", nil
+	}
+	name, label, err = s.names(action, written)
+	if maker != (command.ShareID{}) {
+		return generated, cmp.Or(label, name), err
+	}
+	return name, label, err
+}
+
 // linkCommand fills in the defaults of a link.
 func (s *Service) linkCommand(r api.ShareLinkRequest, root meta.Version, revision id.Revision) command.ShareCmd {
 	cmd := command.ShareCmd{
-		Kind: command.ShareLink, Name: r.Name, Root: root.ID, Revision: revision,
+		Kind: command.ShareLink, Root: root.ID, Revision: revision,
 		Write: r.UploadOnly, UploadOnly: r.UploadOnly, Quota: r.Quota, Expires: r.Expires,
-	}
-	if cmd.Name == "" {
-		cmd.Name = "link-" + randomText()[:linkNameLength]
 	}
 	if cmd.Expires.IsZero() && !r.NeverExpires {
 		cmd.Expires = s.opts.Quorum.LeaderTime().Add(api.DefaultLinkLifetime).Truncate(time.Second)
@@ -195,9 +244,6 @@ func checkLinkRequest(action string, r api.ShareLinkRequest) error {
 func (s *Service) addWithSecret(
 	ctx context.Context, action, folderName string, cmd command.ShareCmd,
 ) (_ api.Guest, secret string, _ error) {
-	if err := id.CheckName(cmd.Name); err != nil {
-		return api.Guest{}, "", reason.Errorf(reason.InvalidRequest, "%s: invalid %w", action, err)
-	}
 	if err := s.checkLimits(action, cmd.Quota, cmd.Expires); err != nil {
 		return api.Guest{}, "", err
 	}
@@ -226,8 +272,8 @@ func nameInUse(action, folder string, by meta.Share) error {
 		WithFolder(folder).WithDetail(by.Name)
 }
 
-// describeLink adds what a link shows.
-func (s *Service) describeLink(out *api.Guest, link meta.Share) {
+// describeRoot adds what a link or login shows.
+func (s *Service) describeRoot(out *api.Guest, link meta.Share) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	tree := linkroot.Open(v, link)

@@ -4,6 +4,8 @@ package site
 
 import (
 	"context"
+	"net"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -57,6 +59,20 @@ func compare(a, b Site) int {
 	return strings.Compare(a.Machine, b.Machine)
 }
 
+// CanPair reports whether a browser can tell the site from an impostor, as far as its URL shows. No public
+// authority certifies a private address. Loopback needs no certificate.
+func (s Site) CanPair() bool {
+	parsed, err := url.Parse(s.URL)
+	if err != nil {
+		return false
+	}
+	if s.Audience == api.AudienceMachine {
+		return true
+	}
+	isPrivateAddress := s.Audience == api.AudienceNetwork && net.ParseIP(parsed.Hostname()) != nil
+	return parsed.Scheme == "https" && !isPrivateAddress
+}
+
 // Describe returns the site with the warnings that apply to all that it serves.
 func (s Site) Describe() api.Serving {
 	out := api.Serving{ServedBy: &s.Site}
@@ -83,30 +99,38 @@ type Finder struct {
 
 // Best returns the site for new links and logins, if there is one.
 func (f *Finder) Best() (best Site, found bool, err error) {
+	sites, err := f.All()
+	if err != nil || len(sites) == 0 {
+		return Site{}, false, err
+	}
+	return sites[0], true, nil
+}
+
+// All returns the sites, best first.
+func (f *Finder) All() ([]Site, error) {
 	v := f.Machine.View()
 	defer v.Close()
 	records, err := v.Members().All()
 	if err != nil {
-		return Site{}, false, err
+		return nil, err
 	}
 	var sites []Site
 	for _, r := range records {
-		url := r.PublicURL
+		at := r.PublicURL
 		if r.ID == f.Self { // It may not be published.
-			url = f.OwnURL()
+			at = f.OwnURL()
 		}
-		if url == "" {
+		if at == "" {
 			continue
 		}
-		shown := api.Site{Machine: r.Name, URL: url, Audience: api.AudienceOf(url), Online: f.Presence.Online(r.ID)}
+		shown := api.Site{Machine: r.Name, URL: at, Audience: api.AudienceOf(at), Online: f.Presence.Online(r.ID)}
 		sites = append(sites, Site{Site: shown, node: r.ID, server: r.Server, self: r.ID == f.Self})
 	}
-	if len(sites) == 0 {
-		return Site{}, false, nil
+	for i := range sites {
+		sites[i].cutOff = f.cutOff(sites[i])
 	}
-	best = slices.MinFunc(sites, compare)
-	best.cutOff = f.cutOff(best)
-	return best, true, nil
+	slices.SortFunc(sites, compare)
+	return sites, nil
 }
 
 // cutOff returns the value for s.cutOff. Other machines tell only that they are cut off, and not why.
@@ -150,6 +174,23 @@ func (f *Finder) Await(ctx context.Context, s Site, c Content) api.Serving {
 	}
 	if lack := f.awaitContent(ctx, s.node, c); lack != "" {
 		out.Warn(&reason.Reason{Code: lack, Nodes: []string{s.Machine}, Folder: c.Folder.Name})
+	}
+	return out
+}
+
+// AwaitFolders is like Await for a device. That is used for long, so it warns only of folders that s will never have.
+func (f *Finder) AwaitFolders(ctx context.Context, s Site, folders []meta.Folder) api.Serving {
+	out := f.Await(ctx, s, Content{})
+	if s.self || !s.Online {
+		return out
+	}
+	last, _ := f.Presence.Last(s.node)
+	for _, folder := range folders {
+		syncs, _ := onDisk(last, Content{Folder: folder})
+		keeps, _ := f.inHistory(s.node, Content{Folder: folder})
+		if !syncs && !keeps {
+			out.Warn(&reason.Reason{Code: reason.SiteLacksFolder, Nodes: []string{s.Machine}, Folder: folder.Name})
+		}
 	}
 	return out
 }

@@ -116,6 +116,8 @@ func folderShared(kind command.ShareKind, name string) *reason.Reason {
 		code = reason.LoginAdded
 	case command.ShareLink:
 		code = reason.LinkAdded
+	case command.ShareDevice:
+		code = reason.DeviceAdded
 	}
 	return &reason.Reason{Code: code, Detail: safeName(name)}
 }

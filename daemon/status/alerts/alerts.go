@@ -169,14 +169,15 @@ func (s *Service) List() []api.Alert {
 			cause.Code = reason.AccessAdded
 			cause.Count = a.Joined + 1
 		}
-		cause.Since, _ = a.since(v)            // Failures of the store are reported elsewhere.
-		if cause.Code == reason.LeftToServer { // The deadline comes first, because a second keeper can be false too.
+		cause.Since, _ = a.since(v, s.opts.Now()) // Failures of the store are reported elsewhere.
+		if cause.Code == reason.LeftToServer {    // The deadline comes first, because a second keeper can be false too.
 			cause.Since = cmp.Or(s.stillHeld(a, v), cause.Since)
 		}
 		if a.Folded > 0 {
 			cause = &reason.Reason{Code: reason.AlertsFolded, Folder: cause.Folder, Count: a.Folded, Cause: cause}
 		}
-		out = append(out, api.Alert{ID: a.ID, Cause: cause, Urgent: a.Urgent})
+		shares, _ := a.revocable(v, s.opts.Now())
+		out = append(out, api.Alert{ID: a.ID, Cause: cause, Urgent: a.Urgent, Shares: shares})
 	}
 	return out
 }
@@ -259,9 +260,14 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 		return nil
 	}
 	s.dirty = true
-	if cause != nil {
-		s.add(alert{Folder: a.Folder, Index: a.Index, Cause: *cause, Urgent: losesHistory(cause.Code) && !own})
+	if cause == nil {
+		return nil
 	}
+	news := alert{Folder: a.Folder, Index: a.Index, Cause: *cause, Urgent: losesHistory(cause.Code) && !own}
+	if a.Kind == meta.ActionShareAdd {
+		news.Shares = append(news.Shares, a.ShareID)
+	}
+	s.add(news)
 	return nil
 }
 

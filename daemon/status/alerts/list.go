@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -35,6 +36,8 @@ type alert struct {
 	Folded int `json:"folded,omitempty"`
 	// Joined counts the earlier logins and links, by the same machine in the same folder, that this alert also reports.
 	Joined int `json:"joined,omitempty"`
+	// Shares has the IDs of the shares or devices that it reports, oldest first.
+	Shares []command.ShareID `json:"shares,omitempty"`
 }
 
 func (a alert) isAboutLoginOrLink() bool {
@@ -62,7 +65,7 @@ func (a alert) repeats(earlier alert) bool {
 		return false
 	case reason.ServerMarked, reason.ServerUnmarked: // The last alert must tell how it ended.
 		return false
-	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.FolderShared,
+	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.FolderShared, reason.DeviceAdded,
 		reason.RelayDropped, reason.SiteAdded,
 		reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.LeftToServer:
 		return a.Cause.Detail == earlier.Cause.Detail && a.Cause.Revision == earlier.Cause.Revision
@@ -89,6 +92,8 @@ func (l *list) add(a alert) {
 		return
 	}
 	if i := slices.IndexFunc(l.Alerts, a.repeats); i >= 0 {
+		a.inheritShares(l.Alerts[i])
+		l.Alerts[i].Shares = a.Shares
 		earlier := &l.Alerts[i].Cause
 		if earlier.Code == reason.HistoryPurged && earlier.Path != a.Cause.Path {
 			earlier.Count++
@@ -113,6 +118,7 @@ func (l *list) add(a alert) {
 // replace puts a in the place of the alert at index i. It gets a new ID if the user should be notified again.
 func (l *list) replace(i int, a alert) {
 	old := l.Alerts[i]
+	a.inheritShares(old)
 	becameUrgent := a.Urgent && !old.Urgent
 	a.Urgent = a.Urgent || old.Urgent
 	if a.Noticed.Sub(old.Noticed) < repeatPeriod && !becameUrgent {

@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"slices"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -9,7 +10,7 @@ import (
 
 // since returns the value of reason.Reason.Since for an alert, given the current state v. It is nil
 // while the alert's own hint is right.
-func (a alert) since(v *meta.View) (*reason.Reason, error) {
+func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 	switch a.Cause.Code {
 	case reason.CopyJoined, reason.KeyReplaced:
 		return a.sinceAdmission(v)
@@ -17,13 +18,20 @@ func (a alert) since(v *meta.View) (*reason.Reason, error) {
 		return a.sinceServerChange(v)
 	case reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.TagDeleted, reason.RetentionShortened,
 		reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded,
-		reason.LeftToServer:
+		reason.LeftToServer, reason.DeviceAdded:
 	default:
 		return nil, nil // The hint does not depend on the state.
 	}
 	applied, err := v.AppliedIndex()
 	if err != nil || applied < a.Index { // An action is reported before it takes effect.
 		return nil, err
+	}
+	if a.Cause.Code == reason.DeviceAdded { // It has no folder.
+		remaining, err := a.revocable(v, now)
+		if err != nil || len(remaining) > 0 {
+			return nil, err
+		}
+		return reason.New(reason.SinceRevoked), nil
 	}
 	code, err := a.outcome(v)
 	if err != nil || code == "" {

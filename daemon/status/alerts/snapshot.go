@@ -146,13 +146,17 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 		if before.shares == nil || before.shares[share.ID] {
 			continue
 		}
-		f, _, err := v.Folder(share.Folder)
-		failures = append(failures, err)
 		cause := folderShared(share.Kind, share.Name)
-		cause.Folder = safeName(f.Name)
 		cause.Nodes = nameOf(share.CreatedBy, names)
 		cause.Time = share.Created
-		add(f.ID, cause)
+		if share.Kind == command.ShareDevice { // Its other shares are repeats of this alert.
+			out = append(out, alert{Cause: *cause, Shares: []command.ShareID{share.Device}})
+			continue
+		}
+		f, _, err := v.Folder(share.Folder)
+		failures = append(failures, err)
+		cause.Folder = safeName(f.Name)
+		out = append(out, alert{Folder: f.ID, Cause: *cause, Shares: []command.ShareID{share.ID}})
 	}
 	return out, errors.Join(failures...)
 }
