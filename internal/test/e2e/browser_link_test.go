@@ -156,7 +156,7 @@ func TestBrowserLinksAndDroppedFiles(t *testing.T) {
 	expect("plan.txt", "new")
 	b.seeNo("Upload to trip")
 
-	b.click("Make a link to plan.txt")
+	b.click("Actions for plan.txt", "Make a link")
 	b.fill("Name", "plan")
 	b.audit("link-create")
 	b.click("Create link")

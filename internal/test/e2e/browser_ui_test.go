@@ -210,13 +210,13 @@ func TestBrowserHistory(t *testing.T) {
 	u.audit("timeline")
 
 	// Browse and search the past.
-	u.click(fmt.Sprint("Browse revision ", old), "Download budget.csv")
+	u.click(fmt.Sprint("Browse revision ", old), "Actions for budget.csv", "Download")
 	waitContent(t, u.ctx, filepath.Join(u.downloads, "budget.csv"), "train,120\n")
 	u.audit("files")
 	u.fill("As of", time.Now().AddDate(0, 0, 2).Format("2006-01-02T15:04"))
 	u.see(fmt.Sprint("looking at revision ", head))
 	u.fill("Search by name", "SUN")
-	u.click("photos/sunset.png")
+	u.click("photos/sunset.png", "Versions")
 	u.seeImages(2)
 	u.audit("image")
 
@@ -231,7 +231,7 @@ func TestBrowserHistory(t *testing.T) {
 	u.see("No deleted files")
 
 	// Restore one file, and undo that.
-	u.click("Files", "plan.md")
+	u.click("Files", "plan.md", "Versions")
 	u.see("We leave on Monday")
 	u.see("We leave on Friday")
 	u.audit("versions")
@@ -294,7 +294,7 @@ func TestBrowserPurge(t *testing.T) {
 	u.share()
 	u.save(u.desktop, "key.txt", "secret")
 	u.save(u.desktop, "key.txt", "redacted")
-	u.click(folderName, "Files", "key.txt", "Advanced", "Purge from history…")
+	u.click(folderName, "Files", "key.txt", "Versions", "Advanced", "Purge from history…")
 	u.see("The current content is kept")
 	u.see("erases it in the background")
 	u.audit("purge")
@@ -356,7 +356,7 @@ func TestBrowserRestoreElsewhere(t *testing.T) {
 	lockstep(t, u.ctx, u.desktop, 0, "wait", "--all")
 	lockstep(t, u.ctx, u.desktop, 0, "folder", "set", folderName, "mode=send")
 
-	u.click(folderName, "Files", "plan.md", "Revision 1", "Restore under old name")
+	u.click(folderName, "Files", "plan.md", "Versions", "Revision 1", "Restore under old name")
 	u.see("It does not replace plan.md")
 	u.click("Restore")
 	u.see("may not be updated yet")
@@ -522,7 +522,7 @@ func TestBrowserAttacks(t *testing.T) {
 
 	// A forged login link does not sign the user out, but a new token does.
 	u.do(chromedp.Navigate(address + "#token=forged"))
-	u.see("Throughput")
+	u.see("Your files")
 	if status := u.call(pause, address, token, folderName, "same-origin"); status != "200" {
 		t.Errorf("the request that the attacks imitate returned %s", status)
 	}
@@ -532,5 +532,5 @@ func TestBrowserAttacks(t *testing.T) {
 	u.audit("sign-in")
 	u.fill("Or paste a login link", strings.TrimSpace(link))
 	u.click("Sign in")
-	u.see("Throughput")
+	u.see("Your files")
 }

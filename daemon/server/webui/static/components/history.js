@@ -3,42 +3,57 @@ import { call } from "../lib/api.js";
 import { inputTime } from "../lib/format.js";
 import { display } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
+
+/** @import { Query } from "../lib/router.js" */
 
 const LOG_PAGE_SIZE = 30;
 
-/** loadLog returns a page of commits or versions for usePages, and the entry that follows it. */
-export async function loadLog(request, before, signal) {
+/**
+ * loadLog returns a page of commits or versions for usePages.
+ * @template {"commit" | "version"} Kind
+ * @param {Kind} kind
+ * @param {Api.RequestOf<"log">} request @param {number | undefined} before @param {AbortSignal} signal
+ */
+export async function loadLog(kind, request, before, signal) {
   const log = await call("log", { ...request, before, limit: LOG_PAGE_SIZE + 1 }, signal);
-  const items = log.items.map((entry) => entry.commit ?? entry.version);
+  const items = log.items.map((entry) => entry[kind]).filter((item) => item != null);
   const [following] = items.splice(LOG_PAGE_SIZE);
-  return { items, following, next: following && items.at(-1).revision };
+  return { items, next: following && items.at(-1)?.revision };
 }
 
-/** historyVersion changes whenever the folder gets a revision or a queued save. */
-export const historyVersion = (folder) =>
-  `${folder.head_revision}:${folder.state === "offline" && folder.queued_saves}`;
-
-/** Breadcrumbs links to the directories above path. urlOf returns the address of one. */
+/**
+ * Breadcrumbs links to the directories above path. urlOf returns the address of one.
+ * @param {{folder: string, path: string, query?: Query, urlOf?: (dir: string) => string}} props
+ */
 export function Breadcrumbs({ folder, path, query, urlOf = (dir) => folderURL(folder, "files", dir, query) }) {
   const names = path ? path.split("/") : [];
+  /** @param {string} label @param {number} depth */
   const crumb = (label, depth) =>
     depth === names.length
       ? html`<li aria-current="page">${label}</li>`
       : html`<li><a href=${urlOf(names.slice(0, depth).join("/"))}>${label}</a></li>`;
   return html`<nav class="breadcrumbs grow" aria-label="Path">
     <ol>
-      ${[folder, ...names.map(display)].map(crumb)}
+      ${[titleOf(folder), ...names.map(display)].map(crumb)}
     </ol>
   </nav>`;
 }
 
-/** TimePicker calls onValue with the end of the chosen minute, or with null if it is cleared. */
-export function TimePicker({ label, value, onValue }) {
+/**
+ * TimePicker calls onValue with the end of the chosen minute, or with null if it is cleared.
+ * @param {{label: string, value?: string, onValue: (time: string | null) => void}} props
+ */
+export function TimePicker({ label, value = "", onValue }) {
+  /** @param {EventOn<HTMLInputElement>} event */
   function onChange({ target: input }) {
     if (input.validity.valid) onValue(input.value ? new Date(`${input.value}:59.999`).toISOString() : null);
   }
-  // Setting the value while the user types would reset the input's partly filled fields.
+  /**
+   * Setting the value while the user types would reset the input's partly filled fields.
+   * @param {HTMLInputElement | null} input
+   */
   function show(input) {
     if (input && input !== document.activeElement) input.value = Date.parse(value) ? inputTime(value) : "";
   }

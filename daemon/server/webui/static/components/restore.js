@@ -3,12 +3,15 @@ import { call, revision } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
+import { admin, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Notice, Sentence, Warning } from "./basic.js";
 
+/** @type {Record<string, string>} */
 const plannedActions = { create: "Restore", modify: "Revert", attributes: "Attributes", delete: "Delete" };
 
+/** @param {Api.ChangesWithRollbackResult} props */
 function Preview({ result, items }) {
   const shown = items.slice(0, 200);
   return html`<div class="inline">
@@ -25,6 +28,7 @@ function Preview({ result, items }) {
 /**
  * takeBack rolls back to the state before result. If the files have changed again, or if there is a
  * warning, the user gets a preview instead.
+ * @param {string} folder @param {string} path @param {{previous: number, revision: number}} result
  */
 export async function takeBack(folder, path, result) {
   const request = { target: target(folder, path), rev: revision(result.previous) };
@@ -33,20 +37,26 @@ export async function takeBack(folder, path, result) {
     const preview = await call("rollback", { ...request, dry_run: true });
     if (preview.result.warning) return ask();
     await call("rollback", { ...request, if_unchanged_since: result.revision });
+    refresh();
     notify("The change was undone");
   } catch {
     ask();
   }
 }
 
-// report announces a result and offers to undo it.
+/**
+ * report announces a result and offers to undo it.
+ * @param {string} text @param {string} folder @param {string} path
+ * @param {Api.RollbackResult | Api.UndeleteResult} result
+ */
 function report(text, folder, path, result) {
   const undo = () => takeBack(folder, path, result);
   const caveats = [
     result.notice,
     result.local && "the change is queued for the other machines",
-    !result.on_disk && "the files on this machine may not be updated yet",
+    admin.value && !result.on_disk && "the files on this machine may not be updated yet",
   ];
+  refresh();
   if (result.revision) notify([text, ...caveats.filter(Boolean)].join("; "), { undo });
   else notify("Nothing had to change");
 }
@@ -54,6 +64,7 @@ function report(text, folder, path, result) {
 /**
  * RollbackDialog previews and then commits a rollback of a folder or path to the revision to.
  * currentPath is the file's present name, which differs from path after a rename.
+ * @param {{folder: string, path?: string, currentPath?: string, to: number}} props
  */
 export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   const request = { target: target(folder, path), rev: revision(to) };
@@ -62,31 +73,28 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   const verb = path ? "Restore" : "Roll back";
   async function commit() {
     try {
-      const { result } = await call("rollback", { ...request, if_unchanged_since: preview.data.result.previous });
+      const { result } = await call("rollback", { ...request, if_unchanged_since: preview.data?.result.previous });
       // The preview has explained what a guest leaves alone, which is too long for a toast.
-      const explained = result.skipped > 0 && result.notice === preview.data.result.notice;
-      if (explained) result.notice = `${count(result.skipped, "item")} left alone`;
+      const explained = result.skipped && result.notice === preview.data?.result.notice;
+      if (explained) result.notice = `${count(result.skipped ?? 0, "item")} left alone`;
       report(`${path ? "Restored" : "Rolled back"} ${name} to ${revisionName(result.target)}`, folder, path, result);
     } catch (error) {
       preview.reload();
       throw error;
     }
   }
-  const describe = (plan) =>
-    plan.result.changes === 0
-      ? plan.result.purged
-        ? html`<p>
-            Nothing would change, because every file that differs was purged. <${Sentence} text=${plan.result.notice} />
-          </p>`
-        : plan.result.skipped
-          ? html`<p>Nothing would change. <${Sentence} text=${plan.result.notice} /></p>`
-          : html`<p>Nothing would change, because ${name} already matches that revision.</p>`
-      : html`<p>
-            <${Sentence} text=${plan.result.notice} />This changes ${count(plan.result.changes, "item")} on every
-            machine. You can undo it.
-          </p>
-          <${Warning} text=${plan.result.warning} />
-          <${Preview} ...${plan} />`;
+  /** @param {Api.ChangesWithRollbackResult} plan */
+  function describe(plan) {
+    const { changes, purged, skipped, warning } = plan.result;
+    const notice = html`<${Sentence} text=${plan.result.notice} />`;
+    if (changes > 0)
+      return html`<p>${notice}This changes ${count(changes, "item")} on every machine. You can undo it.</p>
+        <${Warning} text=${warning} />
+        <${Preview} ...${plan} />`;
+    if (purged) return html`<p>Nothing would change, because every file that differs was purged. ${notice}</p>`;
+    if (skipped) return html`<p>Nothing would change. ${notice}</p>`;
+    return html`<p>Nothing would change, because ${name} already matches that revision.</p>`;
+  }
   return html`<${Dialog}
     title="${verb} ${name} to ${revisionName(to)}?"
     submit=${verb}
@@ -98,11 +106,14 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   <//>`;
 }
 
-/** recover brings back a deleted file or directory. It never changes existing files. */
+/**
+ * recover brings back a deleted file or directory. It never changes existing files.
+ * @param {string} folder @param {string} path
+ */
 export async function recover(folder, path) {
   const { result } = await call("undelete", { target: target(folder, path) });
   if (result.changes === 0 && result.occupied > 0)
     throw new Error("another file is in its place; rename that file first");
-  if (result.changes === 0 && result.skipped > 0) throw new Error(result.notice);
+  if (result.changes === 0 && result.skipped) throw new Error(result.notice);
   report(`Recovered ${display(baseName(path))}`, folder, path, result);
 }

@@ -5,7 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
-import { Badge, Card, Loaded, Notice, PathReasons } from "./basic.js";
+import { Card, Loaded, Notice, PathReasons } from "./basic.js";
 
 const nameOf = (folder, path) => (path ? display(baseName(path)) : folder);
 
@@ -197,8 +197,6 @@ export function Stranded({ status, only }) {
     <//>`;
   });
 }
-
-export const NotHere = () => html`<${Badge} label="Not on this machine" />`;
 
 /** NotHereNotice heads the listing of a directory that this machine does not sync. */
 export function NotHereNotice({ folder, path }) {

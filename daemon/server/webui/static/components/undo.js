@@ -3,6 +3,7 @@ import { call, revision } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, target } from "../lib/path.js";
+import { admin, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Warning } from "./basic.js";
@@ -17,6 +18,7 @@ const actions = {
   delete: "Delete",
   skip: "Leave",
 };
+/** @type {Record<string, string>} */
 const skipReasons = {
   changed: "it has changed since",
   occupied: "something else is in its old place",
@@ -27,7 +29,10 @@ const skipReasons = {
   owner_only: "a guest cannot change it, or something in it",
 };
 
-/** plannedChange shows one item of a dry run. */
+/**
+ * plannedChange shows one item of a dry run.
+ * @param {Api.RollbackChange} change
+ */
 export const plannedChange = (change) =>
   html`<li>
     <${ActionBadge} action=${change.action} names=${actions} />
@@ -38,12 +43,14 @@ export const plannedChange = (change) =>
     </span>
   </li>`;
 
+/** @param {Api.UndoResult} result */
 function summary({ changes, skipped }) {
   if (changes === 0)
     return skipped ? "No part of this revision can be undone." : "This revision has already been undone.";
   return `This changes ${count(changes, "item")} on every machine. Later changes are kept.`;
 }
 
+/** @param {Api.ChangesWithUndoResult} plan */
 function describe({ result, items }) {
   const shown = items.slice(0, MAX_SHOWN);
   const hidden = result.changes + result.skipped - shown.length;
@@ -57,25 +64,32 @@ function describe({ result, items }) {
     }`;
 }
 
-// report announces a result, and offers to take it back in turn.
+/**
+ * report announces a result, and offers to take it back in turn.
+ * @param {string} folder @param {Api.UndoResult} result
+ */
 function report(folder, result) {
   if (!result.revision) return notify("Nothing was undone, because the files have changed since the preview");
-  const revisions = [result.first_undone, result.undone].filter(Boolean);
+  const revisions = [result.first_undone ?? 0, result.undone].filter(Boolean);
   const parts = [
     `Undid ${revisions.map(revisionName).join(" to ")}`,
     result.skipped > 0 && `${count(result.skipped, "item")} left alone`,
     result.notice,
     result.local && "the change is queued for the other machines",
-    !result.on_disk && "the files on this machine may not be updated yet",
+    admin.value && !result.on_disk && "the files on this machine may not be updated yet",
   ];
   // Edits of the disk can take several revisions, so they are taken back together.
   const undo = result.local
     ? () => takeBack(folder, "", result)
     : () => openDialog(UndoDialog, { folder, rev: result.revision });
+  refresh();
   notify(parts.filter(Boolean).join("; "), { undo });
 }
 
-/** UndoDialog previews and then takes back the revision rev of a folder. */
+/**
+ * UndoDialog previews and then takes back the revision rev of a folder.
+ * @param {{folder: string, rev: number}} props
+ */
 export function UndoDialog({ folder, rev }) {
   const request = { target: target(folder), rev: revision(rev) };
   const preview = useLoad((signal) => call("undo", { ...request, dry_run: true }, signal));

@@ -3,6 +3,7 @@ import { Store } from "./hooks.js";
 // The token is in local storage rather than a cookie, because browsers send cookies to every port
 // of a host. The key includes the path, because a proxy can serve several nodes from one origin.
 const tokenKey = `lockstep-token:${location.pathname}`;
+const endedKey = `lockstep-ended:${location.pathname}`;
 
 export const token = new Store(localStorage.getItem(tokenKey));
 addEventListener("storage", () => token.set(localStorage.getItem(tokenKey)));
@@ -26,9 +27,12 @@ export async function call(operation, request, signal, bearer = token.value) {
     });
     body = await response.json();
   } catch (cause) {
-    throw new Error("the Lockstep daemon cannot be reached", { cause });
+    throw new Error("Lockstep cannot be reached", { cause });
   }
-  if (response.status === 401 && bearer === token.value) signOut();
+  if (response.status === 401 && bearer && bearer === token.value) {
+    localStorage.setItem(endedKey, "true");
+    signOut();
+  }
   if (!response.ok) throw Object.assign(new Error(), body);
   return body;
 }
@@ -51,9 +55,18 @@ export async function signIn(text) {
   await call("status", {}, undefined, candidate).catch((error) => {
     if (!isNotSetUp(error)) throw error;
   });
-  localStorage.setItem(tokenKey, candidate);
-  token.set(candidate);
+  keepToken(candidate);
 }
+
+/** @param {string} accepted */
+export function keepToken(accepted) {
+  localStorage.removeItem(endedKey);
+  localStorage.setItem(tokenKey, accepted);
+  token.set(accepted);
+}
+
+/** wasTurnedAway reports whether the last sign-in ended because its token was refused. */
+export const wasTurnedAway = () => localStorage.getItem(endedKey) !== null;
 
 export function signOut() {
   localStorage.removeItem(tokenKey);

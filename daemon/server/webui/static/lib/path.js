@@ -33,14 +33,22 @@ export function versionAt(folder, path, number) {
   return { target: target(folder, path), rev: revision(number) };
 }
 
+/** @param {string} path */
+export const decode = (path) => new TextDecoder().decode(Uint8Array.from(toBytes(path), (char) => char.charCodeAt(0)));
+
 /**
  * display escapes control characters, and those that can disguise a name by reordering it.
  * @param {string} path
  */
 export function display(path) {
-  const text = new TextDecoder().decode(Uint8Array.from(toBytes(path), (char) => char.charCodeAt(0)));
-  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (char) => `\\u{${hex(char)}}`);
+  return decode(path).replace(/[\p{Cc}\p{Bidi_Control}]/gu, (char) => `\\u{${hex(char)}}`);
 }
 
 /** @param {string} path */
 export const baseName = (path) => path.slice(path.lastIndexOf("/") + 1);
+
+/** @param {string} path */
+export const parentOf = (path) => path.split("/").slice(0, -1).join("/");
+
+/** @param {string} directory @param {string} name */
+export const join = (directory, name) => (directory ? `${directory}/${name}` : name);

@@ -1,7 +1,23 @@
-// Routes are in the URL's fragment: #/PAGE, #/folders/NAME/TAB/PATH?QUERY, or
+// Routes are in the URL's fragment: #/PAGE?QUERY, #/folders/NAME/TAB/PATH?QUERY, or
 // #/checkpoints/NAME/FOLDER/PATH?QUERY.
 import { Store } from "./hooks.js";
 
+/** @typedef {Record<string, string | undefined>} Query */
+/** @typedef {Record<string, string | number | null | undefined>} NewQuery */
+
+/**
+ * @typedef {object} Route Its names and path are percent-encoded.
+ * @property {string} address everything before the query
+ * @property {string} page
+ * @property {string} [folder]
+ * @property {string} [tab]
+ * @property {string} [checkpoint]
+ * @property {string} [checkpointFolder]
+ * @property {string} path
+ * @property {Query} query
+ */
+
+/** @returns {Route} */
 function parse() {
   const [address, query] = location.hash.split("?");
   const [, page = "", first = "", second = "", ...path] = address.split("/");
@@ -13,18 +29,26 @@ function parse() {
 export const route = new Store(parse());
 addEventListener("hashchange", () => route.set(parse()));
 
-/** folderURL returns the address of a folder's tab. It omits query parameters that have no value. */
+/**
+ * folderURL returns the address of a folder's tab. It omits query parameters that have no value.
+ * @param {string} folder @param {NewQuery} query
+ */
 export function folderURL(folder, tab = "files", path = "", query = {}) {
-  const params = new URLSearchParams(Object.entries(query).filter(([, value]) => value != null)).toString();
+  const given = Object.entries(query).filter(([, value]) => value != null);
+  const params = new URLSearchParams(given.map(([name, value]) => [name, `${value}`])).toString();
   return `#/folders/${encodeURIComponent(folder)}/${tab}${path && `/${path}`}${params && `?${params}`}`;
 }
 
-/** checkpointURL returns the address of a directory in a checkpoint. Without rev, it shows the newest revision. */
+/**
+ * checkpointURL returns the address of a directory in a checkpoint. Without rev, it shows the newest revision.
+ * @param {string} checkpoint @param {string} folder @param {string | number | null} rev
+ */
 export function checkpointURL(checkpoint, folder, path = "", rev = null) {
   const address = `#/checkpoints/${encodeURIComponent(checkpoint)}/${encodeURIComponent(folder)}`;
   return `${address}${path && `/${path}`}${rev ? `?rev=${rev}` : ""}`;
 }
 
+/** @param {string} url */
 export function navigate(url) {
   location.hash = url;
 }

@@ -2,6 +2,7 @@
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { DirectoryField } from "../components/addfolder.js";
 import { Badge, Card, Empty, ErrorNotice, Loaded, Notice, PageHeader, Pager, Sentence } from "../components/basic.js";
+import { EntryRow, EntryTable, labelWithin, ListingPager, useSearch } from "../components/entries.js";
 import { Breadcrumbs, loadLog } from "../components/history.js";
 import { call, download, revision } from "../lib/api.js";
 import { bytes, capitalize, count, dateTime, number } from "../lib/format.js";
@@ -10,7 +11,6 @@ import { useListing } from "../lib/listing.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
 import { checkpointURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
-import { EntryRow, EntryTable, labelWithin, ListingPager, useSearch } from "./files.js";
 
 export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
   const list = useLoad((signal) => call("checkpoints", { name: checkpoint }, signal), checkpoint);
@@ -122,12 +122,12 @@ function Listing({ folder, path, versionOf, urlOf, restore }) {
         aria-label="Restore ${label}"
         action=${restore(entryPath)}
       />`;
-    return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${href} event=${entry}>
+    return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${href}>
       ${entry.purged ? html`<${Badge} label="Purged" />` : actions}
     <//>`;
   }
   function table(page) {
-    if (page.items.length > 0) return html`<${EntryTable} event="Changed">${page.items.map(row)}<//>`;
+    if (page.items.length > 0) return html`<${EntryTable} event="Modified">${page.items.map(row)}<//>`;
     return html`<${Empty} icon="folder" title=${search ? "No names match" : "This directory is empty"} />`;
   }
   return html`<${Card}>
@@ -138,7 +138,7 @@ function Listing({ folder, path, versionOf, urlOf, restore }) {
 }
 
 function Revisions({ target, shown, urlOf }) {
-  const pages = usePages((before, signal) => loadLog({ target }, before, signal), target);
+  const pages = usePages((before, signal) => loadLog("commit", { target }, before, signal), target);
   const row = (commit) =>
     html`<tr key=${commit.revision}>
       <td>

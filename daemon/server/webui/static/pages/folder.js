@@ -1,81 +1,70 @@
-// The header and tabs that all pages of a folder share.
-import { Button, openDialog } from "../components/actions.js";
-import { AddFolderDialog } from "../components/addfolder.js";
-import { Alerts } from "../components/alerts.js";
-import { Banners } from "../components/banners.js";
-import { Badge, PageHeader } from "../components/basic.js";
-import { PauseButton, Problems } from "../components/problems.js";
-import { Stranded } from "../components/selection.js";
-import { IgnoredHere, StillSynced, Unsent, Withheld } from "../components/stillsynced.js";
-import { Waiting } from "../components/waiting.js";
-import { call } from "../lib/api.js";
-import { bytes, count } from "../lib/format.js";
-import { useLoad } from "../lib/hooks.js";
-import { target } from "../lib/path.js";
+// The header and tabs that the pages of a folder share.
+import { Card, Empty, PageHeader } from "../components/basic.js";
+import { SessionProblems } from "../components/folders.js";
+import { DropTarget, UploadButton } from "../components/upload.js";
 import { folderURL } from "../lib/router.js";
-import { folderState, sharingNote, totalsNote } from "../lib/status.js";
+import { refresh, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
-import { Deleted, Files } from "./files.js";
-import { Settings } from "./settings.js";
-import { Sharing } from "./sharing.js";
-import { Space } from "./space.js";
+import { Deleted } from "./deleted.js";
+import { Edit } from "./edit.js";
+import { Files } from "./files.js";
 import { Timeline } from "./timeline.js";
 import { Versions } from "./versions.js";
+import { View } from "./view.js";
 
-const pages = new Map(
-  Object.entries({
-    timeline: Timeline,
-    files: Files,
-    deleted: Deleted,
-    space: Space,
-    sharing: Sharing,
-    settings: Settings,
-  }),
-);
-const historyTabs = { files: "Files", timeline: "Timeline", deleted: "Deleted" };
-const tabs = { ...historyTabs, space: "Space", sharing: "Sharing", settings: "Settings" };
+/** @typedef {{folder: Api.SessionFolder, path: string, query: import("../lib/router.js").Query}} PageProps */
 
-export function Folder({ status, folder, tab, path, query }) {
-  return html`<${PageHeader}
-      title=${folder.name}
-      badge=${html`<${Badge} ...${folderState(folder)} />`}
-      subtitle="${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}"
-    >
-      <${PauseButton} folder=${folder} />
-    <//>
-    <${Banners}>
-      <${Alerts} status=${status} only=${folder.name} />
-      <${Problems} status=${status} only=${folder.name} />
-      <${Waiting} status=${status} only=${folder.name} />
-      <${Stranded} status=${status} only=${folder.name} />
-      <${StillSynced} status=${status} only=${folder.name} />
-    <//>
-    <${IgnoredHere} status=${status} name=${folder.name} />
-    <${Unsent} status=${status} name=${folder.name} />
-    <${Withheld} status=${status} name=${folder.name} />
-    <${Tabs} tabs=${tabs} folder=${folder} tab=${tab} path=${path} query=${query} />`;
+export const fileTabs = { files: "Files", timeline: "Timeline", deleted: "Deleted" };
+
+/** @param {Api.SessionFolder} folder */
+export function accessNote({ write, upload_only }) {
+  if (upload_only) return "Upload only";
+  return write ? "" : "Read only";
 }
 
-/** UnsyncedFolder shows the history of a folder that this machine does not sync. The status has only its name. */
-export function UnsyncedFolder({ status, name, tab, path, query }) {
-  const newest = { target: target(name), limit: 1, steps: true };
-  const latest = useLoad((signal) => call("log", newest, signal), name, status.change);
-  const folder = { id: name, name, head_revision: latest.data?.items[0]?.commit.revision ?? 0 };
-  return html`<${PageHeader} title=${name} subtitle="Not synced on this machine">
-      <${Button} icon="download" action=${() => openDialog(AddFolderDialog, { name })}>Sync here<//>
-    <//>
-    <${Tabs} tabs=${historyTabs} folder=${folder} tab=${tab} path=${path} query=${query} />`;
+/**
+ * Folder is what a device or login sees. The administrator gets ManagedFolder.
+ * @param {PageProps & {tab: string}} props
+ */
+export function Folder(props) {
+  const { folder, tab } = props;
+  const note = accessNote(folder);
+  const badge = note && html`<span class="badge neutral">${note}</span>`;
+  return html`<${PageHeader} title=${titleOf(folder.name)} badge=${badge} />
+    <${SessionProblems} />
+    ${folder.history && html`<${Tabs} tabs=${fileTabs} folder=${folder.name} tab=${tab} />`}
+    <${FilePages} ...${props} />`;
 }
 
-function Tabs({ tabs, folder, tab, path, query }) {
+/** @param {{tabs: Record<string, string>, folder: string, tab: string}} props */
+export function Tabs({ tabs, folder, tab }) {
   const current = Object.hasOwn(tabs, tab) ? tab : "files";
-  return html`<nav class="tabs" aria-label="Folder">
-      ${Object.entries(tabs).map(([name, label]) => html`<a href=${folderURL(folder.name, name)} aria-current=${name === current && "page"}>${label}</a>`)}
-    </nav>
-    <${tab === "versions" ? Versions : pages.get(current)}
-      key="${folder.id}/${path}"
-      folder=${folder}
-      path=${path}
-      query=${query}
-    />`;
+  const links = Object.entries(tabs).map(
+    ([name, label]) => html`<a href=${folderURL(folder, name)} aria-current=${name === current && "page"}>${label}</a>`,
+  );
+  return html`<nav class="tabs" aria-label="Folder">${links}</nav>`;
+}
+
+/**
+ * FilePages shows the page that tab names, if the user may see it.
+ * @param {PageProps & {tab: string}} props
+ */
+export function FilePages({ folder, tab, path, query }) {
+  if (folder.upload_only) return html`<${Inbox} folder=${folder} />`;
+  const historyPages = folder.history && { timeline: Timeline, deleted: Deleted, versions: Versions };
+  const pages = new Map(Object.entries({ view: View, edit: Edit, ...historyPages }));
+  const page = pages.get(tab) ?? Files;
+  return html`<${page} key="${folder.name}/${path}" folder=${folder} path=${path} query=${query} />`;
+}
+
+/** @param {{folder: Api.SessionFolder}} props */
+function Inbox({ folder }) {
+  const place = { folder: folder.name, path: "", changed: refresh };
+  return html`<${Card}>
+      <${Empty} icon="upload" title="Send files to ${titleOf(folder.name)}">
+        <p>You can add files here, but not see what is already there.</p>
+        <div class="inline"><${UploadButton} class="primary" ...${place} /></div>
+      <//>
+    <//>
+    <${DropTarget} ...${place} />`;
 }

@@ -5,6 +5,7 @@ import { Alerts } from "../components/alerts.js";
 import { Banners } from "../components/banners.js";
 import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { ThroughputChart } from "../components/charts.js";
+import { FolderTile } from "../components/folders.js";
 import { Mounts } from "../components/mounts.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { LostRemotes } from "../components/recover.js";
@@ -21,38 +22,15 @@ import { InviteButton, MachineRow } from "./machines.js";
 
 export function Overview({ status }) {
   const { folders, unsubscribed, cluster, node } = status;
-  const isProblem = (reason) => status.problems.some(({ code }) => code === reason.code);
-  const storageNotices = (status.notices ?? []).filter((_, i) => !isProblem(status.notice_reasons[i]));
-  const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...storageNotices].filter(
-    Boolean,
-  );
   const online = cluster.nodes.filter((member) => member.online).length;
   return html`<${PageHeader}
       title="Overview"
       subtitle="${count(folders.length, "folder")} on ${node.name} · ${online} of ${count(cluster.nodes.length, "machine")} online"
     >
-      <${Button} class="primary" icon="plus" action=${() => openDialog(AddFolderDialog)}>Add folder<//>
-      <${Button} icon="link" action=${() => openDialog(AcceptShareDialog)}>Accept a share<//>
+      <${AddButtons} />
     <//>
-    <${Banners}>
-      <${Alerts} status=${status} />
-      <${Problems} status=${status} />
-      <${LostRemotes} status=${status} />
-      <${Waiting} status=${status} />
-      <${Stranded} status=${status} />
-      <${StillSynced} status=${status} />
-      ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
-      <${Upgrade} status=${status} />
-      <${Alerts} status=${status} news />
-    <//>
-    ${folders.length === 0 && unsubscribed.length > 0 && html`<${Notice}>Your other machines have the folders below. Choose Sync here for each one that you want on this machine.<//>`}
-    <${Card} title="Folders">
-      ${folders.length + unsubscribed.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
-      <ul class="rows">
-        ${folders.map((folder) => html`<${FolderRow} key=${folder.id} folder=${folder} status=${status} />`)}
-        ${unsubscribed.map((name) => html`<${AvailableFolder} key=${name} name=${name} />`)}
-      </ul>
-    <//>
+    <${Notices} status=${status} />
+    <${FolderList} status=${status} />
     <${Mounts} status=${status} />
     <${RemovedFolders} folders=${folders.length + unsubscribed.length} />
     <${DestroyedFolders} />
@@ -64,6 +42,69 @@ export function Overview({ status }) {
       <//>
       <${ThroughputChart} />
     </div>`;
+}
+
+/**
+ * Summary is the administrator's part of the first page. It has every notice of the overview.
+ * @param {{status: Api.StatusResponse}} props
+ */
+export function Summary({ status }) {
+  const notices = html`<${Notices} status=${status} />`;
+  if (status.folders.length === 0)
+    return html`${notices}<${FolderList} status=${status} />
+      <div class="inline"><${AddButtons} /></div>`;
+  const synced = status.folders.map((folder) => {
+    const note = `${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}`;
+    return html`<${FolderTile} key=${folder.name} name=${folder.name} note=${note}>
+      <${Badge} ...${folderState(folder)} />
+      ${lacksCopies(folder.replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
+    <//>`;
+  });
+  const others = status.unsubscribed.map(
+    (name) => html`<${FolderTile} key=${name} name=${name} note="Not synced on this machine" />`,
+  );
+  return html`${notices}
+    <ul class="folders" aria-label="Folders">
+      ${synced}${others}
+    </ul>`;
+}
+
+const AddButtons = () =>
+  html`<${Button} class="primary" icon="plus" action=${() => openDialog(AddFolderDialog)}>Add folder<//>
+    <${Button} icon="link" action=${() => openDialog(AcceptShareDialog)}>Accept a share<//>`;
+
+/** @param {{status: Api.StatusResponse}} props */
+function Notices({ status }) {
+  const { cluster, node } = status;
+  const isProblem = (reason) => status.problems.some(({ code }) => code === reason.code);
+  const storageNotices = (status.notices ?? []).filter((_, i) => !isProblem(status.notice_reasons[i]));
+  const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...storageNotices].filter(
+    Boolean,
+  );
+  return html`<${Banners}>
+    <${Alerts} status=${status} />
+    <${Problems} status=${status} />
+    <${LostRemotes} status=${status} />
+    <${Waiting} status=${status} />
+    <${Stranded} status=${status} />
+    <${StillSynced} status=${status} />
+    ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
+    <${Upgrade} status=${status} />
+    <${Alerts} status=${status} news />
+  <//>`;
+}
+
+/** @param {{status: Api.StatusResponse}} props */
+function FolderList({ status }) {
+  const { folders, unsubscribed } = status;
+  return html`${folders.length === 0 && unsubscribed.length > 0 && html`<${Notice}>Your other machines have the folders below. Choose Sync here for each one that you want on this machine.<//>`}
+    <${Card} title="Folders">
+      ${folders.length + unsubscribed.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
+      <ul class="rows">
+        ${folders.map((folder) => html`<${FolderRow} key=${folder.id} folder=${folder} status=${status} />`)}
+        ${unsubscribed.map((name) => html`<${AvailableFolder} key=${name} name=${name} />`)}
+      </ul>
+    <//>`;
 }
 
 // Every edit is under-replicated for some seconds, so warn only if something prevents copying.

@@ -1,7 +1,6 @@
 import { openDialog } from "../components/actions.js";
 import { ActionBadge, Badge, Card, Empty, Loaded, Pager, Provisional } from "../components/basic.js";
-import { ActivityChart } from "../components/charts.js";
-import { historyVersion, loadLog, TimePicker } from "../components/history.js";
+import { loadLog, TimePicker } from "../components/history.js";
 import { RollbackDialog } from "../components/restore.js";
 import { UndoDialog } from "../components/undo.js";
 import { call, revision } from "../lib/api.js";
@@ -9,10 +8,11 @@ import { clock, count, dateTime, day, number, revisionName, revisionTitle } from
 import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
-import { canEdit } from "../lib/status.js";
+import { admin, canRestore, useChange } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 
 const SAMPLE_SIZE = 3;
+/** @type {Record<string, string>} */
 const origins = {
   resolve: "Conflict resolved",
   merge: "Automatic merge",
@@ -21,28 +21,34 @@ const origins = {
   forget: "Stopped tracking",
 };
 
+/** @param {Api.LogCommit} commit */
 const previous = (commit) => (commit.queued ? (commit.previous ?? 0) : commit.revision - 1);
 
-function originOf({ origin, target }) {
+/** @param {Api.LogCommit} commit */
+function originOf({ origin = "", target }) {
   if (origin === "rollback") return target ? `Restored from ${target}` : "Restored";
   if (origin === "undo") return `Undo of revision ${target}`;
   return origins[origin];
 }
 
+/** @param {import("./folder.js").PageProps} props */
 export function Timeline({ folder, query: { until } }) {
   const { name } = folder;
-  const version = historyVersion(folder);
+  const version = useChange();
   const pages = usePages(
-    (before, signal) => loadLog({ target: target(name), until, sample: SAMPLE_SIZE }, before, signal),
+    (before, signal) => loadLog("commit", { target: target(name), until, sample: SAMPLE_SIZE }, before, signal),
     [until],
     version,
   );
   const newest = { target: target(name), limit: 1, steps: true };
   const latest = useLoad((signal) => call("log", newest, signal), "", version);
-  const head = Math.max(folder.head_revision, latest.data?.items[0]?.commit.revision ?? 0);
-  const tags = useLoad((signal) => call("tags", { folder: name }, signal), "", version).data?.items ?? [];
+  const head = latest.data?.items[0]?.commit?.revision ?? 0;
+  const tags =
+    useLoad(async (signal) => admin.value && call("tags", { folder: name }, signal), "", version).data?.items ?? [];
+  /** @param {string | null} time */
   const jump = (time) => navigate(folderURL(name, "timeline", "", { until: time }));
 
+  /** @param {{items: Api.LogCommit[]}} page */
   function list({ items }) {
     if (items.length === 0) {
       return html`<${Empty} icon="clock" title=${until ? "No revisions before that time" : "No revisions yet"}
@@ -64,13 +70,16 @@ export function Timeline({ folder, query: { until } }) {
       value=${until}
       onValue=${jump}
     />${until && html`<button onClick=${() => jump(null)}>Show latest</button>`}`;
-  return html`<${ActivityChart} folder=${folder} selected=${until} onSelect=${jump} />
+  const chart = { folder: { name, head_revision: head }, selected: until, onSelect: jump };
+  return html`${admin.value && html`<${admin.value.ActivityChart} ...${chart} />`}
     <${Card} title="Revisions" actions=${controls}><${Loaded} from=${pages}>${list}<//><${Pager} pages=${pages} /><//>`;
 }
 
+/** @param {{folder: string, head: number, commit: Api.LogCommit, tags: Api.Tag[]}} props */
 function Commit({ folder, head, commit, tags }) {
   const [expanded, setExpanded] = useState(false);
-  const { revision: rev, sample = [] } = commit;
+  const rev = commit.revision;
+  const sample = commit.sample ?? [];
   const origin = originOf(commit);
   const undoLabel = rev === head ? `Undo the latest change, ${revisionName(rev)}` : `Undo ${revisionName(rev)}`;
   const hasSuccessor = commit.queued ? rev !== head : rev < head; // The numbers of queued saves have no order.
@@ -106,16 +115,18 @@ function Commit({ folder, head, commit, tags }) {
       <a class="button" aria-label="Browse ${revisionName(rev)}" href=${folderURL(folder, "files", "", { rev })}
         >Browse</a
       >
-      ${canEdit(folder) && html`<button aria-label=${undoLabel} onClick=${() => openDialog(UndoDialog, { folder, rev })}>Undo</button>`}
-      ${hasSuccessor && canEdit(folder) && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack}>Roll back to here</button>`}
+      ${canRestore(folder) && html`<button aria-label=${undoLabel} onClick=${() => openDialog(UndoDialog, { folder, rev })}>Undo</button>`}
+      ${hasSuccessor && canRestore(folder) && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack}>Roll back to here</button>`}
     </div>
   </li>`;
 }
 
+/** @param {{folder: string, commit: Api.LogCommit}} props */
 function AllChanges({ folder, commit }) {
   const changes = useLoad((signal) =>
     call("show", { target: target(folder), rev: revision(commit.revision), limit: 500 }, signal),
   );
+  /** @param {Api.ShowResponse} shown */
   const list = ({ items, more }) =>
     html`<ul class="changes scroll">
       ${items.map((change) => changeRow(folder, commit, change))}
@@ -124,6 +135,7 @@ function AllChanges({ folder, commit }) {
   return html`<${Loaded} from=${changes}>${list}<//>`;
 }
 
+/** @param {string} folder @param {Api.LogCommit} commit @param {Api.PathChange} change */
 function changeRow(folder, commit, change) {
   const rev = commit.revision;
   const path = pathOf(change);

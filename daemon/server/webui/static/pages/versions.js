@@ -1,36 +1,39 @@
 // The versions of one file.
 import { Button, openDialog } from "../components/actions.js";
 import { ActionBadge, Card, Empty, Loaded, Pager } from "../components/basic.js";
-import { isComparedAsText, LabeledPreview, TextDiff } from "../components/compare.js";
-import { Breadcrumbs, historyVersion, loadLog } from "../components/history.js";
-import { LinkDialog } from "../components/links.js";
+import { TextDiff } from "../components/compare.js";
+import { iconOf } from "../components/entries.js";
+import { makeLink, mayBeText } from "../components/fileactions.js";
+import { Breadcrumbs, loadLog } from "../components/history.js";
 import { Preview } from "../components/preview.js";
-import { erasures, PurgeOption } from "../components/purge.js";
 import { RollbackDialog } from "../components/restore.js";
 import { call, download } from "../lib/api.js";
 import { bytes, dateTime, revisionTitle } from "../lib/format.js";
-import { useLoad, usePages, useStore } from "../lib/hooks.js";
+import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
-import { canEdit } from "../lib/status.js";
+import { admin, canRestore, useChange } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 
+/** @param {Api.LogVersion} [version] */
 const hasContent = (version) =>
   version?.kind === "file" && version.action !== "delete" && !version.to && !version.purged;
 
+/** @param {import("./folder.js").PageProps} props */
 export function Versions({ folder, path, query }) {
   const { name } = folder;
-  const head = `${historyVersion(folder)} ${useStore(erasures)}`;
+  const head = useChange();
   const request = { target: target(name, path) };
-  const pages = usePages((before, signal) => loadLog(request, before, signal), "", head);
+  const pages = usePages((before, signal) => loadLog("version", request, before, signal), "", head);
   // The selected version is loaded separately, because it need not be on the current page.
   const selection = useLoad(
     async (signal) => {
+      /** @param {Api.RequestOf<"log">} options */
       const log = (options) =>
         call("log", { ...request, ...options }, signal).then(({ items }) => items.map((entry) => entry.version));
       const [[latest], [version, previous]] = await Promise.all([
         log({ limit: 1 }),
-        log({ limit: 2, through: query.rev && Number(query.rev) }),
+        log({ limit: 2, through: Number(query.rev ?? 0) }),
       ]);
       return { latest, version, previous };
     },
@@ -39,6 +42,7 @@ export function Versions({ folder, path, query }) {
   );
   const [mode, setMode] = useState("Changes");
 
+  /** @param {Api.LogVersion} version */
   const link = (version) =>
     html`<a
       key=${version.revision}
@@ -57,23 +61,33 @@ export function Versions({ folder, path, query }) {
     <div class="master-detail">
       <${Card} title="Versions">
         <${Loaded} from=${pages}
-          >${({ items }) => html`<nav class="choices" aria-label="Versions">${items.map(link)}</nav>`}<//
+          >${() => html`<nav class="choices" aria-label="Versions">${pages.data?.items.map(link)}</nav>`}<//
         >
         <${Pager} pages=${pages} />
       <//>
       <${Card}
         ><${Loaded} from=${selection}
-          >${(data) => html`<${Version} folder=${name} canLink=${!folder.share} mode=${mode} setMode=${setMode} ...${data} />`}<//
+          >${() => html`<${Version} access=${folder} mode=${mode} setMode=${setMode} ...${selection.data} />`}<//
         ><//
       >
     </div>
-    <${PurgeOption} folder=${name} path=${path} />`;
+    ${admin.value && html`<${admin.value.PurgeOption} folder=${name} path=${path} />`}`;
 }
 
-function Version({ folder, canLink, version, previous, latest, mode, setMode }) {
+/**
+ * @param {object} props
+ * @param {Api.SessionFolder} props.access
+ * @param {Api.LogVersion} [props.version]
+ * @param {Api.LogVersion} [props.previous]
+ * @param {Api.LogVersion} props.latest
+ * @param {string} props.mode
+ * @param {(mode: string) => void} props.setMode
+ */
+function Version({ access, version, previous, latest, mode, setMode }) {
+  const folder = access.name;
   if (!version) return html`<${Empty} icon="file" title="This version is not in history" />`;
   const path = pathOf(version);
-  const content = (v) => v && versionAt(folder, pathOf(v), v.revision);
+  /** @param {Api.LogVersion} v */
   const restore = (v) => () =>
     openDialog(RollbackDialog, { folder, path: pathOf(v), currentPath: pathOf(latest), to: v.revision });
   if (version.to) {
@@ -84,40 +98,23 @@ function Version({ folder, canLink, version, previous, latest, mode, setMode }) 
   }
   if (version.action === "delete") {
     return html`<${Empty} icon="trash" title="Deleted on ${version.node}">
-      ${previous && !previous.purged && canEdit(folder) && html`<${Button} icon="rotate-ccw" action=${restore(previous)}>Restore the previous version<//>`}
+      ${previous && !previous.purged && canRestore(folder) && html`<${Button} icon="rotate-ccw" action=${restore(previous)}>Restore the previous version<//>`}
     <//>`;
   }
   if (version.purged) return html`<${Empty} icon="trash" title="This version was purged" />`;
 
   // Each mode is the pair of versions to show.
   const isLatest = version.revision === latest.revision;
+  const canCompare = mayBeText(version) || iconOf(version) === "image";
+  /** @type {Record<string, (Api.LogVersion | undefined)[]>} */
   const modes = {
-    ...(hasContent(previous) && { Changes: [previous, version] }),
+    ...(canCompare && hasContent(previous) && { Changes: [previous, version] }),
     Content: [undefined, version],
-    ...(!isLatest && hasContent(latest) && { "Changes since": [version, latest] }),
+    ...(canCompare && !isLatest && hasContent(latest) && { "Changes since": [version, latest] }),
   };
   const current = mode in modes ? mode : "Content";
   const [before, after] = modes[current];
-
-  const makeLink = () => openDialog(LinkDialog, { folder, path, rev: isLatest ? undefined : version.revision });
-
-  function preview() {
-    if (!hasContent(version))
-      return html`<${Empty} icon="link" title=${version.kind === "symlink" ? "Symbolic link" : "Directory"} />`;
-    if (!before) return html`<${Preview} folder=${folder} path=${path} rev=${version.revision} size=${version.size} />`;
-    if (isComparedAsText(path)) return html`<${TextDiff} before=${content(before)} after=${content(after)} />`;
-    const sides = [before, after].map(
-      (v) =>
-        html`<${LabeledPreview}
-          folder=${folder}
-          path=${pathOf(v)}
-          rev=${v.revision}
-          size=${v.size}
-          label=${revisionTitle(v)}
-        />`,
-    );
-    return html`<div class="halves">${sides}</div>`;
-  }
+  const share = () => makeLink({ folder: access, path, rev: isLatest ? undefined : version.revision });
   return html`<header>
       <div class="push">
         <h2>${revisionTitle(version)}</h2>
@@ -130,10 +127,34 @@ function Version({ folder, canLink, version, previous, latest, mode, setMode }) 
         </div>`
       }
       <div class="inline">
-        ${hasContent(version) && html`<${Button} icon="download" action=${() => download(content(version))}>Download<//>`}
-        ${hasContent(version) && canLink && html`<${Button} icon="link" action=${makeLink}>Make a link<//>`}
-        ${!isLatest && canEdit(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore${path !== pathOf(latest) && " under old name"}<//>`}
+        ${hasContent(version) && html`<${Button} icon="download" action=${() => download(versionAt(folder, path, version.revision))}>Download<//>`}
+        ${hasContent(version) && access.links && html`<${Button} icon="link" action=${share}>Make a link<//>`}
+        ${!isLatest && canRestore(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore${path !== pathOf(latest) && " under old name"}<//>`}
       </div>
     </header>
-    ${preview()}`;
+    <${Content} folder=${folder} before=${before} after=${after} />`;
+}
+
+/**
+ * Content previews a version, or compares it with the one before.
+ * @param {{folder: string, before?: Api.LogVersion, after: Api.LogVersion}} props
+ */
+function Content({ folder, before, after }) {
+  if (!hasContent(after))
+    return html`<${Empty} icon=${iconOf(after)} title=${after.kind === "symlink" ? "Symbolic link" : "Directory"} />`;
+  /** @param {Api.LogVersion} v */
+  const preview = (v) => html`<${Preview} folder=${folder} path=${pathOf(v)} rev=${v.revision} size=${v.size} />`;
+  if (!before) return preview(after);
+  if (iconOf(after) === "image") {
+    const halves = [before, after].map(
+      (v) =>
+        html`<div>
+          <h3 class="day">${revisionTitle(v)}</h3>
+          ${preview(v)}
+        </div>`,
+    );
+    return html`<div class="halves">${halves}</div>`;
+  }
+  const [older, newer] = [before, after].map((v) => versionAt(folder, pathOf(v), v.revision));
+  return html`<${TextDiff} before=${older} after=${newer} />`;
 }

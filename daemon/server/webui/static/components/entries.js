@@ -1,0 +1,212 @@
+// The parts of a list of files: its table, search box, selection and pages.
+import { bytes, dateTime, number } from "../lib/format.js";
+import { useDebounced } from "../lib/hooks.js";
+import { PAGE_SIZE } from "../lib/listing.js";
+import { display, pathOf } from "../lib/path.js";
+import { html, useState } from "../lib/view.js";
+import { Badge, Icon, Notice, Pager, Provisional } from "./basic.js";
+
+/** @import { Listing } from "../lib/listing.js" */
+/** @typedef {ReturnType<typeof useSelection>} Selection */
+
+const iconPatterns = Object.entries({
+  image: /\.(png|jpe?g|gif|webp|avif|bmp|svg|hei[cf]|tiff?|dng)$/i,
+  film: /\.(mp4|m4v|mov|webm|mkv|avi|ogv)$/i,
+  headphones: /\.(mp3|m4a|aac|wav|flac|og[ga]|opus)$/i,
+  "file-text": /\.(txt|md|markdown|csv|pdf|docx?|odt|rtf)$/i,
+});
+
+/** @param {{kind: string, path: string}} entry */
+export function iconOf({ kind, path }) {
+  if (kind === "directory") return "folder";
+  if (kind === "symlink") return "link";
+  return iconPatterns.find(([, pattern]) => pattern.test(path))?.[0] ?? "file";
+}
+
+/**
+ * dateOf returns when an entry was deleted, or else the file's own date. A directory has none.
+ * @param {Api.ListEntry} entry
+ */
+export function dateOf({ deleted, mtime }) {
+  if (deleted) return dateTime(deleted.saved ?? deleted.time);
+  return mtime ? dateTime(mtime) : "";
+}
+
+/**
+ * labelWithin returns the name under which a listing of the directory dir shows path.
+ * @param {string} dir @param {string} path
+ */
+export function labelWithin(dir, path) {
+  const depth = dir ? dir.split("/").length : 0;
+  return display(path.split("/").slice(depth).join("/") || path);
+}
+
+/**
+ * useSearch saves its text in the browser's history entry, so that Back returns to the results.
+ * @returns {[string, Children]}
+ */
+export function useSearch() {
+  const [text, setText] = useState(history.state?.search ?? "");
+  /** @param {EventOn<HTMLInputElement>} event */
+  function onInput({ target: { value } }) {
+    setText(value);
+    history.replaceState({ search: value }, "");
+  }
+  const label = "Search by name";
+  const box = html`<input type="search" aria-label=${label} placeholder=${label} value=${text} onInput=${onInput} />`;
+  return [useDebounced(text.trim()), box];
+}
+
+/**
+ * useSelection holds the selected paths across pages. A change of scope clears it.
+ * @param {string} scope
+ */
+export function useSelection(scope) {
+  const none = { scope, paths: /** @type {Set<string>} */ (new Set()) };
+  const [state, setState] = useState(none);
+  const { paths } = state.scope === scope ? state : none;
+  /** @param {string[]} changed @param {boolean} selected */
+  function set(changed, selected) {
+    const next = new Set(paths);
+    for (const path of changed) {
+      if (selected) next.add(path);
+      else next.delete(path);
+    }
+    setState({ scope, paths: next });
+  }
+  /** @param {string} label @param {string[]} covered */
+  const checkbox = (label, covered) =>
+    html`<input
+      type="checkbox"
+      aria-label=${label}
+      checked=${covered.every((path) => paths.has(path))}
+      onChange=${(/** @type {EventOn<HTMLInputElement>} */ event) => set(covered, event.target.checked)}
+    />`;
+  /** @param {Api.ListEntry[]} entries */
+  function pageCheckbox(entries) {
+    const covered = entries.map((entry) => pathOf(entry));
+    return checkbox("Select this page", covered);
+  }
+  return {
+    paths: [...paths],
+    checkbox,
+    pageCheckbox,
+    select: (/** @type {string} */ path) => set([path], true),
+    deselect: (/** @type {string[]} */ done) => set(done, false),
+    clear: () => setState(none),
+  };
+}
+
+/**
+ * SelectionBar offers its children as the actions for a selection, after the checkbox all.
+ * @param {{selection: Selection, all?: Children, children: Children}} props
+ */
+export function SelectionBar({ selection, all, children }) {
+  if (selection.paths.length === 0) return null;
+  return html`<div class="selection inline">
+    ${all}
+    <strong class="push" role="status">${number(selection.paths.length)} selected</strong>
+    ${children}
+    <button class="quiet" aria-label="Clear" onClick=${selection.clear}><${Icon} name="x" /></button>
+  </div>`;
+}
+
+/**
+ * ListingNote says why a large listing is not sorted, or not kept up to date.
+ * @param {{pages: Listing}} props
+ */
+export function ListingNote({ pages }) {
+  if (pages.frozen)
+    return html`<p class="listing-note inline muted">
+      <span class="grow">This large list does not update by itself.</span>
+      <button onClick=${pages.reload}>Refresh</button>
+    </p>`;
+  if (!pages.data?.unsorted) return null;
+  return html`<p class="listing-note muted">
+    This large list is in character order, with directories among the files. You can choose another order.
+  </p>`;
+}
+
+/** @param {{pages: Listing}} props */
+export function ListingPager({ pages }) {
+  const { total = 0, unsorted, too_many_found } = pages.data ?? {};
+  const cut = `Only the first ${number(total)} items by path are shown. Search to find the others.`;
+  return html`${too_many_found && html`<${Notice}>${cut}<//>`}
+    <${Pager} pages=${pages} total=${unsorted ? 0 : Math.ceil(total / PAGE_SIZE)} />`;
+}
+
+/**
+ * EntryTable lists EntryRows. event names their date. If onOrder is set, the headings change the order, which is a
+ * value of browse's sort, after a "-" if it is descending.
+ * @param {object} props
+ * @param {string} props.event
+ * @param {boolean} [props.anonymous] whether the entries do not say who changed them
+ * @param {Children} [props.select]
+ * @param {string} [props.order]
+ * @param {(order: string) => void} [props.onOrder]
+ * @param {Children} props.children
+ */
+export function EntryTable({ event, anonymous, select, order = "", onOrder, children }) {
+  /**
+   * heading sorts by first, or the other way if that is already the order.
+   * @param {string} label @param {string} first @param {string} second
+   */
+  function heading(label, first, second) {
+    if (!onOrder) return label;
+    const arrow = html`<span class=${order.startsWith("-") ? "flipped" : ""}><${Icon} name="arrow-up" /></span>`;
+    return html`<button class="sort" onClick=${() => onOrder(order === first ? second : first)}>
+      ${label}${[first, second].includes(order) && arrow}
+    </button>`;
+  }
+  const direction = (/** @type {string} */ key) => ({ [key]: "ascending", [`-${key}`]: "descending" })[order];
+  return html`<table class="entries ${anonymous ? "anonymous" : ""}">
+    <thead>
+      <tr>
+        <th aria-sort=${direction("name")}>
+          <div class="selectable">${select}${heading("Name", "name", "-name")}</div>
+        </th>
+        <th class="wide numeric" aria-sort=${direction("size")}>${heading("Size", "-size", "size")}</th>
+        <th class="wide" aria-sort=${direction("time")}>${heading(event, "-time", "time")}</th>
+        <th class="wide author">By</th>
+        <th><span class="visually-hidden">Actions</span></th>
+      </tr>
+    </thead>
+    <tbody>
+      ${children}
+    </tbody>
+  </table>`;
+}
+
+/**
+ * @param {object} props
+ * @param {Api.ListEntry} props.entry
+ * @param {string} props.label
+ * @param {string} [props.href]
+ * @param {Children} [props.select]
+ * @param {boolean} [props.notHere]
+ * @param {Children} props.children its actions
+ */
+export function EntryRow({ entry, label, href, select, notHere, children }) {
+  const { node, queued } = entry.deleted ?? entry;
+  const size = entry.kind === "file" && bytes(entry.size);
+  return html`<tr>
+    <td>
+      <div class="selectable">
+        ${select}
+        <div class="entry ${entry.kind}">
+          <${Icon} name=${iconOf(entry)} />
+          <div>
+            <${href ? "a" : "span"} href=${href}>${label}<//>
+            ${notHere && html`<${Badge} label="Not on this machine" />`}
+            ${entry.provisional && html`<${Provisional} />`}
+            <small class="narrow">${[size, dateOf(entry), queued && "queued"].filter(Boolean).join(" · ")}</small>
+          </div>
+        </div>
+      </div>
+    </td>
+    <td class="wide numeric">${size}</td>
+    <td class="wide">${dateOf(entry)}</td>
+    <td class="wide author">${node}${queued && " (queued)"}</td>
+    <td class="numeric">${children}</td>
+  </tr>`;
+}

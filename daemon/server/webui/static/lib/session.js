@@ -1,0 +1,89 @@
+// Who is signed in, and what they may do. The file pages depend on this, and never on the administrator's status.
+import { call } from "./api.js";
+import { connections, Store, useStore } from "./hooks.js";
+
+/** @typedef {Api.SessionResponse} Session */
+/** @typedef {typeof import("../admin.js")} Admin */
+
+/** session is the last answer to the operation of that name. No page is shown while it is null. */
+export const session = new Store(/** @type {Session | null} */ (null));
+
+/** outage is the reason why session is out of date, if it is. */
+export const outage = new Store(/** @type {Error | null} */ (null));
+
+/** admin holds the administrator's pages and additions. Nobody else loads them. */
+export const admin = new Store(/** @type {Admin | null} */ (null));
+
+/** refreshes counts the calls of refresh. */
+export const refreshes = new Store(0);
+
+/** refresh reloads what the pages show, without waiting for the next poll. Call it after changing files. */
+export const refresh = () => refreshes.set(refreshes.value + 1);
+
+/** useChange returns a version for useLoad, which differs whenever any files may have changed. */
+export const useChange = () => `${useStore(session)?.change} ${useStore(refreshes)}`;
+
+/** @param {string} name */
+export const folderNamed = (name) => session.value?.folders.find((folder) => folder.name === name);
+
+/**
+ * titleOf returns what to call a folder. A login for one directory knows it by that directory's name.
+ * @param {string} name
+ */
+export const titleOf = (name) => folderNamed(name)?.title || name;
+
+/**
+ * canRestore reports whether the user may undo, undelete and roll back. The administrator may do so even in some
+ * folders that take no other changes from the browser.
+ * @param {string} name
+ * @returns {boolean}
+ */
+export function canRestore(name) {
+  const { write = false, history = false } = folderNamed(name) ?? {};
+  return admin.value?.canEdit(name) ?? (write && history);
+}
+
+/**
+ * followSession updates session until the returned function is called. It rests while the page is hidden.
+ * @param {number} interval in milliseconds
+ */
+export function followSession(interval) {
+  const controller = new AbortController();
+  poll(interval, controller.signal);
+  return () => {
+    controller.abort();
+    session.set(null);
+    outage.set(null);
+  };
+}
+
+/** @param {number} interval @param {AbortSignal} signal */
+async function poll(interval, signal) {
+  while (!signal.aborted) {
+    try {
+      const answer = await call("session", {}, AbortSignal.timeout(20_000));
+      if (signal.aborted) return;
+      if (JSON.stringify(answer) !== JSON.stringify(session.value)) session.set(answer);
+      if (outage.value) connections.set(connections.value + 1);
+      outage.set(null);
+    } catch (error) {
+      if (!signal.aborted) outage.set(/** @type {Error} */ (error));
+    }
+    do await rest(interval);
+    while (document.hidden && !signal.aborted);
+  }
+}
+
+/**
+ * rest ends early when the user or the network comes back, so that a long interval does not show stale files.
+ * @param {number} interval
+ */
+async function rest(interval) {
+  const listening = new AbortController();
+  await new Promise((resolve) => {
+    setTimeout(resolve, interval);
+    document.addEventListener("visibilitychange", resolve, { signal: listening.signal });
+    addEventListener("online", resolve, { signal: listening.signal });
+  });
+  listening.abort();
+}

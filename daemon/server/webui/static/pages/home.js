@@ -1,0 +1,44 @@
+// The first page: search, problems, folders and recent changes.
+import { Card, Empty, Notice, PageHeader } from "../components/basic.js";
+import { FolderTile, SessionProblems } from "../components/folders.js";
+import { listDrafts } from "../lib/drafts.js";
+import { baseName, display } from "../lib/path.js";
+import { folderURL } from "../lib/router.js";
+import { admin } from "../lib/session.js";
+import { html } from "../lib/view.js";
+import { accessNote, Folder } from "./folder.js";
+
+/** @import { Session } from "../lib/session.js" */
+
+/** @param {{user: Session}} props */
+export function Home({ user }) {
+  const { kind, folders } = user;
+  // A login has one folder and no history, so there is nothing to choose from.
+  if (kind === "login" && folders.length === 1)
+    return html`<${Drafts} /><${Folder} folder=${folders[0]} tab="files" path="" query=${{}} />`;
+  return html`<${PageHeader} title="Your files" />
+    <${Drafts} />
+    <${admin.value?.Folders ?? Folders} user=${user} />`;
+}
+
+/** @param {{user: Session}} props */
+function Folders({ user: { folders } }) {
+  const tiles = folders.map(
+    (folder) => html`<${FolderTile} key=${folder.name} name=${folder.name} note=${accessNote(folder)} />`,
+  );
+  const none = html`<${Card}><${Empty} icon="folder" title="No folders are open to this device" /><//>`;
+  return html`<${SessionProblems} /> ${
+      tiles.length > 0
+        ? html`<ul class="folders" aria-label="Folders">
+            ${tiles}
+          </ul>`
+        : none
+    }`;
+}
+
+function Drafts() {
+  return listDrafts().map(({ folder, path }) => {
+    const resume = html`<a class="button" href=${folderURL(folder, "edit", path)}>Continue editing</a>`;
+    return html`<${Notice} actions=${resume}>Your changes to ${display(baseName(path))} are not saved yet.<//>`;
+  });
+}

@@ -1,0 +1,70 @@
+// A folder as the administrator sees it: with its state on this machine, and the tabs that manage it.
+import { Button, openDialog } from "../components/actions.js";
+import { AddFolderDialog } from "../components/addfolder.js";
+import { Alerts } from "../components/alerts.js";
+import { Banners } from "../components/banners.js";
+import { Badge, PageHeader } from "../components/basic.js";
+import { PauseButton, Problems } from "../components/problems.js";
+import { Stranded, useExcluded } from "../components/selection.js";
+import { IgnoredHere, StillSynced, Unsent, Withheld } from "../components/stillsynced.js";
+import { Waiting } from "../components/waiting.js";
+import { bytes, count } from "../lib/format.js";
+import { folderState, sharingNote, statusOf, totalsNote } from "../lib/status.js";
+import { html } from "../lib/view.js";
+import { FilePages, fileTabs, Tabs } from "./folder.js";
+import { Settings } from "./settings.js";
+import { Sharing } from "./sharing.js";
+import { Space } from "./space.js";
+
+/** @import { FolderStatus, Status } from "../lib/status.js" */
+/** @import { PageProps } from "./folder.js" */
+
+const pages = new Map(Object.entries({ space: Space, sharing: Sharing, settings: Settings }));
+const tabs = { ...fileTabs, space: "Space", sharing: "Sharing", settings: "Settings" };
+
+/** @param {PageProps & {tab: string, status: Status}} props */
+export function ManagedFolder({ status, ...props }) {
+  const { name } = props.folder;
+  const here = statusOf(name);
+  const page = here && pages.get(props.tab);
+  const content = page
+    ? html`<${page} key=${here.id} ...${props} folder=${here} />`
+    : html`<${FilePages} ...${props} />`;
+  return html`<${here ? Header : UnsyncedHeader} status=${status} folder=${here} name=${name} />
+    <${Tabs} tabs=${here ? tabs : fileTabs} folder=${name} tab=${props.tab} />
+    ${content}`;
+}
+
+/** @param {{status: Status, folder: FolderStatus}} props */
+function Header({ status, folder }) {
+  return html`<${PageHeader}
+      title=${folder.name}
+      badge=${html`<${Badge} ...${folderState(folder)} />`}
+      subtitle="${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}"
+    >
+      <${PauseButton} folder=${folder} />
+    <//>
+    <${Banners}>
+      <${Alerts} status=${status} only=${folder.name} />
+      <${Problems} status=${status} only=${folder.name} />
+      <${Waiting} status=${status} only=${folder.name} />
+      <${Stranded} status=${status} only=${folder.name} />
+      <${StillSynced} status=${status} only=${folder.name} />
+    <//>
+    <${IgnoredHere} status=${status} name=${folder.name} />
+    <${Unsent} status=${status} name=${folder.name} />
+    <${Withheld} status=${status} name=${folder.name} />`;
+}
+
+/** @param {{name: string}} props */
+function UnsyncedHeader({ name }) {
+  return html`<${PageHeader} title=${name} subtitle="Not synced on this machine">
+    <${Button} icon="download" action=${() => openDialog(AddFolderDialog, { name })}>Sync here<//>
+  <//>`;
+}
+
+/**
+ * useNotHere returns those paths of a synced folder that this machine leaves out.
+ * @param {string} name @param {string[]} paths
+ */
+export const useNotHere = (name, paths) => useExcluded(statusOf(name) ?? { name }, paths);

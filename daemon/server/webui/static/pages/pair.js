@@ -1,0 +1,85 @@
+// Pairing a device. A code works once, so only a tap redeems it: an app that previews the link must not use it up.
+import { Form } from "../components/actions.js";
+import { Card, Field, Notice } from "../components/basic.js";
+import { Command } from "../components/command.js";
+import { mustInstallFirst } from "../components/install.js";
+import { Doorway } from "../components/shell.js";
+import { call, keepToken, token } from "../lib/api.js";
+import { useLoad, useStore } from "../lib/hooks.js";
+import { html, useState } from "../lib/view.js";
+
+/** @param {string} text a code, or a link that contains one */
+const codeIn = (text) => text.replace(/^.*#pair=/s, "").trim();
+
+/** @param {string} text */
+async function redeem(text) {
+  const paired = await call("pair", { code: codeIn(text) }, undefined, "");
+  keepToken(paired.token);
+  location.replace("#/");
+}
+
+/**
+ * Pair is the page that a QR code opens.
+ * @param {{link: string}} props
+ */
+export function Pair({ link }) {
+  const [asksToInstall, setAsksToInstall] = useState(mustInstallFirst);
+  const isSignedIn = Boolean(useStore(token));
+  if (asksToInstall) return html`<${InstallFirst} code=${codeIn(link)} skip=${() => setAsksToInstall(false)} />`;
+  return html`<${Doorway}>
+    <${Card}>
+      <${Form}
+        submit=${isSignedIn ? "Sign out and pair" : "Pair this device"}
+        danger=${isSignedIn}
+        buttons=${isSignedIn && html`<a class="button" href="#/">Stay signed in</a>`}
+        action=${() => redeem(link)}
+      >
+        <h1>Your files on this device</h1>
+        <p>It stays signed in to ${location.host} until you sign out, or remove it on one of your machines.</p>
+        ${isSignedIn && html`<${AlreadySignedIn} />`}
+      <//>
+    <//>
+  <//>`;
+}
+
+function AlreadySignedIn() {
+  const name = useLoad((signal) => call("session", {}, signal)).data?.name;
+  return html`<${Notice} tone="warn">
+    <strong>You are already signed in${name && ` as ${name}`}</strong>
+    <p>Pairing replaces that. Continue only if you made this code yourself.</p>
+  <//>`;
+}
+
+/** @param {{code: string, skip: () => void}} props */
+function InstallFirst({ code, skip }) {
+  return html`<${Doorway}>
+    <${Card}>
+      <div class="stack padded">
+        <h1>Add Lockstep to your Home Screen first</h1>
+        <p>On an iPhone or iPad, the Home Screen does not share a sign-in with the browser.</p>
+        <ol class="steps">
+          <li>Copy this code. It works once, for ten minutes.<${Command} text=${code} /></li>
+          <li>Tap <strong>Share</strong>, and then <strong>Add to Home Screen</strong>.</li>
+          <li>Open Lockstep from the Home Screen, and paste the code.</li>
+        </ol>
+      </div>
+    <//>
+    <button onClick=${skip}>Use it only in this browser</button>
+  <//>`;
+}
+
+/** CodeForm pairs with a typed or pasted code. */
+export function CodeForm() {
+  const [text, setText] = useState("");
+  return html`<${Form} submit="Pair this device" action=${() => redeem(text)}>
+    <h1>Your files on this device</h1>
+    <${Field}
+      label="Pairing code"
+      autocomplete="one-time-code"
+      required
+      value=${text}
+      onValue=${setText}
+      help=${html`To get one, run <code>lockstep device add NAME</code> on one of your machines.`}
+    />
+  <//>`;
+}

@@ -1,0 +1,80 @@
+// Signing in: the administrator with a link, and a visitor of the public site with a password or a pairing code.
+import { Form } from "../components/actions.js";
+import { Card, ErrorNotice, Field, Notice } from "../components/basic.js";
+import { isInstalled } from "../components/install.js";
+import { Doorway } from "../components/shell.js";
+import { call, keepToken, signIn, wasTurnedAway } from "../lib/api.js";
+import { Store, useStore } from "../lib/hooks.js";
+import { html, useState } from "../lib/view.js";
+import { CodeForm } from "./pair.js";
+
+const linkError = new Store(/** @type {Error | null} */ (null));
+
+/** followLoginLink signs in with the credentials in the address bar, and removes them from it. */
+export async function followLoginLink() {
+  const link = location.hash;
+  if (!/^#(token|code)=/.test(link)) return;
+  location.replace("#/");
+  await signIn(link).catch((error) => linkError.set(error));
+}
+
+export function AdminSignIn() {
+  const [text, setText] = useState("");
+  function submit() {
+    linkError.set(null);
+    return signIn(text);
+  }
+  return html`<${Doorway}>
+    <${Card}>
+      <${Form} submit="Sign in" action=${submit}>
+        <h1>Sign in</h1>
+        <p>Run <code>lockstep ui</code> on the machine that you want to manage.</p>
+        <${Field}
+          label="Or paste a login link"
+          type="password"
+          required
+          value=${text}
+          onValue=${setText}
+          help=${html`<code>lockstep ui --print</code> prints one.`}
+        />
+        <${ErrorNotice} error=${useStore(linkError)} />
+      <//>
+    <//>
+  <//>`;
+}
+
+export function PublicSignIn() {
+  // Whoever has just installed the page on an iPhone arrives here with a code.
+  const [hasCode, setHasCode] = useState(isInstalled);
+  const ended = html`<${Notice} tone="warn" role="alert">
+    <strong>Your access has ended</strong>
+    <p>It was revoked, or it has expired. To come back, you need a new pairing code or a login that works.</p>
+  <//>`;
+  return html`<${Doorway}>
+    ${wasTurnedAway() && ended}
+    <${Card}><${hasCode ? CodeForm : PasswordForm} /><//>
+    <button onClick=${() => setHasCode(!hasCode)}>${hasCode ? "I have a password" : "I have a pairing code"}</button>
+  <//>`;
+}
+
+function PasswordForm() {
+  const [user, setUser] = useState("");
+  const [password, setPassword] = useState("");
+  async function submit() {
+    const { token } = await call("login", { user: user.trim(), password: password.trim() }, undefined, "");
+    keepToken(token);
+  }
+  return html`<${Form} submit="Sign in" action=${submit}>
+    <h1>Sign in</h1>
+    <p>Enter what the owner of the files has sent you.</p>
+    <${Field} label="User" autocomplete="username" required value=${user} onValue=${setUser} />
+    <${Field}
+      label="Password"
+      type="password"
+      autocomplete="current-password"
+      required
+      value=${password}
+      onValue=${setPassword}
+    />
+  <//>`;
+}
