@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"net/http"
+	"sync"
 )
 
 // The content security policies. See "Previews" in docs/design/security.md.
@@ -23,7 +24,8 @@ const (
 
 // framePolicy allows the page's one script, and no source on any network. The sandbox takes its origin away even if
 // it is opened without a sandbox attribute.
-func framePolicy(page []byte) string {
+var framePolicy = sync.OnceValue(func() string {
+	page, _ := static.ReadFile("static/" + framePage) // It is part of the program.
 	_, rest, _ := bytes.Cut(page, []byte("<script>"))
 	script, _, _ := bytes.Cut(rest, []byte("</script>"))
 	sum := sha256.Sum256(script)
@@ -31,15 +33,15 @@ func framePolicy(page []byte) string {
 	return "default-src 'none'; script-src 'sha256-" + hash + "' blob: 'wasm-unsafe-eval'; worker-src blob:; " +
 		"style-src blob:; img-src blob: data:; font-src data:; " +
 		"base-uri 'none'; form-action 'none'; frame-ancestors 'self'; sandbox allow-scripts"
-}
+})
 
 // setStaticPolicy relaxes the listener's headers for one of the static files.
-func setStaticPolicy(h http.Header, name string, content []byte) {
+func setStaticPolicy(h http.Header, name string) {
 	if name != framePage {
 		h.Set("Content-Security-Policy", pagePolicy)
 		return
 	}
-	h.Set("Content-Security-Policy", framePolicy(content))
+	h.Set("Content-Security-Policy", framePolicy())
 	h.Set("X-Frame-Options", "SAMEORIGIN")
 	// The policy does not cover WebRTC or name lookups. These do, in the browsers that know them.
 	h.Set("Connection-Allowlist", "()")

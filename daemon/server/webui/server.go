@@ -192,7 +192,7 @@ func serveStatic(w http.ResponseWriter, r *http.Request) {
 	}
 	h := w.Header()
 	h.Set("Content-Type", cmp.Or(staticTypes[path.Ext(name)], "text/plain; charset=utf-8"))
-	setStaticPolicy(h, name, data)
+	setStaticPolicy(h, name)
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache")
 	load().send(w, r)
