@@ -45,6 +45,8 @@ var staticTypes = map[string]string{
 	".mjs":  "text/javascript; charset=utf-8",
 	".svg":  "image/svg+xml",
 	".png":  "image/png",
+
+	".webmanifest": "application/manifest+json",
 }
 
 // ErrOff answers a request to sign in if there is no Server.

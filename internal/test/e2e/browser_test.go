@@ -63,7 +63,7 @@ func (b *browser) signIn(n *harness.Node) string {
 	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(url))
 	b.until("the first page", `() => document.querySelector("h1")?.innerText === "Your files"`)
 	b.call(`() => { location.hash = "#/overview" }`)
-	b.see("Throughput")
+	b.see("Invite a machine")
 	address, _, _ := strings.Cut(url, "#")
 	return address
 }

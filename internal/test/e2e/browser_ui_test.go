@@ -150,7 +150,10 @@ func TestBrowserManageFoldersAndMachines(t *testing.T) {
 	must(t, u.laptop.Limit(1<<20))
 	u.click("Resume")
 	u.until("progress", `() => document.querySelector("progress")?.value > 0`)
+	u.click("Diagnostics")
+	u.see("Throughput")
 	u.seeNo("Down 0 B/s")
+	u.click("Overview")
 	u.audit("overview")
 	must(t, u.laptop.Limit(0))
 

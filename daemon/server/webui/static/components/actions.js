@@ -29,6 +29,12 @@ export function notify(text, { undo, failed } = {}) {
  */
 export const openDialog = (component, props) => dialog.set(html`<${component} ...${props} key=${Symbol()} />`);
 
+// Whoever signs in next must not inherit a dialog, or an offer to undo.
+function forgetOverlays() {
+  dialog.set(null);
+  toast.set(null);
+}
+
 /** Overlays shows the current dialog and toast. */
 export function Overlays() {
   const message = useStore(toast);
@@ -38,6 +44,7 @@ export function Overlays() {
     const timer = setTimeout(dismiss, 6000);
     return () => clearTimeout(timer);
   }, [message]);
+  useLayoutEffect(() => forgetOverlays, []);
   return html`${useStore(dialog)}
     <div role="status">
       ${

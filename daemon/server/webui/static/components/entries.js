@@ -24,7 +24,7 @@ export function iconOf({ kind, path }) {
 }
 
 /**
- * dateOf returns when an entry was deleted, or else the file's own date. A directory has none.
+ * dateOf returns when an entry was deleted, or else the file's own date.
  * @param {Api.ListEntry} entry
  */
 export function dateOf({ deleted, mtime }) {

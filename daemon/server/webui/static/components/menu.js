@@ -27,7 +27,12 @@ export function Menu({ subject, items, children }) {
 function Sheet({ subject, items, anchor, onClose }) {
   const ref = useRef(/** @type {HTMLDialogElement | null} */ (null));
   useLayoutEffect(() => {
-    if (ref.current) showAt(ref.current, anchor.getBoundingClientRect());
+    const follow = () => ref.current && placeAt(ref.current, anchor.getBoundingClientRect());
+    ref.current?.showModal();
+    follow();
+    const listening = new AbortController();
+    for (const type of ["resize", "scroll"]) addEventListener(type, follow, { signal: listening.signal });
+    return () => listening.abort();
   }, []);
   function close() {
     ref.current?.close();
@@ -63,8 +68,7 @@ function Sheet({ subject, items, anchor, onClose }) {
 }
 
 /** @param {HTMLDialogElement} menu @param {DOMRect} anchor */
-function showAt(menu, anchor) {
-  menu.showModal();
+function placeAt(menu, anchor) {
   const fitsBelow = anchor.bottom + menu.offsetHeight < innerHeight;
   const top = fitsBelow ? anchor.bottom : anchor.top - menu.offsetHeight;
   menu.style.setProperty("--top", `${Math.max(0, top)}px`);

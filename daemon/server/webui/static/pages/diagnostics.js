@@ -1,5 +1,6 @@
 import { Button } from "../components/actions.js";
 import { Badge, Card, Loaded, PageHeader, Sentence } from "../components/basic.js";
+import { ThroughputChart } from "../components/charts.js";
 import { call } from "../lib/api.js";
 import { capitalize } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
@@ -22,6 +23,7 @@ export function Diagnostics({ status }) {
   return html`<${PageHeader} title="Diagnostics" subtitle="Lockstep ${status.node.version} on ${status.node.name}">
       <${Button} icon="refresh-cw" action=${() => setRun(run + 1)}>Check again<//>
     <//>
+    <${ThroughputChart} />
     <${Card}><${Loaded} from=${report}>${list}<//><//>`;
 }
 

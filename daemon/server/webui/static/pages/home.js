@@ -4,7 +4,7 @@ import { FolderTile, SessionProblems } from "../components/folders.js";
 import { listDrafts } from "../lib/drafts.js";
 import { baseName, display } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
-import { admin } from "../lib/session.js";
+import { admin, folderNamed } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { accessNote, Folder } from "./folder.js";
 
@@ -37,7 +37,8 @@ function Folders({ user: { folders } }) {
 }
 
 function Drafts() {
-  return listDrafts().map(({ folder, path }) => {
+  const drafts = listDrafts().filter(({ folder }) => folderNamed(folder));
+  return drafts.map(({ folder, path }) => {
     const resume = html`<a class="button" href=${folderURL(folder, "edit", path)}>Continue editing</a>`;
     return html`<${Notice} actions=${resume}>Your changes to ${display(baseName(path))} are not saved yet.<//>`;
   });

@@ -4,7 +4,6 @@ import { AddFolderDialog } from "../components/addfolder.js";
 import { Alerts } from "../components/alerts.js";
 import { Banners } from "../components/banners.js";
 import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
-import { ThroughputChart } from "../components/charts.js";
 import { FolderTile } from "../components/folders.js";
 import { Mounts } from "../components/mounts.js";
 import { PauseButton, Problems } from "../components/problems.js";
@@ -34,14 +33,11 @@ export function Overview({ status }) {
     <${Mounts} status=${status} />
     <${RemovedFolders} folders=${folders.length + unsubscribed.length} />
     <${DestroyedFolders} />
-    <div class="columns">
-      <${Card} title="Machines" actions=${html`<${InviteButton} />`}>
-        <ul class="rows">
-          ${cluster.nodes.map((member) => html`<${MachineRow} key=${member.id} member=${member} status=${status} />`)}
-        </ul>
-      <//>
-      <${ThroughputChart} />
-    </div>`;
+    <${Card} title="Machines" actions=${html`<${InviteButton} />`}>
+      <ul class="rows">
+        ${cluster.nodes.map((member) => html`<${MachineRow} key=${member.id} member=${member} status=${status} />`)}
+      </ul>
+    <//>`;
 }
 
 /**

@@ -1,7 +1,7 @@
 // The versions of one file.
 import { Button, openDialog } from "../components/actions.js";
 import { ActionBadge, Card, Empty, Loaded, Pager } from "../components/basic.js";
-import { TextDiff } from "../components/compare.js";
+import { isComparedAsText, LabeledPreview, TextDiff } from "../components/compare.js";
 import { iconOf } from "../components/entries.js";
 import { makeLink, mayBeText } from "../components/fileactions.js";
 import { Breadcrumbs, loadLog } from "../components/history.js";
@@ -103,7 +103,7 @@ function Version({ access, version, previous, latest, mode, setMode }) {
   }
   if (version.purged) return html`<${Empty} icon="trash" title="This version was purged" />`;
 
-  // Each mode is the pair of versions to show.
+  // Each mode is the pair of versions to show. Two documents or films do not fit side by side on a phone.
   const isLatest = version.revision === latest.revision;
   const canCompare = mayBeText(version) || iconOf(version) === "image";
   /** @type {Record<string, (Api.LogVersion | undefined)[]>} */
@@ -143,16 +143,10 @@ function Content({ folder, before, after }) {
   if (!hasContent(after))
     return html`<${Empty} icon=${iconOf(after)} title=${after.kind === "symlink" ? "Symbolic link" : "Directory"} />`;
   /** @param {Api.LogVersion} v */
-  const preview = (v) => html`<${Preview} folder=${folder} path=${pathOf(v)} rev=${v.revision} size=${v.size} />`;
-  if (!before) return preview(after);
-  if (iconOf(after) === "image") {
-    const halves = [before, after].map(
-      (v) =>
-        html`<div>
-          <h3 class="day">${revisionTitle(v)}</h3>
-          ${preview(v)}
-        </div>`,
-    );
+  const file = (v) => ({ folder, path: pathOf(v), rev: v.revision, size: v.size });
+  if (!before) return html`<${Preview} ...${file(after)} />`;
+  if (!isComparedAsText(after.path)) {
+    const halves = [before, after].map((v) => html`<${LabeledPreview} ...${file(v)} label=${revisionTitle(v)} />`);
     return html`<div class="halves">${halves}</div>`;
   }
   const [older, newer] = [before, after].map((v) => versionAt(folder, pathOf(v), v.revision));
