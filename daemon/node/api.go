@@ -139,7 +139,10 @@ func (n *node) api() api.Handlers {
 // serveAPI serves a node's handlers, the accepted shares and the operations on the process on l until ctx is done.
 func (d *daemon) serveAPI(ctx context.Context, l net.Listener, handlers api.Handlers) error {
 	d.handleProcess(handlers)
-	return server.New(withMounts{home: d.home, service: d.shares.Route(handlers)}, d.log).Run(ctx, l)
+	service := withMounts{home: d.home, service: d.shares.Route(handlers)}
+	d.uiNode.use(service)
+	defer d.uiNode.use(nil)
+	return server.New(service, d.log).Run(ctx, l)
 }
 
 // handleProcess binds the operations that work whether or not the node runs.

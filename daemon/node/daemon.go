@@ -108,6 +108,7 @@ type daemon struct {
 	started    time.Time
 	readyOnce  sync.Once
 	ui         *webui.Server // nil if the web UI is off
+	uiNode     uiNode
 	shares     *accepted.Set
 	observer   atomic.Pointer[status.Observer] // of the latest node
 

@@ -48,9 +48,10 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		})
 	}
 	if settings.UIListen != config.UIOff {
+		d.uiNode.socket = api.NewClient(string(d.home))
 		ui, err := webui.Listen(webui.Options{
 			Listen: settings.UIListen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
-			Home: string(d.home), TokenFile: d.home.Path(home.UITokenFile), Node: api.NewClient(string(d.home)), Log: d.log,
+			Home: string(d.home), TokenFile: d.home.Path(home.UITokenFile), Node: &d.uiNode, Log: d.log,
 		})
 		switch {
 		case err == nil:

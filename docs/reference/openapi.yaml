@@ -148,19 +148,6 @@ components:
     BrowseRequest:
       additionalProperties: false
       properties:
-        after:
-          description: "Where to continue an unsorted listing: the last path of the previous page."
-          oneOf:
-            - type: string
-            - description: A path that is not valid UTF-8.
-              properties:
-                b64:
-                  contentEncoding: base64
-                  type: string
-              required:
-                - b64
-              type: object
-          x-omitempty: true
         deleted:
           description: List deleted paths instead of existing ones.
           type: boolean
@@ -173,7 +160,7 @@ components:
           type: integer
           x-omitempty: true
         offset:
-          description: Where to continue a sorted listing.
+          description: Where to continue.
           format: int64
           minimum: 0
           type: integer
@@ -190,7 +177,7 @@ components:
           type: string
           x-omitempty: true
         sort:
-          description: Existing directories come first. The default is name, but over 1,000 entries may stay unsorted.
+          description: Existing directories come first. The default is name. The time is the file's own, or that of its deletion.
           enum:
             - name
             - size
@@ -226,7 +213,7 @@ components:
           minimum: 0
           type: integer
         too_many_found:
-          description: Whether only the first 250,000 entries by path were considered.
+          description: Whether there are too many entries to sort, so that only the first by path were considered.
           type: boolean
         total:
           description: The number of entries on all pages.
@@ -235,9 +222,6 @@ components:
         total_images:
           format: int64
           type: integer
-        unsorted:
-          description: Whether the items are in byte order of paths. The totals and offsets then cover only what was read for this page.
-          type: boolean
       type: object
     ChangeRequest:
       additionalProperties: false

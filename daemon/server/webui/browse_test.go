@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -63,25 +64,23 @@ func (d *largeDirectory) browseWithin(t *testing.T, h caller, budget int, r brow
 	return page
 }
 
-func TestDefaultOrderReadsOnlyThePage(t *testing.T) {
-	d, h := newLargeDirectory(100_000)
-	page := d.browseWithin(t, h, api.MaxListLimit, browseRequest{})
-	var seen []string
-	for {
-		if !page.Unsorted || page.Costly || page.TooManyFound || page.Revision != d.revision {
-			t.Fatalf("at revision %d, got %+v", d.revision, page)
-		}
-		for _, e := range page.Items {
-			seen = append(seen, e.Path)
-		}
-		if !page.More {
-			break
-		}
-		d.revision++
-		page = d.browseWithin(t, h, 101, browseRequest{After: api.RawPath(seen[len(seen)-1])})
+func TestListingsAreNotSharedBetweenCallers(t *testing.T) {
+	d, who := newLargeDirectory(5000)
+	d.browseWithin(t, who, 5000, browseRequest{})
+	who.Owner = "another"
+	d.paths = d.paths[:2000]
+	if page := d.browseWithin(t, who, 2000, browseRequest{}); page.Total != 2000 {
+		t.Errorf("the second caller sees %d entries", page.Total)
 	}
-	if !slices.Equal(seen, d.paths) {
-		t.Errorf("the pages have %d entries, which are not the directory's %d", len(seen), len(d.paths))
+}
+
+func TestLongPathsCannotFillMemory(t *testing.T) {
+	d, who := newLargeDirectory(9000)
+	for i := range d.paths {
+		d.paths[i] += strings.Repeat("x", 4000)
+	}
+	if page := d.browseWithin(t, who, 8000, browseRequest{}); !page.TooManyFound {
+		t.Errorf("all %d entries were kept", page.Total)
 	}
 }
 

@@ -16,6 +16,8 @@ type caller struct {
 	Owner string
 	// Node does only what the caller may do. For a device or a login, it is an *access.Session.
 	Node api.Service
+	// lacksHistory is set for a login, whose Node offers only the drive.
+	lacksHistory bool
 }
 
 type callerKey struct{}

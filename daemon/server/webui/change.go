@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
@@ -50,7 +51,7 @@ func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeRespon
 	if err != nil {
 		return res, err
 	}
-	res.Revision = saved.Revision
+	res.Revision = h.awaitHistory(ctx, r.Folder, saved.Revision)
 	if r.Action != api.DriveSave {
 		return res, nil
 	}
@@ -59,6 +60,26 @@ func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeRespon
 	res.Conflict = isEdit && saved.ID != change.Base.ID && res.Name != path.Base(string(r.Path))
 	res.Version, err = encodeBase(saved)
 	return res, err
+}
+
+// awaitHistory waits until listings show a save, and returns its number then. History leaves out a queued save for
+// a few seconds at most, while there is a leader to commit it. Failures do not matter, because the save is durable.
+func (h filesAPI) awaitHistory(ctx context.Context, folder string, save uint64) uint64 {
+	const firstPause, lastPause = 5 * time.Millisecond, 2 * time.Second
+	root := api.Target{Folder: folder}
+	for pause := firstPause; api.IsQueued(save) && pause < lastPause; pause *= 2 {
+		time.Sleep(pause)
+		head, err := h.resolve(ctx, fileVersion{Target: root})
+		if err != nil || api.IsQueued(head.Rev.Number) {
+			break
+		}
+		saved, err := h.resolve(ctx, fileVersion{root, revisionNumber(save)})
+		if err != nil {
+			break
+		}
+		save = saved.Rev.Number
+	}
+	return save
 }
 
 // encodeBase returns what a client must send to edit file. It needs no signature, because the Node of a device or a

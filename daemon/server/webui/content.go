@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/link"
 )
 
@@ -76,7 +77,7 @@ func (h filesAPI) content(w http.ResponseWriter, r *http.Request, g grant) error
 	if file.content != g.Content {
 		return errVersionGone
 	}
-	name := path.Base(string(file.at.Target.Rel))
+	name, _ := api.EncodePath(path.Base(string(file.at.Target.Rel)))
 	out := newDownload(w, name, cmp.Or(link.MediaType(name), binaryType))
 	offset, length := int64(0), file.size
 	if file.isOnDrive() {

@@ -18,7 +18,9 @@ type fileVersion struct {
 // isCurrent reports whether v asks for no history.
 func (v fileVersion) isCurrent() bool {
 	isHead := cmp.Or(v.Rev.Kind, api.RevHead) == api.RevHead && v.Rev.Back == 0
-	return isHead && v.Target.Checkpoint == "" && v.Target.Local == ""
+	isNone := v.Rev.Kind == api.RevNumber && v.Rev.Number == 0 // as in a listing without history
+	isLatest := isHead || isNone
+	return isLatest && v.Target.Checkpoint == "" && v.Target.Local == ""
 }
 
 // openFile is one version of a file that the caller may see.
@@ -78,7 +80,8 @@ func (h filesAPI) openExactly(ctx context.Context, at fileVersion) (openFile, er
 }
 
 // openInHistory is for what only the administrator can read, and the drive lacks: checkpoints, the targets of
-// symlinks, and what an accepted share withholds. Its errors say whether a version was deleted, pruned or purged.
+// symlinks, what an accepted share withholds, and everything on a halted machine.
+// Its errors say whether a version was deleted, pruned or purged.
 func (h filesAPI) openInHistory(ctx context.Context, at fileVersion) (openFile, error) {
 	file := openFile{at: at}
 	err := api.OpCat.Call(ctx, h.node, file.catRequest(), func(info api.CatInfo) io.Writer {
