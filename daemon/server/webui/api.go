@@ -21,14 +21,13 @@ const (
 // registerAPI adds the files API and administration to mux, and returns their description.
 func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home string) *huma.OpenAPI {
 	entry := adminDoor{auth, node}
-	web := newAPI(mux, entry)
+	web := newAPI(mux, entry, huma.DefaultJSONFormat)
 	files := newFilesAPI(entry)
 	files.register(web)
 	h := handlers{node: node, auth: auth, home: home}
-	registerSite(web, siteResponse{Public: false}, h.session)
+	registerSite(web, siteResponse{Public: false}, h)
 
 	// These operations exist only on the web.
-	post(web, "login", "Exchange a one-time code for the token", h.login, withoutToken)
 	post(web, "directories", "List the subdirectories of a directory on this machine", directories)
 	post(web, "retention-preview", "Check a retention policy, and count the revisions that it would delete", h.previewRetention)
 	post(web, "restore", "Write a path at a revision to a directory on this machine, or preview that", h.restore)
@@ -86,8 +85,9 @@ func forward(web huma.API, op *api.Operation) {
 }
 
 // newAPI returns an API whose operations require the token unless they use withoutToken.
-func newAPI(mux *http.ServeMux, entry door) huma.API {
-	config := huma.Config{Formats: huma.DefaultFormats, OpenAPI: &huma.OpenAPI{
+func newAPI(mux *http.ServeMux, entry door, format huma.Format) huma.API {
+	formats := map[string]huma.Format{"application/json": format, "json": format}
+	config := huma.Config{Formats: formats, OpenAPI: &huma.OpenAPI{
 		Info: &huma.Info{Title: "Lockstep", Version: "1",
 			Description: "The HTTP API of a Lockstep node. Sizes are in bytes. Fields that end in _s are seconds, and those " +
 				"that end in _ns are nanoseconds. A list has at most 1,000 items, and more is true if it was cut short."},

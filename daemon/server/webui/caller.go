@@ -35,13 +35,15 @@ type callersNode struct{}
 // Do implements api.Service.
 func (callersNode) Do(ctx context.Context, c *api.Call) error { return callerOf(ctx).Node.Do(ctx, c) }
 
-// door admits the callers of one listener. Its methods either refuse a request, or pass it on to next with a
-// context for callerOf.
+// door admits the callers of one listener. admit and readmit either refuse a request, or pass it on to next
+// with a context for callerOf.
 type door interface {
 	// admit checks the request's bearer token.
 	admit(w http.ResponseWriter, r *http.Request, next http.HandlerFunc)
 	// readmit is for a request with an authentic ticket that was issued to owner.
 	readmit(w http.ResponseWriter, r *http.Request, owner string, next http.HandlerFunc)
+	// refuseTicket returns the answer to any other ticket.
+	refuseTicket(context.Context) error
 	// signer returns the current key for tickets.
 	signer() signer
 }
@@ -75,3 +77,5 @@ func (d adminDoor) readmit(w http.ResponseWriter, r *http.Request, _ string, nex
 	connlimit.Keep(r.Context(), connlimit.Holder{Credential: r.PathValue("ticket")})
 	next(w, r.WithContext(withCaller(r.Context(), caller{Node: d.node})))
 }
+
+func (adminDoor) refuseTicket(context.Context) error { return errBadTicket }

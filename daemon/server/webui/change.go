@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -27,6 +29,10 @@ type changeResponse struct {
 	Conflict bool   `json:"conflict" doc:"Whether the file was changed meanwhile, so that the text is in a conflict copy."`
 	Name     string `json:"name,omitempty" doc:"The name of the file that has the text, for display."`
 }
+
+// withSavedText makes room for maxEditBytes of text in which JSON doubles each byte. Only rare control characters
+// take more, and memory for those is not worth granting to every login.
+func withSavedText(op *huma.Operation) { op.MaxBodyBytes = 2*maxEditBytes + 64<<10 }
 
 // change replaces nothing but the base of a save.
 func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeResponse, err error) {

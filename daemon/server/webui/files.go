@@ -29,7 +29,7 @@ func (h filesAPI) register(web huma.API) {
 	post(web, "browse", "List one page of a directory, sorted by name, size or time", h.browse)
 	post(web, "thumbnail", "Get a small preview of an image", h.thumbnail)
 	post(web, "compare", "Compare two versions line by line", h.compare)
-	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withEditedText)
+	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)
 	post(web, "qr", "Draw a text as a QR code", drawQR)
 	post(web, "upload-check", "Find out which files an upload would replace", h.checkUpload)
 

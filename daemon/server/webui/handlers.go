@@ -3,7 +3,6 @@ package webui
 import (
 	"context"
 	"errors"
-	"net/http"
 	"os/user"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -87,21 +86,6 @@ func asList[In, Item any](node api.Service, op api.Unary[In, []Item]) adapter {
 		first := append([]Item{}, all[:min(len(all), maxItems)]...)
 		return &list[Item]{Items: first, More: len(all) > maxItems}, err
 	})
-}
-
-type loginRequest struct {
-	Code string `json:"code"`
-}
-
-type loginResponse struct {
-	Token string `json:"token"`
-}
-
-func (h handlers) login(_ context.Context, r loginRequest) (loginResponse, error) {
-	if token := h.auth.redeem(r.Code); token != "" {
-		return loginResponse{token}, nil
-	}
-	return loginResponse{}, newError(http.StatusUnauthorized, "the login link has expired or was already used", render.HintSignIn)
 }
 
 type statusResponse struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -36,13 +37,52 @@ type sessionFolder struct {
 	Links      bool   `json:"links" doc:"Whether the caller can use share/link."`
 }
 
-// registerSite adds the operations by which the page finds out where it runs, and for whom.
-func registerSite(
-	web huma.API, site siteResponse, session func(context.Context, emptyRequest) (sessionResponse, error),
-) {
+type loginRequest struct {
+	Code     string `json:"code,omitempty" doc:"The administrator's one-time code."`
+	User     string `json:"user,omitempty" doc:"On the public site, the name of a login."`
+	Password string `json:"password,omitempty"`
+}
+
+type loginResponse struct {
+	Token string `json:"token"`
+}
+
+type pairRequest struct {
+	Code string `json:"code"`
+}
+
+type pairResponse struct {
+	Token string `json:"token"`
+	Name  string `json:"name"`
+}
+
+// accounts has the operations that each listener implements in its own way.
+type accounts interface {
+	login(context.Context, loginRequest) (loginResponse, error)
+	pair(context.Context, pairRequest) (pairResponse, error)
+	session(context.Context, emptyRequest) (sessionResponse, error)
+}
+
+// registerSite adds the operations by which the page finds out where it runs, and signs in.
+func registerSite(web huma.API, site siteResponse, a accounts) {
 	describe := func(context.Context, emptyRequest) (siteResponse, error) { return site, nil }
 	post(web, "site", "Find out whether this is the public site", describe, withoutToken)
-	post(web, "session", "Describe the caller and its folders", session)
+	post(web, "login", "Exchange a one-time code, or a login's name and password, for a token", a.login, withoutToken)
+	post(web, "pair", "Exchange a pairing code for a device's token, on the public site", a.pair, withoutToken)
+	post(web, "session", "Describe the caller and its folders", a.session)
+}
+
+func (h handlers) login(_ context.Context, r loginRequest) (loginResponse, error) {
+	if token := h.auth.redeem(r.Code); token != "" {
+		return loginResponse{token}, nil
+	}
+	return loginResponse{}, newError(http.StatusUnauthorized,
+		"the login link has expired or was already used", render.HintSignIn)
+}
+
+func (handlers) pair(context.Context, pairRequest) (pairResponse, error) {
+	return pairResponse{}, newError(http.StatusUnauthorized,
+		"devices cannot be paired at this address", "open the address that was shown with the code")
 }
 
 func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse, error) {

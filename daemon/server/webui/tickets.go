@@ -79,10 +79,10 @@ func getSigned[T any](
 	for _, mediaType := range types {
 		op.Responses["200"].Content[mediaType] = &huma.MediaType{}
 	}
-	huma.Register(web, op, func(_ context.Context, in *ticketRequest) (*huma.StreamResponse, error) {
+	huma.Register(web, op, func(ctx context.Context, in *ticketRequest) (*huma.StreamResponse, error) {
 		t, ok := verify[T](entry.signer(), in.Ticket)
 		if !ok {
-			return nil, errBadTicket
+			return nil, entry.refuseTicket(ctx)
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
 			r, w := humago.Unwrap(c)

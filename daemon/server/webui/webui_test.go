@@ -22,6 +22,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -58,7 +60,7 @@ func FuzzForward(f *testing.F) {
 		return api.PurgeResult{Plan: r.Plan}, nil
 	})
 	mux := http.NewServeMux()
-	forward(newAPI(mux, adminDoor{auth, node}), api.OpPurge.Operation)
+	forward(newAPI(mux, adminDoor{auth, node}, huma.DefaultJSONFormat), api.OpPurge.Operation)
 
 	const valid = `{"plan":"p","target":{"rel":{"b64":"/w=="}}}`
 	known := map[string]int{valid: 200, ``: 400, `{`: 400, `{"future":1}`: 422, `{"plan":1}`: 422, `{"target":{"rel":{"b64":"!"}}}`: 422}

@@ -1,4 +1,5 @@
-// Package gateway serves WebDAV logins and links over HTTP, on a listener of its own and through each [Entrance].
+// Package gateway serves WebDAV logins, links and the files app over HTTP, on a listener of its own and through
+// each [Entrance].
 //
 // Its clients are not trusted. It limits their connections, their slowness and their wrong secrets,
 // sets no cookies, and by default lets a browser execute nothing that it sends.
@@ -59,7 +60,7 @@ type Options struct {
 	UIURL   string
 	UIPorts []string
 	Shares  *access.Shares
-	// App serves the files app, at all paths but those of WebDAV and links. It may be nil.
+	// App serves the files app, at all paths but those of WebDAV and links. It may be nil. See [Visit].
 	App http.Handler
 	Log *slog.Logger
 }
@@ -267,7 +268,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, from caller) {
 	case r.Method == http.MethodOptions:
 		h.Set("DAV", "1, 2") // Windows asks the root whether this is a WebDAV server
 	case s.opts.App != nil:
-		s.opts.App.ServeHTTP(response, r)
+		s.serveApp(response, r, from)
 	default:
 		http.Error(response, "There is nothing at this address.", http.StatusNotFound)
 	}
@@ -344,13 +345,20 @@ func refuseForNow(w http.ResponseWriter, text string) {
 // answerGuess answers a wrong secret, unless the client has tried too many. Valid secrets are never blocked:
 // they are too long to guess, and any web page can make a browser send wrong ones.
 func (s *Server) answerGuess(w http.ResponseWriter, from caller, answer func()) {
-	now := time.Now()
-	if from.guesses.isBlocked(from.client, now) {
+	if s.countGuess(from) {
 		refuseForNow(w, "This password or link is wrong, like too many others from your address.")
 		return
+	}
+	answer()
+}
+
+func (s *Server) countGuess(from caller) (tooMany bool) {
+	now := time.Now()
+	if from.guesses.isBlocked(from.client, now) {
+		return true
 	}
 	if from.guesses.count(from.client, now) {
 		s.opts.Log.Warn("an address has tried too many wrong passwords or links", "address", from.client.String())
 	}
-	answer()
+	return false
 }

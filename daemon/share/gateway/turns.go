@@ -15,23 +15,32 @@ import (
 // a whole page of thumbnails at once.
 const turnTimeout = time.Minute
 
-// activity is a kind of request of which only so many run at a time.
-type activity int
+// Activity is a kind of request of which only so many run at a time.
+type Activity int
 
+// Those of the files app count for one device or login. They are apart, so that slow transfers leave pages working.
 const (
-	visitorRequests   activity = iota // of one client for one link
+	visitorRequests   Activity = iota // of one client for one link
 	linkZips                          // of one link
 	senderUploads                     // of one client to one link
 	networkHandshakes                 // of one network, in the line of an Entrance
+
+	AppCalls      // with a small body
+	AppLargeCalls // that can take megabytes of memory
+	AppTransfers  // of one file, in either direction
+	AppZips       // downloads of an archive
 )
 
 // maxRunning has no limit that spans shares, because the holder of one could use it up for the others.
 // Package link has one for zips, which the holders of eight links can fill together.
-var maxRunning = map[activity]int{visitorRequests: 48, linkZips: 2, senderUploads: 3, networkHandshakes: 1}
+var maxRunning = map[Activity]int{
+	visitorRequests: 48, linkZips: 2, senderUploads: 3, networkHandshakes: 1,
+	AppCalls: 6, AppLargeCalls: 1, AppTransfers: 8, AppZips: 2,
+}
 
 // queueKey names the requests that count against one limit. The fields that its activity does not need are zero.
 type queueKey struct {
-	activity activity
+	activity Activity
 	share    command.ShareID
 	from     connlimit.Client
 }

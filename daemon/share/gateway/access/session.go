@@ -94,6 +94,9 @@ func (s *Session) HasEnded() bool {
 	return errors.Is(err, ErrEnded)
 }
 
+// HasHistory reports whether the session offers the operations that read history.
+func (s *Session) HasHistory() bool { return s.isDevice() }
+
 func (s *Session) isDevice() bool { return s.kind == command.ShareDevice }
 
 // grant is an active share with the name of its folder.
