@@ -2719,7 +2719,16 @@ components:
       additionalProperties: false
       properties:
         code:
+          description: The administrator's one-time code.
           type: string
+          x-omitempty: true
+        password:
+          type: string
+          x-omitempty: true
+        user:
+          description: On the public site, the name of a login.
+          type: string
+          x-omitempty: true
       type: object
     LoginResponse:
       additionalProperties: false
@@ -3027,6 +3036,20 @@ components:
         node:
           type: string
         role:
+          type: string
+      type: object
+    PairRequest:
+      additionalProperties: false
+      properties:
+        code:
+          type: string
+      type: object
+    PairResponse:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        token:
           type: string
       type: object
     Pairing:
@@ -6857,7 +6880,7 @@ paths:
           description: Error
       security:
         - {}
-      summary: Exchange a one-time code for the token
+      summary: Exchange a one-time code, or a login's name and password, for a token
   /api/v1/node/rm:
     post:
       operationId: node-rm
@@ -6920,6 +6943,31 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Get this description
+  /api/v1/pair:
+    post:
+      operationId: pair
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PairRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PairResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      security:
+        - {}
+      summary: Exchange a pairing code for a device's token, on the public site
   /api/v1/public/off:
     post:
       operationId: public-off

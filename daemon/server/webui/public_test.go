@@ -13,7 +13,7 @@ import (
 func TestPublicRoutes(t *testing.T) {
 	const (
 		wantOpen    = "content/{ticket} login pair site zip/{ticket}"
-		wantGuarded = "browse change compare link log qr rollback session share/link show thumbnail " +
+		wantGuarded = "browse change compare find link log qr recent rollback session share/link show thumbnail " +
 			"undelete undo upload-check zip-link"
 	)
 	var open, guarded []string
