@@ -12,8 +12,13 @@ import { baseName, display, pathOf, target } from "../lib/path.js";
 import { checkpointURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 
+/** @import { Route } from "../lib/router.js" */
+/** @typedef {{target: Api.Target, rev: Api.Rev}} Version */
+
+/** @param {Route} props */
 export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
   const list = useLoad((signal) => call("checkpoints", { name: checkpoint }, signal), checkpoint);
+  /** @param {Api.ListCheckpoint} answer */
   function browse({ items: [found] }) {
     const folder = found.folders.find(({ name }) => name === checkpointFolder);
     if (!folder) return html`<${Summaries} checkpoints=${[found]} />`;
@@ -24,6 +29,7 @@ export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
       rev=${query.rev ?? folder.head_revision}
     />`;
   }
+  /** @param {Api.ListCheckpoint} answer */
   function overview({ items }) {
     if (items.length > 0) return html`<${Summaries} checkpoints=${items} />`;
     return html`<${Card}
@@ -39,11 +45,16 @@ export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
     <${Loaded} from=${list}>${checkpoint ? browse : overview}<//>`;
 }
 
+/** @param {Api.Checkpoint} checkpoint */
 const expiry = ({ expires }) => (expires ? `Expires ${dateTime(expires)}` : "Does not expire");
 
-// Summaries shows the newest checkpoint first. The sizes follow later, because measuring them reads all history.
+/**
+ * Summaries shows the newest checkpoint first. The sizes follow later, because measuring them reads all history.
+ * @param {{checkpoints: Api.Checkpoint[]}} props
+ */
 function Summaries({ checkpoints }) {
   const measured = useLoad((signal) => call("checkpoints", { sizes: true }, signal));
+  /** @param {string} name */
   const sizeOf = (name) => measured.data?.items.find((item) => item.name === name)?.size;
   return checkpoints
     .toReversed()
@@ -53,9 +64,12 @@ function Summaries({ checkpoints }) {
     );
 }
 
+/** @param {{checkpoint: Api.Checkpoint, size?: number | null}} props */
 function Summary({ checkpoint, size }) {
   const { name, taken, causes, folders, error } = checkpoint;
+  /** @param {Api.CheckpointCause} cause */
   const cause = ({ why, count }) => html`<li>${capitalize(why)}${count > 1 && ` (${number(count)} times)`}</li>`;
+  /** @param {Api.CheckpointFolder} folder */
   const row = (folder) =>
     html`<tr key=${folder.id}>
       <td>
@@ -84,10 +98,15 @@ function Summary({ checkpoint, size }) {
   <//>`;
 }
 
+/** @param {{checkpoint: Api.Checkpoint, folder: Api.CheckpointFolder, path: string, rev: string | number}} props */
 function Browser({ checkpoint, folder, path, rev }) {
+  /** @param {string} path */
   const targetOf = (path) => ({ ...target(folder.name, path), checkpoint: checkpoint.name });
+  /** @param {string} path */
   const versionOf = (path) => ({ target: targetOf(path), rev: revision(rev) });
+  /** @param {string} path @param {string | number} rev */
   const urlOf = (path, rev) => checkpointURL(checkpoint.name, folder.name, path, rev);
+  /** @param {string} path */
   const restore = (path) => () => openDialog(RestoreDialog, { folder, path, version: versionOf(path) });
   const restoreAll = html`<button onClick=${restore(path)}>
     ${path ? "Restore this directory" : "Restore all files"}
@@ -101,15 +120,20 @@ function Browser({ checkpoint, folder, path, rev }) {
       folder=${folder}
       path=${path}
       versionOf=${versionOf}
-      urlOf=${(dir) => urlOf(dir, rev)}
+      urlOf=${(/** @type {string} */ dir) => urlOf(dir, rev)}
       restore=${restore}
     />
-    <${Revisions} target=${targetOf("")} shown=${+rev} urlOf=${(rev) => urlOf("", rev)} />`;
+    <${Revisions} target=${targetOf("")} shown=${+rev} urlOf=${(/** @type {number} */ rev) => urlOf("", rev)} />`;
 }
 
+/**
+ * @param {{folder: Api.CheckpointFolder, path: string, versionOf: (path: string) => Version,
+ *   urlOf: (path: string) => string, restore: (path: string) => () => void}} props
+ */
 function Listing({ folder, path, versionOf, urlOf, restore }) {
   const [search, searchBox] = useSearch();
   const pages = useListing({ ...versionOf(path), search, recursive: search !== "" });
+  /** @param {Api.ListEntry} entry */
   function row(entry) {
     const entryPath = pathOf(entry);
     const label = labelWithin(path, entryPath);
@@ -126,6 +150,7 @@ function Listing({ folder, path, versionOf, urlOf, restore }) {
       ${entry.purged ? html`<${Badge} label="Purged" />` : actions}
     <//>`;
   }
+  /** @param {Api.BrowseResponse} page */
   function table(page) {
     if (page.items.length > 0) return html`<${EntryTable} event="Modified">${page.items.map(row)}<//>`;
     return html`<${Empty} icon="folder" title=${search ? "No names match" : "This directory is empty"} />`;
@@ -137,8 +162,10 @@ function Listing({ folder, path, versionOf, urlOf, restore }) {
   <//>`;
 }
 
+/** @param {{target: Api.Target, shown: number, urlOf: (rev: number) => string}} props */
 function Revisions({ target, shown, urlOf }) {
   const pages = usePages((before, signal) => loadLog("commit", { target }, before, signal), target);
+  /** @param {Api.LogCommit} commit */
   const row = (commit) =>
     html`<tr key=${commit.revision}>
       <td>
@@ -147,6 +174,7 @@ function Revisions({ target, shown, urlOf }) {
       </td>
       <td class="numeric">${commit.revision === shown && html`<${Badge} tone="info" label="Shown" />`}</td>
     </tr>`;
+  /** @param {{items: Api.LogCommit[]}} page */
   const table = ({ items }) =>
     html`<table>
       <tbody>
@@ -156,9 +184,13 @@ function Revisions({ target, shown, urlOf }) {
   return html`<${Card} title="Revisions"><${Loaded} from=${pages}>${table}<//><${Pager} pages=${pages} /><//>`;
 }
 
+/** @param {Api.Result} result */
 const written = (result) => result.files + result.symlinks;
 
-/** RestoreDialog previews and then writes a version to the folder's directory, or to another one. */
+/**
+ * RestoreDialog previews and then writes a version to the folder's directory, or to another one.
+ * @param {{folder: Api.CheckpointFolder, path: string, version: Version}} props
+ */
 function RestoreDialog({ folder, path, version }) {
   const [to, setTo] = useState(folder.path || `~/${folder.name}`);
   const settled = useDebounced(to);
@@ -172,6 +204,7 @@ function RestoreDialog({ folder, path, version }) {
     const message = `${done}, but ${count(result.failed, "item")} could not be written`;
     throw Object.assign(new Error(message), { paths: result.problems });
   }
+  /** @param {Api.RestoreResponse} plan */
   const describe = ({ result, synced, notice }) =>
     html`<p>
       <${Sentence} text=${notice} />This writes ${count(written(result), "file")}${" "}

@@ -9,9 +9,14 @@ import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, versionAt } from "../lib/path.js";
 import { html } from "../lib/view.js";
 
+/** @import { Query } from "../lib/router.js" */
+/** @typedef {Api.ConflictSide | null | undefined} Side A deleted side is missing. */
+
+/** @param {{status: Api.StatusResponse, query: Query}} props */
 export function Conflicts({ status, query }) {
   const version = status.folders.map((folder) => `${folder.head_revision}:${folder.conflicts_open}`).join();
   const conflicts = useLoad((signal) => call("conflicts", {}, signal), "", version);
+  /** @param {Api.ListConflict} answer */
   function content({ items, more }) {
     if (items.length === 0) {
       if (status.folders.some((folder) => folder.tentative?.edited_on_both_sides)) return null;
@@ -26,6 +31,7 @@ export function Conflicts({ status, query }) {
       items.find(({ id }) => id === query.id) ?? items.reduce((a, b) => (new Date(a.time) < new Date(b.time) ? a : b));
     const detail = html`<${Conflict} key=${selected.id} conflict=${selected} onResolved=${conflicts.reload} />`;
     if (items.length === 1) return detail;
+    /** @param {Api.Conflict} conflict */
     const link = (conflict) =>
       html`<a href="#/conflicts?id=${encodeURIComponent(conflict.id)}" aria-current=${conflict === selected}>
         <span class="title">${display(pathOf(conflict))}</span
@@ -44,18 +50,23 @@ export function Conflicts({ status, query }) {
     <${Loaded} from=${conflicts}>${content}<//>`;
 }
 
-// Conflict does not refresh by itself. The daemon refuses a choice about outdated versions.
+/**
+ * Conflict does not refresh by itself. The daemon refuses a choice about outdated versions.
+ * @param {{conflict: Api.Conflict, onResolved: () => void}} props
+ */
 function Conflict({ conflict, onResolved }) {
   const { folder } = conflict;
   const path = pathOf(conflict);
   const request = { folder, number: Number(conflict.id.split("#").at(-1)) };
   const detail = useLoad((signal) => call("conflicts/draft", request, signal));
+  /** @param {Side} side */
   const content = (side) => (side?.kind === "file" ? versionAt(folder, pathOf(side), side.revision) : undefined);
 
+  /** @param {"conflicts/resolve" | "conflicts/merge"} operation @param {{keep: string} | {text: string}} choice */
   async function submit(operation, choice) {
     let result;
     try {
-      result = await call(operation, { ...request, ...choice, if_unchanged_since: detail.data.conflict.revision });
+      result = await call(operation, { ...request, ...choice, if_unchanged_since: detail.data?.conflict.revision });
     } catch (error) {
       detail.reload();
       throw error;
@@ -65,10 +76,15 @@ function Conflict({ conflict, onResolved }) {
     notify(`Resolved the conflict in ${display(path)}${keptAs}${queued}`);
     onResolved();
   }
+  /** @param {string} keep */
   const resolve = (keep) => () => submit("conflicts/resolve", { keep });
+  /** @param {string} text */
+  const merge = (text) => submit("conflicts/merge", { text });
 
+  /** @param {Side} side @param {string} keep @param {string} author @param {ReturnType<typeof content>} base */
   function column(side, keep, author, base) {
     const place = keep === "current" ? "In the file now" : "Set aside";
+    const version = content(side);
     return html`<div>
       <div class="stack padded side">
         <div>
@@ -79,19 +95,20 @@ function Conflict({ conflict, onResolved }) {
         </div>
         <div class="inline">
           <${Button} action=${resolve(keep)}>Keep the version from ${author}<//>
-          ${content(side) && html`<${Button} icon="download" action=${() => download(content(side))}>Download<//>`}
+          ${version && html`<${Button} icon="download" action=${() => download(version)}>Download<//>`}
         </div>
       </div>
-      ${base && html`<${TextDiff} before=${base} after=${content(side)} />`}
-      ${!isComparedAsText(path) && content(side) && html`<${LabeledPreview} folder=${folder} path=${pathOf(side)} rev=${side.revision} size=${side.size} label="From ${author}" />`}
+      ${base && html`<${TextDiff} before=${base} after=${version} />`}
+      ${!isComparedAsText(path) && version && html`<${LabeledPreview} folder=${folder} path=${pathOf(side)} rev=${side.revision} size=${side.size} label="From ${author}" />`}
     </div>`;
   }
 
+  /** @param {Api.ConflictDraft} draft */
   function sides(draft) {
     const { current, other } = draft.conflict;
     const base = draft.has_base && isComparedAsText(path) ? content(draft.conflict.base) : undefined;
     const comparesSides = !base && isComparedAsText(path) && Boolean(content(current) ?? content(other));
-    return html`<${MergeOffer} draft=${draft} path=${path} save=${(text) => submit("conflicts/merge", { text })} />
+    return html`<${MergeOffer} draft=${draft} path=${path} save=${merge} />
       <div class="halves ${base ? "changes" : ""}">
         ${column(current, "current", draft.current_author, base)}${column(other, "other", draft.other_author, base)}
       </div>

@@ -6,6 +6,7 @@ import { capitalize } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { html, useState } from "../lib/view.js";
 
+/** @type {Record<string, {tone: string, label: string}>} */
 const levels = {
   problem: { tone: "bad", label: "Problem" },
   note: { tone: "warn", label: "Note" },
@@ -13,9 +14,11 @@ const levels = {
   skipped: { tone: "neutral", label: "Skipped" },
 };
 
+/** @param {{status: Api.StatusResponse}} props */
 export function Diagnostics({ status }) {
   const [run, setRun] = useState(0);
   const report = useLoad((signal) => call("doctor", {}, signal), run);
+  /** @param {Api.DoctorReport} report */
   const list = ({ findings }) =>
     html`<ul class="rows">
       ${Object.keys(levels).flatMap((level) => findings.filter((finding) => finding.level === level).map(findingRow))}
@@ -27,6 +30,7 @@ export function Diagnostics({ status }) {
     <${Card}><${Loaded} from=${report}>${list}<//><//>`;
 }
 
+/** @param {Api.Finding} finding */
 function findingRow({ check, subject, level, message, fix, command }) {
   return html`<li>
     <div class="grow">

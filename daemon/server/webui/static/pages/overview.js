@@ -19,6 +19,9 @@ import { folderState, sharingNote, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { InviteButton, MachineRow } from "./machines.js";
 
+/** @import { FolderStatus, Status } from "../lib/status.js" */
+
+/** @param {{status: Status}} props */
 export function Overview({ status }) {
   const { folders, unsubscribed, cluster, node } = status;
   const online = cluster.nodes.filter((member) => member.online).length;
@@ -105,10 +108,12 @@ function FolderList({ status }) {
 
 // Every edit is under-replicated for some seconds, so warn only if something prevents copying.
 const harmless = ["keepers_copying", "sole_keeper"];
+/** @param {FolderStatus["replication"]} replication */
 const lacksCopies = (replication) => replication?.reasons.slice(1).some(({ code }) => !harmless.includes(code));
 
+/** @param {{folder: FolderStatus, status: Status}} props */
 function FolderRow({ folder, status }) {
-  const { name, transferSize, replication } = folder;
+  const { name, transferSize = 0, replication } = folder;
   return html`<li>
     <span class="tile info"><${Icon} name="folder" /></span>
     <div class="grow">
@@ -132,6 +137,7 @@ function FolderRow({ folder, status }) {
   </li>`;
 }
 
+/** @param {{name: string}} props */
 function AvailableFolder({ name }) {
   return html`<li>
     <span class="tile neutral"><${Icon} name="folder" /></span>

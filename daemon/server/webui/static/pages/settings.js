@@ -7,7 +7,12 @@ import { useLoad } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 
-// A setting that is missing here is shown as a text field with the daemon's description.
+/** @import { Query } from "../lib/router.js" */
+
+/**
+ * A setting that is missing here is shown as a text field with the daemon's description.
+ * @type {Record<string, {label: string, help?: string, options?: Record<string, string>}>}
+ */
 const fields = {
   mode: { label: "Direction", options: { both: "Send and receive", send: "Send only", receive: "Receive only" } },
   only: {
@@ -42,14 +47,16 @@ const fields = {
   },
 };
 
+/** @param {{folder: Api.FolderStatus, query: Query}} props */
 export function Settings({ folder: { name, share, guests }, query }) {
   const settings = useLoad((signal) => call("folder/set", { name }, signal));
-  const group = (title, scope) =>
-    html`<${Card} title=${title}>
-      <${Loaded} from=${settings}
-        >${(data) => html`<${SettingsForm} name=${name} settings=${data.settings.filter((s) => s.scope === scope)} />`}<//
-      >
-    <//>`;
+  /** @param {string} title @param {"node" | "cluster"} scope */
+  function group(title, scope) {
+    /** @param {Api.FolderSettings} all */
+    const form = (all) =>
+      html`<${SettingsForm} name=${name} settings=${all.settings.filter((s) => s.scope === scope)} />`;
+    return html`<${Card} title=${title}><${Loaded} from=${settings}>${form}<//><//>`;
+  }
   const own = html`<div class="columns">${group("On this machine", "node")}${group("On every machine", "cluster")}</div>
     <${IgnoreRules} name=${name} focus=${query.focus === "rules"} />`;
   return html`${share ? group("On this machine", "node") : own}
@@ -64,15 +71,20 @@ export function Settings({ folder: { name, share, guests }, query }) {
     <//>`;
 }
 
-// The command line can set a number that is not listed here.
+/**
+ * The command line can set a number that is not listed here.
+ * @param {string} current
+ */
 const copiesOptions = (current) => ({ [current]: current, 1: "1", 2: "2", 3: "3", 4: "4", 5: "5", auto: "Automatic" });
 
+/** @param {Api.FolderSetting[]} settings */
 const valuesOf = (settings) => Object.fromEntries(settings.map(({ key, value }) => [key, value]));
 
+/** @param {{name: string, settings: Api.FolderSetting[]}} props */
 function SettingsForm({ name, settings }) {
   const [saved, setSaved] = useState(valuesOf(settings));
-  const [edits, setEdits] = useState({});
-  const [unmatched, setUnmatched] = useState();
+  const [edits, setEdits] = useState(/** @type {Record<string, string>} */ ({}));
+  const [unmatched, setUnmatched] = useState(/** @type {string[] | undefined} */ (undefined));
   const set = Object.fromEntries(Object.entries(edits).filter(([key, value]) => value !== saved[key]));
   async function save() {
     const result = await call("folder/set", { name, set });
@@ -87,7 +99,9 @@ function SettingsForm({ name, settings }) {
     if (preview.policy === "all") return save();
     openDialog(RetentionDialog, { preview, save });
   }
+  /** @param {Api.FolderSetting} setting */
   function field({ key, values }) {
+    /** @type {{value: string, onValue: (value: string) => void, options?: Record<string, string>}} */
     const control = { value: edits[key] ?? saved[key], onValue: (value) => setEdits({ ...edits, [key]: value }) };
     if (key === "retention") return html`<${RetentionField} ...${control} />`;
     if (key === "copies") control.options = copiesOptions(saved.copies);
@@ -99,19 +113,21 @@ function SettingsForm({ name, settings }) {
   <//>`;
 }
 
+/** @param {{name: string, focus: boolean}} props */
 function IgnoreRules({ name, focus }) {
   const rules = useLoad((signal) => call("ignore/get", { folder: name }, signal));
-  return html`<${Card} title="Ignore rules"
-    ><${Loaded} from=${rules}>${(data) => html`<${IgnoreForm} name=${name} rules=${data} focus=${focus} />`}<//><//
-  >`;
+  /** @param {Api.IgnoreRules} saved */
+  const form = (saved) => html`<${IgnoreForm} name=${name} rules=${saved} focus=${focus} />`;
+  return html`<${Card} title="Ignore rules"><${Loaded} from=${rules}>${form}<//><//>`;
 }
 
+/** @param {{name: string, rules: Api.IgnoreRules, focus: boolean}} props */
 function IgnoreForm({ name, rules, focus }) {
   const [saved, setSaved] = useState(rules);
   const [text, setText] = useState(rules.text);
-  const input = useRef();
+  const input = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
   useEffect(() => {
-    if (focus) input.current.focus();
+    if (focus) input.current?.focus();
   }, [focus]);
   async function save() {
     setSaved(await call("ignore/set", { folder: name, text, version: saved.version }));
@@ -130,6 +146,7 @@ function IgnoreForm({ name, rules, focus }) {
   <//>`;
 }
 
+/** @param {Pick<Api.FolderStatus, "name" | "share" | "guests">} props */
 function RemoveDialog({ name, share, guests }) {
   const [force, setForce] = useState(false);
   // The daemon decides whether force is needed. It can be for a reader too, if its share is not running.
@@ -137,7 +154,8 @@ function RemoveDialog({ name, share, guests }) {
   async function remove() {
     try {
       await call("folder/rm", { name, force });
-    } catch (error) {
+    } catch (thrown) {
+      const error = /** @type {Failure} */ (thrown);
       if (share && !force && error.code === "failed") {
         setRefused(true);
         error.hint = "to remove it anyway, check the box above; your files stay either way";

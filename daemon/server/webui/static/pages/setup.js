@@ -14,9 +14,12 @@ import { html, useEffect, useState } from "../lib/view.js";
 export const settingUp = new Store(false);
 
 // departure is the result of leaving a cluster in this tab.
-const departure = new Store(null);
+const departure = new Store(/** @type {Api.LeaveResult | null} */ (null));
 
-// tokenIn finds the token in a pasted command. Without one, the daemon explains what is wrong with the text.
+/**
+ * tokenIn finds the token in a pasted command. Without one, the daemon explains what is wrong with the text.
+ * @param {string} text
+ */
 const tokenIn = (text) => text.match(/lockstep\d+-\S+/)?.[0] ?? text;
 
 export function SetUp() {
@@ -49,6 +52,7 @@ export function SetUp() {
     }
   }
 
+  /** @param {string} value @param {string} label */
   const choice = (value, label) =>
     html`<button type="button" aria-pressed=${way === value} onClick=${() => setWay(value)}>${label}</button>`;
   const inviteField = html`<${Field}
@@ -81,20 +85,25 @@ export function SetUp() {
     <//>`;
 }
 
-function Departure({ name, previous_home, cut_off, handed_over, not_archived }) {
+/** @param {Api.LeaveResult} props */
+function Departure({ name, previous_home, cut_off, handed_over, not_archived = [] }) {
   return html`<${Notice} role="status">
     <strong>This machine has left the cluster.</strong>
     <p>Your files were not touched. Its history is kept here until you delete it: <code>${previous_home}</code></p>
     ${!handed_over && html`<p>That may be the only copy.</p>`}
-    ${not_archived?.length > 0 && html`<p>Some history of ${not_archived.join(", ")} could not be archived. Keep the files and the <code>.lockstep</code> directory there.</p>`}
+    ${not_archived.length > 0 && html`<p>Some history of ${not_archived.join(", ")} could not be archived. Keep the files and the <code>.lockstep</code> directory there.</p>`}
     ${cut_off && html`<p>The other machines were not told. Remove ${name} on one of them.</p>`}
     <p>If you are done, run <code>lockstep stop</code>.</p>
   <//>`;
 }
 
-// risksOf lists the reasons for which leaving needs force.
+/**
+ * risksOf lists the reasons for which leaving needs force.
+ * @param {Api.LeaveResult} plan
+ */
 function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
-  const about = (folders, what) => folders?.length > 0 && `It may have ${what} in ${folders.join(", ")}.`;
+  /** @param {string[] | undefined} folders @param {string} what */
+  const about = (folders, what) => folders?.length && `It may have ${what} in ${folders.join(", ")}.`;
   return [
     cut_off && "It cannot reach the other machines to tell them, and they may be unable to sync without it.",
     about(unsent, "unsent changes"),
@@ -103,7 +112,10 @@ function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
   ].filter(Boolean);
 }
 
-/** SuspendedShares names the shares that a machine's removal would suspend. */
+/**
+ * SuspendedShares names the shares that a machine's removal would suspend.
+ * @param {{shares?: Api.ShareName[]}} props
+ */
 export function SuspendedShares({ shares }) {
   if (!shares?.length) return null;
   const names = shares.map(({ folder, name }) => `${name} (${folder})`).join(", ");
@@ -114,6 +126,7 @@ export function LeaveDialog() {
   const preview = useLoad((signal) => call("leave", { force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
   const leave = async () => departure.set(await call("leave", { force }));
+  /** @param {Api.LeaveResult} result */
   function warnings(result) {
     if (result.removed) {
       return html`<${Notice} tone="warn"

@@ -8,9 +8,11 @@ import { display, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
+/** @param {{folder: Api.FolderStatus}} props */
 export function Space({ folder }) {
   const { name } = folder;
   const space = useLoad((signal) => call("space", { folder: name }, signal), "", folder.only ?? "");
+  /** @param {Api.Space} data */
   const describe = (data) =>
     html`<${Warning} text=${data.warning} />
       <${Usage} ...${data} />
@@ -21,8 +23,10 @@ export function Space({ folder }) {
   return html`<${SelectionTree} folder=${folder} /><${Loaded} from=${space}>${describe}<//>`;
 }
 
+/** @param {Api.Space} props */
 function Usage({ folders: [used], advice, held_back }) {
   const total = used.local_bytes + used.stored_current_bytes + used.stored_older_bytes;
+  /** @param {string} label @param {number} size */
   const row = (label, size) =>
     html`<tr>
       <td>${label}</td>
@@ -44,8 +48,9 @@ function Usage({ folders: [used], advice, held_back }) {
   <//>`;
 }
 
+/** @param {Api.SpaceAdvice} props */
 function Advice({ cause, summary }) {
-  const settings = folderURL(cause.folder, "settings");
+  const settings = folderURL(cause.folder ?? "", "settings");
   if (cause.code === "space_older") {
     return html`<p>
       To keep fewer older versions, change <a href=${settings}>History to keep</a>. The space is freed when this
@@ -59,6 +64,7 @@ function Advice({ cause, summary }) {
   </p>`;
 }
 
+/** @param {{held: Api.HeldBack}} props */
 function HeldBack({ held }) {
   const until = held.until ? new Date(held.until).toLocaleDateString([], { dateStyle: "medium" }) : "you free it";
   return html`<p>
@@ -68,7 +74,9 @@ function HeldBack({ held }) {
   </p>`;
 }
 
+/** @param {Api.Space} props */
 function Losses({ losses, loss_notice }) {
+  /** @param {Api.Loss} loss */
   const line = ({ machine, remote, summary }) =>
     html`<p>Losing ${remote && "the remote "}<strong>${machine}</strong> would lose ${summary}.</p>`;
   return html`<${Card} title="If a machine is lost">
@@ -78,8 +86,10 @@ function Losses({ losses, loss_notice }) {
   <//>`;
 }
 
+/** @param {{folder: string, files: Api.FileSpace[]}} props */
 function LargestFiles({ folder, files }) {
   if (files.length === 0) return html`<${Empty} icon="clock" title="No older versions are stored here" />`;
+  /** @param {Api.FileSpace} file */
   const row = (file) =>
     html`<tr>
       <td><a href=${folderURL(folder, "versions", pathOf(file))}>${display(pathOf(file))}</a></td>
