@@ -8,6 +8,7 @@ import { admin, followSession, outage, session, titleOf } from "../lib/session.j
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import { Folder } from "../pages/folder.js";
 import { Home } from "../pages/home.js";
+import { Search } from "../pages/search.js";
 import { Dialog, openDialog, Overlays } from "./actions.js";
 import { Card, Empty, Icon, Loading, Notice, PageHeader, Sentence } from "./basic.js";
 import { InstallButton } from "./install.js";
@@ -15,7 +16,7 @@ import { InstallButton } from "./install.js";
 /** @import { Session } from "../lib/session.js" */
 
 /** @type {Map<string, Function>} */
-const pages = new Map(Object.entries({ "": Home }));
+const pages = new Map(Object.entries({ "": Home, search: Search }));
 
 const Brand = () => html`<a class="brand" href="#/"><img src="icon.svg" alt="" />Lockstep</a>`;
 

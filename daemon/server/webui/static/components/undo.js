@@ -66,13 +66,13 @@ function describe({ result, items }) {
 
 /**
  * report announces a result, and offers to take it back in turn.
- * @param {string} folder @param {Api.UndoResult} result
+ * @param {string} folder @param {Api.UndoResult} result @param {string} [name]
  */
-function report(folder, result) {
+function report(folder, result, name) {
   if (!result.revision) return notify("Nothing was undone, because the files have changed since the preview");
   const revisions = [result.first_undone ?? 0, result.undone].filter(Boolean);
   const parts = [
-    `Undid ${revisions.map(revisionName).join(" to ")}`,
+    `Undid ${name ?? revisions.map(revisionName).join(" to ")}`,
     result.skipped > 0 && `${count(result.skipped, "item")} left alone`,
     result.notice,
     result.local && "the change is queued for the other machines",
@@ -81,28 +81,28 @@ function report(folder, result) {
   // Edits of the disk can take several revisions, so they are taken back together.
   const undo = result.local
     ? () => takeBack(folder, "", result)
-    : () => openDialog(UndoDialog, { folder, rev: result.revision });
+    : () => openDialog(UndoDialog, { folder, rev: result.revision, name: name && "your undo" });
   refresh();
   notify(parts.filter(Boolean).join("; "), { undo });
 }
 
 /**
- * UndoDialog previews and then takes back the revision rev of a folder.
- * @param {{folder: string, rev: number}} props
+ * UndoDialog previews and then takes back the revision rev of a folder, within path. name replaces its number.
+ * @param {{folder: string, rev: number, path?: string, name?: string}} props
  */
-export function UndoDialog({ folder, rev }) {
-  const request = { target: target(folder), rev: revision(rev) };
+export function UndoDialog({ folder, rev, path, name }) {
+  const request = { target: target(folder, path), rev: revision(rev) };
   const preview = useLoad((signal) => call("undo", { ...request, dry_run: true }, signal));
   async function commit() {
     try {
-      report(folder, (await call("undo", request)).result);
+      report(folder, (await call("undo", request)).result, name);
     } catch (error) {
       preview.reload();
       throw error;
     }
   }
   return html`<${Dialog}
-    title="Undo ${revisionName(rev)}?"
+    title="Undo ${name ?? revisionName(rev)}?"
     submit="Undo this change"
     action=${commit}
     disabled=${!preview.data?.result.changes}

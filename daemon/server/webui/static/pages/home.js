@@ -1,12 +1,14 @@
 // The first page: search, problems, folders and recent changes.
 import { Card, Empty, Notice, PageHeader } from "../components/basic.js";
 import { FolderTile, SessionProblems } from "../components/folders.js";
+import { Recent } from "../components/recent.js";
 import { listDrafts } from "../lib/drafts.js";
 import { baseName, display } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { admin, folderNamed } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { accessNote, Folder } from "./folder.js";
+import { SearchBox } from "./search.js";
 
 /** @import { Session } from "../lib/session.js" */
 
@@ -16,9 +18,12 @@ export function Home({ user }) {
   // A login has one folder and no history, so there is nothing to choose from.
   if (kind === "login" && folders.length === 1)
     return html`<${Drafts} /><${Folder} folder=${folders[0]} tab="files" path="" query=${{}} />`;
+  const hasFolders = folders.length > 0;
   return html`<${PageHeader} title="Your files" />
+    ${hasFolders && html`<${SearchBox} />`}
     <${Drafts} />
-    <${admin.value?.Folders ?? Folders} user=${user} />`;
+    <${admin.value?.Folders ?? Folders} user=${user} />
+    ${hasFolders && html`<${Recent} />`}`;
 }
 
 /** @param {{user: Session}} props */

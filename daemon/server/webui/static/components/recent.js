@@ -1,0 +1,92 @@
+// The latest changes in all folders.
+import { call } from "../lib/api.js";
+import { count, dateTime } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { baseName, parentOf, pathOf } from "../lib/path.js";
+import { folderURL } from "../lib/router.js";
+import { folderNamed, useChange } from "../lib/session.js";
+import { html } from "../lib/view.js";
+import { Button, openDialog } from "./actions.js";
+import { Card, Empty, Loaded, Warning } from "./basic.js";
+import { iconOf } from "./entries.js";
+import { FileRow, nameOf, placeOf } from "./filerow.js";
+import { UndoDialog } from "./undo.js";
+
+const LIMIT = 20;
+
+/** @type {Record<string, string>} */
+const verbs = { create: "Added", modify: "Edited", rename: "Moved", delete: "Deleted", mixed: "Changed" };
+
+export function Recent() {
+  const recent = useLoad((signal) => call("recent", { limit: LIMIT }, signal), "", useChange());
+  /** @param {Api.RecentChange} change */
+  function row(change) {
+    const key = [change.folder, change.revision, change.action, change.path].join("/");
+    return html`<${change.count ? Burst : Change} key=${key} change=${change} />`;
+  }
+  /** @param {Api.RecentResult} result */
+  function list({ items }) {
+    if (items.length > 0)
+      return html`<ul aria-label="Recent changes">
+        ${items.map(row)}
+      </ul>`;
+    return html`<${Empty} icon="clock" title="No recent changes">Files appear here when they are added or edited.<//>`;
+  }
+  return html`<${Warning} text=${recent.data?.notice} />
+    <${Card} title="Recent changes"><${Loaded} from=${recent}>${list}<//><//>`;
+}
+
+/** @param {Api.RecentChange} change */
+function whatHappened(change) {
+  const from = change.from && pathOf(change, "from");
+  const isRenamed = from && baseName(from) !== baseName(pathOf(change));
+  return isRenamed ? `Renamed from ${nameOf(from)}` : verbs[change.action];
+}
+
+/** @param {{change: Api.RecentChange}} props */
+function Change({ change }) {
+  const path = pathOf(change, change.current_path ? "current_path" : "path");
+  const isDeleted = change.action === "delete";
+  const tab = change.kind === "directory" ? "files" : "view";
+  return html`<${FileRow}
+    icon=${isDeleted ? "trash" : iconOf(change)}
+    tone=${isDeleted ? "neutral" : "info"}
+    title=${nameOf(path)}
+    href=${folderURL(change.folder, isDeleted ? "versions" : tab, path)}
+    place=${placeOf(change.folder, parentOf(path))}
+    facts=${[`${whatHappened(change)} by ${change.node}`, dateTime(change.saved ?? change.time)]}
+  >
+    <${Undo} change=${change} path=${pathOf(change)} subject=${nameOf(path)} />
+  <//>`;
+}
+
+/** @param {{change: Api.RecentChange}} props */
+function Burst({ change }) {
+  const { folder, action } = change;
+  const path = pathOf(change);
+  const isDeleted = action === "delete";
+  const title = count(change.count ?? 0, ["rename", "mixed"].includes(action) ? "item" : "file");
+  // An undo takes back one revision. The timeline can go back to before several.
+  const remedy =
+    change.first_revision === change.revision
+      ? html`<${Undo} change=${change} path="" subject=${title} />`
+      : html`<a class="button quiet" href=${folderURL(folder, "timeline")}>Details</a>`;
+  return html`<${FileRow}
+    icon=${isDeleted ? "trash" : "copy"}
+    tone=${isDeleted ? "neutral" : "info"}
+    title=${title}
+    href=${isDeleted ? folderURL(folder, "deleted") : folderURL(folder, "files", path)}
+    place=${placeOf(folder, path)}
+    facts=${[`${verbs[action]} by ${change.node}`, dateTime(change.saved ?? change.time)]}
+  >
+    ${remedy}
+  <//>`;
+}
+
+/** @param {{change: Api.RecentChange, path: string, subject: string}} props */
+function Undo({ change: { folder, revision }, path, subject }) {
+  if (!folderNamed(folder)?.write) return null;
+  const name = `the change to ${subject}`;
+  const ask = () => openDialog(UndoDialog, { folder, path, rev: revision, name });
+  return html`<${Button} class="quiet" aria-label="Undo ${name}" action=${ask}>Undo<//>`;
+}
