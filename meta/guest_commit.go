@@ -160,9 +160,27 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 	for i, alias := range result.Aliases {
 		result.Aliases[i].Version = scopeToShare(g.tree.share.ID, aliasDomain, alias.Version)
 	}
-	c.conflicts.reported = result.Conflicts
+	c.conflicts.reported = g.withoutRevivals(result.Conflicts, changes)
 	c.conflicts.changes = g.based
 	return c.write(result)
+}
+
+// withoutRevivals leaves out the conflicts of changes that are based on a deletion, and so mean to take it back.
+// The kinds of share from before level.Devices keep them, because their saves must keep their effect.
+func (g *guestSave) withoutRevivals(conflicts []rules.Conflict, changes []entry.Change) []rules.Conflict {
+	share := g.tree.share
+	isDirectoryLogin := share.Kind == command.ShareLogin && share.Root != entry.Root
+	if share.Kind != command.ShareDevice && !isDirectoryLogin {
+		return conflicts
+	}
+	revived := make(map[entry.ID]bool)
+	for _, change := range changes {
+		head := g.c.base.Head(change.ID)
+		revived[change.ID] = head.State == entry.Deleted && head.Version == change.Base
+	}
+	return slices.DeleteFunc(conflicts, func(x rules.Conflict) bool {
+		return x.Kind == rules.DeleteConflict && revived[x.ID]
+	})
 }
 
 // chargeGrowth adds the growth of each file to g.least. A login's rename over a file deletes one entry and

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // readOnlyFolder is the second folder of the devices in these tests.
@@ -185,4 +186,25 @@ func TestLinksNeverExceedTheirDevice(t *testing.T) {
 	w.equal("one more", w.reason(w.do(nodeA, w.linkBy(writer, false))), ReasonTooManyLinks)
 	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: link.ID}))
 	w.must(w.do(nodeA, w.linkBy(writer, false)))
+}
+
+func TestTakingBackADeletionIsNoConflict(t *testing.T) {
+	t.Parallel()
+	w := newDeviceWorld(t)
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
+	phone, _ := w.pairedDevice("phone")
+	login := w.addWithSecret("l", command.ShareCmd{Kind: command.ShareLogin, Write: true})
+	deleteAndRevive := func(s Share, round byte) {
+		x := w.current("f")
+		deletion := entry.Change{ID: x.ID, Version: entry.VersionID{1, round}, Base: x.Version.Version, Old: x.Entry}
+		revival := entry.Change{ID: x.ID, Version: entry.VersionID{2, round}, Base: deletion.Version, New: x.Entry}
+		w.must(w.saveChanges(s, deletion))
+		w.must(w.saveChanges(s, revival))
+		w.wantTree("f: one")
+	}
+	deleteAndRevive(phone, 1)
+	w.wantConflicts()
+	// A login for a whole folder keeps the conflict, as in earlier releases.
+	deleteAndRevive(login, 2)
+	w.wantConflicts("edit/delete automatic f")
 }
