@@ -35,7 +35,9 @@ func newAccessFixture(t *testing.T) *accessFixture {
 	t.Parallel()
 	f := &accessFixture{hostFixture: newHostFixture(t), baseURL: "https://example.com"}
 	n := f.n
-	f.shares = n.newAccess()
+	options := accessOptions(n)
+	options.Admin = func() access.Admin { return f.admin }
+	f.shares = access.New(options)
 	f.admin = newShareAdmin(n, func() string { return f.baseURL })
 	for _, p := range []string{"pub", "pub/sub", "pub-private"} {
 		f.owner(api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(p)}, "")

@@ -35,13 +35,16 @@ func (n *node) wireHost() {
 }
 
 // newAccess returns what admits logins, links and devices. It must follow wireDrive and wireHost.
-func (n *node) newAccess() *access.Shares {
-	return access.New(access.Options{
+func (n *node) newAccess() *access.Shares { return access.New(accessOptions(n)) }
+
+func accessOptions(n *node) access.Options {
+	return access.Options{
 		Machine: n.machine, Reader: n.reader, Writer: n.writer, Receiver: n.receiver,
 		Now: n.quorum.LeaderTime, CheckMember: n.host.CheckMember, Touch: n.host.Touch,
 		History: n.history.CommittedOnly(), Rewind: n.rewind, Log: n.log,
 		HasLeader: func() bool { return !n.quorum.Leader().IsZero() },
-		// The reporter is wired later, because it reports on the gateway.
+		// What these need is wired later, because it needs the gateway.
+		Admin:  func() access.Admin { return newShareAdmin(n, n.gateway.URL) },
 		Status: func(ctx context.Context, r api.StatusRequest) (api.Status, error) { return n.reporter.Status(ctx, r) },
-	})
+	}
 }

@@ -49,7 +49,7 @@ const hintOpenOnComputer = "Open Lockstep on one of your computers to see what t
 func (s *Session) Describe(ctx context.Context) (Description, error) {
 	d, err := s.describe(ctx)
 	if err != nil {
-		return Description{}, forClient(err)
+		return Description{}, s.shares.explain("session", err)
 	}
 	return d, nil
 }

@@ -55,6 +55,8 @@ var (
 func forbidden(text string) error { return &publicError{http.StatusForbidden, text} }
 
 var (
+	errNoLink       = &publicError{http.StatusNotFound, "This device has no such link."}
+	errLinksTooFast = &publicError{http.StatusTooManyRequests, "This device has made many links. Try again later."}
 	errNoFolder     = &publicError{http.StatusNotFound, "There is no such folder."}
 	errInvalid      = &publicError{http.StatusBadRequest, "The request is not valid."}
 	errNotInHistory = &publicError{http.StatusNotFound, "History does not have this version, or no longer does."}
@@ -81,8 +83,8 @@ var driveErrors = map[reason.Code]*publicError{
 	reason.DrivePurged:       errPurged,
 }
 
-// historyErrors replaces texts that name commands, and may name machines or local paths.
-var historyErrors = map[reason.Code]*publicError{
+// sessionErrors replaces texts that name commands, and may name machines or local paths.
+var sessionErrors = map[reason.Code]*publicError{
 	reason.InvalidCursor:         errInvalid,
 	reason.InvalidSampleSize:     errInvalid,
 	reason.UnknownFolder:         errNoFolder,
@@ -102,6 +104,8 @@ var historyErrors = map[reason.Code]*publicError{
 	reason.RollbackPreviewStale:  {http.StatusConflict, "The files have changed since your preview. Try again."},
 	reason.RollbackRenamed:       {http.StatusConflict, "The directory has been renamed since. Undo that first."},
 	reason.RollbackNotSent:       {http.StatusConflict, "This version became a conflict copy. Open that instead."},
+	reason.NoUploadDirectory:     driveErrors[reason.DriveNotFound],
+	reason.TooManyLinks:          {http.StatusForbidden, "This device has too many links. Revoke one first."},
 	reason.UndoTooLarge: {
 		http.StatusForbidden, "This is too much to restore at once from here. Do it in parts, or on a computer.",
 	},
@@ -114,7 +118,7 @@ func forClient(err error) error {
 	if errors.Is(shown, ErrUnavailable) {
 		e.Code = api.CodeNoQuorum
 	}
-	if code := codeOf(err); driveErrors[code] != nil || historyErrors[code] != nil {
+	if code := codeOf(err); driveErrors[code] != nil || sessionErrors[code] != nil {
 		e.Cause = reason.New(code)
 	}
 	return e
@@ -146,13 +150,16 @@ func public(err error) *publicError {
 			err = errors.Join(err, ErrUnavailable)
 		}
 	}
+	if api.CodeOf(err) == api.CodeNoQuorum {
+		err = errors.Join(err, ErrUnavailable)
+	}
 	if e, ok := errors.AsType[*publicError](err); ok {
 		return e
 	}
 	if e := driveErrors[codeOf(err)]; e != nil {
 		return e
 	}
-	if e := historyErrors[codeOf(err)]; e != nil {
+	if e := sessionErrors[codeOf(err)]; e != nil {
 		return e
 	}
 	return errInternal

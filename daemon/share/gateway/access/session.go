@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -28,6 +29,19 @@ func (s *Shares) SignIn(user, password string) (token string, _ error) {
 	}
 	// A token of its own would grant the same, but would not work on other machines or after a restart.
 	return password, nil
+}
+
+// Pair redeems a pairing code, and returns the device's bearer token and its name. A code that is wrong, used or
+// expired fails with ErrDenied.
+func (s *Shares) Pair(ctx context.Context, code string) (token, name string, _ error) {
+	token, name, err := s.opts.Admin().Pair(ctx, code)
+	if codeOf(err) == reason.WrongPairingCode {
+		return "", "", ErrDenied
+	}
+	if err != nil {
+		return "", "", s.explain("pair", err)
+	}
+	return token, name, nil
 }
 
 // Session admits the token of a device or a login. It fails with ErrDenied, or with ErrEnded if that was once right.
@@ -168,6 +182,29 @@ func (s *Session) accesses() ([]*Access, error) {
 	return all, nil
 }
 
+// selectFolders is like accesses, but returns only the named folder unless that is empty.
+func (s *Session) selectFolders(name string) ([]*Access, error) {
+	if name == "" {
+		return s.accesses()
+	}
+	a, err := s.Access(name)
+	if err != nil {
+		return nil, err
+	}
+	return []*Access{a}, nil
+}
+
+// checkAll fails if any of the shares has ended. See guarded for why that must follow a read.
+func checkAll(all []*Access) error {
+	for _, a := range all {
+		// The session may still have its other folders, which the next request finds out.
+		if a.newGuard().check() != nil {
+			return ErrUnavailable
+		}
+	}
+	return nil
+}
+
 // operations returns all that the session can do. This list is a security boundary. Each handler builds a new
 // request from the fields that it allows, so that a field which is added later is not passed on by accident.
 func (s *Session) operations() api.Handlers {
@@ -192,6 +229,10 @@ func (s *Session) operations() api.Handlers {
 	api.OpUndo.Handle(h, past.undo)
 	api.OpUndelete.Handle(h, past.undelete)
 	api.OpRollback.Handle(h, past.rollback)
+	links := linkOperations{session: s, admin: s.shares.opts.Admin}
+	api.OpShareLink.Handle(h, links.add)
+	api.OpShares.Handle(h, links.list)
+	api.OpShareRemove.Handle(h, links.remove)
 	return h
 }
 
@@ -209,8 +250,16 @@ func (s *Session) Do(ctx context.Context, c *api.Call) error {
 	if own, ok := errors.AsType[callerError](err); ok {
 		return own.error
 	}
+	if errors.Is(err, ErrEnded) && !s.HasEnded() { // A device must not sign out because one folder was removed.
+		err = errNoFolder
+	}
+	return s.shares.explain(c.Op.Name, err)
+}
+
+// explain returns the error for a client, and logs err if that says nothing about it.
+func (s *Shares) explain(operation string, err error) error {
 	if errors.Is(public(err), errInternal) {
-		s.shares.opts.Log.Warn("a request of a device or login failed", "operation", c.Op.Name, "error", err)
+		s.opts.Log.Warn("a request of a device or login failed", "operation", operation, "error", err)
 	}
 	return forClient(err)
 }

@@ -11,31 +11,24 @@ import (
 type findOperations struct{ session *Session }
 
 func (o findOperations) find(ctx context.Context, r api.FindRequest) (api.FindResult, error) {
-	return acrossFolders(o.session, r.Folder, func(folders []string) (api.FindResult, error) {
+	return acrossFolders(ctx, o.session, r.Folder, func(folders []string) (api.FindResult, error) {
 		request := api.FindRequest{Query: r.Query, Folders: folders, Limit: r.Limit}
 		return o.session.shares.opts.History.Find(ctx, request)
 	})
 }
 
 func (o findOperations) recent(ctx context.Context, r api.RecentRequest) (api.RecentResult, error) {
-	return acrossFolders(o.session, r.Folder, func(folders []string) (api.RecentResult, error) {
+	return acrossFolders(ctx, o.session, r.Folder, func(folders []string) (api.RecentResult, error) {
 		return o.session.shares.opts.History.Recent(ctx, api.RecentRequest{Folders: folders, Limit: r.Limit})
 	})
 }
 
-// accessesTo is like accesses, but returns only one if folder is not empty.
-func (s *Session) accessesTo(folder string) ([]*Access, error) {
-	if folder == "" {
-		return s.accesses()
-	}
-	a, err := s.Access(folder)
-	return []*Access{a}, err
-}
-
 // acrossFolders calls read with the names of the session's folders, or only with the given one.
-func acrossFolders[Result any](s *Session, folder string, read func([]string) (Result, error)) (Result, error) {
+func acrossFolders[Result any](
+	ctx context.Context, s *Session, folder string, read func([]string) (Result, error),
+) (Result, error) {
 	var none Result
-	accesses, err := s.accessesTo(folder)
+	accesses, err := s.selectFolders(folder)
 	if err != nil {
 		return none, err
 	}
@@ -43,22 +36,24 @@ func acrossFolders[Result any](s *Session, folder string, read func([]string) (R
 	for i, a := range accesses {
 		names[i] = a.folder
 	}
+	turn := accesses[0].memory.scans
+	if err := turn.Acquire(ctx, 1); err != nil {
+		return none, ErrUnavailable
+	}
+	defer turn.Release(1)
 	result, err := read(names)
 	if err != nil {
 		return none, err
 	}
-	for _, a := range accesses {
-		// See guarded. The session may still have its other folders, which the next request finds out.
-		if a.newGuard().check() != nil {
-			return none, ErrUnavailable
-		}
+	if err := checkAll(accesses); err != nil {
+		return none, err
 	}
 	return result, nil
 }
 
 // findCurrent searches what a login can list.
 func (o findOperations) findCurrent(ctx context.Context, r api.FindRequest) (result api.FindResult, err error) {
-	accesses, err := o.session.accessesTo(r.Folder)
+	accesses, err := o.session.selectFolders(r.Folder)
 	if err != nil {
 		return result, err
 	}
@@ -70,6 +65,10 @@ func (o findOperations) findCurrent(ctx context.Context, r api.FindRequest) (res
 	if err != nil {
 		return result, err
 	}
+	if err := a.memory.scans.Acquire(ctx, 1); err != nil {
+		return result, ErrUnavailable
+	}
+	defer a.memory.scans.Release(1)
 	err = a.look(func(s *sight) error {
 		head, err := s.view.In(s.share.Folder).Head()
 		if err != nil {

@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
+	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -32,6 +34,9 @@ const (
 	maxChanges = 8
 	// contactInterval is the precision of a share's last contact.
 	contactInterval = time.Minute
+	// linkInterval is how often a device can make a link, after meta.MaxDeviceLinks at once. The records of revoked
+	// links stay for ever, so the limit on active ones is not enough.
+	linkInterval = 10 * time.Minute
 )
 
 // Reader reads ranges of files. It is implemented by *drive.Reader.
@@ -59,6 +64,8 @@ type Options struct {
 	// History must have neither queued saves nor checkpoints.
 	History *history.Library
 	Rewind  *rewind.Service
+	// Admin is not called before the node runs.
+	Admin func() Admin
 	// HasLeader reports whether changes can be committed.
 	HasLeader func() bool
 	// Status handles api.OpStatus.
@@ -78,9 +85,11 @@ type Shares struct {
 type memory struct {
 	// saves is apart from changes, because a save keeps its turn while its data arrives.
 	saves, changes *semaphore.Weighted
-	rewinds        *semaphore.Weighted
+	// rewinds and scans admit one request each, because it can read all of history.
+	rewinds, scans *semaphore.Weighted
 	uploads        uploads
 	activity       activity
+	newLinks       *rate.Limiter
 	// arriving counts the bytes that saves have received, and that Share.Used does not include yet.
 	arriving atomic.Int64
 
@@ -97,7 +106,9 @@ func New(o Options) *Shares { return &Shares{opts: o, memories: make(map[command
 
 // Login admits a WebDAV login. It fails with ErrDenied, or with ErrEnded if the password was once right.
 func (s *Shares) Login(user, password string) (*Access, error) {
-	hasName := func(share meta.Share) bool { return strings.EqualFold(share.Name, user) }
+	hasName := func(share meta.Share) bool {
+		return strings.EqualFold(share.Name, user) || strings.EqualFold(share.Name, sharename.Plain(user))
+	}
 	return s.admit(command.ShareLogin, password, hasName)
 }
 
@@ -161,7 +172,9 @@ func (s *Shares) memoryOf(share meta.Share) *memory {
 	if s.memories[share.ID] == nil {
 		s.memories[share.ID] = &memory{
 			saves: semaphore.NewWeighted(maxChanges), changes: semaphore.NewWeighted(maxChanges),
-			rewinds: semaphore.NewWeighted(1), root: share.Root, adding: make(map[string]bool),
+			newLinks: rate.NewLimiter(rate.Every(linkInterval), meta.MaxDeviceLinks),
+			scans:    semaphore.NewWeighted(1), rewinds: semaphore.NewWeighted(1),
+			root: share.Root, adding: make(map[string]bool),
 		}
 	}
 	return s.memories[share.ID]
