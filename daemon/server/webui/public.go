@@ -145,7 +145,11 @@ func (d publicDoor) login(ctx context.Context, r loginRequest) (loginResponse, e
 }
 
 func (d publicDoor) pair(ctx context.Context, r pairRequest) (pairResponse, error) {
-	return pairResponse{}, refusal(ctx, access.ErrDenied, "this code is wrong, has expired or was already used")
+	token, name, err := d.shares.Pair(ctx, r.Code)
+	if err != nil {
+		return pairResponse{}, refusal(ctx, err, "this code is wrong, has expired or was already used")
+	}
+	return pairResponse{Token: token, Name: name}, nil
 }
 
 func (publicDoor) session(ctx context.Context, _ emptyRequest) (sessionResponse, error) {
