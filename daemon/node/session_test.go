@@ -465,3 +465,49 @@ func TestSessionEndsDuringTransfers(t *testing.T) {
 	_, err = f.device("tablet", true).try(saveOf("late", text), body)
 	f.wantStatus("upload", err, http.StatusGone)
 }
+
+func TestSessionGetsNoIgnoredFileByRestoringItsPath(t *testing.T) {
+	f := newAccessFixture(t)
+	f.commits(changeOf(api.DriveRemove, "", "secret"), "")
+	f.commits(saveOf(".lockstepignore", "secret\n"), "secret\n")
+	ignored := filepath.Join(f.root, "secret")
+	f.must(os.WriteFile(ignored, []byte("never to be synced"), 0o644))
+	f.settle()
+
+	phone := f.device("phone", true)
+	_, err := api.OpUndelete.Call(f.ctx, phone, api.UndeleteRequest{Target: docs("secret")}, dropItem)
+	f.must(err)
+	_, err = f.n.waiter.Wait(f.ctx, api.WaitRequest{})
+	if err == nil {
+		t.Error("the path is not reported as blocked")
+	}
+	for _, p := range f.walk(phone.files(), "") {
+		if phone.stat(id.Path(p)).Size == int64(len("never to be synced")) {
+			t.Errorf("%s has the ignored content", p)
+		}
+	}
+	if text, err := os.ReadFile(ignored); err != nil || string(text) != "never to be synced" {
+		t.Errorf("the ignored file has %q, %v", text, err)
+	}
+}
+
+func TestSessionLosesOnlyARemovedFolder(t *testing.T) {
+	f := newAccessFixture(t)
+	f.addFolder("music")
+	request := api.DeviceAddRequest{Name: "phone", Folders: []api.DeviceFolder{{Name: "music"}, {Name: "docs"}}}
+	pairing, err := f.admin.AddDevice(f.ctx, request)
+	f.must(err)
+	token, _, err := f.shares.Pair(f.ctx, pairing.Code)
+	f.must(err)
+	_, err = api.OpFolderRemove.Call(f.ctx, f.n.api(), api.FolderRemoveRequest{Name: "music", Everywhere: true})
+	f.must(err)
+	other := mkdir(t, filepath.Dir(f.root), "other")
+	_, err = api.OpFolderAdd.Call(f.ctx, f.n.api(), api.FolderAddRequest{Name: "music", Path: api.RawPath(other)})
+	f.must(err)
+
+	session, err := f.shares.Session(token)
+	f.must(err)
+	_, err = session.Access("music")
+	f.wantStatus("a new folder with the old name", err, http.StatusNotFound)
+	f.wantText(sessionUser{f, session}.files(), "secret", "secret")
+}
