@@ -212,7 +212,8 @@ func TestSessionReachesNoOtherFolder(t *testing.T) {
 		}
 	}
 
-	income, err := f.n.trees.Stat(f.ctx, api.DriveStatRequest{DriveTree: api.DriveTree{Folder: "taxes"}, Path: "income"})
+	other := api.DriveTree{Folder: "taxes"}
+	income, err := f.n.trees.Stat(f.ctx, api.DriveStatRequest{DriveTree: other, Path: "income"})
 	f.must(err)
 	f.wantStatus("another folder's version", phone.readTo(io.Discard, income), http.StatusNotFound)
 	forged := phone.stat("secret")
@@ -273,8 +274,9 @@ func TestSessionRewindsUnderTheGuestsRules(t *testing.T) {
 	wantRestored(undeleted.Revision)
 
 	changes := []api.DriveChange{
-		saveOf("secret", "x"), changeOf(api.DriveRename, "pub/a", "moved"), changeOf(api.DriveMakeDirectory, "", "pub/a"),
-		saveOf("pub/a/new", "x"), changeOf(api.DriveRemove, "", "pub/sub"), saveOf("pub/sub", "x"),
+		saveOf("secret", "x"), changeOf(api.DriveRename, "pub/a", "moved"),
+		changeOf(api.DriveMakeDirectory, "", "pub/a"), saveOf("pub/a/new", "x"),
+		changeOf(api.DriveRemove, "", "pub/sub"), saveOf("pub/sub", "x"),
 	}
 	var revisions []uint64
 	for _, change := range changes {
@@ -325,7 +327,8 @@ func TestSessionOfLoginStaysInItsDirectory(t *testing.T) {
 	first := anna.stat("a")
 	theirs := phone.does(saveOf("pub/a", "theirs"), "theirs")
 	f.wantStatus("an old version", anna.readTo(io.Discard, first), http.StatusNotFound)
-	_, err = api.OpDriveList.Call(f.ctx, anna, api.DriveListRequest{DriveTree: api.DriveTree{Folder: "docs", Rev: number(1)}})
+	past := api.DriveTree{Folder: "docs", Rev: number(1)}
+	_, err = api.OpDriveList.Call(f.ctx, anna, api.DriveListRequest{DriveTree: past})
 	f.wantStatus("an old listing", err, http.StatusForbidden)
 	f.wantStatus("undo of another's change", anna.undo(theirs.Revision), http.StatusForbidden)
 	f.must(anna.undo(anna.does(changeOf(api.DriveRemove, "", "sub"), "").Revision))

@@ -64,8 +64,8 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 	var state []byte
 	for _, a := range all {
 		d.Folders = append(d.Folders, Folder{
-			Name: a.folder, Title: cmp.Or(a.title, "Shared files"), Write: a.share.Write, UploadOnly: a.share.UploadOnly,
-			History: s.isDevice(), Links: s.isDevice(),
+			Name: a.folder, Title: cmp.Or(a.title, "Shared files"),
+			Write: a.share.Write, UploadOnly: a.share.UploadOnly, History: s.isDevice(), Links: s.isDevice(),
 		})
 		err := a.look(func(s *sight) error {
 			state = fmt.Appendln(state, s.share.ID, s.changeMark())

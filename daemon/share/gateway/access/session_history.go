@@ -128,7 +128,8 @@ func (o historyOperations) undoOwn(
 		return api.UndoResult{}, errNotUndoable
 	}
 	request := api.UndoRequest{
-		Target: api.Target{Folder: a.folder}, Rev: &api.Rev{Kind: api.RevNumber, Number: r.Rev.Number}, DryRun: r.DryRun,
+		Target: api.Target{Folder: a.folder}, Rev: &api.Rev{Kind: api.RevNumber, Number: r.Rev.Number},
+		DryRun: r.DryRun,
 	}
 	result, err := rewindAs(ctx, a, func(s *rewind.Service) (api.UndoResult, error) {
 		if err := a.look(func(s *sight) error { return s.checkUndoable(id.Revision(r.Rev.Number)) }); err != nil {
