@@ -47,14 +47,16 @@ func (h filesAPI) register(web huma.API) {
 // adapters returns the web form of the node's operations that belong to the files API.
 func (h filesAPI) adapters() map[*api.Operation]adapter {
 	return map[*api.Operation]adapter{
-		api.OpFind.Operation:      forward,
-		api.OpRecent.Operation:    forward,
-		api.OpLog.Operation:       adapt(h.log),
-		api.OpShow.Operation:      adapt(h.show),
-		api.OpRollback.Operation:  withChanges(h.node, api.OpRollback),
-		api.OpUndo.Operation:      withChanges(h.node, api.OpUndo),
-		api.OpUndelete.Operation:  withChanges(h.node, api.OpUndelete),
-		api.OpShareLink.Operation: forward,
+		api.OpFind.Operation:        forward,
+		api.OpRecent.Operation:      forward,
+		api.OpLog.Operation:         adapt(h.log),
+		api.OpShow.Operation:        adapt(h.show),
+		api.OpRollback.Operation:    withChanges(h.node, api.OpRollback),
+		api.OpUndo.Operation:        withChanges(h.node, api.OpUndo),
+		api.OpUndelete.Operation:    withChanges(h.node, api.OpUndelete),
+		api.OpShareLink.Operation:   forward,
+		api.OpShares.Operation:      forward,
+		api.OpShareRemove.Operation: forward,
 	}
 }
 
