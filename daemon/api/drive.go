@@ -195,6 +195,9 @@ type DriveChange struct {
 	Recursive bool `json:"recursive,omitempty"`
 	// Size is the length of the data of a DriveSave. Only callers within the daemon can give -1, for unknown.
 	Size int64 `json:"size,omitempty"`
+	// Source is a file on this machine that has the data, which then does not follow. It must not change during
+	// the call. It means nothing for a share.
+	Source RawPath `json:"source,omitempty"`
 	// Target is that of a new symlink.
 	Target RawPath `json:"target,omitempty"`
 	// Mode and ModTime keep their values if omitted, but a save or a new entry then gets the current time.
@@ -204,7 +207,12 @@ type DriveChange struct {
 	FromMount bool `json:"from_mount,omitempty"`
 }
 
-func (c DriveChange) uploadSize() int64 { return c.Size }
+func (c DriveChange) uploadSize() int64 {
+	if c.Source != "" {
+		return 0
+	}
+	return c.Size
+}
 
 // ThroughMount is the message of the revisions that mounts make. Undo and alerts recognize them
 // by it, and it is stored in history, so it must not change.

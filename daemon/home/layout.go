@@ -119,6 +119,10 @@ const (
 	RelayDir = "relay"
 	// SpaceProbeFile exists for a moment, to test whether a full disk has room again.
 	SpaceProbeFile = "space-probe"
+	// UploadsDir holds the unfinished uploads from browsers: the administrator's, and those of shares.
+	UploadsDir       = "uploads"
+	OwnUploadsDir    = UploadsDir + "/own"
+	SharedUploadsDir = UploadsDir + "/shares"
 	// UITokenFile holds the secret that gives access to the web UI.
 	UITokenFile = "ui-token"
 	// LogDir holds the logs of a daemon that runs in the background.

@@ -248,13 +248,17 @@ func TestUploadLinkAddsAndSeesNothing(t *testing.T) {
 	f.owner(changeOf(api.DriveRename, "pub", "box"), "")
 	f.settle()
 	for _, name := range []string{"a", "file", "sub", "x.txt", "x.txt"} {
-		f.must(box.Add(f.ctx, name, -1, strings.NewReader("new")))
+		f.must(box.Add(f.ctx, access.Addition{Name: name, Size: -1}, strings.NewReader("new")))
 	}
 	for _, name := range []string{"", "..", "../x", "sub/x", `..\x`, ".lockstep", strings.Repeat("x", 300)} {
-		f.wantStatus("add "+name, box.Add(f.ctx, name, 1, unread{t}), http.StatusBadRequest)
+		f.wantStatus("add "+name, box.Add(f.ctx, access.Addition{Name: name, Size: 1}, unread{t}), http.StatusBadRequest)
 	}
-	f.wantStatus("add an ignore file", box.Add(f.ctx, ".lockstepignore", 1, unread{t}), http.StatusForbidden)
+	f.wantStatus("add an ignore file", box.Add(f.ctx, access.Addition{Name: ".lockstepignore", Size: 1}, unread{t}), http.StatusForbidden)
 	f.wantStatus("put", f.put(box, "x.txt", "x"), http.StatusForbidden)
+	hasAdded := func(content string) bool { return box.HasAdded(access.Addition{Name: "a"}, id.Sum([]byte(content))) }
+	if !hasAdded("new") || hasAdded("pub/a") {
+		t.Error("a link must recognize its upload under a numbered name, and not the owner's file")
+	}
 	f.wantPaths(box, "")
 	f.wantHidden(box, http.StatusNotFound, "a", "x.txt", "sub")
 	all := f.link("box", api.ShareLinkRequest{})

@@ -16,11 +16,11 @@ func (n *node) wireGateway(uiPort uint16) {
 	if _, port, err := net.SplitHostPort(n.settings.UIListen); err == nil {
 		uiPorts = append(uiPorts, port)
 	}
-	shares := n.newAccess()
+	n.access = n.newAccess()
 	n.gateway = gateway.Open(gateway.Options{
 		Listen: n.settings.WebDAVListen, PublicURL: n.settings.WebDAVURL, Proxy: n.settings.WebDAVProxy,
 		CertFile: n.fromHome(n.settings.WebDAVCert), KeyFile: n.fromHome(n.settings.WebDAVKey),
-		UIURL: n.settings.UIURL, UIPorts: uiPorts, Shares: shares, App: webui.NewPublic(shares), Log: n.log,
+		UIURL: n.settings.UIURL, UIPorts: uiPorts, Shares: n.access, App: webui.NewPublic(n.access), Log: n.log,
 	})
 }
 

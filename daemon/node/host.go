@@ -6,6 +6,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
@@ -44,7 +47,8 @@ func accessOptions(n *node) access.Options {
 		History: n.history.CommittedOnly(), Rewind: n.rewind, Log: n.log,
 		HasLeader: func() bool { return !n.quorum.Leader().IsZero() },
 		// What these need is wired later, because it needs the gateway.
-		Admin:  func() access.Admin { return newShareAdmin(n, n.gateway.URL) },
-		Status: func(ctx context.Context, r api.StatusRequest) (api.Status, error) { return n.reporter.Status(ctx, r) },
+		Admin:   func() access.Admin { return newShareAdmin(n, n.gateway.URL) },
+		Status:  func(ctx context.Context, r api.StatusRequest) (api.Status, error) { return n.reporter.Status(ctx, r) },
+		Uploads: resumable.Open(spool.Dir{Path: n.home.Path(home.SharedUploadsDir), Reserve: n.settings.Reserve}),
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/server/metrics"
 	"github.com/lockstep-sync/lockstep/daemon/server/notify"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
@@ -52,6 +53,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		ui, err := webui.Listen(webui.Options{
 			Listen: settings.UIListen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
 			Home: string(d.home), TokenFile: d.home.Path(home.UITokenFile), Node: &d.uiNode, Log: d.log,
+			Uploads: spool.Dir{Path: d.home.Path(home.OwnUploadsDir), Reserve: settings.Reserve, Trusted: true},
 		})
 		switch {
 		case err == nil:

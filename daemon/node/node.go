@@ -40,6 +40,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node/memory"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
+	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
 	"github.com/lockstep-sync/lockstep/daemon/share/public"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
@@ -149,6 +150,7 @@ type node struct {
 
 	// host serves the guests of this cluster's folders.
 	host     *host.Server
+	access   *access.Shares
 	gateway  *gateway.Server // for logins and links
 	public   *public.Service
 	receiver *transfer.Receiver

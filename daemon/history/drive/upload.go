@@ -22,6 +22,12 @@ type upload struct {
 	discard func()
 }
 
+// sourceFile is the content of api.DriveChange.Source.
+type sourceFile struct{ *io.SectionReader }
+
+// Spooled implements spool.Complete.
+func (f sourceFile) Spooled() *io.SectionReader { return f.SectionReader }
+
 // receiveUpload reads size bytes, or all if size is negative. It accepts at most room, unless that is
 // negative. The caller must discard the result.
 func receiveUpload(dir spool.Dir, data io.Reader, size, room int64) (upload, error) {
@@ -34,6 +40,11 @@ func receiveUpload(dir spool.Dir, data io.Reader, size, room int64) (upload, err
 	room = min(room, math.MaxInt64/2) // The sums below must not overflow.
 	if size > room {
 		return upload{}, ErrOverRoom
+	}
+	if complete, ok := data.(spool.Complete); ok {
+		if content := complete.Spooled(); content != nil && content.Size() == size {
+			return upload{SectionReader: content, discard: func() {}}, dir.Admit(size)
+		}
 	}
 	if err := dir.Admit(2 * max(size, 0)); err != nil { // in the spool, and then in the store
 		return upload{}, err

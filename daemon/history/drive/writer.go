@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -101,6 +102,14 @@ func (w *Writer) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 	}
 	if f.IsMirror() || folder.Mode(settings.Mode) == folder.ModeReceive {
 		return api.DriveEntry{}, refusedAt(reason.DriveReadOnly, id.Path(c.Path))
+	}
+	if c.Source != "" {
+		source, err := os.Open(string(c.Source))
+		if err != nil {
+			return api.DriveEntry{}, fmt.Errorf("read the data: %w", err)
+		}
+		defer source.Close()
+		data = sourceFile{io.NewSectionReader(source, 0, c.Size)}
 	}
 	lane := ownLane{folder: f.ID, proposer: w.opts.Proposer, local: w.opts.Local}
 	if c.FromMount {

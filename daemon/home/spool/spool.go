@@ -9,6 +9,7 @@ import (
 	"math"
 	"math/bits"
 	"os"
+	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -19,7 +20,10 @@ const measureBytes = 1 << 20
 // ErrNoSpace means that there is no room for an upload at present.
 var ErrNoSpace = errors.New("the machine has too little free disk space for this save")
 
-// Dir is a directory in which uploads wait. It is created on demand, and its owner must empty it at startup.
+// ErrLost means that the part of an upload that had arrived is gone.
+var ErrLost = errors.New("the data has been deleted")
+
+// Dir is a directory in which uploads wait. It is created on demand, and its owner must clean it at startup.
 type Dir struct {
 	Path    string
 	Reserve vfs.Reserve
@@ -76,7 +80,42 @@ func (d Dir) Create() (*File, error) {
 	return &File{dir: d, file: file}, nil
 }
 
-// File has the part of an upload that has arrived. It is never synced, and is not safe for concurrent use.
+// Resume returns the first size bytes of the File with a name, which is created if size is zero. The caller must
+// close it.
+func (d Dir) Resume(name string, size int64) (*File, error) {
+	if err := os.MkdirAll(d.Path, 0o700); err != nil {
+		return nil, fmt.Errorf("continue an upload: %w", err)
+	}
+	file, err := os.OpenFile(filepath.Join(d.Path, name), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("continue an upload: %w", err)
+	}
+	if err := shorten(file, size); err != nil {
+		_ = file.Close()
+		return nil, fmt.Errorf("continue an upload: %w", err)
+	}
+	return &File{dir: d, file: file, size: size}, nil
+}
+
+func shorten(file *os.File, size int64) error {
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	if info.Size() < size {
+		return ErrLost
+	}
+	return file.Truncate(size)
+}
+
+// Complete is the data of an upload that may be on the disk already, and then needs no File of its own.
+type Complete interface {
+	io.Reader
+	// Spooled returns all of the data, or nil if it must be read.
+	Spooled() *io.SectionReader
+}
+
+// File has the part of an upload that has arrived. It is not safe for concurrent use.
 type File struct {
 	dir  Dir
 	file *os.File
@@ -111,6 +150,12 @@ func (f *File) Write(data []byte) (int, error) {
 	f.size = after
 	return len(data), nil
 }
+
+// Sync makes what has been written durable.
+func (f *File) Sync() error { return f.file.Sync() }
+
+// Close keeps the file for Resume. Only Sync says whether the writes have worked.
+func (f *File) Close() { _ = f.file.Close() }
 
 // Remove deletes the file. What it fails to delete goes at the next start.
 func (f *File) Remove() {

@@ -37,6 +37,7 @@ func NewPublic(shares *access.Shares) http.Handler {
 	// The key is never stored, so a restart ends all tickets.
 	entry := publicDoor{shares: shares, key: signer(rand.Text())}
 	registerPublic(mux, entry)
+	registerUploads(mux, entry, shares.Uploads())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 		mux.ServeHTTP(w, r)

@@ -24,6 +24,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
@@ -65,8 +67,10 @@ type Options struct {
 	Home string
 	// TokenFile stores the token. The first Login creates it.
 	TokenFile string
-	Node      api.Service
-	Log       *slog.Logger
+	// Uploads keeps the unfinished uploads.
+	Uploads spool.Dir
+	Node    api.Service
+	Log     *slog.Logger
 }
 
 // Server serves the web UI. It is safe for concurrent use.
@@ -77,6 +81,7 @@ type Server struct {
 	auth     *authenticator
 	node     api.Service
 	home     string
+	uploads  spool.Dir
 	log      *slog.Logger
 }
 
@@ -99,7 +104,10 @@ func Listen(o Options) (*Server, error) {
 	if !addr.IP.IsLoopback() {
 		o.Log.Warn("ui_listen is not a loopback address, and the web UI is not encrypted; use an SSH tunnel or an HTTPS proxy")
 	}
-	return &Server{listener: l, addr: addr, public: public, auth: &authenticator{file: o.TokenFile}, node: o.Node, home: o.Home, log: o.Log}, nil
+	return &Server{
+		listener: l, addr: addr, public: public, auth: &authenticator{file: o.TokenFile},
+		node: o.Node, home: o.Home, uploads: o.Uploads, log: o.Log,
+	}, nil
 }
 
 // Run serves requests until ctx is done. It returns an error only if the listener fails.
@@ -107,6 +115,9 @@ func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", serveStatic)
 	registerAPI(mux, s.node, s.auth, s.home)
+	uploads := resumable.Open(s.uploads)
+	go uploads.Run(ctx, func(string) bool { return true }) // It has no shares.
+	registerUploads(mux, adminDoor{s.auth, s.node}, uploads)
 	connections := connlimit.New(maxConnections, maxConnections)
 	server := &http.Server{
 		ConnContext: connections.Accept, ConnState: connections.Track,

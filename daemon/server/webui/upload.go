@@ -10,7 +10,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 type uploadCheckRequest struct {
@@ -31,22 +32,13 @@ type occupant struct {
 func (h filesAPI) checkUpload(ctx context.Context, r uploadCheckRequest) (uploadCheckResponse, error) {
 	items := make([]occupant, len(r.Paths))
 	for i, path := range r.Paths {
-		found, err := h.stat(ctx, r.Folder, path)
+		found, err := destination{callerOf(ctx)}.stat(ctx, r.Folder, id.Path(path))
 		if err != nil {
 			return uploadCheckResponse{}, err
 		}
 		items[i] = occupant{found.Kind, found.Version}
 	}
 	return uploadCheckResponse{items}, nil
-}
-
-// stat returns a zero entry if path is free.
-func (h filesAPI) stat(ctx context.Context, folder string, path api.RawPath) (api.DriveEntry, error) {
-	found, err := api.OpDriveStat.Call(ctx, h.node, api.DriveStatRequest{DriveTree: api.DriveTree{Folder: folder}, Path: path})
-	if err != nil && api.AsError(err).Cause.Is(reason.DriveNotFound) {
-		return api.DriveEntry{}, nil
-	}
-	return found, err
 }
 
 type uploadRequest struct {
@@ -63,29 +55,21 @@ func uploadOperation() huma.Operation {
 	return op
 }
 
+// upload is for scripts. Pages use registerUploads.
 func (h filesAPI) upload(ctx context.Context, r *uploadRequest) (*huma.StreamResponse, error) {
-	change := api.DriveChange{
-		Folder: r.Folder, Action: api.DriveSave, Path: api.RawPath(r.Path), ModTime: r.Modified, Exclusive: r.Replace == "",
-	}
-	if r.Replace != "" {
-		base, err := h.stat(ctx, r.Folder, change.Path)
-		if err != nil {
-			return nil, toAPIError(err)
-		}
-		if base.Version != r.Replace {
-			return nil, newError(http.StatusConflict, "the file has changed since you chose to replace it", "look at it, and upload again")
-		}
-		change.Base = &base
-	}
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		request, w := humago.Unwrap(c)
 		if request.ContentLength < 0 {
 			newError(http.StatusLengthRequired, "the size of the file is not known", "send a Content-Length").write(w)
 			return
 		}
-		change.Size = request.ContentLength
+		to := destination{callerOf(ctx)}
+		file := resumable.File{
+			Folder: r.Folder, Path: id.Path(r.Path), Size: request.ContentLength,
+			Replace: r.Replace, Modified: r.Modified,
+		}
 		body := longBody{request.Body, http.NewResponseController(w)}
-		if _, err := api.OpDriveChange.Call(ctx, h.node, change, body); err != nil {
+		if err := to.saveFile(ctx, file, body); err != nil {
 			toAPIError(err).write(w)
 			return
 		}

@@ -108,14 +108,23 @@ func TestBrowserLinkPage(t *testing.T) {
 	b.see("This link has ended")
 	b.auditLink("link-ended")
 
-	b.do(chromedp.Navigate(owner.link("inbox", "--upload-only", "--quota", "100KiB").URL))
+	inbox := owner.link("inbox", "--upload-only", "--quota", "100KiB").URL
+	b.do(chromedp.Navigate(inbox))
+	b.see("Send a directory")
 	b.chooseFiles(map[string]string{"a.txt": "first", "large.txt": strings.Repeat("x", 150_000), "z.txt": "last"})
-	b.click("Send")
 	b.until("two files that arrived, and one that did not", `() => [...document.querySelectorAll(".sent small")].map((e) => e.className).join() === "good,bad,good"`)
 	b.auditLink("link-inbox")
 	waitContent(t, ctx, treePath(owner.node, "inbox/z.txt"), "last")
 
 	// This submits the form as a browser without script does.
+	allowScript := func(allowed bool) {
+		params := emulation.SetScriptExecutionDisabledParams{Value: !allowed}
+		_, err := chromedp.Call(b.ctx, emulation.SetScriptExecutionDisabled, params)
+		must(t, err)
+	}
+	allowScript(false)
+	b.do(chromedp.Navigate(inbox))
+	allowScript(true)
 	b.chooseFiles(map[string]string{"b.txt": "second", "c.txt": "third"})
 	b.call(`() => void setTimeout(() => document.forms[0].submit())`)
 	b.see("2 files have arrived")
@@ -157,6 +166,7 @@ func TestBrowserLinksAndDroppedFiles(t *testing.T) {
 	b.seeNo("Upload to trip")
 
 	b.click("Actions for plan.txt", "Make a link")
+	b.see("Create link")
 	b.fill("Name", "plan")
 	b.audit("link-create")
 	b.click("Create link")

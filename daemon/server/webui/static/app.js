@@ -5,6 +5,7 @@ import { call, token } from "./lib/api.js";
 import { useLoad, useStore } from "./lib/hooks.js";
 import { route } from "./lib/router.js";
 import { admin } from "./lib/session.js";
+import { acceptShares } from "./lib/sharesheet.js";
 import { html, render } from "./lib/view.js";
 import { Pair } from "./pages/pair.js";
 import { AdminSignIn, followLoginLink, PublicSignIn } from "./pages/signin.js";
@@ -32,4 +33,5 @@ function App() {
   return html`<${Shell} key=${bearer} interval=${PUBLIC_POLL_MS} />`;
 }
 
+acceptShares();
 render(html`<${App} />`, /** @type {HTMLElement} */ (document.getElementById("app")));

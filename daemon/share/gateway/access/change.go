@@ -2,11 +2,9 @@ package access
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
+	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -22,15 +21,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-const (
-	// beginTimeout limits the wait for the cluster before a change begins.
-	beginTimeout = time.Minute
-	// maxAddedName leaves room for a suffix in the 255 bytes that file systems allow.
-	maxAddedName = 240
-	// numberedNames is how many numbers Add tries, before it uses randomSuffix characters.
-	numberedNames = 100
-	randomSuffix  = 8
-)
+// beginTimeout limits the wait for the cluster before a change begins.
+const beginTimeout = time.Minute
 
 // Change makes one change for a login or a device, and returns once this machine has applied it. The result has
 // the new revision, if there is one. c.Folder is ignored, and c.Base must be from this package. data is only for
@@ -125,67 +117,6 @@ func (s *sight) checkUpload(c api.DriveChange) (*api.DriveEntry, error) {
 	return nil, nil
 }
 
-// Add stores a new file in the root of an upload-only link. It never replaces one. If the name is in use, it
-// picks another and does not say so. size is -1 if it is unknown.
-func (a *Access) Add(ctx context.Context, name string, size int64, data io.Reader) error {
-	if a.share.Kind != command.ShareLink || !a.share.UploadOnly {
-		return errForbidden
-	}
-	isOneName := id.Path(name).Check() == nil && !strings.ContainsAny(name, `/\`)
-	if !isOneName || len(name) > maxAddedName {
-		return pathError(reason.DriveInvalidPath, id.Path(name))
-	}
-	// The name is judged before it gets a number. With one it would pass, and show that the file exists.
-	if !a.share.Paths().MayChange(id.Path(name), entry.File) {
-		return errProtected
-	}
-	var free string
-	defer func() { a.memory.releaseName(free) }()
-	err := a.look(func(s *sight) error {
-		if !s.share.Write {
-			return pathError(reason.DriveReadOnly, "")
-		}
-		free = a.memory.reserveName(s, name)
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	// With this Base, a file that takes the name meanwhile is kept, and the upload gets a conflict name.
-	_, err = a.commit(ctx, api.DriveChange{Action: api.DriveSave, Path: api.RawPath(free), Base: &api.DriveEntry{}, Size: size}, data)
-	return err
-}
-
-// reserveName returns a variant of name that neither the root nor another upload has.
-func (m *memory) reserveName(s *sight, name string) string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	extension := path.Ext(name)
-	if extension == name {
-		extension = ""
-	}
-	stem := strings.TrimSuffix(name, extension)
-	isTaken := func(name string) bool {
-		at := entry.Location{Parent: s.root.ID, Name: name}
-		return m.adding[name] || s.child(s.root, name).IsLive() || meta.MakesSidecar(s.tree, at, entry.File)
-	}
-	for number := 2; isTaken(name); number++ {
-		suffix := fmt.Sprint(number)
-		if number > numberedNames {
-			suffix = strings.ToLower(rand.Text()[:randomSuffix])
-		}
-		name = stem + " (" + suffix + ")" + extension
-	}
-	m.adding[name] = true
-	return name
-}
-
-func (m *memory) releaseName(name string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.adding, name)
-}
-
 // takeTurn waits for as long as ctx lives, because the uploads ahead may be long. The server limits the
 // requests that wait, and ends uploads that stall.
 func (m *memory) takeTurn(ctx context.Context, action api.DriveAction) (release func(), _ error) {
@@ -267,7 +198,11 @@ func (u *upload) reserve(bytes int64) error {
 	u.reserved += bytes
 	arriving := u.arriving.Add(bytes)
 	share := u.guard.share
-	if share.Quota != 0 && arriving > share.Quota-share.Used {
+	if share.Quota == 0 {
+		return nil
+	}
+	unfinished := u.guard.shares.opts.Uploads.Unfinished(accountOf(share))
+	if arriving+unfinished > share.Quota-share.Used {
 		u.release() // The others may fit without this one.
 		return ErrOverQuota
 	}
@@ -277,6 +212,20 @@ func (u *upload) reserve(bytes int64) error {
 func (u *upload) release() {
 	u.arriving.Add(-u.reserved)
 	u.reserved = 0
+	if complete, ok := u.data.(*resumable.Data); ok {
+		complete.Release()
+	}
+}
+
+// Spooled implements spool.Complete. A resumable upload has had its part of the quota since it was announced.
+func (u *upload) Spooled() *io.SectionReader {
+	complete, ok := u.data.(*resumable.Data)
+	if !ok {
+		return nil
+	}
+	content := complete.Spooled()
+	u.size = content.Size()
+	return content
 }
 
 func (u *upload) Read(p []byte) (int, error) {

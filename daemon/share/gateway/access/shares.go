@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
+	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
 	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -55,6 +56,7 @@ type Options struct {
 	Reader   Reader
 	Writer   Writer
 	Receiver *transfer.Receiver
+	Uploads  *resumable.Store
 	// Now estimates the leader's clock.
 	Now func() time.Time
 	// CheckMember fails if this machine has been removed, because it would never learn of a revocation.
@@ -98,7 +100,7 @@ type memory struct {
 	// root is the last result of linkroot.Find.
 	root entry.ID
 	// adding has the names that calls to Add have picked and not yet committed.
-	adding map[string]bool
+	adding map[entry.Location]bool
 }
 
 // New returns a Shares. It does no I/O.
@@ -174,7 +176,7 @@ func (s *Shares) memoryOf(share meta.Share) *memory {
 			saves: semaphore.NewWeighted(maxChanges), changes: semaphore.NewWeighted(maxChanges),
 			newLinks: rate.NewLimiter(rate.Every(linkInterval), meta.MaxDeviceLinks),
 			scans:    semaphore.NewWeighted(1), rewinds: semaphore.NewWeighted(1),
-			root: share.Root, adding: make(map[string]bool),
+			root: share.Root, adding: make(map[entry.Location]bool),
 		}
 	}
 	return s.memories[share.ID]

@@ -35,6 +35,14 @@ func (u *uploads) shows(s *sight, dir entry.ID) bool {
 	return u.shown[dir]
 }
 
+// hasMade reports whether the share has created a directory.
+func (u *uploads) hasMade(s *sight, dir entry.ID) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.catchUp(s)
+	return u.made[dir]
+}
+
 // claim makes the login see a directory that it has asked to make.
 func (u *uploads) claim(dir entry.ID) {
 	u.mu.Lock()

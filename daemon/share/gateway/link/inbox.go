@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/internal/archive"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -25,10 +26,14 @@ type inboxPage struct {
 }
 
 func (v *visit) serveInbox(ctx context.Context) error {
+	if first, uploadID, _ := strings.Cut(string(v.path), "/"); first == uploadsPath {
+		v.shares.Uploads().Serve(v.w, v.r, uploadID, inbox{v})
+		return nil
+	}
 	if v.path != "" {
 		return missingFile
 	}
-	page := inboxPage{frame: frame{Title: "Send files", Expires: v.link.Share().Expires}}
+	page := inboxPage{frame: frame{Title: "Send files", Expires: v.link.Share().Expires, Site: v.frame().Site}}
 	if v.isRead() {
 		page.Received, _ = strconv.Atoi(v.r.URL.Query().Get("received")) // Anything else counts as none.
 		writePage(v.w, http.StatusOK, "inbox", page)
@@ -53,7 +58,8 @@ func (v *visit) serveInbox(ctx context.Context) error {
 	return nil
 }
 
-// receive saves each file of the form once it has arrived whole. It stops at the first failure.
+// receive saves each file of the form once it has arrived whole. It stops at the first failure. The form is for
+// curl, and for browsers without script.
 func (v *visit) receive(ctx context.Context) (received int, _ error) {
 	form, err := v.r.MultipartReader()
 	if err != nil {
@@ -74,7 +80,8 @@ func (v *visit) receive(ctx context.Context) (received int, _ error) {
 		case received == maxFilesPerRequest:
 			return received, tooManySent
 		}
-		if err := v.link.Add(ctx, uploadName(part.FileName()), -1, wholeFile{part}); err != nil {
+		file := access.Addition{Name: uploadName(part.FileName()), Size: -1}
+		if err := v.link.Add(ctx, file, wholeFile{part}); err != nil {
 			return received, err
 		}
 		received++

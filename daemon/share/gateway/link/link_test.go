@@ -55,12 +55,12 @@ func TestUploadName(t *testing.T) {
 	}
 }
 
-// A browser ignores the style and the script if the template changes one byte of them.
-func TestPolicyAllowsOwnStyleAndScript(t *testing.T) {
+// A browser ignores the style if the template changes one byte of it.
+func TestPolicyAllowsOwnStyle(t *testing.T) {
 	w := httptest.NewRecorder()
 	writePage(w, 200, "inbox", inboxPage{})
 	inline := regexp.MustCompile(`(?s)<(?:style|script)>(.*?)</(?:style|script)>`).FindAllStringSubmatch(w.Body.String(), -1)
-	if len(inline) != 2 {
+	if len(inline) != 1 {
 		t.Fatalf("the page has %d inline elements", len(inline))
 	}
 	for _, match := range inline {

@@ -20,17 +20,14 @@ var (
 	pageSource string
 	//go:embed page.css
 	style string
-	//go:embed upload.js
-	script string
 )
 
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"style":  func() template.CSS { return template.CSS(style) },
-		"script": func() template.JS { return template.JS(script) },
-		"size":   func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
-		"date":   func(t time.Time) string { return t.UTC().Format("2 Jan 2006") },
-		"time":   func(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04 UTC") },
+		"style": func() template.CSS { return template.CSS(style) },
+		"size":  func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
+		"date":  func(t time.Time) string { return t.UTC().Format("2 Jan 2006") },
+		"time":  func(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04 UTC") },
 	}).Parse(pageSource))
 })
 
@@ -39,8 +36,7 @@ var templates = sync.OnceValue(func() *template.Template {
 var pagePolicy = "default-src 'none'; img-src 'self' data:; media-src 'self'; connect-src 'self'; frame-src 'self'; " +
 	"worker-src 'none'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; " +
 	"require-trusted-types-for 'script'; " +
-	"style-src 'self' " + hashSource(style) + "; " +
-	"script-src 'self' " + hashSource(script)
+	"style-src 'self' " + hashSource(style) + "; script-src 'self'"
 
 func hashSource(text string) string {
 	sum := sha256.Sum256([]byte(text))

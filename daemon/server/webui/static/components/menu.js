@@ -8,14 +8,14 @@ import { Icon } from "./basic.js";
 
 /**
  * Menu's button shows its children, or else three dots. subject is what the actions apply to.
- * @param {{subject: string, items: MenuItems, children?: unknown}} props
+ * @param {{subject: string, items: MenuItems, class?: string, children?: unknown}} props
  */
-export function Menu({ subject, items, children }) {
+export function Menu({ subject, items, class: className, children }) {
   const button = useRef(/** @type {HTMLElement | null} */ (null));
   const [open, setOpen] = useState(false);
   const offered = items.filter(Boolean);
   if (offered.length === 0) return null;
-  const look = children ? {} : { class: "quiet more", "aria-label": `Actions for ${subject}` };
+  const look = children ? { class: className } : { class: "quiet more", "aria-label": `Actions for ${subject}` };
   const sheet = { subject, items: offered, anchor: button.current, onClose: () => setOpen(false) };
   return html`<button type="button" ref=${button} aria-haspopup="dialog" onClick=${() => setOpen(true)} ...${look}>
       ${children ?? html`<${Icon} name="ellipsis-vertical" />`}

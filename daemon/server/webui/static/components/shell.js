@@ -9,14 +9,16 @@ import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.
 import { Folder } from "../pages/folder.js";
 import { Home } from "../pages/home.js";
 import { Search } from "../pages/search.js";
+import { Shared } from "../pages/shared.js";
 import { Dialog, openDialog, Overlays } from "./actions.js";
 import { Card, Empty, Icon, Loading, Notice, PageHeader, Sentence } from "./basic.js";
 import { InstallButton } from "./install.js";
+import { UploadTray } from "./upload.js";
 
 /** @import { Session } from "../lib/session.js" */
 
 /** @type {Map<string, Function>} */
-const pages = new Map(Object.entries({ "": Home, search: Search }));
+const pages = new Map(Object.entries({ "": Home, search: Search, shared: Shared }));
 
 const Brand = () => html`<a class="brand" href="#/"><img src="icon.svg" alt="" />Lockstep</a>`;
 
@@ -47,6 +49,7 @@ export function Shell({ interval, failure }) {
       ${error && html`<${Disconnected} error=${error} />`}
       <${Page} user=${user} isFailing=${Boolean(error)} />
     </main>
+    <${UploadTray} />
     <${Overlays} />
   </div>`;
 }

@@ -1,143 +1,175 @@
-// Adding files to a directory, by dropping or choosing them.
-import { call, upload } from "../lib/api.js";
-import { bytes, count } from "../lib/format.js";
-import { useLoad } from "../lib/hooks.js";
-import { baseName, display, target } from "../lib/path.js";
+// Adding files to a directory by dropping or choosing them, and the tray that shows how far that is.
+import { token } from "../lib/api.js";
+import { takePicked, useDrop } from "../lib/chosen.js";
+import { bytes, number } from "../lib/format.js";
+import { useStore } from "../lib/hooks.js";
+import { baseName, display } from "../lib/path.js";
+import { refresh, session, titleOf } from "../lib/session.js";
+import { plan, send, withFreeNames } from "../lib/uploadplan.js";
+import { describe, isSaving, remove, retry, summarize, uploads } from "../lib/uploads.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
-import { Dialog, notify, openDialog } from "./actions.js";
-import { ErrorNotice, Icon, Loaded, Notice } from "./basic.js";
+import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { Icon, Notice, Sentence } from "./basic.js";
+import { Menu } from "./menu.js";
 
-const MAX_FILES = 1000;
+/**
+ * @typedef {import("../lib/uploadplan.js").Place} Place
+ * @typedef {import("../lib/uploadplan.js").Planned} Planned
+ * @typedef {import("../lib/uploads.js").Job} Job
+ */
+
 const SHOWN_NAMES = 5;
+const FINISHED_TRAY_MS = 10_000;
 
-function start(place, files) {
-  if (files.length > MAX_FILES) notify(`Upload at most ${count(MAX_FILES, "file")} at a time`, { failed: true });
-  else if (files.length > 0) openDialog(UploadDialog, { ...place, files });
+// Signing out must leave nothing that still uses the token.
+token.addEventListener("change", () => token.value || remove(uploads.value));
+
+/** @param {Place} place */
+export const nameOf = ({ folder, path }) => display(baseName(path)) || titleOf(folder);
+
+/** @param {string} message */
+const complain = (message) => notify(message, { failed: true });
+
+/**
+ * upload first asks about names that are in use. It calls onStart unless the user cancels or that fails.
+ * @param {Place} place
+ * @param {import("../lib/chosen.js").Chosen[]} chosen
+ */
+export async function upload(place, chosen, onStart = () => {}) {
+  /** @param {Planned[]} decided */
+  function start(decided) {
+    send(place, decided);
+    onStart();
+  }
+  try {
+    const planned = await plan(place, chosen);
+    if (planned.some((item) => item.kind)) openDialog(NamesInUse, { place, planned, start });
+    else start(planned);
+  } catch (error) {
+    complain(`Nothing was uploaded: ${/** @type {Error} */ (error).message}`);
+  }
 }
 
-/** UploadButton opens a file picker. Its props are the folder, the directory's path and a function to call afterwards. */
-export function UploadButton({ class: className, ...place }) {
-  const picker = useRef();
-  function onChange({ target: input }) {
-    start(place, [...input.files]);
-    input.value = "";
+/** @param {{place: Place, planned: Planned[], start: (decided: Planned[]) => void}} props */
+function NamesInUse({ place, planned, start }) {
+  const choices = useRef(/** @type {HTMLElement | null} */ (null));
+  const free = planned.filter((item) => !item.kind);
+  const taken = planned.filter((item) => item.kind);
+  /** @param {Planned[]} decided */
+  function choose(decided) {
+    if (!choices.current) return; // The user has cancelled meanwhile.
+    choices.current.closest("dialog")?.close();
+    start(decided);
   }
-  return html`<button class=${className} onClick=${() => picker.current.click()}>
-      <${Icon} name="arrow-up" />Upload
-    </button>
+  return html`<${Dialog} title="Upload to ${nameOf(place)}" submit="Replace" danger action=${() => start(planned)}>
+    <${Notice} tone="warn">
+      ${taken.length === 1 ? "This name is" : `These ${number(taken.length)} names are`} already in use:
+      <ul>
+        ${taken.slice(0, SHOWN_NAMES).map(({ name }) => html`<li><code>${name}</code></li>`)}
+        ${taken.length > SHOWN_NAMES && html`<li>and others</li>`}
+      </ul>
+    <//>
+    <div ref=${choices} class="inline">
+      <${Button} action=${async () => choose(await withFreeNames(place, planned))}>Keep both<//>
+      ${free.length > 0 && html`<${Button} action=${() => choose(free)}>Upload only the others<//>`}
+    </div>
+    <p>What you replace stays in history.</p>
+  <//>`;
+}
+
+function PhotoBackup() {
+  const login =
+    session.value?.kind === "login"
+      ? html`It needs your user name and password, and the address <code>${new URL("dav/", location.href).href}</code>.`
+      : "To make a login for it, open Lockstep on your computer, and choose Add a login on the folder's Sharing tab.";
+  return html`<${Dialog} title="Back up photos">
+    <p>
+      A web page cannot back up photos in the background. It uploads only what you choose, and only while it is open.
+    </p>
+    <p>For automatic backups, use an app that uploads photos to WebDAV.</p>
+    <p>${login}</p>
+  <//>`;
+}
+
+/** @param {Place & {class?: string}} props */
+export function UploadButton({ class: className, ...place }) {
+  const picker = useRef(/** @type {HTMLInputElement | null} */ (null));
+  /** @param {{webkitdirectory: boolean}} kind */
+  const pick = (kind) => picker.current && Object.assign(picker.current, kind).click();
+  const onChange = () => picker.current && upload(place, takePicked(picker.current));
+  const items = [
+    { label: "Files or photos", icon: "file", action: () => pick({ webkitdirectory: false }) },
+    { label: "A directory", icon: "folder", action: () => pick({ webkitdirectory: true }) },
+    { label: "About photo backup", icon: "info", action: () => openDialog(PhotoBackup, {}) },
+  ];
+  return html`<${Menu} class=${className} subject="Upload" items=${items}><${Icon} name="upload" />Upload<//>
     <input ref=${picker} type="file" multiple hidden onChange=${onChange} />`;
 }
 
-/** DropTarget makes the whole window accept files. Its props are those of UploadButton. */
+/**
+ * DropTarget makes the whole window accept files and directories.
+ * @param {Place} place
+ */
 export function DropTarget(place) {
-  const [over, setOver] = useState(false);
-  useEffect(() => {
-    const accepts = (event) => event.dataTransfer.types.includes("Files") && !document.querySelector("dialog[open]");
-    const listening = new AbortController();
-    const on = (type, listener) => addEventListener(type, listener, { signal: listening.signal });
-    on("dragover", (event) => {
-      event.preventDefault(); // Otherwise the browser would leave the page to show the file.
-      event.dataTransfer.dropEffect = accepts(event) ? "copy" : "none";
-      setOver(accepts(event));
-    });
-    on("dragleave", (event) => event.relatedTarget || setOver(false));
-    on("drop", (event) => {
-      event.preventDefault();
-      setOver(false);
-      if (!accepts(event)) return;
-      if ([...event.dataTransfer.items].some((item) => item.webkitGetAsEntry()?.isDirectory))
-        notify("Nothing was uploaded, because a directory cannot be dropped. Drop the files inside it", {
-          failed: true,
-        });
-      else start(place, [...event.dataTransfer.files]);
-    });
-    return () => listening.abort();
-  }, [place.folder, place.path]);
-  return over && html`<div class="drop-target">Drop files to add them to ${nameOf(place)}</div>`;
+  const isOver = useDrop((chosen) => upload(place, chosen), complain);
+  return isOver && html`<div class="drop-target">Drop files to add them to ${nameOf(place)}</div>`;
 }
 
-const nameOf = ({ folder, path }) => display(baseName(path)) || folder;
+const LOOKS = {
+  queued: { icon: "clock", tone: "neutral" },
+  sending: { icon: "upload", tone: "info" },
+  waiting: { icon: "wifi-off", tone: "warn" },
+  saved: { icon: "circle-check", tone: "good" },
+  failed: { icon: "triangle-exclamation-point", tone: "bad" },
+};
 
-// plan pairs each file with its path, and with the kind and version of what is there now.
-async function plan(folder, directory, files, signal) {
-  const paths = files.map((file) => [directory, encodeURIComponent(file.name)].filter(Boolean).join("/"));
-  const { items } = await call(
-    "upload-check",
-    { folder, paths: paths.map((path) => target(folder, path).rel) },
-    signal,
-  );
-  return files.map((file, i) => ({ file, path: paths[i], ...items[i] }));
+/** @param {{job: Job}} props */
+function Row({ job }) {
+  const { icon, tone } = LOOKS[job.state];
+  const canCancel = job.state !== "saved" && !isSaving(job);
+  const cancel = { "aria-label": `Cancel ${job.name}`, onClick: () => remove([job]) };
+  return html`<li class=${tone}>
+    <${Icon} name=${icon} />
+    <div>
+      ${job.name}
+      <small>${job.state === "failed" ? html`<${Sentence} text=${describe(job)} />` : describe(job)}</small>
+    </div>
+    ${canCancel && html`<button class="quiet" ...${cancel}><${Icon} name="x" /></button>`}
+  </li>`;
 }
 
-function UploadDialog({ folder, path, files, changed }) {
-  const planned = useLoad((signal) => plan(folder, path, files, signal));
-  const [progress, setProgress] = useState(null);
-  const [failures, setFailures] = useState(null);
-  const [closed] = useState(() => new AbortController());
-  const content = useRef();
-  useEffect(() => () => closed.abort(), []);
-  const jobs = planned.data ?? [];
-  const free = jobs.filter((job) => !job.kind);
-  const taken = jobs.filter((job) => job.kind);
-
-  async function send(chosen) {
-    const total = chosen.reduce((sum, job) => sum + job.file.size, 0);
-    const failed = [];
-    let done = 0;
-    for (const job of chosen) {
-      const report = (sent) => setProgress({ name: job.file.name, done: done + sent, total });
-      report(0);
-      try {
-        if (job.kind && job.kind !== "file") throw new Error(`a ${job.kind} has this name`);
-        await upload(folder, job, report, closed.signal);
-      } catch (error) {
-        failed.push({ message: `Could not upload ${job.file.name}: ${error.message}`, hint: error.hint });
-      }
-      if (closed.signal.aborted) return notify(`Stopped uploading at ${job.file.name}`, { failed: true });
-      done += job.file.size;
-    }
-    changed();
-    setProgress(null);
-    setFailures({ failed, saved: chosen.length - failed.length });
-    if (failed.length > 0) return;
-    notify(`Uploaded ${count(chosen.length, "file")}`);
-    content.current.closest("dialog").close();
-  }
+/** UploadTray belongs in the shell, because uploads go on while the user opens other pages. */
+export function UploadTray() {
+  const jobs = useStore(uploads);
+  const [isOpen, setOpen] = useState(true);
+  const { headline, isBusy, hasFailures, sent, size, shown, hidden } = summarize(jobs);
+  const clear = () => remove(jobs.filter((job) => !isSaving(job)));
   useEffect(() => {
-    if (planned.data && taken.length === 0) send(free);
-  }, [planned.data]);
+    if (isBusy || jobs.length === 0) return;
+    refresh();
+    if (hasFailures) return setOpen(true);
+    const timer = setTimeout(clear, FINISHED_TRAY_MS);
+    return () => clearTimeout(timer);
+  }, [jobs]);
+  if (jobs.length === 0) return null;
 
-  const asking = taken.length > 0 && !progress && !failures;
-  function body() {
-    if (failures)
-      return html`<p>Uploaded ${count(failures.saved, "file")}, and ${failures.failed.length} failed.</p>
-        ${failures.failed.slice(0, SHOWN_NAMES).map((error) => html`<${ErrorNotice} error=${error} />`)}`;
-    if (progress)
-      return html`<p>${progress.name}</p>
-        <progress aria-label="Progress" value=${progress.done} max=${progress.total || 1} />
-        <p class="muted">${bytes(progress.done)} of ${bytes(progress.total)}. Closing this stops the upload.</p>`;
-    if (!asking) return null;
-    const names = taken.slice(0, SHOWN_NAMES).map((job) => html`<li><code>${display(baseName(job.path))}</code></li>`);
-    const skip =
-      free.length > 0 && html`<button type="button" onClick=${() => send(free)}>Upload only the others</button>`;
-    return html`<${Notice} tone="warn" actions=${skip}>
-        ${taken.length === 1 ? "This name is" : `These ${taken.length} names are`} already in use:
-        <ul>
-          ${names}${taken.length > SHOWN_NAMES && html`<li>and others</li>`}
-        </ul>
-      <//>
-      <p>What you replace stays in history.</p>`;
-  }
-  function replace() {
-    send(jobs);
-    return false;
-  }
-  return html`<${Dialog}
-    title="Upload to ${nameOf({ folder, path })}"
-    submit=${asking && "Replace"}
-    danger
-    action=${replace}
-  >
-    <div ref=${content} class="stack"><${Loaded} from=${planned}>${body}<//></div>
-  <//>`;
+  const progress = html`<div class="upload-progress">
+    <progress aria-label="Progress" value=${sent} max=${size || 1} />
+    <small>${bytes(sent)} of ${bytes(size)}. Keep this page open.</small>
+  </div>`;
+  const list = html`<ul tabindex="0" aria-label="Files">
+    ${shown.map((job) => html`<${Row} key=${job.id} job=${job} />`)}
+    ${hidden > 0 && html`<li class="muted">and ${number(hidden)} more</li>`}
+  </ul>`;
+  return html`<section class="upload-tray" aria-label="Uploads">
+    <header>
+      <strong role="status">${headline}</strong>
+      ${hasFailures && html`<button onClick=${retry}>Try again</button>`}
+      <button class="quiet" onClick=${clear}>${isBusy ? "Cancel all" : "Done"}</button>
+      <button class="quiet" aria-label="List of uploads" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>
+        <${Icon} name="chevron-right" />
+      </button>
+    </header>
+    ${isBusy && progress}${isOpen && list}
+  </section>`;
 }

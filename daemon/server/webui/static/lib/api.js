@@ -91,34 +91,3 @@ export async function download(version, operation = "link") {
   const { url } = await call(operation, version);
   Object.assign(document.createElement("a"), { href: url, download: "" }).click();
 }
-
-/**
- * upload saves a File at a percent-encoded path, in place of version if that is set. It reports the bytes sent, and
- * throws like call.
- * @param {string} folder
- * @param {{file: File, path: string, version?: string}} item
- * @param {(sent: number) => void} onProgress
- * @param {AbortSignal} signal
- * @returns {Promise<void>}
- */
-export function upload(folder, { file, path, version }, onProgress, signal) {
-  const query = new URLSearchParams({
-    folder,
-    modified: new Date(file.lastModified).toISOString(),
-    ...(version && { replace: version }),
-  });
-  return new Promise((resolve, reject) => {
-    const request = new XMLHttpRequest(); // Unlike fetch, it reports progress.
-    request.open("POST", `api/v1/upload?${query}&path=${path}`);
-    request.setRequestHeader("Authorization", `Bearer ${token.value}`);
-    request.setRequestHeader("Content-Type", "application/octet-stream");
-    request.responseType = "json";
-    request.upload.onprogress = (event) => onProgress(event.loaded);
-    request.onloadend = () => {
-      if (request.status === 204) resolve();
-      else reject(Object.assign(new Error("the upload was interrupted"), request.response));
-    };
-    signal.addEventListener("abort", () => request.abort());
-    request.send(file);
-  });
-}

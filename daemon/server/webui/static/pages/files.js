@@ -25,7 +25,7 @@ import { revisionName } from "../lib/format.js";
 import { useListing } from "../lib/listing.js";
 import { pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
-import { admin, canRestore, refresh, useChange } from "../lib/session.js";
+import { admin, canRestore, useChange } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 
 /** @import { PageProps } from "./folder.js" */
@@ -98,7 +98,7 @@ export function Files(props) {
       </div>
       <${ListingPager} pages=${pages} />
     <//>
-    ${canChange(directory) && html`<${DropTarget} ...${place} changed=${refresh} />`}
+    ${canChange(directory) && html`<${DropTarget} ...${place} />`}
     <${Selected} ...${directory} />
     ${isPast && path && PurgeOption && html`<${PurgeOption} ...${place} />`}`;
 }
@@ -132,7 +132,7 @@ function Toolbar(directory) {
     folder.links && { label: "Make a link", icon: "link", action: () => makeLink(directory, true) },
   ];
   const additions = html`<div class="inline additions">
-    <${UploadButton} class="primary" folder=${folder.name} path=${path} changed=${refresh} />
+    <${UploadButton} class="primary" folder=${folder.name} path=${path} />
     <${Menu} subject="New" items=${creations(folder.name, path)}><${Icon} name="plus" />New<//>
   </div>`;
   return html`<header class="toolbar">

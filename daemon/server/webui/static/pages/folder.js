@@ -3,7 +3,7 @@ import { Card, Empty, PageHeader } from "../components/basic.js";
 import { SessionProblems } from "../components/folders.js";
 import { DropTarget, UploadButton } from "../components/upload.js";
 import { folderURL } from "../lib/router.js";
-import { refresh, titleOf } from "../lib/session.js";
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Deleted } from "./deleted.js";
 import { Edit } from "./edit.js";
@@ -59,7 +59,7 @@ export function FilePages({ folder, tab, path, query }) {
 
 /** @param {{folder: Api.SessionFolder}} props */
 function Inbox({ folder }) {
-  const place = { folder: folder.name, path: "", changed: refresh };
+  const place = { folder: folder.name, path: "" };
   return html`<${Card}>
       <${Empty} icon="upload" title="Send files to ${titleOf(folder.name)}">
         <p>You can add files here, but not see what is already there.</p>

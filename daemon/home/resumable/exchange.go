@@ -1,0 +1,229 @@
+package resumable
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	tusd "github.com/tus/tusd/v2/pkg/handler"
+	"github.com/zeebo/blake3"
+
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// exchange is one request for an upload. It implements tusd.Upload.
+type exchange struct {
+	store      *Store
+	to         Destination
+	connection *http.ResponseController
+	hasBody    bool
+	upload     *upload // nil until it is created
+}
+
+func (x *exchange) close() {
+	if x.upload != nil {
+		x.store.release(x.upload)
+	}
+}
+
+func (x *exchange) create(ctx context.Context, info tusd.FileInfo) error {
+	file, err := parseFile(info.MetaData, info.Size)
+	if err != nil {
+		return err
+	}
+	uploadID := x.idFor(info)
+	x.upload = x.store.acquire(x.to.Owner(), uploadID)
+	if x.upload != nil {
+		return nil
+	}
+	if err := rehearse(ctx, x.to, file); err != nil {
+		return err
+	}
+	quota, err := x.to.Quota(file)
+	if err != nil {
+		return err
+	}
+	r := record{Owner: x.to.Owner(), Share: quota.Share, Metadata: info.MetaData, Size: info.Size}
+	x.upload, err = x.store.add(uploadID, r, quota)
+	return err
+}
+
+func (x *exchange) GetInfo(context.Context) (tusd.FileInfo, error) {
+	r, _ := x.store.recordOf(x.upload)
+	return tusd.FileInfo{ID: x.upload.id, Size: r.Size, Offset: r.Offset}, nil
+}
+
+func (x *exchange) GetReader(context.Context) (io.ReadCloser, error) {
+	return nil, tusd.ErrNotImplemented
+}
+
+func (x *exchange) Terminate(context.Context) error {
+	x.store.remove(x.upload)
+	return nil
+}
+
+// WriteChunk keeps what arrives, even of a request that breaks off. tusd ends body at the announced size.
+func (x *exchange) WriteChunk(_ context.Context, offset int64, body io.Reader) (int64, error) {
+	r, exists := x.store.recordOf(x.upload)
+	// tusd reads the offset for an announcement before it has the lock.
+	if !exists || offset != r.Offset {
+		return 0, tusd.ErrMismatchOffset
+	}
+	if offset == r.Size {
+		return 0, nil
+	}
+	data, err := x.store.dir.Resume(x.upload.id, offset)
+	if errors.Is(err, spool.ErrLost) {
+		x.store.remove(x.upload)
+		return 0, tusd.ErrNotFound
+	}
+	if err != nil {
+		return 0, x.answer(err)
+	}
+	defer data.Close()
+	written, err := io.Copy(data, body)
+	if err == nil && data.Size() < r.Size { // Otherwise FinishUpload follows.
+		err = x.keep(data, data.Size())
+	}
+	return written, x.answer(err)
+}
+
+// keep lets the upload continue at offset. The data comes first, or a power cut could leave a hole in the file.
+func (x *exchange) keep(data *spool.File, offset int64) error {
+	if err := data.Sync(); err != nil {
+		return err
+	}
+	return x.store.update(x.upload, func(r *record) { r.Offset = offset })
+}
+
+// FinishUpload saves the file. That may take longer than a client or a proxy waits, so it goes on without them.
+func (x *exchange) FinishUpload(context.Context) error {
+	// These fail only if the client is gone.
+	_ = x.connection.SetReadDeadline(time.Time{})
+	_ = x.connection.SetWriteDeadline(time.Time{})
+
+	x.upload.saving.Lock()
+	defer x.upload.saving.Unlock()
+	defer x.upload.charged.Store(false)
+	r, exists := x.store.recordOf(x.upload)
+	if !exists {
+		return tusd.ErrNotFound
+	}
+	if r.Saved {
+		return nil
+	}
+	if err := x.saveOrKeep(x.store.running, r); err != nil {
+		if x.explain(err).Status < http.StatusInternalServerError {
+			x.store.remove(x.upload)
+		}
+		return x.answer(err)
+	}
+	// The file is saved even if the receipt cannot be written.
+	_ = x.store.update(x.upload, func(r *record) {
+		r.Saved = true
+		r.Offset = r.Size
+		r.Metadata = nil // The name must not outlast a purge.
+	})
+	x.store.deleteFile(x.upload.id)
+	return nil
+}
+
+// saveOrKeep keeps all but the last byte if the save fails.
+func (x *exchange) saveOrKeep(ctx context.Context, r record) error {
+	file, err := parseFile(r.Metadata, r.Size)
+	if err != nil {
+		return err
+	}
+	data, err := x.store.dir.Resume(x.upload.id, r.Size)
+	if err != nil {
+		return err
+	}
+	defer data.Close()
+	if r.Attempted {
+		err = x.saveAgain(ctx, file, data)
+	} else {
+		err = x.save(ctx, file, data)
+	}
+	if err != nil {
+		_ = x.keep(data, max(0, r.Size-1)) // Otherwise the client repeats its whole last request.
+	}
+	return err
+}
+
+func (x *exchange) save(ctx context.Context, file File, data *spool.File) error {
+	if err := x.store.update(x.upload, func(r *record) { r.Attempted = true }); err != nil {
+		return err
+	}
+	return x.to.Save(ctx, file, &Data{Reader: data.Content(), file: data, charged: &x.upload.charged})
+}
+
+// saveAgain follows an attempt that may have worked, as when a commit times out or the daemon is killed.
+func (x *exchange) saveAgain(ctx context.Context, file File, data *spool.File) error {
+	hash, err := x.hashOf(data)
+	if err != nil {
+		return fmt.Errorf("read an upload: %w", err)
+	}
+	if x.to.Has(ctx, file, hash) {
+		return nil
+	}
+	err = x.save(ctx, file, data)
+	if err != nil && x.to.Has(ctx, file, hash) { // The first attempt was still in the queue.
+		return nil
+	}
+	return err
+}
+
+// hashOf reads the part that can no longer change only once. Otherwise each repeated last byte would make the
+// server read the whole file.
+func (x *exchange) hashOf(data *spool.File) (id.Digest, error) {
+	u := x.upload
+	if u.hasher == nil {
+		u.hasher = blake3.New()
+	}
+	r, _ := x.store.recordOf(u)
+	unread := io.NewSectionReader(data.Content(), u.hashed, r.Size-u.hashed)
+	read, err := io.CopyN(u.hasher, unread, r.Offset-u.hashed)
+	u.hashed += read
+	if err != nil {
+		return id.Digest{}, err
+	}
+	whole := u.hasher.Clone()
+	if _, err := io.Copy(whole, unread); err != nil {
+		return id.Digest{}, err
+	}
+	return id.Digest(whole.Sum(nil)), nil
+}
+
+func (x *exchange) explain(err error) *Refusal {
+	if refusal, ok := errors.AsType[*Refusal](err); ok {
+		return refusal
+	}
+	switch {
+	case x.store.running.Err() != nil:
+		return errStopping
+	case errors.Is(err, spool.ErrNoSpace):
+		return errNoSpace
+	}
+	return x.to.Explain(err)
+}
+
+// answer turns an error into a response. tusd would show the client the text of any other error.
+func (x *exchange) answer(err error) error {
+	if err == nil {
+		return nil
+	}
+	refusal := x.explain(err)
+	status := refusal.Status
+	if status == http.StatusNotFound || status == http.StatusConflict { // tus clients would try again.
+		status = http.StatusUnprocessableEntity
+	}
+	body, _ := json.Marshal(refusal) // Strings cannot fail.
+	return tusd.Error{ErrorCode: "ERR_REFUSED", HTTPResponse: tusd.HTTPResponse{
+		StatusCode: status, Body: string(body), Header: tusd.HTTPHeader{"Content-Type": "application/json"},
+	}}
+}

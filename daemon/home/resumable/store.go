@@ -1,0 +1,275 @@
+package resumable
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/zeebo/blake3"
+
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+)
+
+const (
+	// lifetime is how long an upload or a receipt is kept after its last request.
+	lifetime = 24 * time.Hour
+	// maxUnfinished and maxReceipts are for one owner.
+	maxUnfinished = 64
+	maxReceipts   = 1000
+	// abandonedAfter is when an upload may have to make way for a new one. Many people can share a link, and
+	// those who have closed the page must not lock out the others for a day.
+	abandonedAfter = 10 * time.Minute
+	sweepInterval  = 5 * time.Second
+
+	// An upload's data is in a file that is named after its ID. Its record has this suffix.
+	recordSuffix = ".json"
+)
+
+// record is what survives a restart.
+type record struct {
+	Owner    string            `json:"owner"`
+	Share    string            `json:"share"`
+	Metadata map[string]string `json:"metadata"`
+	Size     int64             `json:"size"`
+	// Offset counts the bytes that are safely on the disk. It is less than Size until Saved.
+	Offset int64 `json:"offset"`
+	// Attempted is set before a save, which may then work even if it is not seen to.
+	Attempted bool      `json:"attempted"`
+	Saved     bool      `json:"saved"`
+	Used      time.Time `json:"used"`
+}
+
+type upload struct {
+	id string
+	// saving is needed besides tusd's lock, which does not cover empty files.
+	saving sync.Mutex
+	// hasher has the first hashed bytes, after a failed save. Both are guarded by saving.
+	hasher *blake3.Hasher
+	hashed int64
+	// charged is true while a commit accounts for the upload.
+	charged atomic.Bool
+
+	record   record // guarded by Store.mu
+	requests int    // in progress; guarded by Store.mu
+}
+
+// Store keeps unfinished uploads. It is safe for concurrent use.
+type Store struct {
+	dir      spool.Dir
+	protocol http.Handler
+	// running ends with Run. Saves depend on it, and not on their requests.
+	running context.Context
+	stop    context.CancelFunc
+
+	mu      sync.Mutex
+	uploads map[string]*upload // by ID; guarded by mu
+}
+
+// Open returns the Store in dir, which is created on demand. It deletes what it cannot use, since clients still
+// have their files. The caller must call Run.
+func Open(dir spool.Dir) *Store {
+	s := &Store{dir: dir, protocol: newProtocol(), uploads: make(map[string]*upload)}
+	s.running, s.stop = context.WithCancel(context.Background())
+	entries, _ := os.ReadDir(dir.Path) // If it is unusable, the first upload says so.
+	for _, entry := range entries {
+		if uploadID, isRecord := strings.CutSuffix(entry.Name(), recordSuffix); isRecord {
+			s.load(uploadID)
+		}
+	}
+	for _, entry := range entries {
+		uploadID, isRecord := strings.CutSuffix(entry.Name(), recordSuffix)
+		u := s.uploads[uploadID]
+		isSavedData := u != nil && u.record.Saved && !isRecord
+		if u == nil || isSavedData {
+			s.deleteFile(entry.Name())
+		}
+	}
+	return s
+}
+
+func (s *Store) load(uploadID string) {
+	data, err := atomicfile.ReadSmall(filepath.Join(s.dir.Path, uploadID+recordSuffix))
+	if err != nil {
+		return
+	}
+	if r, ok := decodeRecord(data); ok {
+		s.uploads[uploadID] = &upload{id: uploadID, record: r}
+	}
+}
+
+func decodeRecord(data []byte) (r record, ok bool) {
+	if json.Unmarshal(data, &r) != nil || r.Offset < 0 || r.Size > maxSize {
+		return record{}, false
+	}
+	if r.Saved || r.Size == 0 {
+		return r, r.Offset == r.Size
+	}
+	return r, r.Offset < r.Size
+}
+
+// Run deletes the uploads that expire, and those of shares that have ended. Once ctx is done, it cancels the saves
+// in progress and returns. hasEnded is not asked about the administrator.
+func (s *Store) Run(ctx context.Context, hasEnded func(share string) bool) {
+	defer s.stop()
+	ticker := time.NewTicker(sweepInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			s.sweep(hasEnded)
+		}
+	}
+}
+
+func (s *Store) sweep(hasEnded func(share string) bool) {
+	ended := make(map[string]bool)
+	for share := range s.shares() {
+		ended[share] = share != "" && hasEnded(share)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, u := range s.uploads {
+		isOver := ended[u.record.Share] || time.Since(u.record.Used) > lifetime
+		if isOver && u.requests == 0 {
+			s.removeLocked(u)
+		}
+	}
+}
+
+func (s *Store) shares() map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	shares := make(map[string]bool)
+	for _, u := range s.uploads {
+		shares[u.record.Share] = true
+	}
+	return shares
+}
+
+// Unfinished returns the sum of the announced sizes of a share's unfinished uploads.
+func (s *Store) Unfinished(share string) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.unfinishedLocked(share)
+}
+
+func (s *Store) unfinishedLocked(share string) (bytes int64) {
+	for _, u := range s.uploads {
+		if !u.record.Saved && u.record.Share == share && !u.charged.Load() {
+			bytes += u.record.Size
+		}
+	}
+	return bytes
+}
+
+// acquire returns an upload of owner, or nil. It does not expire until the caller has called release.
+func (s *Store) acquire(owner, uploadID string) *upload {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u := s.uploads[uploadID]
+	if u == nil || u.record.Owner != owner {
+		return nil
+	}
+	u.requests++
+	return u
+}
+
+func (s *Store) release(u *upload) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u.requests--
+	u.record.Used = time.Now()
+}
+
+// add is like acquire for a new upload. Nothing is written until there is data to keep.
+func (s *Store) add(uploadID string, r record, quota Quota) (*upload, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if u := s.uploads[uploadID]; u != nil { // The same announcement has come twice at once.
+		u.requests++
+		return u, nil
+	}
+	if quota.IsLimited && r.Size > quota.Room-s.unfinishedLocked(r.Share) {
+		return nil, errOverQuota
+	}
+	if err := s.makeWayLocked(r.Owner); err != nil {
+		return nil, err
+	}
+	u := &upload{id: uploadID, record: r, requests: 1}
+	s.uploads[uploadID] = u
+	return u, nil
+}
+
+// makeWayLocked keeps an owner within its limits if it gets another upload.
+func (s *Store) makeWayLocked(owner string) error {
+	var receipts, abandoned []*upload
+	unfinished := 0
+	for _, u := range s.uploads {
+		switch {
+		case u.record.Owner != owner:
+		case u.record.Saved:
+			receipts = append(receipts, u)
+		default:
+			unfinished++
+			if u.requests == 0 && time.Since(u.record.Used) > abandonedAfter {
+				abandoned = append(abandoned, u)
+			}
+		}
+	}
+	byUse := func(a, b *upload) int { return a.record.Used.Compare(b.record.Used) }
+	if unfinished >= maxUnfinished {
+		if len(abandoned) == 0 {
+			return errTooMany
+		}
+		s.removeLocked(slices.MinFunc(abandoned, byUse))
+	}
+	if len(receipts) >= maxReceipts {
+		s.removeLocked(slices.MinFunc(receipts, byUse))
+	}
+	return nil
+}
+
+// recordOf returns an upload's record, and false if the upload has been removed.
+func (s *Store) recordOf(u *upload) (record, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return u.record, s.uploads[u.id] == u
+}
+
+// update changes an upload's record. If it fails, the change lasts only until a restart.
+func (s *Store) update(u *upload, change func(*record)) error {
+	s.mu.Lock()
+	change(&u.record)
+	u.record.Used = time.Now()
+	data, err := json.Marshal(u.record)
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(s.dir.Path, u.id+recordSuffix), data, 0o600)
+}
+
+func (s *Store) remove(u *upload) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removeLocked(u)
+}
+
+func (s *Store) removeLocked(u *upload) {
+	delete(s.uploads, u.id)
+	s.deleteFile(u.id + recordSuffix)
+	s.deleteFile(u.id)
+}
+
+// deleteFile leaves what it cannot delete to the next start.
+func (s *Store) deleteFile(name string) { _ = os.Remove(filepath.Join(s.dir.Path, name)) }

@@ -1,0 +1,70 @@
+// The page of an upload link. Its form works without this, but cannot resume or take directories.
+import { encodePath, takePicked, useDrop } from "./lib/chosen.js";
+import { number } from "./lib/format.js";
+import { useStore } from "./lib/hooks.js";
+import { describe, enqueue, isSaving, remove, retry, summarize, uploads } from "./lib/uploads.js";
+import { html, render, useRef, useState } from "./lib/view.js";
+
+/** @typedef {import("./lib/uploads.js").Job} Job */
+
+/** @param {import("./lib/chosen.js").Chosen[]} chosen */
+function send(chosen) {
+  enqueue(chosen.map((c) => ({ ...c, endpoint: "uploads/", headers: {}, metadata: { path: encodePath(c.name) } })));
+}
+
+/** @param {{label: string, directory?: boolean}} props */
+function Picker({ label, directory = false }) {
+  const input = useRef(/** @type {HTMLInputElement | null} */ (null));
+  const onChange = () => input.current && send(takePicked(input.current));
+  return html`<button type="button" class="button ${directory ? "plain" : ""}" onClick=${() => input.current?.click()}>
+      ${label}
+    </button>
+    <input ref=${input} type="file" multiple hidden webkitdirectory=${directory} onChange=${onChange} />`;
+}
+
+/** @param {{job: Job}} props */
+function Row({ job }) {
+  if (job.state === "saved")
+    return html`<li>
+      <span>${job.name}<small class="good">Arrived</small></span>
+    </li>`;
+  const cancel = { "aria-label": `Cancel ${job.name}`, onClick: () => remove([job]) };
+  return html`<li>
+    <span>${job.name}<small class=${job.state === "failed" ? "bad" : ""}>${describe(job)}</small></span>
+    ${!isSaving(job) && html`<button type="button" class="button plain" ...${cancel}>Cancel</button>`}
+  </li>`;
+}
+
+function Progress() {
+  const { headline, isBusy, hasFailures, sent, size, shown, hidden } = summarize(useStore(uploads));
+  if (shown.length === 0) return null;
+  return html`<div>
+      <p class="note" role="status">${headline}</p>
+      ${isBusy && html`<progress aria-label="Progress" value=${sent} max=${size || 1} />`}
+      ${isBusy && html`<small>Keep this page open until all files have arrived.</small>`}
+    </div>
+    ${hasFailures && html`<button type="button" class="button plain" onClick=${retry}>Try again</button>`}
+    <ul class="sent">
+      ${shown.map((job) => html`<${Row} key=${job.id} job=${job} />`)}
+      ${hidden > 0 && html`<li>and ${number(hidden)} more</li>`}
+    </ul>`;
+}
+
+function Sender() {
+  const [problem, setProblem] = useState("");
+  const isOver = useDrop((chosen) => {
+    setProblem("");
+    send(chosen);
+  }, setProblem);
+  return html`<div class="dropzone ${isOver ? "over" : ""}">
+      <${Picker} label="Send files" />
+      <${Picker} label="Send a directory" directory />
+      ${matchMedia("(pointer: coarse)").matches || html`<small>Or drop them here.</small>`}
+    </div>
+    ${problem && html`<p class="note bad" role="alert">${problem}</p>`}
+    <${Progress} />`;
+}
+
+const place = /** @type {HTMLElement} */ (document.querySelector(".sender"));
+place.replaceChildren();
+render(html`<${Sender} />`, place);

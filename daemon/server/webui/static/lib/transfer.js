@@ -1,0 +1,206 @@
+// Sends one file by the tus protocol, however often the connection is lost.
+
+// Some proxies refuse requests of 100 MB, and many pass on nothing of one that is cut short.
+const REQUEST_BYTES = 32 << 20;
+// A connection that dies with a change of network reports no error. It only stops.
+const STALL_MS = 45_000;
+const RETRY_MS = [0, 1000, 2000, 5000, 10_000];
+// An upload of this size is remembered, so that it continues if the file is chosen again in a new page.
+const REMEMBERED_BYTES = 4 << 20;
+
+/** @type {Record<number, string>} */
+const FINAL_STATUSES = {
+  401: "You are no longer signed in.",
+  403: "The server does not allow this upload.",
+  404: "The server does not take uploads at this address.",
+  405: "A proxy in front of the server does not allow uploads.",
+  410: "This login or link has expired or was withdrawn.",
+  413: "A proxy in front of the server does not allow uploads of this size.",
+};
+
+/**
+ * @typedef {object} Parcel
+ * @property {File} file
+ * @property {string} endpoint Relative to the page, with a final slash.
+ * @property {Record<string, string>} headers
+ * @property {{path: string, folder?: string, replace?: string}} metadata The path is percent-encoded.
+ *
+ * @typedef {object} Failure
+ * @property {number} status 0 if there was no response.
+ * @property {string} [message] The daemon's explanation.
+ *
+ * @typedef {typeof import("tus-js-client")} Tus
+ */
+
+let failedLoads = 0;
+
+/** @returns {Promise<Tus | undefined>} */
+async function loadLibrary() {
+  try {
+    // A browser remembers that a module has failed to load, so each attempt needs another URL.
+    await import(`../third_party/tus.js?${failedLoads}`);
+  } catch {
+    failedLoads++;
+  }
+  return globalThis.tus;
+}
+
+/**
+ * withStorage does nothing if storage is blocked or full.
+ * @template T
+ * @param {(storage: Storage) => T} use
+ */
+function withStorage(use) {
+  try {
+    return use(localStorage);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * @param {Error | import("tus-js-client").DetailedError} error
+ * @returns {Failure}
+ */
+function failureOf(error) {
+  const response = "originalResponse" in error ? error.originalResponse : null;
+  const status = response?.getStatus() ?? 0;
+  try {
+    const { message, hint } = JSON.parse(response?.getBody() ?? "");
+    return { status, message: [message, hint].filter(Boolean).join("; ") };
+  } catch {
+    return { status, message: FINAL_STATUSES[status] };
+  }
+}
+
+/** @param {Failure} failure */
+const isTemporary = ({ status, message }) => !message || [429, 502, 503, 504].includes(status);
+
+/**
+ * pause ends early if the network comes back.
+ * @param {number} milliseconds
+ * @param {AbortSignal} signal
+ */
+async function pause(milliseconds, signal) {
+  const listening = new AbortController();
+  await new Promise((resolve) => {
+    setTimeout(resolve, milliseconds);
+    addEventListener("online", resolve, { signal: listening.signal });
+    signal.addEventListener("abort", resolve, { signal: listening.signal });
+  });
+  listening.abort();
+}
+
+/**
+ * To a request, a file that has become unreadable looks like a lost connection.
+ * @param {File} file
+ */
+async function checkReadable(file) {
+  try {
+    await file.slice(0, 1).arrayBuffer();
+  } catch (cause) {
+    throw new Error("The file was changed or removed after you chose it.", { cause });
+  }
+}
+
+export class Transfer {
+  #parcel;
+  #storageKey;
+  /** The server takes announcements with the same key for the same upload. */
+  #key = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  /** @type {string | null} The server's name for the upload. */
+  #id = null;
+  #failures = 0;
+
+  /** @param {Parcel} parcel */
+  constructor(parcel) {
+    const { file, metadata } = parcel;
+    this.#parcel = parcel;
+    this.#storageKey = `lockstep-upload:${JSON.stringify([metadata, file.size, file.lastModified])}`;
+  }
+
+  /**
+   * send resolves once the file is saved. If it throws, calling it again continues the upload.
+   * @param {(sent: number) => void} onProgress
+   * @param {(reason?: string) => void} onWaiting
+   * @param {AbortSignal} signal
+   */
+  async send(onProgress, onWaiting, signal) {
+    this.#id ??= withStorage((storage) => storage.getItem(this.#storageKey));
+    for (;;) {
+      const tus = await loadLibrary();
+      signal.throwIfAborted();
+      const failure = tus ? await this.#attempt(tus, onProgress, signal) : { status: 0 };
+      if (!failure) return this.#forget();
+      signal.throwIfAborted();
+      const hasExpired = failure.status === 404 && this.#id !== null;
+      if (hasExpired) this.#id = null;
+      else if (!isTemporary(failure)) throw new Error(failure.message);
+      else onWaiting(failure.message);
+      await checkReadable(this.#parcel.file);
+      await pause(RETRY_MS[Math.min(this.#failures++, RETRY_MS.length - 1)], signal);
+    }
+  }
+
+  /** discard frees what the server has received. If that fails, it expires. */
+  async discard() {
+    if (!this.#id) return;
+    this.#forget();
+    const headers = { ...this.#parcel.headers, "Tus-Resumable": "1.0.0" };
+    await fetch(this.#parcel.endpoint + this.#id, { method: "DELETE", headers }).catch(() => {});
+  }
+
+  #forget() {
+    withStorage((storage) => storage.removeItem(this.#storageKey));
+  }
+
+  /** @param {string} id */
+  #remember(id) {
+    this.#id = id;
+    if (this.#parcel.file.size >= REMEMBERED_BYTES) withStorage((storage) => storage.setItem(this.#storageKey, id));
+  }
+
+  /**
+   * @param {Tus} tus
+   * @param {(sent: number) => void} onProgress
+   * @param {AbortSignal} signal
+   * @returns {Promise<Failure | null>}
+   */
+  #attempt(tus, onProgress, signal) {
+    const { file, headers, metadata } = this.#parcel;
+    const endpoint = new URL(this.#parcel.endpoint, location.href).href;
+    return new Promise((resolve) => {
+      const interrupt = () => end({ status: 0 });
+      let watchdog = setTimeout(interrupt, STALL_MS);
+      /** @param {Failure | null} failure */
+      function end(failure) {
+        upload.abort();
+        clearTimeout(watchdog);
+        signal.removeEventListener("abort", interrupt);
+        resolve(failure);
+      }
+      const upload = new tus.Upload(file, {
+        // Given both, the library would start over whenever a proxy reports that the daemon is away.
+        ...(this.#id ? { uploadUrl: endpoint + this.#id } : { endpoint }),
+        headers,
+        metadata: { ...metadata, modified: String(file.lastModified), key: this.#key },
+        chunkSize: REQUEST_BYTES,
+        retryDelays: null,
+        storeFingerprintForResuming: false,
+        onUploadUrlAvailable: () => this.#remember(String(upload.url).slice(endpoint.length)),
+        onProgress: (sent) => {
+          clearTimeout(watchdog);
+          watchdog = setTimeout(interrupt, STALL_MS);
+          // A later page must not take this upload's receipt for a new one: the file may be deleted by then.
+          if (sent === file.size) this.#forget();
+          onProgress(sent);
+        },
+        onChunkComplete: () => (this.#failures = 0),
+        onSuccess: () => end(null),
+        onError: (error) => end(failureOf(error)),
+      });
+      signal.addEventListener("abort", interrupt);
+      upload.start();
+    });
+  }
+}

@@ -1,0 +1,188 @@
+package access
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+const (
+	// maxAddedName leaves room for a suffix in the 255 bytes that file systems allow.
+	maxAddedName = 240
+	// numberedNames is how many numbers Add tries, before it uses randomSuffix characters.
+	numberedNames = 100
+	randomSuffix  = 8
+)
+
+// Addition is a file that is sent to an upload-only link.
+type Addition struct {
+	// Directories lead from the link's root to the file.
+	Directories []string
+	Name        string
+	// Size is -1 and ModTime is zero if they are unknown.
+	Size    int64
+	ModTime time.Time
+}
+
+// Add stores a new file for an upload-only link. It never replaces one. If the name is in use, it
+// picks another and does not say so.
+func (a *Access) Add(ctx context.Context, file Addition, data io.Reader) error {
+	if err := a.checkAddedName(file.Name, entry.File); err != nil {
+		return err
+	}
+	if err := a.AddDirectories(ctx, file.Directories); err != nil {
+		return err
+	}
+	var free entry.Location
+	defer func() { a.memory.releaseName(free) }()
+	// With this Base, a file that takes the name meanwhile is kept, and the upload gets a conflict name.
+	change := api.DriveChange{Action: api.DriveSave, Base: &api.DriveEntry{}, Size: file.Size, ModTime: file.ModTime}
+	err := a.look(func(s *sight) error {
+		if !s.share.Write {
+			return pathError(reason.DriveReadOnly, "")
+		}
+		dir, dirPath, exists := s.addedDirectory(file.Directories)
+		if !exists { // The owner has just moved it away.
+			return ErrUnavailable
+		}
+		free = a.memory.reserveName(s, dir, file.Name)
+		change.Path = api.RawPath(dirPath.Join(free.Name))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	_, err = a.commit(ctx, change, data)
+	return err
+}
+
+// AddDirectories makes nested directories for an upload-only link, unless it has made them before.
+func (a *Access) AddDirectories(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if err := a.checkAddedName(name, entry.Dir); err != nil {
+			return err
+		}
+	}
+	for range names {
+		var next id.Path
+		err := a.look(func(s *sight) error {
+			if _, missing, exists := s.addedDirectory(names); !exists {
+				next = missing
+			}
+			return nil
+		})
+		if err != nil || next == "" {
+			return err
+		}
+		_, err = a.commit(ctx, api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(next)}, nil)
+		if err != nil && codeOf(err) != reason.DriveExists { // Another file of the same directory may be faster.
+			return err
+		}
+	}
+	return nil
+}
+
+// HasAdded reports whether Add has stored a file with this hash, under its name or a variant of that.
+func (a *Access) HasAdded(file Addition, hash id.Digest) bool {
+	found := false
+	err := a.look(func(s *sight) error {
+		dir, _, exists := s.addedDirectory(file.Directories)
+		if !exists {
+			return nil
+		}
+		matches := func(x history.Record) bool { return x.Hash == hash && s.owns(x) }
+		found = matches(s.child(dir, file.Name))
+		stem, _ := splitExtension(file.Name)
+		prefix := stem + " ("
+		for child := range s.tree.ChildrenAfter(dir.ID, prefix) {
+			x := s.current(child)
+			if found || !strings.HasPrefix(x.Name, prefix) {
+				break
+			}
+			found = matches(x)
+		}
+		return nil
+	})
+	return err == nil && found
+}
+
+func (a *Access) checkAddedName(name string, kind entry.Kind) error {
+	if a.share.Kind != command.ShareLink || !a.share.UploadOnly {
+		return errForbidden
+	}
+	isOneName := id.Path(name).Check() == nil && !strings.ContainsAny(name, `/\`)
+	if !isOneName || len(name) > maxAddedName {
+		return pathError(reason.DriveInvalidPath, id.Path(name))
+	}
+	// The name is judged before it gets a number. With one it would pass, and show that the file exists.
+	if !a.share.Paths().MayChange(id.Path(name), kind) {
+		return errProtected
+	}
+	return nil
+}
+
+// addedDirectory follows names through the directories that the link has made. It never enters the owner's, and
+// uses a numbered name instead. If a directory has yet to be made, p is the path for that.
+func (s *sight) addedDirectory(names []string) (dir history.Record, p id.Path, exists bool) {
+	dir = s.root
+	for _, name := range names {
+		variant := name
+		child := s.child(dir, variant)
+		for number := 2; child.IsLive() && !s.uploads.hasMade(s, child.ID); number++ {
+			variant = fmt.Sprintf("%s (%d)", name, number)
+			child = s.child(dir, variant)
+		}
+		p = p.Join(variant)
+		if !child.IsLive() {
+			return history.Record{}, p, false
+		}
+		dir = child
+	}
+	return dir, p, true
+}
+
+func splitExtension(name string) (stem, extension string) {
+	extension = path.Ext(name)
+	if extension == name {
+		return name, ""
+	}
+	return strings.TrimSuffix(name, extension), extension
+}
+
+// reserveName returns a variant of name that neither dir nor another upload has.
+func (m *memory) reserveName(s *sight, dir history.Record, name string) entry.Location {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	stem, extension := splitExtension(name)
+	isTaken := func(at entry.Location) bool {
+		return m.adding[at] || s.child(dir, at.Name).IsLive() || meta.MakesSidecar(s.tree, at, entry.File)
+	}
+	at := entry.Location{Parent: dir.ID, Name: name}
+	for number := 2; isTaken(at); number++ {
+		suffix := fmt.Sprint(number)
+		if number > numberedNames {
+			suffix = strings.ToLower(rand.Text()[:randomSuffix])
+		}
+		at.Name = stem + " (" + suffix + ")" + extension
+	}
+	m.adding[at] = true
+	return at
+}
+
+func (m *memory) releaseName(at entry.Location) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.adding, at)
+}

@@ -1,0 +1,41 @@
+package access
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+
+	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// Uploads returns the store of all shares' resumable uploads.
+func (s *Shares) Uploads() *resumable.Store { return s.opts.Uploads }
+
+// Run deletes the uploads that expire or whose share ends, until ctx is done. It always returns nil.
+func (s *Shares) Run(ctx context.Context) error {
+	s.opts.Uploads.Run(ctx, func(account string) bool {
+		var share command.ShareID
+		decoded, _ := hex.DecodeString(account) // A damaged name matches no share.
+		copy(share[:], decoded)
+		v := s.opts.Machine.View()
+		defer v.Close()
+		_, err := s.active(v, share)
+		return errors.Is(err, ErrEnded)
+	})
+	return nil
+}
+
+// accountOf returns the name of a share in a resumable.Store.
+func accountOf(share meta.Share) string { return hex.EncodeToString(share.ID[:]) }
+
+// Quota returns the room that the share has for resumable uploads.
+func (a *Access) Quota() (quota resumable.Quota, err error) {
+	err = a.look(func(s *sight) error {
+		room := s.share.Quota - s.share.Used - a.memory.arriving.Load() - meta.GuestChangeOverhead
+		quota = resumable.Quota{Share: accountOf(s.share), IsLimited: s.share.Quota != 0, Room: room}
+		return nil
+	})
+	return quota, err
+}

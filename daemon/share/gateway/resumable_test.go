@@ -1,0 +1,127 @@
+package gateway_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	tusd "github.com/tus/tusd/v2/pkg/handler"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+)
+
+const (
+	tusVersion = "Tus-Resumable: 1.0.0"
+	// sentModTime is in milliseconds.
+	sentModTime = 1_500_000_000_000
+)
+
+// sender is a tus client.
+type sender struct {
+	login
+	authorization string
+}
+
+// sender signs in to the files API.
+func (l login) sender() sender {
+	l.t.Helper()
+	l.URL = "http://" + l.address + "/api/v1/"
+	request := fmt.Sprintf(`{"user":%q,"password":%q}`, l.User, l.Password)
+	response := l.want(200, "POST", "login", request, "Content-Type: application/json")
+	var signedIn struct{ Token string }
+	must(l.t, json.Unmarshal([]byte(response.body), &signedIn))
+	return sender{l, "Authorization: Bearer " + signedIn.Token}
+}
+
+func (s sender) announce(status int, path string, size int) (upload string) {
+	s.t.Helper()
+	metadata := map[string]string{"folder": "docs", "path": path, "modified": fmt.Sprint(int64(sentModTime))}
+	response := s.want(status, "POST", "uploads/", "", s.authorization, tusVersion,
+		fmt.Sprint("Upload-Length: ", size), "Upload-Metadata: "+tusd.SerializeMetadataHeader(metadata))
+	return "uploads/" + response.header.Get("Location")
+}
+
+func (s sender) send(status int, upload string, offset int, data string) {
+	s.t.Helper()
+	s.want(status, "PATCH", upload, data, s.authorization, tusVersion,
+		fmt.Sprint("Upload-Offset: ", offset), "Content-Type: application/offset+octet-stream")
+}
+
+func TestResumableUploadsOfLogin(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t).start("")
+	dav := m.login(api.ShareAddRequest{Name: "anna", Write: true, Quota: 100_000})
+	anna := dav.sender()
+	reader := m.login(api.ShareAddRequest{Name: "reader"}).sender()
+	reader.announce(403, "a", 1)
+	anna.announce(403, ".lockstepignore", 1)
+	anna.announce(400, "../a", 1)
+	sender{anna.login, "Authorization: Bearer wrong"}.announce(401, "a", 1)
+
+	large := strings.Repeat("x", 60_000)
+	upload := anna.announce(201, "new/deep/large", len(large))
+	anna.announce(507, "second", len(large))
+	dav.want(507, "PUT", "second", large)
+	reader.send(404, upload, 0, "y")
+	anna.send(204, upload, 0, large)
+	m.wantFile("new/deep/large", large)
+
+	upload = anna.announce(201, "taken", 4)
+	dav.want(201, "PUT", "taken", "first")
+	anna.send(412, upload, 0, "late")
+	anna.announce(412, "taken", 4)
+	m.wantFile("taken", "first")
+
+	phone := m.login(api.ShareAddRequest{Name: "phone", UploadOnly: true}).sender()
+	phone.announce(403, "taken", 4)
+	phone.send(204, phone.announce(201, "new/photo", 5), 0, "photo")
+	m.wantFile("new/photo", "photo")
+}
+
+func TestResumableUploadsToLink(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	must(t, os.MkdirAll(filepath.Join(m.root, "inbox", "mine"), 0o755))
+	m.start("")
+	request := api.ShareLinkRequest{Target: api.Target{Folder: "docs", Rel: "inbox"}, UploadOnly: true}
+	link, err := api.OpShareLink.Call(m.ctx, m.api, request)
+	must(t, err)
+	visitor := sender{login{machine: m}, "Authorization: none"}
+	visitor.URL = strings.TrimSuffix(link.URL, "/") + "/"
+
+	for _, c := range []struct{ sent, saved string }{
+		{"trip/day/a.txt", "trip/day/a.txt"},
+		{"trip/day/a.txt", "trip/day/a (2).txt"},
+		{"mine/a", "mine (2)/a"},
+		{"mine/b", "mine (2)/b"},
+		{".git/config", "_.git/config"},
+	} {
+		visitor.send(204, visitor.announce(201, c.sent, len(c.saved)), 0, c.saved)
+		m.wantFile("inbox/"+c.saved, c.saved)
+		info, err := os.Stat(filepath.Join(m.root, "inbox", c.saved))
+		must(t, err)
+		if info.ModTime().UnixMilli() != sentModTime {
+			t.Errorf("%s has the time %v", c.saved, info.ModTime())
+		}
+	}
+
+	upload := visitor.announce(201, "unfinished", 2)
+	visitor.send(204, upload, 0, "a")
+	_, err = api.OpShareRemove.Call(m.ctx, m.api, api.ShareRemoveRequest{Folder: "docs", Name: link.Name})
+	must(t, err)
+	visitor.send(410, upload, 1, "b")
+	for {
+		left, err := os.ReadDir(home.Dir(m.home).Path(home.SharedUploadsDir))
+		must(t, err)
+		if len(left) == 0 {
+			break
+		}
+		must(t, m.ctx.Err())
+		time.Sleep(50 * time.Millisecond)
+	}
+}
