@@ -5,10 +5,18 @@ import { Dialog, notify } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Field, Notice } from "./basic.js";
 
-/** invitationIn finds an invitation to a shared folder in a pasted command. It returns undefined if there is none. */
+/** @typedef {Api.ShareAcceptResult & {request: Api.RequestOf<"share/accept">}} Preview */
+
+/**
+ * invitationIn finds an invitation to a shared folder in a pasted command. It returns undefined if there is none.
+ * @param {string} text
+ */
 export const invitationIn = (text) => text.match(/lockstep-share\d+-\S+/)?.[0];
 
-/** InvitationField asks for an invitation to a shared folder. */
+/**
+ * InvitationField asks for an invitation to a shared folder.
+ * @param {Attributes} props
+ */
 export function InvitationField(props) {
   return html`<${Field}
     label="Invitation"
@@ -22,8 +30,12 @@ export function InvitationField(props) {
 /** AcceptShareDialog starts syncing a folder that someone else shares. It asks before sending existing files. */
 export function AcceptShareDialog({ invitation = "" }) {
   const [form, setForm] = useState({ token: invitation, path: "", name: "", only: "", trust: false });
-  const [preview, setPreview] = useState(null);
-  const control = (key) => ({ value: form[key], onValue: (value) => setForm({ ...form, [key]: value }) });
+  const [preview, setPreview] = useState(/** @type {Preview | null} */ (null));
+  /** @param {keyof typeof form} key */
+  const control = (key) => ({
+    value: form[key],
+    onValue: (/** @type {string} */ value) => setForm({ ...form, [key]: value }),
+  });
 
   async function accept() {
     const request = preview?.request ?? {

@@ -7,9 +7,17 @@ import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { Field, Icon, Loaded, Notice, Sentence } from "./basic.js";
 
-/** DirectoryField asks for a directory on the daemon's machine. */
+/** @typedef {Api.RequestOf<"folder/add"> & {name: string, path: string}} Request */
+/** @typedef {Api.FolderAddResult & {plan: Api.FolderPlan, request: Request}} Merge */
+/** @typedef {keyof typeof localOutcomes | "remote_only"} Outcome */
+
+/**
+ * DirectoryField asks for a directory on the daemon's machine.
+ * @param {{value: string, onValue: (value: string) => void, help?: string, placeholder?: string}} props
+ */
 export function DirectoryField({ value, onValue, help, placeholder = "~/Documents" }) {
-  const [browsing, setBrowsing] = useState(null);
+  const [browsing, setBrowsing] = useState(/** @type {string | null} */ (null));
+  /** @param {string} path */
   function open(path) {
     setBrowsing(path);
     onValue(path);
@@ -33,14 +41,17 @@ export function DirectoryField({ value, onValue, help, placeholder = "~/Document
     ${browsing !== null && html`<${DirectoryList} path=${browsing} open=${open} />`}`;
 }
 
+/** @param {{path: string, open: (path: string) => void}} props */
 function DirectoryList({ path, open }) {
   // A directory that does not exist yet cannot be listed, so start from the user's home instead.
   const listing = useLoad(
     (signal) => call("directories", { path }, signal).catch(() => call("directories", {}, signal)),
     path,
   );
+  /** @param {string} icon @param {string} name @param {string} path */
   const entry = (icon, name, path) =>
     html`<button type="button" class="quiet" onClick=${() => open(path)}><${Icon} name=${icon} />${name}</button>`;
+  /** @param {Api.DirectoriesResponse} directory */
   const entries = ({ path, parent, items }) =>
     html`<small>${path}</small> ${parent && entry("arrow-up", "Parent directory", parent)}
       ${items.map((item) => entry("folder", item.name, item.path))}`;
@@ -67,6 +78,7 @@ const preferences = {
 const directions = { both: "Send and receive", send: "Send only", receive: "Receive only" };
 
 // What differs from the usual outcomes if a folder syncs in one direction.
+/** @type {Record<string, Partial<Record<Outcome, string>>>} */
 const oneWayOutcomes = {
   send: {
     outdated: "Outdated here, and will stay",
@@ -76,9 +88,11 @@ const oneWayOutcomes = {
   receive: { local_only: "Only here, and will not be sent", edited: "Edited here, and will not be sent" },
 };
 
+/** @param {{name: string, plan: Api.FolderPlan, mode: string}} props */
 function MergePlan({ name, plan, mode }) {
   const outcomes = { ...localOutcomes, remote_only: "Will be downloaded", ...oneWayOutcomes[mode] };
-  const rows = Object.entries(outcomes).filter(([key]) => plan[key].count > 0);
+  const labels = /** @type {[Outcome, string][]} */ (Object.entries(outcomes));
+  const rows = labels.filter(([key]) => plan[key].count > 0);
   return html`<${Notice} tone="warn"
       >The folder ${name} already exists, and this directory is not empty. They will be merged.<//
     >
@@ -98,7 +112,10 @@ function MergePlan({ name, plan, mode }) {
     </ul>`;
 }
 
-// translated says what became of Syncthing's ignore rules, if the directory had any.
+/**
+ * translated says what became of Syncthing's ignore rules, if the directory had any.
+ * @param {Api.TranslatedRules} [stignore]
+ */
 function translated(stignore) {
   if (!stignore) return "";
   const where = stignore.shared ? "on every machine" : "only on this machine";
@@ -107,8 +124,10 @@ function translated(stignore) {
   return `${text}. Matching files that the folder already has do not sync on this machine`;
 }
 
+/** @param {Api.FolderEstimate} estimate */
 const fits = (estimate) => estimate.files_fit && estimate.history_fits;
 
+/** @param {{estimate: Api.FolderEstimate}} props */
 function Estimate({ estimate }) {
   return html`<${Notice} tone=${fits(estimate) ? "info" : "warn"} role="status">
     <${Sentence} text=${estimate.summary} />
@@ -120,13 +139,14 @@ function Estimate({ estimate }) {
  * and asks before merging.
  */
 export function AddFolderDialog({ name = "" }) {
-  const [request, setRequest] = useState({ name, path: name && `~/${name}` });
-  const [merge, setMerge] = useState(null);
+  const [request, setRequest] = useState(/** @type {Request} */ ({ name, path: name && `~/${name}` }));
+  const [merge, setMerge] = useState(/** @type {Merge | null} */ (null));
   const [prefer, setPrefer] = useState("both");
-  const [measured, setMeasured] = useState(null);
+  const [measured, setMeasured] = useState(/** @type {(Api.FolderEstimate & {request: Request}) | null} */ (null));
   const estimate = measured?.request === request ? measured : null;
   const mustChoose = merge && (merge.plan.needs_preference || merge.plan.different.count > 0);
-  const edit = (field) => (value) => setRequest({ ...request, [field]: value });
+  /** @param {keyof Request} field */
+  const edit = (field) => (/** @type {string} */ value) => setRequest({ ...request, [field]: value });
 
   async function add() {
     if (!merge && !estimate) {
@@ -139,8 +159,10 @@ export function AddFolderDialog({ name = "" }) {
     }
     if (!merge) {
       const preview = await call("folder/add", { ...request, dry_run: true });
-      if (preview.plan && Object.keys(localOutcomes).some((key) => preview.plan[key].count > 0)) {
-        setMerge({ ...preview, request });
+      const { plan } = preview;
+      const outcomes = /** @type {Outcome[]} */ (Object.keys(localOutcomes));
+      if (plan && outcomes.some((key) => plan[key].count > 0)) {
+        setMerge({ ...preview, plan, request });
         return false;
       }
     }
@@ -194,7 +216,7 @@ export function AddFolderDialog({ name = "" }) {
   if (merge) submit = "Merge";
   else if (estimate) submit = fits(estimate) ? "Start syncing" : "Add anyway";
   return html`<${Dialog} title="Add a folder" submit=${submit} action=${add}>
-    ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status.cluster.notice}</p>`}
+    ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status?.cluster.notice}</p>`}
     ${merge ? html`<${MergePlan} ...${merge} />` : form} ${estimate && html`<${Estimate} estimate=${estimate} />`}
     ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history." />`}
   <//>`;

@@ -5,12 +5,16 @@ import { live, THROUGHPUT_WINDOW } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Card, Loaded } from "./basic.js";
 
+/** @import { Sample } from "../lib/status.js" */
+
 export function ThroughputChart() {
   const { samples } = useStore(live);
-  const last = samples.at(-1);
+  const last = samples[samples.length - 1];
   const peak = Math.max(1024, ...samples.flatMap((sample) => [sample.sent, sample.received]));
   const scale = 2 ** Math.ceil(Math.log2(peak));
+  /** @param {Sample} sample */
   const x = (sample) => 100 - (100 * (last.time - sample.time)) / THROUGHPUT_WINDOW;
+  /** @param {"sent" | "received"} field */
   function series(field) {
     const points = samples.map((sample) => `${x(sample)},${100 - (100 * sample[field]) / scale}`).join(" ");
     return html`<g class=${field}
@@ -38,6 +42,7 @@ export function ThroughputChart() {
 }
 
 const MINUTE = 60_000;
+/** @type {Record<string, {buckets: number, width: number}>} */
 const ranges = {
   Hour: { buckets: 60, width: MINUTE },
   Day: { buckets: 48, width: 30 * MINUTE },
@@ -45,39 +50,53 @@ const ranges = {
   Year: { buckets: 52, width: 7 * 1440 * MINUTE },
 };
 
-// loadActivity defaults to the shortest range that covers the folder's history, up to a month.
+/**
+ * loadActivity defaults to the shortest range that covers the folder's history, up to a month.
+ * @param {string} folder
+ * @param {string | null} range
+ * @param {AbortSignal} signal
+ * @returns {Promise<Api.Activity & {range: string}>}
+ */
 async function loadActivity(folder, range, signal) {
   if (range) return { range, ...(await loadRange(folder, range, signal)) };
   for (range of ["Hour", "Day"]) {
     const activity = await loadActivity(folder, range, signal);
-    if (!activity.first || new Date(activity.first) >= new Date(activity.buckets[0].start)) return activity;
+    const start = new Date(activity.buckets?.[0].start ?? 0);
+    if (!activity.first || new Date(activity.first) >= start) return activity;
   }
   return loadActivity(folder, "Month", signal);
 }
 
+/** @param {string} folder @param {string} range @param {AbortSignal} signal */
 function loadRange(folder, range, signal) {
   const { buckets, width } = ranges[range];
   const midnight = new Date().setHours(24, 0, 0, 0);
   const until = midnight - Math.floor((midnight - Date.now()) / width) * width;
   return call(
     "activity",
-    { folder, buckets, since: new Date(until - buckets * width), until: new Date(until) },
+    { folder, buckets, since: new Date(until - buckets * width).toISOString(), until: new Date(until).toISOString() },
     signal,
   );
 }
 
-/** ActivityChart shows revisions over time. Choosing a bar calls onSelect with the bar's end time. */
+/**
+ * ActivityChart shows revisions over time. Choosing a bar calls onSelect with the bar's end time.
+ * @param {{folder: Api.FolderStatus, selected?: string, onSelect: (end: string) => void}} props
+ */
 export function ActivityChart({ folder, selected, onSelect }) {
-  const [chosen, setRange] = useState(null);
+  const [chosen, setRange] = useState(/** @type {string | null} */ (null));
   const activity = useLoad((signal) => loadActivity(folder.name, chosen, signal), chosen, folder.head_revision);
   const range = chosen ?? activity.data?.range;
   const choices = html`<div class="segmented" role="group" aria-label="Time range">
     ${Object.keys(ranges).map((name) => html`<button aria-pressed=${name === range} onClick=${() => setRange(name)}>${name}</button>`)}
   </div>`;
 
+  /** @param {Api.Activity} activity */
   function chart({ buckets }) {
+    if (!buckets) return null;
     const peak = Math.max(...buckets.map((bucket) => bucket.revisions));
     const total = buckets.reduce((sum, bucket) => sum + bucket.revisions, 0);
+    /** @param {Api.ActivityBucket} bucket */
     function bar({ start, end, revisions }) {
       if (revisions === 0) return html`<div><span /></div>`;
       const label = `${count(revisions, "revision")} from ${dateTime(start)}`;

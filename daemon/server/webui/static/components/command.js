@@ -1,12 +1,15 @@
 import { html, useRef, useState } from "../lib/view.js";
 import { Button } from "./actions.js";
 
-/** Command shows text with a button that copies it. */
+/**
+ * Command shows text with a button that copies it.
+ * @param {{text: string}} props
+ */
 export function Command({ text }) {
-  const ref = useRef();
+  const ref = useRef(/** @type {HTMLElement | null} */ (null));
   const [copied, setCopied] = useState(false);
   async function copy() {
-    getSelection().selectAllChildren(ref.current);
+    if (ref.current) getSelection()?.selectAllChildren(ref.current);
     if (!navigator.clipboard) return; // It is missing on plain HTTP, except on loopback.
     await navigator.clipboard.writeText(text);
     setCopied(true);

@@ -6,17 +6,22 @@ import { html } from "../lib/view.js";
 import { Button, notify } from "./actions.js";
 import { Card } from "./basic.js";
 
+/** @import { Status } from "../lib/status.js" */
+
 const REFRESH_MS = 3000;
 
+/** @param {{status: Status}} props */
 export function Invites({ status }) {
   // Creating an invite does not change the status, so the list is polled.
   const invites = useLoad((signal) => call("invite/ls", {}, signal), "", Math.floor(status.time / REFRESH_MS));
   if (!invites.data?.items.length) return null;
+  /** @param {string} id */
   async function revoke(id) {
     await call("invite/revoke", { invite: id });
     notify("The invite was revoked");
     invites.reload();
   }
+  /** @param {Api.OpenInvite} invite */
   const row = ({ id, node, created, expires }) =>
     html`<li key=${id}>
       <div class="grow">

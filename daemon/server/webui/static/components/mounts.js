@@ -2,6 +2,9 @@
 import { html } from "../lib/view.js";
 import { Badge, Card, Icon, Sentence } from "./basic.js";
 
+/** @import { Status } from "../lib/status.js" */
+
+/** @param {Api.Mount} mount */
 function mountState({ state, cause, unsaved }) {
   if (unsaved > 0) return { label: "Unsaved files", tone: "bad" };
   if (state === "stale") return { label: "Stopped", tone: "warn" };
@@ -10,6 +13,7 @@ function mountState({ state, cause, unsaved }) {
   return { label: "Mounted", tone: "good" };
 }
 
+/** @param {{mount: Api.Mount}} props */
 function MountRow({ mount }) {
   return html`<li>
     <span class="tile neutral"><${Icon} name=${mount.history ? "clock" : "folder"} /></span>
@@ -20,12 +24,15 @@ function MountRow({ mount }) {
       </div>
       <p class="muted">${mount.state === "mounted" ? "At" : "Was at"} ${mount.path}</p>
       ${mount.error && html`<p><${Sentence} text=${mount.error} /></p>`}
-      ${mount.ignored > 0 && html`<p>Files that the folder ignores are kept in <code>${mount.ignored_dir}</code>. Move out what you need, and then delete that directory.</p>`}
+      ${Boolean(mount.ignored) && html`<p>Files that the folder ignores are kept in <code>${mount.ignored_dir}</code>. Move out what you need, and then delete that directory.</p>`}
     </div>
   </li>`;
 }
 
-/** Mounts lists the mounts, if there are any. Problems says where their unsaved files are. */
+/**
+ * Mounts lists the mounts, if there are any. Problems says where their unsaved files are.
+ * @param {{status: Status}} props
+ */
 export function Mounts({ status }) {
   if (!status.mounts?.length) return null;
   return html`<${Card} title="Mounts">

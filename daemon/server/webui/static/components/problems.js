@@ -10,6 +10,10 @@ import { DirectoryField } from "./addfolder.js";
 import { Badge, Field, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
 import { recoveryOffer } from "./recover.js";
 
+/** @import { Status } from "../lib/status.js" */
+/** @typedef {Partial<Api.Text> & {actions?: Children, paths?: Api.BlockedPath[] | null, tone?: string}} Remedy */
+
+/** @param {{folder: Api.FolderStatus}} props */
 export function PauseButton({ folder }) {
   const paused = folder.state === "paused";
   async function toggle() {
@@ -19,21 +23,25 @@ export function PauseButton({ folder }) {
   return html`<${Button} icon=${paused ? "play" : "pause"} action=${toggle}>${paused ? "Resume" : "Pause"}<//>`;
 }
 
+/** @param {{paths: Api.PlanPaths}} props */
 function MissingPaths({ paths }) {
-  const more = paths.count - paths.sample.length;
+  const sample = paths.sample ?? [];
+  const more = paths.count - sample.length;
   return html`<ul class="changes scroll" tabindex="0" aria-label="Deleted paths">
-    ${paths.sample.map((entry) => html`<li><${Badge} tone="bad" label="Delete" /><span>${display(pathOf(entry))}</span></li>`)}
+    ${sample.map((entry) => html`<li><${Badge} tone="bad" label="Delete" /><span>${display(pathOf(entry))}</span></li>`)}
     ${more > 0 && html`<li class="muted">and ${number(more)} more</li>`}
   </ul>`;
 }
 
+/** @param {{name: string}} props */
 function ApproveDialog({ name }) {
   const preview = useLoad((signal) => call("folder/allow", { name, dry_run: true }, signal));
   const approve = () => call("folder/allow", { name }).then(() => notify("The changes were approved"));
-  const describe = ({ deletes, restored, suspect_files, missing, outdated }) =>
+  /** @param {Api.FolderAllowResult} plan */
+  const describe = ({ deletes, restored, suspect_files = 0, missing, outdated = 0 }) =>
     html` ${outdated > 0 && html`<p>This sends ${count(outdated, "outdated file")} from the backup to every machine.</p>`}
     ${deletes > 0 && html`<p>This deletes ${count(deletes, "file")} on every machine. You can recover them from history.</p>`}
-    ${missing?.count > 0 && html`<${MissingPaths} paths=${missing} />`}
+    ${missing && missing.count > 0 && html`<${MissingPaths} paths=${missing} />`}
     ${restored > 0 && html`<p>It keeps ${count(restored, "file")} that another machine has changed.</p>`}
     ${suspect_files > 0 && html`<p>This sends ${count(suspect_files, "file")} that a power loss may have damaged.</p>`}`;
   return html`<${Dialog}
@@ -47,9 +55,11 @@ function ApproveDialog({ name }) {
   <//>`;
 }
 
+/** @param {{name: string}} props */
 function RevertDialog({ name }) {
   const preview = useLoad((signal) => call("folder/revert", { name, dry_run: true }, signal));
   const revert = () => call("folder/revert", { name }).then(() => notify("The changes were reverted"));
+  /** @param {Api.FolderRevertResult} plan */
   const describe = (plan) =>
     html`<p>This restores ${count(plan.restored, "item")} on this machine from history.</p>
       ${plan.displaced > 0 && html`<p>It moves ${count(plan.displaced, "local item")} to <code>.lockstep/reverted</code>.</p>`}`;
@@ -63,10 +73,12 @@ function RevertDialog({ name }) {
   <//>`;
 }
 
+/** @param {{name: string}} props */
 function CatchUpDialog({ name }) {
   const preview = useLoad((signal) => call("folder/revert", { name, dry_run: true }, signal));
   const catchUp = () => call("folder/revert", { name }).then(() => notify(`${name} is catching up`));
-  const describe = ({ restored, displaced, edited, undone }) =>
+  /** @param {Api.FolderRevertResult} plan */
+  const describe = ({ restored, displaced, edited = 0, undone = 0 }) =>
     html`<p>This brings back ${count(restored, "newer file")} on this machine.</p>
       ${displaced > 0 && html`<p>It moves ${count(displaced, "outdated file")} to <code>.lockstep/reverted</code>.</p>`}
       ${undone > 0 && html`<p>It undoes ${count(undone, "change")} that the restore has already sent.</p>`}
@@ -76,6 +88,7 @@ function CatchUpDialog({ name }) {
   <//>`;
 }
 
+/** @param {{name: string}} props */
 function LocateDialog({ name }) {
   const [path, setPath] = useState("");
   const move = () =>
@@ -85,6 +98,7 @@ function LocateDialog({ name }) {
   <//>`;
 }
 
+/** @param {{explanation: string}} props */
 function RejoinDialog({ explanation }) {
   const rejoin = () => call("rejoin", {}).then(() => notify("This machine is rejoining"));
   return html`<${Dialog} title="Rejoin the other machines?" submit="Rejoin" action=${rejoin}>
@@ -93,6 +107,7 @@ function RejoinDialog({ explanation }) {
   <//>`;
 }
 
+/** @param {string} explanation */
 const rejoinButton = (explanation) =>
   html`<button onClick=${() => openDialog(RejoinDialog, { explanation })}>Rejoin</button>`;
 
@@ -119,14 +134,21 @@ function ResumeDialog() {
   <//>`;
 }
 
-// remedy returns {actions, hint, paths, tone} for a problem. A hint replaces the daemon's, which is
-// written for the command line.
+/**
+ * remedy returns {actions, hint, paths, tone} for a problem. A hint replaces the daemon's, which is
+ * written for the command line.
+ * @param {Api.Reason} problem
+ * @param {Status} status
+ * @returns {Remedy}
+ */
 function remedy(problem, status) {
   const folder = status.folders.find((f) => f.name === problem.folder);
-  const cause = problem.code === "folder_problem" ? problem.cause : problem;
+  const cause = problem.code === "folder_problem" ? (problem.cause ?? problem) : problem;
+  /** @param {string} href @param {string} label */
   const link = (href, label) => html`<a class="button" href=${href}>${label}</a>`;
+  /** @param {(props: {name: string}) => Children} component @param {string} label */
   const dialog = (component, label) =>
-    html`<button onClick=${() => openDialog(component, { name: folder.name })}>${label}</button>`;
+    html`<button onClick=${() => openDialog(component, { name: problem.folder ?? "" })}>${label}</button>`;
   const decide = [dialog(RevertDialog, "Revert"), dialog(ApproveDialog, "Review and approve")];
   const diagnose = link("#/diagnostics", "Run diagnostics");
 
@@ -140,6 +162,7 @@ function remedy(problem, status) {
   }
   const offer = cause.code === "no_quorum" && recoveryOffer(status);
   if (offer) return offer;
+  const detail = cause.cause?.code ?? "";
   switch (cause.code) {
     case "paused":
       return { hint: "", actions: html`<${PauseButton} folder=${folder} />` };
@@ -151,15 +174,15 @@ function remedy(problem, status) {
     case "deletions_held":
       return { hint: "Revert to bring the files back, or approve to delete them on every machine", actions: decide };
     case "suspect_files":
-      return { hint: "", actions: decide, paths: folder.local_only };
+      return { hint: "", actions: decide, paths: folder?.local_only };
     case "local_only_changes":
-      return { hint: "", actions: dialog(RevertDialog, "Revert"), paths: folder.local_only };
+      return { hint: "", actions: dialog(RevertDialog, "Revert"), paths: folder?.local_only };
     case "paths_blocked":
-      if (folder.share) return { hint: "", paths: folder.blocked }; // The ignore rules are the owner's.
+      if (!folder || folder.share) return { hint: "", paths: folder?.blocked }; // The ignore rules are the owner's.
       return {
         hint: "Fix the cause and syncing resumes, or ignore these paths",
         actions: link(folderURL(folder.name, "settings", "", { focus: "rules" }), "Edit ignore rules"),
-        paths: folder.blocked,
+        paths: folder?.blocked,
       };
     case "peer_held":
       return { hint: "Open Lockstep on that machine to approve or revert them" };
@@ -169,7 +192,7 @@ function remedy(problem, status) {
     case "peer_halted":
       return {
         hint: "Fix this on that machine",
-        paths: folder.nodes.find((node) => node.name === cause.nodes[0])?.paths,
+        paths: folder?.nodes?.find((node) => node.name === cause.nodes?.[0])?.paths,
       };
     case "history_fills_disk":
     case "history_crowds_disk":
@@ -179,7 +202,7 @@ function remedy(problem, status) {
       };
     case "split_recovered_here":
     case "split_recovered_there": {
-      const others = cause.nodes.join(", ");
+      const others = cause.nodes?.join(", ");
       return {
         hint:
           cause.code === "split_recovered_here"
@@ -211,7 +234,7 @@ function remedy(problem, status) {
         actions: link("#/machines", "Show machines"),
       };
     case "halted":
-      if (cause.cause?.code === "stopped_duplicate") {
+      if (detail === "stopped_duplicate") {
         return {
           message: "Syncing has stopped, because this machine and another are copies of each other",
           hint: "Your files and edits are kept",
@@ -222,24 +245,24 @@ function remedy(problem, status) {
           ],
         };
       }
-      if (["stopped_disk_full", "awaiting_room"].includes(cause.cause?.code)) return {};
-      if (cause.cause?.code === "root_restored") {
+      if (["stopped_disk_full", "awaiting_room"].includes(detail)) return {};
+      if (detail === "root_restored") {
         return {
-          message: `Syncing has stopped, because ${folder.path} was restored from an older backup`,
+          message: `Syncing has stopped, because ${folder?.path} was restored from an older backup`,
           hint: "Catch up to get the newer files back and keep your new edits, or send the old state to every machine",
           actions: [dialog(CatchUpDialog, "Catch up"), dialog(ApproveDialog, "Send the old state")],
         };
       }
-      if (["read_only_empty", "read_only_replaced"].includes(cause.cause?.code)) {
+      if (["read_only_empty", "read_only_replaced"].includes(detail)) {
         return {
-          message: `Syncing has stopped, because the disk at ${folder.path} is unplugged, erased or another one`,
+          message: `Syncing has stopped, because the disk at ${folder?.path} is unplugged, erased or another one`,
           hint: "Nothing is deleted on other machines, and syncing resumes when it is back. To send what is there now, stop syncing the folder here and add it again as Send only",
           actions: dialog(LocateDialog, "Locate folder"),
         };
       }
-      if (!["root_missing", "root_empty"].includes(cause.cause?.code)) return { actions: diagnose };
+      if (!["root_missing", "root_empty"].includes(detail)) return { actions: diagnose };
       return {
-        message: `Syncing has stopped, because ${folder.path} is ${cause.cause.code === "root_empty" ? "empty" : "missing"}`,
+        message: `Syncing has stopped, because ${folder?.path} is ${detail === "root_empty" ? "empty" : "missing"}`,
         hint: "It may have been moved, or its disk may be unplugged. Nothing is deleted on other machines, and syncing resumes when it is back",
         actions: dialog(LocateDialog, "Locate folder"),
       };
@@ -248,9 +271,12 @@ function remedy(problem, status) {
   }
 }
 
-/** Problems lists all problems, or those that affect the folder named only. */
+/**
+ * Problems lists all problems, or those that affect the folder named only.
+ * @param {{status: Status, only?: string}} props
+ */
 export function Problems({ status, only }) {
-  return status.problems.map((problem, i) => {
+  return status.problems?.map((problem, i) => {
     if (problem.code === "remote_writer_lost") return null; // LostRemotes shows it.
     if (problem.code === "urgent_alert") return null; // See Alerts.
     if (problem.cause?.code === "files_stranded") return null; // See Stranded.
@@ -261,7 +287,7 @@ export function Problems({ status, only }) {
       actions,
       paths,
       tone = "warn",
-    } = { ...status.messages.problems[i], ...remedy(problem, status) };
+    } = { ...status.messages.problems?.[i], ...remedy(problem, status) };
     return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone=${tone} actions=${actions}>
       <strong>${problem.folder && !only && `${problem.folder}: `}<${Sentence} text=${message} /></strong>
       <p><${Sentence} text=${hint} /></p>

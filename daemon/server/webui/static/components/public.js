@@ -9,10 +9,14 @@ import { Card, Checkbox, ErrorNotice, Field, Loaded, Notice, Sentence, Warning }
 import { Command } from "./command.js";
 import { StaysOnField } from "./server.js";
 
+/** @import { Status } from "../lib/status.js" */
+/** @typedef {Api.RequestOf<"public/on">} Request */
+
 const REFRESH_MS = 3000;
 const SERVER_LEVEL = 19;
 
 // remedies has the label of the button that replaces a warning's advice for the command line.
+/** @type {Record<string, string>} */
 const remedies = {
   gateway_off: "Turn on links…",
   gateway_unknown: "Turn on links…",
@@ -23,10 +27,12 @@ const remedies = {
 /**
  * Serving says which machine serves links, and what may keep them from working. turnOn opens PublicDialog. Leave it
  * out beside a secret, which another dialog would replace.
+ * @param {{served_by?: Api.Site, warnings?: Api.SiteWarning[], turnOn?: () => void}} props
  */
 export function Serving({ served_by, warnings = [], turnOn }) {
+  /** @param {Api.SiteWarning} warning */
   function warning({ cause, message, hint }) {
-    const remedy = remedies[cause.code];
+    const remedy = cause && remedies[cause.code];
     const button = remedy && turnOn && html`<${Button} action=${turnOn}>${remedy}<//>`;
     return html`<${Notice} tone="warn" actions=${button}>
       <${Sentence} text=${message} />${!remedy && html`<${Sentence} text=${hint} />`}
@@ -36,7 +42,10 @@ export function Serving({ served_by, warnings = [], turnOn }) {
   return html`${site}${warnings.map(warning)}`;
 }
 
-/** LostSite says what it means to lose the machine that serves url, if there is one. */
+/**
+ * LostSite says what it means to lose the machine that serves url, if there is one.
+ * @param {{url?: string}} props
+ */
 export function LostSite({ url }) {
   if (!url) return null;
   return html`<${Notice} tone="warn">
@@ -46,6 +55,7 @@ export function LostSite({ url }) {
   <//>`;
 }
 
+/** @param {{status: Status}} props */
 export function PublicCard({ status }) {
   const site = status.node.public;
   const tick = Math.floor(status.time / REFRESH_MS);
@@ -67,6 +77,7 @@ export function PublicCard({ status }) {
   <//>`;
 }
 
+/** @param {Api.PublicStatus} props */
 function SiteState({ mode, message, problem, notice, fingerprint, expires, relayed, caa }) {
   const state = html`<${Sentence} text=${message} />`;
   const selfSigned = html`<p>
@@ -96,6 +107,7 @@ const RelayWarning = () =>
 
 function CheckDialog() {
   const check = useLoad((signal) => call("public/status", { check: true }, signal));
+  /** @param {Api.PublicStatus} site */
   const result = ({ host, notice }) =>
     notice ? html`<${Warning} text=${notice} />` : html`<p>From this network, ${host} leads to this machine.</p>`;
   return html`<${Dialog} title="Check the address"><${Loaded} from=${check}>${result}<//><//>`;
@@ -111,17 +123,21 @@ function OffDialog() {
   <//>`;
 }
 
-/** PublicDialog asks where to serve, then what the daemon's plan calls for. next opens the dialog that follows it. */
+/**
+ * PublicDialog asks where to serve, then what the daemon's plan calls for. next opens the dialog that follows it.
+ * @param {{next?: () => void}} props
+ */
 export function PublicDialog({ next }) {
-  const { node, cluster } = useStore(live).status;
+  const { node, cluster } = /** @type {Status} */ (useStore(live).status);
   const current = node.public?.mode === "internet" ? node.public.host : "";
-  const [request, setRequest] = useState({ lan: false, host: current });
+  const [request, setRequest] = useState(/** @type {Request} */ ({ lan: false, host: current }));
   const [staysOn, setStaysOn] = useState(false);
-  const [plan, setPlan] = useState(null);
-  const [outcome, setOutcome] = useState(null);
+  const [plan, setPlan] = useState(/** @type {Api.PublicPlan | null} */ (null));
+  const [outcome, setOutcome] = useState(/** @type {{site: Api.PublicStatus, error?: Failure} | null} */ (null));
+  /** @param {Request} fields */
   const change = (fields) => setRequest((old) => ({ ...old, ...fields }));
   const sent = request.lan ? { lan: true } : request;
-  const servers = cluster.nodes.filter((member) => member.server);
+  const servers = (cluster.nodes ?? []).filter((member) => member.server);
 
   async function prepare() {
     setPlan(await call("public/plan", sent));
@@ -132,7 +148,8 @@ export function PublicDialog({ next }) {
     try {
       if (staysOn) await call("node/set", { name: node.id, server: "true" });
       setOutcome({ site });
-    } catch ({ message, hint }) {
+    } catch (error) {
+      const { message, hint } = /** @type {Failure} */ (error);
       setOutcome({ site, error: { message: `this machine was not made a server: ${message}`, hint } });
     }
     return false;
@@ -142,7 +159,7 @@ export function PublicDialog({ next }) {
     setPlan(null);
   }
   function proceed() {
-    next();
+    next?.();
     return false;
   }
 
@@ -154,7 +171,7 @@ export function PublicDialog({ next }) {
     <//>`;
   }
   if (plan) {
-    const offersServer = servers.length === 0 && cluster.level >= SERVER_LEVEL;
+    const offersServer = servers.length === 0 && (cluster.level ?? 0) >= SERVER_LEVEL;
     const button = html`<button type="button" onClick=${back}>Back</button>`;
     return html`<${Dialog} key="plan" title="Turn on links" submit="Turn on" action=${turnOn} buttons=${button}>
       <${Plan} plan=${plan} request=${request} change=${change} node=${node} />
@@ -169,15 +186,20 @@ export function PublicDialog({ next }) {
       label="Where should links open?"
       options=${{ internet: "Anywhere", lan: "Only on my home network" }}
       value=${request.lan ? "lan" : "internet"}
-      onValue=${(mode) => change({ lan: mode === "lan" })}
+      onValue=${(/** @type {string} */ mode) => change({ lan: mode === "lan" })}
       help="Your home network needs no name and no change to the router, but browsers show a warning."
     />
     ${!request.lan && html`<${HostFields} request=${request} change=${change} />`}
   <//>`;
 }
 
+/** @param {{request: Request, change: (fields: Request) => void}} props */
 function HostFields({ request, change }) {
-  const control = (key) => ({ value: request[key] ?? "", onValue: (value) => change({ [key]: value }) });
+  /** @param {keyof Request} key */
+  const control = (key) => ({
+    value: request[key] ?? "",
+    onValue: (/** @type {string} */ value) => change({ [key]: value }),
+  });
   return html`<${Field}
       label="Host name"
       placeholder="files.example.org"
@@ -204,8 +226,15 @@ function HostFields({ request, change }) {
     </details>`;
 }
 
+/**
+ * @param {{plan: Api.PublicPlan, request: Request, change: (fields: Request) => void, node: Api.NodeStatus}} props
+ */
 function Plan({ plan, request, change, node }) {
-  const control = (key) => ({ value: request[key], onValue: (value) => change({ [key]: value }) });
+  /** @param {keyof Request} key */
+  const control = (key) => ({
+    value: request[key],
+    onValue: (/** @type {boolean} */ value) => change({ [key]: value }),
+  });
   const replaces =
     plan.replaces &&
     html`<${Notice} tone="warn">This replaces ${plan.replaces}. Links that contain it will not open.<//>`;
@@ -224,7 +253,7 @@ function Plan({ plan, request, change, node }) {
       and login. A name avoids that.
     </p>`;
   // The authority chooses this URL, so it must not be able to run a script here.
-  const termsLink = /^https?:\/\//.test(plan.terms_url)
+  const termsLink = /^https?:\/\//.test(plan.terms_url ?? "")
     ? html`<a href=${plan.terms_url} target="_blank" rel="noreferrer">${plan.terms_url}</a>`
     : html`<code>${plan.terms_url}</code>`;
   const terms = html`<p>The certificate authority lists the name in public logs. Its terms are at:</p>

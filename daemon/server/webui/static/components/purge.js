@@ -11,15 +11,21 @@ import { Badge, Card, Field, Loaded, Notice, Sentence } from "./basic.js";
 /** erasures counts this page's purges and destructions, which create no revision. */
 export const erasures = new Store(0);
 
-/** Remaining says which machines and buckets hold purged content, and how to get it back or erase it there. */
+/**
+ * Remaining says which machines and buckets hold purged content, and how to get it back or erase it there.
+ * @param {{of: Pick<Api.Purge, "holders" | "advice">}} props
+ */
 function Remaining({ of }) {
   return html`<ul class="changes" aria-label="Where the content remains">
-      ${of.holders.map((holder) => html`<li>${holder.summary}</li>`)}
+      ${of.holders?.map((holder) => html`<li>${holder.summary}</li>`)}
     </ul>
     ${of.advice && html`<p class="muted"><${Sentence} text=${of.advice} /></p>`}`;
 }
 
-/** PurgeOption offers to purge a path. It is folded away, because purging is rare and destructive. */
+/**
+ * PurgeOption offers to purge a path. It is folded away, because purging is rare and destructive.
+ * @param {{folder: string, path: string}} props
+ */
 export function PurgeOption({ folder, path }) {
   const [open, setOpen] = useState(false);
   if (shareOf(folder)) return null;
@@ -29,10 +35,12 @@ export function PurgeOption({ folder, path }) {
   </div>`;
 }
 
+/** @param {{folder: string, path: string}} props */
 function PurgeDialog({ folder, path }) {
   const request = { target: target(folder, path), keep_current: true };
   const preview = useLoad((signal) => call("purge", { ...request, dry_run: true }, signal));
   async function purge() {
+    if (!preview.data) return false;
     try {
       const result = await call("purge", { ...request, plan: preview.data.plan });
       notify(
@@ -44,28 +52,35 @@ function PurgeDialog({ folder, path }) {
       throw error;
     }
   }
+  /** @param {Api.PurgePath[]} list */
   const names = (list) => list.map((item) => `${item.folder}:${display(pathOf(item))}`).join(", ");
-  const describe = (plan) =>
-    html`<p>
+  /** @param {Api.PurgeResult} plan */
+  function describe(plan) {
+    const list = plan.list ?? [];
+    const checkpointed = plan.checkpoint_list ?? [];
+    const identical = plan.identical ?? [];
+    const outside = plan.outside_path ?? [];
+    return html`<p>
         This erases ${count(plan.versions, "version")} (${bytes(plan.bytes)}) from history. Names and existing backups
         remain. The content does not disappear everywhere at once:
       </p>
       <${Remaining} of=${plan} />
       <ul class="changes scroll" tabindex="0" aria-label="Files" hidden=${plan.paths === 0}>
-        ${plan.list.map((item) => html`<li>${display(pathOf(item))}</li>`)}
-        ${plan.paths > plan.list.length && html`<li class="muted">and ${number(plan.paths - plan.list.length)} more</li>`}
+        ${list.map((item) => html`<li>${display(pathOf(item))}</li>`)}
+        ${plan.paths > list.length && html`<li class="muted">and ${number(plan.paths - list.length)} more</li>`}
       </ul>
       ${
         plan.checkpoint_versions > 0 &&
         html`<${Notice}>
           This also erases ${count(plan.checkpoint_versions, "version")} that only this machine's checkpoints still
           have, possibly the last copy:${" "}
-          ${names(plan.checkpoint_list)}${plan.checkpoint_paths > plan.checkpoint_list.length ? " and more" : ""}.
+          ${names(checkpointed)}${plan.checkpoint_paths > checkpointed.length ? " and more" : ""}.
         <//>`
       }
       ${plan.current > 0 && html`<${Notice}>The current content is kept. To purge it too, delete the file first.<//>`}
-      ${plan.identical.length > 0 && html`<${Notice}>Identical content remains in ${names(plan.identical)}.<//>`}
-      ${plan.outside_path.length > 0 && html`<${Notice}>Moved files and conflict copies that still exist are not purged: ${names(plan.outside_path)}.<//>`}`;
+      ${identical.length > 0 && html`<${Notice}>Identical content remains in ${names(identical)}.<//>`}
+      ${outside.length > 0 && html`<${Notice}>Moved files and conflict copies that still exist are not purged: ${names(outside)}.<//>`}`;
+  }
   return html`<${Dialog}
     title="Purge ${display(baseName(path))} from history?"
     submit="Purge"
@@ -77,7 +92,10 @@ function PurgeDialog({ folder, path }) {
   <//>`;
 }
 
-/** usePurges loads the purges of a folder, or of all folders. It reloads them until they are erased everywhere. */
+/**
+ * usePurges loads the purges of a folder, or of all folders. It reloads them until they are erased everywhere.
+ * @param {string} folder
+ */
 function usePurges(folder) {
   const { data, reload } = useLoad((signal) => call("purges", { folder }, signal), folder, useStore(erasures));
   const purges = data?.items ?? [];
@@ -90,6 +108,7 @@ function usePurges(folder) {
   return purges;
 }
 
+/** @param {Api.Purge} purge */
 function purgeRow(purge) {
   const what = purge.destroyed ? "All versions" : count(purge.versions, "version");
   return html`<li>
@@ -103,7 +122,10 @@ function purgeRow(purge) {
   </li>`;
 }
 
-/** Purges lists a folder's past purges, if it has any. */
+/**
+ * Purges lists a folder's past purges, if it has any.
+ * @param {{folder: string}} props
+ */
 export function Purges({ folder }) {
   const purges = usePurges(folder);
   if (!purges.length) return null;
@@ -125,10 +147,14 @@ export function DestroyedFolders() {
   >`;
 }
 
-/** RemovedFolders lists the folders that can be restored. It reloads when the number of folders changes. */
+/**
+ * RemovedFolders lists the folders that can be restored. It reloads when the number of folders changes.
+ * @param {{folders: number}} props
+ */
 export function RemovedFolders({ folders }) {
   const { data } = useLoad((signal) => call("folders/removed", {}, signal), folders, useStore(erasures));
   if (!data?.items.length) return null;
+  /** @param {Api.RemovedFolder} folder */
   const row = (folder) =>
     html`<li key=${folder.id}>
       <div class="grow">
@@ -147,6 +173,7 @@ export function RemovedFolders({ folders }) {
   >`;
 }
 
+/** @param {{folder: Api.RemovedFolder}} props */
 function RestoreDialog({ folder }) {
   const [name, setName] = useState(folder.name);
   async function restore() {
@@ -159,6 +186,7 @@ function RestoreDialog({ folder }) {
   <//>`;
 }
 
+/** @param {{folder: Api.RemovedFolder}} props */
 function DestroyDialog({ folder }) {
   const preview = useLoad((signal) => call("folder/destroy", { name: folder.id, dry_run: true }, signal));
   async function destroy() {
@@ -166,11 +194,13 @@ function DestroyDialog({ folder }) {
     notify(`Destroyed ${folder.name}`);
     erasures.set(erasures.value + 1);
   }
+  /** @param {Api.ResponseOf<"folder/destroy">} plan */
+  const remaining = (plan) => html`<${Remaining} of=${plan} />`;
   return html`<${Dialog} title="Destroy ${folder.name}?" submit="Destroy" danger action=${destroy}>
     <p>
       This erases its history, and you cannot undo it. That includes all that this machine's checkpoints keep of it. No
       current files are deleted. The content does not disappear everywhere at once:
     </p>
-    <${Loaded} from=${preview}>${(plan) => html`<${Remaining} of=${plan} />`}<//>
+    <${Loaded} from=${preview}>${remaining}<//>
   <//>`;
 }

@@ -10,22 +10,28 @@ import { RelayAdvice } from "./relay.js";
 const mayBeAway =
   "This machine may merely be away, as on a holiday. If so, do nothing: your changes are kept until it is back";
 
-/** recoveryOffer returns the remedy for a server that has been absent for a day, if there is one. */
+/**
+ * recoveryOffer returns the remedy for a server that has been absent for a day, if there is one.
+ * @param {Api.StatusResponse} status
+ */
 export function recoveryOffer(status) {
   const offer = status.cluster.reasons?.find(({ code }) => code === "server_absent");
   if (!offer) return undefined;
   return {
-    message: `The server ${offer.detail} has been out of reach since ${dateTime(offer.time)}`,
-    hint: `${mayBeAway}. It cannot reach ${offer.nodes.join(", ")}`,
+    message: `The server ${offer.detail} has been out of reach since ${dateTime(/** @type {string} */ (offer.time))}`,
+    hint: `${mayBeAway}. It cannot reach ${offer.nodes?.join(", ")}`,
     actions: html`<button onClick=${() => openDialog(RecoverDialog, {})}>Carry on without ${offer.detail}…</button>`,
   };
 }
 
-// recovered waits until the node has restarted without the lost machine. Requests fail meanwhile.
+/**
+ * recovered waits until the node has restarted without the lost machine. Requests fail meanwhile.
+ * @param {string} [lost]
+ */
 async function recovered(lost) {
   for (const deadline = Date.now() + 120_000; Date.now() < deadline;) {
     const status = await call("status").catch(() => null);
-    if (status?.cluster.has_quorum && !status.cluster.nodes.some(({ name }) => name === lost)) return;
+    if (status?.cluster.has_quorum && !status.cluster.nodes?.some(({ name }) => name === lost)) return;
     await new Promise((resolve) => setTimeout(resolve, 250));
   }
   throw new Error("this machine has not restarted yet; the overview shows its progress");
@@ -42,13 +48,15 @@ function RecoverDialog() {
     openDialog(RecoveredDialog, { result });
     return false;
   }
+  /** @param {Api.LostRemote} remote */
   const mayBeNewer = ({ name, writer }) =>
     html`<p>
       If ${writer} received files while it was alone, the remote ${name} may have them. You get them back when you
       reconnect it, in the last step.
     </p>`;
-  const describe = ({ unreachable = [], following, suspended_shares, lost_folders, lost_remotes }) =>
-    html`<p><strong>This machine cannot reach ${unreachable.join(", ")}.</strong></p>
+  /** @param {Api.RecoverResult} plan */
+  const describe = ({ unreachable, following, suspended_shares, lost_folders, lost_remotes }) =>
+    html`<p><strong>This machine cannot reach ${unreachable?.join(", ")}.</strong></p>
       <p>${mayBeAway}.</p>
       <p>
         Otherwise, first switch on every machine that still works. Files and older versions that only the unreachable
@@ -56,7 +64,7 @@ function RecoverDialog() {
       </p>
       ${lost_folders && html`<p>No remaining machine syncs or stores these folders: ${lost_folders.join(", ")}.</p>`}
       <label class="check">
-        <input type="checkbox" checked=${stolen} onChange=${(event) => setStolen(event.target.checked)} />
+        <input type="checkbox" checked=${stolen} onChange=${() => setStolen(!stolen)} />
         Could someone else have it? Lock ${lost} out. Each of your other machines then needs a new invite.
       </label>
       ${following && !stolen && html`<p>These machines will follow by themselves: ${following.join(", ")}.</p>`}
@@ -69,9 +77,11 @@ function RecoverDialog() {
   <//>`;
 }
 
+/** @param {{result: Api.RecoverResult}} props */
 function RecoveredDialog({ result }) {
   const shares = useLoad((signal) => call("shares", {}, signal));
   const status = useLoad((signal) => call("status", {}, signal));
+  /** @param {Api.Guest} share */
   function shareRow({ folder, name, kind, write, upload_only }) {
     const resume = () => call("share/set", { folder, name, resume: true }).then(shares.reload);
     const rights = upload_only ? "upload to" : write ? "change" : "read";
@@ -80,13 +90,16 @@ function RecoveredDialog({ result }) {
       <${Button} aria-label="Resume ${name} in ${folder}" action=${resume}>Resume<//>
     </div>`;
   }
+  /** @param {Api.Shares} shares */
   function listShares({ guests }) {
-    const suspended = guests.filter(({ state }) => state === "suspended");
+    const suspended = (guests ?? []).filter(({ state }) => state === "suspended");
     if (suspended.length === 0) return null;
     return html`<p>These shares are suspended. Resume those that you still want, but none that you had revoked.</p>
       ${suspended.map(shareRow)}`;
   }
   const comeBack = () => openDialog(RecoveredDialog, { result });
+  /** @param {Api.StatusResponse} data */
+  const lostRemotes = (data) => html`<${LostRemotes} status=${data} next=${comeBack} />`;
   return html`<${Dialog} title="Carrying on without ${result.lost}">
     <p>Changes are added to history again.</p>
     ${
@@ -97,11 +110,14 @@ function RecoveredDialog({ result }) {
     ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
     <${RelayAdvice} name=${result.lost} reasons=${result.relay} />
     <${Loaded} from=${shares}>${listShares}<//>
-    <${Loaded} from=${status}>${(data) => html`<${LostRemotes} status=${data} next=${comeBack} />`}<//>
+    <${Loaded} from=${status}>${lostRemotes}<//>
   <//>`;
 }
 
-/** LostRemotes offers to continue the backups that a lost machine wrote. next opens the dialog to show afterwards. */
+/**
+ * LostRemotes offers to continue the backups that a lost machine wrote. next opens the dialog to show afterwards.
+ * @param {{status: Api.StatusResponse, next?: () => void}} props
+ */
 export function LostRemotes({ status, next }) {
   return (status.lost_remotes ?? []).map(({ name, writer }) => {
     const open = () => openDialog(ReconnectDialog, { name, next });
@@ -114,15 +130,17 @@ export function LostRemotes({ status, next }) {
   });
 }
 
+/** @param {{name: string, rescued: Api.Rescued[], next?: () => void}} props */
 function RescuedDialog({ name, rescued, next }) {
   const notSynced = "That directory is not synced or backed up. Move what you want to keep into a folder.";
+  /** @param {Api.Rescued} rescue */
   function describe({ folder, path, synced, files, incomplete }) {
     const saved = html`<p>The newer files of ${folder} are now in <code>${path}</code>. ${!synced && notSynced}</p>`;
     return html`${files > 0 && saved}
     ${incomplete && html`<p>Lost from ${folder}, because their backup is incomplete: ${incomplete.join(", ")}.</p>`}`;
   }
   function proceed() {
-    next();
+    next?.();
     return false;
   }
   return html`<${Dialog} title="Files that only ${name} had" submit=${next && "Continue"} action=${next && proceed}>
@@ -130,12 +148,17 @@ function RescuedDialog({ name, rescued, next }) {
   <//>`;
 }
 
+/** @param {{name: string, next?: () => void}} props */
 function ReconnectDialog({ name, next }) {
   const [form, setForm] = useState({ url: "", recovery_key: "", endpoint: "", access_key: "", secret_key: "" });
-  const bind = (key) => ({ value: form[key], onValue: (value) => setForm((old) => ({ ...old, [key]: value })) });
+  /** @param {keyof typeof form} key */
+  const bind = (key) => ({
+    value: form[key],
+    onValue: (/** @type {string} */ value) => setForm((old) => ({ ...old, [key]: value })),
+  });
   const isBucket = form.url.trim().startsWith("s3://");
   async function reconnect() {
-    const keys = isBucket ? Object.keys(form) : ["url", "recovery_key"];
+    const keys = /** @type {(keyof typeof form)[]} */ (isBucket ? Object.keys(form) : ["url", "recovery_key"]);
     const access = Object.fromEntries(keys.map((key) => [key, form[key].trim()]));
     const { rescued } = await call("remote/reconnect", { name, ...access });
     notify(`This machine now writes ${name}`);

@@ -8,8 +8,11 @@ import { Card, Field, Notice, Sentence } from "./basic.js";
 import { Command } from "./command.js";
 import { Upgrade } from "./upgrade.js";
 
+/** @import { Status } from "../lib/status.js" */
+
 const RELAY_LEVEL = 20;
 
+/** @param {{status: Status}} props */
 export function RelayCard({ status }) {
   const { relay } = status.node;
   const open = () => openDialog(UseDialog);
@@ -26,7 +29,7 @@ export function RelayCard({ status }) {
   const problem = status.messages.relay;
   const state = html`<${Sentence} text=${relay.message} /><${Sentence} text=${problem?.hint} />`;
   const site =
-    status.cluster.nodes.find(({ id }) => id === relay.web_key)?.name ?? "a machine that is not one of yours";
+    status.cluster.nodes?.find(({ id }) => id === relay.web_key)?.name ?? "a machine that is not one of yours";
   return html`<${Card} title="Relay" actions=${actions}>
     <div class="stack padded">
       ${problem ? html`<${Notice} tone="warn">${state}<//>` : html`<p>${state}</p>`}
@@ -35,18 +38,19 @@ export function RelayCard({ status }) {
   <//>`;
 }
 
+/** @param {string} text @param {Api.RelayResult} result */
 function report(text, { queued }) {
   notify(queued ? `${text}. Your other machines follow once enough of them are online` : text);
 }
 
 function UseDialog() {
-  const { status } = useStore(live);
+  const status = /** @type {Status} */ (useStore(live).status);
   const [line, setLine] = useState("");
   async function use() {
     const result = await call("relay/use", { token: line.trim().split(/\s+/).at(-1) });
     report(`Using the relay at ${result.address}`, result);
   }
-  if (status.cluster.level < RELAY_LEVEL) {
+  if ((status.cluster.level ?? 0) < RELAY_LEVEL) {
     return html`<${Dialog} title="Use a relay">
       <p>A relay can be used once the upgrade is finished.</p>
       <${Upgrade} status=${status} />
@@ -76,8 +80,12 @@ function OffDialog() {
   <//>`;
 }
 
-/** RelayAdvice says what remains to be done on the relay after the removal of a machine. */
+/**
+ * RelayAdvice says what remains to be done on the relay after the removal of a machine.
+ * @param {{name: string, reasons?: Api.Reason[]}} props
+ */
 export function RelayAdvice({ name, reasons = [] }) {
+  /** @param {string} wanted */
   const has = (wanted) => reasons.some(({ code }) => code === wanted);
   const rotate = html`<p>
       ${name} still knows the relay's secret. Run this on the relay, and paste the line that it prints under Machines,

@@ -10,6 +10,7 @@ const presets = {
   "all=30d,daily=1y": "One year",
   "all=30d": "30 days",
 };
+/** @type {Record<string, string>} */
 const explanations = {
   "all=30d,daily=1y,monthly=all": "Every version for 30 days, one a day for a year, and one a month forever.",
   all: "No version is ever deleted, so history keeps growing.",
@@ -17,8 +18,10 @@ const explanations = {
   "all=30d": "Every version for 30 days, and nothing older.",
 };
 
+/** @param {{value: string, onValue: (value: string) => void}} props */
 export function RetentionField({ value, onValue }) {
   const [custom, setCustom] = useState(!Object.hasOwn(presets, value));
+  /** @param {string} choice */
   function choose(choice) {
     setCustom(choice === "custom");
     if (choice !== "custom") onValue(choice);
@@ -33,7 +36,10 @@ export function RetentionField({ value, onValue }) {
     ${custom && html`<${Field} label="Rules" required value=${value} onValue=${onValue} help="For example, all=7d,daily=3m,yearly=all." />`}`;
 }
 
-/** RetentionDialog confirms a policy, given the result of retention-preview. */
+/**
+ * RetentionDialog confirms a policy, given the result of retention-preview.
+ * @param {{preview: Api.RetentionResult, save: () => unknown}} props
+ */
 export function RetentionDialog({ preview, save }) {
   return html`<${Dialog} title="Limit the history of ${preview.folder}?" submit="Limit history" danger action=${save}>
     <p>${explanations[preview.policy] ?? html`The rules are <code>${preview.policy}</code>.`}</p>

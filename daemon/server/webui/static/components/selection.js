@@ -7,8 +7,12 @@ import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Card, Loaded, Notice, PathReasons } from "./basic.js";
 
+/** @import { Status } from "../lib/status.js" */
+
+/** @param {string} folder @param {string} path */
 const nameOf = (folder, path) => (path ? display(baseName(path)) : folder);
 
+/** @param {string} folder @param {string} path */
 async function keep(folder, path) {
   const result = await call("folder/keep", { target: target(folder, path) });
   const ignored = result.ignored
@@ -17,6 +21,7 @@ async function keep(folder, path) {
   notify(`Bringing back ${count(result.files, "file")} (${bytes(result.bytes)})${ignored}`);
 }
 
+/** @param {{result: Api.FolderFreeResult}} props */
 function Stayed({ result }) {
   if (result.stayed_count === 0) return null;
   return html`<div>
@@ -25,10 +30,12 @@ function Stayed({ result }) {
   </div>`;
 }
 
-const hasTooFewCopies = (result) => result.holders.length < result.copies;
+/** @param {Api.FolderFreeResult} result */
+const hasTooFewCopies = (result) => (result.holders ?? []).length < result.copies;
 
+/** @param {{result: Api.FolderFreeResult}} props */
 function FreePreview({ result }) {
-  const holders = result.holders.join(", ");
+  const holders = result.holders?.join(", ");
   return html`<p>
       This removes ${count(result.files, "file")} (${bytes(result.bytes)}) and their history from this machine. They
       stay on ${holders}, and you can bring them back at any time.
@@ -37,7 +44,7 @@ function FreePreview({ result }) {
     ${
       hasTooFewCopies(result) &&
       html`<${Notice} tone="warn">
-        <strong>That leaves ${result.holders.length} of ${result.copies} copies</strong>
+        <strong>That leaves ${result.holders?.length} of ${result.copies} copies</strong>
         <p>
           If you lose ${holders}, you lose these files and old versions. To add a copy, sync the whole folder on another
           machine.
@@ -47,10 +54,12 @@ function FreePreview({ result }) {
     <${Stayed} result=${result} />`;
 }
 
+/** @param {{folder: string, path: string}} props */
 function FreeDialog({ folder, path }) {
   const request = { target: target(folder, path) };
   const preview = useLoad((signal) => call("folder/free", { ...request, dry_run: true }, signal));
   async function free() {
+    if (!preview.data) return false;
     const result = await call("folder/free", { ...request, accept_fewer_copies: hasTooFewCopies(preview.data) });
     notify(`Freed ${bytes(result.bytes + result.history_bytes)}`);
     if (result.stayed_count <= preview.data.stayed_count) return true;
@@ -63,11 +72,16 @@ function FreeDialog({ folder, path }) {
     disabled=${!preview.data}
     action=${free}
   >
-    <${Loaded} from=${preview}>${(result) => html`<${FreePreview} result=${result} />`}<//>
+    <${Loaded} from=${preview}
+      >${(/** @type {Api.FolderFreeResult} */ result) => html`<${FreePreview} result=${result} />`}<//
+    >
   <//>`;
 }
 
-// PartDialog asks what a click on a partly synced directory means.
+/**
+ * PartDialog asks what a click on a partly synced directory means.
+ * @param {{folder: string, path: string}} props
+ */
 function PartDialog({ folder, path }) {
   return html`<${Dialog}
     title="Part of ${nameOf(folder, path)} is on this machine"
@@ -83,6 +97,7 @@ function PartDialog({ folder, path }) {
   <//>`;
 }
 
+/** @param {Api.FolderStatus} folder @param {string} path */
 function useSelection(folder, path) {
   return useLoad(
     (signal) => call("folder/selection", { target: target(folder.name, path) }, signal),
@@ -91,9 +106,13 @@ function useSelection(folder, path) {
   );
 }
 
+/** @param {{folder: Api.FolderStatus, entry: Api.SelectedPath, children: Children}} props */
 function Row({ folder, entry, children }) {
   const path = pathOf(entry);
-  // The box follows the daemon's state, not the click.
+  /**
+   * The box follows the daemon's state, not the click.
+   * @param {Event} event
+   */
   function onClick(event) {
     event.preventDefault();
     if (entry.here === "none")
@@ -122,6 +141,7 @@ function Row({ folder, entry, children }) {
   </div>`;
 }
 
+/** @param {{folder: Api.FolderStatus, entry: Api.SelectedPath}} props */
 function Directory({ folder, entry }) {
   const [open, setOpen] = useState(false);
   const path = pathOf(entry);
@@ -139,21 +159,27 @@ function Directory({ folder, entry }) {
   </li>`;
 }
 
+/** @param {{folder: Api.FolderStatus, selection: Api.Selection}} props */
 function DirectoryList({ folder, selection }) {
   return html`<ul>
-    ${selection.directories.map((entry) => html`<${Directory} key=${pathOf(entry)} folder=${folder} entry=${entry} />`)}
+    ${selection.directories?.map((entry) => html`<${Directory} key=${pathOf(entry)} folder=${folder} entry=${entry} />`)}
     ${selection.more > 0 && html`<li class="muted">and ${number(selection.more)} smaller ones</li>`}
   </ul>`;
 }
 
+/** @param {{folder: Api.FolderStatus, path: string}} props */
 function Subdirectories({ folder, path }) {
   return html`<${Loaded} from=${useSelection(folder, path)}
-    >${(selection) => html`<${DirectoryList} folder=${folder} selection=${selection} />`}<//
+    >${(/** @type {Api.Selection} */ selection) => html`<${DirectoryList} folder=${folder} selection=${selection} />`}<//
   >`;
 }
 
-/** SelectionTree has a checkbox for each directory. It loads one level at a time. */
+/**
+ * SelectionTree has a checkbox for each directory. It loads one level at a time.
+ * @param {{folder: Api.FolderStatus}} props
+ */
 export function SelectionTree({ folder }) {
+  /** @param {Api.Selection} selection */
   const tree = (selection) =>
     html`<div class="tree padded">
       <p class="muted">Clear a box to free the space. The directory stays on your other machines.</p>
@@ -163,9 +189,14 @@ export function SelectionTree({ folder }) {
   return html`<${Card} title="On this machine"><${Loaded} from=${useSelection(folder, "")}>${tree}<//><//>`;
 }
 
-/** useExcluded returns the set of those paths that this machine does not sync. */
+/**
+ * useExcluded returns the set of those paths that this machine does not sync.
+ * @param {Pick<Api.FolderStatus, "name" | "only" | "ignored_here">} folder
+ * @param {string[]} paths
+ */
 export function useExcluded(folder, paths) {
   const isPartial = folder.only || folder.ignored_here;
+  /** @param {AbortSignal} signal */
   async function load(signal) {
     if (!isPartial) return new Set();
     const { excluded } = await call(
@@ -173,12 +204,15 @@ export function useExcluded(folder, paths) {
       { folder: folder.name, paths: paths.map((path) => target(folder.name, path).rel) },
       signal,
     );
-    return new Set(paths.filter((_, i) => excluded[i]));
+    return new Set(paths.filter((_, i) => excluded?.[i]));
   }
   return useLoad(load, isPartial ? [folder.only, folder.ignored_here, paths] : "").data ?? new Set();
 }
 
-/** Stranded warns of files in places that this machine does not sync, in all folders or the one named only. */
+/**
+ * Stranded warns of files in places that this machine does not sync, in all folders or the one named only.
+ * @param {{status: Status, only?: string}} props
+ */
 export function Stranded({ status, only }) {
   return status.folders.map(({ name, stranded }) => {
     if (!stranded) return null;
@@ -198,7 +232,10 @@ export function Stranded({ status, only }) {
   });
 }
 
-/** NotHereNotice heads the listing of a directory that this machine does not sync. */
+/**
+ * NotHereNotice heads the listing of a directory that this machine does not sync.
+ * @param {{folder: string, path: string}} props
+ */
 export function NotHereNotice({ folder, path }) {
   const actions = html`<${Button} action=${() => keep(folder, path)}>Keep on this machine<//>`;
   return html`<${Notice} actions=${actions}>
@@ -206,7 +243,10 @@ export function NotHereNotice({ folder, path }) {
   <//>`;
 }
 
-/** UnmatchedNotice warns about patterns of the "only" setting that match nothing. */
+/**
+ * UnmatchedNotice warns about patterns of the "only" setting that match nothing.
+ * @param {{patterns?: string[]}} props
+ */
 export function UnmatchedNotice({ patterns = [] }) {
   return patterns.map(
     (pattern) =>

@@ -4,17 +4,23 @@ import { html, useState } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { Field } from "./basic.js";
 
-/** soleServer returns the cluster's server, if exactly one may vote. */
+/** @typedef {Attributes & {value: boolean, onValue: (value: boolean) => void}} Answer */
+
+/**
+ * soleServer returns the cluster's server, if exactly one may vote.
+ * @param {Api.ClusterStatus} cluster
+ */
 export function soleServer(cluster) {
-  const servers = cluster.nodes.filter(({ server, vote }) => server && vote !== "never");
+  const servers = (cluster.nodes ?? []).filter(({ server, vote }) => server && vote !== "never");
   return servers.length === 1 ? servers[0] : null;
 }
 
+/** @param {Answer & {yes: string, no: string}} props */
 const YesNoField = ({ yes, no, value, onValue, ...props }) =>
   html`<${Field}
     options=${{ no, yes }}
     value=${value ? "yes" : "no"}
-    onValue=${(answer) => onValue(answer === "yes")}
+    onValue=${(/** @type {string} */ answer) => onValue(answer === "yes")}
     ...${props}
   />`;
 
@@ -22,6 +28,7 @@ const PRICE =
   "A server works while all your other machines are off. While it is off, files still sync, but history waits. " +
   "If you lose it, you must recover on another machine.";
 
+/** @param {Answer} props */
 export const StaysOnField = (props) =>
   html`<${YesNoField}
     label="Does this machine stay on?"
@@ -31,6 +38,7 @@ export const StaysOnField = (props) =>
     ...${props}
   />`;
 
+/** @param {Answer & {first: Api.ClusterMember}} props */
 export const ReplacesField = ({ first, ...props }) =>
   html`<${YesNoField}
     label="Does it replace ${first.name}?"
@@ -40,6 +48,7 @@ export const ReplacesField = ({ first, ...props }) =>
     ...${props}
   />`;
 
+/** @param {{id: string, first: Api.ClusterMember}} props */
 function SecondServerDialog({ id, first }) {
   const [replaces, setReplaces] = useState(false);
   const save = () => call("node/set", { name: id, server: "true", only_server: replaces });
@@ -57,6 +66,7 @@ export async function becomeServer() {
     if (first) openDialog(SecondServerDialog, { id: node.id, first });
     else await call("node/set", { name: node.id, server: "true" });
   } catch (error) {
-    notify(`This machine is not a server yet: ${error.message}. You can change that under Machines.`, { failed: true });
+    const { message } = /** @type {Failure} */ (error);
+    notify(`This machine is not a server yet: ${message}. You can change that under Machines.`, { failed: true });
   }
 }

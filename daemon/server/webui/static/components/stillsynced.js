@@ -7,27 +7,37 @@ import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { Loaded, Notice } from "./basic.js";
 
+/** @import { Status } from "../lib/status.js" */
+
+/** @param {{matches: Api.PlanPaths}} props */
 function Matches({ matches }) {
-  const more = matches.count - matches.sample.length;
+  const sample = matches.sample ?? [];
+  const more = matches.count - sample.length;
   return html`<ul class="changes scroll" tabindex="0" aria-label="Ignored paths">
-    ${matches.sample.map((entry) => html`<li><span>${display(pathOf(entry))}</span></li>`)}
+    ${sample.map((entry) => html`<li><span>${display(pathOf(entry))}</span></li>`)}
     ${more > 0 && html`<li class="muted">and ${number(more)} more</li>`}
   </ul>`;
 }
 
+/** @param {{name: string}} props */
 function ForgetDialog({ name }) {
   const preview = useLoad((signal) => call("folder/forget-ignored", { folder: name, dry_run: true }, signal));
   async function forget() {
     const result = await call("folder/forget-ignored", { folder: name });
     notify(`Stopped syncing ${count(result.paths, "path")}`);
   }
+  /** @param {Api.ForgetIgnoredResult} plan */
+  const describe = (plan) => html`<${Matches} matches=${plan.matches} />`;
   return html`<${Dialog} title="Stop syncing ignored files?" submit="Stop syncing" action=${forget}>
     <p>Nothing is deleted. Every machine keeps its own copy, and earlier versions stay in history.</p>
-    <${Loaded} from=${preview}>${(data) => html`<${Matches} matches=${data.matches} />`}<//>
+    <${Loaded} from=${preview}>${describe}<//>
   <//>`;
 }
 
-/** StillSynced has a notice for each folder with such files, or for the folder named only. */
+/**
+ * StillSynced has a notice for each folder with such files, or for the folder named only.
+ * @param {{status: Status, only?: string}} props
+ */
 export function StillSynced({ status, only }) {
   return status.folders.map(({ name, still_synced: paths }) => {
     if (!paths) return null;
@@ -40,7 +50,10 @@ export function StillSynced({ status, only }) {
   });
 }
 
-/** IgnoredHere says how much of a folder the rules of this machine leave out. */
+/**
+ * IgnoredHere says how much of a folder the rules of this machine leave out.
+ * @param {{status: Status, name: string}} props
+ */
 export function IgnoredHere({ status, name }) {
   const paths = status.folders.find((folder) => folder.name === name)?.ignored_here;
   if (!paths) return null;
@@ -50,22 +63,29 @@ export function IgnoredHere({ status, name }) {
   </p>`;
 }
 
-/** Withheld lists what a guest does not install from a shared folder. */
+/**
+ * Withheld lists what a guest does not install from a shared folder.
+ * @param {{status: Status, name: string}} props
+ */
 export function Withheld({ status, name }) {
   const folder = status.folders.find((other) => other.name === name);
   if (!folder?.withheld) return null;
-  const more = folder.withheld - folder.withheld_paths.length;
+  const paths = folder.withheld_paths ?? [];
+  const more = folder.withheld - paths.length;
   return html`<details class="muted">
     <summary>${count(folder.withheld, "path")} not installed here</summary>
     <p>The owner's symlinks, Git directories, hooks and database journals could do harm on this machine.</p>
     <ul class="changes scroll" tabindex="0" aria-label="Paths that are not installed">
-      ${folder.withheld_paths.map((path) => html`<li><span>${display(path)}</span></li>`)}
+      ${paths.map((path) => html`<li><span>${display(path)}</span></li>`)}
       ${more > 0 && html`<li>and ${number(more)} more</li>`}
     </ul>
   </details>`;
 }
 
-/** Unsent names some of the changes that a stopped share has not sent. */
+/**
+ * Unsent names some of the changes that a stopped share has not sent.
+ * @param {{status: Status, name: string}} props
+ */
 export function Unsent({ status, name }) {
   const paths = status.folders.find((other) => other.name === name)?.unsent_paths;
   if (!paths) return null;

@@ -3,11 +3,17 @@ import { bytes, inputTime } from "../lib/format.js";
 import { html } from "../lib/view.js";
 import { Field } from "./basic.js";
 
+/** @typedef {{access: string, hooks: boolean, quota: string, expires: string}} Terms */
+
 const GIB = 2 ** 30;
 
+/** @param {{used: number, quota?: number}} share */
 export const usage = ({ used, quota }) => (quota ? `${bytes(used)} of ${bytes(quota)} used` : `${bytes(used)} added`);
 
-/** termsOf returns the values of TermsFields for a share, or the defaults. */
+/**
+ * termsOf returns the values of TermsFields for a share, or the defaults.
+ * @param {Partial<Api.Guest>} [share]
+ */
 export const termsOf = (share) => ({
   access: share?.upload_only ? "upload" : share?.write ? "write" : "read",
   hooks: Boolean(share?.allow_hooks),
@@ -15,7 +21,10 @@ export const termsOf = (share) => ({
   expires: share?.expires ? inputTime(share.expires) : "",
 });
 
-/** requestOf is the inverse of termsOf. */
+/**
+ * requestOf is the inverse of termsOf.
+ * @param {Terms} terms
+ */
 export const requestOf = ({ access, hooks, quota, expires }) => ({
   write: access !== "read",
   upload_only: access === "upload",
@@ -26,9 +35,16 @@ export const requestOf = ({ access, hooks, quota, expires }) => ({
 
 export const readOrWrite = { read: "Read only", write: "Read and write" };
 
-/** TermsFields edits the result of termsOf. choices names the kinds of access, or is null if there is no choice. */
+/**
+ * TermsFields edits the result of termsOf. choices names the kinds of access, or is null if there is no choice.
+ * @param {{terms: Terms, onTerms: (terms: Terms) => void, choices?: Record<string, string> | null}} props
+ */
 export function TermsFields({ terms, onTerms, choices = readOrWrite }) {
-  const control = (key) => ({ value: terms[key], onValue: (value) => onTerms({ ...terms, [key]: value }) });
+  /** @param {keyof Terms} key */
+  const control = (key) => ({
+    value: terms[key],
+    onValue: (/** @type {string} */ value) => onTerms({ ...terms, [key]: value }),
+  });
   const hooks = html`<label class="check">
     <input type="checkbox" checked=${terms.hooks} onChange=${() => onTerms({ ...terms, hooks: !terms.hooks })} />
     Allow hooks and settings such as .husky and .vscode, which can run programs as you. A guest must also choose to

@@ -2,7 +2,12 @@ import { count } from "../lib/format.js";
 import { html } from "../lib/view.js";
 import { Notice, PathReasons } from "./basic.js";
 
-/** Waiting lists the paths that do not sync until enough machines are back, for all folders or the one named only. */
+/** @import { Status } from "../lib/status.js" */
+
+/**
+ * Waiting lists the paths that do not sync until enough machines are back, for all folders or the one named only.
+ * @param {{status: Status, only?: string}} props
+ */
 export function Waiting({ status, only }) {
   return status.folders.map(({ name, tentative }) => {
     if (!tentative?.waiting?.length || (only && name !== only)) return null;
@@ -15,11 +20,14 @@ export function Waiting({ status, only }) {
   });
 }
 
-/** ComingConflicts lists the paths that were changed on both sides while too few machines are online. */
+/**
+ * ComingConflicts lists the paths that were changed on both sides while too few machines are online.
+ * @param {{status: Status}} props
+ */
 export function ComingConflicts({ status }) {
   return status.folders.map(({ name, tentative }) => {
     if (!tentative?.edited_on_both_sides) return null;
-    const paths = tentative.waiting.filter(({ cause }) => cause?.code === "edited_on_both_sides");
+    const paths = tentative.waiting?.filter(({ cause }) => cause?.code === "edited_on_both_sides");
     return html`<${Notice} key=${name}>
       <strong
         >${name}: ${count(tentative.edited_on_both_sides, "item")} may become${" "}

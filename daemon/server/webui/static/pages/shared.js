@@ -13,7 +13,7 @@ import { takeShared } from "../lib/sharesheet.js";
 import { html, useState } from "../lib/view.js";
 
 export function Shared() {
-  const { id } = useStore(route).query;
+  const { id = "" } = useStore(route).query;
   const shared = useLoad(() => takeShared(id), id);
   const folders = (useStore(session)?.folders ?? []).filter((f) => f.write || f.upload_only).map((f) => f.name);
   /** @param {File[]} files */
