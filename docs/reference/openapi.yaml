@@ -7821,6 +7821,13 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Find out which files an upload would replace
+  /api/v1/uploads/:
+    post:
+      operationId: uploads
+      responses:
+        "201":
+          description: Location takes HEAD, PATCH and DELETE.
+      summary: Begin a resumable upload, by the protocol tus 1.0
   /api/v1/zip-link:
     post:
       operationId: zip-link

@@ -32,6 +32,7 @@ func (h filesAPI) register(web huma.API) {
 	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)
 	post(web, "qr", "Draw a text as a QR code", drawQR)
 	post(web, "upload-check", "Find out which files an upload would replace", h.checkUpload)
+	describeUploads(web)
 
 	post(web, "link", "Create a download link for one version, valid for twelve hours", h.link)
 	getSigned(web, h.door, "content", "Download the version that a link refers to, or one range of it",

@@ -14,7 +14,7 @@ func TestPublicRoutes(t *testing.T) {
 	const (
 		wantOpen    = "content/{ticket} login pair site zip/{ticket}"
 		wantGuarded = "browse change compare find link log qr recent rollback session share/link share/rm shares " +
-			"show thumbnail undelete undo upload-check zip-link"
+			"show thumbnail undelete undo upload-check uploads/ zip-link"
 	)
 	var open, guarded []string
 	paths := registerPublic(http.NewServeMux(), publicDoor{}).Paths

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
@@ -21,6 +23,14 @@ func registerUploads(mux *http.ServeMux, entry door, uploads *resumable.Store) {
 	mux.HandleFunc(apiPrefix+"uploads/{id...}", func(w http.ResponseWriter, r *http.Request) {
 		entry.admit(w, r, serve)
 	})
+}
+
+// describeUploads lists the tus endpoint among the operations, although Huma does not serve it.
+func describeUploads(web huma.API) {
+	op := operation(http.MethodPost, "uploads", "Begin a resumable upload, by the protocol tus 1.0")
+	op.Path += "/"
+	op.Responses = map[string]*huma.Response{"201": {Description: "Location takes HEAD, PATCH and DELETE."}}
+	web.OpenAPI().AddOperation(&op)
 }
 
 // destination saves the uploads of one caller. It implements resumable.Destination.

@@ -99,7 +99,7 @@ func TestResumableUploadsToLink(t *testing.T) {
 		{"trip/day/a.txt", "trip/day/a (2).txt"},
 		{"mine/a", "mine (2)/a"},
 		{"mine/b", "mine (2)/b"},
-		{".git/config", "_.git/config"},
+		{".ssh/config", "_.ssh/config"},
 	} {
 		visitor.send(204, visitor.announce(201, c.sent, len(c.saved)), 0, c.saved)
 		m.wantFile("inbox/"+c.saved, c.saved)
@@ -109,6 +109,8 @@ func TestResumableUploadsToLink(t *testing.T) {
 			t.Errorf("%s has the time %v", c.saved, info.ModTime())
 		}
 	}
+
+	visitor.announce(403, ".git/config", 1)
 
 	upload := visitor.announce(201, "unfinished", 2)
 	visitor.send(204, upload, 0, "a")
