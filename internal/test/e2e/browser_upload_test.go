@@ -107,7 +107,7 @@ func TestBrowserUploadsDirectories(t *testing.T) {
 	b.click("Keep both")
 	waitContent(t, ctx, treePath(owner.node, "trip/plan (2).txt"), "plan.txt")
 	b.chooseFiles(map[string]string{"Thumbs.db": "ignored"})
-	b.see(", and 1 failed")
+	b.see("1 upload failed")
 	b.audit("upload-failed")
 	b.click("Done", "Upload", "About photo backup")
 	b.see("cannot back up photos in the background")

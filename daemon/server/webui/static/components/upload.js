@@ -164,12 +164,12 @@ export function UploadTray() {
   return html`<section class="upload-tray" aria-label="Uploads">
     <header>
       <strong role="status">${headline}</strong>
-      ${hasFailures && html`<button onClick=${retry}>Try again</button>`}
       <button class="quiet" onClick=${clear}>${isBusy ? "Cancel all" : "Done"}</button>
       <button class="quiet" aria-label="List of uploads" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>
         <${Icon} name="chevron-right" />
       </button>
     </header>
     ${isBusy && progress}${isOpen && list}
+    ${isOpen && hasFailures && html`<button class="again" onClick=${retry}>Try again</button>`}
   </section>`;
 }

@@ -1,5 +1,5 @@
 // The queue of uploads, for the app and for the page of an upload link. It lasts as long as the page.
-import { bytes, count, number } from "./format.js";
+import { bytes, count } from "./format.js";
 import { Store } from "./hooks.js";
 import { Transfer } from "./transfer.js";
 
@@ -160,8 +160,9 @@ export function summarize(all) {
   /** @param {Job[]} some */
   const files = (some) => count(some.filter((job) => !job.name.endsWith("/")).length, "file");
   const headline = unfinished.length > 0 ? `Uploading ${files(unfinished)}` : `Uploaded ${files(saved)}`;
+  const failures = `${count(failed.length, "upload")} failed`;
   return {
-    headline: failed.length > 0 ? `${headline}, and ${number(failed.length)} failed` : headline,
+    headline: [counted.length > 0 && headline, failed.length > 0 && failures].filter(Boolean).join(", and "),
     isBusy: unfinished.length > 0,
     hasFailures: failed.length > 0,
     sent: counted.reduce((sum, job) => sum + job.sent, 0),
