@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Quorum is the part of *cluster.Quorum that the commands use.
@@ -63,6 +64,14 @@ func (a Source) Of(f meta.Folder, e *folder.Engine) (Author, error) {
 		return nil, fmt.Errorf("the shared folder %q is not on this machine", f.Name)
 	}
 	return laneAuthor{Source: a, folder: f.ID}, nil
+}
+
+// HasAppended reports whether saves through the drive of f are queued.
+func (a Source) HasAppended(f id.Folder) (bool, error) { return a.proposer.HasAppended(f) }
+
+// Append durably queues a save as the drive does, which needs neither a quorum nor an engine.
+func (a Source) Append(f id.Folder, changes []entry.Change) error {
+	return a.proposer.AppendDurably(f, changes)
 }
 
 // engineAuthor is the author of a folder that this node syncs.

@@ -49,6 +49,11 @@ func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder
 	if err := e.Capture(ctx); err != nil {
 		return 0, err
 	}
+	return s.queuedHead(f)
+}
+
+// queuedHead returns the public number of the newest revision, which may be queued.
+func (s *Service) queuedHead(f id.Folder) (uint64, error) {
 	v, err := s.views.Queued(f)
 	if err != nil {
 		return 0, err

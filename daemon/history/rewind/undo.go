@@ -22,7 +22,7 @@ import (
 )
 
 // Undo takes back one change as a new revision, and keeps all later ones. It then emits the paths that
-// it left alone, followed by those that it changed. Without a quorum, it edits the local files.
+// it left alone, followed by those that it changed. Without a quorum, it edits the local files or queues a save.
 //
 // Local edits are saved first. The revision is a transaction, so it cannot replace a concurrent change.
 func (s *Service) Undo(
@@ -52,12 +52,16 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if err != nil {
 		return res, nil, err
 	}
-	offline := false
-	if !r.DryRun {
+	inQueue, err := s.undoesInQueue(ctx, f, r)
+	if err != nil {
+		return res, nil, err
+	}
+	offline := inQueue
+	if !r.DryRun && !inQueue {
 		if offline, err = s.prepareUndo(ctx, f, by, e); err != nil {
 			return res, nil, err
 		}
-	} else if r.SaveFirst {
+	} else if r.DryRun && r.SaveFirst {
 		if _, err := s.prepareUndo(ctx, f, by, e); err != nil {
 			return res, nil, err
 		}
@@ -116,6 +120,9 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	switch {
 	case res.Changes == 0:
 		return res, list, erasedError(f, plan.skipped, res.Undone)
+	case inQueue:
+		err = s.appendUndo(f, plan, &res)
+		return res, list, err
 	case offline:
 		err = s.undoLocally(ctx, e, f, plan, &res)
 		return res, list, err

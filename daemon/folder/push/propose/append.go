@@ -65,6 +65,26 @@ func (p *Proposer) Append(folder id.Folder, message string, changes []entry.Chan
 	return l.enqueueAppended(l.local.NewBatch(), [][]byte{body.Marshal()})
 }
 
+// AppendDurably is like Append without a message, but returns when the save is durable.
+func (p *Proposer) AppendDurably(folder id.Folder, changes []entry.Change) error {
+	if err := p.Append(folder, "", changes); err != nil {
+		return err
+	}
+	return p.opts.Local.Sync()
+}
+
+// HasAppended reports whether a folder has appended saves that are not in history yet.
+func (p *Proposer) HasAppended(folder id.Folder) (bool, error) {
+	l := p.existingLane(folder)
+	if l == nil {
+		return false, nil
+	}
+	v := p.opts.Machine.View()
+	defer v.Close()
+	applied, err := v.Lane(p.opts.Self, folder)
+	return applied.Last < l.Appended(), err
+}
+
 // enqueueAppended commits b with bodies at the end of the queue. The caller must have an open Tx.
 func (l *Lane) enqueueAppended(b *local.Batch, bodies [][]byte) error {
 	last := l.last
