@@ -71,7 +71,7 @@ func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeRespon
 // awaitHistory waits until listings show a save, and returns its number then. History leaves out a queued save for
 // a few seconds at most, while there is a leader to commit it. Failures do not matter, because the save is durable.
 func (h filesAPI) awaitHistory(ctx context.Context, folder string, save uint64) uint64 {
-	const firstPause, lastPause = 5 * time.Millisecond, 2 * time.Second
+	const firstPause, lastPause = 5 * time.Millisecond, 3 * time.Second
 	root := api.Target{Folder: folder}
 	for pause := firstPause; api.IsQueued(save) && pause < lastPause; pause *= 2 {
 		time.Sleep(pause)

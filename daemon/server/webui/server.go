@@ -1,7 +1,8 @@
-// Package webui serves the web interface and its HTTP API, as a client of api.Service.
+// Package webui serves the web interface and its HTTP API, as a client of api.Service. A [Server] has
+// the files API and administration. [NewPublic] has only the files API, for devices and logins.
 //
 // The static files contain no data and are public. Everything else needs the bearer token, or a
-// short-lived login code or content link that was obtained with it. There are no cookies, because
+// temporary login code or content link that was obtained with it. There are no cookies, because
 // browsers send them to every port of a host. Synced content is never served with a type that a
 // browser would execute.
 package webui

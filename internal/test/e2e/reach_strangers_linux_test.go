@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -153,8 +154,12 @@ func statusOf(c net.Conn, method, target, host, token string) int {
 	return response.StatusCode
 }
 
+// filesOperations lists what the public site offers to those who have a secret for it.
+var filesOperations = strings.Fields(`browse change compare find link log login pair qr recent rollback session
+	share/link show thumbnail undelete undo upload-check uploads/ zip-link`)
+
 // Keep this test in step with the table in docs/design/security.md.
-func TestPublicPortServesOnlyLinksAndLogins(t *testing.T) {
+func TestPublicPortServesNoAdministration(t *testing.T) {
 	t.Parallel()
 	forEachWayIn(t, func(t *testing.T, w *twoHomes, _ *authority) {
 		connect := func(ns, address string) net.Conn {
@@ -171,7 +176,8 @@ func TestPublicPortServesOnlyLinksAndLogins(t *testing.T) {
 		link, err := url.Parse(w.linkTo(w.nas, "plan.txt", "Monday"))
 		must(t, err)
 		targets := []string{
-			"/", "/app.js", "/metrics", "/healthz", "/v1/stop", wire.ProfilePath + "heap",
+			"/api/v1/openapi.json", "/api/v1/directories", "/api/v1/restore", "/api/v1/retention-preview",
+			"/api/v1/conflicts/draft", "/api/v1/conflicts/merge", "/metrics", "/healthz", "/v1/stop", wire.ProfilePath + "heap",
 			"/dav/.." + statusPath, link.Path + "../.." + statusPath, "http://" + ui.Address + statusPath,
 		}
 		for _, op := range api.Operations() {
@@ -186,8 +192,21 @@ func TestPublicPortServesOnlyLinksAndLogins(t *testing.T) {
 			if got := ask("GET", link.Path, siteName); got != 200 {
 				t.Errorf("%s: a link got %d", address, got)
 			}
+			for _, target := range []string{"/", "/app.js"} {
+				if got := ask("GET", target, siteName); got != 200 {
+					t.Errorf("%s: %s got %d", address, target, got)
+				}
+			}
+			for _, name := range filesOperations {
+				if got := ask("POST", "/api/v1/"+name, siteName); got != 401 && got != 429 {
+					t.Errorf("%s: %s with the administrator's token got %d", address, name, got)
+				}
+			}
 			for _, target := range targets {
 				for _, method := range []string{"GET", "POST"} {
+					if method == "POST" && slices.Contains(filesOperations, strings.TrimPrefix(target, "/api/v1/")) {
+						continue
+					}
 					if got := ask(method, target, ui.Address); !isUnserved(target, got) {
 						t.Errorf("%s: %s %s got %d", address, method, target, got)
 					}

@@ -110,6 +110,9 @@ func TestWebAPIRejectsAttacks(t *testing.T) {
 		if strings.Contains(path, "{ticket}") {
 			status = 403
 		}
+		if path == "/api/v1/site" { // It has no data.
+			status = 200
+		}
 		for method := range methods {
 			method = strings.ToUpper(method)
 			for _, h := range []string{"Cookie: token=" + w.Token, "Authorization: Bearer ", w.bearer() + "A", "Authorization: Basic " + w.Token} {
@@ -175,11 +178,12 @@ func TestWebAPIContentIsInert(t *testing.T) {
 	}
 	w.do(403, "GET", link, "", "Sec-Fetch-Site: cross-site")
 	parts := strings.Split(link, ".")
-	grant, err := base64.RawURLEncoding.DecodeString(parts[2])
+	grant, err := base64.RawURLEncoding.DecodeString(parts[1])
 	must(t, err)
-	forged := base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(string(grant), "a.html", "a.svg", 1)))
-	w.do(403, "GET", parts[0]+"."+parts[1]+"."+forged, "")
-	w.do(403, "GET", parts[0]+".9"+parts[1]+"."+parts[2], "")
+	for from, to := range map[string]string{"a.html": "a.svg", `"expires":`: `"expires":9`} {
+		forged := base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(string(grant), from, to, 1)))
+		w.do(403, "GET", parts[0]+"."+forged, "")
+	}
 	w.call(400, "link", `{"target":{"folder":"docs","rel":"../home/ui-token"}}`)
 	w.call(422, "link", fmt.Sprintf(`{"target":{"local":%q}}`, home.Dir(a.Home).Path(home.UITokenFile)))
 	w.call(422, "link", `{"target":{"folder":"docs","rel":"missing"}}`)
