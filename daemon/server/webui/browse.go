@@ -13,6 +13,8 @@ import (
 const (
 	// maxListingBytes limits the memory for sorting a listing. It is enough for about 250,000 short names.
 	maxListingBytes = 60 << 20
+	// maxCheapEntries is the size up to which a page may ask for a listing again after each change.
+	maxCheapEntries = 10_000
 	// listingLifetime is how long a large listing is remembered for its other pages.
 	listingLifetime = 2 * time.Minute
 )
@@ -194,7 +196,9 @@ func (h filesAPI) browse(ctx context.Context, r browseRequest) (browseResponse, 
 	if err != nil {
 		return browseResponse{}, err
 	}
-	res.Costly = first.Revision != 0 && first.Next != ""
+	isFiltered := r.Deleted || r.Search != "" // Few entries can then be the result of much reading.
+	isLarge := isFiltered || len(found.entries) > maxCheapEntries
+	res.Costly = isLarge && first.Next != "" && first.Revision != 0
 	res.TooManyFound = found.truncated
 	res.Total = len(found.entries)
 	for i, e := range found.entries {

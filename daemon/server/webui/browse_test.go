@@ -85,15 +85,15 @@ func TestLongPathsCannotFillMemory(t *testing.T) {
 }
 
 func TestChosenOrderReadsTheDirectoryOnce(t *testing.T) {
-	d, h := newLargeDirectory(5000)
-	page := d.browseWithin(t, h, 5000, browseRequest{Sort: "name", Descending: true})
-	if !page.Costly || page.Total != 5000 || page.Items[0].Path != "004999.jpg" {
+	d, h := newLargeDirectory(15_000)
+	page := d.browseWithin(t, h, 15_000, browseRequest{Sort: "name", Descending: true})
+	if !page.Costly || page.Total != 15_000 || page.Items[0].Path != "014999.jpg" {
 		t.Fatalf("got %+v", page)
 	}
 	d.revision++
 	for _, sort := range []string{"name", "size", "time"} {
-		page = d.browseWithin(t, h, api.MaxListLimit, browseRequest{Rev: revisionNumber(1), Sort: sort, Offset: 4900})
-		if page.More || page.Items[99].Path != "004999.jpg" {
+		page = d.browseWithin(t, h, api.MaxListLimit, browseRequest{Rev: revisionNumber(1), Sort: sort, Offset: 14_900})
+		if page.More || page.Items[99].Path != "014999.jpg" {
 			t.Errorf("by %s: got %+v", sort, page)
 		}
 	}

@@ -33,10 +33,10 @@ const watchRequests = `() => {
 	};
 }`
 
-// A large directory and a large photo grid cost the browser and the daemon no more than one page.
+// A large directory and a large photo grid cost the browser one page, and the daemon one reading.
 // The times are logged, not checked.
 func TestBrowserLargeDirectories(t *testing.T) {
-	files := scaleLong(1200, 100_000)
+	files := scaleLong(10_100, 100_000)
 	photos := scaleLong(1100, 5000)
 	ctx := testContext(t, 30*time.Minute)
 	b := newBrowser(t, ctx)
@@ -85,9 +85,7 @@ func TestBrowserLargeDirectories(t *testing.T) {
 	b.see("ready.txt")
 	measure("first page", "many", "000099.txt")
 	measure("second page", "Next", "000199.txt")
-	save("many/000150-new.txt")
-	measure("refresh after a revision", "", "000150-new.txt")
-	expectCostly("0")
+	expectCostly("1")
 
 	last := fmt.Sprintf("%06d.txt", files-1)
 	b.fill("Sort by", "-name")
@@ -126,6 +124,8 @@ func TestBrowserLargeDirectories(t *testing.T) {
 	}
 	t.Logf("the other %d pages of the grid: %v", photos/100-2, time.Since(start).Round(time.Millisecond))
 	measure("at the end", "", fmt.Sprintf("Page %d", photos/100))
+	save("photos/zebra.txt") // A directory of this size still follows changes.
+	measure("refresh after a revision", "", fmt.Sprintf("of %d", photos/100+1))
 	expectCostly("2")
 	if got := b.call(`() => work.thumbnails`); got != "1" && got != "2" {
 		t.Errorf("%s thumbnail requests were in flight at once", got)

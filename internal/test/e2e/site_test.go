@@ -32,3 +32,19 @@ func (o linkOwner) siteLogin(target, name string, flags ...string) siteUser {
 	added := decode[struct{ URL, Password string }](o.t, lockstep(o.t, o.ctx, o.node, 0, args...).Stdout)
 	return o.signUp(added.URL, "login", map[string]string{"user": name, "password": added.Password})
 }
+
+// pairingCode adds a device for the folder, and leaves its code unused.
+func (o linkOwner) pairingCode(name string, write bool) api.Pairing {
+	o.t.Helper()
+	request := api.DeviceAddRequest{Name: name, Folders: []api.DeviceFolder{{Name: folderName, Write: write}}}
+	pairing, err := api.OpDeviceAdd.Call(o.ctx, api.NewClient(o.node.Home), request)
+	must(o.t, err)
+	return pairing
+}
+
+// siteDevice pairs a device for the folder.
+func (o linkOwner) siteDevice(name string, write bool) siteUser {
+	o.t.Helper()
+	pairing := o.pairingCode(name, write)
+	return o.signUp(pairing.URL, "pair", map[string]string{"code": pairing.Code})
+}

@@ -121,18 +121,15 @@ export function ListingNote({ pages }) {
       <span class="grow">This large list does not update by itself.</span>
       <button onClick=${pages.reload}>Refresh</button>
     </p>`;
-  if (!pages.data?.unsorted) return null;
-  return html`<p class="listing-note muted">
-    This large list is in character order, with directories among the files. You can choose another order.
-  </p>`;
+  return null;
 }
 
 /** @param {{pages: Listing}} props */
 export function ListingPager({ pages }) {
-  const { total = 0, unsorted, too_many_found } = pages.data ?? {};
+  const { total = 0, too_many_found } = pages.data ?? {};
   const cut = `Only the first ${number(total)} items by path are shown. Search to find the others.`;
   return html`${too_many_found && html`<${Notice}>${cut}<//>`}
-    <${Pager} pages=${pages} total=${unsorted ? 0 : Math.ceil(total / PAGE_SIZE)} />`;
+    <${Pager} pages=${pages} total=${Math.ceil(total / PAGE_SIZE)} />`;
 }
 
 /**

@@ -1,12 +1,11 @@
 // Pages of a directory, as the browse operation returns them.
 import { call, revision } from "./api.js";
 import { usePages, useStore } from "./hooks.js";
-import { pathOf, target } from "./path.js";
-import { refreshes, session } from "./session.js";
+import { refreshes } from "./session.js";
 import { useRef } from "./view.js";
 
 /** @typedef {Api.RequestOf<"browse">} Request */
-/** @typedef {{position: Pick<Request, "after" | "offset">, mostlyPhotos: boolean}} Cursor */
+/** @typedef {{position: Pick<Request, "offset">, mostlyPhotos: boolean}} Cursor */
 /** @typedef {Api.BrowseResponse & {mostlyPhotos: boolean, next?: Cursor}} Page */
 /** @typedef {ReturnType<typeof useListing>} Listing */
 
@@ -22,9 +21,7 @@ export async function loadPage(request, cursor, signal) {
   const page = await call("browse", { ...request, ...cursor?.position, limit: PAGE_SIZE }, signal);
   const mostlyPhotos = cursor?.mostlyPhotos ?? (page.total_images >= 4 && page.total_images > page.total / 2);
   if (!page.more) return { ...page, mostlyPhotos };
-  const position = page.unsorted
-    ? { after: target("", pathOf(page.items[page.items.length - 1])).rel }
-    : { offset: (cursor?.position.offset ?? 0) + PAGE_SIZE };
+  const position = { offset: (cursor?.position.offset ?? 0) + PAGE_SIZE };
   return { ...page, mostlyPhotos, next: { position, mostlyPhotos } };
 }
 
@@ -40,8 +37,7 @@ export function useListing(request, version) {
   async function load(cursor, signal) {
     if (frozen.current?.id !== id) frozen.current = null;
     const page = await loadPage({ ...request, rev: frozen.current?.rev ?? request.rev }, cursor, signal);
-    const hasRevisions = session.value?.kind !== "login";
-    if (version && page.costly && hasRevisions) frozen.current = { id, rev: revision(page.revision) };
+    if (version && page.costly) frozen.current = { id, rev: revision(page.revision) };
     return page;
   }
   const pages = usePages(load, request, version);

@@ -181,7 +181,7 @@ function Entries(directory) {
     event="Modified"
     anonymous=${!folder.history}
     select=${selection.pageCheckbox(entries)}
-    order=${order || (pages.data?.unsorted ? "" : "name")}
+    order=${order || "name"}
     onOrder=${(/** @type {string} */ sort) => show({ sort })}
   >
     ${items.map((item) => html`<${EntryRow} key=${item.path} ...${item}>${item.menu}<//>`)}
