@@ -83,6 +83,8 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	res.Previous = revisions.PublicNumber(folder, head.Revision)
 	selector := undoSelector{view: v, folderView: folder, tree: folder.Entries(), folder: f, head: head.Revision}
 	selector.oneCommit = s.delegate != nil
+	// A login has no log, so it names a change that it has just made in a browser.
+	selector.exact = s.delegate != nil && s.delegate.share.Kind == command.ShareLogin
 	changes, err := s.selectUndo(selector, e, p, r)
 	if err != nil {
 		return res, nil, err

@@ -24,6 +24,8 @@ type undoSelector struct {
 	head       id.Revision
 	// oneCommit is set if no more changes are of use than fit into one commit.
 	oneCommit bool
+	// exact is set if a named revision is not joined with what look like other steps of the same save.
+	exact bool
 }
 
 // name formats p as an argument of a command.
@@ -45,7 +47,7 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 			"revision %d of folder %q cannot be undone, because its retention policy has pruned it", r, u.folder.Name).
 			WithDetail(u.name(p))
 	}
-	if save := saves.NewFinder(u.view, u.folder.ID, u.tree).ListedAs(r, p); save != nil {
+	if save := saves.NewFinder(u.view, u.folder.ID, u.tree).ListedAs(r, p); save != nil && !u.exact {
 		r = save.Revision // The last step need not have changed anything within p.
 	}
 	changes, err := u.changesIn(p, r)
@@ -56,6 +58,9 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 		return nil, reason.Errorf(reason.NotInHistory, "revision %s changed no files in %s",
 			revisions.Label(u.folderView, r), u.name(p)).
 			WithDetail(u.name(p))
+	}
+	if u.exact {
+		return changes, nil
 	}
 	if others := withoutScratch(p, changes); len(others) > 0 {
 		changes = others

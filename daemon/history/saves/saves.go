@@ -73,8 +73,10 @@ func (s step) isSimple() bool { return s.writes() != s.deletes() }
 type Finder struct {
 	folder *meta.FolderView
 	shares meta.ShareView
-	tree   *history.Tree
-	head   id.Revision
+	// devices is nil until isDevice is called.
+	devices map[id.Node]bool
+	tree    *history.Tree
+	head    id.Revision
 
 	commits map[id.Revision]meta.Commit
 	steps   map[id.Revision]step
@@ -443,7 +445,20 @@ func (f *Finder) isStepwise(c meta.Commit) bool {
 	f.tree.Fail(err)
 	_, syncsDirectory, err := f.shares.OfGuest(c.Node)
 	f.tree.Fail(err)
-	return isGuest && !syncsDirectory
+	return isGuest && !syncsDirectory && !f.isDevice(c.Node)
+}
+
+// isDevice reports whether an author is a paired browser, in which a person makes each change.
+func (f *Finder) isDevice(author id.Node) bool {
+	if f.devices == nil {
+		all, err := f.shares.All()
+		f.tree.Fail(err)
+		f.devices = map[id.Node]bool{}
+		for _, share := range all {
+			f.devices[share.Guest] = share.Kind == command.ShareDevice
+		}
+	}
+	return f.devices[author]
 }
 
 // areClose reports whether one author made two revisions within limit.
