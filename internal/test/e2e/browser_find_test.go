@@ -75,6 +75,11 @@ func TestBrowserSearchAndRecent(t *testing.T) {
 			u.fill("Search all files", "nothing")
 			u.see("No names match")
 			audit("search-empty")
+
+			u.click("Lockstep", "Undo the change to Receipt.pdf")
+			u.see("This changes 1 item")
+			u.click("Undo this change")
+			u.expect("tax scan.pdf", "receipt")
 		})
 	}
 }

@@ -1,6 +1,6 @@
 // The latest changes in all folders.
 import { call } from "../lib/api.js";
-import { count, dateTime } from "../lib/format.js";
+import { briefTime, count } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, parentOf, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
@@ -54,7 +54,7 @@ function Change({ change }) {
     title=${nameOf(path)}
     href=${folderURL(change.folder, isDeleted ? "versions" : tab, path)}
     place=${placeOf(change.folder, parentOf(path))}
-    facts=${[`${whatHappened(change)} by ${change.node}`, dateTime(change.saved ?? change.time)]}
+    facts=${[`${whatHappened(change)} by ${change.node}`, briefTime(change.saved ?? change.time)]}
   >
     <${Undo} change=${change} path=${pathOf(change)} subject=${nameOf(path)} />
   <//>`;
@@ -77,7 +77,7 @@ function Burst({ change }) {
     title=${title}
     href=${isDeleted ? folderURL(folder, "deleted") : folderURL(folder, "files", path)}
     place=${placeOf(folder, path)}
-    facts=${[`${verbs[action]} by ${change.node}`, dateTime(change.saved ?? change.time)]}
+    facts=${[`${verbs[action]} by ${change.node}`, briefTime(change.saved ?? change.time)]}
   >
     ${remedy}
   <//>`;

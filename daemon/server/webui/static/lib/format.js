@@ -32,6 +32,13 @@ function timeFormat(options) {
 export const dateTime = timeFormat({ dateStyle: "medium", timeStyle: "short" });
 export const day = timeFormat({ dateStyle: "full" });
 export const clock = timeFormat({ timeStyle: "short" });
+const date = timeFormat({ dateStyle: "medium" });
+
+/**
+ * briefTime fits a narrow row: it is the time of day for today, and otherwise the date.
+ * @param {string} time
+ */
+export const briefTime = (time) => (date(time) === date(new Date()) ? clock(time) : date(time));
 
 /**
  * inputTime formats a time as the value of a datetime-local input.

@@ -20,7 +20,7 @@ export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
   const list = useLoad((signal) => call("checkpoints", { name: checkpoint }, signal), checkpoint);
   /** @param {Api.ListCheckpoint} answer */
   function browse({ items: [found] }) {
-    const folder = found.folders.find(({ name }) => name === checkpointFolder);
+    const folder = found.folders?.find(({ name }) => name === checkpointFolder);
     if (!folder) return html`<${Summaries} checkpoints=${[found]} />`;
     return html`<${Browser}
       checkpoint=${found}
@@ -74,7 +74,9 @@ function Summary({ checkpoint, size }) {
     html`<tr key=${folder.id}>
       <td>
         <strong>${folder.name}</strong>
-        <p class="muted">Up to revision ${folder.head_revision} of ${dateTime(folder.head_time)}</p>
+        <p class="muted">
+          Up to revision ${folder.head_revision}${folder.head_time && ` of ${dateTime(folder.head_time)}`}
+        </p>
       </td>
       <td class="numeric">
         <a class="button" aria-label="Browse ${folder.name} in ${name}" href=${checkpointURL(name, folder.name)}
@@ -85,14 +87,14 @@ function Summary({ checkpoint, size }) {
   return html`<${Card} title=${name} actions=${html`<${Badge} label=${expiry(checkpoint)} />`}>
     <div class="stack padded">
       <ul>
-        ${causes.map(cause)}
+        ${causes?.map(cause)}
       </ul>
       <p class="muted">Taken ${dateTime(taken)}${size != null && ` · Holds back ${bytes(size)}`}</p>
       <${ErrorNotice} error=${error && { message: error }} />
     </div>
     <table>
       <tbody>
-        ${folders.map(row)}
+        ${folders?.map(row)}
       </tbody>
     </table>
   <//>`;

@@ -10,9 +10,10 @@ import { display, pathOf, versionAt } from "../lib/path.js";
 import { html } from "../lib/view.js";
 
 /** @import { Query } from "../lib/router.js" */
+/** @import { Status } from "../lib/status.js" */
 /** @typedef {Api.ConflictSide | null | undefined} Side A deleted side is missing. */
 
-/** @param {{status: Api.StatusResponse, query: Query}} props */
+/** @param {{status: Status, query: Query}} props */
 export function Conflicts({ status, query }) {
   const version = status.folders.map((folder) => `${folder.head_revision}:${folder.conflicts_open}`).join();
   const conflicts = useLoad((signal) => call("conflicts", {}, signal), "", version);
@@ -99,7 +100,7 @@ function Conflict({ conflict, onResolved }) {
         </div>
       </div>
       ${base && html`<${TextDiff} before=${base} after=${version} />`}
-      ${!isComparedAsText(path) && version && html`<${LabeledPreview} folder=${folder} path=${pathOf(side)} rev=${side.revision} size=${side.size} label="From ${author}" />`}
+      ${!isComparedAsText(path) && side?.kind === "file" && html`<${LabeledPreview} folder=${folder} path=${pathOf(side)} rev=${side.revision} size=${side.size} label="From ${author}" />`}
     </div>`;
   }
 

@@ -21,7 +21,7 @@ export function Diagnostics({ status }) {
   /** @param {Api.DoctorReport} report */
   const list = ({ findings }) =>
     html`<ul class="rows">
-      ${Object.keys(levels).flatMap((level) => findings.filter((finding) => finding.level === level).map(findingRow))}
+      ${Object.keys(levels).flatMap((level) => findings?.filter((finding) => finding.level === level).map(findingRow))}
     </ul>`;
   return html`<${PageHeader} title="Diagnostics" subtitle="Lockstep ${status.node.version} on ${status.node.name}">
       <${Button} icon="refresh-cw" action=${() => setRun(run + 1)}>Check again<//>

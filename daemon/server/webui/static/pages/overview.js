@@ -23,11 +23,13 @@ import { InviteButton, MachineRow } from "./machines.js";
 
 /** @param {{status: Status}} props */
 export function Overview({ status }) {
-  const { folders, unsubscribed, cluster, node } = status;
-  const online = cluster.nodes.filter((member) => member.online).length;
+  const { folders, cluster, node } = status;
+  const unsubscribed = status.unsubscribed ?? [];
+  const members = cluster.nodes ?? [];
+  const online = members.filter((member) => member.online).length;
   return html`<${PageHeader}
       title="Overview"
-      subtitle="${count(folders.length, "folder")} on ${node.name} · ${online} of ${count(cluster.nodes.length, "machine")} online"
+      subtitle="${count(folders.length, "folder")} on ${node.name} · ${online} of ${count(members.length, "machine")} online"
     >
       <${AddButtons} />
     <//>
@@ -38,14 +40,14 @@ export function Overview({ status }) {
     <${DestroyedFolders} />
     <${Card} title="Machines" actions=${html`<${InviteButton} />`}>
       <ul class="rows">
-        ${cluster.nodes.map((member) => html`<${MachineRow} key=${member.id} member=${member} status=${status} />`)}
+        ${members.map((member) => html`<${MachineRow} key=${member.id} member=${member} status=${status} />`)}
       </ul>
     <//>`;
 }
 
 /**
  * Summary is the administrator's part of the first page. It has every notice of the overview.
- * @param {{status: Api.StatusResponse}} props
+ * @param {{status: Status}} props
  */
 export function Summary({ status }) {
   const notices = html`<${Notices} status=${status} />`;
@@ -59,7 +61,7 @@ export function Summary({ status }) {
       ${lacksCopies(folder.replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
     <//>`;
   });
-  const others = status.unsubscribed.map(
+  const others = status.unsubscribed?.map(
     (name) => html`<${FolderTile} key=${name} name=${name} note="Not synced on this machine" />`,
   );
   return html`${notices}
@@ -72,11 +74,12 @@ const AddButtons = () =>
   html`<${Button} class="primary" icon="plus" action=${() => openDialog(AddFolderDialog)}>Add folder<//>
     <${Button} icon="link" action=${() => openDialog(AcceptShareDialog)}>Accept a share<//>`;
 
-/** @param {{status: Api.StatusResponse}} props */
+/** @param {{status: Status}} props */
 function Notices({ status }) {
   const { cluster, node } = status;
-  const isProblem = (reason) => status.problems.some(({ code }) => code === reason.code);
-  const storageNotices = (status.notices ?? []).filter((_, i) => !isProblem(status.notice_reasons[i]));
+  /** @param {Api.Reason | undefined} reason */
+  const isProblem = (reason) => status.problems?.some(({ code }) => code === reason?.code);
+  const storageNotices = (status.notices ?? []).filter((_, i) => !isProblem(status.notice_reasons?.[i]));
   const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...storageNotices].filter(
     Boolean,
   );
@@ -93,9 +96,10 @@ function Notices({ status }) {
   <//>`;
 }
 
-/** @param {{status: Api.StatusResponse}} props */
+/** @param {{status: Status}} props */
 function FolderList({ status }) {
-  const { folders, unsubscribed } = status;
+  const { folders } = status;
+  const unsubscribed = status.unsubscribed ?? [];
   return html`${folders.length === 0 && unsubscribed.length > 0 && html`<${Notice}>Your other machines have the folders below. Choose Sync here for each one that you want on this machine.<//>`}
     <${Card} title="Folders">
       ${folders.length + unsubscribed.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
@@ -109,7 +113,7 @@ function FolderList({ status }) {
 // Every edit is under-replicated for some seconds, so warn only if something prevents copying.
 const harmless = ["keepers_copying", "sole_keeper"];
 /** @param {FolderStatus["replication"]} replication */
-const lacksCopies = (replication) => replication?.reasons.slice(1).some(({ code }) => !harmless.includes(code));
+const lacksCopies = (replication) => replication?.reasons?.slice(1).some(({ code }) => !harmless.includes(code));
 
 /** @param {{folder: FolderStatus, status: Status}} props */
 function FolderRow({ folder, status }) {
@@ -125,7 +129,9 @@ function FolderRow({ folder, status }) {
         ${folder.path} · ${count(folder.files, "file")} ·${" "}
         ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}
       </p>
-      <p class="live">${status.messages.folders[name].map(({ message }) => html`<${Sentence} text=${message} />`)}</p>
+      <p class="live">
+        ${status.messages.folders?.[name]?.map(({ message }) => html`<${Sentence} text=${message} />`)}
+      </p>
       <p class="muted"><${Sentence} text=${replication?.summary} /></p>
       ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}
     </div>

@@ -5,7 +5,7 @@ import { iconOf } from "../components/entries.js";
 import { FileRow, nameOf, placeOf } from "../components/filerow.js";
 import { recover } from "../components/restore.js";
 import { call } from "../lib/api.js";
-import { bytes, count, dateTime, number } from "../lib/format.js";
+import { briefTime, bytes, count, number } from "../lib/format.js";
 import { useDebounced, useLoad } from "../lib/hooks.js";
 import { parentOf, pathOf } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
@@ -108,7 +108,7 @@ function Result({ found }) {
   const isDirectory = found.kind === "directory";
   const facts = [
     found.earlier_path && `Was called ${nameOf(pathOf(found, "earlier_path"))}`,
-    deleted ? `Deleted ${dateTime(deleted.saved ?? deleted.time)}` : found.mtime && dateTime(found.mtime),
+    deleted ? `Deleted ${briefTime(deleted.saved ?? deleted.time)}` : found.mtime && briefTime(found.mtime),
     found.kind === "file" && bytes(found.size),
   ];
   const bringBack = () => recover(folder, path);

@@ -54,7 +54,7 @@ export function Settings({ folder: { name, share, guests }, query }) {
   function group(title, scope) {
     /** @param {Api.FolderSettings} all */
     const form = (all) =>
-      html`<${SettingsForm} name=${name} settings=${all.settings.filter((s) => s.scope === scope)} />`;
+      html`<${SettingsForm} name=${name} settings=${all.settings?.filter((s) => s.scope === scope)} />`;
     return html`<${Card} title=${title}><${Loaded} from=${settings}>${form}<//><//>`;
   }
   const own = html`<div class="columns">${group("On this machine", "node")}${group("On every machine", "cluster")}</div>
@@ -84,11 +84,11 @@ const valuesOf = (settings) => Object.fromEntries(settings.map(({ key, value }) 
 function SettingsForm({ name, settings }) {
   const [saved, setSaved] = useState(valuesOf(settings));
   const [edits, setEdits] = useState(/** @type {Record<string, string>} */ ({}));
-  const [unmatched, setUnmatched] = useState(/** @type {string[] | undefined} */ (undefined));
+  const [unmatched, setUnmatched] = useState(/** @type {Api.FolderSettings["unmatched"]} */ (undefined));
   const set = Object.fromEntries(Object.entries(edits).filter(([key, value]) => value !== saved[key]));
   async function save() {
     const result = await call("folder/set", { name, set });
-    setSaved(valuesOf(result.settings));
+    setSaved(valuesOf(result.settings ?? []));
     setUnmatched(result.unmatched);
     setEdits({});
     notify("Saved the settings");

@@ -86,12 +86,13 @@ export function SetUp() {
 }
 
 /** @param {Api.LeaveResult} props */
-function Departure({ name, previous_home, cut_off, handed_over, not_archived = [] }) {
+function Departure({ name, previous_home, cut_off, handed_over, not_archived }) {
+  const unarchived = not_archived?.join(", ");
   return html`<${Notice} role="status">
     <strong>This machine has left the cluster.</strong>
     <p>Your files were not touched. Its history is kept here until you delete it: <code>${previous_home}</code></p>
     ${!handed_over && html`<p>That may be the only copy.</p>`}
-    ${not_archived.length > 0 && html`<p>Some history of ${not_archived.join(", ")} could not be archived. Keep the files and the <code>.lockstep</code> directory there.</p>`}
+    ${unarchived && html`<p>Some history of ${unarchived} could not be archived. Keep the files and the <code>.lockstep</code> directory there.</p>`}
     ${cut_off && html`<p>The other machines were not told. Remove ${name} on one of them.</p>`}
     <p>If you are done, run <code>lockstep stop</code>.</p>
   <//>`;
@@ -102,7 +103,7 @@ function Departure({ name, previous_home, cut_off, handed_over, not_archived = [
  * @param {Api.LeaveResult} plan
  */
 function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
-  /** @param {string[] | undefined} folders @param {string} what */
+  /** @param {string[] | null} folders @param {string} what */
   const about = (folders, what) => folders?.length && `It may have ${what} in ${folders.join(", ")}.`;
   return [
     cut_off && "It cannot reach the other machines to tell them, and they may be unable to sync without it.",

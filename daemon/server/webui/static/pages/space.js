@@ -16,7 +16,7 @@ export function Space({ folder }) {
   const describe = (data) =>
     html`<${Warning} text=${data.warning} />
       <${Usage} ...${data} />
-      ${data.losses.length > 0 && html`<${Losses} ...${data} />`}
+      ${Boolean(data.losses?.length) && html`<${Losses} ...${data} />`}
       <${Card} title="Files whose history takes the most room">
         <${LargestFiles} folder=${name} files=${data.largest} />
       <//>`;
@@ -24,7 +24,8 @@ export function Space({ folder }) {
 }
 
 /** @param {Api.Space} props */
-function Usage({ folders: [used], advice, held_back }) {
+function Usage({ folders, advice, held_back }) {
+  const [used] = folders ?? [];
   const total = used.local_bytes + used.stored_current_bytes + used.stored_older_bytes;
   /** @param {string} label @param {number} size */
   const row = (label, size) =>
@@ -40,9 +41,9 @@ function Usage({ folders: [used], advice, held_back }) {
       </tbody>
     </table>
     ${
-      (advice.length > 0 || held_back) &&
+      (advice?.length || held_back) &&
       html`<div class="stack padded">
-        ${advice.map((item) => html`<${Advice} ...${item} />`)} ${held_back && html`<${HeldBack} held=${held_back} />`}
+        ${advice?.map((item) => html`<${Advice} ...${item} />`)} ${held_back && html`<${HeldBack} held=${held_back} />`}
       </div>`
     }
   <//>`;
@@ -50,14 +51,14 @@ function Usage({ folders: [used], advice, held_back }) {
 
 /** @param {Api.SpaceAdvice} props */
 function Advice({ cause, summary }) {
-  const settings = folderURL(cause.folder ?? "", "settings");
-  if (cause.code === "space_older") {
+  const settings = folderURL(cause?.folder ?? "", "settings");
+  if (cause?.code === "space_older") {
     return html`<p>
       To keep fewer older versions, change <a href=${settings}>History to keep</a>. The space is freed when this
       machine's checkpoint expires, by default after a week.
     </p>`;
   }
-  const inSettings = ["space_copy_auto", "space_copy_pinned"].includes(cause.code);
+  const inSettings = ["space_copy_auto", "space_copy_pinned"].includes(cause?.code ?? "");
   return html`<p>
     <${Sentence} text=${summary} />
     ${inSettings && html`You can also change this in the <a href=${settings}>folder's settings</a>.`}
@@ -81,7 +82,7 @@ function Losses({ losses, loss_notice }) {
     html`<p>Losing ${remote && "the remote "}<strong>${machine}</strong> would lose ${summary}.</p>`;
   return html`<${Card} title="If a machine is lost">
     <div class="stack padded">
-      ${losses.map(line)} ${loss_notice && html`<p class="muted"><${Sentence} text=${loss_notice} /></p>`}
+      ${losses?.map(line)} ${loss_notice && html`<p class="muted"><${Sentence} text=${loss_notice} /></p>`}
     </div>
   <//>`;
 }
