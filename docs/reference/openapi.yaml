@@ -173,7 +173,7 @@ components:
           description: The default is the head.
           x-omitempty: true
         search:
-          description: Select the names that contain this, ignoring case.
+          description: Select the names that match all of these words, as in find.
           type: string
           x-omitempty: true
         sort:

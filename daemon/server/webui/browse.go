@@ -24,7 +24,7 @@ type browseRequest struct {
 	Rev        api.Rev    `json:"rev,omitzero" doc:"The default is the head."`
 	Deleted    bool       `json:"deleted,omitempty" doc:"List deleted paths instead of existing ones."`
 	Recursive  bool       `json:"recursive,omitempty"`
-	Search     string     `json:"search,omitempty" doc:"Select the names that contain this, ignoring case."`
+	Search     string     `json:"search,omitempty" doc:"Select the names that match all of these words, as in find."`
 	Sort       string     `json:"sort,omitempty" enum:"name,size,time" doc:"Existing directories come first. The default is name. The time is the file's own, or that of its deletion."`
 	Descending bool       `json:"descending,omitempty"`
 	Offset     int        `json:"offset,omitempty" minimum:"0" doc:"Where to continue."`

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/history/search"
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
@@ -33,9 +34,12 @@ func (c caller) list(ctx context.Context, r api.ListRequest) (api.ListPage, erro
 	if err != nil {
 		return page, err
 	}
-	search := strings.ToLower(r.Search)
+	query, err := search.Compile(r.Search)
+	if err != nil {
+		return page, err
+	}
 	for _, e := range found.Entries {
-		if strings.Contains(strings.ToLower(string(e.Name)), search) {
+		if query.Matches(string(e.Name)) {
 			page.List = append(page.List, listEntryOf(path.Join(string(r.Target.Rel), string(e.Name)), e))
 		}
 		if found.More {
