@@ -174,7 +174,7 @@ func TestLinkReachesOnlyItsRoot(t *testing.T) {
 	f.wantHidden(dir, http.StatusNotFound, "secret", "up", "up/secret", "file", `..\secret`, "a/b", "pub/a")
 	f.wantHidden(file, http.StatusNotFound, "a", "sub")
 	f.wantStatus("put", f.put(dir, "new", "x"), http.StatusForbidden)
-	f.wantStatus("add", dir.Add(f.ctx, "new", 1, unread{t}), http.StatusForbidden)
+	f.wantStatus("add", dir.Add(f.ctx, access.Addition{Name: "new", Size: 1}, unread{t}), http.StatusForbidden)
 	if _, err := f.admin.Set(f.ctx, api.ShareSetRequest{Folder: "docs", Name: dir.Share().Name, Write: new(true)}); err == nil {
 		t.Error("a link was given the right to write")
 	}
