@@ -7,6 +7,7 @@ require (
 	github.com/Microsoft/go-winio v0.6.4
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/aymanbagabas/go-udiff v0.4.1
+	github.com/bep/imagemeta v1.1.1
 	github.com/caddyserver/certmagic v0.25.6
 	github.com/cenkalti/backoff/v5 v5.0.3
 	github.com/chromedp/cdproto v0.160.1
@@ -58,7 +59,6 @@ require (
 )
 
 require (
-	github.com/bep/imagemeta v1.1.1 // indirect
 	github.com/caddyserver/zerossl v0.1.6 // indirect
 	github.com/libdns/libdns v1.1.1 // indirect
 	github.com/tus/tusd/v2 v2.9.1 // indirect

@@ -69,7 +69,7 @@ func writeUsage(w *strings.Builder, s api.Space) error {
 		fmt.Fprintf(w, "%s is held back by %s %s; %s\n", size(held.Bytes), checkpoints, heldUntil(held), hintHeldBack)
 	}
 	if s.ReadCache > 0 {
-		fmt.Fprintf(w, "cached for mounts, WebDAV and links: %s more, which `lockstep gc` frees\n", size(s.ReadCache))
+		fmt.Fprintf(w, "cached for thumbnails, mounts, WebDAV and links: %s more, which `lockstep gc` frees\n", size(s.ReadCache))
 	}
 	return nil
 }

@@ -40,6 +40,12 @@ var (
 		Summary: "Read a range of one version, fetching only what is needed",
 		Route:   ByFolder, Guest: GuestAllowed,
 	})
+	// OpDrivePhoto fails like OpDriveRead. Its results are kept in the read cache.
+	OpDrivePhoto = unary[DrivePhotoRequest, DrivePhoto](Operation{
+		Name:    "drive/photo",
+		Summary: "Get a photo's thumbnail, or the date on which it was taken",
+		Route:   ByFolder, Guest: GuestAllowed,
+	})
 	// OpDriveChange returns once the change is durably queued, and the other operations show it. It needs
 	// no quorum. The result is the entry as it was saved, or zero after DriveRemove. If the data ends
 	// early, nothing changes.
@@ -157,6 +163,31 @@ type DriveReadRequest struct {
 	// Offset and Length are in bytes. The daemon recognizes sequential reads, and then reads ahead.
 	Offset int64 `json:"offset,omitempty"`
 	Length int64 `json:"length"`
+}
+
+// PhotoPart is something that is derived from a photo.
+type PhotoPart string
+
+// Parts of a photo.
+const (
+	PhotoThumbnail PhotoPart = "thumbnail"
+	PhotoTaken     PhotoPart = "taken"
+)
+
+// DrivePhotoRequest asks about a version, which it names as a DriveReadRequest does.
+type DrivePhotoRequest struct {
+	Folder string     `json:"folder"`
+	File   DriveEntry `json:"file"`
+	Want   PhotoPart  `json:"want"`
+}
+
+// DrivePhoto has the part that was asked for.
+type DrivePhoto struct {
+	// Thumbnail is a JPEG. If none can be made of this content, Refusal says why.
+	Thumbnail []byte `json:"thumbnail,omitempty"`
+	Refusal   string `json:"refusal,omitempty"`
+	// Taken is zero if the file does not say.
+	Taken time.Time `json:"taken,omitzero"`
 }
 
 // DriveAction is a kind of change.

@@ -86,6 +86,7 @@ func (n *node) api() api.Handlers {
 	api.OpDriveIndex.Handle(h, n.trees.Index)
 	api.OpDriveWatch.Handle(h, n.writer.Watch)
 	api.OpDriveRead.Handle(h, n.reader.Read)
+	api.OpDrivePhoto.Handle(h, n.reader.Photo)
 	api.OpDriveChange.Handle(h, n.writer.Change)
 
 	api.OpPurge.Handle(h, n.purger.Purge)

@@ -162,7 +162,7 @@ func (f *accessFixture) wantNoMention(value any, secrets ...string) {
 // These lists are a security boundary. Read docs/design/security.md before you add to them.
 func TestSessionOperationsArePinned(t *testing.T) {
 	f := newAccessFixture(t)
-	const both = "drive/change drive/list drive/read drive/stat find "
+	const both = "drive/change drive/list drive/photo drive/read drive/stat find "
 	for want, c := range map[string]sessionUser{
 		both + "undo": f.browser(api.ShareAddRequest{Name: "Sam Müller", Write: true}),
 		both + "list log recent rollback share/link share/rm shares show undelete undo": f.device("phone", true),

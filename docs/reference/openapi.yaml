@@ -182,6 +182,7 @@ components:
             - name
             - size
             - time
+            - taken
           type: string
           x-omitempty: true
         target:
@@ -193,6 +194,10 @@ components:
         costly:
           description: Whether a large listing had to be read whole. Ask for its other pages at the same revision, or it is read again.
           type: boolean
+        dates_missing:
+          description: Whether the dates on which some photos were taken could not be read yet. Asking again continues.
+          type: boolean
+          x-omitempty: true
         images:
           description: For each item, its offset among the images, or -1.
           items:
@@ -5909,7 +5914,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: List one page of a directory, sorted by name, size or time
+      summary: List one page of a directory, sorted by name, size, time or date taken
   /api/v1/change:
     post:
       operationId: change

@@ -47,6 +47,7 @@
 //	W22  a large file through a relay, as a ratio to the same through a relaying member
 //	W22b the memory of a relay with 1,000 idle nodes, which run only its client
 //	W23  searches and sorted listings of 100,000 files through the web API, each after a restart
+//	W24  the dates and thumbnails of 5,000 photos of 2 megapixels, before and after a restart, and their purge
 //
 // # Method
 //

@@ -86,6 +86,7 @@ func scenarios() []scenario {
 		relayScenario(),
 		idleRelayScenario(),
 		webScenario(),
+		photosScenario(),
 	}
 }
 

@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -72,35 +74,52 @@ func measureWebRequests(ctx context.Context, r *runner) error {
 
 // timeWebRequest fails unless the answer has items, in the order that was asked for.
 func timeWebRequest(ctx context.Context, node *harness.Node, operation, body string) (time.Duration, error) {
-	login, err := api.OpUILogin.Call(ctx, node.Client(), api.UILoginRequest{})
+	web, err := signIn(ctx, node)
 	if err != nil {
 		return 0, err
 	}
-	url := "http://" + login.Address + "/api/v1/" + operation
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(body))
-	if err != nil {
-		return 0, err
-	}
-	request.Header.Set("Authorization", "Bearer "+login.Token)
-	request.Header.Set("Content-Type", "application/json")
-	request.Close = true
-
 	start := time.Now()
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return 0, err
-	}
-	defer response.Body.Close()
 	var answer struct {
 		Items    []json.RawMessage
 		Unsorted bool
-		Message  string
 	}
-	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
-		return 0, fmt.Errorf("read the answer: %w", err)
+	if err := web.post(ctx, operation, body, &answer); err != nil {
+		return 0, err
 	}
 	if len(answer.Items) == 0 || answer.Unsorted {
-		return 0, fmt.Errorf("the answer has no sorted items: %s %s", response.Status, answer.Message)
+		return 0, errors.New("the answer has no sorted items")
 	}
 	return time.Since(start), nil
+}
+
+// webClient calls a node's web API as its administrator.
+type webClient struct{ address, token string }
+
+func signIn(ctx context.Context, node *harness.Node) (webClient, error) {
+	login, err := api.OpUILogin.Call(ctx, node.Client(), api.UILoginRequest{})
+	return webClient{login.Address, login.Token}, err
+}
+
+func (c webClient) post(ctx context.Context, operation, body string, answer any) error {
+	url := "http://" + c.address + "/api/v1/" + operation
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Authorization", "Bearer "+c.token)
+	request.Header.Set("Content-Type", "application/json")
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		return fmt.Errorf("read the answer: %w", err)
+	}
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s: %s", operation, response.Status, text)
+	}
+	return json.Unmarshal(text, answer)
 }

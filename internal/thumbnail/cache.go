@@ -1,9 +1,11 @@
 package thumbnail
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 )
@@ -14,52 +16,48 @@ const (
 	// timeout limits the time to fetch and decode one image.
 	timeout       = time.Minute
 	maxCacheBytes = 16 << 20
-	// maxRunning limits the images in memory. Each owner has at most one, so it takes two to hold up the others.
-	maxRunning = 2
-	// resultOverhead estimates the bytes that a result takes besides its JPEG.
+	// resultOverhead estimates the bytes that a result takes besides its data.
 	resultOverhead = 512
+	// refusal starts a result that says why there is no thumbnail. No JPEG starts with it.
+	refusal = "!"
 )
 
 // ErrNone is wrapped by the errors that say why an image has no thumbnail.
 var ErrNone = errors.New("there is no thumbnail")
 
-// Image is a file that may get a thumbnail.
+// Store keeps results across restarts. It may lose any of them.
+type Store interface {
+	Load(name string) (data []byte, ok bool)
+	Save(name string, data []byte)
+}
+
+// Image is a file that may be a photo.
 type Image struct {
-	// Owner says for whom the thumbnail is made. Owners share no results, because the speed of an answer
-	// would show that another has the same image.
+	// Owner says who asks. Owners share no results, because the speed of an answer would show that another
+	// has the same image.
 	Owner string
 	// Content identifies the file's bytes, and Size is their number.
 	Content string
 	Size    int64
-	// Read returns them. Cache.Get passes its error on.
-	Read func(context.Context) ([]byte, error)
+	// Read returns a range that is within the file. A Cache passes its error on.
+	Read func(ctx context.Context, offset, length int64) ([]byte, error)
+	// Store may be nil.
+	Store Store
 }
 
-// Cache makes one thumbnail at a time for each owner, and remembers recent results, including failures. They are
-// never written to disk, where they would outlive a purge. It is safe for concurrent use.
+// Cache makes thumbnails and reads dates, and remembers the results, including that an image has none. Recent
+// ones are also in memory, which still helps when the disk is full. It is safe for concurrent use.
 type Cache struct {
-	running chan struct{} // has an element for each image that is being read or decoded
+	decoding, dating *turns
 
-	mu        sync.Mutex
-	turns     map[string]chan struct{} // by owner; full while one of its images is running or is next
-	byContent map[resultKey]result
-	bytes     int
+	mu     sync.Mutex
+	recent map[string][]byte
+	bytes  int
 }
-
-type resultKey struct{ owner, content string }
-
-type result struct {
-	jpeg []byte
-	err  error
-}
-
-func (r result) cost() int { return len(r.jpeg) + resultOverhead }
 
 // NewCache returns an empty Cache.
 func NewCache() *Cache {
-	return &Cache{
-		running: make(chan struct{}, maxRunning), turns: map[string]chan struct{}{}, byContent: map[resultKey]result{},
-	}
+	return &Cache{decoding: newTurns(1), dating: newTurns(datesAtOnce), recent: map[string][]byte{}}
 }
 
 // Get returns the thumbnail of an image, as Make does. The caller must not modify it.
@@ -67,65 +65,112 @@ func (c *Cache) Get(ctx context.Context, image Image) ([]byte, error) {
 	if image.Size > MaxImageBytes {
 		return nil, fmt.Errorf("%w: %w", ErrNone, ErrTooLarge)
 	}
-	key := resultKey{image.Owner, image.Content}
-	if known, ok := c.lookUp(key); ok {
-		return known.jpeg, known.err
+	result, err := c.result(ctx, "thumbnail", image, c.decoding, thumbnailOrRefusal)
+	if why, refused := bytes.CutPrefix(result, []byte(refusal)); refused {
+		return nil, fmt.Errorf("%w: %s", ErrNone, why)
 	}
-	// With one image of each owner in the second queue, owners take turns however many images they have.
-	for _, queue := range []chan struct{}{c.turnOf(image.Owner), c.running} {
-		select {
-		case queue <- struct{}{}:
-			defer func() { <-queue }()
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
-	if known, ok := c.lookUp(key); ok { // An earlier turn was for the same image.
-		return known.jpeg, known.err
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	data, err := image.Read(ctx)
+	return result, err
+}
+
+func thumbnailOrRefusal(ctx context.Context, image Image) ([]byte, error) {
+	data, err := image.Read(ctx, 0, image.Size)
 	if err != nil {
 		return nil, err
 	}
 	jpeg, err := Make(ctx, data)
+	switch {
+	case err == nil:
+		return jpeg, nil
+	case ctx.Err() != nil: // Another attempt may succeed.
+		return nil, fmt.Errorf("%w: %w", ErrNone, err)
+	default:
+		return []byte(refusal + err.Error()), nil
+	}
+}
+
+// Taken returns when a photo was taken, or zero if it does not say. It reads little of the file. The camera's
+// clock counts as local time, because few cameras record a zone, and their photos must mix with those of phones.
+func (c *Cache) Taken(ctx context.Context, image Image) (time.Time, error) {
+	text, err := c.result(ctx, "taken", image, c.dating, func(ctx context.Context, image Image) ([]byte, error) {
+		file := &blockReader{ctx: ctx, image: image, blocks: map[int64][]byte{}}
+		date := readDate(io.NewSectionReader(file, 0, image.Size))
+		return []byte(date), file.err
+	})
+	taken, _ := time.ParseInLocation(exifLayout, string(text), time.Local) // An invalid date is none.
+	return taken, err
+}
+
+// result returns what compute makes of an image. Results are stored under kind, so change that to discard them.
+func (c *Cache) result(ctx context.Context, kind string, image Image, queue *turns,
+	compute func(context.Context, Image) ([]byte, error),
+) ([]byte, error) {
+	name := fmt.Sprintf("%s %q %q", kind, image.Owner, image.Content)
+	if known, ok := c.lookUp(name, image.Store); ok {
+		return known, nil
+	}
+	for _, places := range queue.of(image.Owner) {
+		select {
+		case places <- struct{}{}:
+			defer func() { <-places }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if known, ok := c.lookUp(name, image.Store); ok { // An earlier turn was for the same image.
+		return known, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	made, err := compute(ctx, image)
 	if err != nil {
-		err = fmt.Errorf("%w: %w", ErrNone, err)
+		return nil, err
 	}
-	if err == nil || ctx.Err() == nil {
-		c.remember(key, result{jpeg, err})
+	c.remember(name, made)
+	if image.Store != nil {
+		image.Store.Save(name, made)
 	}
-	return jpeg, err
+	return made, nil
 }
 
-func (c *Cache) turnOf(owner string) chan struct{} {
+func (c *Cache) lookUp(name string, store Store) ([]byte, bool) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.turns[owner] == nil {
-		c.turns[owner] = make(chan struct{}, 1)
+	known, ok := c.recent[name]
+	c.mu.Unlock()
+	if ok || store == nil {
+		return known, ok
 	}
-	return c.turns[owner]
+	return store.Load(name)
 }
 
-func (c *Cache) lookUp(content resultKey) (result, bool) {
+// remember adds a result, and forgets arbitrary others to make room.
+func (c *Cache) remember(name string, made []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	known, ok := c.byContent[content]
-	return known, ok
-}
-
-// remember adds a new result, and forgets arbitrary others to make room.
-func (c *Cache) remember(content resultKey, made result) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.bytes += made.cost()
-	for key, other := range c.byContent {
+	if _, known := c.recent[name]; known {
+		return
+	}
+	c.bytes += len(made) + resultOverhead
+	for key, other := range c.recent {
 		if c.bytes <= maxCacheBytes {
 			break
 		}
-		c.bytes -= other.cost()
-		delete(c.byContent, key)
+		c.bytes -= len(other) + resultOverhead
+		delete(c.recent, key)
 	}
-	c.byContent[content] = made
+	c.recent[name] = made
+}
+
+// turns limits the images that are in memory. An owner gets half the places, so it takes two to hold up the others.
+type turns struct {
+	running chan struct{}
+	byOwner sync.Map // of channels, with an element for each image that is running or is next
+}
+
+func newTurns(perOwner int) *turns { return &turns{running: make(chan struct{}, 2*perOwner)} }
+
+// of returns the queues in which an image needs a place, in order. Since few images of each owner reach the second,
+// owners take turns however many they have.
+func (t *turns) of(owner string) []chan struct{} {
+	own, _ := t.byOwner.LoadOrStore(owner, make(chan struct{}, cap(t.running)/2))
+	return []chan struct{}{own.(chan struct{}), t.running}
 }

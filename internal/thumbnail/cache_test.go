@@ -14,7 +14,7 @@ func TestCacheRemembersFailures(t *testing.T) {
 	cache := NewCache()
 	offline := errors.New("offline")
 	reads := 0
-	broken := Image{Content: "broken", Size: 3, Read: func(context.Context) ([]byte, error) {
+	broken := Image{Content: "broken", Size: 3, Read: func(context.Context, int64, int64) ([]byte, error) {
 		reads++
 		if reads == 1 {
 			return nil, offline
@@ -34,7 +34,7 @@ func TestCacheRemembersFailures(t *testing.T) {
 func TestSlowImagesHoldUpOnlyTheirOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cache := NewCache()
-		stall := func(ctx context.Context) ([]byte, error) {
+		stall := func(ctx context.Context, _, _ int64) ([]byte, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
@@ -44,9 +44,30 @@ func TestSlowImagesHoldUpOnlyTheirOwner(t *testing.T) {
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		read := func(context.Context) ([]byte, error) { return photo(t, 1), nil }
+		read := func(context.Context, int64, int64) ([]byte, error) { return photo(t, 1), nil }
 		if _, err := cache.Get(ctx, Image{Owner: "other", Content: "0", Read: read}); err != nil {
 			t.Error(err)
 		}
 	})
+}
+
+type mapStore map[string][]byte
+
+func (s mapStore) Save(name string, data []byte)   { s[name] = data }
+func (s mapStore) Load(name string) ([]byte, bool) { return s[name], s[name] != nil }
+
+func TestStoredResultsServeOnlyTheirOwner(t *testing.T) {
+	store := mapStore{}
+	for i, step := range []struct {
+		owner string
+		reads bool
+	}{{"anna", true}, {"anna", false}, {"ben", true}} {
+		var read int64
+		image := counted(photo(t, 1), &read)
+		image.Owner = step.owner
+		image.Store = store
+		if _, err := NewCache().Get(t.Context(), image); err != nil || (read > 0) != step.reads {
+			t.Errorf("step %d has read %d bytes: %v", i, read, err)
+		}
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/drive/ondemand"
 	"github.com/lockstep-sync/lockstep/daemon/home/readcache"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -38,6 +39,7 @@ type ReaderOptions struct {
 type Reader struct {
 	opts    ReaderOptions
 	fetcher *ondemand.Fetcher
+	photos  *thumbnail.Cache
 
 	mu       sync.Mutex
 	unpurged map[versionInEpoch]bool
@@ -51,7 +53,10 @@ type versionInEpoch struct {
 
 // NewReader returns a Reader, which must be closed before the stores are.
 func NewReader(o ReaderOptions) *Reader {
-	return &Reader{opts: o, fetcher: ondemand.New(o.Chunks, o.Cache, o.Puller), unpurged: make(map[versionInEpoch]bool)}
+	return &Reader{
+		opts: o, fetcher: ondemand.New(o.Chunks, o.Cache, o.Puller), photos: thumbnail.NewCache(),
+		unpurged: make(map[versionInEpoch]bool),
+	}
 }
 
 // Close stops reading ahead, and waits until that is done.
@@ -96,21 +101,21 @@ func lengthWithin(file api.DriveEntry, offset, length int64) int64 {
 }
 
 func (r *Reader) read(ctx context.Context, f id.Folder, file api.DriveEntry, path string, offset, length int64, w io.Writer) error {
-	switch {
-	case offset < 0 || length < 0:
+	if offset < 0 || length < 0 {
 		return reason.Errorf(reason.InvalidRequest, "the offset and length of a read must not be negative")
-	case file.Kind == api.DriveDirectory:
-		return reason.Errorf(reason.DriveIsDirectory, "%q is a directory", path).WithPath(path)
-	case file.Kind != api.DriveFile:
-		return reason.Errorf(reason.InvalidRequest, "%q is not a file", path)
 	}
 	content, err := r.contentOf(f, file, path)
 	if err != nil {
 		return err
 	}
-	err = r.fetcher.Read(ctx, content, offset, offset+lengthWithin(file, offset, length), w)
+	return r.fetch(ctx, content, path, offset, lengthWithin(file, offset, length), w)
+}
+
+// fetch writes a range that is within the file.
+func (r *Reader) fetch(ctx context.Context, file ondemand.File, path string, offset, length int64, w io.Writer) error {
+	err := r.fetcher.Read(ctx, file, offset, offset+length, w)
 	if errors.Is(err, ondemand.ErrUnavailable) {
-		if pause := r.opts.Pause(f); pause != nil {
+		if pause := r.opts.Pause(file.Epoch.Folder); pause != nil {
 			return reason.Because(reason.DrivePaused, pause).WithPath(path)
 		}
 		return reason.Errorf(reason.DriveUnavailable, "cannot read %q: %w", path, err).WithPath(path)
@@ -121,6 +126,12 @@ func (r *Reader) read(ctx context.Context, f id.Folder, file api.DriveEntry, pat
 // contentOf refuses a version that has been purged since it was opened. Checkpoints may still hold its chunks,
 // which must not come back into the cache.
 func (r *Reader) contentOf(f id.Folder, file api.DriveEntry, path string) (ondemand.File, error) {
+	switch {
+	case file.Kind == api.DriveDirectory:
+		return ondemand.File{}, reason.Errorf(reason.DriveIsDirectory, "%q is a directory", path).WithPath(path)
+	case file.Kind != api.DriveFile:
+		return ondemand.File{}, reason.Errorf(reason.InvalidRequest, "%q is not a file", path)
+	}
 	e, version, err := ParseIDs(file)
 	if err != nil {
 		return ondemand.File{}, err

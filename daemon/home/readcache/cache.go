@@ -1,4 +1,5 @@
-// Package readcache keeps the chunks and tree nodes that were fetched only to be read, as through a mount.
+// Package readcache keeps the chunks and tree nodes that were fetched only to be read, as through a mount,
+// and what was derived from files, such as thumbnails.
 //
 // Nothing counts on them: they are no copy of history, and are never given to peers. So any of them can be
 // deleted at any time, and the least recently used go first.
@@ -162,12 +163,16 @@ func (c *Cache) Has(e Epoch, d id.Digest) bool {
 
 // Get returns the verified content of an object, or false.
 func (c *Cache) Get(e Epoch, kind chunks.Kind, d id.Digest) ([]byte, bool) {
-	k := key{e, d}
+	return c.read(key{e, d}, func(data []byte) bool { return chunks.Verify(kind, d, data) == nil })
+}
+
+// read returns an object's file, or evicts it if it is damaged.
+func (c *Cache) read(k key, isIntact func([]byte) bool) ([]byte, bool) {
 	if !c.use(k) {
 		return nil, false
 	}
 	data, err := os.ReadFile(c.path(k))
-	if err == nil && chunks.Verify(kind, d, data) == nil {
+	if err == nil && isIntact(data) {
 		return data, true
 	}
 	c.lock()

@@ -145,3 +145,28 @@ func FuzzParseEpoch(f *testing.F) {
 		}
 	})
 }
+
+func TestDerivedObjects(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"kept", "torn"} {
+		newCache(dir, 10).Derived(docs).Save(name, []byte("thumbnail"))
+	}
+	c := newCache(dir, 10)
+	derived := c.Derived(docs)
+	if got, _ := derived.Load("kept"); string(got) != "thumbnail" {
+		t.Errorf("after a restart: %q", got)
+	}
+	if err := os.Truncate(c.path(key{docs, derivedID("torn")}), 35); err != nil {
+		t.Fatal(err)
+	}
+	if got, ok := derived.Load("torn"); ok {
+		t.Errorf("after a crash: %q", got)
+	}
+	if err := c.Retain(map[id.Folder]uint64{docs.Folder: 1}); err != nil {
+		t.Fatal(err)
+	}
+	derived.Save("late", []byte("decoding began before the purge"))
+	if left, _ := os.ReadDir(c.opts.Dir); len(left) > 0 {
+		t.Errorf("after a purge: %v", left)
+	}
+}

@@ -25,7 +25,7 @@ type browseRequest struct {
 	Deleted    bool       `json:"deleted,omitempty" doc:"List deleted paths instead of existing ones."`
 	Recursive  bool       `json:"recursive,omitempty"`
 	Search     string     `json:"search,omitempty" doc:"Select the names that match all of these words, as in find."`
-	Sort       string     `json:"sort,omitempty" enum:"name,size,time" doc:"Existing directories come first. The default is name. The time is the file's own, or that of its deletion."`
+	Sort       string     `json:"sort,omitempty" enum:"name,size,time,taken" doc:"Existing directories come first. The default is name. The time is the file's own, or that of its deletion."`
 	Descending bool       `json:"descending,omitempty"`
 	Offset     int        `json:"offset,omitempty" minimum:"0" doc:"Where to continue."`
 	Limit      int        `json:"limit,omitempty"`
@@ -40,6 +40,7 @@ type browseResponse struct {
 	Total        int             `json:"total" doc:"The number of entries on all pages."`
 	Images       []int           `json:"images" nullable:"false" doc:"For each item, its offset among the images, or -1."`
 	TotalImages  int             `json:"total_images"`
+	DatesMissing bool            `json:"dates_missing,omitempty" doc:"Whether the dates on which some photos were taken could not be read yet. Asking again continues."`
 	TooManyFound bool            `json:"too_many_found" doc:"Whether there are too many entries to sort, so that only the first by path were considered."`
 }
 
@@ -197,8 +198,13 @@ func (h filesAPI) browse(ctx context.Context, r browseRequest) (browseResponse, 
 		return browseResponse{}, err
 	}
 	isFiltered := r.Deleted || r.Search != "" // Few entries can then be the result of much reading.
-	isLarge := isFiltered || len(found.entries) > maxCheapEntries
+	isLarge := isFiltered || r.Sort == "taken" || len(found.entries) > maxCheapEntries
 	res.Costly = isLarge && first.Next != "" && first.Revision != 0
+	if r.Sort == "taken" {
+		var complete bool
+		found, complete = h.byDateTaken(ctx, found, first)
+		res.DatesMissing = !complete
+	}
 	res.TooManyFound = found.truncated
 	res.Total = len(found.entries)
 	for i, e := range found.entries {

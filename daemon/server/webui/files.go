@@ -6,7 +6,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
 // filesAPI implements the operations that both listeners offer. It makes no decisions about rights, because it
@@ -17,16 +16,15 @@ type filesAPI struct {
 
 	listings   *listings
 	selections *selections
-	thumbnails *thumbnail.Cache
 }
 
 func newFilesAPI(entry door) filesAPI {
-	return filesAPI{door: entry, listings: newListings(), selections: &selections{}, thumbnails: thumbnail.NewCache()}
+	return filesAPI{door: entry, listings: newListings(), selections: &selections{}}
 }
 
 // register adds the files API. Whatever it adds is also on the public site.
 func (h filesAPI) register(web huma.API) {
-	post(web, "browse", "List one page of a directory, sorted by name, size or time", h.browse)
+	post(web, "browse", "List one page of a directory, sorted by name, size, time or date taken", h.browse)
 	post(web, "thumbnail", "Get a small preview of an image", h.thumbnail)
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "change", "Create a directory, rename or remove a path, or save a text", h.change, withSavedText)

@@ -25,6 +25,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/archive"
+	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
 // filesServer serves the HTTP API for a fixed set of files. Reading a file named "unreadable" fails
@@ -73,6 +74,19 @@ func newFilesServer(t *testing.T, files map[string]string) filesServer {
 			return errors.New("a chunk is damaged")
 		}
 		return err
+	})
+	// Only the PNG files are on the drive.
+	api.OpDriveStat.Handle(node, func(_ context.Context, r api.DriveStatRequest) (api.DriveEntry, error) {
+		if !strings.HasSuffix(string(r.Path), ".png") {
+			return api.DriveEntry{}, errors.New("not on the drive")
+		}
+		return api.DriveEntry{Kind: api.DriveFile, Name: r.Path}, nil
+	})
+	api.OpDrivePhoto.Handle(node, func(ctx context.Context, r api.DrivePhotoRequest) (photo api.DrivePhoto, err error) {
+		if photo.Thumbnail, err = thumbnail.Make(ctx, []byte(files[string(r.File.Name)])); err != nil {
+			photo.Refusal = err.Error()
+		}
+		return photo, nil
 	})
 	auth := &authenticator{file: filepath.Join(t.TempDir(), "token")}
 	token, _, err := auth.issue(false)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -91,6 +92,8 @@ type listedEntry struct {
 
 	key            string // see naturalKey
 	isDir, isImage bool
+	// taken is nil until a request has read the date on which the photo was taken.
+	taken atomic.Pointer[time.Time]
 }
 
 // The approximate bytes in memory, apart from paths and extended attributes.
@@ -143,7 +146,7 @@ func readListing(ctx context.Context, r api.ListRequest, first api.ListPage) (*l
 			shared[key] = rest
 			size += restBytes + len(e.PathB64) + 2*len(e.Target) + 2*len(e.Xattrs)
 		}
-		hasImageName := thumbnail.ImageType(e.Path) != ""
+		hasImageName := thumbnail.IsPhoto(e.Path)
 		listed := &listedEntry{
 			Path: e.Path, Content: e.Content, Size: e.Size, MTime: e.MTime, rest: rest,
 			key:   naturalKey(strings.TrimPrefix(e.Path, first.Path)),

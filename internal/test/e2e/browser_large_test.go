@@ -111,11 +111,12 @@ func TestBrowserLargeDirectories(t *testing.T) {
 
 	// The viewer crosses pages in both directions.
 	measure("viewer", "IMG_0100.jpg", "IMG_0100.jpg ·")
-	b.seeImages(1)
+	b.seePhoto("IMG_0100.jpg")
 	b.do(chromedp.KeyEvent(kb.ArrowLeft))
 	b.see("IMG_0099.jpg ·")
 	measure("next photo, on another page", "Next", "IMG_0100.jpg ·")
 	b.click("Close")
+	b.seeNoViewer()
 
 	start = time.Now()
 	for page := 2; page < photos/100; page++ {

@@ -20,6 +20,7 @@ const libraries = {
   },
 
   photoswipe: { "photoswipe.js": "dist/photoswipe.esm.min.js", "photoswipe.css": "dist/photoswipe.css" },
+  "libheif-js": { "libheif.js": "libheif-wasm/libheif.js", "LICENSE.libheif.txt": "libheif-wasm/LICENSE" },
 
   "tus-js-client": { "tus.js": "dist/tus.min.js" },
 };
@@ -93,5 +94,6 @@ for (const [library, files] of Object.entries(libraries)) {
 }
 for (const [name, text] of Object.entries(declarations)) write(`${name}.d.ts`, `${text}\n`);
 copyPDFData();
+copyFileSync(new URL("libheif-js/libheif-wasm/libheif.wasm", modules), new URL("libheif.wasm", destination));
 write("lucide.js", iconModule());
 write("LICENSES.txt", Object.keys(libraries).map(license).join("\n----\n\n"));

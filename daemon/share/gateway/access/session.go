@@ -215,6 +215,7 @@ func (s *Session) operations() api.Handlers {
 	api.OpDriveStat.Handle(h, files.stat)
 	api.OpDriveList.Handle(h, files.list)
 	api.OpDriveRead.Handle(h, files.read)
+	api.OpDrivePhoto.Handle(h, files.photo)
 	api.OpDriveChange.Handle(h, files.change)
 	if !s.isDevice() {
 		api.OpUndo.Handle(h, past.undoOwn)

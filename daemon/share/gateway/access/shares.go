@@ -43,6 +43,8 @@ const (
 // Reader reads ranges of files. It is implemented by *drive.Reader.
 type Reader interface {
 	ReadTo(ctx context.Context, f id.Folder, file api.DriveEntry, offset, length int64, w io.Writer) error
+	PhotoFor(ctx context.Context, owner string, f id.Folder, file api.DriveEntry, want api.PhotoPart,
+	) (api.DrivePhoto, error)
 }
 
 // Writer plans changes and stores their content. It is implemented by *drive.Writer.

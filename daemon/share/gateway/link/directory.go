@@ -8,13 +8,13 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/internal/archive"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
 const (
@@ -26,13 +26,15 @@ const (
 // errPageFull ends a listing early.
 var errPageFull = errors.New("the page is full")
 
-// directoryPage shows up to pageSize entries that follow each other by name.
+// directoryPage shows up to pageSize entries that follow each other by name, or by the date taken.
 type directoryPage struct {
 	frame
 	Directories, Images, Files []item
 	// Next is the URL of the following page, if there is one.
 	Next           string
 	IsFirst, Empty bool
+	// DatesMissing is true if the page is ByDate, but not all photos could be read yet.
+	ByDate, DatesMissing bool
 }
 
 type item struct {
@@ -47,7 +49,7 @@ func (p *directoryPage) add(entry api.DriveEntry) {
 	switch {
 	case entry.Kind == api.DriveDirectory:
 		p.Directories = append(p.Directories, shown)
-	case thumbnail.ImageType(name) != "":
+	case isPhoto(entry):
 		p.Images = append(p.Images, shown)
 	default:
 		p.Files = append(p.Files, shown)
@@ -63,14 +65,31 @@ func (v *visit) serveDirectory(ctx context.Context) error {
 	case query.Has("zip"):
 		return v.sendZip(ctx)
 	default:
-		return v.showDirectory(ctx, query.Get("after"))
+		return v.showDirectory(ctx, query)
 	}
 }
 
-func (v *visit) showDirectory(ctx context.Context, after string) error {
+func (v *visit) showDirectory(ctx context.Context, query url.Values) error {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	page := directoryPage{frame: v.frame(), IsFirst: after == ""}
+	after := query.Get("after")
+	offset, _ := strconv.Atoi(query.Get("offset")) // An invalid one means the first page.
+	page := directoryPage{frame: v.frame(), IsFirst: after == "" && offset <= 0, ByDate: query.Get("sort") == "taken"}
+	var err error
+	if page.ByDate {
+		err = v.listByDate(ctx, &page, max(offset, 0))
+	} else {
+		err = v.listByName(ctx, &page, after)
+	}
+	if err != nil {
+		return err
+	}
+	page.Empty = len(page.Directories)+len(page.Images)+len(page.Files) == 0
+	writePage(v.w, http.StatusOK, "directory", page)
+	return nil
+}
+
+func (v *visit) listByName(ctx context.Context, page *directoryPage, after string) error {
 	var count int
 	var last string
 	err := v.link.ListAfter(ctx, v.path, after, func(entry api.DriveEntry) error {
@@ -86,8 +105,6 @@ func (v *visit) showDirectory(ctx context.Context, after string) error {
 	if err != nil && !errors.Is(err, errPageFull) {
 		return err
 	}
-	page.Empty = count == 0
-	writePage(v.w, http.StatusOK, "directory", page)
 	return nil
 }
 

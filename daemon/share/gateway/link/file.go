@@ -3,7 +3,6 @@ package link
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"mime"
 	"net/http"
@@ -58,7 +57,9 @@ func (v *visit) serveFile(ctx context.Context, entry api.DriveEntry) error {
 }
 
 // scriptedPreviews lists the formats that are never sent with their own type. The app's preview/link.js shows them.
-var scriptedPreviews = map[string]string{".pdf": "pdf", ".md": "markdown", ".markdown": "markdown", ".svg": "svg"}
+var scriptedPreviews = map[string]string{
+	".pdf": "pdf", ".md": "markdown", ".markdown": "markdown", ".svg": "svg", ".heic": "image", ".heif": "image",
+}
 
 type filePage struct {
 	frame
@@ -146,36 +147,4 @@ func setDisposition(w http.ResponseWriter, disposition, name string) {
 func allowRevalidation(header http.Header, entry api.DriveEntry) {
 	header.Set("Cache-Control", "private, no-cache")
 	header.Set("ETag", strconv.Quote(entry.Version))
-}
-
-func (v *visit) sendThumbnail(ctx context.Context) error {
-	if thumbnail.ImageType(v.name()) == "" {
-		return missingFile
-	}
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
-	defer cancel()
-	content, entry, err := v.link.Open(ctx, v.path)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	read := func(context.Context) ([]byte, error) {
-		data := make([]byte, entry.Size)
-		_, err := io.ReadFull(content, data)
-		return data, err
-	}
-	original := thumbnail.Image{Owner: v.secret, Content: entry.Version, Size: entry.Size, Read: read}
-	image, err := v.thumbnails.Get(ctx, original)
-	contentType := "image/jpeg"
-	if errors.Is(err, thumbnail.ErrNone) {
-		contentType = "image/svg+xml"
-		image = []byte(placeholder)
-	} else if err != nil {
-		return err
-	}
-	v.w.Header().Set("Content-Type", contentType)
-	allowRevalidation(v.w.Header(), entry)
-	v.r.Header.Del("Range")
-	http.ServeContent(v.w, v.r, "", time.Time{}, bytes.NewReader(image))
-	return nil
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
 const (
@@ -30,16 +29,15 @@ const (
 )
 
 type handler struct {
-	shares     *access.Shares
-	log        *slog.Logger
-	thumbnails *thumbnail.Cache
-	zips       chan struct{} // has an element for each archive that is being sent
+	shares *access.Shares
+	log    *slog.Logger
+	zips   chan struct{} // has an element for each archive that is being sent
 }
 
 // NewHandler returns the handler for all paths below /link/. It is safe for concurrent use. The
 // server must limit connections, failures and stalled clients.
 func NewHandler(shares *access.Shares, log *slog.Logger) http.Handler {
-	return &handler{shares: shares, log: log, thumbnails: thumbnail.NewCache(), zips: make(chan struct{}, maxZips)}
+	return &handler{shares: shares, log: log, zips: make(chan struct{}, maxZips)}
 }
 
 // address is the meaning of a URL's path.

@@ -35,6 +35,8 @@ function forgetOverlays() {
   toast.set(null);
 }
 
+export const closeDialog = () => dialog.set(null);
+
 /** Overlays shows the current dialog and toast. */
 export function Overlays() {
   const message = useStore(toast);

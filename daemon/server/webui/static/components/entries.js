@@ -116,6 +116,11 @@ export function SelectionBar({ selection, all, children }) {
  * @param {{pages: Listing}} props
  */
 export function ListingNote({ pages }) {
+  if (pages.data?.dates_missing)
+    return html`<p class="listing-note inline muted">
+      <span class="grow">Some photos may be out of order, because their dates could not be read yet.</span>
+      <button onClick=${pages.reload}>Refresh</button>
+    </p>`;
   if (pages.frozen)
     return html`<p class="listing-note inline muted">
       <span class="grow">This large list does not update by itself.</span>

@@ -1,130 +1,163 @@
-// Thumbnails, and the viewer that steps through the images of a listing.
+// Thumbnails, and the viewer for the images of a listing.
 import { call, download, revision } from "../lib/api.js";
-import { bytes, number } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
 import { loadPage } from "../lib/listing.js";
 import { baseName, display, pathOf, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
+import { folderNamed } from "../lib/session.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
-import { Button, Dialog } from "./actions.js";
-import { ErrorNotice, Icon } from "./basic.js";
-import { LabeledPreview } from "./compare.js";
+import { heicThumbnail, isHEIC } from "../photos/heic.js";
+import { closeDialog, notify } from "./actions.js";
+import { Icon } from "./basic.js";
 
-// A browser opens only six connections to a host. Thumbnails take turns on two, so that the rest
-// of the page never waits for them.
+/** @import { Cursor, Page, Request } from "../lib/listing.js" */
+/** @import { Album, Photo } from "../photos/viewer.js" */
+/** @typedef {ReturnType<typeof versionAt>} Version */
+
+/**
+ * A browser opens only six connections to a host. Thumbnails take turns on two, so that the rest of the page never
+ * waits for them.
+ * @type {Promise<unknown>[]}
+ */
 const lanes = [Promise.resolve(), Promise.resolve()];
 
+/**
+ * loadThumbnail returns a source for an img element.
+ * @param {Version} version
+ * @param {AbortSignal} signal
+ */
 function loadThumbnail(version, signal) {
-  const result = lanes.shift().then(() => call("thumbnail", version, signal));
+  const result = Promise.resolve(lanes.shift()).then(async () => {
+    if (isHEIC(atob(version.target.rel.b64))) {
+      const { url } = await call("link", version, signal);
+      return heicThumbnail(url, signal);
+    }
+    const { jpeg } = await call("thumbnail", version, signal);
+    return `data:image/jpeg;base64,${jpeg}`;
+  });
   lanes.push(result.catch(() => {}));
   return result;
 }
 
-/** Thumbnail loads a preview while it is near the screen. Until then, or if there is none, it is an icon. */
+/**
+ * Thumbnail loads a preview while it is near the screen. Until then, or if there is none, it is an icon.
+ * @param {{version: Version}} props
+ */
 export function Thumbnail({ version }) {
-  const box = useRef();
+  const box = useRef(/** @type {HTMLElement | null} */ (null));
   const [near, setNear] = useState(false);
-  const [jpeg, setJPEG] = useState(null);
+  const [source, setSource] = useState("");
   useEffect(() => {
-    const observer = new IntersectionObserver((changes) => setNear(changes.at(-1).isIntersecting), {
+    const observer = new IntersectionObserver((changes) => setNear(changes[changes.length - 1].isIntersecting), {
       rootMargin: "300px",
     });
-    observer.observe(box.current);
+    if (box.current) observer.observe(box.current);
     return () => observer.disconnect();
   }, []);
   useEffect(() => {
-    if (!near || jpeg) return;
+    if (!near || source) return;
     const controller = new AbortController();
-    loadThumbnail(version, controller.signal).then(
-      (result) => setJPEG(result.jpeg),
-      () => {}, // The icon stays, and the viewer explains or shows the original.
-    );
+    // After a failure the icon stays, and the viewer explains or shows the original.
+    loadThumbnail(version, controller.signal).then(setSource, () => {});
     return () => controller.abort();
   }, [near]);
   return html`<span class="picture" ref=${box}>
-    ${jpeg ? html`<img src="data:image/jpeg;base64,${jpeg}" alt="" />` : html`<${Icon} name="file" />`}
+    ${source ? html`<img src=${source} alt="" />` : html`<${Icon} name="image" />`}
   </span>`;
 }
 
-// neighbor returns the place of the next (by = 1) or previous (by = -1) image, or null if there is none.
-async function neighbor(request, { cursors, page, index }, by, signal) {
-  for (;;) {
-    index += by;
-    if (index >= page.items.length) {
-      if (!page.next) return null;
-      cursors = [...cursors, page.next];
-      page = await loadPage(request, cursors.at(-1), signal);
-      index = -1;
-    } else if (index < 0) {
-      if (cursors.length === 0) return null;
-      cursors = cursors.slice(0, -1);
-      page = await loadPage(request, cursors.at(-1), signal);
-      index = page.items.length;
-    } else if (page.images[index] >= 0) {
-      return { cursors, page, index };
+/**
+ * @typedef {object} ViewerProps
+ * @property {string} folder
+ * @property {Request} request
+ * @property {{cursors: Cursor[], page: Page, index: number}} start the first image to show: the cursors that led to
+ *   its page, that page, and its index there
+ */
+
+/** @param {Page} page */
+const imagesOf = (page) => page.items.filter((_, index) => page.images[index] >= 0);
+
+/**
+ * ListingAlbum has the images of a browse request. It loads further pages as they are reached, in both directions.
+ * @implements {Album}
+ */
+class ListingAlbum {
+  #folder;
+  #request;
+  #rev;
+  /** The cursors that led to the first page that is loaded. */
+  #cursors;
+  #last;
+  #entries;
+  /** The index in the album of the first of the entries. */
+  #first;
+
+  /** @param {ViewerProps} props */
+  constructor({ folder, request, start: { cursors, page, index } }) {
+    this.#folder = folder;
+    this.#request = request;
+    // Staying at one revision keeps new photos from shifting the pages. A login knows no revisions.
+    this.#rev = folderNamed(folder)?.history ? page.revision : null;
+    this.#cursors = cursors;
+    this.#last = page;
+    this.#entries = imagesOf(page);
+    this.#first = page.images.find((offset) => offset >= 0) ?? 0;
+    this.start = page.images[index];
+    this.count = page.total_images;
+    this.isCounted = true;
+  }
+
+  get #end() {
+    return this.#first + this.#entries.length;
+  }
+
+  /** @param {number} index */
+  async at(index) {
+    const request = { ...this.#request, rev: revision(this.#rev) };
+    while (index >= this.#end && this.#last.next) {
+      this.#last = await loadPage(request, this.#last.next);
+      this.#entries.push(...imagesOf(this.#last));
     }
+    while (index < this.#first && this.#cursors.length > 0) {
+      const earlier = imagesOf(await loadPage(request, this.#cursors.at(-2)));
+      this.#cursors = this.#cursors.slice(0, -1);
+      this.#entries.unshift(...earlier);
+      this.#first -= earlier.length;
+    }
+    const entry = this.#entries[index - this.#first];
+    return entry && this.#photoOf(entry);
+  }
+
+  /**
+   * @param {Api.ListEntry} entry
+   * @returns {Photo}
+   */
+  #photoOf(entry) {
+    const path = pathOf(entry);
+    const version = versionAt(this.#folder, path, this.#rev);
+    const isPast = this.#request.rev?.kind !== "head";
+    return {
+      name: display(baseName(path)),
+      size: entry.size,
+      page: folderURL(this.#folder, "view", path, { rev: isPast ? this.#rev : null }),
+      url: async (signal) => (await call("link", version, signal)).url,
+      thumbnail: (signal) => loadThumbnail(version, signal),
+      download: () => download(version),
+    };
   }
 }
 
 /**
- * Viewer steps through the images of a browse request. start is the place of the first one to show:
- * {cursors, page, index}, with the cursors that led to its page, and its index there.
+ * Viewer shows the images of a listing on the whole screen. Open it with openDialog.
+ * @param {ViewerProps} props
  */
-export function Viewer({ folder, request, start }) {
-  const rev = start.page.revision;
-  const [place, setPlace] = useState(start);
-  const [error, setError] = useState(null);
-  const [controller] = useState(() => new AbortController());
-  useEffect(() => () => controller.abort(), []);
-  // Steps wait for each other, so that none is lost while a page loads.
-  const destination = useRef(Promise.resolve(start));
-  function step(by) {
-    destination.current = destination.current.then(async (from) => {
-      try {
-        const to = (await neighbor({ ...request, rev: revision(rev) }, from, by, controller.signal)) ?? from;
-        setPlace(to);
-        setError(null);
-        return to;
-      } catch (failure) {
-        setError(failure);
-        return from;
-      }
-    });
-  }
+export function Viewer(props) {
+  const { data: code, error } = useLoad(() => import("../photos/viewer.js"));
   useEffect(() => {
-    function onKey(event) {
-      const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
-      if (by && !event.altKey) step(by);
-    }
-    addEventListener("keydown", onKey);
-    return () => removeEventListener("keydown", onKey);
-  }, []);
-  const { cursors, page, index } = place;
-  const entry = page.items[index];
-  const path = pathOf(entry);
-  const version = versionAt(folder, path, rev);
-  // In an unsorted listing, the offsets of images count from the start of the page.
-  const offset = page.images[index];
-  const isFirst = offset === 0 && (!page.unsorted || cursors.length === 0);
-  const isLast = offset === page.total_images - 1 && (!page.unsorted || !page.next);
-  const buttons = html`<button type="button" aria-disabled=${isFirst} onClick=${() => step(-1)}>Previous</button>
-    ${!page.unsorted && html`<span class="muted" role="status">${number(offset + 1)} of ${number(page.total_images)}</span>`}
-    <button type="button" aria-disabled=${isLast} onClick=${() => step(1)}>Next</button>`;
-  return html`<${Dialog} title="Photos">
-    <div class="viewer">
-      <${LabeledPreview}
-        key=${path}
-        folder=${folder}
-        rev=${rev}
-        path=${path}
-        size=${entry.size}
-        label="${display(baseName(path))} · ${bytes(entry.size)}"
-      />
-    </div>
-    <${ErrorNotice} error=${error} />
-    <div class="inline">
-      <div class="inline push">${buttons}</div>
-      <a class="button" href=${folderURL(folder, "versions", path, { rev: entry.revision })}>Versions</a>
-      <${Button} icon="download" action=${() => download(version)}>Download<//>
-    </div>
-  <//>`;
+    if (error) notify("The viewer could not be loaded. Reload the page", { failed: true });
+    if (!code) return;
+    const album = new ListingAlbum(props);
+    return new code.Viewer(album, album.start, closeDialog).remove;
+  }, [code, error]);
+  return null;
 }

@@ -4,6 +4,7 @@ import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, versionAt } from "../lib/path.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
+import { heicImage, isHEIC } from "../photos/heic.js";
 import { checkSize, decodeText, kindOf, MAX_BYTES, NoPreview, read, svgURL } from "../preview/content.js";
 import { showDocument } from "../preview/host.js";
 import { Empty, ErrorNotice, Loading } from "./basic.js";
@@ -57,6 +58,7 @@ async function loadView(file, props, signal) {
   if (kind === "text" || isLongMarkdown) return textView(await read(url, "text", signal), size);
 
   checkSize(kind, size);
+  if (isHEIC(file.path)) return html`<${Picture} url=${await heicImage(url, signal)} ...${props} />`;
   if (kind === "image") return html`<${Picture} url=${url} ...${props} />`;
   const content = await read(url, kind, signal);
   if (kind === "svg") return html`<${Picture} url=${await svgURL(content)} ...${props} />`;

@@ -37,6 +37,8 @@ const orders = {
   "-name": "Name, Z to A",
   "-time": "Newest first",
   time: "Oldest first",
+  "-taken": "Date taken, newest first",
+  taken: "Date taken, oldest first",
   "-size": "Largest first",
   size: "Smallest first",
 };

@@ -4,7 +4,7 @@
 
 /** @type {[Kind, RegExp][]} */
 const KINDS = [
-  ["image", /\.(png|jpe?g|gif|webp|avif|bmp)$/i],
+  ["image", /\.(png|jpe?g|gif|webp|avif|bmp|hei[cf])$/i],
   ["svg", /\.svg$/i],
   ["video", /\.(mp4|m4v|mov|webm|ogv)$/i],
   ["audio", /\.(mp3|m4a|aac|flac|wav|ogg|oga|opus)$/i],
@@ -13,7 +13,14 @@ const KINDS = [
 ];
 
 /** MAX_BYTES limits what a phone must hold in memory. Players stream, and a longer text is cut. */
-export const MAX_BYTES = { image: 32 << 20, svg: 8 << 20, pdf: 64 << 20, markdown: 1 << 20, text: 256 << 10 };
+export const MAX_BYTES = {
+  image: 32 << 20,
+  svg: 8 << 20,
+  pdf: 64 << 20,
+  markdown: 1 << 20,
+  text: 256 << 10,
+  header: 128 << 10,
+};
 
 /** NoPreview says why a file cannot be shown, when trying again would not help. */
 export class NoPreview extends Error {}
@@ -66,16 +73,20 @@ export function decodeText(content, isCut = false) {
 }
 
 /**
- * svgURL returns a URL for an <img>, in which no script runs and nothing is loaded. It must not be a blob URL,
+ * dataURL returns a URL for an <img>, in which no script runs and nothing is loaded. It must not be a blob URL,
  * which has our origin when the user opens the image in a tab of its own.
- * @param {ArrayBuffer} content
+ * @param {ArrayBuffer | Blob} content
+ * @param {string} type
  * @returns {Promise<string>}
  */
-export function svgURL(content) {
+export function dataURL(content, type) {
   return new Promise((resolve, reject) => {
     const reader = new FileReader();
     reader.onload = () => resolve(`${reader.result}`);
     reader.onerror = () => reject(reader.error);
-    reader.readAsDataURL(new Blob([content], { type: "image/svg+xml" }));
+    reader.readAsDataURL(new Blob([content], { type }));
   });
 }
+
+/** @param {ArrayBuffer} content */
+export const svgURL = (content) => dataURL(content, "image/svg+xml");

@@ -15,6 +15,13 @@ const MAX_HEIGHT = 30_000;
  */
 export const element = (tag, properties) => Object.assign(document.createElement(tag), properties);
 
+/** @param {HTMLIFrameElement} frame */
+export function sandboxed(frame) {
+  frame.setAttribute("sandbox", "allow-scripts");
+  frame.src = new URL("frame.html", import.meta.url).href;
+  return frame;
+}
+
 /**
  * showDocument fills container, and resolves when the document is shown. Removing the container frees everything.
  * @param {HTMLElement} container
@@ -27,12 +34,10 @@ export async function showDocument(container, { kind, name, content }) {
   if (!code) throw explain("AssetError");
 
   const frame = element("iframe", { title: `Preview of ${name}`, className: `preview-${kind}` });
-  frame.setAttribute("sandbox", "allow-scripts");
-  frame.src = new URL("frame.html", import.meta.url).href;
   const offer = element("div", { className: "preview-offer", role: "status" });
   await new Promise((resolve) => {
     frame.onload = resolve;
-    container.replaceChildren(frame, offer);
+    container.replaceChildren(sandboxed(frame), offer);
   });
 
   const { port1, port2 } = new MessageChannel();
@@ -62,7 +67,7 @@ function toUTF8(content) {
  * readAsset returns null if it may not or cannot load the file.
  * @param {string} name
  */
-async function readAsset(name) {
+export async function readAsset(name) {
   if (!ASSET.test(name)) return null;
   try {
     const response = await fetch(new URL(`../${name}`, import.meta.url));

@@ -1,0 +1,96 @@
+// Opens the photos of a linked directory in the viewer. Without script, each leads to a page of its own.
+import { element } from "../preview/host.js";
+import { heicThumbnail, isHEIC } from "./heic.js";
+import { Viewer } from "./viewer.js";
+
+/** @import { Album, Photo } from "./viewer.js" */
+
+/** @param {Document} page */
+const tilesOf = (page) => [...(page.querySelector(".photos")?.querySelectorAll("a") ?? [])];
+
+/**
+ * @param {HTMLAnchorElement} tile
+ * @returns {Photo}
+ */
+const photoOf = (tile) => ({
+  name: tile.textContent,
+  size: Number(tile.dataset.size),
+  page: tile.href,
+  url: async () => `${tile.href}?view`,
+  thumbnail: async () => tile.querySelector("img")?.src ?? "",
+  download: async () => element("a", { href: `${tile.href}?download`, download: "" }).click(),
+});
+
+/**
+ * fetchPage has the browser parse the page, because Trusted Types let no script do that.
+ * @param {string} url
+ * @returns {Promise<Document>}
+ */
+function fetchPage(url) {
+  return new Promise((resolve, reject) => {
+    const request = new XMLHttpRequest();
+    request.open("GET", url);
+    request.responseType = "document";
+    request.onloadend = () => {
+      if (request.status === 200) resolve(request.response);
+      else reject(new Error("The next photos could not be loaded"));
+    };
+    request.send();
+  });
+}
+
+/**
+ * LinkAlbum has the photos of this page and of those that follow.
+ * @implements {Album}
+ */
+class LinkAlbum {
+  #photos = tilesOf(document).map(photoOf);
+  #lastPage = document;
+
+  get #next() {
+    return this.#lastPage.querySelector("a[rel=next]")?.getAttribute("href");
+  }
+
+  get isCounted() {
+    return !this.#next;
+  }
+
+  get count() {
+    return this.#photos.length + (this.#next ? 1 : 0);
+  }
+
+  /** @param {number} index */
+  async at(index) {
+    while (index >= this.#photos.length && this.#next) {
+      this.#lastPage = await fetchPage(this.#next);
+      this.#photos.push(...tilesOf(this.#lastPage).map(photoOf));
+    }
+    return this.#photos[index];
+  }
+}
+
+/** @param {HTMLAnchorElement} tile */
+async function showHEIC(tile) {
+  const src = await heicThumbnail(`${tile.href}?view`);
+  tile.querySelector("img")?.setAttribute("src", src);
+}
+
+let thumbnails = Promise.resolve();
+const observer = new IntersectionObserver((changes) => {
+  for (const { target } of changes.filter((change) => change.isIntersecting)) {
+    observer.unobserve(target);
+    // After a failure, the placeholder stays.
+    thumbnails = thumbnails.then(() => showHEIC(/** @type {HTMLAnchorElement} */ (target))).catch(() => {});
+  }
+});
+
+const album = new LinkAlbum();
+for (const [index, tile] of tilesOf(document).entries()) {
+  if (isHEIC(tile.href)) observer.observe(tile);
+  tile.ariaHasPopup = "dialog";
+  tile.onclick = (event) => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    new Viewer(album, index);
+  };
+}

@@ -1,0 +1,228 @@
+// The full-screen viewer, in the app and on link pages. PhotoSwipe moves and zooms the slides. It would build them and
+// its buttons from strings of HTML, which Trusted Types forbid, so it gets finished elements and has no buttons.
+import { Icon } from "../components/basic.js";
+import { bytes, capitalize, number } from "../lib/format.js";
+import { html, render } from "../lib/view.js";
+import { checkSize, NoPreview } from "../preview/content.js";
+import { element } from "../preview/host.js";
+import PhotoSwipe from "../third_party/photoswipe.js";
+import { heicImage, isHEIC } from "./heic.js";
+
+/**
+ * @typedef {object} Photo
+ * @property {string} name
+ * @property {number} size
+ * @property {string} page the address of the file's own page
+ * @property {(signal: AbortSignal) => Promise<string>} url
+ * @property {(signal: AbortSignal) => Promise<string>} thumbnail a source to show while the photo loads
+ * @property {() => Promise<void>} download
+ */
+
+/**
+ * @typedef {object} Album
+ * @property {number} count Unless isCounted, it is one more than the photos found so far.
+ * @property {boolean} isCounted
+ * @property {(index: number) => Promise<Photo | undefined>} at It may load a page, and so change the count. It is
+ *   not called again until it has finished.
+ */
+
+/** @typedef {{photo?: Photo, view: HTMLElement, width?: number, height?: number, loading: AbortController}} Slide */
+
+const NO_CONTROLS = { close: false, zoom: false, counter: false, preloader: false, arrowPrev: false, arrowNext: false };
+
+await Promise.all(["../third_party/photoswipe.css", "viewer.css"].map(addStyle));
+
+/** @param {string} name */
+function addStyle(name) {
+  const href = new URL(name, import.meta.url).href;
+  return new Promise((onload, onerror) => {
+    document.head.append(element("link", { rel: "stylesheet", href, onload, onerror }));
+  });
+}
+
+/** @param {string} textContent */
+const message = (textContent) => element("div", { className: "pswp__content viewer-message", textContent });
+
+/** Viewer has an entry in the browser's history while it is open, so that Back closes it. */
+export class Viewer {
+  #dialog = element("dialog", { className: "viewer", ariaLabel: "Photos" });
+  #controls = element("div", { className: "viewer-controls" });
+  /** @type {Map<number, Slide>} the current slide and its neighbors */
+  #slides = new Map();
+  /** @type {Promise<unknown>} */
+  #lookups = Promise.resolve();
+  #isLeaving = false;
+  #album;
+  #swiper;
+  #onClose;
+
+  /**
+   * @param {Album} album
+   * @param {number} index of the first photo to show
+   * @param {() => void} [onClose]
+   */
+  constructor(album, index, onClose) {
+    this.#album = album;
+    this.#onClose = onClose;
+    document.body.append(this.#dialog);
+    this.#swiper = this.#newSwiper(index);
+    this.#swiper.init();
+    this.#swiper.element?.removeAttribute("role"); // It is inside a real dialog.
+    this.#swiper.element?.append(this.#controls);
+    this.#dialog.showModal();
+    this.#dialog.onclose = this.#goBack;
+    history.pushState(history.state, "");
+    addEventListener("popstate", this.remove);
+  }
+
+  /** remove closes the viewer, and leaves the history alone. */
+  remove = () => {
+    if (!this.#dialog.isConnected) return;
+    this.#isLeaving = true;
+    removeEventListener("popstate", this.remove);
+    for (const slide of this.#slides.values()) slide.loading.abort();
+    this.#swiper.destroy();
+    this.#dialog.close(); // This returns the focus.
+    this.#dialog.remove();
+    this.#onClose?.();
+  };
+
+  #goBack = () => {
+    if (!this.#isLeaving) history.back();
+    this.#isLeaving = true;
+  };
+
+  /** @param {number} index */
+  #newSwiper(index) {
+    const swiper = new PhotoSwipe({
+      ...NO_CONTROLS,
+      index,
+      appendToEl: this.#dialog,
+      loop: false,
+      preload: [1, 1],
+      bgOpacity: 1,
+      showHideAnimationType: "none",
+      wheelToZoom: true,
+      clickToCloseNonZoomable: false,
+      // The dialog does these.
+      escKey: false,
+      trapFocus: false,
+      returnFocus: false,
+    });
+    swiper.addFilter("numItems", () => this.#album.count);
+    swiper.addFilter("itemData", (_, at) => ({ ...this.#slides.get(at) }));
+    swiper.addFilter("isContentZoomable", (_, content) => content.width > 0);
+    swiper.on("contentLoad", (event) => {
+      event.preventDefault();
+      event.content.element = event.content.data.view ?? message("");
+    });
+    // PhotoSwipe is in the middle of moving its slides when it says this.
+    swiper.on("change", () => queueMicrotask(() => this.#update()));
+    swiper.on("close", this.#goBack);
+    return swiper;
+  }
+
+  /** update loads the slides around the current one, and drops the others. */
+  #update() {
+    if (this.#isLeaving) return;
+    const current = this.#swiper.currIndex;
+    const wanted = [current, current + 1, current - 1].filter((index) => index >= 0 && index < this.#album.count);
+    for (const [index, slide] of this.#slides) {
+      if (wanted.includes(index)) continue;
+      slide.loading.abort();
+      this.#slides.delete(index);
+    }
+    for (const index of wanted) {
+      if (!this.#slides.has(index)) this.#load(index);
+    }
+    // The last pages of an album may turn out to have no photos.
+    if (current >= this.#album.count) this.#swiper.goTo(this.#album.count - 1);
+    this.#showControls();
+  }
+
+  /** @param {number} index */
+  async #load(index) {
+    const waiting = message("Loading…");
+    /** @type {Slide} */
+    const slide = { view: waiting, loading: new AbortController() };
+    const { signal } = slide.loading;
+    /** @param {Partial<Slide>} changes */
+    const show = (changes) => {
+      Object.assign(slide, changes);
+      if (!signal.aborted && !this.#isLeaving) this.#swiper.refreshSlideContent(index);
+    };
+    this.#slides.set(index, slide);
+    try {
+      const lookup = this.#lookups.then(() => this.#album.at(index));
+      this.#lookups = lookup.catch(() => {});
+      const photo = await lookup;
+      show({ photo });
+      if (!photo) throw new Error("This photo is gone");
+      photo.thumbnail(signal).then(
+        (src) => waiting.append(element("img", { src, alt: "" })),
+        () => {}, // The photo itself may still load.
+      );
+      const view = await loadImage(photo, signal);
+      show({ view, width: view.naturalWidth, height: view.naturalHeight });
+    } catch (error) {
+      show({ view: message(explain(error)) });
+    }
+  }
+
+  #showControls(problem = "") {
+    const swiper = this.#swiper;
+    const index = swiper.currIndex;
+    const photo = this.#slides.get(index)?.photo;
+    const { count, isCounted } = this.#album;
+    const download = () => photo?.download().catch((error) => this.#showControls(explain(error)));
+    const showDetails = () => {
+      this.remove();
+      if (photo) location.replace(photo.page);
+    };
+    render(
+      html`<div class="viewer-bar">
+          <${Control} label="Close" icon="x" action=${this.#goBack} />
+          <div role="status">
+            <strong>${photo && `${photo.name} · ${bytes(photo.size)}`}</strong>
+            ${isCounted && `${number(index + 1)} of ${number(count)}`} ${problem}
+          </div>
+          <${Control} label="Details" icon="info" action=${photo && showDetails} />
+          <${Control} label="Download" icon="download" action=${photo && download} />
+        </div>
+        <${Control} label="Previous" icon="chevron-left" action=${index > 0 && (() => swiper.prev())} />
+        <${Control} label="Next" icon="chevron-right" action=${index < count - 1 && (() => swiper.next())} />`,
+      this.#controls,
+    );
+  }
+}
+
+/** @param {{label: string, icon: string, action?: false | (() => void)}} props */
+function Control({ label, icon, action }) {
+  return html`<button aria-label=${label} title=${label} aria-disabled=${!action} onClick=${action || null}>
+    <${Icon} name=${icon} />
+  </button>`;
+}
+
+/** @param {unknown} error */
+function explain(error) {
+  const advice = error instanceof NoPreview ? " Download it to open it." : "";
+  return `${capitalize(/** @type {Error} */ (error).message)}.${advice}`;
+}
+
+/**
+ * @param {Photo} photo
+ * @param {AbortSignal} signal
+ * @returns {Promise<HTMLImageElement>}
+ */
+async function loadImage(photo, signal) {
+  checkSize("image", photo.size);
+  const url = await photo.url(signal);
+  const src = isHEIC(photo.name) ? await heicImage(url, signal) : url;
+  signal.throwIfAborted();
+  const image = element("img", { className: "pswp__img", alt: photo.name, src });
+  signal.addEventListener("abort", () => image.removeAttribute("src")); // This ends the download.
+  return new Promise((resolve, reject) => {
+    image.onload = () => resolve(image);
+    image.onerror = () => reject(new NoPreview("This image cannot be shown"));
+  });
+}
