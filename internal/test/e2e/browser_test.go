@@ -147,7 +147,7 @@ func (b *browser) fill(label, value string) {
 	b.t.Helper()
 	b.until("the field "+label, `(label, value) => {
 		const control = `+findControl+`(label);
-		if (!control) return false;
+		if (!control?.matches("input, select, textarea")) return false;
 		control.value = value;
 		for (const type of ["input", "change"]) control.dispatchEvent(new Event(type, {bubbles: true}));
 		return true;

@@ -29,10 +29,12 @@ export function notify(text, { undo, failed } = {}) {
  */
 export const openDialog = (component, props) => dialog.set(html`<${component} ...${props} key=${Symbol()} />`);
 
+export const dismissToast = () => toast.set(null);
+
 // Whoever signs in next must not inherit a dialog, or an offer to undo.
 function forgetOverlays() {
   dialog.set(null);
-  toast.set(null);
+  dismissToast();
 }
 
 export const closeDialog = () => dialog.set(null);
@@ -40,10 +42,9 @@ export const closeDialog = () => dialog.set(null);
 /** Overlays shows the current dialog and toast. */
 export function Overlays() {
   const message = useStore(toast);
-  const dismiss = () => toast.set(null);
   useEffect(() => {
     if (!message || message.undo || message.failed) return;
-    const timer = setTimeout(dismiss, 6000);
+    const timer = setTimeout(dismissToast, 6000);
     return () => clearTimeout(timer);
   }, [message]);
   useLayoutEffect(() => forgetOverlays, []);
@@ -55,7 +56,7 @@ export function Overlays() {
           <${Icon} name=${message.failed ? "triangle-exclamation-point" : "circle-check"} />
           <span class="grow"><${Sentence} text=${message.text} /></span>
           ${message.undo && html`<${Button} action=${message.undo}>Undo<//>`}
-          <button class="quiet" aria-label="Dismiss" onClick=${dismiss}><${Icon} name="x" /></button>
+          <button class="quiet" aria-label="Dismiss" onClick=${dismissToast}><${Icon} name="x" /></button>
         </div>`
       }
     </div>`;

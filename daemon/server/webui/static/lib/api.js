@@ -30,7 +30,7 @@ export async function call(operation, request, signal, bearer = token.value) {
     throw new Error("Lockstep cannot be reached", { cause });
   }
   if (response.status === 401 && bearer && bearer === token.value) {
-    localStorage.setItem(endedKey, "true");
+    localStorage.setItem(endedKey, bearer);
     signOut();
   }
   if (!response.ok) throw Object.assign(new Error(), body);
@@ -60,13 +60,14 @@ export async function signIn(text) {
 
 /** @param {string} accepted */
 export function keepToken(accepted) {
-  localStorage.removeItem(endedKey);
+  forgetRefusedToken();
   localStorage.setItem(tokenKey, accepted);
   token.set(accepted);
 }
 
-/** wasTurnedAway reports whether the last sign-in ended because its token was refused. */
-export const wasTurnedAway = () => localStorage.getItem(endedKey) !== null;
+/** refusedToken returns the token whose refusal ended the last sign-in. It works again if it was only suspended. */
+export const refusedToken = () => localStorage.getItem(endedKey);
+export const forgetRefusedToken = () => localStorage.removeItem(endedKey);
 
 export function signOut() {
   localStorage.removeItem(tokenKey);

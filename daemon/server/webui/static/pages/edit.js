@@ -1,5 +1,5 @@
 // The text editor. Every keystroke is kept as a draft, until it is saved or the user discards it.
-import { Dialog, openDialog } from "../components/actions.js";
+import { Dialog, dismissToast, openDialog } from "../components/actions.js";
 import { Card, ErrorNotice, Loaded, Notice } from "../components/basic.js";
 import { MAX_EDITED_BYTES } from "../components/fileactions.js";
 import { Breadcrumbs } from "../components/history.js";
@@ -46,6 +46,7 @@ function Editor({ start, write }) {
 
   /** @param {EventOn<HTMLTextAreaElement>} event */
   function onInput({ target: { value } }) {
+    dismissToast(); // An earlier "Saved" is no longer true.
     setEdited(value);
     if (needsSaving(value)) keepDraft({ ...start, text: fromEditable(value, start.text) });
     else discardDraft(start);

@@ -8,6 +8,7 @@ import { html } from "../lib/view.js";
 import { Deleted } from "./deleted.js";
 import { Edit } from "./edit.js";
 import { Files } from "./files.js";
+import { OwnLinks } from "./ownlinks.js";
 import { Timeline } from "./timeline.js";
 import { Versions } from "./versions.js";
 import { View } from "./view.js";
@@ -28,12 +29,13 @@ export function accessNote({ write, upload_only }) {
  */
 export function Folder(props) {
   const { folder, tab } = props;
+  const showsLinks = folder.links && tab === "sharing";
   const note = accessNote(folder);
   const badge = note && html`<span class="badge neutral">${note}</span>`;
   return html`<${PageHeader} title=${titleOf(folder.name)} badge=${badge} />
     <${SessionProblems} />
-    ${folder.history && html`<${Tabs} tabs=${fileTabs} folder=${folder.name} tab=${tab} />`}
-    <${FilePages} ...${props} />`;
+    ${folder.history && html`<${Tabs} tabs=${{ ...fileTabs, sharing: "Sharing" }} folder=${folder.name} tab=${tab} />`}
+    <${showsLinks ? OwnLinks : FilePages} key=${folder.name} ...${props} />`;
 }
 
 /** @param {{tabs: Record<string, string>, folder: string, tab: string}} props */

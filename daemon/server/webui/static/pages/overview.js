@@ -62,7 +62,10 @@ export function Summary({ status }) {
     <//>`;
   });
   const others = status.unsubscribed?.map(
-    (name) => html`<${FolderTile} key=${name} name=${name} note="Not synced on this machine" />`,
+    (name) =>
+      html`<${FolderTile} key=${name} name=${name} note="Not synced on this machine">
+        <button onClick=${() => openDialog(AddFolderDialog, { name })}>Sync here</button>
+      <//>`,
   );
   return html`${notices}
     <ul class="folders" aria-label="Folders">

@@ -3,8 +3,8 @@ import { Form } from "../components/actions.js";
 import { Card, ErrorNotice, Field, Notice } from "../components/basic.js";
 import { isInstalled } from "../components/install.js";
 import { Doorway } from "../components/shell.js";
-import { call, keepToken, signIn, wasTurnedAway } from "../lib/api.js";
-import { Store, useStore } from "../lib/hooks.js";
+import { call, forgetRefusedToken, keepToken, refusedToken, signIn } from "../lib/api.js";
+import { Store, useAction, useStore } from "../lib/hooks.js";
 import { html, useState } from "../lib/view.js";
 import { CodeForm } from "./pair.js";
 
@@ -46,15 +46,31 @@ export function AdminSignIn() {
 export function PublicSignIn() {
   // Whoever has just installed the page on an iPhone arrives here with a code.
   const [hasCode, setHasCode] = useState(isInstalled);
-  const ended = html`<${Notice} tone="warn" role="alert">
-    <strong>Your access has ended</strong>
-    <p>It was revoked, or it has expired. To come back, you need a new pairing code or a login that works.</p>
-  <//>`;
   return html`<${Doorway}>
-    ${wasTurnedAway() && ended}
+    <${Ended} />
     <${Card}><${hasCode ? CodeForm : PasswordForm} /><//>
     <button onClick=${() => setHasCode(!hasCode)}>${hasCode ? "I have a password" : "I have a pairing code"}</button>
   <//>`;
+}
+
+function Ended() {
+  const [refused, setRefused] = useState(refusedToken);
+  const retry = useAction(async (/** @type {string} */ bearer) => {
+    await call("session", {}, undefined, bearer);
+    keepToken(bearer);
+  });
+  if (!refused) return null;
+  function forget() {
+    forgetRefusedToken();
+    setRefused(null);
+  }
+  const actions = html`<button aria-busy=${retry.busy} onClick=${() => retry.run(refused)}>Try again</button>
+    <button onClick=${forget}>Forget it</button>`;
+  return html`<${Notice} tone="warn" role="alert" actions=${actions}>
+      <strong>Your access has ended</strong>
+      <p>It was revoked or suspended, or it has expired. The owner of the files can let you in again.</p>
+    <//>
+    <${ErrorNotice} error=${retry.error} />`;
 }
 
 function PasswordForm() {

@@ -1,0 +1,43 @@
+// The links that a device has made.
+import { Dialog, notify, openDialog } from "../components/actions.js";
+import { Card, Empty, Icon, Loaded } from "../components/basic.js";
+import { call } from "../lib/api.js";
+import { dateTime } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { display, pathOf } from "../lib/path.js";
+import { html } from "../lib/view.js";
+
+/** @param {import("./folder.js").PageProps} props */
+export function OwnLinks({ folder }) {
+  const shares = useLoad((signal) => call("shares", { folder: folder.name }, signal));
+  function list() {
+    const links = shares.data?.guests ?? [];
+    if (links.length === 0) return html`<${Empty} icon="link" title="No links">Make one from the menu of a file.<//>`;
+    return html`<ul class="rows">
+      ${links.map((link) => html`<${LinkRow} key=${link.name} link=${link} changed=${shares.reload} />`)}
+    </ul>`;
+  }
+  return html`<${Card} title="Links made on this device"><${Loaded} from=${shares}>${list}<//><//>`;
+}
+
+/** @param {{link: Api.Guest, changed: () => void}} props */
+function LinkRow({ link, changed }) {
+  const { folder, name, label = name, path = "", upload_only, expires } = link;
+  const place = display(pathOf(typeof path === "string" ? { path } : { path_b64: path.b64 }));
+  const facts = [place || folder, upload_only && "upload only", expires && `until ${dateTime(expires)}`];
+  async function revoke() {
+    await call("share/rm", { folder, name });
+    notify(`Revoked the link ${label}`);
+    changed();
+  }
+  const Confirmation = () =>
+    html`<${Dialog} title="Revoke the link ${label}?" submit="Revoke" danger action=${revoke} />`;
+  return html`<li>
+    <span class="tile neutral"><${Icon} name="link" /></span>
+    <div class="grow">
+      <span class="title">${label}</span>
+      <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
+    </div>
+    <button aria-label="Revoke ${label}" onClick=${() => openDialog(Confirmation)}>Revoke</button>
+  </li>`;
+}

@@ -1,0 +1,202 @@
+package e2e
+
+import (
+	"net/url"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func (a appTest) open(address string) {
+	a.t.Helper()
+	a.do(chromedp.Navigate("about:blank"), chromedp.Navigate(address))
+}
+
+// openSite opens the first page of the site that serves address.
+func (a appTest) openSite(address string) {
+	a.t.Helper()
+	site, err := url.Parse(address)
+	must(a.t, err)
+	a.open(site.Scheme + "://" + site.Host)
+}
+
+// comeBack is what a phone does when the user returns to the page, which then asks for news.
+func (a appTest) comeBack() {
+	a.t.Helper()
+	a.call(`() => document.dispatchEvent(new Event("visibilitychange"))`)
+}
+
+// expectMenu checks all that is offered for a file.
+func (a appTest) expectMenu(name, want string) {
+	a.t.Helper()
+	a.click("Actions for " + name)
+	a.until("the actions "+want, `(want) => {
+		const got = [...document.querySelectorAll("dialog button")].map((e) => e.innerText).join(", ");
+		return got === want || got;
+	}`, want)
+	a.call(`() => document.querySelector("dialog").click()`)
+}
+
+func (a appTest) addDevice(name, right string) api.Pairing {
+	a.t.Helper()
+	return decode[api.Pairing](a.t, a.run("device", "add", name, right, folderName, "--json"))
+}
+
+func TestBrowserPairAndRevoke(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		phone := a.addDevice("phone", "--write")
+		a.open(phone.URL) // as an app that previews the link does
+		a.see("Pair this device")
+		a.inspect("pair")
+		a.open(phone.URL)
+		a.click("Pair this device")
+		a.see("Added by " + a.node.Name)
+		a.inspect("device-home")
+
+		a.click(folderName)
+		a.expectMenu("budget.csv", "Select, Download, Make a link, Edit, Versions, Rename, Move, Delete")
+		a.click("Actions for budget.csv", "Move", "trip", "Move here")
+		a.expect("trip/budget.csv", "train,120\n")
+		a.undo("Moved budget.csv to trip")
+		a.expect("budget.csv", "train,120\n")
+		a.click("budget.csv", "Edit")
+		a.fill("Text", "hotel,340\n")
+		a.click("Save", "Versions")
+		a.see("train,120")
+		a.inspect("device-versions")
+		a.click("Files", "Actions for plan.md", "Delete", "Delete", "Deleted", "Recover plan.md")
+		a.see("Recovered plan.md")
+		a.expect("plan.md", tripPlan("Monday"))
+		a.click("Timeline")
+		a.see("on phone")
+		a.seeNo("Settings")
+		a.inspect("device-timeline")
+		unwanted := a.call(`() => performance.getEntriesByType("resource")
+			.filter((r) => /admin|status|machines|settings/.test(r.name) || r.responseStatus >= 400).map((r) => r.name)`)
+		if unwanted != "" {
+			a.t.Errorf("a device has asked for %s", unwanted)
+		}
+		a.click("Files", "Actions for plan.md", "Make a link")
+		a.fill("Name", "plan")
+		a.click("Create link")
+		a.see("Copy it now")
+		link := a.call(`() => document.querySelector(".command code").textContent`)
+		a.click("Close", "Sharing")
+		a.see("plan.md · until")
+		a.inspect("device-links")
+		a.click("Revoke plan", "Revoke")
+		a.see("No links")
+		visitor{a.t}.get(link, 410)
+
+		// Neither a used code nor an unconfirmed one ends the sign-in.
+		a.open(phone.URL)
+		a.click("Sign out and pair")
+		a.until("a refusal", `() => !!document.querySelector("[role=alert]")`)
+		a.open(a.addDevice("other", "--read").URL)
+		a.see("already signed in as phone")
+		a.inspect("pair-again")
+		a.click("Stay signed in", folderName)
+		a.see("plan.md")
+
+		a.run("device", "rm", "phone")
+		a.comeBack()
+		a.see("Your access has ended")
+		a.click("Try again")
+		a.see("was withdrawn")
+		a.seeNo("plan.md")
+		a.inspect("device-revoked")
+	})
+}
+
+// Chromium only claims to be an iPhone here.
+func TestBrowserPairWithTypedCode(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		agent := emulation.SetUserAgentOverrideParams{UserAgent: "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0)"}
+		_, err := chromedp.Call(a.ctx, emulation.SetUserAgentOverride, agent)
+		must(a.t, err)
+		phone := a.addDevice("phone", "--read")
+		a.open(phone.URL)
+		a.see("Add to Home Screen")
+		a.seeNo("Pair this device")
+		a.inspect("pair-ios")
+		code := a.call(`() => document.querySelector(".command code").innerText`)
+		a.until("icons of the declared sizes", `async () => {
+			const {icons} = await (await fetch(document.querySelector("[rel=manifest]").href)).json();
+			icons.push({src: document.querySelector("[rel=apple-touch-icon]").href, sizes: "180x180"});
+			for (const {src, sizes} of icons) {
+				const {width, height} = await createImageBitmap(await (await fetch(src)).blob());
+				if (sizes !== width + "x" + height) return src;
+			}
+			return true;
+		}`)
+
+		a.openSite(phone.URL)
+		a.click("I have a pairing code")
+		a.fill("Pairing code", " "+code+" ")
+		a.inspect("pair-code")
+		a.click("Pair this device", folderName)
+		a.expectMenu("plan.md", "Select, Download, Make a link, Versions")
+		a.see("Read only")
+		a.seeNo("Upload")
+		a.click("Timeline")
+		a.see("Browse")
+		a.seeNo("Undo")
+	})
+}
+
+// logIn creates a login for the directory "trip", and signs in with it.
+func (a appTest) logIn(name string, flags ...string) {
+	a.t.Helper()
+	args := append([]string{"share", "add", folderName + ":trip", name, "--webdav", "--json"}, flags...)
+	login := decode[api.ShareInvitation](a.t, a.run(args...))
+	a.openSite(login.URL)
+	a.fill("User", login.User)
+	a.fill("Password", "wrong")
+	a.click("Sign in")
+	a.until("a refusal", `() => !!document.querySelector("form [role=alert]")`)
+	a.inspect("login-" + name)
+	a.fill("Password", login.Password)
+	a.click("Sign in")
+}
+
+func TestBrowserLoginRights(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		a.logIn("anna", "--write")
+		a.expectMenu("tickets.txt", "Select, Download, Edit, Rename, Move, Delete")
+		a.seeNo("budget.csv")
+		a.seeNo("Timeline")
+		a.inspect("login-files")
+		a.click("Actions for tickets.txt", "Move", "old", "Move here")
+		a.expect("trip/old/tickets.txt", "Coach 4")
+		a.undo("Moved tickets.txt to old")
+		a.click("tickets.txt")
+		a.see("Coach 4")
+		a.click("Edit")
+		a.fill("Text", "Coach 5")
+		a.click("Save")
+		a.expect("trip/tickets.txt", "Coach 5")
+		a.run("share", "rm", folderName, "anna")
+		a.comeBack()
+		a.see("Your access has ended")
+
+		a.logIn("reader")
+		a.expectMenu("tickets.txt", "Select, Download")
+		a.seeNo("Upload")
+		if a.width == 375 {
+			a.click("Menu")
+		}
+		a.click("Sign out", "Sign out")
+		a.see("Password")
+		a.seeNo("Your access has ended")
+
+		a.logIn("sender", "--upload-only")
+		a.see("Send files to trip")
+		a.inspect("login-inbox")
+		a.chooseFiles(map[string]string{"gift.txt": "for you"})
+		a.expect("trip/gift.txt", "for you")
+		a.seeNo("tickets.txt")
+	})
+}
