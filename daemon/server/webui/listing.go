@@ -22,7 +22,8 @@ func (c caller) list(ctx context.Context, r api.ListRequest) (api.ListPage, erro
 		return api.OpList.Call(ctx, c.Node, r)
 	}
 	found, err := api.OpDriveList.Call(ctx, c.Node, api.DriveListRequest{
-		DriveTree: api.DriveTree{Folder: r.Target.Folder}, Path: r.Target.Rel, After: api.RawPath(r.Cursor), Limit: r.Limit,
+		DriveTree: api.DriveTree{Folder: r.Target.Folder}, Path: r.Target.Rel,
+		After: api.RawPath(r.Cursor), Limit: r.Limit,
 	})
 	page := api.ListPage{Folder: r.Target.Folder}
 	page.Path, page.PathB64 = api.EncodePath(string(r.Target.Rel))
@@ -51,7 +52,8 @@ func (c caller) list(ctx context.Context, r api.ListRequest) (api.ListPage, erro
 }
 
 func listEntryOf(p string, e api.DriveEntry) api.ListEntry {
-	listed := api.ListEntry{PathState: api.PathState{Kind: string(e.Kind), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode)}}
+	var listed api.ListEntry
+	listed.PathState = api.PathState{Kind: string(e.Kind), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode)}
 	listed.Path, listed.PathB64 = api.EncodePath(p)
 	if !e.ModTime.IsZero() {
 		listed.MTime = new(e.ModTime)

@@ -2,6 +2,7 @@ package webui
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"net/http"
 	"slices"
@@ -57,4 +58,15 @@ func TestSelectRange(t *testing.T) {
 			t.Errorf("%q: got %v, want %v", header, got, want)
 		}
 	}
+}
+
+func FuzzPublicBodyAndBase(f *testing.F) {
+	f.Add(`{"paths":[{"b64":"/w=="},1e999]}`)
+	f.Add("eyJpZCI6IjAxIn0")
+	f.Fuzz(func(t *testing.T, input string) {
+		if unmarshalLimited([]byte(input), new(any)) == nil && !json.Valid([]byte(input)) {
+			t.Error("invalid JSON was accepted")
+		}
+		_, _ = decodeBase(input) // must not panic
+	})
 }

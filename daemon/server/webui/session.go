@@ -107,7 +107,9 @@ func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 		return sessionResponse{}, err
 	}
 	for _, f := range others {
-		res.Folders = append(res.Folders, sessionFolder{Name: f.Name, Title: f.Name, Write: true, History: true, Links: true})
+		res.Folders = append(res.Folders, sessionFolder{
+			Name: f.Name, Title: f.Name, Write: true, History: true, Links: true,
+		})
 		fmt.Fprintln(state, f.ID, f.HeadRevision)
 	}
 	slices.SortFunc(res.Folders, func(a, b sessionFolder) int { return strings.Compare(a.Name, b.Name) })

@@ -109,11 +109,13 @@ func (h filesAPI) zipLink(ctx context.Context, r zipLinkRequest) (zipLinkRespons
 		return zipLinkResponse{}, err
 	}
 	if len(page.List) == 1 && page.List[0].Path == page.Path {
-		return zipLinkResponse{}, newError(http.StatusUnprocessableEntity, "the target is not a directory", "use link to download a file")
+		return zipLinkResponse{}, newError(http.StatusUnprocessableEntity,
+			"the target is not a directory", "use link to download a file")
 	}
 	for _, p := range r.Paths {
 		if dir != "" && !strings.HasPrefix(string(p), dir+"/") {
-			return zipLinkResponse{}, newError(http.StatusUnprocessableEntity, fmt.Sprintf("%q is not in %q", p, dir), "give paths relative to the folder")
+			return zipLinkResponse{}, newError(http.StatusUnprocessableEntity,
+				fmt.Sprintf("%q is not in %q", p, dir), "give paths relative to the folder")
 		}
 	}
 	if len(r.Paths) == 0 {
@@ -162,7 +164,8 @@ func (s selection) walk(ctx context.Context, visit func(path string, e api.ListE
 			return errRevisionGone
 		}
 		if len(first.List) == 0 { // A selected directory is otherwise implied by its entries.
-			if err := visit(string(waiting[0]), api.ListEntry{PathState: api.PathState{Kind: "directory"}}); err != nil {
+			empty := api.ListEntry{PathState: api.PathState{Kind: "directory"}}
+			if err := visit(string(waiting[0]), empty); err != nil {
 				return err
 			}
 		}
