@@ -171,7 +171,7 @@ function Options({ folder, query, searchBox, order, view, show }) {
 
 /** @param {Directory} directory */
 function Entries(directory) {
-  const { folder, entries, request, pages, order, selection, show } = directory;
+  const { folder, entries, request, order, selection, show } = directory;
   if (entries.length === 0 && request.search) return html`<${Empty} icon="search" title="No names match" />`;
   if (entries.length === 0) return html`<${Empty} icon="folder" title="This directory is empty" />`;
   const items = entries.map((entry) => present(directory, entry));
