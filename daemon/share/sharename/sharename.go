@@ -59,3 +59,6 @@ func Plain(written string) string {
 	sum := id.Sum([]byte(folded))
 	return fmt.Sprintf("%.50s-%x", id.MakeName(plain, "name"), sum[:3])
 }
+
+// Matches reports whether what someone has typed stands for a plain name.
+func Matches(typed, plain string) bool { return Check(typed) == nil && Plain(typed) == plain }

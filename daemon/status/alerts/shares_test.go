@@ -69,3 +69,25 @@ func TestLoginsAndLinksShareOneAlert(t *testing.T) {
 	w.expect(`added 3 logins or links to the folder docs, the last of them "last"`)
 	w.expect("`lockstep share ls docs`") // One of them still works.
 }
+
+func TestAlertOffersOnlyItsOwnDevice(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	add := func(n byte) {
+		w.DoInCluster(command.ShareCmd{
+			Op: command.DeviceAdd, ID: command.ShareID{n}, Name: "phone", Invitation: id.Digest{n},
+			Grants: []command.Grant{{Folder: w.Folder}},
+		})
+		w.DoInCluster(command.ShareCmd{Op: command.DevicePair, Invitation: id.Digest{n}, Secret: id.Digest{n, n}})
+	}
+	add(1)
+	w.expect("`lockstep device rm phone`")
+	first := w.service.List()[0].Shares
+	w.DoInCluster(command.ShareCmd{Op: command.DeviceRevoke, ID: command.ShareID{1}})
+	w.expect("revoked, but may have been used")
+	add(2)
+	second := w.service.List()[0].Shares
+	if len(first) != 1 || len(second) != 1 || first[0].ID == second[0].ID {
+		t.Errorf("the alert offers %v and then %v", first, second)
+	}
+}

@@ -76,7 +76,7 @@ func TestActionIsNotUndoneBeforeItTakesEffect(t *testing.T) {
 	v := w.Machine.View()
 	defer v.Close()
 	w.set(meta.OptionCopies, "1")
-	if since, err := w.service.state.Alerts[0].since(v); since != nil || err != nil {
+	if since, err := w.service.state.Alerts[0].since(v, w.service.opts.Now()); since != nil || err != nil {
 		t.Errorf("got %v, %v", since, err)
 	}
 }

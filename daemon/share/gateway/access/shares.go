@@ -9,7 +9,6 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,9 +109,7 @@ func New(o Options) *Shares { return &Shares{opts: o, memories: make(map[command
 
 // Login admits a WebDAV login. It fails with ErrDenied, or with ErrEnded if the password was once right.
 func (s *Shares) Login(user, password string) (*Access, error) {
-	hasName := func(share meta.Share) bool {
-		return strings.EqualFold(share.Name, user) || strings.EqualFold(share.Name, sharename.Plain(user))
-	}
+	hasName := func(share meta.Share) bool { return sharename.Matches(user, share.Name) }
 	return s.admit(command.ShareLogin, password, hasName)
 }
 

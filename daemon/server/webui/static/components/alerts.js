@@ -3,17 +3,23 @@ import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
-import { Button, openDialog } from "./actions.js";
+import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Notice, Sentence } from "./basic.js";
 import { RollbackDialog } from "./restore.js";
+
+/** @typedef {import("../lib/status.js").Status} Status */
 
 // Further alerts are shown on request, so that they do not fill a phone's screen. Mass rewrites are always shown.
 const SHOWN = 2;
 
+/** @param {Api.Alert[]} alerts */
 const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) => id) });
 
-const isRewrite = (alert) =>
-  ["files_rewritten", "guest_deleted_files", "mount_deleted_files"].includes(alert.cause.code);
+/** @param {Api.Alert} alert */
+const codeOf = (alert) => alert.cause?.code ?? "";
+
+/** @param {Api.Alert} alert */
+const isRewrite = (alert) => ["files_rewritten", "guest_deleted_files", "mount_deleted_files"].includes(codeOf(alert));
 
 const NEWS = [
   "left_to_server",
@@ -23,21 +29,39 @@ const NEWS = [
   "folder_shared",
   "login_added",
   "link_added",
+  "device_added",
   "access_added",
 ];
-const isNews = (alert) => NEWS.includes(alert.cause.code) && !alert.urgent;
+/** @param {Api.Alert} alert */
+const isNews = (alert) => NEWS.includes(codeOf(alert)) && !alert.urgent;
 
+/** @param {Api.AlertShare} share */
+const revokeButton = (share) =>
+  html`<button class="danger" onClick=${() => openDialog(RevokeDialog, share)}>Revoke ${share.name}</button>`;
+
+/** @param {Api.AlertShare} share */
+function RevokeDialog({ id, name }) {
+  async function revoke() {
+    const { kind } = await call("share/revoke", { id });
+    notify(`Revoked the ${kind} ${name}`);
+  }
+  return html`<${Dialog} title="Revoke ${name}?" submit="Revoke" danger action=${revoke}>
+    <p>Its access ends for good. Files that were added with it stay.</p>
+  <//>`;
+}
+
+/** @param {{alert: Api.Alert, status: Status}} props */
 function Alert({ alert, status }) {
-  const { folder, revision } = alert.cause;
+  const { folder = "", revision = 0 } = alert.cause ?? {};
   const inCheckpoints = alert.hint.includes("lockstep checkpoints");
-  const isAboutRevisions = isRewrite(alert) || ["removed_author", "former_identity"].includes(alert.cause.code);
+  const isAboutRevisions = isRewrite(alert) || ["removed_author", "former_identity"].includes(codeOf(alert));
   const hasTimeline = isAboutRevisions && status.folders.some(({ name }) => name === folder);
   const canRollBack = isRewrite(alert) && hasTimeline && !inCheckpoints;
   const rollBack = () => openDialog(RollbackDialog, { folder, to: revision });
   const actions = html`${canRollBack && html`<button onClick=${rollBack}>Review rollback</button>`}
     ${hasTimeline && html`<a class="button" href=${folderURL(folder, "timeline")}>Open timeline</a>`}
     ${inCheckpoints && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
-    <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
+    ${alert.shares?.map(revokeButton)} <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
   const tone = isNews(alert) ? "info" : "warn";
   return html`<${Notice} tone=${alert.urgent ? "bad" : tone} actions=${actions}>
     <${isNews(alert) ? "span" : "strong"}><${Sentence} text=${alert.message} /><//>
@@ -48,13 +72,14 @@ function Alert({ alert, status }) {
 /**
  * Alerts lists the alerts that may need action or, with news, those that only inform. It can be limited to the folder named
  * only. Urgent ones come first, then the newest.
+ * @param {{status: Status, only?: string, news?: boolean}} props
  */
 export function Alerts({ status, only, news = false }) {
   const [expanded, setExpanded] = useState(false);
   const alerts = (status.alerts ?? [])
-    .filter(({ cause }) => !only || cause.folder === only)
+    .filter(({ cause }) => !only || cause?.folder === only)
     .filter((alert) => isNews(alert) === news)
-    .sort((a, b) => b.urgent - a.urgent || b.id - a.id);
+    .sort((a, b) => Number(b.urgent) - Number(a.urgent) || b.id - a.id);
   const first = alerts.filter((alert, i) => i < SHOWN || isRewrite(alert));
   const shown = expanded ? alerts : first;
   const hidden = alerts.length - shown.length;

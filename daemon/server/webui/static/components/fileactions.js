@@ -2,7 +2,7 @@
 import { download } from "../lib/api.js";
 import { versionAt } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
-import { canRestore } from "../lib/session.js";
+import { admin, canRestore } from "../lib/session.js";
 import { openDialog } from "./actions.js";
 import { iconOf } from "./entries.js";
 import { rearrangements } from "./organize.js";
@@ -36,6 +36,12 @@ export async function makeLink({ folder, path, rev }, isDirectory = false) {
   openDialog(LinkDialog, { folder: folder.name, path, isDirectory, rev });
 }
 
+/** @param {Place} place */
+async function shareDirectory({ folder, path }) {
+  const { LoginDialog } = await import("./links.js");
+  openDialog(LoginDialog, { folder: folder.name, path });
+}
+
 /**
  * @param {Place} place @param {Api.ListEntry} entry @param {(paths: string[]) => void} onGone
  * @returns {import("./menu.js").MenuItems}
@@ -46,6 +52,7 @@ export function actionsOn(place, entry, onGone) {
   const hasContent = entry.kind !== "symlink";
   const hasVersions = folder.history && !isDirectory;
   const isEditable = canChange(place) && mayBeText(entry) && entry.size <= MAX_EDITED_BYTES;
+  const isShareable = admin.value !== null && folder.links && isDirectory && rev === undefined;
   const isRestorable = canRestore(folder.name) && rev !== undefined;
 
   const save = () => download(versionAt(folder.name, path, rev), isDirectory ? "zip-link" : "link");
@@ -55,6 +62,7 @@ export function actionsOn(place, entry, onGone) {
   return [
     hasContent && { label: "Download", icon: "download", action: save },
     hasContent && folder.links && { label: "Make a link", icon: "link", action: () => makeLink(place, isDirectory) },
+    isShareable && { label: "Share with someone", icon: "lock", action: () => shareDirectory(place) },
     isEditable && { label: "Edit", icon: "file-text", action: edit },
     hasVersions && { label: "Versions", icon: "clock", action: showVersions },
     isRestorable && { label: "Restore", icon: "rotate-ccw", action: restore },

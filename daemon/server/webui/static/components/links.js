@@ -3,6 +3,7 @@ import { call, revision } from "../lib/api.js";
 import { dateTime, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, target } from "../lib/path.js";
+import { admin } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, openDialog } from "./actions.js";
 import { Field } from "./basic.js";
@@ -13,25 +14,31 @@ import { readOrWrite, requestOf, TermsFields, termsOf } from "./terms.js";
 const WEEK_MS = 7 * 24 * 3600 * 1000;
 const DEFAULT_QUOTA = 10 * 2 ** 30;
 
-// Site says who would serve a new link or login. After turning links on, the user returns through reopen.
+/**
+ * Site says who would serve a new link or login. After turning links on, the user returns through reopen.
+ * @param {{folder: string, reopen: () => void}} props
+ */
 function Site({ folder, reopen }) {
   const { data } = useLoad((signal) => call("shares", { folder }, signal), folder);
   return data && html`<${Serving} ...${data} turnOn=${() => openDialog(PublicDialog, { next: reopen })} />`;
 }
 
-/** LinkDialog makes a link to a path. If rev is a number, the link stays at that revision. */
+/**
+ * LinkDialog makes a link to a path. If rev is a number, the link stays at that revision.
+ * @param {{folder: string, path: string, rev?: number | string, isDirectory?: boolean, changed?: () => void}} props
+ */
 export function LinkDialog(props) {
   const { folder, path, rev, isDirectory, changed } = props;
   const [name, setName] = useState("");
   const [terms, setTerms] = useState(
     termsOf({ quota: DEFAULT_QUOTA, expires: new Date(Date.now() + WEEK_MS).toISOString() }),
   );
-  const [link, setLink] = useState(null);
+  const [link, setLink] = useState(/** @type {Api.ShareLink | null} */ (null));
   async function create() {
     const { upload_only, quota, expires } = requestOf(terms);
-    const place = { target: target(folder, path), rev: rev && revision(rev) };
+    const place = { target: target(folder, path), rev: rev ? revision(rev) : undefined };
     const limits = { quota, no_quota: !quota, expires, never_expires: !expires };
-    setLink(await call("share/link", { ...place, name: name.trim().toLowerCase(), upload_only, ...limits }));
+    setLink(await call("share/link", { ...place, name: name.trim(), upload_only, ...limits }));
     changed?.();
     return false;
   }
@@ -39,7 +46,7 @@ export function LinkDialog(props) {
     if (terms.access === "upload")
       return "add files to this directory. They see nothing of what is in it, and cannot replace anything";
     return rev
-      ? `view and download this as it was in ${revisionName(rev)}`
+      ? `view and download this as it was in ${revisionName(Number(rev))}`
       : "view and download this, including later changes";
   }
   const choices = isDirectory && !rev ? { read: "View and download", upload: "Upload only" } : null;
@@ -47,14 +54,14 @@ export function LinkDialog(props) {
   const form = html`<p>
       Anyone who has the link can ${effect()}.${hidesNames && " Names that start with a dot stay hidden."}
     </p>
-    <${Site} folder=${folder} reopen=${() => openDialog(LinkDialog, props)} />
+    ${admin.value && html`<${Site} folder=${folder} reopen=${() => openDialog(LinkDialog, props)} />`}
     <${TermsFields} terms=${terms} onTerms=${setTerms} choices=${choices} />
     <${Field}
       label="Name"
       placeholder="Optional"
       value=${name}
       onValue=${setName}
-      help="It appears in the Sharing tab and in history. Use letters, digits and hyphens."
+      help="It helps you to tell your links apart."
     />`;
   return html`<${Dialog}
     title="Link to ${display(baseName(path)) || folder}"
@@ -65,9 +72,9 @@ export function LinkDialog(props) {
   <//>`;
 }
 
+/** @param {Api.ShareLink} props */
 function NewLink({ url, name, expires, ...serving }) {
-  const { data } = useLoad((signal) => call("qr", { text: url }, signal), url);
-  return html`${data && html`<img class="qr" src="data:image/png;base64,${data.png}" alt="QR code of the link" />`}
+  return html`<${QRCode} text=${url} alt="QR code of the link" />
     <${Command} text=${url} />
     <${Serving} ...${serving} />
     <p class="muted">
@@ -77,38 +84,53 @@ function NewLink({ url, name, expires, ...serving }) {
     </p>`;
 }
 
-/** LoginDialog creates a WebDAV login. */
-export function LoginDialog({ folder, changed }) {
+/** @param {{text: string, alt: string}} props */
+export function QRCode({ text, alt }) {
+  const { data } = useLoad((signal) => call("qr", { text }, signal), text);
+  return data && html`<img class="qr" src="data:image/png;base64,${data.png}" alt=${alt} />`;
+}
+
+/**
+ * LoginDialog creates a login for a folder or, with a path, for one of its directories.
+ * @param {{folder: string, path?: string, changed?: () => void}} props
+ */
+export function LoginDialog(props) {
+  const { folder, path = "", changed } = props;
   const [name, setName] = useState("");
-  const [terms, setTerms] = useState(termsOf(null));
-  const [login, setLogin] = useState(null);
+  const [terms, setTerms] = useState(termsOf());
+  const [login, setLogin] = useState(/** @type {Api.ShareInvitation | null} */ (null));
   async function create() {
-    setLogin(await call("share/add", { folder, name: name.trim().toLowerCase(), webdav: true, ...requestOf(terms) }));
-    changed();
+    const { rel } = target(folder, path);
+    setLogin(await call("share/add", { folder, path: rel, name, webdav: true, ...requestOf(terms) }));
+    changed?.();
     return false;
   }
-  const form = html`<p>A login lets a WebDAV app or a file manager open ${folder}, without Lockstep.</p>
-    <${Site} folder=${folder} reopen=${() => openDialog(LoginDialog, { folder, changed })} />
+  const place = display(baseName(path)) || folder;
+  const form = html`<p>A login opens ${place} in a browser or a WebDAV app. It shows nothing else, and no history.</p>
+    <${Site} folder=${folder} reopen=${() => openDialog(LoginDialog, props)} />
     <${Field}
       label="Name"
-      placeholder="phone"
+      placeholder="Sam Müller"
       required
       value=${name}
       onValue=${setName}
-      help="Its changes appear under this name. Use letters, digits and hyphens."
+      help="Its changes appear under this name."
     />
     <${TermsFields} terms=${terms} onTerms=${setTerms} choices=${{ ...readOrWrite, upload: "Upload only" }} />`;
-  return html`<${Dialog} title="WebDAV login for ${folder}" submit=${!login && "Create login"} action=${create}>
+  return html`<${Dialog} title="Login for ${place}" submit=${!login && "Create login"} action=${create}>
     ${login ? html`<${NewLogin} ...${login} />` : form}
   <//>`;
 }
 
-function NewLogin({ url, user, password, ...serving }) {
+/** @param {Api.ShareInvitation} props */
+function NewLogin({ url, browser_url, user, password, ...serving }) {
+  const lines = { "Browser address": browser_url, User: user, Password: password, "WebDAV address": url };
+  /** @param {[string, string | undefined]} entry */
   const line = ([label, text]) =>
     html`<div class="field" role="group" aria-label=${label}>
       <strong>${label}</strong><${Command} text=${text} />
     </div>`;
-  return html`${Object.entries({ Address: url, User: user, Password: password }).map(line)}
+  return html`${Object.entries(lines).map(line)}
     <${Serving} ...${serving} />
-    <p class="muted">Enter these in the app now, because the password cannot be shown again.</p>`;
+    <p class="muted">Copy these now, because the password cannot be shown again.</p>`;
 }

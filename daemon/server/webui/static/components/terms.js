@@ -61,3 +61,12 @@ export function TermsFields({ terms, onTerms, choices = readOrWrite }) {
       help="Leave it empty to share until you revoke it."
     />`;
 }
+
+/**
+ * ShareName shows how a name was written, and its plain form. A label alone could pose as another name.
+ * @param {{name: string, label?: string}} props
+ */
+export function ShareName({ name, label = name }) {
+  const differs = label.toLowerCase() !== name;
+  return html`<bdi class="title">${label}</bdi>${differs && html`<span class="muted">${name}</span>`}`;
+}

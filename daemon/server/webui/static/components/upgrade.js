@@ -28,7 +28,7 @@ export function Upgrade({ status }) {
   <//>`;
 }
 
-function FinishDialog() {
+export function FinishDialog() {
   const preview = useLoad((signal) => call("upgrade/finish", { dry_run: true }, signal));
   async function finish() {
     await call("upgrade/finish", {});

@@ -1,6 +1,7 @@
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
+import { DevicesCard } from "../components/devices.js";
 import { Invites } from "../components/invites.js";
 import { LostSite, PublicCard } from "../components/public.js";
 import { RelayAdvice, RelayCard } from "../components/relay.js";
@@ -49,6 +50,7 @@ export function Machines({ status }) {
       <${Sentence} text=${(messages.quorum_advice ?? messages.tolerance)?.message} />
     <//>
     <${Invites} status=${status} />
+    <${DevicesCard} />
     <${PublicCard} status=${status} />
     <${RelayCard} status=${status} />
     ${

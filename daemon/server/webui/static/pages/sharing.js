@@ -4,7 +4,7 @@ import { Badge, Card, Empty, Field, Icon, Loaded, Notice, Sentence } from "../co
 import { Command } from "../components/command.js";
 import { LinkDialog, LoginDialog } from "../components/links.js";
 import { PublicDialog, Serving } from "../components/public.js";
-import { readOrWrite, requestOf, TermsFields, termsOf, usage } from "../components/terms.js";
+import { readOrWrite, requestOf, ShareName, TermsFields, termsOf, usage } from "../components/terms.js";
 import { call } from "../lib/api.js";
 import { dateTime, revisionName } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
@@ -12,12 +12,18 @@ import { display, pathOf } from "../lib/path.js";
 import { accessName, live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
+/** @typedef {{folder: string, changed: () => void}} FolderProps */
+/** @typedef {FolderProps & {guest: Api.Guest}} GuestProps */
+/** @typedef {{title: string, add: string, dialog: (props: FolderProps) => Children, none: Children}} Section */
+
 const REFRESH_MS = 3000;
 
+/** @param {{folder: Api.FolderStatus}} props */
 export function Sharing({ folder }) {
   return folder.share ? html`<${Terms} share=${folder.share} />` : html`<${Shares} folder=${folder.name} />`;
 }
 
+/** @param {{share: Api.AcceptedShare}} props */
 function Terms({ share }) {
   const facts = [
     accessName(share),
@@ -40,7 +46,10 @@ function Terms({ share }) {
   <//>`;
 }
 
-// sections describes the card for each kind of share.
+/**
+ * sections describes the card for each kind of share.
+ * @type {Record<string, Section>}
+ */
 const sections = {
   guest: {
     title: "Guests",
@@ -62,17 +71,22 @@ const sections = {
     title: "WebDAV logins",
     add: "Add a login",
     dialog: LoginDialog,
-    none: html`<p class="padded muted">A login lets a phone or a file manager open this folder.</p>`,
+    none: html`<p class="padded muted">
+      A login lets a browser or a WebDAV app open this folder. To share only one directory, go to Files.
+    </p>`,
   },
 };
 
+/** @param {{folder: string}} props */
 function Shares({ folder }) {
   // Invitations and contact times are not part of the status, so the list is polled.
-  const tick = Math.floor(useStore(live).status.time / REFRESH_MS);
+  const tick = Math.floor((useStore(live).status?.time ?? 0) / REFRESH_MS);
   const shares = useLoad((signal) => call("shares", { folder }, signal), folder, tick);
   const changed = shares.reload;
+  const guests = shares.data?.guests ?? [];
+  /** @param {[string, Section]} entry */
   function card([kind, { title, add, dialog, none }]) {
-    const ofKind = shares.data.guests.filter((guest) => guest.kind === kind);
+    const ofKind = guests.filter((guest) => guest.kind === kind);
     const rows = ofKind.map((guest) => html`<${GuestRow} key=${guest.name} guest=${guest} changed=${changed} />`);
     const button = html`<${Button}
       class=${kind === "guest" ? "primary" : ""}
@@ -90,23 +104,33 @@ function Shares({ folder }) {
       }<//
     >`;
   }
-  function page({ guests, ...serving }) {
+  /** @param {Api.Shares} serving */
+  function page(serving) {
     const needsSite = guests.some(({ kind }) => kind !== "guest");
     const site = needsSite && html`<${Serving} ...${serving} turnOn=${() => openDialog(PublicDialog)} />`;
-    return [Object.entries(sections).map(card), site];
+    const devices = guests.filter(({ kind }) => kind === "device").map(({ name }) => name);
+    const paired = html`<p>These <a href="#/machines">devices</a> can open it too: ${devices.join(", ")}.</p>`;
+    return [Object.entries(sections).map(card), devices.length > 0 && paired, site];
   }
   return html`<${Loaded} from=${shares}>${page}<//>`;
 }
 
-// placeOf says what a link leads to.
+/**
+ * placeOf says what a link leads to.
+ * @param {Api.Guest} share
+ */
 function placeOf({ path, revision, gone }) {
   if (gone) return "Its file or directory has been deleted";
-  const name = path ? display(pathOf({ path, path_b64: path.b64 })) : "The whole folder";
+  const name = path
+    ? display(pathOf(typeof path === "string" ? { path } : { path_b64: path.b64 }))
+    : "The whole folder";
   return revision ? `${name}, as of ${revisionName(revision)}` : name;
 }
 
+/** @type {Record<string, string>} */
 const kindIcons = { guest: "laptop", link: "link", login: "lock" };
 
+/** @type {Record<string, {tone: string, label: string} | undefined>} */
 const states = {
   invited: { tone: "info", label: "Invited" },
   expired: { tone: "warn", label: "Expired" },
@@ -114,29 +138,33 @@ const states = {
   suspended: { tone: "warn", label: "Suspended" },
 };
 
+/** @param {{guest: Api.Guest, changed: () => void}} props */
 function GuestRow({ guest, changed }) {
   const { folder, name, kind, state, accepted, online } = guest;
   const presence = online ? { tone: "good", label: "Online" } : { label: "Offline" };
   const badge = states[guest.left ? "left" : state] ?? (kind === "guest" && presence);
   const facts = [
-    kind === "link" && placeOf(guest),
+    (kind === "link" || guest.path || guest.gone) && placeOf(guest),
+    guest.device && `Made by ${guest.device}`,
     guest.upload_only ? "Upload only" : accessName(guest),
     guest.allow_hooks && "Hooks allowed",
     (guest.write || guest.used > 0) && usage(guest),
     guest.expires && `Until ${dateTime(guest.expires)}`,
-    state === "invited" && `Can accept until ${dateTime(guest.accept_by)}`,
+    state === "invited" && guest.accept_by && `Can accept until ${dateTime(guest.accept_by)}`,
     !online && guest.last_contact && `Last contact ${dateTime(guest.last_contact)}`,
   ];
   async function resume() {
-    await call("share/set", { folder, name, resume: true });
+    const after = await call("share/set", { folder, name, resume: true });
+    if (after.state === "suspended") throw new Error(`first resume the device ${after.device}, under Machines`);
     notify(`Resumed the share with ${name}`);
     changed();
   }
+  /** @param {(props: GuestProps) => Children} dialog */
   const open = (dialog) => () => openDialog(dialog, { folder, guest, changed });
   return html`<li>
     <span class="tile neutral"><${Icon} name=${kindIcons[kind]} /></span>
     <div class="grow">
-      <div class="inline"><span class="title">${name}</span>${badge && html`<${Badge} ...${badge} />`}</div>
+      <div class="inline"><${ShareName} ...${guest} />${badge && html`<${Badge} ...${badge} />`}</div>
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
       ${state === "suspended" && html`<p class="muted">A recovery or a machine's removal suspended it. Resume it only if you know this ${kind}.</p>`}
       ${
@@ -161,13 +189,16 @@ function GuestRow({ guest, changed }) {
   </li>`;
 }
 
-// AddDialog invites a new guest, or replaces the invitation of guest.
+/**
+ * AddDialog invites a new guest, or replaces the invitation of guest.
+ * @param {FolderProps & {guest?: Api.Guest}} props
+ */
 function AddDialog({ folder, guest, changed }) {
-  const [name, setName] = useState(guest?.name ?? "");
+  const [name, setName] = useState(guest?.label ?? guest?.name ?? "");
   const [terms, setTerms] = useState(termsOf(guest));
-  const [invitation, setInvitation] = useState(null);
+  const [invitation, setInvitation] = useState(/** @type {Api.ShareInvitation | null} */ (null));
   async function add() {
-    setInvitation(await call("share/add", { folder, name: name.trim().toLowerCase(), ...requestOf(terms) }));
+    setInvitation(await call("share/add", { folder, name, ...requestOf(terms) }));
     changed();
     return false;
   }
@@ -181,7 +212,7 @@ function AddDialog({ folder, guest, changed }) {
       required
       value=${name}
       onValue=${setName}
-      help="Its changes appear under this name. Use letters, digits and hyphens."
+      help="Its changes appear under this name."
     />
     <${TermsFields} terms=${terms} onTerms=${setTerms} />`;
   return html`<${Dialog} title="Share ${folder}" submit=${!invitation && "Create invitation"} action=${add}>
@@ -189,6 +220,7 @@ function AddDialog({ folder, guest, changed }) {
   <//>`;
 }
 
+/** @param {Api.ShareInvitation & {accept_by: string}} props */
 function Invitation({ folder, name, token, accept_by, replaced, notice }) {
   return html`<p>Send this to ${name}, who installs Lockstep and runs it:</p>
     <${Command} text="lockstep share accept ${token} ~/${folder}" />
@@ -200,9 +232,11 @@ function Invitation({ folder, name, token, accept_by, replaced, notice }) {
     </p>`;
 }
 
+/** @param {GuestProps} props */
 function ChangeDialog({ folder, guest, changed }) {
   const before = termsOf(guest);
   const [terms, setTerms] = useState(before);
+  /** @param {keyof typeof terms} key */
   const edited = (key) => terms[key] !== before[key];
   async function save() {
     // The fields round their values, so send only those that were edited.
@@ -222,7 +256,7 @@ function ChangeDialog({ folder, guest, changed }) {
     title="Share with ${guest.name}"
     submit="Save"
     action=${save}
-    disabled=${!Object.keys(terms).some(edited)}
+    disabled=${JSON.stringify(terms) === JSON.stringify(before)}
   >
     <${TermsFields}
       terms=${terms}
@@ -232,6 +266,7 @@ function ChangeDialog({ folder, guest, changed }) {
   <//>`;
 }
 
+/** @param {GuestProps} props */
 function RevokeDialog({ folder, guest: { name, kind, accepted }, changed }) {
   const isGuest = kind === "guest";
   async function revoke() {
