@@ -160,3 +160,15 @@ func TestBrowserLinkPhotos(t *testing.T) {
 	b.seePhoto("001.jpg")
 	b.see("121 of 122")
 }
+
+// A login's listings have no revisions.
+func TestBrowserLoginPhotos(t *testing.T) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	files := album(t)
+	b.openFolderAs(newLinkOwner(t, ctx, files).uploader())
+	b.click("trip")
+	b.see("a.jpg")
+	b.fill("Sort by", "taken")
+	b.tourAlbum("login-album", files)
+}
