@@ -80,10 +80,8 @@ export function folderState(folder) {
   if (folder.state === "halted") return { label: "Stopped", tone: "bad" };
   if (folder.state === "paused") return { label: "Paused", tone: "neutral" };
   if (folder.share?.cause?.code === "owner_out_of_space") return { label: "Owner's disk full", tone: "warn" };
-  if (["folder_superseded", "folder_split"].includes(reason))
-    return { label: "Out of sync", tone: "bad" };
-  if (["upgrade_this_node", "upgrade_other_nodes"].includes(reason))
-    return { label: "Upgrade needed", tone: "bad" };
+  if (["folder_superseded", "folder_split"].includes(reason)) return { label: "Out of sync", tone: "bad" };
+  if (["upgrade_this_node", "upgrade_other_nodes"].includes(reason)) return { label: "Upgrade needed", tone: "bad" };
   if (reason === "synced_with") return { label: "Synced", tone: "good" };
   if (reason === "some_files_differ") return { label: "Some files wait", tone: "warn" };
   if (folder.tentative?.peers?.length) return { label: "Syncing", tone: "info" };

@@ -14,11 +14,20 @@ import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { LeaveDialog, SuspendedShares } from "./setup.js";
 
+/** @import { Status } from "../lib/status.js" */
+/** @typedef {NonNullable<Status["cluster"]["nodes"]>[number]} Member */
+/** @typedef {Api.ResponseOf<"node/rm">} Removal */
+
+/** useStatus is for dialogs, which open only from a page that has a status. */
+const useStatus = () => /** @type {Status} */ (useStore(live).status);
+
+/** @param {{status: Status}} props */
 export function Machines({ status }) {
   const { cluster, messages } = status;
   const mapping = status.node.port_mapping;
   const webdav = status.node.webdav;
   const needed = soleServer(cluster)?.role === "voter" ? "the server is" : "most of the voting machines are";
+  /** @param {Member} member */
   function row(member) {
     const role =
       member.name === cluster.leader ? "Voter and leader" : member.role === "voter" ? "Voter" : "Does not vote";
@@ -42,7 +51,7 @@ export function Machines({ status }) {
     <${Upgrade} status=${status} />
     <${Card}
       ><ul class="rows">
-        ${cluster.nodes.map(row)}
+        ${cluster.nodes?.map(row)}
       </ul><//
     >
     <${Notice} tone=${cluster.has_quorum ? "info" : "warn"}>
@@ -63,6 +72,7 @@ export function Machines({ status }) {
     }`;
 }
 
+/** @type {Record<string, {tone?: string, label: string}>} */
 const remoteStates = {
   current: { tone: "good", label: "Up to date" },
   behind: { label: "Catching up" },
@@ -71,8 +81,9 @@ const remoteStates = {
   unplugged: { label: "Unplugged" },
 };
 
+/** @param {NonNullable<Status["remotes"]>[number]} remote */
 function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revisions_behind, removable }) {
-  const days = Math.floor((Date.now() - new Date(saved)) / 86_400_000);
+  const days = Math.floor((Date.now() - Date.parse(saved ?? "")) / 86_400_000);
   const age = days > 0 ? `, ${count(days, "day")} ago` : "";
   const facts = [
     `Written by ${writer}`,
@@ -92,6 +103,7 @@ function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revis
   </li>`;
 }
 
+/** @param {Member} member */
 function describeConnection({ connection, online, last_seen }) {
   if (connection?.cause?.code === "older_version") return "Upgrade Lockstep on that machine to sync with it";
   if (!online) return last_seen ? `Last seen ${dateTime(last_seen)}` : "Not connected";
@@ -101,6 +113,7 @@ function describeConnection({ connection, online, last_seen }) {
   return connection?.rtt_s ? `${route} · ${Math.ceil(connection.rtt_s * 1000)} ms` : route;
 }
 
+/** @param {{member: Member, status: Status, details?: Children, children?: Children}} props */
 export function MachineRow({ member, status, details, children }) {
   return html`<li>
     <span class="tile neutral"><${Icon} name="laptop" /></span>
@@ -119,19 +132,21 @@ export function MachineRow({ member, status, details, children }) {
   </li>`;
 }
 
+/** @param {Attributes} props */
 export const InviteButton = (props) =>
   html`<${Button} icon="plus" action=${() => openDialog(InviteDialog)} ...${props}>Invite a machine<//>`;
 
 const INVITE_TTL_NS = 3600e9;
 
 function InviteDialog() {
-  const { folders: all, cluster } = useStore(live).status;
+  const { folders: all, cluster } = useStatus();
   const folders = all.filter((folder) => !folder.share);
-  const [known] = useState(cluster.nodes.map((member) => member.id));
+  const [known] = useState(cluster.nodes?.map((member) => member.id) ?? []);
   const [folder, setFolder] = useState(folders[0]?.name ?? "Lockstep");
   const invite = useLoad((signal) => call("invite", { role: "auto", ttl_ns: INVITE_TTL_NS }, signal));
-  const joined = cluster.nodes.find((member) => !known.includes(member.id));
+  const joined = cluster.nodes?.find((member) => !known.includes(member.id));
   const names = Object.fromEntries(folders.map(({ name }) => [name, name]));
+  /** @param {Api.ResponseOf<"invite">} invitation */
   const instructions = ({ token, expires, notice }) =>
     html` ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
       <p>Install Lockstep on the other machine, and run this command there:</p>
@@ -149,16 +164,18 @@ function InviteDialog() {
 
 const votes = { auto: "Automatic", always: "Prefer this machine", never: "Never" };
 
+/** @param {{member: Member}} props */
 function MachineDialog({ member }) {
   const [vote, setVote] = useState(member.vote);
   const [address, setAddress] = useState("");
   const [server, setServer] = useState(Boolean(member.server));
   const [replaces, setReplaces] = useState(false);
-  const { cluster } = useStore(live).status;
+  const { cluster } = useStatus();
   const [first] = useState(soleServer(cluster));
   const serverChanged = server !== Boolean(member.server);
   const isSecondServer = server && serverChanged && first;
   async function save() {
+    /** @type {Api.RequestOf<"node/set">} */
     const request = { name: member.id };
     if (serverChanged) request.server = String(server);
     if (isSecondServer) request.only_server = replaces;
@@ -186,6 +203,7 @@ function MachineDialog({ member }) {
   <//>`;
 }
 
+/** @param {{member: Member}} props */
 function RemoveDialog({ member }) {
   const preview = useLoad((signal) => call("node/rm", { name: member.id, force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
@@ -196,6 +214,7 @@ function RemoveDialog({ member }) {
     openDialog(RemovedDialog, { name: member.name, admitted, relay });
     return false;
   }
+  const invitees = preview.data?.admitted ?? [];
   const atRisk = [...new Set([...(preview.data?.files_at_risk ?? []), ...(preview.data?.history_at_risk ?? [])])];
   return html`<${Dialog}
     title="Remove ${member.name}?"
@@ -208,7 +227,7 @@ function RemoveDialog({ member }) {
     <${ErrorNotice} error=${preview.error} retry=${preview.reload} />
     <${LostSite} url=${preview.data?.public_url} />
     <${SuspendedShares} shares=${preview.data?.suspended_shares} />
-    ${preview.data?.admitted?.length > 0 && html`<p>These machines joined through it, and keep their access: ${preview.data.admitted.map(({ name }) => name).join(", ")}.</p>`}
+    ${invitees.length > 0 && html`<p>These machines joined through it, and keep their access: ${invitees.map(({ name }) => name).join(", ")}.</p>`}
     ${
       atRisk.length > 0 &&
       html`<${Notice} tone="warn"
@@ -223,13 +242,18 @@ function RemoveDialog({ member }) {
   <//>`;
 }
 
-// RemovedDialog shows the ways in that a removed machine has left behind.
+/**
+ * RemovedDialog shows the ways in that a removed machine has left behind.
+ * @param {Pick<Removal, "admitted" | "relay"> & {name: string}} props
+ */
 function RemovedDialog({ name, admitted, relay }) {
-  const [removed, setRemoved] = useState([]);
+  const [removed, setRemoved] = useState(/** @type {string[]} */ ([]));
+  /** @param {string} id */
   async function remove(id) {
     await call("node/rm", { name: id, force: true });
     setRemoved((ids) => [...ids, id]);
   }
+  /** @param {NonNullable<Removal["admitted"]>[number]} machine */
   const row = (machine) =>
     html`<li key=${machine.id}>
       <div class="grow">
