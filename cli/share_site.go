@@ -37,7 +37,7 @@ func explainLostSite(machine, url string) string {
 	text := fmt.Sprintf("without %s, the links and WebDAV logins at %s do not work; %s", machine, url, advice)
 	wrapPhrase(&sb, "warning: ", 2, text)
 	theft := fmt.Sprintf("if %s was stolen, it can still pose as that site with its certificate, and collect links "+
-		"and passwords; %s, and revoke and replace the links and logins", machine, remedy)
+		"and passwords; %s, and revoke and replace the links and logins, and any paired devices", machine, remedy)
 	wrapPhrase(&sb, "warning: ", 2, theft)
 	return sb.String()
 }

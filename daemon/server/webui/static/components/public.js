@@ -51,7 +51,7 @@ export function LostSite({ url }) {
   return html`<${Notice} tone="warn">
     Without it, the links and WebDAV logins at ${url} do not work. To keep them, make that address lead to another
     machine, and turn on links there. If it was stolen, it can still pose as that site: change the password of any
-    dynamic DNS service, use a new name instead, and revoke and replace the links and logins.
+    dynamic DNS service, use a new name instead, and revoke and replace the links and logins, and any paired devices.
   <//>`;
 }
 
