@@ -14,7 +14,7 @@ import { Empty, ErrorNotice, Loading } from "./basic.js";
  * @property {string} folder
  * @property {string} path percent-encoded
  * @property {number | string} [rev] The default is the current version.
- * @property {number} [size]
+ * @property {number} [size] When it changes, the file is loaded again.
  */
 
 /** @typedef {{name: string, onFailure: (error: Error) => void}} ViewProps */
@@ -48,7 +48,7 @@ function Attempt({ file, retry }) {
  */
 async function loadView(file, props, signal) {
   const link = () => call("link", versionAt(file.folder, file.path, file.rev), signal);
-  const { url, size = file.size ?? 0 } = await link();
+  const { url, size } = await link();
   if (size === 0) return html`<${Empty} icon="file" title="This file is empty" />`;
 
   const kind = kindOf(file.path);
@@ -88,7 +88,7 @@ function Player({ kind, url, renew, name, onFailure }) {
   const failedAt = useRef(-1);
   const isPlaying = useRef(false);
 
-  // A signed URL expires before a film ends, and a player does not say why it has failed. So go on with a new URL,
+  // A signed URL can expire during a pause, and a player does not say why it has failed. So go on with a new URL,
   // unless that has already been tried at this position.
   /** @param {{currentTarget: HTMLMediaElement}} event */
   async function onError({ currentTarget: player }) {
