@@ -26,6 +26,7 @@ type browser struct {
 	t         *testing.T
 	ctx       context.Context
 	downloads string
+	firefox   *marionette // takes the place of Chromium, if it is set
 }
 
 func newBrowser(t *testing.T, ctx context.Context, options ...chromedp.ExecAllocatorOption) *browser {
@@ -80,6 +81,9 @@ func (b *browser) evaluate(function string, args ...any) (string, error) {
 		return "", err
 	}
 	script := fmt.Sprintf("Promise.resolve((%s)(...%s)).then(String)", function, encoded)
+	if b.firefox != nil {
+		return b.firefox.send("ExecuteScript", map[string]any{"script": "return " + script})
+	}
 	return chromedp.Run(b.ctx, chromedp.Evaluate[string](script, chromedp.EvalAwaitPromise))
 }
 
