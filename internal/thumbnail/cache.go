@@ -62,7 +62,7 @@ func NewCache() *Cache {
 
 // Get returns the thumbnail of an image, as Make does. The caller must not modify it.
 func (c *Cache) Get(ctx context.Context, image Image) ([]byte, error) {
-	if image.Size > MaxImageBytes {
+	if image.Size > min(MaxImageBytes, budget()/4) { // The file is in memory besides its pixels.
 		return nil, fmt.Errorf("%w: %w", ErrNone, ErrTooLarge)
 	}
 	result, err := c.result(ctx, "thumbnail", image, c.decoding, thumbnailOrRefusal)

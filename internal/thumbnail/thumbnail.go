@@ -21,7 +21,7 @@ import (
 const (
 	// Size is the longest side of a thumbnail, in pixels.
 	Size = 320
-	// maxMemory limits the bytes that decoding one image may need.
+	// maxMemory limits the bytes that decoding one image may need. See budget for small machines.
 	maxMemory = 256 << 20
 	// maxSide limits the buffers that decoders keep for each row.
 	maxSide = 30_000
@@ -31,7 +31,7 @@ const (
 var ErrTooLarge = errors.New("the image is too large")
 
 // Make returns an upright JPEG preview of a JPEG, PNG, GIF, WebP or BMP image. It refuses an image
-// whose header shows that decoding could take more than 256 MiB, and a JPEG with too many scans.
+// whose header shows that decoding could take too much memory, and a JPEG with too many scans.
 // It stops soon after ctx is done. The caller must limit the number of concurrent calls.
 func Make(ctx context.Context, data []byte) ([]byte, error) {
 	config, format, err := image.DecodeConfig(bytes.NewReader(data))
@@ -49,7 +49,7 @@ func Make(ctx context.Context, data []byte) ([]byte, error) {
 		config.ColorModel = color.RGBAModel
 	}
 	pixels := int64(config.Width) * int64(config.Height)
-	if pixels*bytesPerPixel(format, config.ColorModel, header.baseline) > maxMemory {
+	if pixels*bytesPerPixel(format, config.ColorModel, header.baseline) > budget() {
 		return nil, ErrTooLarge
 	}
 	// The other decoders make a fixed number of passes, and read only the first frame of an animation.
