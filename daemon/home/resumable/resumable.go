@@ -8,7 +8,7 @@ package resumable
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net/http"
@@ -145,5 +145,6 @@ type missingData struct{ wasWanted atomic.Bool }
 
 func (d *missingData) Read([]byte) (int, error) {
 	d.wasWanted.Store(true)
-	return 0, errors.New("the data has not arrived yet")
+	// The save is called off, so that nobody logs it as a failure.
+	return 0, fmt.Errorf("the data has not arrived yet: %w", context.Canceled)
 }
