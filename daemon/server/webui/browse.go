@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -74,6 +75,8 @@ func (l *listing) sorted(o order) *listing {
 // listings remembers the last large listing, so that paging and sorting do not read it again. It
 // is safe for concurrent use.
 type listings struct {
+	dating sync.Map // of channels by owner; see awaitDating
+
 	turn   chan struct{} // full while the fields below are in use; one read at a time bounds memory
 	last   *listing
 	expiry *time.Timer
@@ -116,6 +119,19 @@ func (l *listings) sorted(ctx context.Context, r api.ListRequest, first api.List
 	}
 	l.expiry.Reset(listingLifetime)
 	return l.last, nil
+}
+
+// awaitDating admits one of a caller's requests for the order by date taken. Each keeps its listing in memory while
+// it reads photos, which takes too long to do in the turn that all callers share.
+func (l *listings) awaitDating(ctx context.Context) (release func(), _ error) {
+	stored, _ := l.dating.LoadOrStore(callerOf(ctx).Owner, make(chan struct{}, 1))
+	turn := stored.(chan struct{})
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 func (l *listings) forget() {
@@ -191,6 +207,13 @@ func (h filesAPI) browse(ctx context.Context, r browseRequest) (browseResponse, 
 	first, err := callerOf(ctx).list(ctx, request)
 	if err != nil {
 		return browseResponse{}, err
+	}
+	if r.Sort == "taken" && first.Next != "" {
+		release, err := h.listings.awaitDating(ctx)
+		if err != nil {
+			return browseResponse{}, err
+		}
+		defer release()
 	}
 	res := browseResponse{Revision: first.Revision, Notice: first.Notice, Images: []int{}}
 	found, err := h.listings.sorted(ctx, request, first, order{cmp.Or(r.Sort, "name"), r.Descending, !r.Deleted})

@@ -13,6 +13,8 @@ import (
 const (
 	maxCompareBytes = 1 << 20
 	maxCompareLines = 3000
+	// maxSideLines limits the memory for a diff, which takes far more for a short line than its bytes.
+	maxSideLines = 200_000
 )
 
 type compareRequest struct {
@@ -58,6 +60,9 @@ func (h filesAPI) compare(ctx context.Context, r compareRequest) (comparison, er
 func diff(before, after string) (comparison, error) {
 	if !textdiff.IsText([]byte(before)) || !textdiff.IsText([]byte(after)) {
 		return comparison{Kind: "binary", Lines: []diffLine{}}, nil
+	}
+	if max(strings.Count(before, "\n"), strings.Count(after, "\n")) > maxSideLines {
+		return comparison{Kind: "too_large", Lines: []diffLine{}}, nil
 	}
 	unified, err := udiff.ToUnifiedDiff("", "", before, udiff.Lines(before, after), udiff.DefaultContextLines)
 	if err != nil {

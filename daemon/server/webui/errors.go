@@ -3,6 +3,7 @@ package webui
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -10,14 +11,30 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
+// maxDetails is how many of a request's mistakes an error names.
+const maxDetails = 5
+
 // Huma's own errors, such as failed validation, can only be customized through this variable.
 func init() {
 	huma.NewError = func(status int, message string, details ...error) huma.StatusError {
-		if err := errors.Join(details...); err != nil {
-			message += ": " + err.Error()
+		separator := ": "
+		for _, detail := range details[:min(len(details), maxDetails)] {
+			if detail != nil {
+				message += separator + describeDetail(detail)
+				separator = "\n"
+			}
 		}
 		return newError(status, message, "see "+apiPrefix+"openapi.json")
 	}
+}
+
+// describeDetail leaves out the value that was refused. For each unknown property, that is the whole object, so
+// the answer would grow with the square of the request.
+func describeDetail(err error) string {
+	if detail, ok := errors.AsType[*huma.ErrorDetail](err); ok {
+		return fmt.Sprintf("%.200s (%.200s)", detail.Message, detail.Location)
+	}
+	return fmt.Sprintf("%.200s", err)
 }
 
 // apiError is an error response. Its body is an api.Error.
