@@ -46,8 +46,8 @@ func (h filesAPI) register(web huma.API) {
 // adapters returns the web form of the node's operations that belong to the files API.
 func (h filesAPI) adapters() map[*api.Operation]adapter {
 	return map[*api.Operation]adapter{
-		api.OpFind.Operation:        forward,
-		api.OpRecent.Operation:      forward,
+		api.OpFind.Operation:        adapt(h.find),
+		api.OpRecent.Operation:      adapt(h.recent),
 		api.OpLog.Operation:         adapt(h.log),
 		api.OpShow.Operation:        adapt(h.show),
 		api.OpRollback.Operation:    withChanges(h.node, api.OpRollback),
@@ -57,6 +57,18 @@ func (h filesAPI) adapters() map[*api.Operation]adapter {
 		api.OpShares.Operation:      forward,
 		api.OpShareRemove.Operation: forward,
 	}
+}
+
+func (h filesAPI) find(ctx context.Context, r api.FindRequest) (api.FindResult, error) {
+	res, err := api.OpFind.Call(ctx, h.node, r)
+	res.Items, res.More = shorten(res.Items, res.More)
+	return res, err
+}
+
+func (h filesAPI) recent(ctx context.Context, r api.RecentRequest) (api.RecentResult, error) {
+	res, err := api.OpRecent.Call(ctx, h.node, r)
+	res.Items, res.More = shorten(res.Items, res.More)
+	return res, err
 }
 
 func (h filesAPI) log(ctx context.Context, r api.LogRequest) (*list[api.LogEntry], error) {

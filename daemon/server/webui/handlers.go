@@ -2,6 +2,7 @@ package webui
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os/user"
 
@@ -32,6 +33,7 @@ type list[T any] struct {
 	Items []T  `json:"items" nullable:"false"`
 	More  bool `json:"more"`
 	limit int
+	bytes int // of Items, as JSON
 }
 
 func newList[T any](limit int) *list[T] {
@@ -41,14 +43,29 @@ func newList[T any](limit int) *list[T] {
 	return &list[T]{Items: []T{}, limit: limit}
 }
 
+// maxListBytes is where a list is cut short. A response is in memory until the client has read it, and the longest
+// paths would make one of 25 MB.
+const maxListBytes = 4 << 20
+
 // add appends item, or returns errEnough if the list is full.
 func (l *list[T]) add(item T) error {
-	if len(l.Items) >= l.limit {
+	if len(l.Items) >= l.limit || l.bytes >= maxListBytes {
 		l.More = true
 		return errEnough
 	}
+	encoded, _ := json.Marshal(item) // Sending the response meets the same error.
+	l.bytes += len(encoded)
 	l.Items = append(l.Items, item)
 	return nil
+}
+
+// shorten returns the items that fit into a list, and whether there are more.
+func shorten[T any](items []T, more bool) ([]T, bool) {
+	l := newList[T](0)
+	for _, item := range items {
+		_ = l.add(item) // It sets More.
+	}
+	return l.Items, more || l.More
 }
 
 // handlers implements the operations of administration that are more than one call of api.Service.

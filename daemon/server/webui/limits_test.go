@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -31,6 +32,13 @@ func TestDiffRefusesVeryManyLines(t *testing.T) {
 	c, err := diff("", strings.Repeat("\n", maxCompareBytes))
 	if err != nil || c.Kind != "too_large" {
 		t.Errorf("got %q and the error %v", c.Kind, err)
+	}
+}
+
+func TestListsOfLongPathsAreCutShort(t *testing.T) {
+	paths := slices.Repeat([]string{strings.Repeat("\x01", 4000)}, maxItems)
+	if kept, more := shorten(paths, false); len(kept) > maxItems/5 || !more {
+		t.Errorf("kept %d, and more is %v", len(kept), more)
 	}
 }
 
