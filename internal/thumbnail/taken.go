@@ -14,8 +14,10 @@ const (
 	// A date is sought in at most maxBlocks parts of a file. Cameras put it in the first.
 	blockBytes = 64 << 10
 	maxBlocks  = 4
-	// parseTimeout stops a crafted file that sends the parser in circles.
-	parseTimeout = 30 * time.Second
+	// maxReads stops a crafted file that sends the parser in circles. The parser reads 4 KiB at a time.
+	maxReads = 256
+	// maxParsing stops one that keeps it busy between reads. The time to fetch blocks does not count.
+	maxParsing = time.Second
 	// datesAtOnce hides some of the delay when photos come from another machine.
 	datesAtOnce = 4
 	// datesTimeout is how long someone waits for a listing.
@@ -42,7 +44,7 @@ func ReadDates[Photo any](ctx context.Context, photos []Photo, read func(context
 // readDate returns the date in a file's EXIF data, or "".
 func readDate(file *io.SectionReader) (date string) {
 	_, _ = imagemeta.Decode(imagemeta.Options{ // A file that cannot be parsed has no date.
-		R: file, ImageFormat: formatOf(file), Sources: imagemeta.EXIF, Timeout: parseTimeout,
+		R: file, ImageFormat: formatOf(file), Sources: imagemeta.EXIF,
 		ShouldHandleTag: func(tag imagemeta.TagInfo) bool { return tag.Tag == "DateTimeOriginal" },
 		HandleTag: func(tag imagemeta.TagInfo) error {
 			date, _ = tag.Value.(string)
@@ -68,17 +70,30 @@ func formatOf(file io.ReaderAt) imagemeta.ImageFormat {
 	}
 }
 
-// blockReader reads the parts of an image that a parser asks for. After maxBlocks of them, the file seems to end.
+// blockReader reads the parts of an image that a parser asks for. At any of the limits, the file seems to end.
 type blockReader struct {
 	ctx    context.Context
 	image  Image
 	blocks map[int64][]byte // by offset
 	// err is that of image.Read. The parser does not tell it from a damaged file.
 	err error
+
+	reads    int
+	lastRead time.Time
+	parsing  time.Duration
 }
 
 // ReadAt must be given a range within the file.
 func (r *blockReader) ReadAt(p []byte, offset int64) (n int, _ error) {
+	if r.reads > 0 {
+		r.parsing += time.Since(r.lastRead)
+	}
+	r.reads++
+	if r.reads > maxReads || r.parsing > maxParsing {
+		return 0, io.ErrUnexpectedEOF
+	}
+	defer func() { r.lastRead = time.Now() }()
+
 	for n < len(p) {
 		at := offset + int64(n)
 		block, err := r.block(at - at%blockBytes)

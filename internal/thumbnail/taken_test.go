@@ -46,6 +46,37 @@ func TestTakenReadsLittle(t *testing.T) {
 	}
 }
 
+// In a bubble no time passes while the parser runs, so no timeout can end this.
+func TestTakenStopsGoingInCircles(t *testing.T) {
+	const (
+		start = "\x00\x00\x00\x0cftypheic\x00\x00\x00\x00meta\x00\x00\x00\x00"
+		// The second box has the size -8, which leads back to the first.
+		boxes = "\x00\x00\x00\x08free\x00\x00\x00\x01free\xff\xff\xff\xff\xff\xff\xff\xf8"
+	)
+	synctest.Test(t, func(t *testing.T) {
+		got, err := NewCache().Taken(t.Context(), counted([]byte(start+boxes), new(int64)))
+		if err != nil || !got.IsZero() {
+			t.Errorf("got %v, %v", got, err)
+		}
+	})
+}
+
+func TestSlowParsingEndsButSlowFetchingDoesNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		distant := Image{Size: 1, Read: func(context.Context, int64, int64) ([]byte, error) {
+			time.Sleep(10 * maxParsing)
+			return []byte{0}, nil
+		}}
+		file := &blockReader{ctx: t.Context(), image: distant, blocks: map[int64][]byte{}}
+		for i, want := range []int{1, 1, 0} {
+			if n, err := file.ReadAt(make([]byte, 1), 0); n != want {
+				t.Errorf("read %d: got %d, %v", i, n, err)
+			}
+			time.Sleep(maxParsing)
+		}
+	})
+}
+
 func TestAFailedReadIsNotAMissingDate(t *testing.T) {
 	cache := NewCache()
 	image := counted(testphoto.TakenAt(testphoto.JPEG(8, 8), wedding), new(int64))
