@@ -111,6 +111,48 @@ func TestBrowserPairAndRevoke(t *testing.T) {
 	})
 }
 
+// leaveWork leaves a draft, an upload that cannot reach the daemon, and the record of an earlier page's upload.
+func (a appTest) leaveWork() {
+	a.t.Helper()
+	a.click(folderName)
+	a.see("budget.csv")
+	a.call(`() => {
+		XMLHttpRequest.prototype.send = () => {};
+		localStorage["lockstep-upload:private.mp4"] = "id";
+	}`)
+	a.chooseFiles(map[string]string{"private.txt": "text"})
+	a.see("private.txt")
+	a.click("List of uploads", "budget.csv", "Edit")
+	a.fill("Text", "private words")
+	a.until("a draft", `() => JSON.stringify(localStorage).includes("private words")`)
+}
+
+func (a appTest) expectNoWork() {
+	a.t.Helper()
+	a.seeNo("Uploading")
+	a.until("nothing private", `() => !/private/.test(JSON.stringify(localStorage)) || Object.keys(localStorage).join()`)
+}
+
+func TestBrowserNextUserFindsNoWork(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		a.open(a.addDevice("first", "--write").URL)
+		a.click("Pair this device")
+		a.leaveWork()
+		a.call(`(url) => location.assign(url)`, a.addDevice("second", "--write").URL)
+		a.see("discards your unsaved changes to 1 file")
+		a.click("Sign out and pair")
+		a.see("Added by " + a.node.Name)
+		a.expectNoWork()
+
+		a.leaveWork()
+		a.run("device", "rm", "second")
+		a.comeBack()
+		a.see("discards your unsaved changes to 1 file")
+		a.click("Forget it")
+		a.expectNoWork()
+	})
+}
+
 // Chromium only claims to be an iPhone here.
 func TestBrowserPairWithTypedCode(t *testing.T) {
 	runApp(t, householdFiles(), func(a appTest) {

@@ -1,10 +1,11 @@
 // The frame around every page: navigation, the choice of page, and the state of the connection.
 import { signOut } from "../lib/api.js";
-import { discardDraft, listDrafts } from "../lib/drafts.js";
+import { countAllDrafts, discardAllDrafts } from "../lib/drafts.js";
 import { count } from "../lib/format.js";
 import { Store, useStore } from "../lib/hooks.js";
 import { folderURL, route } from "../lib/router.js";
 import { admin, followSession, outage, session, titleOf } from "../lib/session.js";
+import { forgetTransfers } from "../lib/transfer.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import { Folder } from "../pages/folder.js";
 import { Home } from "../pages/home.js";
@@ -131,16 +132,27 @@ function Sidebar({ user }) {
   </header>`;
 }
 
+/** forgetWork removes what the next user of this browser must not find. Show a DraftWarning first. */
+export function forgetWork() {
+  discardAllDrafts();
+  forgetTransfers();
+}
+
+/** @param {{action: string}} props */
+export function DraftWarning({ action }) {
+  const drafts = countAllDrafts();
+  return drafts > 0 && html`<p>${action} discards your unsaved changes to ${count(drafts, "file")}.</p>`;
+}
+
 function SignOutDialog() {
-  const drafts = listDrafts();
   function leave() {
-    drafts.forEach(discardDraft); // The next user of this browser must not find them.
+    forgetWork();
     location.replace("#/");
     signOut();
   }
   return html`<${Dialog} title="Sign out?" submit="Sign out" action=${leave}>
     ${session.value?.kind === "device" && html`<p>To see your files here again, you will need a new pairing code.</p>`}
-    ${drafts.length > 0 && html`<p>This discards your unsaved changes to ${count(drafts.length, "file")}.</p>`}
+    <${DraftWarning} action="This" />
   <//>`;
 }
 

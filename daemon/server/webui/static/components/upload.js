@@ -21,8 +21,12 @@ import { Menu } from "./menu.js";
 const SHOWN_NAMES = 5;
 const FINISHED_TRAY_MS = 10_000;
 
-// Signing out must leave nothing that still uses the token.
-token.addEventListener("change", () => token.value || remove(uploads.value));
+// Signing out, or in as someone else, must leave nothing that still uses the token.
+let uploader = token.value;
+token.addEventListener("change", () => {
+  if (token.value !== uploader) remove(uploads.value);
+  uploader = token.value;
+});
 
 /** @param {Place} place */
 export const nameOf = ({ folder, path }) => display(baseName(path)) || titleOf(folder);

@@ -10,7 +10,8 @@ addEventListener("beforeunload", (event) => {
   if (unstored.size > 0) event.preventDefault();
 });
 
-const prefix = () => `lockstep-draft:${location.pathname}:${session.value?.kind}:${session.value?.name}:`;
+const SITE_PREFIX = `lockstep-draft:${location.pathname}:`;
+const prefix = () => `${SITE_PREFIX}${session.value?.kind}:${session.value?.name}:`;
 const keyOf = (/** @type {Place} */ { folder, path }) => `${prefix()}${folder}/${path}`;
 
 /** @param {string} key @returns {Draft | null} */
@@ -19,10 +20,21 @@ const read = (key) => unstored.get(key) ?? JSON.parse(localStorage.getItem(key) 
 /** @param {Place} place */
 export const draftOf = (place) => read(keyOf(place));
 
-/** listDrafts returns the drafts of whoever is signed in. */
-export function listDrafts() {
+/** @param {string} start */
+function keysWith(start) {
   const keys = new Set([...Object.keys(localStorage), ...unstored.keys()]);
-  return [...keys].filter((key) => key.startsWith(prefix())).flatMap((key) => read(key) ?? []);
+  return [...keys].filter((key) => key.startsWith(start));
+}
+
+/** listDrafts returns the drafts of whoever is signed in. */
+export const listDrafts = () => keysWith(prefix()).flatMap((key) => read(key) ?? []);
+
+/** countAllDrafts includes those of a sign-in that has ended. */
+export const countAllDrafts = () => keysWith(SITE_PREFIX).length;
+
+export function discardAllDrafts() {
+  for (const key of keysWith(SITE_PREFIX)) localStorage.removeItem(key);
+  unstored.clear();
 }
 
 /** @param {Draft} draft */

@@ -7,6 +7,7 @@ const STALL_MS = 45_000;
 const RETRY_MS = [0, 1000, 2000, 5000, 10_000];
 // An upload of this size is remembered, so that it continues if the file is chosen again in a new page.
 const REMEMBERED_BYTES = 4 << 20;
+const STORAGE_PREFIX = "lockstep-upload:";
 
 /** @type {Record<number, string>} */
 const FINAL_STATUSES = {
@@ -103,6 +104,12 @@ async function checkReadable(file) {
   }
 }
 
+/** forgetTransfers removes the names of unfinished uploads from this browser. */
+export function forgetTransfers() {
+  const keys = Object.keys(localStorage).filter((key) => key.startsWith(STORAGE_PREFIX));
+  for (const key of keys) localStorage.removeItem(key);
+}
+
 export class Transfer {
   #parcel;
   #storageKey;
@@ -116,7 +123,7 @@ export class Transfer {
   constructor(parcel) {
     const { file, metadata } = parcel;
     this.#parcel = parcel;
-    this.#storageKey = `lockstep-upload:${JSON.stringify([metadata, file.size, file.lastModified])}`;
+    this.#storageKey = `${STORAGE_PREFIX}${JSON.stringify([metadata, file.size, file.lastModified])}`;
   }
 
   /**

@@ -3,7 +3,7 @@ import { Form } from "../components/actions.js";
 import { Card, Field, Notice } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { mustInstallFirst } from "../components/install.js";
-import { Doorway } from "../components/shell.js";
+import { Doorway, DraftWarning, forgetWork } from "../components/shell.js";
 import { call, keepToken, token } from "../lib/api.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { html, useState } from "../lib/view.js";
@@ -14,6 +14,7 @@ const codeIn = (text) => text.replace(/^.*#pair=/s, "").trim();
 /** @param {string} text */
 async function redeem(text) {
   const paired = await call("pair", { code: codeIn(text) }, undefined, "");
+  if (token.value) forgetWork();
   keepToken(paired.token);
   location.replace("#/");
 }
@@ -47,6 +48,7 @@ function AlreadySignedIn() {
   return html`<${Notice} tone="warn">
     <strong>You are already signed in${name && ` as ${name}`}</strong>
     <p>Pairing replaces that. Continue only if you made this code yourself.</p>
+    <${DraftWarning} action="Pairing" />
   <//>`;
 }
 

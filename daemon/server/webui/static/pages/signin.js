@@ -2,7 +2,7 @@
 import { Form } from "../components/actions.js";
 import { Card, ErrorNotice, Field, Notice } from "../components/basic.js";
 import { isInstalled } from "../components/install.js";
-import { Doorway } from "../components/shell.js";
+import { Doorway, DraftWarning, forgetWork } from "../components/shell.js";
 import { call, forgetRefusedToken, keepToken, refusedToken, signIn } from "../lib/api.js";
 import { Store, useAction, useStore } from "../lib/hooks.js";
 import { html, useState } from "../lib/view.js";
@@ -62,6 +62,7 @@ function Ended() {
   if (!refused) return null;
   function forget() {
     forgetRefusedToken();
+    forgetWork();
     setRefused(null);
   }
   const actions = html`<button aria-busy=${retry.busy} onClick=${() => retry.run(refused)}>Try again</button>
@@ -69,6 +70,7 @@ function Ended() {
   return html`<${Notice} tone="warn" role="alert" actions=${actions}>
       <strong>Your access has ended</strong>
       <p>It was revoked or suspended, or it has expired. The owner of the files can let you in again.</p>
+      <${DraftWarning} action="Forgetting it" />
     <//>
     <${ErrorNotice} error=${retry.error} />`;
 }
