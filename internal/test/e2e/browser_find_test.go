@@ -83,3 +83,29 @@ func TestBrowserSearchAndRecent(t *testing.T) {
 		})
 	}
 }
+
+func TestBrowserUndoesABurstOnlyByItself(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.click("Home")
+	before := u.save(u.desktop, "notes.txt", "first")
+	for i := range 8 {
+		u.save(u.desktop, fmt.Sprintf("%d.raw", i), fmt.Sprint(i))
+	}
+	rollBack := func() { // Unlike edits on disk, this is sure to be one revision.
+		lockstep(t, u.ctx, u.desktop, 0, "rollback", "--yes", fmt.Sprintf("%s@%d", folderName, before))
+	}
+	rollBack()
+	u.click("Undo the change to 8 files")
+	u.see("This changes 8 items")
+	u.click("Undo this change")
+	u.expect("7.raw", "7")
+	u.seeNo("Deleted by")
+
+	u.save(u.desktop, "notes.txt", "second")
+	rollBack()
+	u.see("Deleted by")
+	if u.call(`() => String(!!document.querySelector('[aria-label="Undo the change to 8 files"]'))`) != "false" {
+		t.Error("undoing the deletions would also take back the edit of notes.txt")
+	}
+}

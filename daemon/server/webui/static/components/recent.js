@@ -4,7 +4,7 @@ import { briefTime, count } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, parentOf, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
-import { folderNamed, useChange } from "../lib/session.js";
+import { canRestore, useChange } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Button, openDialog } from "./actions.js";
 import { Card, Empty, Loaded, Warning } from "./basic.js";
@@ -19,16 +19,17 @@ const verbs = { create: "Added", modify: "Edited", rename: "Moved", delete: "Del
 
 export function Recent() {
   const recent = useLoad((signal) => call("recent", { limit: LIMIT }, signal), "", useChange());
-  /** @param {Api.RecentChange} change */
-  function row(change) {
+  /** @param {Api.RecentChange} change @param {Api.RecentResult} result */
+  function row(change, result) {
     const key = [change.folder, change.revision, change.action, change.path].join("/");
-    return html`<${change.count ? Burst : Change} key=${key} change=${change} />`;
+    if (!change.count) return html`<${Change} key=${key} change=${change} />`;
+    return html`<${Burst} key=${key} change=${change} canUndo=${isWholeRevision(change, result)} />`;
   }
   /** @param {Api.RecentResult} result */
-  function list({ items }) {
-    if (items.length > 0)
+  function list(result) {
+    if (result.items.length > 0)
       return html`<ul aria-label="Recent changes">
-        ${items.map(row)}
+        ${result.items.map((change) => row(change, result))}
       </ul>`;
     return html`<${Empty} icon="clock" title="No recent changes">Files appear here when they are added or edited.<//>`;
   }
@@ -60,17 +61,31 @@ function Change({ change }) {
   <//>`;
 }
 
-/** @param {{change: Api.RecentChange}} props */
-function Burst({ change }) {
+/**
+ * isWholeRevision reports whether a burst is one revision that no other row has a part of. Otherwise Undo beside
+ * "6 files deleted" would also take back the edits that were saved with them.
+ * @param {Api.RecentChange} burst @param {Api.RecentResult} result
+ */
+function isWholeRevision(burst, { items, more }) {
+  /** @param {Api.RecentChange} other */
+  function overlaps({ folder, revision, first_revision = revision }) {
+    if (folder !== burst.folder) return false;
+    const spansIt = first_revision < burst.revision && burst.revision < revision;
+    return spansIt || [first_revision, revision].includes(burst.revision);
+  }
+  const mayBeCutShort = more && burst === items.at(-1);
+  return burst.first_revision === burst.revision && !mayBeCutShort && items.filter(overlaps).length === 1;
+}
+
+/** @param {{change: Api.RecentChange, canUndo: boolean}} props */
+function Burst({ change, canUndo }) {
   const { folder, action } = change;
   const path = pathOf(change);
   const isDeleted = action === "delete";
   const title = count(change.count ?? 0, ["rename", "mixed"].includes(action) ? "item" : "file");
-  // An undo takes back one revision. The timeline can go back to before several.
-  const remedy =
-    change.first_revision === change.revision
-      ? html`<${Undo} change=${change} path="" subject=${title} />`
-      : html`<a class="button quiet" href=${folderURL(folder, "timeline")}>Details</a>`;
+  const remedy = canUndo
+    ? html`<${Undo} change=${change} path="" subject=${title} />`
+    : html`<a class="button quiet" href=${folderURL(folder, "timeline")}>Details</a>`;
   return html`<${FileRow}
     icon=${isDeleted ? "trash" : "copy"}
     tone=${isDeleted ? "neutral" : "info"}
@@ -85,7 +100,7 @@ function Burst({ change }) {
 
 /** @param {{change: Api.RecentChange, path: string, subject: string}} props */
 function Undo({ change: { folder, revision }, path, subject }) {
-  if (!folderNamed(folder)?.write) return null;
+  if (!canRestore(folder)) return null;
   const name = `the change to ${subject}`;
   const ask = () => openDialog(UndoDialog, { folder, path, rev: revision, name });
   return html`<${Button} class="quiet" aria-label="Undo ${name}" action=${ask}>Undo<//>`;
