@@ -178,6 +178,9 @@ func convert(err error) *Error {
 	return nil
 }
 
+// remediedByClients lists the failures that name themselves as the cause, so that a client can offer the remedy.
+var remediedByClients = []reason.Code{reason.UpgradeUnfinished, reason.NoTrustedSite}
+
 // describe adds the class and the advice to a component's failure.
 func describe(failure *reason.Error) *Error {
 	e := &Error{Code: Code(failure.Reason.Code.Class()), Hint: render.Advice(failure), wrapped: failure}
@@ -188,6 +191,9 @@ func describe(failure *reason.Error) *Error {
 		e.Message = render.Message(e.Cause)
 	}
 	if isDriveCode(failure.Reason.Code) && driveCause(e) == nil {
+		e.Cause = &failure.Reason
+	}
+	if e.Cause == nil && slices.Contains(remediedByClients, failure.Reason.Code) {
 		e.Cause = &failure.Reason
 	}
 	for _, item := range failure.Items {

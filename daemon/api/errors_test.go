@@ -78,3 +78,11 @@ func TestAsErrorKeepsChainAndItems(t *testing.T) {
 		t.Errorf("paths: %+v", got.Paths)
 	}
 }
+
+func TestObstaclesToPairingHaveACause(t *testing.T) {
+	for _, code := range []reason.Code{reason.UpgradeUnfinished, reason.NoTrustedSite} {
+		if got := api.AsError(reason.Errorf(code, "not yet")); !got.Cause.Is(code) || got.Message != "not yet" {
+			t.Errorf("%s: got %#v", code, got)
+		}
+	}
+}

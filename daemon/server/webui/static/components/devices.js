@@ -134,12 +134,12 @@ function PairDialog({ changed }) {
  * @param {{error: Failure, retry: () => void, turnOn: () => void}} props
  */
 function Obstacle({ error, retry, turnOn }) {
-  if (error.hint?.includes("lockstep public on"))
+  if (error.cause?.code === "no_trusted_site")
     return html`<${Notice} tone="warn" actions=${html`<${Button} action=${turnOn}>Set up a public name<//>`}>
       <p>Pairing needs a machine with a public name, so that phones trust its certificate.</p>
       <p>Without one, a login from a folder's Sharing tab opens that folder on your home network.</p>
     <//>`;
-  if (error.hint?.includes("lockstep upgrade finish")) {
+  if (error.cause?.code === "upgrade_unfinished") {
     const finish = html`<${Button} action=${() => openDialog(FinishDialog)}>Finish the upgrade…<//>`;
     return html`<${Notice} actions=${finish}>Pairing starts when the upgrade of your machines is finished.<//>`;
   }
