@@ -16,9 +16,15 @@ import (
 func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 	var suspended *reason.Reason
 	guests := make(map[string][]string)
+	countedDevices := make(map[command.ShareID]bool)
 	for _, share := range shares {
 		switch share.State(now) {
 		case meta.ShareSuspended:
+			// One command resumes a device in all its folders, and the links that only wait for it.
+			if !share.Suspended || countedDevices[share.Device] {
+				continue
+			}
+			countedDevices[share.Device] = share.Kind == command.ShareDevice
 			if suspended == nil {
 				suspended = &reason.Reason{Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name}
 				st.NoticeReasons = append(st.NoticeReasons, suspended)

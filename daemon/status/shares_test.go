@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestStatusMentionsGuests(t *testing.T) {
@@ -46,5 +47,19 @@ func TestStatusMentionsGuests(t *testing.T) {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q does not contain %q", text, want)
 		}
+	}
+}
+
+func TestSuspendedDeviceIsNamedInsteadOfItsLinks(t *testing.T) {
+	key := id.Node{1}
+	link := meta.Share{Name: "link-a", Kind: command.ShareLink, Guest: key, MakerSuspended: true}
+	phone := meta.Share{Name: "phone", Kind: command.ShareDevice, Device: command.ShareID{1}, Guest: key, Suspended: true}
+	shares := []cluster.Share{
+		{Share: link, FolderName: "docs"}, {Share: phone, FolderName: "docs"}, {Share: phone, FolderName: "photos"},
+	}
+	var st api.Status
+	addGuests(&st, shares, time.Now())
+	if got := st.NoticeReasons[0]; got.Detail != "phone" || got.Count != 1 {
+		t.Errorf("got %q, want advice to resume only the phone", render.Text(got))
 	}
 }
