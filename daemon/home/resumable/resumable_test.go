@@ -191,6 +191,7 @@ func TestUploadsAreLimitedAndExpire(t *testing.T) {
 		c := newClient(t)
 		var hasEnded atomic.Bool
 		go c.store.Run(t.Context(), func(string) bool { return hasEnded.Load() })
+		synctest.Wait() // The first upload must wake it.
 		oldest := c.announce(201, 1, "")
 		time.Sleep(time.Second)
 		for range maxUnfinished - 1 {

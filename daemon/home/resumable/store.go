@@ -68,6 +68,8 @@ type Store struct {
 	// running ends with Run. Saves depend on it, and not on their requests.
 	running context.Context
 	stop    context.CancelFunc
+	// added wakes Run, which has no timer while the Store is empty.
+	added chan struct{}
 
 	mu      sync.Mutex
 	uploads map[string]*upload // by ID; guarded by mu
@@ -76,7 +78,7 @@ type Store struct {
 // Open returns the Store in dir, which is created on demand. It deletes what it cannot use, since clients still
 // have their files. The caller must call Run.
 func Open(dir spool.Dir) *Store {
-	s := &Store{dir: dir, protocol: newProtocol(), uploads: make(map[string]*upload)}
+	s := &Store{dir: dir, protocol: newProtocol(), uploads: make(map[string]*upload), added: make(chan struct{}, 1)}
 	s.running, s.stop = context.WithCancel(context.Background())
 	entries, _ := os.ReadDir(dir.Path) // If it is unusable, the first upload says so.
 	for _, entry := range entries {
@@ -119,13 +121,18 @@ func decodeRecord(data []byte) (r record, ok bool) {
 // in progress and returns. hasEnded is not asked about the administrator.
 func (s *Store) Run(ctx context.Context, hasEnded func(share string) bool) {
 	defer s.stop()
-	ticker := time.NewTicker(sweepInterval)
-	defer ticker.Stop()
 	for {
+		if len(s.shares()) == 0 {
+			select {
+			case <-ctx.Done():
+				return
+			case <-s.added:
+			}
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(sweepInterval):
 			s.sweep(hasEnded)
 		}
 	}
@@ -207,6 +214,10 @@ func (s *Store) add(uploadID string, r record, quota Quota) (*upload, error) {
 	}
 	u := &upload{id: uploadID, record: r, requests: 1}
 	s.uploads[uploadID] = u
+	select {
+	case s.added <- struct{}{}:
+	default:
+	}
 	return u, nil
 }
 
