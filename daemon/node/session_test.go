@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
@@ -438,6 +439,41 @@ func TestSessionManagesOnlyItsOwnLinks(t *testing.T) {
 	f.must(err)
 	_, err = f.shares.Link(path.Base(link.URL))
 	f.wantStatus("a revoked link", err, http.StatusGone)
+}
+
+func TestSessionCannotMakeLinksWithoutEnd(t *testing.T) {
+	f := newAccessFixture(t)
+	phone := f.device("phone", false)
+	request := api.ShareLinkRequest{Target: docs("pub")}
+	for range meta.MaxDeviceLinks {
+		link, err := api.OpShareLink.Call(f.ctx, phone, request)
+		f.must(err)
+		_, err = api.OpShareRemove.Call(f.ctx, phone, api.ShareRemoveRequest{Folder: "docs", Name: link.Name})
+		f.must(err)
+	}
+	again, err := f.shares.Resume(phone.Owner())
+	f.must(err)
+	_, err = api.OpShareLink.Call(f.ctx, again, request)
+	f.wantStatus("one more link in a new session", err, http.StatusTooManyRequests)
+	_, err = api.OpShareLink.Call(f.ctx, f.device("tablet", false), request)
+	f.must(err)
+}
+
+func TestSessionOfLoginUndoesOnlyForAnHour(t *testing.T) {
+	f := newAccessFixture(t)
+	anna := f.browser(api.ShareAddRequest{Name: "anna", Write: true})
+	removal := anna.does(changeOf(api.DriveRemove, "", "pub/a"), "")
+	removedAt := f.lastCommit().Time
+	undoAfter := func(delay time.Duration) error {
+		options := accessOptions(f.n)
+		options.Now = func() time.Time { return removedAt.Add(delay) }
+		later, err := access.New(options).Resume(anna.Owner())
+		f.must(err)
+		return sessionUser{f, later}.undo(removal.Revision)
+	}
+	f.wantStatus("a late undo", undoAfter(time.Hour), http.StatusForbidden)
+	f.must(undoAfter(time.Hour - time.Second))
+	anna.wantRead(anna.stat("pub/a"), "pub/a")
 }
 
 func TestSessionEndsDuringTransfers(t *testing.T) {
