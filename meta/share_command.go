@@ -136,7 +136,9 @@ func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if problem != "" {
 		return refused("%s", problem), nil
 	}
-	action := Action{Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind, ShareID: c.ID}
+	action := Action{
+		Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind, ShareID: c.ID, Maker: c.Maker,
+	}
 	if err := w.actions.announce(e, action); err != nil {
 		return Outcome{}, err
 	}

@@ -1,6 +1,10 @@
 package render
 
-import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+import (
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
 
 const hintCheckpoints = "if that was not intended, run `lockstep checkpoints` soon on the machines that store history"
 
@@ -109,7 +113,7 @@ var alertMessages = table{
 		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",
 	},
 	reason.LinkAdded: {
-		text: "{author} made the link {detail:quoted} in the folder {folder} {when}",
+		text: "{maker} made the link {detail:quoted} in the folder {folder} {when}",
 		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",
 	},
 	reason.DeviceAdded: {
@@ -117,7 +121,7 @@ var alertMessages = table{
 		hint: "if that was not intended, run `lockstep device rm {detail:plain}`",
 	},
 	reason.AccessAdded: {
-		text: "{author} added {count} logins or links to the folder {folder}, the last of them {detail:quoted} {when}",
+		text: "{maker} added {count} logins or links to the folder {folder}, the last of them {detail:quoted} {when}",
 		hint: "`lockstep share ls {folder}` lists those that are not revoked; any of them may have been used",
 	},
 	reason.FormerIdentity: {
@@ -172,6 +176,14 @@ func author(r *reason.Reason) string {
 		return "another machine"
 	}
 	return Nodes(r.Nodes)
+}
+
+// maker is like author for a link. A second name is that of the device for which the machine has made it.
+func maker(r *reason.Reason) string {
+	if len(r.Nodes) < 2 {
+		return author(r)
+	}
+	return fmt.Sprintf("the device %q (through %q)", r.Nodes[1], r.Nodes[0])
 }
 
 // when says when r happened. If its author is not known, its time is only when it was noticed.

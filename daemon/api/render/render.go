@@ -136,6 +136,8 @@ func expand(template string, r *reason.Reason) string {
 			return Nodes(r.Nodes)
 		case "{author}":
 			return author(r)
+		case "{maker}":
+			return maker(r)
 		case "{when}":
 			return when(r)
 		case "{nodes:all}":

@@ -36,7 +36,7 @@ func (s *Service) describeAction(a meta.Action, v *meta.View) (*reason.Reason, e
 	}
 	r.Nodes = nameOf(a.Author, map[id.Node]string{a.Author: a.AuthorName})
 	r.Time = a.Time
-	return r, nil
+	return r, nameMaker(r, v, a.Maker)
 }
 
 // judge returns the code and details for describeAction.
@@ -70,7 +70,8 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		}
 		return leftToServer(v, a.Folder, a.Node)
 	case meta.ActionShareAdd:
-		if !s.isOwn(a) {
+		isByDevice := a.Maker != command.ShareID{} // That is news on the machine that serves it, too.
+		if isByDevice || !s.isOwn(a) {
 			return folderShared(a.Share, a.NodeName), nil
 		}
 	case meta.ActionServerMark, meta.ActionServerUnmark:

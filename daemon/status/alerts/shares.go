@@ -6,12 +6,24 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // maxShares is how many of its newest shares an alert offers to revoke.
 const maxShares = 5
+
+// nameMaker adds the device that has made a link, if any, to cause.Nodes. The machine stays in it, because a stolen
+// one could claim to act for a device.
+func nameMaker(cause *reason.Reason, v *meta.View, maker command.ShareID) error {
+	if maker == (command.ShareID{}) {
+		return nil
+	}
+	device, _, err := v.Shares().Get(maker)
+	cause.Nodes = append(cause.Nodes, safeName(device.Name))
+	return err
+}
 
 // inheritShares makes a offer the shares of an alert that it replaces.
 func (a *alert) inheritShares(earlier alert) {

@@ -91,3 +91,19 @@ func TestAlertOffersOnlyItsOwnDevice(t *testing.T) {
 		t.Errorf("the alert offers %v and then %v", first, second)
 	}
 }
+
+func TestLinkByDevice(t *testing.T) {
+	w := newWorld(t)
+	phone := command.ShareID{1}
+	w.DoInCluster(command.ShareCmd{
+		Op: command.DeviceAdd, ID: phone, Name: "phone", Invitation: id.Digest{1},
+		Grants: []command.Grant{{Folder: w.Folder}},
+	})
+	w.DoInCluster(command.ShareCmd{Op: command.DevicePair, Invitation: id.Digest{1}, Secret: id.Digest{2}})
+	w.open()
+	w.DoInCluster(command.ShareCmd{
+		Op: command.ShareAdd, ID: command.ShareID{3}, Kind: command.ShareLink, Folder: w.Folder, Name: "link",
+		Invitation: id.Digest{3}, Guest: id.Node{3, 3}, Maker: phone,
+	})
+	w.expect(`the device "phone" (through "a") made the link`)
+}

@@ -149,6 +149,7 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 		cause := folderShared(share.Kind, share.Name)
 		cause.Nodes = nameOf(share.CreatedBy, names)
 		cause.Time = share.Created
+		failures = append(failures, nameMaker(cause, v, share.Maker))
 		if share.Kind == command.ShareDevice { // Its other shares are repeats of this alert.
 			out = append(out, alert{Cause: *cause, Shares: []command.ShareID{share.Device}})
 			continue
