@@ -31,8 +31,9 @@ export function DevicesCard() {
         A paired phone or tablet opens the folders that you choose in its browser.
       </p>`;
     return html`<ul class="rows">
-      ${devices.map((device) => html`<${DeviceRow} key=${device.name} device=${device} changed=${changed} />`)}
-    </ul>`;
+        ${devices.map((device) => html`<${DeviceRow} key=${device.name} device=${device} changed=${changed} />`)}
+      </ul>
+      <p class="padded muted">To give a device other folders, revoke it and pair it again.</p>`;
   }
   return html`<${Card} title="Devices" actions=${pair}><${Loaded} from=${list}>${rows}<//><//>`;
 }

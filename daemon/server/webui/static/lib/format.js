@@ -38,7 +38,10 @@ const date = timeFormat({ dateStyle: "medium" });
  * briefTime fits a narrow row: it is the time of day for today, and otherwise the date.
  * @param {string} time
  */
-export const briefTime = (time) => (date(time) === date(new Date()) ? clock(time) : date(time));
+export function briefTime(time) {
+  const isToday = date(time) === date(new Date());
+  return isToday ? clock(time).replaceAll(" ", "\u00a0") : date(time); // "PM" must not wrap alone.
+}
 
 /**
  * inputTime formats a time as the value of a datetime-local input.

@@ -115,6 +115,6 @@ function BothKept({ folder, path, copy }) {
     ${admin.value && html`<a class="button" href="#/conflicts">Compare them</a>`}`;
   return html`<${Notice} tone="warn" role="alert" actions=${actions}>
     <strong>Someone else changed ${display(baseName(path))} while you were editing</strong>
-    <p>Both versions are kept. Yours is called <code>${display(copy)}</code>.</p>
+    <p>Both versions are kept. Yours is called “${display(copy)}”.</p>
   <//>`;
 }
