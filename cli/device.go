@@ -33,7 +33,7 @@ func newDeviceAddCommand(a *app) *cobra.Command {
 		Short: "Pair a phone or another browser",
 		Long: `Ask which folders the device may read and change, and show a QR code to scan with
 it. The code works once, for ten minutes. Running this again before it is used
-replaces the code.
+replaces the code. To give a paired device other folders, remove it first.
 
 The device sees all history of its folders, including deleted files, and can
 make links to them. Its changes appear in history under NAME.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -61,5 +62,26 @@ func TestLoginByItsWrittenName(t *testing.T) {
 		if _, err := f.shares.Login(user, login.Password); (err == nil) != works {
 			t.Errorf("%q: got %v", user, err)
 		}
+	}
+}
+
+func TestDeviceAsksForRenamedFile(t *testing.T) {
+	f := newAccessFixture(t)
+	phone := f.device("phone", true)
+	phone.does(saveOf("draft.txt", "x"), "x")
+	phone.does(changeOf(api.DriveRename, "draft.txt", "final.txt"), "")
+	f.settle()
+	request := api.ListRequest{Target: api.Target{Folder: "docs", Rel: "draft.txt"}}
+	_, err := api.OpList.Call(f.ctx, phone, request)
+	f.wantStatus("the earlier name", err, http.StatusNotFound)
+}
+
+func TestDeviceIsNotInvitedAsGuest(t *testing.T) {
+	f := newAccessFixture(t)
+	f.device("phone", false)
+	f.addFolder("music")
+	_, err := f.admin.Add(f.ctx, api.ShareAddRequest{Folder: "music", Name: "phone"})
+	if !hasFailureCode(err, reason.DeviceExists) {
+		t.Errorf("got %v", err)
 	}
 }

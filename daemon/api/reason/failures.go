@@ -86,6 +86,8 @@ var (
 			"which also takes back later changes")
 	PathWasDeleted = failure("path_was_deleted", ClassFailed,
 		"the previous version is {detail:plain}")
+	PathIsGone = failure("path_is_gone", ClassFailed,
+		"see `lockstep log {detail:plain}`")
 	PathHadOtherName = failure("path_had_other_name", ClassFailed,
 		"use its earlier name, {detail:plain}")
 	RollbackRenamed = failure("rollback_renamed", ClassFailed,
@@ -561,7 +563,8 @@ var (
 		"on a machine that stays on, run `lockstep public on HOST`; without a public name, "+
 			"a login from `lockstep share add FOLDER NAME --webdav` opens one folder on your home network")
 	DeviceExists = failure("device_exists", ClassFailed,
-		"choose another name, or to pair it again, first run `lockstep device rm {detail:plain}`")
+		"to change its folders, run `lockstep device rm {detail:plain}`, which also ends its links, "+
+			"and pair it again; otherwise choose another name")
 	NoSuchDevice = failure("no_such_device", ClassFailed,
 		"see `lockstep device ls`")
 	DeviceRightsFixed = failure("device_rights_fixed", ClassFailed,

@@ -184,8 +184,9 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		}
 		author := s.NodeName(c.Node)
 		if x.To != "" {
-			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s",
-				name, at, f.Name, api.DisplayPath(x.To), Label(folder, x.Revision), author)
+			return reason.Errorf(reason.PathIsGone,
+				"%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s",
+				name, at, f.Name, api.DisplayPath(x.To), Label(folder, x.Revision), author).WithDetail(name)
 		}
 		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s",
 			name, at, Label(folder, x.Revision), author)
@@ -198,7 +199,7 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 			return errors.Join(notFound, err)
 		}
 		if old.Entry.Kind == entry.Absent {
-			return notFound
+			return reason.Errorf(reason.PathIsGone, "%w", notFound).WithDetail(name)
 		}
 		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + Label(folder, retained))
 	}

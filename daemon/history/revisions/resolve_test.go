@@ -25,7 +25,8 @@ func TestNotExistError(t *testing.T) {
 		want string
 	}{
 		{"f", 5, "docs:f does not exist at revision 5: it was deleted in revision 2 by a; the previous version is docs:f@1"},
-		{"d/a", 4, "docs:d/a does not exist at revision 4: it was renamed to docs:e/a in revision 3 by a"},
+		{"d/a", 4, "docs:d/a does not exist at revision 4: it was renamed to docs:e/a in revision 3 by a; " +
+			"see `lockstep log docs:d/a`"},
 		{"last", 2, "docs:last does not exist at revision 2: it first appears in revision 5; use its earlier name, docs:d/a@2"},
 		{"e/c", 2, "docs:e/c does not exist at revision 2: it first appears in revision 4; see `lockstep log docs:e/c`"},
 		{"no", 2, `folder "docs" has no history of "no"; check that path, which is shown relative to the folder's root; ` + "`lockstep ls docs` lists what is there"},

@@ -102,6 +102,14 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 		return none, reason.Errorf(reason.GuestExists, "%s: %s has already accepted an invitation to %s", action, name, folder.Name).
 			WithFolder(folder.Name).WithDetail(name)
 	}
+	// The user most likely wants to give the device another folder, and it has no use for an invitation.
+	_, isDevice, err := s.deviceCalled(name)
+	if err != nil {
+		return none, err
+	}
+	if isDevice {
+		return none, reason.Errorf(reason.DeviceExists, "%s: %s is one of your devices", action, name).WithDetail(name)
+	}
 	token := protocol.Token{
 		Secret: protocol.NewSecret(), Folder: folder.Name, Owner: s.opts.Members.Name(s.opts.Members.Self()),
 		Write: r.Write, Members: s.opts.Host.TokenContacts(),

@@ -113,7 +113,7 @@ func (s *sight) problems() []Problem {
 	}
 	return []Problem{{
 		subject + " changed in two places at once. Both versions are kept.",
-		"Open Lockstep on one of your computers to choose between them.",
+		"Search for “conflict” to see any copies, or choose between the versions on one of your computers.",
 	}}
 }
 

@@ -60,6 +60,7 @@ var (
 	errNoFolder     = &publicError{http.StatusNotFound, "There is no such folder."}
 	errInvalid      = &publicError{http.StatusBadRequest, "The request is not valid."}
 	errNotInHistory = &publicError{http.StatusNotFound, "History does not have this version, or no longer does."}
+	errPathGone     = &publicError{http.StatusNotFound, "This file or directory has been deleted or moved."}
 	errPurged       = &publicError{http.StatusNotFound, "The content of this version has been erased."}
 	errObstructed   = &publicError{http.StatusConflict, "Another file is in its place. Rename that first."}
 )
@@ -97,7 +98,8 @@ var sessionErrors = map[reason.Code]*publicError{
 	reason.UndeleteObstructed:    errObstructed,
 	reason.RollbackParentChanged: errObstructed,
 	reason.PathNeverTracked:      driveErrors[reason.DriveNotFound],
-	reason.PathWasDeleted:        {http.StatusNotFound, "This file or directory has been deleted or moved."},
+	reason.PathWasDeleted:        errPathGone,
+	reason.PathIsGone:            errPathGone,
 	reason.PathHadOtherName:      {http.StatusNotFound, "This file or directory had another name at that time."},
 	reason.AmbiguousTime:         {http.StatusBadRequest, "Several versions match this time. Choose one of them."},
 	reason.NotDeleted:            {http.StatusConflict, "This file is not deleted."},
