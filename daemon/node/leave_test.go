@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
@@ -103,6 +104,21 @@ func (x *leaveFixture) expect(m leaveMachine, name, want string) {
 	x.t.Helper()
 	if got, err := os.ReadFile(filepath.Join(m.root, name)); string(got) != want {
 		x.t.Errorf("%s is %q, want %q: %v", name, got, want, err)
+	}
+}
+
+func TestLeaveDeletesUnfinishedUploads(t *testing.T) {
+	t.Parallel()
+	x := newLeaveFixture(t)
+	h := home.Dir(x.leaver.home)
+	for _, dir := range []string{h.Path(home.OwnUploadsDir), h.Path(home.SharedUploadsDir)} {
+		x.must(nil, os.MkdirAll(dir, 0o700))
+		x.must(nil, os.WriteFile(filepath.Join(dir, "part"), []byte("private"), 0o600))
+	}
+	x.wait(x.leaver)
+	x.leave()
+	if _, err := os.Stat(h.Path(home.UploadsDir)); !os.IsNotExist(err) {
+		t.Errorf("the uploads remain (error %v)", err)
 	}
 }
 

@@ -42,6 +42,9 @@ func FinishLeave(h home.Dir) error {
 	if err := moveEntries(h, to, h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile)); err != nil {
 		return fmt.Errorf("archive the machine that has left: %w", err)
 	}
+	if err := os.RemoveAll(h.Path(home.UploadsDir)); err != nil {
+		return fmt.Errorf("delete unfinished uploads: %w", err)
+	}
 	return atomicfile.Remove(h.ConfigFile())
 }
 
