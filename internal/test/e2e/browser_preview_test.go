@@ -200,6 +200,9 @@ func checkLongPDF(frame *browser) {
 func checkMarkdown(frame *browser) {
 	frame.until("a heading", `() => document.querySelector("h1").innerText === "Trip to Lisbon"`)
 	frame.until("an aligned column", `() => getComputedStyle(document.querySelector("td + td")).textAlign === "right"`)
+	frame.see("☐ Pack")
+	frame.see("☑ Book")
+	frame.see("[ ] is code")
 	frame.until("room for all of the text", `() => document.documentElement.scrollHeight <= innerHeight`)
 	frame.auditFrame()
 	frame.call(`() => document.links[0].click()`)
@@ -214,11 +217,12 @@ type previewCase struct {
 func previewCases(t *testing.T) []previewCase {
 	const drawing = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 9 9"><circle cx="4" cy="4" r="3"/></svg>`
 	const costs = "\n| Item | Cost |\n| --- | ---: |\n| [Train](https://trains.example/) | 120 |\n"
+	const tasks = "\n- [ ] Pack\n  - [x] Book\n\n- `[ ] is code`\n"
 	says := func(text string) func(*browser) { return func(b *browser) { b.see(text) } }
 	return []previewCase{
 		{"report.pdf", numberedPDF("Report", 200), func(b *browser) { b.inFrame(checkLongPDF) }},
 		{"scan.pdf", previewSample(t, "scan.pdf"), func(b *browser) { b.inFrame((*browser).seeScan) }},
-		{"plan.md", tripPlan("Monday") + costs, func(b *browser) {
+		{"plan.md", tripPlan("Monday") + costs + tasks, func(b *browser) {
 			b.inFrame(checkMarkdown)
 			b.see("Open trains.example")
 		}},

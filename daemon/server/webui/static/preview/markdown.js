@@ -16,6 +16,10 @@ export async function render(host, content) {
   for (const link of template.content.querySelectorAll("a")) {
     if (!/^(https?|mailto):/i.test(link.getAttribute("href") ?? "")) link.replaceWith(...link.childNodes);
   }
+  // markdown-it has no task lists.
+  for (const { firstChild: start } of template.content.querySelectorAll("li, li > p:first-child")) {
+    if (start instanceof Text) start.data = start.data.replace(/^\[ \] /, "☐ ").replace(/^\[x\] /i, "☑ ");
+  }
   // The policy ignores the style attributes that align a table's columns.
   for (const cell of template.content.querySelectorAll("[style]")) {
     cell.className = cell.getAttribute("style")?.replace("text-align:", "") ?? "";
