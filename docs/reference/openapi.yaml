@@ -4512,6 +4512,18 @@ components:
         write:
           type: boolean
       type: object
+    SessionProblem:
+      additionalProperties: false
+      properties:
+        hint:
+          type: string
+        message:
+          type: string
+        search:
+          description: A query for find, if the problem concerns only some files.
+          type: string
+          x-omitempty: true
+      type: object
     SessionResponse:
       additionalProperties: false
       properties:
@@ -4533,7 +4545,7 @@ components:
           type: string
         problems:
           items:
-            $ref: "#/components/schemas/Text"
+            $ref: "#/components/schemas/SessionProblem"
           type: array
       type: object
     SetIgnoreRulesRequest:

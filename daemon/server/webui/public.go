@@ -159,10 +159,11 @@ func (publicDoor) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 		return sessionResponse{}, refusal(ctx, err, "the token is not valid")
 	}
 	res := sessionResponse{
-		Kind: about.Kind, Name: about.Name, Change: about.Change, Problems: []text{}, Folders: []sessionFolder{},
+		Kind: about.Kind, Name: about.Name, Change: about.Change,
+		Problems: []sessionProblem{}, Folders: []sessionFolder{},
 	}
 	for _, problem := range about.Problems {
-		res.Problems = append(res.Problems, text(problem))
+		res.Problems = append(res.Problems, sessionProblem(problem))
 	}
 	for _, folder := range about.Folders {
 		res.Folders = append(res.Folders, sessionFolder(folder))

@@ -21,11 +21,17 @@ type siteResponse struct {
 }
 
 type sessionResponse struct {
-	Kind     string          `json:"kind" enum:"admin,device,login"`
-	Name     string          `json:"name" doc:"The name under which the caller's changes appear."`
-	Change   string          `json:"change" doc:"Differs after a change to any of the folders."`
-	Problems []text          `json:"problems" nullable:"false"`
-	Folders  []sessionFolder `json:"folders" nullable:"false"`
+	Kind     string           `json:"kind" enum:"admin,device,login"`
+	Name     string           `json:"name" doc:"The name under which the caller's changes appear."`
+	Change   string           `json:"change" doc:"Differs after a change to any of the folders."`
+	Problems []sessionProblem `json:"problems" nullable:"false"`
+	Folders  []sessionFolder  `json:"folders" nullable:"false"`
+}
+
+type sessionProblem struct {
+	Message string `json:"message"`
+	Hint    string `json:"hint"`
+	Search  string `json:"search,omitempty" doc:"A query for find, if the problem concerns only some files."`
 }
 
 type sessionFolder struct {
@@ -90,9 +96,11 @@ func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 	if err != nil {
 		return sessionResponse{}, err
 	}
-	res := sessionResponse{Kind: "admin", Name: status.Node.Name, Problems: []text{}, Folders: []sessionFolder{}}
-	for _, problem := range status.Problems {
-		res.Problems = append(res.Problems, text{render.Message(problem), render.Hint(problem)})
+	res := sessionResponse{
+		Kind: "admin", Name: status.Node.Name, Problems: []sessionProblem{}, Folders: []sessionFolder{},
+	}
+	for _, p := range status.Problems {
+		res.Problems = append(res.Problems, sessionProblem{Message: render.Message(p), Hint: render.Hint(p)})
 	}
 	state := fnv.New64a()
 	for _, f := range status.Folders {

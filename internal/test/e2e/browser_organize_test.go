@@ -198,3 +198,50 @@ func TestBrowserEditText(t *testing.T) {
 		a.seeNo("not saved yet")
 	})
 }
+
+func TestBrowserEditorFollowsItsFile(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		saveAfterRename := func(from, to string) {
+			a.click("Edit")
+			a.fill("Text", "text for "+to)
+			must(a.t, os.Rename(treePath(a.node, from), treePath(a.node, to)))
+			a.run("wait")
+			a.click("Save")
+			a.expect(to, "text for "+to)
+		}
+		a.signIn(a.node)
+		a.click(folderName, "budget.csv")
+		saveAfterRename("budget.csv", "costs #1.csv")
+		a.until("the new path", `() => location.hash.endsWith("/view/costs%20%231.csv")`)
+		a.see("text for costs #1.csv")
+
+		a.open(a.addDevice("phone", "--write").URL)
+		a.click("Pair this device", folderName, "Actions for costs #1.csv")
+		saveAfterRename("costs #1.csv", "trip/costs.csv")
+		a.see("1 result")
+		a.click("costs.csv")
+		a.see("text for trip/costs.csv")
+	})
+}
+
+func TestBrowserLeadsADeviceToConflictCopies(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		a.open(a.addDevice("phone", "--write").URL)
+		a.click("Pair this device", folderName, "Actions for budget.csv", "Edit")
+		a.fill("Text", "from the phone")
+		writeFile(a.t, a.node, "budget.csv", []byte("from the disk"))
+		a.run("wait")
+		a.click("Save")
+		a.see("Someone else changed budget.csv")
+		copyName := a.call(`() => document.querySelector(".card [role=alert] p").innerText.match(/budget.*csv/)[0]`)
+
+		a.click("Lockstep")
+		a.see("changed in two places")
+		a.inspect("device-conflict")
+		a.click("Find the files")
+		a.see("1 result")
+		a.click(copyName)
+		a.see("from the phone")
+		a.seeNo("changed in two places")
+	})
+}

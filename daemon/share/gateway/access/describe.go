@@ -30,6 +30,8 @@ type Description struct {
 type Problem struct {
 	Message string `json:"message"`
 	Hint    string `json:"hint,omitempty"`
+	// Search is a query that finds the files concerned.
+	Search string `json:"search,omitempty"`
 }
 
 // Folder is one folder of a session, with the rights to it.
@@ -73,7 +75,10 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 			return nil
 		})
 		if isNotFound(err) {
-			gone := Problem{"The directory that was shared with you has been deleted.", "Ask whoever shared it."}
+			gone := Problem{
+				Message: "The directory that was shared with you has been deleted.",
+				Hint:    "Ask whoever shared it.",
+			}
 			d.Problems = append(d.Problems, gone)
 		} else if err != nil {
 			return Description{}, err
@@ -82,8 +87,8 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 	d.Change = id.Sum(state).String()
 	if !s.shares.opts.HasLeader() {
 		d.Problems = append(d.Problems, Problem{
-			"Changes cannot be saved at the moment, and the files may be out of date.",
-			"This ends when enough of the computers that keep them are switched on and connected.",
+			Message: "Changes cannot be saved at the moment, and the files may be out of date.",
+			Hint:    "This ends when enough of the computers that keep them are switched on and connected.",
 		})
 	}
 	if s.isDevice() {
@@ -112,8 +117,9 @@ func (s *sight) problems() []Problem {
 		subject = fmt.Sprintf("A file in %s was", s.access.folder)
 	}
 	return []Problem{{
-		subject + " changed in two places at once. Both versions are kept.",
-		"Search for “conflict” to see any copies, or choose between the versions on one of your computers.",
+		Message: subject + " changed in two places at once. Both versions are kept.",
+		Hint:    "Choose between the versions on one of your computers.",
+		Search:  "conflict",
 	}}
 }
 

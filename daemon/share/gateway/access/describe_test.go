@@ -17,8 +17,8 @@ func TestProblemsNameOnlyOwnFolders(t *testing.T) {
 		{Code: reason.Corruption, Detail: "taxes"},
 	}, []Folder{{Name: "docs"}})
 	want := []Problem{
-		{"docs is not in sync on all of your computers.", hintOpenOnComputer},
-		{"The computer that serves your files needs attention.", hintOpenOnComputer},
+		{Message: "docs is not in sync on all of your computers.", Hint: hintOpenOnComputer},
+		{Message: "The computer that serves your files needs attention.", Hint: hintOpenOnComputer},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -1,6 +1,6 @@
 // Folders and their problems, as everyone sees them.
 import { useStore } from "../lib/hooks.js";
-import { folderURL } from "../lib/router.js";
+import { folderURL, searchURL } from "../lib/router.js";
 import { session, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Icon, Notice, Sentence } from "./basic.js";
@@ -14,13 +14,17 @@ export function FolderTile({ name, note, children }) {
   </li>`;
 }
 
-/** SessionProblems never says that all is well, because a device or login does not learn enough to know that. */
-export function SessionProblems() {
-  return useStore(session)?.problems.map(
-    ({ message, hint }) =>
-      html`<${Notice} tone="warn">
-        <strong><${Sentence} text=${message} /></strong>
-        <p><${Sentence} text=${hint} /></p>
-      <//>`,
-  );
+/**
+ * SessionProblems never says that all is well, because a device or login does not learn enough to know that.
+ * @param {{onlyGeneral?: boolean}} props onlyGeneral leaves out the problems of particular files.
+ */
+export function SessionProblems({ onlyGeneral }) {
+  return useStore(session)?.problems.map(({ message, hint, search }) => {
+    if (search && onlyGeneral) return null;
+    const actions = search && html`<a class="button" href=${searchURL(search)}>Find the files</a>`;
+    return html`<${Notice} tone="warn" actions=${actions}>
+      <strong><${Sentence} text=${message} /></strong>
+      <p><${Sentence} text=${hint} /></p>
+    <//>`;
+  });
 }

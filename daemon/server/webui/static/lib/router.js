@@ -48,6 +48,9 @@ export function checkpointURL(checkpoint, folder, path = "", rev = null) {
   return `${address}${path && `/${path}`}${rev ? `?rev=${rev}` : ""}`;
 }
 
+/** @param {string} text */
+export const searchURL = (text) => `#/search?q=${encodeURIComponent(text)}`;
+
 /** @param {string} url */
 export function navigate(url) {
   location.hash = url;

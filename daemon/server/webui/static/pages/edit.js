@@ -7,8 +7,8 @@ import { announce, change } from "../components/organize.js";
 import { call } from "../lib/api.js";
 import { discardDraft, draftOf, keepDraft } from "../lib/drafts.js";
 import { useAction, useLoad } from "../lib/hooks.js";
-import { baseName, display, parentOf, versionAt } from "../lib/path.js";
-import { folderURL } from "../lib/router.js";
+import { baseName, decode, display, join, parentOf, versionAt } from "../lib/path.js";
+import { folderURL, searchURL } from "../lib/router.js";
 import { admin, refresh } from "../lib/session.js";
 import { decodeText, fromEditable, toEditable } from "../lib/text.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
@@ -24,6 +24,22 @@ async function loadText(folder, path, signal) {
   const response = await fetch(url, { signal });
   if (!response.ok) throw new Error("the file could not be read");
   return { folder, path, text: decodeText(await response.arrayBuffer()), base: version ?? "" };
+}
+
+/**
+ * addressOfSaved follows a file that was renamed while it was edited. A save tells only its name, so a file that has
+ * left its directory is searched for.
+ * @param {string} folder @param {string} oldPath @param {string} name
+ */
+async function addressOfSaved(folder, oldPath, name) {
+  const isRenamed = name !== "" && name !== decode(baseName(oldPath));
+  const path = isRenamed ? join(parentOf(oldPath), encodeURIComponent(name)) : oldPath;
+  try {
+    await call("link", versionAt(folder, path));
+    return folderURL(folder, "view", path);
+  } catch {
+    return searchURL(decode(baseName(path)));
+  }
 }
 
 /** @param {import("./folder.js").PageProps} props */
@@ -64,8 +80,9 @@ function Editor({ start, write }) {
       if (!area.current) announce(`Someone else changed ${name} too. Both versions are kept`, folder, [], true);
       return;
     }
+    const address = await addressOfSaved(folder, path, result.name ?? "");
     announce(`Saved ${name}`, folder, [result]);
-    if (area.current) leave();
+    if (area.current) location.replace(address);
   });
   const cancel = () => (needsSaving(edited) ? openDialog(DiscardDialog, { draft: start, leave }) : leave());
   /** @param {KeyboardEvent} event */

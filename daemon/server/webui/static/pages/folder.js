@@ -33,7 +33,7 @@ export function Folder(props) {
   const note = accessNote(folder);
   const badge = note && html`<span class="badge neutral">${note}</span>`;
   return html`<${PageHeader} title=${titleOf(folder.name)} badge=${badge} />
-    <${SessionProblems} />
+    <${SessionProblems} onlyGeneral />
     ${folder.history && html`<${Tabs} tabs=${{ ...fileTabs, sharing: "Sharing" }} folder=${folder.name} tab=${tab} />`}
     <${showsLinks ? OwnLinks : FilePages} key=${folder.name} ...${props} />`;
 }

@@ -8,14 +8,11 @@ import { call } from "../lib/api.js";
 import { briefTime, bytes, count, number } from "../lib/format.js";
 import { useDebounced, useLoad } from "../lib/hooks.js";
 import { parentOf, pathOf } from "../lib/path.js";
-import { folderURL, navigate } from "../lib/router.js";
+import { folderURL, navigate, searchURL } from "../lib/router.js";
 import { folderNamed, session, useChange } from "../lib/session.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
 
 const LIMIT = 200;
-
-/** @param {string} text */
-const searchURL = (text) => `#/search?q=${encodeURIComponent(text)}`;
 
 /** SearchBox leads to the search page. */
 export function SearchBox() {
