@@ -186,7 +186,8 @@ func TestBrowserEditText(t *testing.T) {
 		a.click("Save")
 		a.see("Someone else changed list.txt")
 		a.inspect("edit-conflict")
-		a.expect(a.call(`() => document.querySelector(".card [role=alert] code").innerText`), "\ufefffrom the browser")
+		copyName := a.call(`() => document.querySelector(".card [role=alert] p").innerText.match(/“(.*)”/)[1]`)
+		a.expect(copyName, "\ufefffrom the browser")
 		a.expect("list.txt", "from the disk")
 		if conflicts := a.run("conflicts"); !strings.Contains(conflicts, "list.txt") {
 			a.t.Errorf("the open conflicts are %q", conflicts)
