@@ -20,7 +20,8 @@ export async function loadLog(kind, request, before, signal) {
   const log = await call("log", { ...request, before, limit: LOG_PAGE_SIZE + 1 }, signal);
   const items = log.items.map((entry) => entry[kind]).filter((item) => item != null);
   const [following] = items.splice(LOG_PAGE_SIZE);
-  return { items, next: following && items.at(-1)?.revision };
+  const hasMore = following || log.more; // Very long paths cut a page short.
+  return { items, next: hasMore ? items.at(-1)?.revision : undefined };
 }
 
 /**

@@ -21,7 +21,7 @@ export async function loadPage(request, cursor, signal) {
   const page = await call("browse", { ...request, ...cursor?.position, limit: PAGE_SIZE }, signal);
   const mostlyPhotos = cursor?.mostlyPhotos ?? (page.total_images >= 4 && page.total_images > page.total / 2);
   if (!page.more) return { ...page, mostlyPhotos };
-  const position = { offset: (cursor?.position.offset ?? 0) + PAGE_SIZE };
+  const position = { offset: (cursor?.position.offset ?? 0) + page.items.length };
   return { ...page, mostlyPhotos, next: { position, mostlyPhotos } };
 }
 
