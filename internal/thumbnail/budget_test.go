@@ -25,3 +25,20 @@ func TestBudgetFitsTheMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestBudgetFitsTheService(t *testing.T) {
+	for file, groups := range map[string]string{
+		"system.slice/lockstep.service/memory.max":                   "0::/system.slice/lockstep.service\n",
+		"system.slice/memory.max":                                    "0::/system.slice/lockstep.service\n",
+		"memory/system.slice/lockstep.service/memory.limit_in_bytes": "4:memory:/system.slice/lockstep.service\n0::/\n",
+		"memory/memory.limit_in_bytes":                               "5:cpu:/\n4:memory:/docker/1\n",
+	} {
+		root := fstest.MapFS{
+			"proc/self/cgroup":      {Data: []byte(groups)},
+			"sys/fs/cgroup/" + file: {Data: []byte("268435456\n")},
+		}
+		if got := budgetOf(root); got != 64<<20 {
+			t.Errorf("%s: got %d", file, got)
+		}
+	}
+}

@@ -72,29 +72,36 @@ func (c *Cache) Get(ctx context.Context, image Image) ([]byte, error) {
 	return result, err
 }
 
-func thumbnailOrRefusal(ctx context.Context, image Image) ([]byte, error) {
+// outcome is what was made of an image.
+type outcome struct {
+	data []byte
+	// isProvisional keeps it out of the Store, because the machine may have more memory or time after a restart.
+	isProvisional bool
+}
+
+func thumbnailOrRefusal(ctx context.Context, image Image) (outcome, error) {
 	data, err := image.Read(ctx, 0, image.Size)
 	if err != nil {
-		return nil, err
+		return outcome{}, err
 	}
 	jpeg, err := Make(ctx, data)
 	switch {
 	case err == nil:
-		return jpeg, nil
+		return outcome{data: jpeg}, nil
 	case ctx.Err() != nil: // Another attempt may succeed.
-		return nil, fmt.Errorf("%w: %w", ErrNone, err)
+		return outcome{}, fmt.Errorf("%w: %w", ErrNone, err)
 	default:
-		return []byte(refusal + err.Error()), nil
+		return outcome{data: []byte(refusal + err.Error()), isProvisional: errors.Is(err, ErrTooLarge)}, nil
 	}
 }
 
 // Taken returns when a photo was taken, or zero if it does not say. It reads little of the file. The camera's
 // clock counts as local time, because few cameras record a zone, and their photos must mix with those of phones.
 func (c *Cache) Taken(ctx context.Context, image Image) (time.Time, error) {
-	text, err := c.result(ctx, "taken", image, c.dating, func(ctx context.Context, image Image) ([]byte, error) {
+	text, err := c.result(ctx, "taken", image, c.dating, func(ctx context.Context, image Image) (outcome, error) {
 		file := &blockReader{ctx: ctx, image: image, blocks: map[int64][]byte{}}
 		date := readDate(io.NewSectionReader(file, 0, image.Size))
-		return []byte(date), file.err
+		return outcome{data: []byte(date), isProvisional: file.parsing > maxParsing}, file.err
 	})
 	taken, _ := time.ParseInLocation(exifLayout, string(text), time.Local) // An invalid date is none.
 	return taken, err
@@ -102,7 +109,7 @@ func (c *Cache) Taken(ctx context.Context, image Image) (time.Time, error) {
 
 // result returns what compute makes of an image. Results are stored under kind, so change that to discard them.
 func (c *Cache) result(ctx context.Context, kind string, image Image, queue *turns,
-	compute func(context.Context, Image) ([]byte, error),
+	compute func(context.Context, Image) (outcome, error),
 ) ([]byte, error) {
 	name := fmt.Sprintf("%s %q %q", kind, image.Owner, image.Content)
 	if known, ok := c.lookUp(name, image.Store); ok {
@@ -125,11 +132,11 @@ func (c *Cache) result(ctx context.Context, kind string, image Image, queue *tur
 	if err != nil {
 		return nil, err
 	}
-	c.remember(name, made)
-	if image.Store != nil {
-		image.Store.Save(name, made)
+	c.remember(name, made.data)
+	if image.Store != nil && !made.isProvisional {
+		image.Store.Save(name, made.data)
 	}
-	return made, nil
+	return made.data, nil
 }
 
 func (c *Cache) lookUp(name string, store Store) ([]byte, bool) {

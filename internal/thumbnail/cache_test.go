@@ -71,3 +71,20 @@ func TestStoredResultsServeOnlyTheirOwner(t *testing.T) {
 		}
 	}
 }
+
+// The machine may have more memory by then.
+func TestTooLargeIsRememberedUntilARestart(t *testing.T) {
+	store := mapStore{}
+	first := NewCache()
+	for i, step := range []struct {
+		cache *Cache
+		reads bool
+	}{{first, true}, {first, false}, {NewCache(), true}} {
+		var read int64
+		image := counted([]byte("GIF89a\x00\x70\x00\x70\x00\x00\x00"), &read)
+		image.Store = store
+		if _, err := step.cache.Get(t.Context(), image); !errors.Is(err, ErrNone) || (read > 0) != step.reads {
+			t.Errorf("step %d has read %d bytes: %v", i, read, err)
+		}
+	}
+}

@@ -28,6 +28,7 @@ const (
 // jpegHeader holds what package image/jpeg does not report.
 type jpegHeader struct {
 	baseline    bool   // whether the image is certainly not progressive
+	subsampled  bool   // whether it is baseline, with one sample of color for four pixels
 	orientation uint16 // as in EXIF, or 0
 }
 
@@ -44,6 +45,7 @@ func scanJPEG(data []byte) (header jpegHeader) {
 		switch marker {
 		case markerBaseline, markerExtended:
 			header.baseline = true
+			header.subsampled = isSubsampled(rest[4:end])
 			return header
 		case markerEXIF:
 			if tiff, isEXIF := bytes.CutPrefix(rest[4:end], []byte("Exif\x00\x00")); isEXIF {
@@ -58,6 +60,12 @@ func scanJPEG(data []byte) (header jpegHeader) {
 		rest = rest[end:]
 	}
 	return header
+}
+
+// isSubsampled reports whether a frame has three components in the ratio 4:2:0, as most photos do.
+func isSubsampled(frame []byte) bool {
+	const size, luma, blue, red = 15, 7, 10, 13 // the last three are the offsets of the sampling factors
+	return len(frame) == size && frame[luma] == 0x22 && frame[blue] == 0x11 && frame[red] == 0x11
 }
 
 // segments yields the marker and the data of each segment that a decoder can reach. Like package image/jpeg,

@@ -49,7 +49,7 @@ func Make(ctx context.Context, data []byte) ([]byte, error) {
 		config.ColorModel = color.RGBAModel
 	}
 	pixels := int64(config.Width) * int64(config.Height)
-	if pixels*bytesPerPixel(format, config.ColorModel, header.baseline) > budget() {
+	if pixels*bytesPerPixel(format, config.ColorModel, header) > budget() {
 		return nil, ErrTooLarge
 	}
 	// The other decoders make a fixed number of passes, and read only the first frame of an animation.
@@ -68,14 +68,17 @@ func Make(ctx context.Context, data []byte) ([]byte, error) {
 }
 
 // bytesPerPixel estimates the most that a decoder allocates, including its working copies.
-func bytesPerPixel(format string, model color.Model, baseline bool) int64 {
+func bytesPerPixel(format string, model color.Model, header jpegHeader) int64 {
 	switch format {
 	case "jpeg":
+		if model == color.YCbCrModel && header.subsampled {
+			return 2
+		}
 		cost := int64(8) // the planes, and a converted copy
 		if model == color.YCbCrModel || model == color.GrayModel {
 			cost = 4
 		}
-		if !baseline {
+		if !header.baseline {
 			cost *= 4 // A progressive image also needs 32 bits for every coefficient.
 		}
 		return cost

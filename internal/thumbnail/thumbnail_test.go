@@ -138,3 +138,18 @@ func TestLateRGBMarkersAreCharged(t *testing.T) {
 		}
 	}
 }
+
+func TestSubsampledPhotosAreChargedLess(t *testing.T) {
+	const frame = "\xff\xd8\xff\xc0\x00\x11\x08\x27\x10\x27\x10\x03" // 100 megapixels
+	for components, tooLarge := range map[string]bool{
+		"\x01\x22\x00\x02\x11\x00\x03\x11\x00": false,
+		"\x01\x11\x00\x02\x11\x00\x03\x11\x00": true,
+		"\x01\x22\x00\x02\x22\x00\x03\x22\x00": true,
+		"R\x22\x00G\x11\x00B\x11\x00":          true,
+	} {
+		_, err := Make(t.Context(), []byte(frame+components+"\xff\xda\x00\x02\xff\xd9"))
+		if errors.Is(err, ErrTooLarge) != tooLarge {
+			t.Errorf("%q: got %v", components, err)
+		}
+	}
+}
