@@ -256,21 +256,21 @@ func (b *browser) awaitUpload(text string) {
 	}))
 }
 
-func TestBrowserUploadIsCutTwice(t *testing.T) { testUploadIsCutTwice(t, 80<<20) }
+func TestBrowserUploadIsCutTwice(t *testing.T) { testUploadIsCutTwice(t, 80<<20, 1280) }
 
 func TestBrowserGigabyteIsCutTwice(t *testing.T) {
 	testutil.SkipUnlessLong(t)
-	testUploadIsCutTwice(t, 1<<30)
+	testUploadIsCutTwice(t, 1<<30, 375)
 }
 
-func testUploadIsCutTwice(t *testing.T, size int64) {
+func testUploadIsCutTwice(t *testing.T, size, width int64) {
 	ctx := testContext(t, 15*time.Minute)
 	b := newBrowser(t, ctx)
 	owner := newLinkOwner(t, ctx, map[string]string{"trip/plan.txt": "plan"})
 	film := noiseFile(t, size)
 	login, site := owner.uploader()
 	proxy := newRationedProxy(t, site, size/3)
-	b.do(chromedp.EmulateViewport(375, 800))
+	b.do(chromedp.EmulateViewport(width, 800))
 	b.openFolderAs(login, proxy.address)
 	b.pickFromDisk("input[type=file]", film)
 	awaitCut := func() {
