@@ -133,6 +133,19 @@ func (w *internet) browser(ns string, rootPaths ...string) *browser {
 	for _, root := range rootPaths {
 		mustRun(w.t, "certutil", "-d", "sql:"+store, "-A", "-t", "C,,", "-n", root, "-i", root)
 	}
+	w.awaitAddresses(ns)
 	program := w.launcher(filepath.Base(userHome), ns, "chromium")
 	return newBrowser(w.t, w.ctx, chromedp.ExecPath(program), chromedp.Env("HOME="+userHome))
+}
+
+// awaitAddresses waits until a new namespace's IPv6 addresses have passed duplicate detection. Chromium takes
+// that moment for a change of networks, and fails the requests that a page is making.
+func (w *internet) awaitAddresses(ns string) {
+	must(w.t, harness.Until(w.ctx, "settled addresses", func() error {
+		tentative, err := exec.CommandContext(w.ctx, "ip", "-n", ns, "-6", "address", "show", "tentative").Output()
+		if len(tentative) > 0 {
+			return fmt.Errorf("still tentative: %s", tentative)
+		}
+		return err
+	}))
 }
