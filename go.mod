@@ -60,7 +60,9 @@ require (
 )
 
 require (
+	fyne.io/systray v1.12.2 // indirect
 	github.com/caddyserver/zerossl v0.1.6 // indirect
+	github.com/godbus/dbus/v5 v5.2.4 // indirect
 	github.com/libdns/libdns v1.1.1 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	go.uber.org/zap v1.28.0 // indirect
