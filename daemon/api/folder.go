@@ -37,7 +37,7 @@ var (
 	})
 	OpFolderPause = unary[FolderPauseRequest, FolderPauseResult](Operation{
 		Name: "folder/pause", Timeout: quickTimeout,
-		Summary: "Pause or resume a folder on this node",
+		Summary: "Pause or resume a folder, or all folders, on this node",
 		Web:     true, Route: ByName, Guest: GuestAllowed,
 	})
 	OpFolderMove = unary[FolderMoveRequest, FolderMoveResult](Operation{
@@ -207,19 +207,6 @@ type SavedFiles struct {
 	Path     string `json:"path"`
 	Revision uint64 `json:"revision"`
 	Files    int    `json:"files"`
-}
-
-// FolderPauseRequest pauses or resumes a folder on this node.
-type FolderPauseRequest struct {
-	Name   string `json:"name"`
-	Paused bool   `json:"paused"`
-}
-
-// FolderPauseResult reports whether the folder is now paused.
-type FolderPauseResult struct {
-	Name   string `json:"name"`
-	ID     string `json:"id"`
-	Paused bool   `json:"paused"`
 }
 
 // FolderMoveRequest records that a folder's root has moved on this machine.

@@ -83,6 +83,8 @@ type NodeStatus struct {
 	Listen  string  `json:"listen"`  // bound address
 	UptimeS float64 `json:"uptime_s"`
 	PID     int     `json:"pid"`
+	// Pause is set while the whole machine is paused. Single folders may have been resumed since.
+	Pause
 	// Relay is nil unless the cluster uses one.
 	Relay *RelayStatus `json:"relay,omitempty"`
 	// PortMapping is nil unless port_mapping is set.
@@ -196,6 +198,8 @@ type FolderStatus struct {
 	ID    string      `json:"id"`
 	Path  string      `json:"path"`
 	State FolderState `json:"state"`
+	// Pause is set if the folder is paused.
+	Pause
 	// Cause is set if the folder is halted. Error is its text.
 	Cause *reason.Reason `json:"cause,omitempty"`
 	Error string         `json:"error,omitempty"`

@@ -16,8 +16,10 @@ const (
 	ChangesQueued   Code = "changes_queued"   // Cause, Count
 	CannotCommit    Code = "cannot_commit"    // Cause
 	ChangesStranded Code = "changes_stranded" // Cause, Count
-	Paused          Code = "paused"           // Folder
-	Halted          Code = "halted"           // Cause
+	Paused          Code = "paused"           // Folder, Time (its end, if any), Cause (none, AllPaused or Metered)
+	AllPaused       Code = "all_paused"
+	Metered         Code = "metered"
+	Halted          Code = "halted" // Cause
 )
 
 // States of a folder that someone else shares. Nodes has the owner's machine.

@@ -32,10 +32,12 @@ var folderMessages = table{
 		one:  "1 local change cannot be committed because {cause}",
 	},
 	reason.Paused: {
-		text: "syncing is paused on this machine",
-		hint: "resume it with `lockstep folder resume {folder}`",
+		text: "syncing is paused on this machine{pause:end}",
+		hint: "resume it with {pause:resume}",
 	},
-	reason.Halted: {text: "halted: {cause}"},
+	reason.AllPaused: {text: "all folders are paused"},
+	reason.Metered:   {text: "the connection is metered"},
+	reason.Halted:    {text: "halted: {cause}"},
 
 	reason.DatabaseBusy:    {text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode"},
 	reason.DatabaseOpen:    {text: "a program has a database open here; close it to receive the change"},

@@ -185,6 +185,10 @@ func expand(template string, r *reason.Reason) string {
 				return "it " + rest
 			}
 			return Message(r.Cause)
+		case "{pause:end}":
+			return PauseEnd(r)
+		case "{pause:resume}":
+			return resumeCommand(r)
 		case "{voters:start}":
 			return startVoters(r)
 		case "{voters:gone}":

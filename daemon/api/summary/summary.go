@@ -97,7 +97,7 @@ func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reaso
 	cannotCommit := f.State == api.StateOffline || c.Removed
 	switch {
 	case f.State == api.StatePaused:
-		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
+		out = append(out, f.Pause.Reason(f.Name))
 		out.addCount(reason.Uncommitted, f.Name, changes)
 	case c.Superseded != "":
 		out.add(reason.Reason{Code: reason.FolderSuperseded})
@@ -360,7 +360,7 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 	case api.StateHalted:
 		out = append(out, haltReason(f))
 	case api.StatePaused:
-		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
+		out = append(out, f.Pause.Reason(f.Name))
 	}
 	if f.Share != nil && f.Share.Cause.Is(reason.OwnerOutOfSpace) {
 		out = append(out, f.Share.Cause)
