@@ -5,24 +5,20 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"time"
 
-	"github.com/cli/browser"
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/desktop"
 )
 
-const (
-	defaultUIPort = 7418
-	// browserWait limits the wait for the program that opens a URL. Some run until the browser exits.
-	browserWait = 3 * time.Second
-)
+const defaultUIPort = 7418
 
 func newUICommand(a *app) *cobra.Command {
 	var r api.UILoginRequest
 	var printOnly bool
+	var versionsOf string
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Open the web interface",
@@ -37,10 +33,21 @@ The login URL gives full control of this machine, so treat it like a password.
 It stays valid until you use --reset-token.`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return runUI(cmd.Context(), a, r, printOnly) },
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if versionsOf != "" {
+				r.Page, err = versionsPage(cmd.Context(), a, versionsOf)
+				if err != nil {
+					return err
+				}
+			}
+			return runUI(cmd.Context(), a, r, printOnly)
+		},
 	}
 	cmd.Flags().BoolVar(&printOnly, "print", false, "print the login URL instead of opening it")
 	cmd.Flags().BoolVar(&r.ResetToken, "reset-token", false, "replace the token, which signs out every browser")
+	cmd.Flags().StringVar(&r.Page, "page", "", "open the page with this `NAME`, such as conflicts or overview")
+	cmd.Flags().StringVar(&versionsOf, "versions", "", "open the versions of the file at `PATH`")
+	cmd.MarkFlagsMutuallyExclusive("page", "versions")
 	return cmd
 }
 
@@ -69,7 +76,7 @@ func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) er
 		}
 	case a.env.hasDisplay():
 		// Other users can read the browser's command line, so it must not contain the token.
-		if err = openBrowser(login.OneTimeURL); err == nil {
+		if err = desktop.Open(login.OneTimeURL); err == nil {
 			_, err = fmt.Fprintf(a.out.stdout, "opened %s in your browser\nfor another browser, get a login URL with `lockstep ui --print`\n", page)
 			return err
 		}
@@ -107,15 +114,22 @@ func startForUI(ctx context.Context, a *app, home string, r api.UILoginRequest) 
 	return login, nil
 }
 
-func openBrowser(url string) error {
-	browser.Stdout = nil
-	browser.Stderr = nil
-	done := make(chan error, 1)
-	go func() { done <- browser.OpenURL(url) }()
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(browserWait):
-		return nil
+// versionsPage returns the route of a file's versions, or for a directory that of its folder's timeline.
+func versionsPage(ctx context.Context, a *app, arg string) (string, error) {
+	svc, target, err := a.daemon.serviceAndTarget(arg)
+	if err != nil {
+		return "", err
 	}
+	found, err := api.OpWhy.Call(ctx, svc, api.WhyRequest{Target: target})
+	if err != nil {
+		return "", err
+	}
+	path, err := api.DecodePath(found.Path, found.PathB64)
+	if err != nil {
+		return "", err
+	}
+	if path == "" || found.Kind == "directory" {
+		return api.FolderPage(found.Folder, "timeline", ""), nil
+	}
+	return api.FolderPage(found.Folder, "versions", path), nil
 }

@@ -144,7 +144,14 @@ func (s *Server) Login(_ context.Context, r api.UILoginRequest) (api.UILogin, er
 		addr.IP = net.IPv4(127, 0, 0, 1)
 	}
 	base := cmp.Or(s.public.String(), "http://"+addr.String()+"/")
-	return api.UILogin{URL: base + "#token=" + token, OneTimeURL: base + "#code=" + code, Address: addr.String(), Token: token}, nil
+	var page string
+	if r.Page != "" {
+		page = "&page=" + url.QueryEscape(r.Page)
+	}
+	return api.UILogin{
+		URL: base + "#token=" + token + page, OneTimeURL: base + "#code=" + code + page,
+		Address: addr.String(), Token: token,
+	}, nil
 }
 
 // protect sets the security headers and rejects requests that other websites cause.

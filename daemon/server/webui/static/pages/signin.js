@@ -14,7 +14,8 @@ const linkError = new Store(/** @type {Error | null} */ (null));
 export async function followLoginLink() {
   const link = location.hash;
   if (!/^#(token|code)=/.test(link)) return;
-  location.replace("#/");
+  const page = new URLSearchParams(link.slice(1)).get("page") ?? "";
+  location.replace(`#/${page.replace(/^\//, "")}`);
   await signIn(link).catch((error) => linkError.set(error));
 }
 
