@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
@@ -102,6 +103,15 @@ func (w folderWriter) folderCmd(e logEntry, c command.FolderCmd) (Outcome, error
 	out := acceptedOutcome
 	out.Detail = wire.PutFixed(n.ID)
 	return out, nil
+}
+
+// Directory returns the name that is suggested for the folder's directory, or "". Any member can store any text
+// there. It is checked here, and not by the state machine, because the result depends on the version of Unicode.
+func (f Folder) Directory() string {
+	if name := f.Options[command.OptionDirectory]; spelling.IsDirectory(name) {
+		return name
+	}
+	return ""
 }
 
 // weight estimates the record's memory use in bytes. It is 0 for the zero Folder.

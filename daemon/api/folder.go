@@ -109,12 +109,19 @@ type FolderAddResult struct {
 type FoldersRequest struct {
 	// Pending includes the folders that were added on this node but have not started yet.
 	Pending bool `json:"pending,omitempty"`
+	// Suggest asks for the SuggestedDirectory of each folder.
+	Suggest bool `json:"suggest,omitempty"`
 }
 
 // Folder summarizes a folder of the cluster.
 type Folder struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
+	// Title is Name as people write it, such as "Meine Bücher", if that differs.
+	Title string `json:"title,omitempty"`
+	// SuggestedDirectory is a name in the user's home directory, which may exist and have files. If this node
+	// syncs the folder already, it is meant for the next machine.
+	SuggestedDirectory string `json:"suggested_directory,omitempty"`
 	// Path is the local root, or empty if this node does not sync the folder.
 	Path         string      `json:"path"`
 	Subscribed   bool        `json:"subscribed"`

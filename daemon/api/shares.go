@@ -248,7 +248,8 @@ type SharedFolder struct {
 // ShareAcceptRequest redeems an invitation and starts syncing its folder.
 type ShareAcceptRequest struct {
 	Token string `json:"token"`
-	// Path is absolute. The directory is created if necessary.
+	// Path is absolute. The directory is created if necessary. If Path is empty, it is a new one in the user's
+	// home directory, named like the owner's.
 	Path RawPath `json:"path"`
 	// Name is the folder's name on this machine. The default is the owner's name for it, or a variant
 	// if that is in use.

@@ -200,6 +200,8 @@ type FolderStatus struct {
 	State FolderState `json:"state"`
 	// Pause is set if the folder is paused.
 	Pause
+	// Title is as in Folder.
+	Title string `json:"title,omitempty"`
 	// Cause is set if the folder is halted. Error is its text.
 	Cause *reason.Reason `json:"cause,omitempty"`
 	Error string         `json:"error,omitempty"`

@@ -1156,6 +1156,12 @@ components:
           x-omitempty: true
         subscribed:
           type: boolean
+        suggested_directory:
+          type: string
+          x-omitempty: true
+        title:
+          type: string
+          x-omitempty: true
       type: object
     FolderAddRequest:
       additionalProperties: false
@@ -1483,6 +1489,10 @@ components:
     FolderPauseRequest:
       additionalProperties: false
       properties:
+        for_seconds:
+          format: int64
+          type: integer
+          x-omitempty: true
         name:
           type: string
         paused:
@@ -1497,6 +1507,13 @@ components:
           type: string
         paused:
           type: boolean
+        paused_by:
+          type: string
+          x-omitempty: true
+        paused_until:
+          format: date-time
+          type: string
+          x-omitempty: true
       type: object
     FolderPlan:
       additionalProperties: false
@@ -1801,6 +1818,13 @@ components:
           x-omitempty: true
         path:
           type: string
+        paused_by:
+          type: string
+          x-omitempty: true
+        paused_until:
+          format: date-time
+          type: string
+          x-omitempty: true
         pending_bytes:
           format: int64
           type: integer
@@ -1856,6 +1880,9 @@ components:
         tentative:
           $ref: "#/components/schemas/Tentative"
           x-omitempty: true
+        title:
+          type: string
+          x-omitempty: true
         transactions:
           items:
             type: string
@@ -1910,6 +1937,9 @@ components:
       additionalProperties: false
       properties:
         pending:
+          type: boolean
+          x-omitempty: true
+        suggest:
           type: boolean
           x-omitempty: true
       type: object
@@ -2987,6 +3017,13 @@ components:
         name:
           type: string
         notice:
+          type: string
+          x-omitempty: true
+        paused_by:
+          type: string
+          x-omitempty: true
+        paused_until:
+          format: date-time
           type: string
           x-omitempty: true
         pid:
@@ -6504,7 +6541,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Pause or resume a folder on this node
+      summary: Pause or resume a folder, or all folders, on this node
   /api/v1/folder/restore:
     post:
       operationId: folder-restore

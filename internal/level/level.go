@@ -19,9 +19,11 @@ const (
 	Reach Level = 20
 	// Devices adds paired devices and their links, logins for one directory, and names as people write them.
 	Devices Level = 21
+	// Desktop adds the name of the directory that a folder was added from.
+	Desktop Level = 22
 
 	// Latest is the highest level that has been defined.
-	Latest = Devices
+	Latest = Desktop
 )
 
 // Max returns the highest level at which this program can work. That is Latest, unless a failpoint makes the

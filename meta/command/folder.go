@@ -20,6 +20,9 @@ const (
 	FolderDestroy FolderOp = 5
 )
 
+// OptionDirectory is the folder option that suggests a name for the folder's directory on other machines.
+const OptionDirectory = "directory"
+
 // FolderCmd creates, removes or updates a folder. It is refused if another folder has the same
 // name. Options are merged into the existing ones, and an empty value removes an option.
 type FolderCmd struct {

@@ -22,6 +22,7 @@ var additions = []addition{
 	{level.Devices, concernsDevice},
 	{level.Devices, narrowsLogin},
 	{level.Devices, labelsShare},
+	{level.Desktop, namesDirectory},
 }
 
 func setsServer(c Command) bool {
@@ -87,6 +88,11 @@ func narrowsLogin(c Command) bool {
 func labelsShare(c Command) bool {
 	share, ok := c.(ShareCmd)
 	return ok && share.Label != ""
+}
+
+func namesDirectory(c Command) bool {
+	folder, ok := c.(FolderCmd)
+	return ok && folder.Options[OptionDirectory] != ""
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

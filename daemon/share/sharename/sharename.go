@@ -10,14 +10,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
-
-// respell handles the common Latin letters that are not a plain one with an accent, and apostrophes.
-var respell = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ı", "i",
-	"'", "", "’", "")
 
 // Check returns an error unless a written name is safe to show.
 func Check(written string) error {
@@ -33,32 +28,7 @@ func Check(written string) error {
 
 // Plain returns a name that passes id.CheckName, such as "sam-muller" for "Sam Müller". A plain name stays as it is.
 // Shares are found by the result, so it must not change between releases.
-func Plain(written string) string {
-	folded := respell.Replace(strings.ToLower(norm.NFKD.String(strings.TrimSpace(written))))
-	if id.CheckName(folded) == nil {
-		return folded
-	}
-	losesLetters := false
-	words := strings.Map(func(r rune) rune {
-		switch {
-		case unicode.IsMark(r):
-			return -1
-		case !unicode.IsLetter(r) && !unicode.IsDigit(r):
-			return ' '
-		case r > unicode.MaxASCII:
-			losesLetters = true
-			return ' '
-		}
-		return r
-	}, folded)
-	plain := strings.Join(strings.Fields(words), "-")
-	if !losesLetters && id.CheckName(plain) == nil {
-		return plain
-	}
-	// A hash keeps apart the names that differ only in what was left out.
-	sum := id.Sum([]byte(folded))
-	return fmt.Sprintf("%.50s-%x", id.MakeName(plain, "name"), sum[:3])
-}
+func Plain(written string) string { return spelling.Plain(written, "name") }
 
 // Matches reports whether what someone has typed stands for a plain name.
 func Matches(typed, plain string) bool { return Check(typed) == nil && Plain(typed) == plain }

@@ -1,0 +1,51 @@
+package spelling
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+func TestFolderName(t *testing.T) {
+	t.Parallel()
+	for written, want := range map[string]string{
+		"Documents": "documents", "Tax (old)": "tax--old-",
+		"Meine Bücher": "meine-bucher", "Meine Bu\u0308cher": "meine-bucher",
+	} {
+		if got := FolderName(written); got != want {
+			t.Errorf("FolderName(%q) = %q, want %q", written, got, want)
+		}
+	}
+	if photos := FolderName("写真"); photos == FolderName("音楽") || id.CheckName(photos) != nil {
+		t.Errorf("%q is invalid, or also stands for another directory", photos)
+	}
+}
+
+func TestTitle(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, written, want string }{
+		{"documents", "Documents", "Documents"},
+		{"meine-b--cher", "Meine Bücher", "Meine Bücher"},
+		{FolderName("写真"), "写真", "写真"},
+		{"photos", "Documents", ""},
+		{"ssh", ".ssh", ""},
+		{"folder", "", ""},
+	} {
+		if got := Title(c.name, c.written); got != c.want {
+			t.Errorf("Title(%q, %q) = %q, want %q", c.name, c.written, got, c.want)
+		}
+	}
+}
+
+func TestHostileDirectories(t *testing.T) {
+	t.Parallel()
+	for _, s := range []string{
+		"", ".", "..", ".ssh", " .ssh", "\u200c.ssh", "SSH~1", "a/b", `a\b`, "C:", "bin.", "bin ", "-rf", "a\nb",
+		"a\x00", "\x1b[2J", "a\u202eb", "\u3164", "\xff", strings.Repeat("a", 256),
+	} {
+		if IsDirectory(s) {
+			t.Errorf("%q is accepted", s)
+		}
+	}
+}

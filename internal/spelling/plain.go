@@ -1,0 +1,45 @@
+// Package spelling relates names as people write them, such as "Meine Bücher", to those that pass id.CheckName.
+package spelling
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// respell handles the common Latin letters that are not a plain one with an accent, and apostrophes.
+var respell = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ı", "i",
+	"'", "", "’", "")
+
+// Plain returns a name that passes id.CheckName. It starts with fallback if no letter of written can be kept.
+// Shares and folders are found by the result, so it must not change between releases.
+func Plain(written, fallback string) string {
+	folded := respell.Replace(strings.ToLower(norm.NFKD.String(strings.TrimSpace(written))))
+	if id.CheckName(folded) == nil {
+		return folded
+	}
+	losesLetters := false
+	words := strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsMark(r):
+			return -1
+		case !unicode.IsLetter(r) && !unicode.IsDigit(r):
+			return ' '
+		case r > unicode.MaxASCII:
+			losesLetters = true
+			return ' '
+		}
+		return r
+	}, folded)
+	plain := strings.Join(strings.Fields(words), "-")
+	if !losesLetters && id.CheckName(plain) == nil {
+		return plain
+	}
+	// A hash keeps apart the names that differ only in what was left out.
+	sum := id.Sum([]byte(folded))
+	return fmt.Sprintf("%.50s-%x", id.MakeName(plain, fallback), sum[:3])
+}
