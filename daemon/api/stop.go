@@ -13,3 +13,10 @@ type StopRequest struct{}
 type StopResult struct {
 	PID int `json:"pid"`
 }
+
+// OpRestart fails, and leaves the daemon running, if that could not start with the present settings. Otherwise,
+// the next connection that succeeds is to the new daemon.
+var OpRestart = unary[StopRequest, StopResult](Operation{
+	Name: "restart", Timeout: quickTimeout,
+	Summary: "Ask the daemon to start afresh",
+})

@@ -149,6 +149,8 @@ func (d *daemon) serveAPI(ctx context.Context, l net.Listener, handlers api.Hand
 // handleProcess binds the operations that work whether or not the node runs.
 func (d *daemon) handleProcess(h api.Handlers) {
 	api.OpStop.Handle(h, d.stop)
+	api.OpRestart.Handle(h, d.restart)
+	api.OpConfig.Handle(h, d.configure)
 	api.OpUILogin.Handle(h, d.uiLogin)
 	api.OpMountsChanged.Handle(h, d.mountsChanged)
 }

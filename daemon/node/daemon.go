@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -37,6 +38,9 @@ type RunOptions struct {
 	// Stop, if set, is called when a client asks the daemon to exit. It should cancel the
 	// context of Run, and may be called concurrently.
 	Stop func()
+	// Restart, if set, is like Stop, and has the daemon started again after Run returns. If it fails, the daemon
+	// keeps running.
+	Restart func(context.Context) error
 	// UIPort is the port that the web UI prefers if ui_listen is not set. Zero means any free port.
 	UIPort uint16
 	// CheckpointsOnly leaves the node stopped and serves its checkpoints, until it joins a cluster. That
@@ -84,8 +88,13 @@ func Run(ctx context.Context, o RunOptions) error {
 	if err := backup.ClearScratch(h); err != nil {
 		return err
 	}
+	settings, err := loadSettings(h)
+	if err != nil {
+		return err
+	}
 
 	d := &daemon{opts: o, home: h, started: time.Now(), record: status.NewRunRecord(o.Home), diskErrors: &status.DiskErrors{}}
+	d.live = config.NewLive(settings)
 	d.log = slog.New(d.diskErrors.Handler(o.Log.Handler()))
 	defer context.AfterFunc(ctx, func() { _ = d.closeControl() })() // New clients then fail fast.
 	d.shares = d.startShares()
@@ -111,6 +120,10 @@ type daemon struct {
 	uiNode     uiNode
 	shares     *accepted.Set
 	observer   atomic.Pointer[status.Observer] // of the latest node
+	listening  atomic.Pointer[string]          // the address of the latest node
+
+	settingsMu sync.Mutex // held while config.toml is changed and applied
+	live       *config.Live
 
 	socketMu sync.Mutex
 	socket   *server.SharedListener // nil until listenControl is called
@@ -217,7 +230,7 @@ func (d *daemon) newNode(fatal func(error)) (*node, error) {
 		return nil, err
 	}
 	n := &node{
-		home: d.home, cfg: cfg.WithSettings(settings), settings: settings,
+		home: d.home, cfg: cfg.WithSettings(settings), settings: settings, live: d.live,
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &manager.Locations{},
 		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal,
 		serveAPI: d.serveAPI,
@@ -270,6 +283,7 @@ func (d *daemon) closeControl() error {
 }
 
 func (d *daemon) ready(addr string) {
+	d.listening.Store(&addr)
 	if d.opts.Ready != nil {
 		d.readyOnce.Do(func() { d.opts.Ready(addr) })
 	}

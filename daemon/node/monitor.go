@@ -18,10 +18,7 @@ import (
 // monitor calls run while serving the web UI and metrics and sending notifications, as configured. All
 // use the control socket, so they keep working while the node is halted or rejoining.
 func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (err error) {
-	settings, err := loadSettings(d.home)
-	if err != nil {
-		return err
-	}
+	settings := d.live.Get()
 	var notifier *notify.Notifier
 	var wg sync.WaitGroup
 	monitorCtx, stop := context.WithCancel(ctx)

@@ -70,6 +70,7 @@ type node struct {
 	home     home.Dir
 	cfg      home.Config
 	settings config.Config // config.toml
+	live     *config.Live  // for the settings that apply at once
 	ident    *transport.Identity
 	self     id.Node
 	log      *slog.Logger
@@ -253,6 +254,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.discovery.Run,
 		n.mapper.Run,
 		n.peers.Run,
+		n.followLimits,
 		n.relay.Run,
 		n.members.Run,
 		n.raft.Run,

@@ -1,7 +1,7 @@
-// Package config reads config.toml, the user-editable settings of a node.
+// Package config reads and edits config.toml, the user-editable settings of a node.
 //
-// The daemon reads the file once, at startup. Its values override those that the node saved in
-// node.json. Parsing is strict: an unknown key, an invalid value or an unreadable file is an
+// The daemon reads the file at startup, and a few settings again on request. Its values override those
+// saved in node.json. Parsing is strict: an unknown key, an invalid value or an unreadable file is an
 // error, so a typo can never silently disable a setting. A sample that documents every key is
 // installed in each new home directory.
 //
@@ -16,10 +16,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // FileName is the name of the file in a node's home directory.
@@ -59,13 +59,28 @@ func Sample() string {
 		if s.effect != "" {
 			out.WriteString(strings.ReplaceAll(s.effect, "\n", "\n# ") + "\n")
 		}
-		value := fmt.Sprint(s.defaultValue)
-		if _, isText := s.defaultValue.(string); isText {
-			value = strconv.Quote(value)
-		}
-		fmt.Fprintf(&out, "#%s = %s\n", s.key, value)
+		out.WriteString(s.sampleLine() + "\n")
 	}
 	return out.String()
+}
+
+// sampleLine returns the comment that shows the default.
+func (s setting) sampleLine() string {
+	value := fmt.Sprint(s.defaultValue)
+	if _, isText := s.defaultValue.(string); isText {
+		value = quote(value)
+	}
+	return fmt.Sprintf("#%s = %s", s.key, value)
+}
+
+// find returns the setting with the given key, bound to its field of c.
+func (c *Config) find(key string) (setting, error) {
+	for _, s := range c.settings() {
+		if s.key == key {
+			return s, nil
+		}
+	}
+	return setting{}, unknownKey(key)
 }
 
 // ForShare returns the settings of the node of an accepted share, on a machine that has the settings c.
@@ -88,6 +103,9 @@ type Value struct {
 	// Text is the value for people. It is empty if the node chooses the value.
 	Text      string
 	IsDefault bool
+	// AtOnce is true if a change needs no restart. Since is the level that it needs, or zero.
+	AtOnce bool
+	Since  level.Level
 	// JSONKey and JSON are the name and the value for programs. Durations are in seconds.
 	JSONKey string
 	JSON    any
@@ -101,9 +119,21 @@ func (c Config) Values() []Value {
 	for i, s := range c.settings() {
 		value := s.field.describe(s.key)
 		value.IsDefault = s.field.equals(defaultSettings[i].field)
+		value.AtOnce = s.atOnce
+		value.Since = s.since
 		all = append(all, value)
 	}
 	return all
+}
+
+// Value returns one setting. It fails if there is no such key.
+func (c Config) Value(key string) (Value, error) {
+	for _, value := range c.Values() {
+		if value.Key == key {
+			return value, nil
+		}
+	}
+	return Value{}, unknownKey(key)
 }
 
 // Path returns the path of config.toml in the given home directory.
@@ -113,26 +143,34 @@ func Path(home string) string { return filepath.Join(home, FileName) }
 // errors include the path and line number.
 func Load(home string) (Config, error) {
 	path := Path(home)
-	f, err := os.Open(path)
+	text, err := readFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Default(), nil
 	}
 	if err != nil {
-		return Config{}, fmt.Errorf("read config: %w", err)
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
-	if err != nil {
-		return Config{}, fmt.Errorf("read config: %w", err)
-	}
-	if len(text) > maxFileSize {
-		return Config{}, fmt.Errorf("read config %s: the file is longer than %d bytes", path, maxFileSize)
+		return Config{}, err
 	}
 	c, err := Parse(text)
 	if err != nil {
 		return Config{}, fmt.Errorf("read config %s: %w", path, err)
 	}
 	return c, nil
+}
+
+func readFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("read config: %w", err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if err != nil {
+		return nil, fmt.Errorf("read config: %w", err)
+	}
+	if len(text) > maxFileSize {
+		return nil, fmt.Errorf("read config %s: the file is longer than %d bytes", path, maxFileSize)
+	}
+	return text, nil
 }
 
 // WriteSample writes the sample config.toml to home, unless the file already exists.

@@ -92,10 +92,7 @@ func describeDecodeError(err error) error {
 		e := strict.Errors[0]
 		row, _ := e.Position()
 		key := strings.Join(e.Key(), ".")
-		if best := nearestKey(key); best != "" {
-			return fmt.Errorf("line %d: unknown key %q; did you mean %q?", row, key, best)
-		}
-		return fmt.Errorf("line %d: unknown key %q; valid keys are %s", row, key, strings.Join(Keys(), ", "))
+		return fmt.Errorf("line %d: %w", row, unknownKey(key))
 	}
 	if e, ok := errors.AsType[*toml.DecodeError](err); ok {
 		row, col := e.Position()
@@ -109,6 +106,13 @@ func describeDecodeError(err error) error {
 		return fmt.Errorf("line %d, column %d: %s", row, col, msg)
 	}
 	return err
+}
+
+func unknownKey(key string) error {
+	if best := nearestKey(key); best != "" {
+		return fmt.Errorf("unknown key %q; did you mean %q?", key, best)
+	}
+	return fmt.Errorf("unknown key %q; valid keys are %s", key, strings.Join(Keys(), ", "))
 }
 
 // nearestKey returns the valid key most similar to key, or "" if none is close.

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -68,12 +69,18 @@ type setting struct {
 	defaultValue any
 	// forShares is true if the value also applies to the shares that this machine has accepted.
 	forShares bool
+	// atOnce is true if a change needs no restart; see Live. The web API can change these settings, so none of them
+	// may run a program, open a port or weaken a protection.
+	atOnce bool
+	// since is the level that introduces the key, if that is above the floor. Older releases reject it.
+	since level.Level
 	// effect is the comment in the sample. It starts with a newline, and its lines have at most 78
 	// characters. It is empty if the comment of the previous setting covers this one.
 	effect string
 }
 
-const sampleHeader = `# Lockstep settings for this node. Restart the daemon after changing them.
+const sampleHeader = `# Lockstep settings for this node. Change them with ` + "`lockstep config set`" + `,
+# or edit this file and run ` + "`lockstep restart`" + `.
 # Every setting is optional, and the commented-out values are the defaults.
 # Run ` + "`lockstep config`" + ` to check this file and show the resulting settings.
 `
@@ -123,14 +130,14 @@ and holders of an invite get in. ` + "`lockstep doctor`" + ` shows whether it wo
 		},
 		{
 			key: "limit_up", field: bind(&c.LimitUp, rateType()),
-			defaultValue: "0", forShares: true,
+			defaultValue: "0", forShares: true, atOnce: true,
 			effect: `
 Upload and download limits for all folders combined, such as "500 KiB/s",
 "2 MiB/s" or "20 Mbit/s". "0" means unlimited.`,
 		},
 		{
 			key: "limit_down", field: bind(&c.LimitDown, rateType()),
-			defaultValue: "0", forShares: true,
+			defaultValue: "0", forShares: true, atOnce: true,
 		},
 		{
 			key: "log_level", field: bind(&c.LogLevel, enumType("debug", "info", "warn", "error")),

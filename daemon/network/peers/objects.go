@@ -35,7 +35,7 @@ type Objects struct {
 	bulk, streams *http.Transport
 	memory        *semaphore.Weighted
 	remoteSlots   *semaphore.Weighted // limits requests for objects in buckets
-	up, down      *throttle           // nil if unlimited
+	up, down      Limit
 	compressor    compressor
 	flows         flows
 }
@@ -136,7 +136,7 @@ func (a *objectResponse) duration() time.Duration {
 // next sends one object. Under an upload limit, responses take turns so that each active one
 // makes steady progress. Waiting responses send frameWait as a keepalive.
 func (a *objectResponse) next(i int, w Want) error {
-	up := a.objects.up
+	up := a.objects.up.throttle()
 	if up == nil {
 		return a.send(i, w)
 	}
@@ -183,7 +183,7 @@ func (a *objectResponse) send(index int, w Want) error {
 		f.state = frameZstd
 	default:
 		// The chunk may come from a working file and so may still be compressible.
-		if compressed, ok := o.compressor.compress(data, o.up != nil, a.rate); ok {
+		if compressed, ok := o.compressor.compress(data, o.up.IsSet(), a.rate); ok {
 			f.state = frameZstd
 			data = compressed
 		}

@@ -153,7 +153,7 @@ func New(o Options) *Peers {
 		presence: presence, pauses: pauses, watchers: watchers, traffic: traffic,
 		stallAfter: o.StallAfter, hedgeAfter: o.HedgeAfter, decode: o.Decode, bulk: bulk, streams: streams,
 		memory: semaphore.NewWeighted(memoryInFlight), remoteSlots: semaphore.NewWeighted(streamsPerMember),
-		up: newUpload(o.LimitUp), down: newDownload(o.LimitDown),
+		up: limitOf(newUpload(o.LimitUp)), down: limitOf(newDownload(o.LimitDown)),
 	}
 	requests := &Requests{
 		transport: o.Transport, client: streams, backend: o.Backend, traffic: traffic, log: o.Log,

@@ -451,7 +451,7 @@ func (l *pull) overdue(f *request, now time.Time) bool {
 	if since := f.waiting.Load(); since > 0 && now.Sub(time.Unix(0, since)) >= timeout {
 		return true
 	}
-	if l.objects.down != nil {
+	if l.objects.down.IsSet() {
 		return false // the local download limit may be the cause
 	}
 	sentAt := f.sentAt.Load()

@@ -28,7 +28,7 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 		return err
 	}
 	defer leave()
-	if down := l.objects.down; down != nil && !l.remote {
+	if down := l.objects.down.throttle(); down != nil && !l.remote {
 		if err := down.turns.Acquire(ctx, 1); err != nil {
 			return context.Cause(ctx)
 		}
@@ -109,7 +109,7 @@ func (l *pull) query(to *source, e entry.ID) string {
 	if e != entry.Root {
 		q += "&" + entryQuery + "=" + e.String()
 	}
-	if rate := to.in.advertised(l.objects.down); rate > 0 {
+	if rate := to.in.advertised(l.objects.down.throttle()); rate > 0 {
 		q += "&" + rateQuery + "=" + strconv.FormatInt(rate, 10)
 	}
 	return q
@@ -220,12 +220,13 @@ type watchedReader struct {
 	watchdog *time.Timer
 	timeout  time.Duration
 	count    interface{ Add(uint64) uint64 }
-	down     *throttle
+	down     Limit
 }
 
 func (w *watchedReader) Read(b []byte) (int, error) {
-	if w.down != nil {
-		b = b[:min(len(b), w.down.piece)]
+	down := w.down.throttle()
+	if down != nil {
+		b = b[:min(len(b), down.piece)]
 	}
 	w.watchdog.Reset(w.timeout)
 	now := time.Now()
@@ -241,7 +242,7 @@ func (w *watchedReader) Read(b []byte) (int, error) {
 		w.in.heard.Store(time.Now().UnixNano())
 		NoteProgress(w.ctx)
 	}
-	if werr := w.down.wait(w.ctx, n); werr != nil {
+	if werr := down.wait(w.ctx, n); werr != nil {
 		return n, werr
 	}
 	return n, err

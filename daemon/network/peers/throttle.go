@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -74,23 +75,47 @@ func (t *throttle) wait(ctx context.Context, n int) error {
 	return ctx.Err()
 }
 
-// Limit is one direction of the node's bandwidth limit, for content that travels by another protocol.
+// Limit is one direction of the node's bandwidth limit. Its copies follow Objects.SetLimits.
 // The zero Limit is unlimited.
-type Limit struct{ throttle *throttle }
+type Limit struct{ current *atomic.Pointer[throttle] }
 
-// Limits returns Options.LimitUp and Options.LimitDown. What passes through them counts towards the totals.
-func (o *Objects) Limits() (up, down Limit) { return Limit{o.up}, Limit{o.down} }
+func limitOf(t *throttle) Limit {
+	l := Limit{new(atomic.Pointer[throttle])}
+	l.current.Store(t)
+	return l
+}
+
+// throttle returns the present throttle, which is nil while there is no limit.
+func (l Limit) throttle() *throttle {
+	if l.current == nil {
+		return nil
+	}
+	return l.current.Load()
+}
+
+// IsSet reports whether there is a limit at present.
+func (l Limit) IsSet() bool { return l.throttle() != nil }
+
+// SetLimits replaces Options.LimitUp and Options.LimitDown, also for the transfers that are under way.
+func (o *Objects) SetLimits(up, down int64) {
+	o.up.current.Store(newUpload(up))
+	o.down.current.Store(newDownload(down))
+}
+
+// Limits returns the limits for content that travels by another protocol. That counts towards the totals.
+func (o *Objects) Limits() (up, down Limit) { return o.up, o.down }
 
 // NewLimit returns a limit of its own in bytes per second. Zero is unlimited.
-func NewLimit(bytesPerSecond int64) Limit { return Limit{newUpload(bytesPerSecond)} }
+func NewLimit(bytesPerSecond int64) Limit { return limitOf(newUpload(bytesPerSecond)) }
 
 // Take blocks until some of n bytes may be transferred, and returns how many. It fails only if ctx is done.
 func (l Limit) Take(ctx context.Context, n int) (int, error) {
-	if l.throttle == nil {
+	t := l.throttle()
+	if t == nil {
 		return n, nil
 	}
-	n = min(n, l.throttle.piece)
-	return n, l.throttle.wait(ctx, n)
+	n = min(n, t.piece)
+	return n, t.wait(ctx, n)
 }
 
 // turn acquires one of t.turns, which the caller must release. It returns false after
@@ -105,32 +130,28 @@ func (t *throttle) turn(ctx context.Context) bool {
 // upload limit for each.
 type pacedWriter struct {
 	w   http.ResponseWriter
-	up  *throttle
+	up  Limit
 	ctx context.Context
 }
 
 // Write implements io.Writer.
 func (p pacedWriter) Write(b []byte) (n int, err error) {
 	control := http.NewResponseController(p.w)
-	piece := maxPiece
-	if p.up != nil {
-		piece = p.up.piece
-	}
 	for n < len(b) {
 		if p.ctx.Err() != nil {
 			return n, context.Cause(p.ctx)
 		}
-		part := b[n:min(n+piece, len(b))]
-		if err := p.up.wait(p.ctx, len(part)); err != nil {
+		allowed, err := p.up.Take(p.ctx, min(maxPiece, len(b)-n))
+		if err != nil {
 			return n, err
 		}
 		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
-		m, err := p.w.Write(part)
+		m, err := p.w.Write(b[n : n+allowed])
 		n += m
 		if err != nil {
 			return n, err
 		}
-		if p.up != nil {
+		if p.up.IsSet() {
 			if err := control.Flush(); err != nil {
 				return n, err
 			}

@@ -143,7 +143,7 @@ func (o *Objects) WaitUpload(ctx context.Context, n int) error {
 	if err := o.flows.yield(ctx); err != nil {
 		return err
 	}
-	return o.up.wait(ctx, n)
+	return o.up.throttle().wait(ctx, n)
 }
 
 // parseEntry returns the value of entryQuery, or zero if it is absent or malformed.

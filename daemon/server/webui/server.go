@@ -111,6 +111,9 @@ func Listen(o Options) (*Server, error) {
 	}, nil
 }
 
+// Address returns the HOST:PORT on which the server listens.
+func (s *Server) Address() string { return s.addr.String() }
+
 // Run serves requests until ctx is done. It returns an error only if the listener fails.
 func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()

@@ -240,7 +240,7 @@ func (l *link) queueSized(k kind, payload []byte, size int, up peers.Limit) erro
 		if _, err := l.out.Write(payload[:n]); err != nil {
 			return err
 		}
-		if up != (peers.Limit{}) { // at a low limit, filling the buffer would look like silence
+		if up.IsSet() { // at a low limit, filling the buffer would look like silence
 			if err := l.out.Flush(); err != nil {
 				return err
 			}
