@@ -15,7 +15,7 @@ func newConfigCommand(a *app) *cobra.Command {
 	var sample bool
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Show this machine's settings",
+		Short: "Show or change this machine's settings",
 		Long: `Show the settings that the daemon will use when it next starts, and where each
 comes from: config.toml in Lockstep's home directory, the saved state, or
 the defaults. An invalid config.toml is reported with its line number.`,
@@ -29,6 +29,7 @@ the defaults. An invalid config.toml is reported with its line number.`,
 		},
 	}
 	cmd.Flags().BoolVar(&sample, "sample", false, "print a commented sample config.toml")
+	cmd.AddCommand(newConfigGetCommand(a), newConfigSetCommand(a), newConfigUnsetCommand(a))
 	return cmd
 }
 
@@ -36,38 +37,44 @@ the defaults. An invalid config.toml is reported with its line number.`,
 type configReport struct {
 	path       string
 	exists     bool
-	nodeExists bool
-	settings   []node.Setting
+	settings   node.Settings
 	// saved has the effective values of the settings that the node chooses unless config.toml sets them.
 	// They may be empty if the node has not been created yet.
 	saved     map[string]string
 	advertise []string
 }
 
-func runConfig(a *app) error {
-	home, err := a.env.home()
+func loadConfigReport(env *environment) (configReport, error) {
+	home, err := env.home()
 	if err != nil {
-		return err
+		return configReport{}, err
 	}
 	s, err := node.LoadSettings(home)
 	if err != nil {
-		return err
+		return configReport{}, err
 	}
-	report := configReport{path: node.Paths(home).Config, nodeExists: true, settings: s.Values()}
+	report := configReport{path: node.Paths(home).Config, settings: s}
 	if _, err := os.Stat(report.path); err == nil {
 		report.exists = true
 	}
 	name, listen, advertise, err := node.Addresses(home)
 	if errors.Is(err, node.ErrNoNode) {
-		report.nodeExists = false
 		name = s.Name
 		listen = s.Listen
 		advertise = strings.FieldsFunc(s.Advertise, func(r rune) bool { return r == ',' })
 	} else if err != nil {
-		return err
+		return configReport{}, err
 	}
 	report.saved = map[string]string{"name": name, "listen": listen, "advertise": strings.Join(advertise, ",")}
 	report.advertise = advertise
+return report, nil
+}
+
+func runConfig(a *app) error {
+report, err := loadConfigReport(a.env)
+if err != nil {
+return err
+}
 	if a.out.json {
 		return printJSON(a.out.stdout, report.object())
 	}
@@ -77,7 +84,7 @@ func runConfig(a *app) error {
 // object returns the output of `config --json`.
 func (r configReport) object() jsonObject {
 	object := jsonObject{{"path", r.path}, {"exists", r.exists}}
-	for _, s := range r.settings {
+	for _, s := range r.settings.Values() {
 		saved, isSaved := r.saved[s.Key]
 		switch {
 		case s.Key == "advertise":
@@ -97,7 +104,7 @@ func (r configReport) object() jsonObject {
 
 func printConfig(a *app, report configReport) error {
 	t := newTable("KEY", "VALUE", "SOURCE")
-	for _, s := range report.settings {
+	for _, s := range report.settings.Values() {
 		value, isSaved := report.saved[s.Key]
 		if !isSaved {
 			value = s.Text
@@ -116,14 +123,8 @@ func printConfig(a *app, report configReport) error {
 	if err := t.print(a.out.stdout); err != nil {
 		return err
 	}
-	format := "\nto change these settings, edit %s\n"
-	switch {
-	case !report.exists:
-		format = "\nto change these settings, create %s; `lockstep config --sample` prints a template\n"
-	case report.nodeExists:
-		format = "\nto change these settings, edit %s and restart the daemon\n"
-	}
-	_, err := fmt.Fprintf(a.out.stdout, format, printable(report.path))
+	_, err := fmt.Fprint(a.out.stdout, "\nto change one, run `lockstep config set KEY VALUE`\n"+
+"`lockstep config --sample` explains them\n")
 	return err
 }
 

@@ -56,16 +56,8 @@ func runDetached(ctx context.Context, daemon *connector, home string, o daemonOp
 		return fmt.Errorf("open the daemon's log: %w", err)
 	}
 	defer stderr.Close()
-	cmd := exec.Command(exe, "--home", home, "daemon", "--log-to-file")
-	if o.awaitSetUp {
-		cmd.Args = append(cmd.Args, "--await-setup")
-	}
-	if o.level != "" {
-		cmd.Args = append(cmd.Args, "--log-level", o.level)
-	}
-	if o.format != "" {
-		cmd.Args = append(cmd.Args, "--log-format", o.format)
-	}
+	o.toFile = true
+	cmd := exec.Command(exe, o.arguments(home)...)
 	cmd.Dir = home // so that the working directory can be unmounted
 	cmd.Stderr = stderr
 	cmd.SysProcAttr = detachedProcess()

@@ -36,3 +36,10 @@ func backgroundJob(tty *os.File) bool {
 
 // ownerID returns the user ID of a file's owner.
 func ownerID(st fs.FileInfo) int { return int(st.Sys().(*syscall.Stat_t).Uid) }
+
+// replaceProcess runs program in place of this process, and returns only if that fails. The process ID stays
+// the same, so a service manager, a container or a shell sees no exit.
+func replaceProcess(program string, args []string, _ bool) error {
+	err := syscall.Exec(program, append([]string{program}, args...), os.Environ())
+	return &fs.PathError{Op: "run", Path: program, Err: err}
+}

@@ -3,6 +3,7 @@ package cli
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"syscall"
 
 	"golang.org/x/sys/windows"
@@ -24,3 +25,15 @@ func backgroundJob(*os.File) bool { return false }
 
 // ownerID returns -1, as os.Geteuid does.
 func ownerID(fs.FileInfo) int { return -1 }
+
+// replaceProcess hands over to program, after which this process must exit. Windows cannot replace a process,
+// so one in the foreground waits for its successor, to keep the console.
+func replaceProcess(program string, args []string, inBackground bool) error {
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = os.Stderr
+	if inBackground {
+		cmd.SysProcAttr = detachedProcess()
+		return cmd.Start()
+	}
+	return cmd.Run()
+}

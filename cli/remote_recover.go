@@ -168,7 +168,7 @@ func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) er
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	result := errors.New("remote recover: stopped before all files were written; run the command again")
-	err := runDaemon(running, a, daemonOptions{toFile: true}, func(ctx context.Context) error {
+	err := runDaemon(running, a, daemonOptions{toFile: true, temporary: true}, func(ctx context.Context) error {
 		result = wait(ctx)
 		stop()
 		return nil

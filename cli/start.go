@@ -129,6 +129,26 @@ type daemonOptions struct {
 	toFile          bool
 	checkpointsOnly bool
 	awaitSetUp      bool
+	// temporary is set if the daemon is one step of a command, which a restart would cut short.
+	temporary bool
+}
+
+// arguments returns the arguments with which this program runs such a daemon.
+func (o daemonOptions) arguments(home string) []string {
+	args := []string{"--home", home, "daemon"}
+	if o.toFile {
+		args = append(args, "--log-to-file")
+	}
+	if o.awaitSetUp {
+		args = append(args, "--await-setup")
+	}
+	if o.level != "" {
+		args = append(args, "--log-level", o.level)
+	}
+	if o.format != "" {
+		args = append(args, "--log-format", o.format)
+	}
+	return args
 }
 
 func (o *daemonOptions) flags(cmd *cobra.Command) {
@@ -219,19 +239,32 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	} else if !hasNode(home) {
 		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep init` or `lockstep join TOKEN`", home) //nolint:staticcheck // It starts with a name.
 	}
+	signaled := parent
 	parent, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	stop := func() {
 		log.Info("stopping on request")
 		cancel(errStopRequested)
 	}
+	restart := func(ctx context.Context) error {
+		if o.temporary || o.checkpointsOnly {
+			return errors.New("this daemon was started for a recovery; run `lockstep stop` first")
+		}
+		if err := checkProgram(ctx, a.node.Program, home); err != nil {
+			return err
+		}
+		log.Info("restarting on request")
+		cancel(errRestartRequested)
+		return nil
+	}
+	isRestarting := func() bool { return errors.Is(context.Cause(parent), errRestartRequested) }
 	g, ctx := errgroup.WithContext(parent)
 	serving, ended := make(chan struct{}), make(chan struct{})
 	g.Go(func() error {
 		defer close(ended)
 		return a.node.Run(ctx, node.RunOptions{
 			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly, AwaitSetUp: o.awaitSetUp,
-			ShareCommand: shareCommand(a.node.Program, o, set),
+			ShareCommand: shareCommand(a.node.Program, o, set), Restart: restart,
 			Ready: func(addr string) {
 				fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 				close(serving)
@@ -256,12 +289,21 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		}
 		select {
 		case <-ctx.Done():
+			if !isRestarting() { // systemd would kill the successor for not having stopped.
 			_ = notifySystemd(socket, "STOPPING=1") // best effort
+			}
 		case <-ended:
 		}
 		return nil
 	})
 	err = g.Wait()
+	if isRestarting() && signaled.Err() == nil {
+		if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, errRestartRequested) {
+			log.Error("shutdown failed", "error", err)
+		}
+		o.awaitSetUp = !hasNode(home)
+		return replaceProcess(a.node.Program, o.arguments(home), o.toFile)
+	}
 	if context.Cause(parent) != nil && errors.Is(err, context.Canceled) {
 		return nil // a signal is the normal way to stop
 	}

@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/kardianos/service"
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+)
+
+// restartTimeout limits the wait for a daemon to shut down and start again.
+const restartTimeout = 2 * time.Minute
+
+func newRestartCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "restart",
+		Short: "Restart Lockstep, to use new settings or a new version",
+		Long: `Restart the daemon, and wait until it answers. It stays where it runs: in its
+service, in the background or in its terminal. It also keeps its environment.
+If it could not start with the present settings, it is left running.
+
+A daemon that is not running is started, as a service if one is installed.`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return runRestart(cmd.Context(), a) },
+	}
+}
+
+func runRestart(ctx context.Context, a *app) error {
+	home, err := a.env.home()
+	if err != nil {
+		return err
+	}
+	if _, err := node.LoadSettings(home); err != nil {
+		return withSettingsHint(fmt.Errorf("nothing was restarted: %w", err))
+	}
+	_, err = api.OpRestart.Call(ctx, a.daemon.serviceAt(home), api.StopRequest{})
+	wasRunning := api.CodeOf(err) != api.CodeNotRunning
+	isEarlierRelease := api.CodeOf(err) == api.CodeUsage
+	switch {
+	case err == nil:
+		err = awaitRestart(ctx, a.daemon, home)
+	case !wasRunning && !hasNode(home):
+		// The error says how to set the machine up.
+	case !wasRunning || isEarlierRelease:
+		err = startAfresh(ctx, a, home)
+	default:
+		err = fmt.Errorf("nothing was restarted: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	if status, err := a.daemon.status(ctx); err == nil && status.Node.Version != a.node.Version {
+		fmt.Fprintf(a.out.stderr, "warning: the daemon runs another copy of Lockstep, which has version %s\n",
+			printable(status.Node.Version))
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, jsonObject{{"home", home}, {"was_running", wasRunning}})
+	}
+	outcome := "started the daemon"
+	if wasRunning {
+		outcome = "restarted the daemon"
+	}
+	_, err = fmt.Fprintln(a.out.stdout, outcome)
+	return err
+}
+
+func awaitRestart(ctx context.Context, daemon *connector, home string) error {
+	deadline := time.Now().Add(restartTimeout)
+	for !daemon.responds(ctx, home) {
+		if time.Now().After(deadline) {
+			return api.Errorf(api.CodeTimeout, "the daemon has not come back after %s", restartTimeout).
+				WithHint("run `lockstep doctor`; `lockstep paths` says where the log is")
+		}
+		if err := ctxutil.Sleep(ctx, daemonPollInterval); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startAfresh starts a daemon where there is none that can restart itself.
+func startAfresh(ctx context.Context, a *app, home string) error {
+	if err := node.CheckFormat(home); err != nil {
+		return err
+	}
+	// An error means that there is no service for this machine that could be started from here.
+	if s, err := findService(ctx, a.env, serviceOptions{}); err == nil && s.installed {
+		return restartService(ctx, a, s)
+	}
+	if err := checkOwnHome(home); err != nil {
+		return err
+	}
+	if _, err := stopDaemon(ctx, home); err != nil && api.CodeOf(err) != api.CodeNotRunning {
+		return err
+	}
+	return runDetached(ctx, a.daemon, home, daemonOptions{}, func(context.Context) error { return nil })
+}
+
+func restartService(ctx context.Context, a *app, s *nodeService) error {
+	if err := s.checkPrivileges(); err != nil {
+		return err
+	}
+	svc, err := service.New(nil, s.config())
+	if err != nil {
+		return err
+	}
+	return startService(ctx, a, svc, s.home)
+}
+
+// errRestartRequested is the cause of a shutdown that `lockstep restart` asked for.
+var errRestartRequested = errors.New("restart requested")
+
+// checkProgram fails unless program runs and can read home. It may have been replaced or removed since the
+// daemon started.
+func checkProgram(ctx context.Context, program, home string) error {
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, program, "--home", home, "config")
+	cmd.Stderr = &stderr
+	cmd.SysProcAttr = detachedProcess() // On Windows, it would open a console.
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%s would not start: %s", program, cmp.Or(strings.TrimSpace(stderr.String()), err.Error()))
+	}
+	return nil
+}
