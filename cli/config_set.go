@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -141,8 +142,7 @@ func runConfigSet(ctx context.Context, a *app, key string, words []string) error
 }
 
 func withSettingsHint(err error) error {
-	return api.Errorf(api.CodeFailed, "%w", err).
-		WithHint("correct it with `lockstep config set KEY VALUE` or `lockstep config unset KEY`")
+	return reason.Errorf(reason.SettingUnusable, "%w", err)
 }
 
 // checkOwnHome keeps root from leaving files in home that its owner's daemon cannot read.

@@ -71,7 +71,7 @@ func unusedProxy(rep api.DoctorReport, getenv func(string) string) []api.Finding
 		fix := "if it needs that, run `lockstep stop` and `lockstep up --detach` here"
 		if runtime.GOOS == "linux" {
 			fix += "; for a service, add `Environment=" + name + "=URL` under `[Service]` with " +
-				"`systemctl --user edit lockstep`, and restart it"
+				"`systemctl --user edit lockstep`, and run `systemctl --user restart lockstep`"
 		}
 		return []api.Finding{{
 			Check: api.CheckProxy, Level: api.LevelNote, Fix: fix,

@@ -26,7 +26,7 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 	if res.Outcome == api.JoinUnchanged {
 		return fmt.Errorf("join: %s is already set up; to reconnect it, run `lockstep invite` on another member and use the new token", home)
 	}
-	warnIgnoredOptions(a.out, home, o, res)
+	warnIgnoredOptions(a.out, o, res)
 	if running {
 		if err := waitForJoin(ctx, a, home, res); err != nil {
 			return err
@@ -132,15 +132,15 @@ func (j *joiner) send(ctx context.Context, r api.JoinRequest) (api.JoinResult, e
 }
 
 // warnIgnoredOptions warns about the options that had no effect on an existing node.
-func warnIgnoredOptions(out *printer, home string, o nodeOptions, res api.JoinResult) {
+func warnIgnoredOptions(out *printer, o nodeOptions, res api.JoinResult) {
 	ignored := "its name, --listen and --advertise"
 	if res.Outcome == api.JoinNewMember {
 		o.name = ""
 		ignored = "--listen and --advertise"
 	}
 	if o != (nodeOptions{}) {
-		fmt.Fprintf(out.stderr, "this machine is already set up, so new values for %s are ignored; edit %s and restart the daemon instead\n",
-			ignored, printable(node.Paths(home).Config))
+		fmt.Fprintf(out.stderr, "this machine is already set up, so new values for %s are ignored; "+
+			"use `lockstep config set` instead\n", ignored)
 	}
 }
 

@@ -69,7 +69,7 @@ func (c *shareAcceptor) run(ctx context.Context, token, path string) error {
 		return err
 	}
 	if hasNode(c.home) {
-		warnIgnoredOptions(c.app.out, c.home, c.machine, api.JoinResult{})
+		warnIgnoredOptions(c.app.out, c.machine, api.JoinResult{})
 	} else if err := c.setUp(ctx); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func newUICommand(a *app) *cobra.Command {
 		Short: "Open the web interface",
 		Long: `Open this machine's web interface in your browser and sign in. If there is no
 display, print the login URL and how to reach it through SSH. To change the
-address or turn it off, set ui_listen in config.toml.
+address or turn it off, use "lockstep config set ui_listen".
 
 If the daemon is not running, this starts it in the background. On a new
 machine, the page offers to begin a cluster or to join one with an invite.

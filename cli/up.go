@@ -187,7 +187,7 @@ func (u *upCommand) useExistingNode(ctx context.Context) error {
 			return err
 		}
 	}
-	warnIgnoredOptions(u.app.out, u.state.home, u.opts.node, u.state.join)
+	warnIgnoredOptions(u.app.out, u.opts.node, u.state.join)
 	return nil
 }
 
@@ -329,7 +329,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 	if err := rep.printOtherFolders(ctx, u.app, u.svc); err != nil {
 		return err
 	}
-	warnAddress(u.app.out.stderr, st.Node, node.Paths(u.state.home).Config)
+	warnAddress(u.app.out.stderr, st.Node)
 	somethingNew := u.state.created || createdFolder
 	if somethingNew && u.opts.token == "" {
 		rep.invite(ctx, u.app, u.svc)
@@ -648,21 +648,20 @@ func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 }
 
 // warnAddress prints a warning if the node's address is a loopback address.
-func warnAddress(w io.Writer, n api.NodeStatus, config string) {
+func warnAddress(w io.Writer, n api.NodeStatus) {
 	host, _, err := net.SplitHostPort(n.Address)
 	if err != nil || !loopback(host) {
 		return
 	}
 	cause := fmt.Sprintf("this machine advertises a loopback address (%s)", n.Address)
-	set := `advertise = "HOST:PORT"`
+	set := "advertise HOST:PORT"
 	if listen, _, err := net.SplitHostPort(n.Listen); err == nil && loopback(listen) {
 		cause = fmt.Sprintf("this machine listens on loopback only (%s)", n.Listen)
-		set = `listen = "0.0.0.0:7417"`
+		set = "listen 0.0.0.0:7417"
 	}
 	var sb strings.Builder
-	wrap(&sb, "", 0, fmt.Sprintf("warning: %s. Other machines cannot connect to it. If they need to, add the following line to %s and restart the daemon:",
-		cause, printable(config)))
-	fmt.Fprintf(w, "%s  %s\n", sb.String(), set)
+	wrap(&sb, "", 0, fmt.Sprintf("warning: %s. Other machines cannot connect to it. If they need to, run:", cause))
+	fmt.Fprintf(w, "%s  lockstep config set %s\n  lockstep restart\n", sb.String(), set)
 }
 
 func loopback(host string) bool {

@@ -237,7 +237,7 @@ func TestUpWithRunningDaemon(t *testing.T) {
 	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) { return api.Status{Node: node}, nil })
 	w.up(t, 0, "more", "--listen", ":1")
 	w.checkSteps(t, "add /more ", "invite auto 1h0m0s")
-	for _, want := range []string{"loopback only (127.0.0.1:7417)", "--listen and --advertise are ignored", "config.toml"} {
+	for _, want := range []string{"loopback only (127.0.0.1:7417)", "--listen and --advertise are ignored", "lockstep config set listen"} {
 		if !strings.Contains(w.err.String(), want) {
 			t.Errorf("stderr does not contain %q: %s", want, w.err.String())
 		}

@@ -1,11 +1,11 @@
 package home
 
 import (
-	"fmt"
 	"log/slog"
 	"net"
 	"strconv"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 )
 
@@ -33,7 +33,8 @@ func bind(address string, anyPort bool) (l net.Listener, port string, err error)
 func (h Dir) Listen(c *Config, log *slog.Logger) (net.Listener, error) {
 	l, port, err := bind(c.Listen, c.AutoPort)
 	if err != nil {
-		return nil, fmt.Errorf("listen on %q: %w; stop the program that uses this address, or change \"listen\" in %s", c.Listen, err, h.SettingsFile())
+		return nil, reason.Errorf(reason.SettingUnusable,
+			"listen on %q: %w; unless you can free that address, \"listen\" in config.toml needs another", c.Listen, err)
 	}
 	host, usual, _ := net.SplitHostPort(c.Listen) // bind has accepted it
 	if !c.AutoPort || port == usual {

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -98,7 +97,7 @@ func (d *daemon) updateLive(changes []config.Change) error {
 	}
 	settings, err := loadSettings(d.home)
 	if err != nil {
-		return fmt.Errorf("apply the settings: %w", err)
+		return reason.Errorf(reason.SettingUnusable, "apply the settings: %w", err)
 	}
 	d.live.Update(settings)
 	return nil

@@ -2,11 +2,11 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
@@ -36,7 +36,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 	if settings.MetricsListen != "" {
 		l, err := net.Listen("tcp", settings.MetricsListen)
 		if err != nil {
-			return fmt.Errorf("serve metrics: %w; change metrics_listen in %s", err, d.home.SettingsFile())
+			return reason.Errorf(reason.SettingUnusable, "use metrics_listen in config.toml: %w", err)
 		}
 		d.log.Info("serving /metrics and /healthz", "address", l.Addr().String())
 		wg.Go(func() {
@@ -63,7 +63,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		case settings.UIListen == "":
 			d.log.Warn("continuing without the web UI", "error", err)
 		default:
-			return fmt.Errorf("%w; change ui_listen in %s", err, d.home.SettingsFile())
+			return reason.Errorf(reason.SettingUnusable, "use ui_listen in config.toml: %w", err)
 		}
 	}
 	return run(ctx)

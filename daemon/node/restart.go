@@ -3,11 +3,11 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 )
 
@@ -15,7 +15,7 @@ import (
 func (d *daemon) restart(ctx context.Context, _ api.StopRequest) (api.StopResult, error) {
 	var none api.StopResult
 	if d.opts.Restart == nil {
-		return none, errors.New("this daemon was started for a recovery, and can only be stopped")
+		return none, errors.New("this daemon cannot be restarted through its socket")
 	}
 	next, err := loadSettings(d.home)
 	if err != nil {
@@ -58,7 +58,8 @@ func (d *daemon) checkListeners(next config.Config) error {
 		}
 		l, err := net.Listen("tcp", net.JoinHostPort(host, port))
 		if err != nil {
-			return fmt.Errorf("%s is %q, which cannot be used: %w", listener.key, listener.next, err)
+			return reason.Errorf(reason.SettingUnusable,
+				"%s is %q, which cannot be used: %w", listener.key, listener.next, err)
 		}
 		// Holding it shows whether two settings name the same port.
 		defer l.Close()

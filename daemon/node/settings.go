@@ -10,9 +10,6 @@ import (
 // Settings is the content of config.toml, with defaults filled in.
 type Settings = config.Config
 
-// Setting is the value of one key of Settings, prepared for display.
-type Setting = config.Value
-
 // LoadSettings reads config.toml from a home directory.
 func LoadSettings(dir string) (Settings, error) { return config.Load(dir) }
 

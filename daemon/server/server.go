@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 )
 
@@ -28,8 +29,6 @@ const (
 	maxRequest = 1 << 20
 	// shutdownGrace is how long active requests may continue during shutdown.
 	shutdownGrace = 2 * time.Second
-
-	restartHint = "restart the daemon if you have upgraded lockstep"
 )
 
 // Server exposes an api.Service over HTTP.
@@ -49,7 +48,7 @@ func New(service api.Service, log *slog.Logger) *Server {
 	}
 	s.profileRoutes()
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		fail(w, api.Errorf(api.CodeUsage, "the daemon does not support %s %s", r.Method, r.URL.Path).WithHint(restartHint))
+		fail(w, api.Errorf(api.CodeUsage, "the daemon does not support %s %s", r.Method, r.URL.Path).WithHint(render.HintRestart))
 	})
 	return s
 }
@@ -98,7 +97,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, op *api.Operation
 	decoder := json.NewDecoder(request)
 	decoder.DisallowUnknownFields() // An option from a newer client must not be silently ignored.
 	if err := decoder.Decode(call.Request); err != nil {
-		fail(w, api.Errorf(api.CodeUsage, "decode request %s: %w", r.URL.Path, err).WithHint(restartHint))
+		fail(w, api.Errorf(api.CodeUsage, "decode request %s: %w", r.URL.Path, err).WithHint(render.HintRestart))
 		return
 	}
 	switch op.Form {

@@ -478,6 +478,8 @@ var (
 		"stop it first, or choose another directory with --home")
 	LocationsUnreadable = failure("locations_unreadable", ClassFailed,
 		"if it is corrupt, remove it and run `lockstep folder add` for each folder (your files are not affected)")
+	SettingUnusable = failure("setting_unusable", ClassFailed,
+		"change it with `lockstep config set KEY VALUE` or `lockstep config unset KEY`")
 	ListenFailed = failure("listen_failed", ClassFailed,
 		"choose another address with --listen")
 	HomeMissing = failure("home_missing", ClassFailed,
@@ -493,7 +495,7 @@ var (
 		Advice:  "run `lockstep ui` or `lockstep up PATH`",
 	})
 	UIOff = failure("ui_off", ClassFailed,
-		"check ui_listen with `lockstep config`, and restart the daemon")
+		"run `lockstep config unset ui_listen` and `lockstep restart`")
 )
 
 // Failures of commands that run or use a relay.

@@ -9,7 +9,10 @@ const (
 	FixNotAtRelay     = "switch it on and start Lockstep; if it is running, see `lockstep relay status` there"
 	FixRemoved        = "to join again, run `lockstep join TOKEN` with a new invite"
 	FixNoChangeTimes  = "run `lockstep verify` to find such files"
-	FixSettings       = "correct that line; `lockstep config --sample` shows every key"
+	FixSettings       = "correct that line with `lockstep config set KEY VALUE` or `lockstep config unset KEY`"
+	FixScanOften      = "run `lockstep config set scan_interval 1m` and `lockstep restart`"
+	FixListen         = "run `lockstep config set listen 0.0.0.0:7417` and `lockstep restart`"
+	FixAdvertise      = "run `lockstep config set advertise HOST:%s` and `lockstep restart`"
 	FixHomeUnreadable = "run the command as the user who owns %s, or select another home directory with --home"
 	FixHomeOnNetwork  = "stop the daemon, move the home directory to a local disk, and pass the new path with --home"
 	FixLowSpace       = "free some space; `lockstep status` lists any blocked paths"
@@ -37,7 +40,8 @@ const (
 // Advice and descriptions of the HTTP servers.
 const (
 	HintSignIn    = "run `lockstep ui` to sign in"
-	HintUIAddress = "use the address from `lockstep ui`; behind a reverse proxy, set ui_url in config.toml"
+	HintUIAddress = "use the address from `lockstep ui`; behind a reverse proxy, run `lockstep config set ui_url URL`"
+	HintRestart   = "if you have upgraded Lockstep, restart the daemon with `lockstep restart`"
 	HelpToken     = "The token from `lockstep ui --json`."
 	HelpProblems  = "The number of problems that fail `lockstep status --check`."
 )

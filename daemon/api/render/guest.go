@@ -23,7 +23,7 @@ var guestMessages = table{
 	},
 	reason.NoRoomForShare: {
 		text: "the owner's changes are not received because the disk with Lockstep's home directory is nearly full",
-		hint: "free some space, or lower the `free_space_reserve` setting; syncing then resumes",
+		hint: "free some space, or lower `free_space_reserve` with `lockstep config set`; syncing then resumes",
 	},
 	reason.ReadOnlyShareChanges: {
 		text: "{count} local changes are not sent because the share is read-only",

@@ -7,23 +7,25 @@ const otherWaysIn = "use a VPN, or " + setUpRelay
 var portMappingMessages = table{
 	reason.NoPublicAddress: {
 		text: "no machine has a public address, which matters only for syncing away from this network",
-		hint: "to have the router forward a port, set `port_mapping = true` in config.toml " +
-			"on a machine that stays here, and restart its daemon; or " + setUpRelay,
+		hint: "to have the router forward a port, run `lockstep config set port_mapping true` " +
+			"and `lockstep restart` on a machine that stays here; or " + setUpRelay,
 	},
 	reason.MappingPending:  {text: "this machine is asking the router to forward a port"},
 	reason.PortMapped:      {text: "the router forwards {detail} to this machine"},
 	reason.MappingUnneeded: {text: "no port mapping is needed, because this machine has the public address {detail}"},
 	reason.MappingWrongInterface: {
 		text: "no port is mapped, because this machine listens only on {detail}, which does not lead to the router",
-		hint: "set `listen = \"0.0.0.0:7417\"` in config.toml and restart the daemon",
+		hint: FixListen,
 	},
 	reason.RouterSilent: {
 		text: "no router answers requests to forward a port",
-		hint: "turn on UPnP or NAT-PMP in the router's settings, or forward a port by hand and set `advertise` in config.toml",
+		hint: "turn on UPnP or NAT-PMP in the router's settings, or forward a port by hand " +
+			"and run `lockstep config set advertise HOST:PORT`",
 	},
 	reason.RouterRefused: {
 		text: "the router refuses to forward a port ({detail})",
-		hint: "allow this machine to map ports in the router's settings, or forward a port by hand and set `advertise` in config.toml",
+		hint: "allow this machine to map ports in the router's settings, or forward a port by hand " +
+			"and run `lockstep config set advertise HOST:PORT`",
 	},
 	reason.CarrierNAT: {
 		text: "port mapping cannot help, because the internet provider shares one public address among its customers (carrier-grade NAT; the router has {detail})",

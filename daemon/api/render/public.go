@@ -8,7 +8,7 @@ var publicMessages = table{
 	reason.SiteOnLAN:      {text: "links and WebDAV are served to the local network at {detail}"},
 	reason.SiteOnLoopback: {
 		text: "links and WebDAV are served at {detail}, which only this machine can open",
-		hint: "for other devices, restart the daemon with `--listen :7417`",
+		hint: "for other devices, " + FixListen,
 	},
 	reason.SiteWithoutLAN: {
 		text: "links and WebDAV cannot be served to the local network, because this machine has no address in one",

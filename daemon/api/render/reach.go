@@ -128,6 +128,6 @@ var reachMessages = table{
 	reason.NoDefaultRoute: {text: "because this machine has no IPv4 route", hint: "connect it to the router"},
 	reason.ListenElsewhere: {
 		text: "because this machine listens only on {detail}",
-		hint: "set `listen = \"0.0.0.0:{count:plain}\"` in config.toml and restart the daemon",
+		hint: "run `lockstep config set listen 0.0.0.0:{count:plain}` and `lockstep restart`",
 	},
 }

@@ -46,6 +46,7 @@ var ownerMessages = table{
 	reason.GuestCannotReach:  {text: "the guest may be able to connect only from this network or over a VPN: {cause}"},
 	reason.GuestOnlyLoopback: {
 		text: "the guest cannot connect from another machine, because the invitation has only loopback addresses",
-		hint: "change `listen` or `advertise` in the file that `lockstep config` names, restart the daemon, and invite the guest again",
+		hint: "change `listen` or `advertise` with `lockstep config set`, run `lockstep restart`, " +
+			"and invite the guest again",
 	},
 }

@@ -25,7 +25,8 @@ var spaceMessages = table{
 	reason.SpaceCached: {
 		text: "this machine leaves the history of {folder} to others, but still has {bytes} of it",
 		hint: "once they have it, `lockstep gc` frees what this machine does not need for undo, " +
-			"and `lockstep gc --now` also what checkpoints hold; to keep less, lower cache_size in config.toml",
+			"and `lockstep gc --now` also what checkpoints hold; " +
+			"to keep less, lower cache_size with `lockstep config set`",
 	},
 	reason.SpaceCopy: {text: textStoredCopy + ", from which they can be restored if they are overwritten"},
 	reason.SpaceCopyAuto: {
@@ -74,7 +75,8 @@ var spaceMessages = table{
 	reason.SpaceLow: {
 		text: "this machine has no room for more history of {folder} from other machines, nor for uploads, " +
 			"because less than twice free_space_reserve is free",
-		hint: "free at least {bytes} plus the size of what is to be stored, or lower that setting in config.toml",
+		hint: "free at least {bytes} plus the size of what is to be stored, " +
+			"or lower that setting with `lockstep config set`",
 	},
 	reason.SpaceTooSmall: {
 		text: "this machine has no room for the whole history of {folder}",
@@ -121,7 +123,7 @@ var spaceMessages = table{
 	reason.CopyFillsDisk: {
 		text: "the files' history needs up to {bytes} more, but beyond {total_bytes} this machine stops storing " +
 			"the history of other machines' changes, and refuses uploads",
-		hint: "free some space, or lower free_space_reserve in config.toml",
+		hint: "free some space, or lower free_space_reserve with `lockstep config set`",
 	},
 	reason.CopyDoesNotFit: {
 		text: "the files will sync, but their history needs up to {bytes} more, which this machine cannot spare; " +

@@ -124,7 +124,7 @@ var storageMessages = table{
 	},
 	reason.HistoryDiskFull: {
 		text: "there is no room for the history of {folder} on this machine, so a version that you overwrite is lost unless another machine has stored it",
-		hint: "free some space, or lower free_space_reserve in config.toml, and history will catch up; " +
+		hint: "free some space, or lower free_space_reserve with `lockstep config set`, and history will catch up; " +
 			"`lockstep status --space` says what can go",
 	},
 	reason.HistoryBlocksFiles: {
@@ -145,7 +145,8 @@ var storageMessages = table{
 	},
 	reason.VersionNoRoom: {
 		text: "there is no room to copy {path} into history, and no other machine has stored it, so this version is lost if you overwrite it",
-		hint: "free some space, lower free_space_reserve in config.toml, or connect a machine that keeps this folder's history",
+		hint: "free some space, lower free_space_reserve with `lockstep config set`, " +
+			"or connect a machine that keeps this folder's history",
 	},
 	reason.VersionOverwritten: {
 		text: "{path} changed again before its committed version was copied into history, so that version cannot be restored",

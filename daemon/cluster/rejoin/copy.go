@@ -143,7 +143,8 @@ func (n *stoppedNode) checkNewName(name string) error {
 		return err
 	}
 	if settings.Name != "" && settings.Name != name {
-		return reason.Errorf(reason.InvalidRequest, "rejoin: %s names this machine %q; delete that line and try again", n.home.SettingsFile(), settings.Name)
+		return reason.Errorf(reason.SettingUnusable,
+			"rejoin: %s sets \"name\" to %q", n.home.SettingsFile(), settings.Name)
 	}
 	return nil
 }

@@ -140,12 +140,12 @@ func TestFindings(t *testing.T) {
 			f.Folders[0].FS.IgnoresCase = true
 			f.Folders[0].Clashes = make([]Clash, 9)
 		}, problem, "docs", "4 more"},
-		{"address", "loopback", func(f *Facts) { f.Node.Advertise, f.Node.Listen = "127.0.0.1:1", "127.0.0.1:1" }, note, "", `set listen = "0.0.0.0:7417" in /home/u/ls/config.toml`},
+		{"address", "loopback", func(f *Facts) { f.Node.Advertise, f.Node.Listen = "127.0.0.1:1", "127.0.0.1:1" }, note, "", `lockstep config set listen 0.0.0.0:7417`},
 		{"address", "loopback without remote members", func(f *Facts) {
 			f.Node.Advertise, f.Node.Listen = "127.0.0.1:1", "127.0.0.1:1"
 			f.Members = nil
 		}, note, "", "only from this machine"},
-		{"address", "advertises loopback", func(f *Facts) { f.Node.Advertise = "localhost:7417" }, note, "", `set advertise = "HOST:7417"`},
+		{"address", "advertises loopback", func(f *Facts) { f.Node.Advertise = "localhost:7417" }, note, "", `lockstep config set advertise HOST:7417`},
 		{"address", "listens on loopback", func(f *Facts) { f.Node.Listen = "127.0.0.1:7417" }, note, "", "forward"},
 		{"address", "moved", func(f *Facts) { f.Node.LocalIPs = []string{"198.51.100.7"} }, note, "", "it has 198.51.100.7"},
 		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on [::]:7417"},
@@ -162,7 +162,7 @@ func TestFindings(t *testing.T) {
 		{"relay", "rotated", func(f *Facts) {
 			f.Node.Relay = &api.RelayStatus{Cause: reason.New(reason.RelayWrongSecret)}
 		}, problem, "", "lockstep relay token"},
-		{"router", "suggested", func(f *Facts) { f.Node.PortMapping, f.Node.OutsideAdvice = nil, reason.New(reason.NoPublicAddress) }, note, "", "port_mapping = true"},
+		{"router", "suggested", func(f *Facts) { f.Node.PortMapping, f.Node.OutsideAdvice = nil, reason.New(reason.NoPublicAddress) }, note, "", "config set port_mapping true"},
 		{"router", "carrier-grade NAT", func(f *Facts) {
 			f.Node.PortMapping = &api.PortMapping{State: api.MappingFailed, Cause: &reason.Reason{Code: reason.CarrierNAT, Detail: "100.64.0.9"}}
 		}, note, "", "cannot help"},

@@ -2,14 +2,12 @@ package doctor
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
 )
 
 func ok(format string, args ...any) api.Finding {
@@ -59,8 +57,6 @@ func orDefault(found []api.Finding, f api.Finding) []api.Finding {
 }
 
 func join(names []string) string { return strings.Join(names, ", ") }
-
-func (h Home) settings() string { return filepath.Clean(conf.Path(h.Path)) }
 
 // shellQuote quotes s for a POSIX shell.
 func shellQuote(s string) string {

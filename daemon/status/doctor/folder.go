@@ -67,7 +67,7 @@ func features(os string, x Folder) (out []api.Finding) {
 	}
 	if x.Disk.Network {
 		add(withFix(note("%s is on a network filesystem (%s), so changes made by other machines are found only by periodic scans", x.Root, kind),
-			"run Lockstep on the file server, or set a short scan_interval in config.toml"))
+			"run Lockstep on the file server, or "+render.FixScanOften))
 	}
 	if lacks := present([]feature{
 		{x.FS.NoPermissions, "permissions"}, {x.FS.NoOwners, "owners"}, {x.FS.NoXattrs, "extended attributes"}, {x.FS.NoModTimes, "modification times"},

@@ -112,7 +112,7 @@ func checkFiles(f Facts) []api.Finding {
 			"set LimitNOFILE=65536 in the systemd unit, or run \"ulimit -Hn 65536\" before starting the daemon")}
 	case uint64(l.Open)*10 > l.Soft*8:
 		return []api.Finding{withFix(problem("%d files are open, which is close to the limit of %d", l.Open, l.Soft),
-			"set LimitNOFILE=%d in the systemd unit or run \"ulimit -n %d\", then restart the daemon", 4*l.Soft, 4*l.Soft)}
+			"set LimitNOFILE=%d in the systemd unit or run \"ulimit -n %d\", then stop and start the daemon", 4*l.Soft, 4*l.Soft)}
 	}
 	return []api.Finding{ok("the open file limit is %d, with %d in use", l.Soft, l.Open)}
 }
@@ -174,7 +174,7 @@ func checkWatching(f Facts) []api.Finding {
 			out = append(out, about(x.Name, note("the filesystem may not report every change, so the folder is also scanned periodically")))
 		case x.Unwatched > 0:
 			out = append(out, about(x.Name, withFix(problem("%s directories are not watched (%s), so changes in them are found only by periodic scans",
-				count(x.Unwatched), x.WatchError), "raise the limit reported by the inotify check; on a network filesystem, set a short scan_interval in config.toml")))
+				count(x.Unwatched), x.WatchError), "raise the limit reported by the inotify check; on a network filesystem, "+render.FixScanOften)))
 		}
 	}
 	return orDefault(out, ok("all directories are watched in %s", folders(len(f.Folders))))
@@ -202,9 +202,9 @@ func checkAddress(f Facts) []api.Finding {
 	case loopback(host):
 		x := note("this machine announces %s, which is reachable only from this machine; it can still connect to other machines", n.Advertise)
 		if loopback(listen) {
-			return []api.Finding{withFix(x, "to accept connections, set listen = \"0.0.0.0:7417\" in %s and restart the daemon", f.Home.settings())}
+			return []api.Finding{withFix(x, "to accept connections, "+render.FixListen)}
 		}
-		return []api.Finding{withFix(x, "to accept connections, join a network, or set advertise = \"HOST:%s\" in %s and restart the daemon", listenPort, f.Home.settings())}
+		return []api.Finding{withFix(x, "to accept connections, join a network, or "+render.FixAdvertise, listenPort)}
 	case loopback(listen), port != listenPort:
 		return []api.Finding{note("this machine announces %s but listens on %s, so incoming connections need port forwarding", n.Advertise, n.Listen)}
 	case ip != nil && len(n.LocalIPs) > 0 && !slices.Contains(n.LocalIPs, ip.String()):

@@ -282,8 +282,8 @@ func TestPortMappingIsOnlySuggested(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(nas.Home, "config.toml"), nil, 0o600))
 	router.start()
 	w.create(nas, "init")
-	w.checkSays(nas, "doctor", "port_mapping = true")
-	w.checkSays(nas, "invite", "port_mapping = true")
+	w.checkSays(nas, "doctor", "port_mapping true")
+	w.checkSays(nas, "invite", "port_mapping true")
 	if router.forwards("192.168.1.2") {
 		t.Error("a port was mapped by default")
 	}
