@@ -297,7 +297,7 @@ func TestWebAPIConfig(t *testing.T) {
 	checkFails(t, ctx, a, 1, []string{"ui_listen"}, "ui", "--print")
 	lockstep(t, ctx, a, 3, "status") // It has left no daemon behind.
 	configure(fmt.Sprintf("ui_listen = %q", taken.Addr()))
-	checkFails(t, ctx, a, 1, []string{"change ui_listen"}, "daemon")
+	checkFails(t, ctx, a, 1, []string{"ui_listen", "lockstep config set"}, "daemon")
 }
 
 func TestWebAPIOperations(t *testing.T) {

@@ -100,6 +100,14 @@ check_install() {
   [ "$(stat -c %u "/proc/$(show MainPID)")" = 61234 ]
   state running
 
+  step "lockstep restart stays in the service, and needs no privileges"
+  local before
+  before=$(show MainPID)
+  lockstep restart
+  expect MainPID "$before"
+  expect ActiveState active
+  state running
+
   step "lockstep stop is not followed by a restart"
   lockstep stop
   until_ is ActiveState inactive
