@@ -133,7 +133,7 @@ change becomes a numbered revision that you can look at or take back.
 		}
 	}
 	addGroup("start", "Getting started:", newUpCommand(a), newUICommand(a), newStopCommand(a),
-newRestartCommand(a), newDemoCommand(a))
+		newRestartCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newShareCommand(a), newConflictsCommand(a), newWaitCommand(a),
 		newDeviceCommand(a), newPublicCommand(a), newMountCommand(a), newUnmountCommand(a))
@@ -145,7 +145,7 @@ newRestartCommand(a), newDemoCommand(a))
 	addGroup("back", "Getting files back:", newUndoCommand(a), newUndeleteCommand(a), newRollbackCommand(a), newRestoreCommand(a))
 	addGroup("cluster", "Machines:",
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newLeaveCommand(a), newDaemonCommand(a),
-		newServiceCommand(a), newNodeCommand(a), newRelayCommand(a), newConfigCommand(a), newUpgradeCommand(a))
+		newServiceCommand(a), newLaunchCommand(a), newNodeCommand(a), newRelayCommand(a), newConfigCommand(a), newUpgradeCommand(a))
 	addGroup("maintenance", "Storage and backups:",
 		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRemoteCommand(a))
 	addGroup("recovery", "Recovering a machine:", newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))

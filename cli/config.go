@@ -35,9 +35,9 @@ the defaults. An invalid config.toml is reported with its line number.`,
 
 // configReport is what `config` shows.
 type configReport struct {
-	path       string
-	exists     bool
-	settings   node.Settings
+	path     string
+	exists   bool
+	settings node.Settings
 	// saved has the effective values of the settings that the node chooses unless config.toml sets them.
 	// They may be empty if the node has not been created yet.
 	saved     map[string]string
@@ -67,14 +67,14 @@ func loadConfigReport(env *environment) (configReport, error) {
 	}
 	report.saved = map[string]string{"name": name, "listen": listen, "advertise": strings.Join(advertise, ",")}
 	report.advertise = advertise
-return report, nil
+	return report, nil
 }
 
 func runConfig(a *app) error {
-report, err := loadConfigReport(a.env)
-if err != nil {
-return err
-}
+	report, err := loadConfigReport(a.env)
+	if err != nil {
+		return err
+	}
 	if a.out.json {
 		return printJSON(a.out.stdout, report.object())
 	}
@@ -124,7 +124,7 @@ func printConfig(a *app, report configReport) error {
 		return err
 	}
 	_, err := fmt.Fprint(a.out.stdout, "\nto change one, run `lockstep config set KEY VALUE`\n"+
-"`lockstep config --sample` explains them\n")
+		"`lockstep config --sample` explains them\n")
 	return err
 }
 

@@ -48,6 +48,8 @@ problems.`
 
 **LOCKSTEP_UI_PORT** replaces the web interface's default port, 7418. 0 means any free port.
 
+**LOCKSTEP_AUTOSTART**=external says that you start the daemon yourself, so Lockstep neither offers that nor warns.
+
 **HTTPS_PROXY**, or else **ALL_PROXY**, names an HTTP or SOCKS5 proxy through which the daemon reaches
 machines on other networks. **NO_PROXY** lists exceptions.
 

@@ -42,6 +42,12 @@ func (p *prompter) ask(ctx context.Context, question string) (string, error) {
 
 // askText is like ask, but keeps the answer's case.
 func (p *prompter) askText(ctx context.Context, question string) (string, error) {
+	line, err := p.askLine(ctx, question)
+	return strings.TrimSpace(line), err
+}
+
+// askLine returns the answer as it was typed, including its line break.
+func (p *prompter) askLine(ctx context.Context, question string) (string, error) {
 	fmt.Fprintf(p.stderr, "%s ", question)
 	answer := make(chan string, 1)
 	go func() { // the read cannot be canceled, but cancellation ends the process
@@ -56,7 +62,7 @@ func (p *prompter) askText(ctx context.Context, question string) (string, error)
 		if !strings.HasSuffix(line, "\n") { // Ctrl-D leaves the cursor behind the question.
 			fmt.Fprintln(p.stderr)
 		}
-		return strings.TrimSpace(line), nil
+		return line, nil
 	}
 }
 
@@ -64,6 +70,16 @@ func (p *prompter) askText(ctx context.Context, question string) (string, error)
 func (p *prompter) askYesNo(ctx context.Context, question string) (bool, error) {
 	answer, err := p.ask(ctx, question+" [y/N]")
 	return answer == "y" || answer == "yes", err
+}
+
+// askDefaultYes is like askYesNo, but Enter means yes. The end of the input still means no.
+func (p *prompter) askDefaultYes(ctx context.Context, question string) (bool, error) {
+	line, err := p.askLine(ctx, question+" [Y/n]")
+	if err != nil || line == "" {
+		return false, err
+	}
+	answer := strings.ToLower(strings.TrimSpace(line))
+	return answer == "" || answer == "y" || answer == "yes", nil
 }
 
 // confirm asks a question. It returns declined unless the answer is yes.

@@ -100,7 +100,7 @@ func startAfresh(ctx context.Context, a *app, home string) error {
 	if err := checkOwnHome(home); err != nil {
 		return err
 	}
-	if _, err := stopDaemon(ctx, home); err != nil && api.CodeOf(err) != api.CodeNotRunning {
+	if err := stopIfRunning(ctx, home); err != nil {
 		return err
 	}
 	return runDetached(ctx, a.daemon, home, daemonOptions{}, func(context.Context) error { return nil })

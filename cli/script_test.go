@@ -39,6 +39,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
 		Setup: func(e *testscript.Env) error {
+			e.Setenv("LOCKSTEP_AUTOSTART", "external")
 			e.Setenv("LOCKSTEP_UI_PORT", "0")
 			e.Setenv("LOCKSTEP_HOME", e.WorkDir+"/home")
 			e.Defer(func() { // a script that fails may leave detached daemons behind

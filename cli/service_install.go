@@ -7,7 +7,6 @@ import (
 	"html"
 	"io/fs"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
 	"strconv"
@@ -35,7 +34,11 @@ that is already running is stopped first. Run this again to restart the service.
 A user service starts when you log in. A system service starts at boot and runs
 as the owner of Lockstep's home directory. If Lockstep was installed from a
 package and the machine is in its default location, the package's unit is
-enabled.`,
+enabled.
+
+On a server, or without a desktop, a user service is made to start at boot if
+systemd allows that. On a desktop, this also adds the launcher and starts the
+tray at each login. If no service is possible, the desktop starts the daemon.`,
 		Example: `  lockstep service install
   sudo lockstep service install --home ~/.local/share/lockstep`,
 	})
@@ -68,6 +71,9 @@ func withNodeService(a *app, run func(context.Context, *app, *nodeService) error
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if o.system && o.user {
 			return badUsage("--user cannot be combined with --system")
+		}
+		if s := loginEntryService(cmd.Context(), a, o); s != nil {
+			return run(cmd.Context(), a, s)
 		}
 		s, err := findService(cmd.Context(), a.env, o)
 		if errors.Is(err, errNoServiceManager) && cmd.Name() == "uninstall" {
@@ -166,7 +172,7 @@ func findService(ctx context.Context, env *environment, o serviceOptions) (*node
 // library would report that the service is not installed.
 func (s *nodeService) checkManager(ctx context.Context) error {
 	if s.systemd() {
-		if out, err := exec.CommandContext(ctx, "systemctl", "--"+s.scope(), "show", "--property=Version").CombinedOutput(); err != nil {
+		if out, err := systemdCommand(ctx, "systemctl", "--"+s.scope(), "show", "--property=Version").CombinedOutput(); err != nil {
 			return fmt.Errorf("cannot reach the systemd %s manager (%s); log in directly as this user, or run the command with sudo and --home %s", s.scope(), strings.TrimSpace(string(out)), shellQuote(s.home))
 		}
 	}
@@ -255,6 +261,47 @@ func (s *nodeService) install(ctx context.Context, svc service.Service) error {
 	return svc.Install()
 }
 
+// canLinger reports whether the service needs lingering to run without a login.
+func (s *nodeService) canLinger() bool { return s.systemd() && !s.system }
+
+// enabled reports whether the service starts automatically.
+func (s *nodeService) enabled(ctx context.Context) bool {
+	if !s.installed || !s.systemd() {
+		return s.installed
+	}
+	return s.systemctl(ctx, "is-enabled") == nil
+}
+
+// enable is like install, but keeps an existing definition, from which this process may be running.
+func (s *nodeService) enable(ctx context.Context) error {
+	if s.enabled(ctx) {
+		return nil
+	}
+	if s.installed {
+		return s.systemctl(ctx, "enable")
+	}
+	c, err := s.installConfig()
+	if err != nil {
+		return err
+	}
+	svc, err := service.New(nil, c)
+	if err != nil {
+		return err
+	}
+	if err := s.install(ctx, svc); err != nil {
+		return fmt.Errorf("install %s: %w", s.file, err)
+	}
+	return nil
+}
+
+// disable keeps an installed service from starting automatically, and leaves it running.
+func (s *nodeService) disable(ctx context.Context) error {
+	if s.systemd() {
+		return s.systemctl(ctx, "disable")
+	}
+	return os.Remove(s.file)
+}
+
 func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 	if err := errors.Join(s.checkPrivileges(), s.checkManager(ctx)); err != nil {
 		return err
@@ -267,6 +314,9 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 	}
 	if _, err := node.LoadSettings(s.home); err != nil { // before stopping a daemon that works
 		return err
+	}
+	if s.manager == loginEntryManager {
+		return installLoginEntry(ctx, a, s)
 	}
 	c, err := s.installConfig()
 	if err != nil {
@@ -283,12 +333,27 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 	if err := startService(ctx, a, svc, s.home); err != nil {
 		return fmt.Errorf("the service was installed but did not start: %w; check `%s`, then run this command again or `lockstep service uninstall`", err, s.logs())
 	}
+	if s.system {
+		return printService(a.out, s, serviceRunning, true)
+	}
+	starter := newAutostarter(a, s.home)
+	starter.lingerIfUnattended(ctx, s)
+	if err := starter.addToDesktop(ctx); err != nil {
+		fmt.Fprintf(a.out.stderr, "warning: could not add Lockstep to your desktop: %s\n", oneLine(err.Error()))
+	}
+	return printInstalled(ctx, a, s)
+}
+
+// printInstalled reports a user service that has been installed, and when it starts.
+func printInstalled(ctx context.Context, a *app, s *nodeService) error {
 	if err := printService(a.out, s, serviceRunning, true); err != nil {
 		return err
 	}
-	if s.systemd() && !s.system && !a.out.json {
-		_, err = fmt.Fprintln(a.out.stdout, "to keep it running after you log out: loginctl enable-linger")
+	starter := newAutostarter(a, s.home)
+	if a.out.json || starter.optedOut() {
+		return nil
 	}
+	_, err := fmt.Fprintln(a.out.stdout, printable(starter.advice(ctx)))
 	return err
 }
 
@@ -303,6 +368,11 @@ func startService(ctx context.Context, a *app, svc service.Service, home string)
 	if err := svc.Start(); err != nil {
 		return err
 	}
+	return waitForDaemon(ctx, a, home)
+}
+
+// waitForDaemon waits until a daemon that is starting responds.
+func waitForDaemon(ctx context.Context, a *app, home string) error {
 	ctx, cancel := context.WithTimeout(ctx, serviceStartTimeout)
 	defer cancel()
 	for !a.daemon.responds(ctx, home) {
@@ -314,6 +384,12 @@ func startService(ctx context.Context, a *app, svc service.Service, home string)
 }
 
 func runServiceUninstall(ctx context.Context, a *app, s *nodeService) error {
+	if s.installed && s.manager == loginEntryManager {
+		if err := stopIfRunning(ctx, s.home); err != nil {
+			return err
+		}
+		s.installed = false
+	}
 	if s.installed {
 		if err := s.checkPrivileges(); err != nil {
 			return err
@@ -338,6 +414,9 @@ func runServiceUninstall(ctx context.Context, a *app, s *nodeService) error {
 		}
 		s.installed = false
 		a.out.notice(notice)
+	}
+	if err := newAutostarter(a, s.home).removeFromDesktop(); err != nil {
+		return fmt.Errorf("remove Lockstep from your desktop: %w", err)
 	}
 	return printService(a.out, s, serviceNotInstalled, a.daemon.responds(ctx, s.home))
 }
@@ -368,7 +447,13 @@ const (
 
 func runServiceStatus(ctx context.Context, a *app, s *nodeService) error {
 	state, responds := serviceNotInstalled, a.daemon.responds(ctx, s.home)
-	if s.installed {
+	switch {
+	case !s.installed:
+	case s.manager == loginEntryManager && responds:
+		state = serviceRunning
+	case s.manager == loginEntryManager:
+		state = serviceStopped
+	default:
 		svc, err := service.New(nil, s.config())
 		if err != nil {
 			return err

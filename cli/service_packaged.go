@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
 	"strconv"
@@ -62,7 +61,7 @@ func isSameFile(a, b string) bool {
 
 // systemctl runs a command such as "enable" on the service's unit.
 func (s *nodeService) systemctl(ctx context.Context, command string) error {
-	out, err := exec.CommandContext(ctx, "systemctl", "--"+s.scope(), command, s.name+".service").CombinedOutput()
+	out, err := systemdCommand(ctx, "systemctl", "--"+s.scope(), command, s.name+".service").CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("systemctl %s %s: %w: %s", command, s.name, err, strings.TrimSpace(string(out)))
 	}

@@ -55,9 +55,10 @@ type shareAcceptor struct {
 	request api.ShareAcceptRequest
 	machine nodeOptions
 
-	home    string
-	svc     api.Service
-	started bool // this command has started the daemon
+	home      string
+	svc       api.Service
+	started   bool // this command has started the daemon
+	autostart bool // the user wants it to start automatically
 }
 
 func (c *shareAcceptor) run(ctx context.Context, token, path string) error {
@@ -110,7 +111,8 @@ func (c *shareAcceptor) setUp(ctx context.Context) error {
 		return err
 	}
 	c.app.out.notice("set up this machine; home directory: " + c.home)
-	return nil
+	c.autostart, err = newAutostarter(c.app, c.home).offer(ctx)
+	return err
 }
 
 // accept has the running daemon redeem the invitation, and reports the result.
@@ -138,8 +140,8 @@ func (c *shareAcceptor) accept(ctx context.Context) error {
 	var sb strings.Builder
 	wrapPhrase(&sb, "", 2, res.Name+": "+c.firstSync(ctx, res.Name))
 	if c.started {
-		sb.WriteString("running in the background; see `lockstep status`, and stop with `lockstep stop`\n" +
-			"to start it automatically: lockstep service install\n")
+		sb.WriteString("running in the background; see `lockstep status`, and stop with `lockstep stop`\n")
+		sb.WriteString(printable(newAutostarter(c.app, c.home).finishSetUp(ctx, c.autostart)) + "\n")
 	}
 	_, err = fmt.Fprint(w, sb.String())
 	return err

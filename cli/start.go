@@ -239,6 +239,10 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	} else if !hasNode(home) {
 		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep init` or `lockstep join TOKEN`", home) //nolint:staticcheck // It starts with a name.
 	}
+	starter := newAutostarter(a, home)
+	if err := starter.takeOver(parent); err != nil {
+		return fmt.Errorf("take over from the running daemon: %w", err)
+	}
 	signaled := parent
 	parent, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
@@ -265,6 +269,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		return a.node.Run(ctx, node.RunOptions{
 			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly, AwaitSetUp: o.awaitSetUp,
 			ShareCommand: shareCommand(a.node.Program, o, set), Restart: restart,
+			Autostart: starter.handle,
 			Ready: func(addr string) {
 				fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 				close(serving)
@@ -290,7 +295,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		select {
 		case <-ctx.Done():
 			if !isRestarting() { // systemd would kill the successor for not having stopped.
-			_ = notifySystemd(socket, "STOPPING=1") // best effort
+				_ = notifySystemd(socket, "STOPPING=1") // best effort
 			}
 		case <-ended:
 		}

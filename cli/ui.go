@@ -92,7 +92,7 @@ func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) er
 	return err
 }
 
-// startForUI starts the daemon in the background and signs in. If that fails, no daemon is left.
+// startForUI starts the daemon in the background and signs in. If that fails, only a service keeps running.
 func startForUI(ctx context.Context, a *app, home string, r api.UILoginRequest) (login api.UILogin, err error) {
 	isNew := !hasNode(home)
 	if isNew { // The daemon's log must not be written to an unrelated directory.
@@ -100,7 +100,7 @@ func startForUI(ctx context.Context, a *app, home string, r api.UILoginRequest) 
 			return login, err
 		}
 	}
-	err = runDetached(ctx, a.daemon, home, daemonOptions{awaitSetUp: isNew}, func(ctx context.Context) (err error) {
+	err = startInBackground(ctx, a, home, daemonOptions{awaitSetUp: isNew}, func(ctx context.Context) (err error) {
 		login, err = api.OpUILogin.Call(ctx, api.NewClient(home), r)
 		return err
 	})

@@ -32,8 +32,9 @@ until you press Ctrl-C. If the daemon is already running, only add the folder.
 For a new cluster or folder, print the command to run on the next machine.
 It is safe to run this again.
 
-With --detach, the daemon runs in the background until "lockstep stop". To start
-it automatically after a reboot, run "lockstep service install".
+With --detach, the daemon runs in the background until "lockstep stop". On a
+terminal, a new machine offers to run it there, and to start it automatically
+after a reboot. With --yes or in a script, use "lockstep service install".
 
 With --server, this machine becomes the one that stays on, and works while all
 others are off; see "lockstep node set --help". On a terminal, a new machine
@@ -93,6 +94,8 @@ type upState struct {
 	isNew           bool           // the home directory had no node
 	running         bool           // the daemon was already running
 	detached        bool           // the daemon was started in the background
+	autostart       bool           // the user wants it to start automatically
+	service         bool           // it was started as a service, which does not use the log file
 	join            api.JoinResult // what the token did to an existing node
 }
 
@@ -153,14 +156,36 @@ func (u *upCommand) run(ctx context.Context) error {
 	if err := prepare(ctx); err != nil {
 		return err
 	}
+	if u.state.isNew {
+		wanted, err := newAutostarter(u.app, u.state.home).offer(ctx)
+		if err != nil {
+			return err
+		}
+		u.state.autostart = wanted
+	}
 	switch {
 	case u.state.running:
 		return u.ready(ctx)
+	case u.state.autostart:
+		return u.runAsService(ctx)
 	case u.opts.detach:
 		u.state.detached = true
 		return runDetached(ctx, u.app.daemon, u.state.home, u.opts.log, u.ready)
 	}
 	return runDaemon(ctx, u.app, u.opts.log, u.ready)
+}
+
+// runAsService starts the daemon as a service if that is possible, and otherwise detaches it.
+func (u *upCommand) runAsService(ctx context.Context) error {
+	u.state.detached = true
+	if service, canInstall := newAutostarter(u.app, u.state.home).service(ctx); canInstall {
+		_ = service.enable(ctx) // finishSetUp tries again, and reports a failure.
+	}
+	u.state.service = tryService(ctx, u.app, u.state.home)
+	if u.state.service {
+		return u.ready(ctx)
+	}
+	return runDetached(ctx, u.app.daemon, u.state.home, u.opts.log, u.ready)
 }
 
 // createNode creates a node, in a new cluster or in the cluster of the token.
@@ -285,7 +310,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 		Join:    u.state.join,
 		Server:  isServer(st),
 	}
-	if u.state.detached {
+	if u.state.detached && !u.state.service {
 		rep.LogFile = node.Paths(u.state.home).LogFile
 	}
 	if err := rep.printNode(); err != nil {
@@ -325,6 +350,9 @@ func (u *upCommand) ready(ctx context.Context) error {
 	// This follows the folder, because a failure there stops the daemon, and history would then wait for it.
 	if err := u.setUpServer(ctx, &rep); err != nil {
 		return err
+	}
+	if u.state.detached { // This follows the server, which must start without a login.
+		rep.autostart = newAutostarter(u.app, u.state.home).finishSetUp(ctx, u.state.autostart)
 	}
 	if err := rep.printOtherFolders(ctx, u.app, u.svc); err != nil {
 		return err
@@ -421,7 +449,8 @@ type upReport struct {
 	out          io.Writer
 	json         bool
 	state        upState
-	listedOthers bool // the folders not synced on this node have been listed
+	autostart    string // whether it starts automatically
+	listedOthers bool   // the folders not synced on this node have been listed
 
 	api.FolderAddResult
 	Home        string         `json:"home"`
@@ -560,8 +589,14 @@ func (u *upReport) printNextSteps() error {
 		return nil
 	}
 	if u.state.detached {
-		return u.printLine("running in the background; see `lockstep status`, and stop with `lockstep stop`\n"+
-			"to start it automatically: lockstep service install\nlog file: %s", printable(u.LogFile))
+		text := "running in the background; see `lockstep status`, and stop with `lockstep stop`"
+		if u.autostart != "" {
+			text += "\n" + printable(u.autostart)
+		}
+		if u.LogFile != "" {
+			text += "\nlog file: " + printable(u.LogFile)
+		}
+		return u.printLine("%s", text)
 	}
 	return u.printLine("running; press Ctrl-C to stop (to run as a service, see `lockstep service`)")
 }

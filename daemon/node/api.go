@@ -152,6 +152,7 @@ func (d *daemon) handleProcess(h api.Handlers) {
 	api.OpRestart.Handle(h, d.restart)
 	api.OpConfig.Handle(h, d.configure)
 	api.OpUILogin.Handle(h, d.uiLogin)
+	api.OpAutostart.Handle(h, d.autostart)
 	api.OpMountsChanged.Handle(h, d.mountsChanged)
 }
 
@@ -161,6 +162,13 @@ func (d *daemon) stop(context.Context, api.StopRequest) (api.StopResult, error) 
 	}
 	d.opts.Stop()
 	return api.StopResult{PID: os.Getpid()}, nil
+}
+
+func (d *daemon) autostart(ctx context.Context, r api.AutostartRequest) (api.Autostart, error) {
+	if d.opts.Autostart == nil {
+		return api.Autostart{State: api.AutostartExternal, Supervised: true}, nil
+	}
+	return d.opts.Autostart(ctx, r)
 }
 
 func (d *daemon) uiLogin(ctx context.Context, r api.UILoginRequest) (api.UILogin, error) {

@@ -52,6 +52,8 @@ type RunOptions struct {
 	// ShareCommand returns the program and arguments of a process that calls ServeShare for the given home
 	// directory. If it is nil, accepted shares run in this process, which is then not protected from them.
 	ShareCommand func(home string) []string
+	// Autostart handles api.OpAutostart. If it is nil, starting the daemon is left to the caller.
+	Autostart func(context.Context, api.AutostartRequest) (api.Autostart, error)
 
 	// Test hooks.
 	beforeRun func(*node)      // called before each run
@@ -233,7 +235,7 @@ func (d *daemon) newNode(fatal func(error)) (*node, error) {
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings, live: d.live,
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &manager.Locations{},
 		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal,
-		serveAPI: d.serveAPI,
+		serveAPI: d.serveAPI, autostart: d.autostart,
 	}
 	return n, nil
 }

@@ -84,6 +84,8 @@ type node struct {
 	fatal   func(error)                      // abandons or interrupts it; see diskguard.Guard.Run
 
 	serveAPI func(context.Context, net.Listener, api.Handlers) error
+	// autostart handles api.OpAutostart.
+	autostart func(context.Context, api.AutostartRequest) (api.Autostart, error)
 
 	// Stores.
 	stores      []io.Closer // those that are open, in dependency order

@@ -408,6 +408,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	n.diagnostics = &status.Diagnostics{
 		Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,
 		Remotes: n.remotes.List, OftenAlone: n.uptime.OftenAlone, Chunks: n.chunks, Public: n.public.Status,
+		Autostart: n.autostart,
 	}
 }
 

@@ -42,6 +42,8 @@ type Diagnostics struct {
 	OftenAlone func() bool
 	// Public handles api.OpPublicStatus.
 	Public func(context.Context, api.PublicStatusRequest) (api.PublicStatus, error)
+	// Autostart handles api.OpAutostart.
+	Autostart func(context.Context, api.AutostartRequest) (api.Autostart, error)
 }
 
 // Doctor handles api.OpDoctor.
@@ -76,6 +78,9 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 	}
 	if err := ctx.Err(); err != nil {
 		return api.DoctorReport{}, fmt.Errorf("probe other machines: %w", err)
+	}
+	if f.Autostart, err = d.Autostart(ctx, api.AutostartRequest{}); err != nil {
+		return api.DoctorReport{}, fmt.Errorf("check autostart: %w", err)
 	}
 	f.Proxy = proxy.FromEnvironment(os.Getenv)
 	return doctor.Run(f), nil

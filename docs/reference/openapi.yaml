@@ -128,6 +128,26 @@ components:
         name:
           type: string
       type: object
+    Autostart:
+      additionalProperties: false
+      properties:
+        can_change:
+          type: boolean
+        command:
+          type: string
+          x-omitempty: true
+        state:
+          type: string
+        supervised:
+          type: boolean
+      type: object
+    AutostartRequest:
+      additionalProperties: false
+      properties:
+        enabled:
+          type: boolean
+          x-omitempty: true
+      type: object
     BlockedPath:
       additionalProperties: false
       properties:
@@ -5941,6 +5961,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Dismiss alerts on this machine
+  /api/v1/autostart:
+    post:
+      operationId: autostart
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/AutostartRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Autostart"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Show or change whether Lockstep starts automatically
   /api/v1/browse:
     post:
       operationId: browse

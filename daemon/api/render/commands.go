@@ -17,6 +17,7 @@ const (
 	FixHomeOnNetwork  = "stop the daemon, move the home directory to a local disk, and pass the new path with --home"
 	FixLowSpace       = "free some space; `lockstep status` lists any blocked paths"
 	FixNotRunning     = "start it with `systemctl --user start lockstep` if you use the service, or with:"
+	FixNoAutostart    = "have your system run `lockstep daemon` when it starts"
 	FixWriterOffline  = "start that machine or, if it is lost, run `lockstep remote add` here with the recovery key"
 )
 

@@ -27,6 +27,8 @@ type Facts struct {
 	Folders []Folder
 	Members []Member // excludes this node
 	Remotes []api.Remote
+
+	Autostart api.Autostart
 }
 
 // Home describes the node's home directory.
@@ -155,6 +157,7 @@ var checks = []check{
 	{name: "settings", run: checkSettings},
 	{name: "home", run: checkHome},
 	{name: "daemon", run: checkDaemon},
+	{name: "autostart", run: checkAutostart},
 	{name: "files", run: checkFiles},
 	{name: "inotify", linux: true, run: checkInotify},
 	{name: "watching", daemon: true, run: checkWatching},

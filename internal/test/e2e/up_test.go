@@ -48,6 +48,7 @@ func newUser(t *testing.T, name string) *user {
 		t.Fatal(err)
 	}
 	u.env = []string{"HOME=" + u.dir, "LOCKSTEP_UI_PORT=0", "PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
+	u.env = append(u.env, "LOCKSTEP_AUTOSTART=external") // As root, set-up would install a real service.
 	return u
 }
 

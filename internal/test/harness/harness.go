@@ -351,6 +351,7 @@ func (c *Cluster) env() []string {
 		}
 		env = append(env, kv)
 	}
+	env = append(env, "LOCKSTEP_AUTOSTART=external")
 	env = append(env, "LOCKSTEP_UI_PORT=0") // leave the default port to the user's own node
 	return append(env, c.opts.Env...)
 }

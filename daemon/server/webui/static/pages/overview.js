@@ -2,6 +2,7 @@ import { AcceptShareDialog } from "../components/acceptshare.js";
 import { Button, openDialog } from "../components/actions.js";
 import { AddFolderDialog } from "../components/addfolder.js";
 import { Alerts } from "../components/alerts.js";
+import { AutostartWarning, useAutostart } from "../components/autostart.js";
 import { Banners } from "../components/banners.js";
 import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { FolderTile } from "../components/folders.js";
@@ -80,6 +81,7 @@ const AddButtons = () =>
 /** @param {{status: Status}} props */
 function Notices({ status }) {
   const { cluster, node } = status;
+  const autostart = useAutostart();
   /** @param {Api.Reason | undefined} reason */
   const isProblem = (reason) => status.problems?.some(({ code }) => code === reason?.code);
   const storageNotices = (status.notices ?? []).filter((_, i) => !isProblem(status.notice_reasons?.[i]));
@@ -94,6 +96,7 @@ function Notices({ status }) {
     <${Stranded} status=${status} />
     <${StillSynced} status=${status} />
     ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
+    <${AutostartWarning} autostart=${autostart.data} />
     <${Upgrade} status=${status} />
     <${Alerts} status=${status} news />
   <//>`;

@@ -1,6 +1,7 @@
 // The page of a machine that belongs to no cluster, and the dialog that takes it out of one.
 import { AcceptShareDialog, InvitationField, invitationIn } from "../components/acceptshare.js";
 import { Dialog, Form, openDialog } from "../components/actions.js";
+import { AutostartField, startAutomatically, useAutostart } from "../components/autostart.js";
 import { Card, Field, Loaded, Notice } from "../components/basic.js";
 import { LostSite } from "../components/public.js";
 import { becomeServer, StaysOnField } from "../components/server.js";
@@ -27,6 +28,9 @@ export function SetUp() {
   const [invite, setInvite] = useState("");
   const [name, setName] = useState("");
   const [staysOn, setStaysOn] = useState(false);
+  const [automatic, setAutomatic] = useState(true);
+  const autostart = useAutostart().data;
+  const offersAutostart = autostart?.state === "off" && autostart.can_change;
   const left = useStore(departure);
   useEffect(() => {
     document.title = "Set up · Lockstep";
@@ -44,6 +48,8 @@ export function SetUp() {
       // If the machine cannot catch up, the overview says why.
       await call("status", { linearizable: true }).catch(() => {});
       if (staysOn && !invitation) await becomeServer();
+      // This comes second, because a server must start without a login.
+      if (offersAutostart && automatic) await startAutomatically();
       live.set({ ...live.value, needsSetUp: false });
       departure.set(null);
       if (invitation) openDialog(AcceptShareDialog, { invitation });
@@ -63,6 +69,9 @@ export function SetUp() {
     onValue=${setInvite}
     help=${html`On your other machine, choose Invite a machine or run <code>lockstep invite</code>. Paste the result here.`}
   />`;
+  const autostartField = html`<${AutostartField} value=${automatic} onValue=${setAutomatic}>
+    Otherwise, syncing ends at the next reboot.<//
+  >`;
   return html`${left && html`<${Departure} ...${left} />`}
     <${Card}>
       <${Form} submit=${{ begin: "Begin", join: "Join", accept: "Continue" }[way]} action=${setUp}>
@@ -81,6 +90,7 @@ export function SetUp() {
           help="Optional. The default is its host name."
         />
         ${way !== "accept" && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
+        ${offersAutostart && autostartField}
       <//>
     <//>`;
 }

@@ -100,6 +100,7 @@ lifecycle() {
   "$1_install" $old
   lockstep version | grep -F "lockstep $old "
   for file in /usr/share/{man/man1/lockstep{,-up}.1.gz,lockstep/lockstep.rules.yml,zsh/*/_lockstep} \
+    /usr/share/{applications/lockstep.desktop,icons/hicolor/scalable/apps/lockstep.svg} \
     /usr/share/{bash-completion/completions/lockstep,fish/vendor_completions.d/lockstep.fish}; do
     [ -s "$file" ]
     [ "$(stat -c %U:%a "$file")" = root:644 ]

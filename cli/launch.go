@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os/exec"
+	"runtime"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/cli/autostart"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/desktop"
+)
+
+func newLaunchCommand(a *app) *cobra.Command {
+	var noBrowser bool
+	cmd := &cobra.Command{
+		Use:   "launch",
+		Short: "Start Lockstep with its tray icon and web interface",
+		Long: `Start the daemon unless it is running, show the tray icon, and open the web
+interface. On a new machine, open the page that sets it up.
+
+The launcher in your desktop's menu runs this. If Lockstep starts automatically,
+the desktop also runs it with --no-browser when you log in.`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			err := runLaunch(cmd.Context(), a, noBrowser)
+			if err != nil && a.env.hasDisplay() && !a.out.terminal(a.out.stderr) {
+				// Nobody reads the output of a launcher.
+				_ = desktop.Notify(cmd.Context(), "Lockstep could not start", api.ErrorText(err))
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "do not open the web interface")
+	return cmd
+}
+
+func runLaunch(ctx context.Context, a *app, noBrowser bool) error {
+	home, err := a.env.home()
+	if err != nil {
+		return err
+	}
+	if hasNode(home) {
+		// The tray is shown even if the daemon fails to start, since it says so.
+		if err := errors.Join(startTray(a, home), ensureRunning(ctx, a, home)); err != nil {
+			return err
+		}
+	}
+	if noBrowser {
+		return nil
+	}
+	return runUI(ctx, a, api.UILoginRequest{}, false)
+}
+
+// ensureRunning starts the daemon of a machine that is set up, unless something else has.
+func ensureRunning(ctx context.Context, a *app, home string) error {
+	inUse, err := node.InUse(home)
+	if err != nil {
+		return err
+	}
+	if inUse {
+		return waitForDaemon(ctx, a, home)
+	}
+	return startInBackground(ctx, a, home, daemonOptions{}, func(context.Context) error { return nil })
+}
+
+// startInBackground is like runDetached, but starts the machine's service if that is enabled. A service keeps
+// running if ready fails.
+func startInBackground(
+	ctx context.Context, a *app, home string, o daemonOptions, ready func(context.Context) error,
+) error {
+	if !tryService(ctx, a, home) {
+		return runDetached(ctx, a.daemon, home, o, ready)
+	}
+	return ready(ctx)
+}
+
+// tryService reports whether it has started the machine's service. After a failure, runDetached shows the cause.
+func tryService(ctx context.Context, a *app, home string) bool {
+	starter := newAutostarter(a, home)
+	if starter.optedOut() || !hasNode(home) {
+		return false
+	}
+	service, canInstall := starter.service(ctx)
+	if !canInstall || !service.systemd() || !service.enabled(ctx) {
+		return false
+	}
+	return service.systemctl(ctx, "start") == nil && waitForDaemon(ctx, a, home) == nil
+}
+
+// startTray starts `lockstep tray`, which exits if the machine has one already.
+func startTray(a *app, home string) error {
+	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
+		return nil
+	}
+	cmd := exec.Command(a.node.Program, "--home", home, "tray")
+	// A service's children end with it, and inherit a sandbox in which no browser runs.
+	unit, _ := autostart.Self(a.env.getenv).Unit()
+	inSession := unit == "" && a.env.hasDisplay() && a.env.getenv("SSH_CONNECTION") == ""
+	if systemdRun, err := exec.LookPath("systemd-run"); err == nil && !inSession {
+		cmd = exec.Command(systemdRun, "--user", "--collect", "--unit=app-lockstep-"+rand.Text(),
+			"--property=KillMode=process", "--setenv=LOCKSTEP_HOME="+home, a.node.Program, "tray")
+	}
+	cmd.Dir = home // so that the working directory can be unmounted
+	cmd.SysProcAttr = detachedProcess()
+	closeInheritedOnExec()
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("start the tray: %w", err)
+	}
+	go func() { _ = cmd.Wait() }() // The daemon would otherwise keep a zombie.
+	return nil
+}
