@@ -136,6 +136,7 @@ change becomes a numbered revision that you can look at or take back.
 		newRestartCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newShareCommand(a), newConflictsCommand(a), newWaitCommand(a),
+		newPauseCommand(a), newResumeCommand(a),
 		newDeviceCommand(a), newPublicCommand(a), newMountCommand(a), newUnmountCommand(a))
 	addGroup("history", "Reading history:",
 		newFindCommand(a),

@@ -66,6 +66,9 @@ func badUsage(format string, args ...any) error {
 func printError(w io.Writer, err error) {
 	e := api.AsError(err)
 	msg := api.ErrorText(err)
+	if len(e.Paths) == 1 && e.Cause.Is(reason.Paused) {
+		e = e.WithPaths(nil) // The error itself says how this kind of pause ends.
+	}
 	if len(e.Paths) == 1 && stoppedFolderAdvice(e.Paths[0]) != "" {
 		msg = e.Message // The advice follows on its own line.
 	}

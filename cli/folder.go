@@ -165,50 +165,6 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	return err
 }
 
-func newFolderPauseCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "pause NAME",
-		Short: "Pause syncing a folder on this machine",
-		Long: `Stop sending and receiving a folder's changes on this machine until you run
-"lockstep folder resume". The folder stays paused across restarts. Other
-machines keep syncing.
-
-Transfers that are under way stop too, including those of history and those to
-guests and remotes. Files that only this machine has wait until you resume.`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return runFolderPause(cmd.Context(), a, args[0], true) },
-	}
-}
-
-func newFolderResumeCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "resume NAME",
-		Short: "Resume syncing a paused folder",
-		Args:  cobra.ExactArgs(1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return runFolderPause(cmd.Context(), a, args[0], false) },
-	}
-}
-
-func runFolderPause(ctx context.Context, a *app, name string, paused bool) error {
-	svc, err := a.daemon.service()
-	if err != nil {
-		return err
-	}
-	res, err := api.OpFolderPause.Call(ctx, svc, api.FolderPauseRequest{Name: name, Paused: paused})
-	if err != nil {
-		return err
-	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
-	}
-	if res.Paused {
-		_, err = fmt.Fprintf(a.out.stdout, "paused %s on this machine; run `lockstep folder resume %s` to continue\n", res.Name, res.Name)
-	} else {
-		_, err = fmt.Fprintf(a.out.stdout, "resumed %s\n", res.Name)
-	}
-	return err
-}
-
 func newFolderMoveCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move NAME NEWPATH",

@@ -196,7 +196,7 @@ func (c *shareAcceptor) firstSync(ctx context.Context, name string) string {
 
 // hasSettled reports whether a shared folder has done all that it can without the user.
 func hasSettled(f api.FolderStatus) bool {
-	if f.InSync || f.State == api.StateHalted {
+	if f.InSync || f.State == api.StateHalted || f.State == api.StatePaused {
 		return true
 	}
 	needsUser := len(f.Blocked)+len(f.LocalOnly) > 0

@@ -667,6 +667,8 @@ func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))
 			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted), verdict.Is(reason.UpgradeThisNode), verdict.Is(reason.UpgradeOtherNodes):
 				return u.printLine("%s: %s", f.Name, printable(f.Summary))
+			case f.State == api.StatePaused:
+				return u.printLine("%s: %s", f.Name, printable(f.Summary))
 			case !summary.IsInSync(verdict):
 			case f.HeadRevision == 0:
 				return u.printLine("%s is empty; files that you add to %s will be synced", f.Name, printable(f.Path))

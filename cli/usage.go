@@ -88,6 +88,6 @@ func suggestCommands(cmd *cobra.Command, word string) (out []string) {
 var commandSynonyms = map[string]string{
 	"delete": "folder rm", "history": "log", "ignore": "status --ignored", "ignored": "status --ignored", "info": "status",
 	"list": "folder ls", "members": "node ls", "remove": "folder rm",
-	"run": "up", "snapshot": "tag", "start": "up", "stop": "folder pause", "sync": "wait",
-	"unpause": "folder resume", "unshare": "share rm",
+	"run": "up", "snapshot": "tag", "start": "up", "stop": "pause", "sync": "wait",
+	"unpause": "resume", "unshare": "share rm",
 }

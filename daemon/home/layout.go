@@ -85,6 +85,8 @@ const (
 	AnnexDir = "read-only"
 	// PendingFoldersFile lists the folders that the node has yet to add.
 	PendingFoldersFile = "pending-folders.json"
+	// PauseFile says whether the whole machine is paused.
+	PauseFile = "pause.json"
 	// UptimeFile records how much of the time this node is available.
 	UptimeFile = "uptime.json"
 	// IntroductionFile lists the members that the node learned from an invite, until it has the log.

@@ -80,6 +80,7 @@ type Manager struct {
 	log       *slog.Logger
 	folders   *Registry
 	engines   *supervisor
+	pauses    *pauser
 	pending   *pendingList // shared by the Services
 
 	// changeMu serializes adding, removing and restarting folders, from the final validation
@@ -92,7 +93,7 @@ type Manager struct {
 
 // NewManager returns the Manager of an empty Registry. Call Load before Run.
 func NewManager(folders *Registry, o Options) *Manager {
-	return &Manager{
+	m := &Manager{
 		self: o.Self, home: o.Home, machine: o.Machine, metaStore: o.MetaStore, local: o.Local, chunks: o.Chunks,
 		proposer: o.Proposer, heldBack: o.HeldBack, log: o.Log,
 		folders: folders,
@@ -103,11 +104,14 @@ func NewManager(folders *Registry, o Options) *Manager {
 		claimed: make(map[string]struct{}),
 		joining: make(map[id.Folder]struct{}),
 	}
+	m.pauses = &pauser{manager: m, machine: folders.pause, rescheduled: make(chan struct{}, 1)}
+	return m
 }
 
 // Load creates the engines of the folders in the local store. Call it before serving commands
 // or peers, so that a folder never appears to be missing.
 func (m *Manager) Load() error {
+	m.engines.opts.Pauses.SetMachinePaused(m.folders.pause.State().Paused())
 	mappings, err := m.local.Folders()
 	if err != nil {
 		return fmt.Errorf("read the list of synced folders: %w", err)
@@ -128,6 +132,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.followLog(ctx) })
 	g.Go(func() error { return m.engines.run(ctx) })
+	g.Go(func() error { return m.pauses.run(ctx) })
 	return g.Wait()
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
+	"github.com/lockstep-sync/lockstep/daemon/home/pause"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -27,6 +28,7 @@ type RegistryOptions struct {
 	Machine *meta.Machine
 	Local   *local.DB
 	Chunks  *chunks.Store
+	Pause   *pause.Machine
 	Log     *slog.Logger
 }
 
@@ -37,6 +39,7 @@ type Registry struct {
 	machine *meta.Machine
 	local   *local.DB
 	chunks  *chunks.Store
+	pause   *pause.Machine
 	log     *slog.Logger
 
 	recreated chan struct{} // closed by RecreateMissing
@@ -48,7 +51,7 @@ type Registry struct {
 // NewRegistry returns a Registry without engines. Manager.Load registers them.
 func NewRegistry(o RegistryOptions) *Registry {
 	return &Registry{
-		home: o.Home, machine: o.Machine, local: o.Local, chunks: o.Chunks, log: o.Log,
+		home: o.Home, machine: o.Machine, local: o.Local, chunks: o.Chunks, pause: o.Pause, log: o.Log,
 		recreated: make(chan struct{}),
 		live:      make(map[id.Folder]*runner),
 	}

@@ -205,38 +205,6 @@ func (s *Service) localFolder(action, name string) (meta.Folder, *folder.Engine,
 	return rec, e, nil
 }
 
-// FolderPause pauses or resumes a folder on this node. The state survives restarts.
-func (s *Service) FolderPause(ctx context.Context, r api.FolderPauseRequest) (api.FolderPauseResult, error) {
-	res := api.FolderPauseResult{Name: r.Name, Paused: r.Paused}
-	action, cause := "pause folder", folder.ErrPaused
-	if !r.Paused {
-		action, cause = "resume folder", errSettingsChanged
-	}
-	rec, e, err := s.localFolder(action, r.Name)
-	if err != nil {
-		return res, err
-	}
-	res.ID = rec.ID.String()
-	_, onDisk, err := e.Inspect().Progress()
-	if err != nil {
-		return res, err
-	}
-	err = s.manager.updateSettings(ctx, rec.ID, cause, func(st *local.Settings) {
-		if st.Paused == r.Paused {
-			return
-		}
-		st.Paused = r.Paused
-		st.OnDisk = 0
-		if r.Paused {
-			st.OnDisk = onDisk
-		}
-	})
-	if err != nil {
-		return res, fmt.Errorf("%s: %w", action, err)
-	}
-	return res, nil
-}
-
 // FolderMove records that the user has moved a folder's root.
 func (s *Service) FolderMove(ctx context.Context, r api.FolderMoveRequest) (api.FolderMoveResult, error) {
 	const action = "move folder"

@@ -151,7 +151,8 @@ func (s *supervisor) newRunner(f id.Folder, root string) (*runner, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.opts.Pauses.SetPaused(f, set.Paused)
+	paused := s.folders.pauseWith(f, set).PausedBy != ""
+	s.opts.Pauses.SetPaused(f, paused)
 	wake, unwatch := s.opts.Peers.Watch()
 	ctx, stop := context.WithCancel(context.Background())
 	cancel := func() {
@@ -166,7 +167,7 @@ func (s *supervisor) newRunner(f id.Folder, root string) (*runner, error) {
 		Moved: s.opts.Peers.Kick,
 		Room:  func() error { return diskguard.CheckSpace(s.opts.Home) }, Reserve: s.opts.Reserve,
 		ScanEvery: s.opts.ScanInterval, Log: s.opts.Log,
-		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk,
+		Mode: folder.Mode(set.Mode), Only: only, Paused: paused, OnDisk: set.OnDisk,
 		Thin:        set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		CacheRoom: s.opts.CacheRoom, Online: s.opts.Peers.Online,
@@ -244,7 +245,7 @@ func (s *supervisor) close(f id.Folder) {
 		r.cancel()
 		<-r.done
 		r.engine.End(errRemoved)
-		s.opts.Pauses.SetPaused(f, false) // Nothing could resume it any more.
+		s.opts.Pauses.Forget(f) // Nothing could resume it any more.
 		s.opts.Changed()
 	}
 }

@@ -23,7 +23,8 @@ func (d *daemon) startShares() *accepted.Set {
 	}
 	return accepted.Start(accepted.Options{
 		Home: d.home, Accept: AcceptShare, Run: run, Event: d.recordEvent, Log: d.opts.Log,
-		Connect: func(dir string) api.Service { return api.NewClient(dir) },
+		PauseChanged: d.pause.Changed,
+		Connect:      func(dir string) api.Service { return api.NewClient(dir) },
 	})
 }
 

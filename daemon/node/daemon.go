@@ -17,8 +17,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
+	"github.com/lockstep-sync/lockstep/daemon/home/pause"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/metered"
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
@@ -54,6 +56,8 @@ type RunOptions struct {
 	ShareCommand func(home string) []string
 	// Autostart handles api.OpAutostart. If it is nil, starting the daemon is left to the caller.
 	Autostart func(context.Context, api.AutostartRequest) (api.Autostart, error)
+	// WatchConnection is metered.Watch. If it is nil, no connection counts as metered.
+	WatchConnection func(context.Context, func(metered.Connection))
 
 	// Test hooks.
 	beforeRun func(*node)      // called before each run
@@ -99,6 +103,8 @@ func Run(ctx context.Context, o RunOptions) error {
 	d.live = config.NewLive(settings)
 	d.log = slog.New(d.diskErrors.Handler(o.Log.Handler()))
 	defer context.AfterFunc(ctx, func() { _ = d.closeControl() })() // New clients then fail fast.
+	stopPause := d.startPause(ctx)
+	defer stopPause()
 	d.shares = d.startShares()
 	defer d.shares.Close()
 	defer context.AfterFunc(ctx, d.shares.Close)() // They stop while the node does.
@@ -120,6 +126,8 @@ type daemon struct {
 	readyOnce  sync.Once
 	ui         *webui.Server // nil if the web UI is off
 	uiNode     uiNode
+	pause      *pause.Machine
+	metered    *meteredRule
 	shares     *accepted.Set
 	observer   atomic.Pointer[status.Observer] // of the latest node
 	listening  atomic.Pointer[string]          // the address of the latest node
@@ -236,6 +244,7 @@ func (d *daemon) newNode(fatal func(error)) (*node, error) {
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &manager.Locations{},
 		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal,
 		serveAPI: d.serveAPI, autostart: d.autostart,
+		pause: d.pause, metered: d.metered,
 	}
 	return n, nil
 }

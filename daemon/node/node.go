@@ -28,6 +28,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
+	"github.com/lockstep-sync/lockstep/daemon/home/pause"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/home/readcache"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -77,6 +78,8 @@ type node struct {
 	now      func() time.Time
 	started  time.Time
 	role     role
+	pause    *pause.Machine
+	metered  *meteredRule
 
 	// Callbacks that cannot return an error use these to stop the node.
 	failed  signal[error]                    // stops it in order

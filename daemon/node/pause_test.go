@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,10 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/home/pause"
+	"github.com/lockstep-sync/lockstep/daemon/network/metered"
 )
 
 func setPaused(t *testing.T, svc api.Service, paused bool) {
@@ -74,4 +79,32 @@ func TestPausedOwnerServesNoGuests(t *testing.T) {
 	waitUntil(t, "the guest's save has been sent", func() bool { return g.tryWait() == nil })
 	owner.settle()
 	wantFile(t, owner.root, "mine", "mine")
+}
+
+func TestByDefaultOnlyALaptopPausesOnAMeteredConnection(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		setting                string
+		portable, server, want bool
+	}{
+		{portable: true, want: true},
+		{portable: true, server: true},
+		{},
+		{setting: "pause_on_metered = true", want: true},
+		{setting: "pause_on_metered = false", portable: true},
+	} {
+		settings, err := config.Parse([]byte(tc.setting))
+		if err != nil {
+			t.Fatal(err)
+		}
+		rule := &meteredRule{
+			machine: pause.Open(pause.Options{Home: home.Dir(t.TempDir()), Now: time.Now, Log: slog.Default()}),
+			live:    config.NewLive(settings), portable: tc.portable,
+			connection: &metered.Connection{ID: "phone", Metered: true},
+		}
+		rule.setServer(tc.server)
+		if got := rule.machine.State().Paused(); got != tc.want {
+			t.Errorf("%+v: paused is %t", tc, got)
+		}
+	}
 }

@@ -110,6 +110,7 @@ func (n *node) saveLevel(l level.Level, from id.Node) error {
 
 // membersChanged connects to new members, starting with the address that they joined from.
 func (n *node) membersChanged() {
+	n.metered.setServer(n.members.IsServer(n.self))
 	for _, r := range n.members.Records() {
 		if err := n.addresses.Seed(r.ID, r.Address); err != nil {
 			n.log.Warn("cannot save a member's address", "node", r.Name, "error", err)
@@ -242,7 +243,7 @@ func (n *node) wireCluster() error {
 func (n *node) wireFolders() error {
 	n.share = fetch.NewShare()
 	n.folders = manager.NewRegistry(manager.RegistryOptions{
-		Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Log: n.log,
+		Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Pause: n.pause, Log: n.log,
 	})
 	n.manager = manager.NewManager(n.folders, manager.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
@@ -432,7 +433,7 @@ func (n *node) wireBackend() {
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Detector: n.detector, Follower: n.follower, Exchange: n.exchange, Remotes: n.remotes, Purger: n.purger,
 		Keeper: n.keepers, HistoryReader: n.leases, Quorum: n.quorum, Uptime: n.uptime, Guests: n.host,
-		Upgrades: n.upgrades, SiteCutOff: n.public.CutOff,
+		Upgrades: n.upgrades, SiteCutOff: n.public.CutOff, Pauses: n.peers.Pauses,
 	}
 }
 

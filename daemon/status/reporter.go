@@ -41,6 +41,8 @@ const (
 // Folders provides read access to the folders that this node syncs. It is
 // implemented by *manager.Registry.
 type Folders interface {
+	Pause(id.Folder) api.Pause
+	MachinePause() api.Pause
 	Pending() ([]mappings.Pending, error)
 	Engines() map[id.Folder]*folder.Engine
 	Name(id.Folder) string
@@ -117,7 +119,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 			ID: self.String(), Name: r.Cluster.Members.Name(self), Version: version.Version,
 			Address: r.Process.Address(), Listen: r.Process.Listen, UptimeS: uptime.Seconds(), PID: os.Getpid(),
 			PortMapping: r.Process.portMapping(), WebDAV: r.Process.webDAV(), Public: r.Process.public(),
-			Relay: r.Process.relay(),
+			Relay: r.Process.relay(), Pause: r.Folders.MachinePause(),
 		},
 		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, NoticeReasons: r.Notices(), Scrub: r.Scrub(),
 	}
@@ -240,6 +242,9 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		IgnoredHere:   info.IgnoredHere,
 		FirstSkipped:  string(info.FirstSkipped),
 		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,
+	}
+	if st.State == api.StatePaused {
+		st.Pause = r.Folders.Pause(f)
 	}
 	if found := info.Stranded; found.Files > 0 {
 		st.Stranded = &api.Stranded{Files: found.Files, Unsent: found.Unsent}

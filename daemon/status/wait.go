@@ -321,7 +321,8 @@ func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) 
 func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
 	name := w.folders.Name(f)
 	if errors.Is(err, folder.ErrPaused) {
-		return waitFailed(name, reason.New(reason.Paused)).WithPaths([]api.BlockedPath{{Folder: name, Reason: "paused"}})
+		cause := w.folders.Pause(f).Reason(name)
+		return waitFailed(name, cause).WithPaths([]api.BlockedPath{{Folder: name, Reason: "paused"}})
 	}
 	if held, ok := errors.AsType[*folder.HeldError](err); ok {
 		return waitFailed(name, folder.HeldReason(held.Held)).WithPaths([]api.BlockedPath{{Folder: name, Reason: "held"}})

@@ -577,6 +577,32 @@ components:
         more:
           type: boolean
       type: object
+    ConfigRequest:
+      additionalProperties: false
+      properties:
+        set:
+          additionalProperties:
+            type: string
+          type: object
+          x-omitempty: true
+      type: object
+    ConfigResult:
+      additionalProperties: false
+      properties:
+        after_upgrade:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        values:
+          anyOf:
+            - additionalProperties:
+                type: string
+              type: object
+            - type: "null"
+      type: object
     Conflict:
       additionalProperties: false
       properties:
@@ -6076,6 +6102,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Compare two versions line by line
+  /api/v1/config:
+    post:
+      operationId: config
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConfigRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ConfigResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Show or change the settings of this machine that apply at once
   /api/v1/conflicts:
     post:
       operationId: conflicts

@@ -24,6 +24,8 @@ type Config struct {
 	// LimitUp and LimitDown limit the node's total bandwidth in bytes per second. Zero means
 	// unlimited.
 	LimitUp, LimitDown int64
+	// PauseOnMetered is auto, true or false.
+	PauseOnMetered string
 	// LogLevel is debug, info, warn or error. LogFormat is text or json.
 	LogLevel, LogFormat string
 	// ScanInterval is the time between periodic full scans of a folder.
@@ -138,6 +140,14 @@ Upload and download limits for all folders combined, such as "500 KiB/s",
 		{
 			key: "limit_down", field: bind(&c.LimitDown, rateType()),
 			defaultValue: "0", forShares: true, atOnce: true,
+		},
+		{
+			key: "pause_on_metered", field: bind(&c.PauseOnMetered, enumType("auto", "true", "false")),
+			defaultValue: "auto", atOnce: true, since: level.Desktop,
+			effect: `
+Whether to pause while NetworkManager says that the connection is metered, as
+a phone's hotspot is: true, false or "auto". With "auto", a machine pauses
+only if it has a battery and is not a server.`,
 		},
 		{
 			key: "log_level", field: bind(&c.LogLevel, enumType("debug", "info", "warn", "error")),

@@ -47,6 +47,9 @@ type Heartbeat struct {
 	// AppliedIndex is the last Raft index that the sender has applied.
 	AppliedIndex uint64        `json:"applied_index"`
 	Folders      []FolderState `json:"folders"`
+	// Paused is true if the sender has paused all folders that are not in Folders. A receiver that ignores it
+	// has its requests refused.
+	Paused bool `json:"paused,omitempty"`
 	// Remotes lists the buckets that the sender writes.
 	Remotes remoteStates `json:"remotes,omitempty"`
 	// Erasure describes the sender's own disks.

@@ -19,10 +19,13 @@ type Pauses struct {
 
 	mu      sync.Mutex
 	folders map[id.Folder]pauseState
+	// machine applies to the folders that are not in decided, such as those that this node only stores or mounts.
+	machine bool
+	decided map[id.Folder]bool
 }
 
 func newPauses(w *watchers) *Pauses {
-	return &Pauses{watchers: w, folders: make(map[id.Folder]pauseState)}
+	return &Pauses{watchers: w, folders: make(map[id.Folder]pauseState), decided: make(map[id.Folder]bool)}
 }
 
 // pauseState says whether a folder is paused on this node. Each change replaces it.
@@ -43,6 +46,40 @@ func newPauseState(paused bool) pauseState {
 func (p *Pauses) SetPaused(folder id.Folder, paused bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.decided[folder] = true
+	p.setLocked(folder, paused)
+}
+
+// Forget undoes SetPaused, so that the folder follows the machine.
+func (p *Pauses) Forget(folder id.Folder) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.decided, folder)
+	p.setLocked(folder, p.machine)
+}
+
+// SetMachinePaused is SetPaused for all folders for which that was not called. It reports whether this is a change.
+func (p *Pauses) SetMachinePaused(paused bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	changed := p.machine != paused
+	p.machine = paused
+	for folder := range p.folders {
+		if !p.decided[folder] {
+			p.setLocked(folder, paused)
+		}
+	}
+	return changed
+}
+
+// MachinePaused returns what SetMachinePaused has set.
+func (p *Pauses) MachinePaused() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.machine
+}
+
+func (p *Pauses) setLocked(folder id.Folder, paused bool) {
 	old := p.pauseLocked(folder)
 	if old.paused == paused {
 		return
@@ -61,7 +98,7 @@ func (p *Pauses) pause(folder id.Folder) pauseState {
 func (p *Pauses) pauseLocked(folder id.Folder) pauseState {
 	state, ok := p.folders[folder]
 	if !ok {
-		state = newPauseState(false)
+		state = newPauseState(p.machine)
 		p.folders[folder] = state
 	}
 	return state
@@ -98,14 +135,23 @@ func (p *Pauses) AwaitResumed(ctx context.Context, folder id.Folder) error {
 	}
 }
 
+// PausedHere reports whether a folder is paused on this node.
+func (p *Presence) PausedHere(folder id.Folder) bool { return p.isPaused(folder) }
+
 // PausedOn reports whether a folder is paused on a member, as of its last heartbeat.
 func (p *Presence) PausedOn(node id.Node, folder id.Folder) bool {
 	if node == p.transport.Self() {
 		return p.isPaused(folder)
 	}
 	last, _ := p.Last(node)
-	state, _ := last.folder(folder)
-	return state.Paused
+	return last.hasPaused(folder)
+}
+
+func (h Heartbeat) hasPaused(folder id.Folder) bool {
+	if state, syncs := h.folder(folder); syncs {
+		return state.Paused
+	}
+	return h.Paused
 }
 
 // CanAsk reports whether a member is online, and neither it nor this node has paused the folder.
@@ -125,7 +171,9 @@ func (h Heartbeat) pausedFolders() map[id.Folder]bool {
 }
 
 // samePauses reports whether two heartbeats have the same folders paused.
-func samePauses(a, b Heartbeat) bool { return maps.Equal(a.pausedFolders(), b.pausedFolders()) }
+func samePauses(a, b Heartbeat) bool {
+	return a.Paused == b.Paused && maps.Equal(a.pausedFolders(), b.pausedFolders())
+}
 
 // stopPausedRequests ends the requests to peers that have paused the folder. Such a peer stops writing,
 // but its kernel would go on sending the megabytes that it has buffered.

@@ -301,7 +301,7 @@ func (p *Presence) candidates(folder id.Folder, prefer []id.Node) []candidate {
 		}
 		c := candidate{source: l.source, rank: 2, slow: !p.transport.Link(n).Responsive()}
 		at, syncs := l.last.folder(folder)
-		if at.Paused {
+		if l.last.hasPaused(folder) {
 			continue
 		}
 		firstChoice := len(prefer) > 0 && n == prefer[0]

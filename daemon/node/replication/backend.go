@@ -41,6 +41,7 @@ type Backend struct {
 	Chunks   *chunks.Store
 	Share    *fetch.Share
 	Folders  *manager.Registry
+	Pauses   *peers.Pauses
 	Detector *rejoin.Detector
 	Follower *cluster.LogFollower
 	Exchange *exchange.Service
@@ -120,6 +121,7 @@ func (b *Backend) State() peers.Heartbeat {
 		Raft:         b.Raft.View(),
 		Learner:      !b.Quorum.IsVoter(b.Self),
 		Folders:      b.Folders.States(),
+		Paused:       b.Pauses.MachinePaused(),
 		Remotes:      b.Remotes.States(),
 		Erasure:      b.Purger.Erasure(),
 		Supersession: b.Remotes.Supersession(),

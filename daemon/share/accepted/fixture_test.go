@@ -138,7 +138,8 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) start() {
 	w.set = Start(Options{
-		Home: w.home, Accept: w.redeem, Event: func(api.Event) {}, Log: slog.New(slog.DiscardHandler),
+		PauseChanged: func() <-chan struct{} { return nil },
+		Home:         w.home, Accept: w.redeem, Event: func(api.Event) {}, Log: slog.New(slog.DiscardHandler),
 		Connect: func(string) api.Service { return w.guest },
 		Run: func(ctx context.Context, _ string, _ *slog.Logger, ready func()) error {
 			w.guest.runs.Add(1)

@@ -32,6 +32,7 @@ func (set *Set) Route(own api.Service) api.Service {
 	api.OpFolders.Handle(r.unnamed, r.folders)
 	api.OpFolderAdd.Handle(r.unnamed, r.addOwnFolder)
 	api.OpFolderMove.Handle(r.unnamed, r.moveOwnFolder)
+	api.OpFolderPause.Handle(r.unnamed, r.pause)
 	api.OpIgnored.Handle(r.unnamed, r.ignored)
 	api.OpConflicts.Handle(r.unnamed, r.conflicts)
 	api.OpFind.Handle(r.unnamed, r.find)

@@ -32,7 +32,9 @@ type Options struct {
 	Connect func(dir string) api.Service
 	// Event receives the events of the shares' folders. It must not block.
 	Event func(api.Event)
-	Log   *slog.Logger
+	// PauseChanged returns a channel that is closed when the machine is next paused or resumed.
+	PauseChanged func() <-chan struct{}
+	Log          *slog.Logger
 }
 
 // Set holds the accepted shares, and keeps their nodes running. It is safe for concurrent use.

@@ -68,6 +68,7 @@ type share struct {
 	event  func(api.Event)
 	log    *slog.Logger
 
+	pauseChanged func() <-chan struct{}
 	phaseChanged func()
 	cancel       context.CancelFunc
 	stopped      chan struct{}
@@ -80,7 +81,7 @@ type share struct {
 func newShare(dir home.Dir, o Options, phaseChanged func()) *share {
 	s := &share{
 		home: dir, name: filepath.Base(string(dir)), node: o.Connect(string(dir)), run: o.Run, event: o.Event,
-		phaseChanged: phaseChanged, stopped: make(chan struct{}),
+		pauseChanged: o.PauseChanged, phaseChanged: phaseChanged, stopped: make(chan struct{}),
 		state: state{phase: starting, since: time.Now(), over: make(chan struct{})},
 	}
 	// If the settings are unreadable, the node says so when it fails to start.
@@ -178,9 +179,11 @@ func (s *share) runOnce(ctx context.Context) error {
 	defer cancel(nil)
 
 	s.awaitPredecessor(ctx)
+	pauseChanged := s.pauseChanged() // The node reads the pause by itself as it starts.
 	err := s.run(ctx, string(s.home), s.log, func() {
 		s.enter(running, nil)
 		helpers.Go(func() { s.forwardEvents(ctx) })
+		helpers.Go(func() { s.forwardPauses(ctx, pauseChanged) })
 		helpers.Go(func() { cancel(s.watch(ctx)) })
 	})
 	switch {

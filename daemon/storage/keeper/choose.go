@@ -109,14 +109,14 @@ func prefer(a, b bool) int {
 
 // Suspended reports whether folder f is paused or halted on a member, which stops its keepers.
 func (s *Service) Suspended(member id.Node, f id.Folder) bool {
+	if s.opts.Peers.PausedOn(member, f) {
+		return true
+	}
 	if member == s.self {
 		return isSuspended(s.opts.Folders.Engine(f))
 	}
 	h, _ := s.opts.Peers.Last(member)
-	return slices.ContainsFunc(h.Folders, func(st peers.FolderState) bool {
-		suspended := st.Paused || st.Halted
-		return st.Folder == f && suspended
-	})
+	return slices.ContainsFunc(h.Folders, func(st peers.FolderState) bool { return st.Folder == f && st.Halted })
 }
 
 // reachable returns a function that reports whether a keeper's copies can be read now.

@@ -59,7 +59,7 @@ func isSuspended(e *folder.Engine) bool {
 // call, which is never if there is nothing to do. After an error, the caller must discard j's progress.
 func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Duration, error) {
 	engine := f.folders.Engine(j.folder)
-	suspended := isSuspended(engine) || failpoint.Hit("keeper/suspended") != nil
+	suspended := isSuspended(engine) || f.peers.PausedHere(j.folder) || failpoint.Hit("keeper/suspended") != nil
 	requested := j.request != nil
 	onHold := suspended && !requested
 	if onHold || !j.hasWork(head) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
@@ -378,13 +379,32 @@ func (x *session) runMaintenance() {
 	alarm := time.AfterFunc(checkInterval, func() { signal(x.wakeMaintain) })
 	defer alarm.Stop()
 	x.loop(x.wakeMaintain, func(ctx context.Context) error {
-		err := x.maintain(ctx, force)
+		err := x.maintainUnpaused(ctx, force)
 		force = err != nil
 		if remaining, held := x.remote.untilErasure(); held {
 			alarm.Reset(max(remaining, minErasureWait))
 		}
 		return err
 	})
+}
+
+// maintainUnpaused is maintain, but waits while the whole machine is paused. Snapshots and collections are large
+// transfers that belong to no folder.
+func (x *session) maintainUnpaused(ctx context.Context, force bool) error {
+	var noFolder id.Folder // It follows the machine.
+	for {
+		if err := x.opts.Pauses.AwaitResumed(ctx, noFolder); err != nil {
+			return err
+		}
+		unpaused, cancel := x.opts.Pauses.UntilPaused(ctx, noFolder)
+		err := x.maintain(unpaused, force)
+		interrupted := err != nil && errors.Is(context.Cause(unpaused), peers.ErrPaused)
+		cancel()
+		if !interrupted {
+			return err
+		}
+		force = true
+	}
 }
 
 // maintain does what the keeper's loop does not. It saves changes that create no revision, collects

@@ -7,6 +7,7 @@ import { Banners } from "../components/banners.js";
 import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { FolderTile } from "../components/folders.js";
 import { Mounts } from "../components/mounts.js";
+import { MachinePause, PauseAll } from "../components/pause.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { LostRemotes } from "../components/recover.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
@@ -91,6 +92,7 @@ function Notices({ status }) {
   return html`<${Banners}>
     <${Alerts} status=${status} />
     <${Problems} status=${status} />
+    <${MachinePause} status=${status} />
     <${LostRemotes} status=${status} />
     <${Waiting} status=${status} />
     <${Stranded} status=${status} />
@@ -107,7 +109,7 @@ function FolderList({ status }) {
   const { folders } = status;
   const unsubscribed = status.unsubscribed ?? [];
   return html`${folders.length === 0 && unsubscribed.length > 0 && html`<${Notice}>Your other machines have the folders below. Choose Sync here for each one that you want on this machine.<//>`}
-    <${Card} title="Folders">
+    <${Card} title="Folders" actions=${folders.length + unsubscribed.length > 0 && html`<${PauseAll} />`}>
       ${folders.length + unsubscribed.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
       <ul class="rows">
         ${folders.map((folder) => html`<${FolderRow} key=${folder.id} folder=${folder} status=${status} />`)}
