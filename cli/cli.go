@@ -146,7 +146,8 @@ change becomes a numbered revision that you can look at or take back.
 	addGroup("back", "Getting files back:", newUndoCommand(a), newUndeleteCommand(a), newRollbackCommand(a), newRestoreCommand(a))
 	addGroup("cluster", "Machines:",
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newLeaveCommand(a), newDaemonCommand(a),
-		newServiceCommand(a), newLaunchCommand(a), newNodeCommand(a), newRelayCommand(a), newConfigCommand(a), newUpgradeCommand(a))
+		newServiceCommand(a), newLaunchCommand(a), newNodeCommand(a), newRelayCommand(a),
+		newConfigCommand(a), newUpgradeCommand(a))
 	addGroup("maintenance", "Storage and backups:",
 		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRemoteCommand(a))
 	addGroup("recovery", "Recovering a machine:", newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))

@@ -25,7 +25,7 @@ contents:
   - {src: ../systemd/lockstep.service, dst: /usr/lib/systemd/user/}
   - {src: ../systemd/lockstep@.service, dst: /usr/lib/systemd/system/}
   - {src: ../systemd/lockstep-relay.service, dst: /usr/lib/systemd/system/}
-  - {src: ../share/, dst: /usr/share/} # for the desktop, if there is one
+  - {src: ../share, dst: /usr/share} # for the desktop; a trailing slash would flatten the tree
   - {src: man/*.1.gz, dst: /usr/share/man/man1/}
   - {src: completions/lockstep.bash, dst: /usr/share/bash-completion/completions/lockstep}
   - {src: completions/lockstep.fish, dst: /usr/share/fish/vendor_completions.d/}

@@ -22,6 +22,8 @@ func healthyFacts() Facts {
 			ClockKnown: true, Ahead: 20 * time.Millisecond, Within: 10 * time.Millisecond}
 	}
 	return Facts{
+		Autostart: api.Autostart{State: api.AutostartLogin},
+
 		Proxy: proxyAt("proxy:3128"),
 		OS:    "linux", Running: true, Home: Home{Path: "/home/u/ls", Disk: disk},
 		Node: Node{Name: "a", Version: "1", Listen: "[::]:7417", Advertise: "192.0.2.1:7417", LocalIPs: []string{"192.0.2.1"}, Leader: "a",
@@ -97,7 +99,11 @@ func TestFindings(t *testing.T) {
 		subject     string
 		want        string // substring of the message, fix or command
 	}{
-		{"settings", "a bad key", func(f *Facts) { f.Home.Settings = broken }, problem, "", "config --sample"},
+		{"settings", "a bad key", func(f *Facts) { f.Home.Settings = broken }, problem, "", "config set"},
+		{"autostart", "off", func(f *Facts) { f.Autostart.State = api.AutostartOff }, note, "", "lockstep daemon"},
+		{"autostart", "no lingering", func(f *Facts) {
+			f.Autostart = api.Autostart{State: api.AutostartNeedsLogin, Command: "loginctl enable-linger"}
+		}, note, "", "enable-linger"},
 		{"home", "none", func(f *Facts) { f.Home.Missing = true }, problem, "", "lockstep up PATH"},
 		{"home", "unreadable", func(f *Facts) { f.Home.Err = broken }, problem, "", "the user who owns /home/u/ls"},
 		{"home", "old format", func(f *Facts) { f.Home.Err = home.ErrOldFormat }, problem, "", "convert it"},

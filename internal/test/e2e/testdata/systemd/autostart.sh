@@ -23,7 +23,6 @@ web() {
 starts() { local got; got=$(web autostart '{}'); [[ $got == *"\"state\":\"$1\""* ]] || { echo "$got"; false; }; }
 doctor_says() { { anna lockstep doctor --json || true; } | grep -F "$1" >/dev/null; }
 
-systemctl mask --runtime systemd-logind user@61234 user-runtime-dir@61234 # The unit "manager" replaces the last two.
 systemctl start dbus manager
 
 step "a script, --yes and the answer no install nothing"

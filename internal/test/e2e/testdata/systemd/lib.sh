@@ -40,4 +40,6 @@ KillMode=mixed
 Environment=XDG_RUNTIME_DIR=/run/user/61234
 ExecStart=/lib/systemd/systemd --user --log-target=console
 UNIT
+# Lingering would start a second manager for her.
+systemctl mask --runtime systemd-logind user@61234 user-runtime-dir@61234 2>/dev/null
 systemctl daemon-reload
