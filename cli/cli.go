@@ -114,8 +114,9 @@ change becomes a numbered revision that you can look at or take back.
   See it in action: lockstep demo`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		PersistentPreRun: func(*cobra.Command, []string) {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			a.started = true
+			return resolveFolders(a.env, cmd, args)
 		},
 	}
 	root.Version = a.node.Version

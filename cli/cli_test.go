@@ -77,7 +77,7 @@ func TestUsageErrors(t *testing.T) {
 		{"rollback", "docs"}, {"rollback", "docs:../x@1"}, {"status", "--nothing"}, {"status", "--watch", "--check"},
 		{"wait", "--timeout", "soon"}, {"wait", "--timeout", "0s"}, {"wait", "/a/b"}, {"join"}, {"invite", "--role", "king"},
 		{"invite", "--ttl", "1y"}, {"invite", "--ttl", "0s"}, {"folder", "add"}, {"folder", "add", ""},
-		{"folder", "add", "x", "--prefer", "all"}, {"folder", "add", "x", "--name", "No"}, {"folder", "rm"},
+		{"folder", "add", "x", "--prefer", "all"}, {"folder", "add", "x", "--name", "n/o"}, {"folder", "rm"},
 		{"log", "docs", "-n", "-1"}, {"log", "docs", "--since", "whenever"}, {"up", "--name", "x"}, {"conflicts", "nothing"},
 		{"conflicts", "show"}, {"conflicts", "show", "docs"}, {"conflicts", "show", "docs#x"}, {"conflicts", "show", "#0"}, {"conflicts", "show", "Docs#1"},
 		{"conflicts", "show", "docs#1", "--side", "mine"}, {"conflicts", "resolve", "docs#1"}, {"conflicts", "resolve", "docs#1", "--keep", "mine"},

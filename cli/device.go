@@ -57,8 +57,7 @@ One of your machines needs a certificate that browsers trust, which it gets from
 func deviceFolders(read, write []string) []api.DeviceFolder {
 	var out []api.DeviceFolder
 	seen := make(map[string]bool)
-	for i, arg := range slices.Concat(write, read) {
-		name := folderArg(arg)
+	for i, name := range slices.Concat(write, read) {
 		if !seen[name] {
 			out = append(out, api.DeviceFolder{Name: name, Write: i < len(write)})
 		}

@@ -98,12 +98,12 @@ func (e *environment) belowUserHome(dir string) (rel string, in bool) {
 	return rel, true
 }
 
-// suggestPath returns an example local path for a folder.
+// suggestPath returns an example local path for a directory of that name, quoted for a shell.
 func (e *environment) suggestPath(name string) string {
 	if e.getenv("HOME") != "" {
-		return "~/" + name
+		return "~/" + shellQuote(name)
 	}
-	return name
+	return shellQuote(name)
 }
 
 // portablePath quotes path for a shell on another machine. It abbreviates $HOME to ~, which may be

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 func newFolderCommand(a *app) *cobra.Command {
@@ -31,6 +32,9 @@ func addRequest(env *environment, path, name, prefer string) (api.FolderAddReque
 	}
 	if err := checkPrefer(prefer); err != nil {
 		return api.FolderAddRequest{}, err
+	}
+	if spelling.IsDirectory(name) {
+		name = spelling.FolderName(name)
 	}
 	if name != "" && !isName(name) {
 		return api.FolderAddRequest{}, badUsage("invalid folder name %q: use up to 63 characters from a-z, 0-9, '.', '_' and '-', starting with a letter or digit", name)

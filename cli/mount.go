@@ -48,14 +48,15 @@ It needs FUSE and a running daemon, and continues when the daemon restarts.
 			if err != nil {
 				return err
 			}
-			spec.Folder = strings.TrimSuffix(args[0], ":")
+			spec.Folder = args[0]
 			spec.History = history
 			if name, _, hasRevision := strings.Cut(spec.Folder, "@"); hasRevision && isName(name) {
 				return badUsage("mount: %q has a revision; run `lockstep mount --history %s %s`, and open revisions/N, tags/NAME or times/TIME in it",
 					args[0], name, shellQuote(args[1]))
 			}
 			if !isName(spec.Folder) {
-				return badUsage("mount: %q is not the name of a folder; see `lockstep folder ls`", args[0])
+				return badUsage("mount: %q is not the name or the directory of a folder; see `lockstep folder ls`",
+					args[0])
 			}
 			if err := mount.Prepare(cmd.Context(), spec); err != nil {
 				return err

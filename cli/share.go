@@ -121,9 +121,6 @@ A quota counts all that the guest has ever added, because history keeps it.`,
 	return cmd
 }
 
-// folderArg returns the name in a FOLDER argument, which may end in a colon.
-func folderArg(arg string) string { return strings.TrimSuffix(arg, ":") }
-
 func runShareAdd(ctx context.Context, a *app, r api.ShareAddRequest, limits shareLimits) (err error) {
 	if r.Expires, err = limits.expiry(a.env.now()); err != nil {
 		return err
@@ -160,7 +157,7 @@ func explainInvitation(inv api.ShareInvitation) string {
 	}
 	say("%s will see the files that %s has now, all later versions, and the names and addresses of your machines", inv.Name, inv.Folder)
 	say("%s will not see your other folders, earlier versions, files that are already deleted, or ignored files that have never synced", inv.Name)
-	accept := "lockstep share accept TOKEN PATH"
+	accept := "lockstep share accept TOKEN"
 	if inv.AllowHooks {
 		say("%s can run programs on your machines through hooks, and must accept with --trust to sync them", inv.Name)
 		accept += " --trust"
@@ -226,7 +223,7 @@ Removing a machine suspends the shares that it created or last changed, and
 				o.readOnly = true
 			}
 			o.refuseHooks = cmd.Flags().Changed("allow-hooks") && !o.allowHooks
-			r, err := o.request(folderArg(args[0]), args[1], a.env.now())
+			r, err := o.request(args[0], args[1], a.env.now())
 			if err != nil {
 				return err
 			}
@@ -353,7 +350,7 @@ the others lets the guest read until it hears of this.
 To give up a folder that someone shares with you, use "lockstep folder rm".`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runShareRm(cmd.Context(), a, api.ShareRemoveRequest{Folder: folderArg(args[0]), Name: args[1]})
+			return runShareRm(cmd.Context(), a, api.ShareRemoveRequest{Folder: args[0], Name: args[1]})
 		},
 	}
 }
@@ -389,7 +386,7 @@ func newShareLsCommand(a *app) *cobra.Command {
 		Short: "List your guests, logins and links, and accepted shares",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runShareLs(cmd.Context(), a, api.SharesRequest{Folder: folderArg(strings.Join(args, ""))})
+			return runShareLs(cmd.Context(), a, api.SharesRequest{Folder: strings.Join(args, "")})
 		},
 	}
 }
@@ -574,7 +571,7 @@ func printGuestsOfRemoved(w io.Writer, res api.FolderRemoveResult) {
 
 // guestNames lists the guests of a folder for completion.
 func guestNames(ctx context.Context, svc api.Service, folder string) (out []string, err error) {
-	shares, err := api.OpShares.Call(ctx, svc, api.SharesRequest{Folder: folderArg(folder)})
+	shares, err := api.OpShares.Call(ctx, svc, api.SharesRequest{Folder: strings.TrimSuffix(folder, ":")})
 	for _, g := range shares.Guests {
 		out = append(out, g.Name)
 	}

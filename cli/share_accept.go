@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,11 +21,12 @@ const acceptSyncWait = 5 * time.Second
 func newShareAcceptCommand(a *app) *cobra.Command {
 	c := &shareAcceptor{app: a}
 	cmd := &cobra.Command{
-		Use:   "accept TOKEN PATH",
+		Use:   "accept TOKEN [PATH]",
 		Short: "Start syncing a folder that someone shares with you",
 		Long: `Use an invitation from "lockstep share add", and sync its folder at PATH, which is
 created if necessary. If Lockstep is not set up or not running, this sets it up
 and starts it in the background. The owner sees nothing of your other folders.
+Without PATH, the folder gets a new directory in ~/Shared.
 
 Files that are already in PATH are sent to the owner as soon as you may write to
 the folder. You are asked first; without a terminal, you must pass --yes.
@@ -37,8 +39,10 @@ The same goes for files that are named like a database's journal.
 
 To give the folder up, run "lockstep folder rm". Its files stay.`,
 		Example: "  lockstep share accept TOKEN ~/photos",
-		Args:    cobra.ExactArgs(2),
-		RunE:    func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args[0], args[1]) },
+		Args:    cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.run(cmd.Context(), args[0], cmp.Or(args[1:]...))
+		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.request.Name, "name", "", "`NAME` of the folder here (default: the owner's name for it)")
@@ -89,15 +93,17 @@ func (c *shareAcceptor) prepare(token, path string) (err error) {
 	if c.home, err = c.app.env.home(); err != nil {
 		return err
 	}
-	folder, err := addRequest(c.app.env, path, c.request.Name, "")
-	if err != nil {
-		return err
-	}
-	if err := checkFolderPath(c.app.env, string(folder.Path), c.home); err != nil {
-		return fmt.Errorf("share accept: %w", err)
+	if path != "" {
+		folder, err := addRequest(c.app.env, path, c.request.Name, "")
+		if err != nil {
+			return err
+		}
+		if err := checkFolderPath(c.app.env, string(folder.Path), c.home); err != nil {
+			return fmt.Errorf("share accept: %w", err)
+		}
+		c.request.Path = folder.Path
 	}
 	c.request.Token = token
-	c.request.Path = folder.Path
 	c.svc = c.app.daemon.serviceAt(c.home)
 	return node.CheckFormat(c.home)
 }

@@ -51,7 +51,7 @@ It also fails while a mount has left files unsaved.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				o.folder = strings.TrimSuffix(args[0], ":")
+				o.folder = args[0]
 			}
 			if o.space {
 				return runSpace(cmd.Context(), a, o)

@@ -92,9 +92,10 @@ func newTagsCommand(a *app) *cobra.Command {
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				r.Folder = strings.TrimSuffix(args[0], ":")
+				r.Folder = args[0]
 				if !isName(r.Folder) {
-					return badUsage("tags: %q is not a folder name; see `lockstep folder ls`", args[0])
+					return badUsage("tags: %q is not the name or the directory of a folder; see `lockstep folder ls`",
+						args[0])
 				}
 			}
 			return runTags(cmd.Context(), a, r)

@@ -201,6 +201,7 @@ func newRevisionsTopic() *cobra.Command {
 		Long: `PATH is either a local path inside a synced folder or a mount (~/notes/plan.txt)
 or FOLDER:path, which works on every machine (notes:plan.txt). A folder name
 alone means the whole folder; write ./notes for a file with the same name.
+FOLDER is a name in any case, or the path of the folder's directory.
 
 PATH@REV means PATH as it was at a revision:
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -507,11 +508,11 @@ func (u *upReport) printFolder(res api.FolderAddResult, known bool) error {
 // printOtherFolders lists the cluster's folders that this node does not sync. If no PATH was given and the
 // node syncs exactly one folder, it selects that folder for the join command.
 func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Service) error {
-	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{Suggest: true})
 	if err != nil {
 		return err
 	}
-	var here []api.Folder
+	var here, others []api.Folder
 	var names []string
 	for _, f := range list {
 		if f.Share != nil { // The next machine cannot get it by joining.
@@ -520,7 +521,8 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 		if f.Subscribed {
 			here = append(here, f)
 		} else if f.Name != u.Name {
-			names = append(names, f.Name)
+			others = append(others, f)
+			names = append(names, cmp.Or(f.Title, f.Name))
 		}
 	}
 	if u.Name == "" && len(here) == 1 {
@@ -530,7 +532,16 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 		return nil
 	}
 	u.listedOthers = true
-	return u.printLine("folders not on this machine: %s; to sync one, run:\n  lockstep up --name %s %s", strings.Join(names, ", "), names[0], a.env.suggestPath(names[0]))
+	var sb strings.Builder
+	fmt.Fprintf(&sb, "folders not on this machine: %s; to sync one, run:", strings.Join(names, ", "))
+	for _, f := range others {
+		dir := cmp.Or(f.SuggestedDirectory, f.Name)
+		fmt.Fprintf(&sb, "\n  lockstep up --name %s %s", f.Name, a.env.suggestPath(dir))
+		if hasUserFiles(filepath.Join(a.env.getenv("HOME"), dir)) {
+			sb.WriteString("\n    (that directory has files, which would be merged with the folder's)")
+		}
+	}
+	return u.printLine("%s", sb.String())
 }
 
 // invite builds the join command for the next machine. A failure is only a warning, because the

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
-	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // chooseFolder returns the name for the request r, which may stay empty. If the directory's own
@@ -27,8 +28,8 @@ func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (s
 		return "", nil
 	}
 	root := realPath(string(r.Path))
-	ownName := id.MakeName(filepath.Base(root), "folder")
-	offered, err := u.foldersToOffer(ctx, root, ownName)
+	ownName := spelling.FolderName(filepath.Base(root))
+	offered, err := u.foldersToOffer(ctx, root)
 	if err != nil {
 		return "", u.explainAddError(err)
 	}
@@ -48,8 +49,8 @@ func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (s
 }
 
 // foldersToOffer returns the cluster's folders that this machine does not sync. It returns none
-// if root already belongs to a folder, or if there is a folder called name.
-func (u *upCommand) foldersToOffer(ctx context.Context, root, name string) ([]api.Folder, error) {
+// if root already belongs to a folder, or if there is a folder named like it.
+func (u *upCommand) foldersToOffer(ctx context.Context, root string) ([]api.Folder, error) {
 	pending, err := node.PendingFolders(u.state.home)
 	if err != nil {
 		return nil, err
@@ -59,7 +60,7 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root, name string) ([]ap
 			return nil, nil
 		}
 	}
-	matches := func(f api.Folder) bool { return f.Path == root || f.Name == name }
+	matches := func(f api.Folder) bool { return f.Path == root || spelling.StandsFor(filepath.Base(root), f.Name) }
 	folders, err := api.OpFolders.Call(ctx, u.svc, api.FoldersRequest{})
 	if err != nil || slices.ContainsFunc(folders, matches) {
 		return nil, err
@@ -110,7 +111,8 @@ func (p *prompter) askFolder(ctx context.Context, root, newName string, folders 
 	var names []string
 	for _, f := range folders {
 		names = append(names, f.Name)
-		fmt.Fprintf(p.stderr, "  %d  %s (%s, %s)\n", len(names), f.Name, plural(f.Files, "file", "files"), size(int64(f.Bytes)))
+		fmt.Fprintf(p.stderr, "  %d  %s (%s, %s)\n", len(names), cmp.Or(f.Title, f.Name),
+			plural(f.Files, "file", "files"), size(int64(f.Bytes)))
 	}
 	names = append(names, newName)
 	fmt.Fprintf(p.stderr, "  %d  a new folder, named %s\n", len(names), newName)
@@ -122,11 +124,14 @@ func (p *prompter) askFolder(ctx context.Context, root, newName string, folders 
 		if number, err := strconv.Atoi(answer); err == nil && number >= 1 && number <= len(names) {
 			return names[number-1], nil
 		}
-		if slices.Contains(names, answer) {
-			return answer, nil
-		}
 		if answer == "" {
 			return "", errors.New("up: the directory was not added; run the same command again to choose a folder")
+		}
+		if name := folderCalled(folders, answer); name != "" {
+			return name, nil
+		}
+		if spelling.Same(answer, newName) {
+			return newName, nil
 		}
 	}
 }

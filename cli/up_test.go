@@ -207,7 +207,7 @@ func TestUpValidatesBeforeJoining(t *testing.T) {
 			t.Errorf("%s: stderr %q", path, w.err.String())
 		}
 	}
-	w.up(t, 2, "--name", "N", "file")
+	w.up(t, 2, "--name", "n/o", "file")
 	w.up(t, 2, "--prefer", "both")
 	w.checkSteps(t)
 }

@@ -29,7 +29,7 @@ The exit code is 5 if problems are found or, with --repair, if any remain.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				r.Folder = strings.TrimSuffix(args[0], ":")
+				r.Folder = args[0]
 			}
 			return runVerify(cmd.Context(), a, r)
 		},

@@ -47,7 +47,7 @@ decision on the other machines.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				r.Folder = strings.TrimSuffix(args[0], ":")
+				r.Folder = args[0]
 			}
 			return runWait(cmd.Context(), a, r)
 		},

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -54,10 +56,11 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	if err != nil {
 		return res, reason.Errorf(reason.DirectoryMissing, "add folder: %w", err)
 	}
-	name := r.Name
-	if name == "" {
-		name = id.MakeName(filepath.Base(root), "folder")
+	written := cmp.Or(r.Name, filepath.Base(root))
+	if spelling.FolderName(written) != spelling.FormerFolderName(written) {
+		CatchUp(ctx, s.opts.Members, s.opts.Quorum) // The name depends on which of the two exists.
 	}
+	name := s.folders.NameFor(r.Name, root)
 	if err := id.CheckName(name); err != nil {
 		return res, reason.Errorf(reason.InvalidRequest, "add folder: %w", err)
 	}
@@ -77,7 +80,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 			return res, err
 		}
 	}
-	f, joined, err := s.findOrCreate(ctx, name, dir.Own(), previous, r.DryRun)
+	f, joined, err := s.findOrCreate(ctx, name, directoryToSuggest(name, root), dir.Own(), previous, r.DryRun)
 	if voters := cluster.MissingVotersOf(err); voters != nil && previous.IsZero() && s.seemsNew(name, set) {
 		p := mappings.Pending{ID: id.NewFolder(), Name: name, Root: root, Settings: set, Prefer: r.Prefer}
 		return postponedResult(p, voters, r.DryRun), s.pending.postpone(p, dir, r.DryRun)
@@ -176,7 +179,9 @@ func alreadyAddedError(name, root string) error {
 // findOrCreate returns the folder with the given name, creating it unless this is a dry run or
 // root belongs to another folder. It catches up with the leader first, so that nodes adding the
 // same name share one folder.
-func (s *Service) findOrCreate(ctx context.Context, name, root string, previous id.Folder, dryRun bool) (f id.Folder, joined bool, err error) {
+func (s *Service) findOrCreate(
+	ctx context.Context, name, suggestion, root string, previous id.Folder, dryRun bool,
+) (f id.Folder, joined bool, err error) {
 	ctx, cancel := s.opts.Quorum.CommitContext(ctx)
 	defer cancel()
 	find := func() (id.Folder, bool, error) {
@@ -204,7 +209,7 @@ func (s *Service) findOrCreate(ctx context.Context, name, root string, previous 
 	if joined || dryRun {
 		return f, joined, nil
 	}
-	if f, err = s.manager.create(ctx, name); err == nil {
+	if f, err = s.manager.create(ctx, name, suggestion); err == nil {
 		return f, false, nil
 	}
 	if g, ok, ferr := find(); ferr == nil && ok {

@@ -209,11 +209,14 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 }
 
 // create creates a folder in the cluster and returns its ID.
-func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
+func (m *Manager) create(ctx context.Context, name, directory string) (id.Folder, error) {
 	f := id.NewFolder()
 	options := map[string]string{retention.Option: retention.Default}
 	if m.proposer.Level() >= level.Household {
 		options[meta.OptionCopies] = meta.CopiesAuto
+	}
+	if directory != "" && m.proposer.Level() >= level.Desktop {
+		options[command.OptionDirectory] = directory
 	}
 	out, err := m.proposer.Do(ctx, command.FolderCmd{Op: command.FolderCreate, ID: f, Name: name, Options: options})
 	if err != nil {

@@ -248,7 +248,7 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 	complete := func(entry *mappings.Pending) (done bool, err error) {
 		p := *entry
 		p.Root = root
-		p.Name = cmp.Or(r.Name, p.Name)
+		p.Name = s.folders.NameFor(cmp.Or(r.Name, p.Name), root)
 		p.Prefer = r.Prefer
 		applyMode(&p.Settings, r.Mode)
 		if r.Only != "" {
@@ -266,7 +266,7 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 	}
 	found, err = s.pending.update(func(p mappings.Pending) bool { return p.Root == root || folder.CheckRoot(root, p.ID) == nil }, complete)
 	if !found && err == nil {
-		name := cmp.Or(r.Name, id.MakeName(filepath.Base(root), "folder"))
+		name := s.folders.NameFor(r.Name, root)
 		found, err = s.pending.update(func(p mappings.Pending) bool { return p.Name == name }, complete)
 	}
 	return res, found, err

@@ -104,6 +104,7 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 			f.Subscribed = true
 			f.State = State(in, quorum)
 		}
+		f.Title = Title(r, f.Path)
 		set, err := s.settingsOf(r.ID)
 		if err != nil {
 			return nil, err
@@ -113,6 +114,9 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 			f.Settings[k.Key] = k.Value
 		}
 		out = append(out, f)
+	}
+	if req.Suggest {
+		suggestDirectories(out, recs)
 	}
 	if req.Pending {
 		out = withPending(out, pending)

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // Pending is a folder that the node has yet to add. It is one of the previous node, or a new one that was
@@ -53,7 +54,7 @@ func ToKeep(h home.Dir, names map[id.Folder]string) ([]Pending, error) {
 	for _, f := range m.Folders {
 		all = append(all, Pending{
 			ID:   f.ID,
-			Name: cmp.Or(names[f.ID], id.MakeName(filepath.Base(f.Root), "folder")),
+			Name: cmp.Or(names[f.ID], spelling.FolderName(filepath.Base(f.Root))),
 			Root: f.Root,
 			// Thin history relies on the other members, so the user must choose it again.
 			Settings: local.Settings{Mode: f.Settings.Mode, Only: f.Settings.Only, Paused: f.Settings.Paused},

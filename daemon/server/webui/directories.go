@@ -73,8 +73,10 @@ func (h handlers) folderMove(ctx context.Context, r api.FolderMoveRequest) (res 
 }
 
 func (h handlers) shareAccept(ctx context.Context, r api.ShareAcceptRequest) (res api.ShareAcceptResult, err error) {
-	if r.Path, err = localPath(r.Path); err != nil {
-		return res, err
+	if r.Path != "" {
+		if r.Path, err = localPath(r.Path); err != nil {
+			return res, err
+		}
 	}
 	return api.OpShareAccept.Call(ctx, h.node, r)
 }

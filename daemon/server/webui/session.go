@@ -1,6 +1,7 @@
 package webui
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/fnv"
@@ -106,7 +107,8 @@ func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 	for _, f := range status.Folders {
 		isOwn := f.Share == nil // The drive of an accepted share is read-only.
 		res.Folders = append(res.Folders, sessionFolder{
-			Name: f.Name, Title: f.Name, Write: isOwn && f.Mode != "receive", History: true, Links: isOwn,
+			Name: f.Name, Title: cmp.Or(f.Title, f.Name),
+			Write: isOwn && f.Mode != "receive", History: true, Links: isOwn,
 		})
 		fmt.Fprintln(state, f.ID, f.HeadRevision, f.QueuedSaves)
 	}
@@ -116,7 +118,7 @@ func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 	}
 	for _, f := range others {
 		res.Folders = append(res.Folders, sessionFolder{
-			Name: f.Name, Title: f.Name, Write: true, History: true, Links: true,
+			Name: f.Name, Title: cmp.Or(f.Title, f.Name), Write: true, History: true, Links: true,
 		})
 		fmt.Fprintln(state, f.ID, f.HeadRevision)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // maxCounted limits the count of existing files.
@@ -94,7 +95,13 @@ func (r *router) plan(ctx context.Context, token protocol.Token, req api.ShareAc
 	_, err := os.Lstat(string(p.home))
 	p.isRetry = err == nil
 
-	if p.root, p.missing, err = realPath(string(req.Path)); err != nil {
+	path := string(req.Path)
+	if path == "" {
+		if path, err = newDirectory(token); err != nil {
+			return p, fmt.Errorf("accept share: %w", err)
+		}
+	}
+	if p.root, p.missing, err = realPath(path); err != nil {
 		return p, fmt.Errorf("accept share: %w", err)
 	}
 	if p.replaces, err = now.revokedAt(p.root); err != nil {
@@ -140,6 +147,9 @@ func (sn snapshot) revokedAt(root string) (*share, error) {
 
 // chooseName returns the name that the user wants, or else a free one that resembles the owner's.
 func chooseName(wanted string, token protocol.Token, taken []string) (string, error) {
+	if spelling.IsDirectory(wanted) {
+		wanted = spelling.FolderName(wanted)
+	}
 	if wanted != "" {
 		if err := id.CheckName(wanted); err != nil {
 			return "", reason.Errorf(reason.InvalidRequest, "accept share: %w", err)

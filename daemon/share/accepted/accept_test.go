@@ -26,7 +26,8 @@ func TestChooseName(t *testing.T) {
 		{"", long, long[2:] + "-2"},
 		{"mine", "docs", "mine"},
 		{"docs", "trip", ""},
-		{"Not Valid", "trip", ""},
+		{"not/valid", "trip", ""},
+		{"Our Trip", "trip", "our-trip"},
 	} {
 		got, err := chooseName(tt.wanted, protocol.Token{Folder: tt.folder, Owner: "alice"}, taken)
 		if got != tt.want || (err != nil) != (tt.want == "") {

@@ -62,7 +62,7 @@ func (r report) listEntry(ctx context.Context) api.Folder {
 	f := r.folder
 	entry := api.Folder{
 		Name: f.Name, ID: f.ID, Path: f.Path, Subscribed: true, State: f.State, HeadRevision: f.HeadRevision,
-		Files: f.Files, Bytes: f.Bytes, Settings: map[string]string{}, Share: f.Share,
+		Files: f.Files, Bytes: f.Bytes, Settings: map[string]string{}, Share: f.Share, Title: f.Title,
 	}
 	if !r.answered {
 		return entry

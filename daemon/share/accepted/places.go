@@ -1,6 +1,7 @@
 package accepted
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
+	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 )
 
 // No node knows the folders of another, so the router keeps their names and directories apart.
@@ -74,6 +78,23 @@ func (r *router) checkShareRoot(root string, except *share) error {
 	return checkApart(root, slices.Concat(r.ownPlaces(), r.set.snapshot().places(except)))
 }
 
+// newDirectory returns a path that does not exist, for a share whose user has chosen none. It is never directly in
+// the user's home, where the owner could pick a name that other programs read from or save to.
+func newDirectory(token protocol.Token) (string, error) {
+	user, err := os.UserHomeDir()
+	if err != nil {
+		return "", fmt.Errorf("choose a directory: %w", err)
+	}
+	exists := func(path ...string) bool {
+		_, err := os.Lstat(filepath.Join(path...))
+		return err == nil
+	}
+	isSynced := func(dir string) bool { return exists(user, dir, id.ReservedName) }
+	parent := filepath.Join(user, offer.Free("Shared", isSynced))
+	isTaken := func(dir string) bool { return exists(parent, dir) }
+	return filepath.Join(parent, offer.Free(offer.Directory(token.Folder, token.Title), isTaken)), nil
+}
+
 func checkApart(root string, others []place) error {
 	for _, p := range others {
 		switch {
@@ -115,10 +136,7 @@ func (r *router) addOwnFolder(ctx context.Context, req api.FolderAddRequest) (ap
 	if err := checkApart(root, now.places(nil)); err != nil {
 		return api.FolderAddResult{}, fmt.Errorf("add folder: %w", err)
 	}
-	name := req.Name
-	if name == "" {
-		name = id.MakeName(filepath.Base(root), "folder")
-	}
+	name := spelling.FolderName(cmp.Or(req.Name, filepath.Base(root)))
 	if err := now.checkNameFree("add folder", name); err != nil {
 		return api.FolderAddResult{}, err
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -112,7 +113,7 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 	}
 	token := protocol.Token{
 		Secret: protocol.NewSecret(), Folder: folder.Name, Owner: s.opts.Members.Name(s.opts.Members.Self()),
-		Write: r.Write, Members: s.opts.Host.TokenContacts(),
+		Write: r.Write, Members: s.opts.Host.TokenContacts(), Title: spelling.Title(folder.Name, folder.Directory()),
 	}
 	if len(token.Members) == 0 {
 		return none, fmt.Errorf("%s: this machine has no network address to put in the invitation", action)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 const (
@@ -53,6 +54,8 @@ type Token struct {
 	Folder string `codec:"f,omitempty"`
 	Owner  string `codec:"o,omitempty"`
 	Write  bool   `codec:"w,omitempty"`
+	// Title is Folder as people write it, if that differs.
+	Title string `codec:"t,omitempty"`
 	// Members lists where to redeem the invitation. The secret is sent only to these keys.
 	Members []Contact `codec:"m"`
 }
@@ -103,6 +106,7 @@ func decodeToken(body []byte) (Token, error) {
 		return Token{}, fmt.Errorf("%w: %w", ErrBadToken, err)
 	}
 	t.Folder = safeName(t.Folder)
+	t.Title = spelling.Title(t.Folder, t.Title)
 	t.Owner = safeName(t.Owner)
 	t.Members = safeContacts(t.Members)
 	if len(t.Members) == 0 {

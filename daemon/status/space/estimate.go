@@ -1,7 +1,6 @@
 package space
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,8 +61,8 @@ func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out a
 	}
 	p := plan{adviser: adviser{self: e.Members.Self(), name: e.Members.Name}, partial: only != nil}
 	p.household = e.Level() >= level.Household
-	e.catchUp(ctx)
-	if p.replication, err = e.readFolder(ctx, cmp.Or(r.Name, id.MakeName(base, "folder")), &files); err != nil {
+	manager.CatchUp(ctx, e.Members, e.Quorum)
+	if p.replication, err = e.readFolder(ctx, e.Folders.NameFor(r.Name, base), &files); err != nil {
 		return out, err
 	}
 	p.current = files.current()
@@ -98,19 +97,6 @@ func openNearest(path string) (dir vfs.FS, base string, exists bool, err error) 
 	}
 	dir, err = vfs.OpenReal(resolved)
 	return dir, base, exists, err
-}
-
-// catchUp lets a machine that has just joined learn of the folders. If it cannot, what it knows will have to do.
-func (e *Estimator) catchUp(ctx context.Context) {
-	justJoined := len(e.Members.Records()) == 0
-	if !justJoined && e.Quorum.Leader().IsZero() {
-		return // Adding the folder waits for a leader too, and the user should not wait twice.
-	}
-	ctx, cancel := e.Quorum.CommitContext(ctx)
-	defer cancel()
-	if e.Quorum.WaitLeader(ctx) == nil {
-		_ = e.Quorum.Barrier(ctx)
-	}
 }
 
 // readFolder adds the named folder to files, if it exists. It returns who offers to store its history, or will.

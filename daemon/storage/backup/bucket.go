@@ -28,6 +28,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
+	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/store"
@@ -273,7 +275,7 @@ func (b *bucketSource) planFolders(v *meta.View, paths map[string]string) error 
 		if f.Removed {
 			return nil // its history is recovered, so the removal can still be undone
 		}
-		root, err := b.createRoot(f.Name, paths[f.Name])
+		root, err := b.createRoot(f, paths[f.Name])
 		if err != nil {
 			return reason.Errorf(reason.RecoverNoDirectory, "folder %s: %w", f.Name, err)
 		}
@@ -288,10 +290,11 @@ func (b *bucketSource) planFolders(v *meta.View, paths map[string]string) error 
 
 // createRoot returns the real path of an empty directory for a folder. It does not create the parent
 // of the former path, which may be a mount point.
-func (b *bucketSource) createRoot(name, former string) (string, error) {
+func (b *bucketSource) createRoot(f meta.Folder, former string) (string, error) {
 	root, mkdir := former, os.Mkdir
 	if b.opts.To != "" {
-		root, mkdir = filepath.Join(b.opts.To, name), os.MkdirAll
+		name := offer.Directory(f.Name, f.Directory(), spelling.Title(f.Name, filepath.Base(former)))
+		root, mkdir = filepath.Join(b.opts.To, offer.Free(name, b.hasRootNamed)), os.MkdirAll
 	}
 	if !filepath.IsAbs(root) {
 		return "", errors.New("the remote has no usable path for it")
@@ -307,6 +310,11 @@ func (b *bucketSource) createRoot(name, former string) (string, error) {
 		return "", fmt.Errorf("%s is not empty", root)
 	}
 	return filepath.EvalSymlinks(root)
+}
+
+func (b *bucketSource) hasRootNamed(name string) bool {
+	isNamed := func(f mappings.Pending) bool { return spelling.Same(filepath.Base(f.Root), name) }
+	return slices.ContainsFunc(b.folders, isNamed)
 }
 
 // checkTakeOver fails if a member of the cluster answers or the bucket cannot be written.

@@ -121,7 +121,7 @@ func TestBrowserManageFoldersAndMachines(t *testing.T) {
 	writeFile(t, u.desktop, "plan.md", []byte("from the desktop"))
 	u.click("Add folder")
 	u.fill("Directory", u.desktop.Tree)
-	u.fill("Name", "Not a name")
+	u.fill("Name", "not/a name")
 	u.click("Browse", "Add")
 	u.see("use a-z")
 	u.audit("add-folder")

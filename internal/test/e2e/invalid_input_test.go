@@ -96,7 +96,7 @@ func TestInvalidFolderArguments(t *testing.T) {
 		{"already synced", 1, []string{a.Tree}, []string{a.Tree, "--name", "again"}},
 		{"missing path", 1, []string{"no such file"}, []string{filepath.Join(other, "missing")}},
 		{"a file", 1, []string{"not a directory"}, []string{treePath(a, "inner/file"), "--name", "file"}},
-		{"bad name", 2, []string{"Bad Name"}, []string{other, "--name", "Bad Name"}},
+		{"bad name", 2, []string{"Bad/Name"}, []string{other, "--name", "Bad/Name"}},
 		{"name in use", 1, []string{folderName}, []string{other, "--name", folderName}},
 		{"Lockstep's home", 1, []string{"home"}, []string{a.Home, "--name", "home"}},
 	} {

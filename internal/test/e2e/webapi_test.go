@@ -345,7 +345,7 @@ func TestWebAPIOperations(t *testing.T) {
 	dir, listing := filepath.Join(parent, "new"), fmt.Sprintf(`{"path":%q}`, parent)
 	must(t, os.Mkdir(filepath.Join(parent, ".hidden"), 0o755))
 	w.call(200, "folder/add", fmt.Sprintf(`{"path":%q,"dry_run":true}`, dir))
-	w.call(400, "folder/add", fmt.Sprintf(`{"path":%q,"name":"Not a name"}`, dir))
+	w.call(400, "folder/add", fmt.Sprintf(`{"path":%q,"name":"not/a name"}`, dir))
 	w.call(400, "folder/add", fmt.Sprintf(`{"path":%q,"prefer":"neither"}`, dir))
 	w.call(200, "directories", listing, `"items":[]`)
 	w.call(200, "folder/add", fmt.Sprintf(`{"path":%q}`, dir))

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
 	"github.com/lockstep-sync/lockstep/daemon/share/linkroot"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -43,9 +45,9 @@ func (a *Access) HasEnded() bool {
 // Title returns the name of the root, or of the folder if that is the root. It is empty if the root is gone.
 func (a *Access) Title() string { return a.title }
 
-func (a *Access) findTitle(v *meta.View) (title string, err error) {
+func (a *Access) findTitle(v *meta.View, folder meta.Folder) (title string, err error) {
 	if a.share.Root == entry.Root {
-		return a.folder, nil
+		return cmp.Or(spelling.Title(folder.Name, folder.Directory()), folder.Name), nil
 	}
 	err = a.lookIn(v, func(s *sight) error {
 		title = s.root.Name

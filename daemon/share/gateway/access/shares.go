@@ -143,7 +143,7 @@ func (s *Shares) open(v *meta.View, share meta.Share) (*Access, error) {
 		return nil, err
 	}
 	a := &Access{shares: s, share: share, folder: folder.Name, memory: s.memoryOf(share)}
-	if a.title, err = a.findTitle(v); err != nil {
+	if a.title, err = a.findTitle(v, folder); err != nil {
 		return nil, err
 	}
 	if a.memory.dueForTouch(time.Now()) {

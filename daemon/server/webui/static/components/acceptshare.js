@@ -1,5 +1,6 @@
 import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
@@ -37,10 +38,16 @@ export function AcceptShareDialog({ invitation = "" }) {
     onValue: (/** @type {string} */ value) => setForm({ ...form, [key]: value }),
   });
 
+  const token = invitationIn(form.token);
+  const offered = useLoad(
+    async (signal) => (token ? call("share/accept", { token, path: "", dry_run: true }, signal) : null),
+    token,
+  );
+
   async function accept() {
     const request = preview?.request ?? {
       ...form,
-      token: invitationIn(form.token) ?? form.token,
+      token: token ?? form.token,
       name: form.name.trim(),
     };
     if (!preview) {
@@ -57,8 +64,9 @@ export function AcceptShareDialog({ invitation = "" }) {
   const fields = html`<${InvitationField} ...${control("token")} />
     <${DirectoryField}
       ...${control("path")}
-      placeholder="~/Shared"
-      help="Where the files go on this machine. A new directory is best."
+      placeholder=${offered.data?.path ?? "A new directory in ~/Shared"}
+      required=${false}
+      help="Optional. Where the files go on this machine. A new directory is best."
     />
     <${Field} label="Name" ...${control("name")} help="Optional. The default is the owner's name for the folder." />
     <${Field} label="Paths to sync" placeholder="Everything" ...${control("only")} />

@@ -2,6 +2,7 @@ import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
+import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
@@ -13,9 +14,10 @@ import { Field, Icon, Loaded, Notice, Sentence } from "./basic.js";
 
 /**
  * DirectoryField asks for a directory on the daemon's machine.
- * @param {{value: string, onValue: (value: string) => void, help?: string, placeholder?: string}} props
+ * @param {{value: string, onValue: (value: string) => void, help?: string, placeholder?: string,
+ *   required?: boolean}} props
  */
-export function DirectoryField({ value, onValue, help, placeholder = "~/Documents" }) {
+export function DirectoryField({ value, onValue, help, placeholder = "~/Documents", required = true }) {
   const [browsing, setBrowsing] = useState(/** @type {string | null} */ (null));
   /** @param {string} path */
   function open(path) {
@@ -26,7 +28,7 @@ export function DirectoryField({ value, onValue, help, placeholder = "~/Document
       label="Directory"
       help=${help}
       placeholder=${placeholder}
-      required
+      required=${required}
       value=${value}
       onValue=${onValue}
     >
@@ -94,7 +96,7 @@ function MergePlan({ name, plan, mode }) {
   const labels = /** @type {[Outcome, string][]} */ (Object.entries(outcomes));
   const rows = labels.filter(([key]) => plan[key].count > 0);
   return html`<${Notice} tone="warn"
-      >The folder ${name} already exists, and this directory is not empty. They will be merged.<//
+      >The folder ${titleOf(name)} already exists, and this directory is not empty. They will be merged.<//
     >
     <ul class="stack">
       ${rows.map(
@@ -135,18 +137,33 @@ function Estimate({ estimate }) {
 }
 
 /**
+ * useSuggestedDirectory returns the name to offer for a folder's directory, "" if there is none, or null while it
+ * asks.
+ * @param {string} name
+ */
+export function useSuggestedDirectory(name) {
+  // A machine that has just joined hears of the folders only after a moment.
+  const known = useStore(live).status?.unsubscribed?.join();
+  const folders = useLoad((signal) => call("folders", { suggest: true }, signal), "", known);
+  if (!folders.data && !folders.error) return null;
+  return folders.data?.items.find((folder) => folder.name === name)?.suggested_directory ?? "";
+}
+
+/**
  * AddFolderDialog creates a folder, or joins the existing one called name. It first says how much space that needs,
  * and asks before merging.
  */
 export function AddFolderDialog({ name = "" }) {
-  const [request, setRequest] = useState(/** @type {Request} */ ({ name, path: name && `~/${name}` }));
+  const [entered, setEntered] = useState(/** @type {Partial<Request> & {name: string}} */ ({ name }));
+  const suggested = useSuggestedDirectory(entered.name);
+  const request = { ...entered, path: entered.path ?? (suggested ? `~/${suggested}` : "") };
   const [merge, setMerge] = useState(/** @type {Merge | null} */ (null));
   const [prefer, setPrefer] = useState("both");
   const [measured, setMeasured] = useState(/** @type {(Api.FolderEstimate & {request: Request}) | null} */ (null));
-  const estimate = measured?.request === request ? measured : null;
+  const estimate = JSON.stringify(measured?.request) === JSON.stringify(request) ? measured : null;
   const mustChoose = merge && (merge.plan.needs_preference || merge.plan.different.count > 0);
   /** @param {keyof Request} field */
-  const edit = (field) => (/** @type {string} */ value) => setRequest({ ...request, [field]: value });
+  const edit = (field) => (/** @type {string} */ value) => setEntered({ ...entered, [field]: value });
 
   async function add() {
     if (!merge && !estimate) {
@@ -180,9 +197,10 @@ export function AddFolderDialog({ name = "" }) {
   }
 
   const { status } = useStore(live);
+  if (name && suggested === null) return null; // The directory must not change under the user's hands.
   const existing = status?.unsubscribed ?? [];
   const catchingUp = status?.cluster.reasons?.some((reason) => reason.code === "receiving_log");
-  const choices = { "": "A new folder", ...Object.fromEntries(existing.map((name) => [name, name])) };
+  const choices = { "": "A new folder", ...Object.fromEntries(existing.map((name) => [name, titleOf(name)])) };
   const chooser = html`<${Field}
     label="Which folder is this?"
     options=${choices}

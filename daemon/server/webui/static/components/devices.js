@@ -2,6 +2,7 @@
 import { call } from "../lib/api.js";
 import { count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
+import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
@@ -46,7 +47,7 @@ function DeviceRow({ device, changed }) {
   const folders = device.folders ?? [];
   const isSuspended = state === "suspended";
   const facts = [
-    folders.map((folder) => (folder.write ? folder.name : `${folder.name} (read only)`)).join(", "),
+    folders.map(({ name, write }) => titleOf(name) + (write ? "" : " (read only)")).join(", "),
     links > 0 && count(links, "link"),
     last_contact && `Last contact ${dateTime(last_contact)}`,
   ];
@@ -108,7 +109,7 @@ function PairDialog({ changed }) {
   /** @param {Api.Folder} folder */
   const choice = (folder) =>
     html`<${Field}
-      label=${folder.name}
+      label=${titleOf(folder.name)}
       options=${{ none: "No access", ...readOrWrite }}
       value=${rights.get(folder.name) ?? "none"}
       onValue=${(/** @type {string} */ right) => setRights((old) => new Map(old).set(folder.name, right))}

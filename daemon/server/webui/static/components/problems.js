@@ -4,6 +4,7 @@ import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
+import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
@@ -290,7 +291,7 @@ export function Problems({ status, only }) {
       tone = "warn",
     } = { ...status.messages.problems?.[i], ...remedy(problem, status) };
     return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone=${tone} actions=${actions}>
-      <strong>${problem.folder && !only && `${problem.folder}: `}<${Sentence} text=${message} /></strong>
+      <strong>${problem.folder && !only && `${titleOf(problem.folder)}: `}<${Sentence} text=${message} /></strong>
       <p><${Sentence} text=${hint} /></p>
       <${PathReasons} paths=${paths} />
     <//>`;

@@ -7,6 +7,7 @@ import { call, download } from "../lib/api.js";
 import { bytes, dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, versionAt } from "../lib/path.js";
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 
 /** @import { Query } from "../lib/router.js" */
@@ -36,7 +37,7 @@ export function Conflicts({ status, query }) {
     const link = (conflict) =>
       html`<a href="#/conflicts?id=${encodeURIComponent(conflict.id)}" aria-current=${conflict === selected}>
         <span class="title">${display(pathOf(conflict))}</span
-        ><small>${conflict.folder} · ${dateTime(conflict.time)}</small>
+        ><small>${titleOf(conflict.folder)} · ${dateTime(conflict.time)}</small>
       </a>`;
     return html`<div class="master-detail">
       <${Card} title="Open conflicts">
@@ -116,7 +117,7 @@ function Conflict({ conflict, onResolved }) {
       ${comparesSides && html`<${TextDiff} split before=${content(current)} after=${content(other)} />`}`;
   }
   return html`<${Card}
-    title="${folder} / ${display(path)}"
+    title="${titleOf(folder)} / ${display(path)}"
     actions=${detail.data && html`<${Button} action=${resolve("both")}>Keep both files<//>`}
   >
     <${Loaded} from=${detail}>${sides}<//>

@@ -1,4 +1,5 @@
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
+import { useSuggestedDirectory } from "../components/addfolder.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { DevicesCard } from "../components/devices.js";
@@ -10,6 +11,7 @@ import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
 import { bytes, count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
+import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { LeaveDialog, SuspendedShares } from "./setup.js";
@@ -138,6 +140,16 @@ export const InviteButton = (props) =>
 
 const INVITE_TTL_NS = 3600e9;
 
+/**
+ * joinArguments says where a folder goes. The other machine's shell is unknown, so the directory is used only if
+ * none would find a command in it.
+ * @param {string} folder @param {string} directory
+ */
+function joinArguments(folder, directory) {
+  if (directory === folder || !/^[\p{L}\p{M}\p{N} ._-]+$/u.test(directory)) return `~/${folder}`;
+  return `--name ${folder} ~/${directory.includes(" ") ? `"${directory}"` : directory}`;
+}
+
 function InviteDialog() {
   const { folders: all, cluster } = useStatus();
   const folders = all.filter((folder) => !folder.share);
@@ -145,12 +157,13 @@ function InviteDialog() {
   const [folder, setFolder] = useState(folders[0]?.name ?? "Lockstep");
   const invite = useLoad((signal) => call("invite", { role: "auto", ttl_ns: INVITE_TTL_NS }, signal));
   const joined = cluster.nodes?.find((member) => !known.includes(member.id));
-  const names = Object.fromEntries(folders.map(({ name }) => [name, name]));
+  const names = Object.fromEntries(folders.map(({ name }) => [name, titleOf(name)]));
+  const place = joinArguments(folder, useSuggestedDirectory(folder) ?? "");
   /** @param {Api.ResponseOf<"invite">} invitation */
   const instructions = ({ token, expires, notice }) =>
     html` ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
       <p>Install Lockstep on the other machine, and run this command there:</p>
-      <${Command} key=${folder} text="lockstep up --detach --join ${token} ~/${folder}" />
+      <${Command} key=${place} text="lockstep up --detach --join ${token} ${place}" />
       <p>Or run <code>lockstep ui</code> there, and paste the command as the invite.</p>
       ${notice && html`<p class="muted"><${Sentence} text=${notice} /></p>`}
       <${Notice} tone="warn"

@@ -9,6 +9,7 @@ import { Stranded, useExcluded } from "../components/selection.js";
 import { IgnoredHere, StillSynced, Unsent, Withheld } from "../components/stillsynced.js";
 import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
+import { titleOf } from "../lib/session.js";
 import { folderState, sharingNote, statusOf, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { FilePages, fileTabs, Tabs } from "./folder.js";
@@ -38,7 +39,7 @@ export function ManagedFolder({ status, ...props }) {
 /** @param {{status: Status, folder: FolderStatus}} props */
 function Header({ status, folder }) {
   return html`<${PageHeader}
-      title=${folder.name}
+      title=${titleOf(folder.name)}
       badge=${html`<${Badge} ...${folderState(folder)} />`}
       subtitle="${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}"
     >
@@ -58,7 +59,7 @@ function Header({ status, folder }) {
 
 /** @param {{name: string}} props */
 function UnsyncedHeader({ name }) {
-  return html`<${PageHeader} title=${name} subtitle="Not synced on this machine">
+  return html`<${PageHeader} title=${titleOf(name)} subtitle="Not synced on this machine">
     <${Button} icon="download" action=${() => openDialog(AddFolderDialog, { name })}>Sync here<//>
   <//>`;
 }

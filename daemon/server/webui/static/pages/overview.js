@@ -17,6 +17,7 @@ import { Upgrade } from "../components/upgrade.js";
 import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
+import { titleOf } from "../lib/session.js";
 import { folderState, sharingNote, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { InviteButton, MachineRow } from "./machines.js";
@@ -130,7 +131,7 @@ function FolderRow({ folder, status }) {
     <span class="tile info"><${Icon} name="folder" /></span>
     <div class="grow">
       <div class="inline">
-        <a class="title" href=${folderURL(name)}>${name}</a><${Badge} ...${folderState(folder)} />
+        <a class="title" href=${folderURL(name)}>${titleOf(name)}</a><${Badge} ...${folderState(folder)} />
         ${lacksCopies(replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
       </div>
       <p class="muted">
@@ -156,7 +157,7 @@ function AvailableFolder({ name }) {
   return html`<li>
     <span class="tile neutral"><${Icon} name="folder" /></span>
     <div class="grow">
-      <a class="title" href=${folderURL(name)}>${name}</a>
+      <a class="title" href=${folderURL(name)}>${titleOf(name)}</a>
       <p class="muted">Not synced on this machine</p>
     </div>
     <${Button} icon="download" action=${() => openDialog(AddFolderDialog, { name })}>Sync here<//>

@@ -9,6 +9,7 @@ import { call } from "../lib/api.js";
 import { dateTime, revisionName } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
+import { titleOf } from "../lib/session.js";
 import { accessName, live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
@@ -203,8 +204,8 @@ function AddDialog({ folder, guest, changed }) {
     return false;
   }
   const form = html`<p>
-      The guest will see the files that ${folder} has now, all later versions, and the names and addresses of your
-      machines. It will not see your other folders, earlier versions, or files that are already deleted.
+      The guest will see the files that ${titleOf(folder)} has now, all later versions, and the names and addresses of
+      your machines. It will not see your other folders, earlier versions, or files that are already deleted.
     </p>
     <${Field}
       label="Guest's name"
@@ -215,15 +216,15 @@ function AddDialog({ folder, guest, changed }) {
       help="Its changes appear under this name."
     />
     <${TermsFields} terms=${terms} onTerms=${setTerms} />`;
-  return html`<${Dialog} title="Share ${folder}" submit=${!invitation && "Create invitation"} action=${add}>
+  return html`<${Dialog} title="Share ${titleOf(folder)}" submit=${!invitation && "Create invitation"} action=${add}>
     ${invitation ? html`<${Invitation} ...${invitation} />` : form}
   <//>`;
 }
 
 /** @param {Api.ShareInvitation & {accept_by: string}} props */
-function Invitation({ folder, name, token, accept_by, replaced, notice }) {
+function Invitation({ name, token, accept_by, replaced, notice }) {
   return html`<p>Send this to ${name}, who installs Lockstep and runs it:</p>
-    <${Command} text="lockstep share accept ${token} ~/${folder}" />
+    <${Command} text="lockstep share accept ${token}" />
     <p>Or they run <code>lockstep ui</code>, choose Accept a share, and paste it there.</p>
     ${notice && html`<${Notice} tone="warn"><${Sentence} text=${notice} /><//>`}
     <p class="muted">
