@@ -14,7 +14,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
-	"github.com/lockstep-sync/lockstep/daemon/network/metered"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -270,8 +269,8 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		return a.node.Run(ctx, node.RunOptions{
 			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly, AwaitSetUp: o.awaitSetUp,
 			ShareCommand: shareCommand(a.node.Program, o, set), Restart: restart,
-			Autostart:       starter.handle,
-			WatchConnection: metered.Watch,
+			Autostart:     starter.handle,
+			FollowMetered: true,
 			Ready: func(addr string) {
 				fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 				close(serving)

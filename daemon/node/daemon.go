@@ -20,7 +20,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/pause"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
-	"github.com/lockstep-sync/lockstep/daemon/network/metered"
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
@@ -56,8 +55,8 @@ type RunOptions struct {
 	ShareCommand func(home string) []string
 	// Autostart handles api.OpAutostart. If it is nil, starting the daemon is left to the caller.
 	Autostart func(context.Context, api.AutostartRequest) (api.Autostart, error)
-	// WatchConnection is metered.Watch. If it is nil, no connection counts as metered.
-	WatchConnection func(context.Context, func(metered.Connection))
+	// FollowMetered lets the daemon ask the system whether its connection is metered.
+	FollowMetered bool
 
 	// Test hooks.
 	beforeRun func(*node)      // called before each run

@@ -31,13 +31,13 @@ func (d *daemon) startPause(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { d.pause.Run(ctx) })
-	if d.opts.WatchConnection != nil && !o.Follower {
+	if d.opts.FollowMetered && !o.Follower {
 		d.metered.portable = metered.IsPortable(os.DirFS(metered.PowerSupplies))
 		unknown, learned := context.WithTimeout(ctx, connectionTimeout)
 		defer learned()
 		running.Go(func() { d.metered.followSettings(ctx) })
 		running.Go(func() {
-			d.opts.WatchConnection(ctx, func(c metered.Connection) {
+			metered.Watch(ctx, func(c metered.Connection) {
 				d.metered.update(func() { d.metered.connection = &c })
 				learned()
 			})
