@@ -133,7 +133,7 @@ change becomes a numbered revision that you can look at or take back.
 			root.AddCommand(cmd)
 		}
 	}
-	addGroup("start", "Getting started:", newUpCommand(a), newUICommand(a), newStopCommand(a),
+	addGroup("start", "Getting started:", newUpCommand(a), newUICommand(a), newTrayCommand(a), newStopCommand(a),
 		newRestartCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newShareCommand(a), newConflictsCommand(a), newWaitCommand(a),

@@ -295,8 +295,8 @@ func (d *testDesktop) screenshot(name string) {
 	must(d.t, os.WriteFile(filepath.Join(dir, "desktop-"+name+".png"), encoded.Bytes(), 0o644))
 }
 
-// TestDesktopSession tells a broken test desktop from a broken Lockstep.
-func TestDesktopSession(t *testing.T) {
+// TestDesktop tells a broken test desktop from a broken Lockstep.
+func TestDesktop(t *testing.T) {
 	d := newDesktop(t, testContext(t, 2*time.Minute))
 	d.startPanel()
 	d.startNotifications()

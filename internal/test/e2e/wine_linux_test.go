@@ -50,10 +50,11 @@ type wine struct {
 	t   *testing.T
 	ctx context.Context
 	dir string
+	env []string // overrides the defaults
 }
 
-func newWine(t *testing.T, ctx context.Context) *wine {
-	w := &wine{t, ctx, t.TempDir()}
+func newWine(t *testing.T, ctx context.Context, env ...string) *wine {
+	w := &wine{t, ctx, t.TempDir(), env}
 	t.Cleanup(func() {
 		w.ctx = context.WithoutCancel(ctx)
 		w.command(wineServer, "--kill").Run() // It affects only this installation.
@@ -79,6 +80,7 @@ func (w *wine) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(w.ctx, program, args...)
 	cmd.Env = append(os.Environ(), "WINEPREFIX="+w.dir, "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=",
 		"DISPLAY=", "LC_ALL=C.UTF-8", "LOCKSTEP_UI_PORT=0", `LOCKSTEP_HOME=C:\home`, "GOOS=windows", "GOARCH=amd64", "CGO_ENABLED=0")
+	cmd.Env = append(cmd.Env, w.env...)
 	return cmd
 }
 

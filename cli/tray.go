@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/cli/tray"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// On Windows, cobra would otherwise refuse to run from a shortcut or at login. A double click on the bare program
+// still gets its explanation.
+func init() {
+	if len(os.Args) > 1 {
+		cobra.MousetrapHelpText = ""
+	}
+}
+
+func newTrayCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "tray",
+		Short: "Show an icon in the desktop's tray",
+		Long: `Show an icon that says whether this machine is in sync, working, paused or in
+need of attention. Its menu has recent files, the folders, pausing and the web
+interface. It runs until you quit it, which does not stop syncing.
+
+It works on Linux and Windows. GNOME needs the AppIndicator extension.`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return runTray(cmd.Context(), a) },
+	}
+}
+
+func runTray(ctx context.Context, a *app) error {
+	home, err := a.env.home()
+	if err != nil {
+		return err
+	}
+	start := func(ctx context.Context) error { return startForTray(ctx, a, home) }
+	err = tray.Run(ctx, tray.Options{Home: home, Start: start, Messages: a.out.stderr})
+	if errors.Is(err, tray.ErrAlreadyShown) {
+		fmt.Fprintln(a.out.stderr, err)
+		return nil
+	}
+	return err
+}
+
+func startForTray(ctx context.Context, a *app, home string) error {
+	if hasNode(home) {
+		return ensureRunning(ctx, a, home)
+	}
+	_, err := startForUI(ctx, a, home, api.UILoginRequest{})
+	return err
+}

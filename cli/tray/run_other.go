@@ -1,0 +1,14 @@
+//go:build !linux && !windows
+
+package tray
+
+import (
+	"context"
+	"errors"
+)
+
+// Run fails. On macOS a tray needs cgo, and Lockstep is built without that.
+func Run(context.Context, Options) error {
+	return errors.New("the tray icon is available only on Linux and Windows; " +
+		"`lockstep ui` shows the state of your folders in a browser")
+}

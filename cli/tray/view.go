@@ -1,0 +1,214 @@
+package tray
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+)
+
+const (
+	maxDetails  = 3
+	maxControls = 3
+	maxFolders  = 8
+	maxRecent   = 5
+	// maxLabel is in characters. Menus do not wrap their lines.
+	maxLabel = 64
+)
+
+// state names an icon.
+type state string
+
+const (
+	synced    state = "synced"
+	working   state = "working"
+	paused    state = "paused"
+	attention state = "attention"
+)
+
+// view is everything that the tray shows.
+type view struct {
+	state    state
+	headline string
+	details  []entry
+	recent   []entry
+	folders  []entry
+	controls []entry
+}
+
+// entry is a line of the menu. It is hidden without a label, and greyed out without an action.
+type entry struct {
+	label  string
+	action action
+}
+
+// action is what a click does: one of the types below, or an api.FolderPauseRequest.
+type action any
+
+type (
+	openPage      string // a route of the web interface
+	openDirectory string
+	startDaemon   struct{}
+	quit          struct{}
+)
+
+const overview = openPage("")
+
+// connecting is shown until the daemon first answers.
+var connecting = view{state: working, headline: "Connecting"}
+
+var pauseChoices = []entry{
+	{"Pause for 2 hours", api.FolderPauseRequest{Paused: true, ForSeconds: 2 * 60 * 60}},
+	{"Pause until I resume", api.FolderPauseRequest{Paused: true}},
+}
+
+// isStopped reports whether err means that there is no daemon. One that waits to be set up gives the same code.
+func isStopped(err error) bool { return api.CodeOf(err) == api.CodeNotRunning && !api.IsNotSetUp(err) }
+
+// viewOfError describes a daemon that gave no status.
+func viewOfError(err error) view {
+	switch {
+	case isStopped(err):
+		return view{state: attention, headline: "Not running", controls: []entry{{"Start Lockstep", startDaemon{}}}}
+	case api.IsNotSetUp(err):
+		return view{state: attention, headline: "Not set up yet", details: []entry{{"Set up this machine", overview}}}
+	}
+	return view{state: attention, headline: "Not responding", details: []entry{{label: api.ErrorText(err)}}}
+}
+
+func viewOf(st api.Status, recent []api.RecentChange) view {
+	v := view{recent: recentEntries(st.Folders, recent)}
+	var busy, resting []entry
+	for _, f := range st.Folders {
+		v.folders = append(v.folders, entry{f.Name, openDirectory(f.Path)})
+		switch {
+		case f.State == api.StatePaused:
+			resting = append(resting, entry{f.Name + ": paused" + render.PauseEnd(f.Pause.Reason(f.Name)), overview})
+		case !f.InSync:
+			busy = append(busy, entry{f.Name + ": " + f.Summary, overview})
+		}
+	}
+	v.folders = atMost(maxFolders, v.folders)
+
+	machinePaused := st.Node.PausedBy != ""
+	allPaused := machinePaused && len(resting) == len(st.Folders)
+	if machinePaused || len(resting) > 0 {
+		v.controls = []entry{{"Resume syncing", api.FolderPauseRequest{}}}
+	}
+	if !allPaused {
+		v.controls = append(v.controls, pauseChoices...)
+	}
+
+	switch problems := problemEntries(st); {
+	case len(problems) > 0:
+		v.say(attention, "Needs attention", problems)
+	case allPaused:
+		v.say(paused, "Paused"+render.PauseEnd(st.Node.Pause.Reason("")), nil)
+	case len(busy) > 0:
+		v.say(working, "Not in sync yet", slices.Concat(busy, resting))
+	case len(resting) > 0:
+		v.say(paused, "Paused", resting)
+	case len(st.Folders) == 0:
+		v.say(paused, "No folders sync here", []entry{{"Add a folder", overview}})
+	default:
+		v.say(synced, "In sync", absentMachines(st.Cluster))
+	}
+	return v
+}
+
+func (v *view) say(s state, headline string, details []entry) {
+	v.state = s
+	v.headline = headline
+	v.details = atMost(maxDetails, details)
+}
+
+func atMost(limit int, entries []entry) []entry {
+	if len(entries) <= limit {
+		return entries
+	}
+	kept := limit - 1
+	return append(entries[:kept], entry{fmt.Sprintf("and %d more", len(entries)-kept), overview})
+}
+
+func problemEntries(st api.Status) (out []entry) {
+	for _, problem := range st.Problems {
+		switch {
+		case problem.Is(reason.Paused), problem.Cause.Is(reason.Paused): // That has an icon of its own.
+		case problem.Cause.Is(reason.ConflictsOpen):
+			out = append(out, entry{render.Message(problem), openPage("/conflicts")})
+		default:
+			out = append(out, entry{render.Message(problem), overview})
+		}
+	}
+	return out
+}
+
+// absentMachines qualifies "in sync", which says nothing about machines that are offline.
+func absentMachines(c api.ClusterStatus) []entry {
+	var offline []string
+	for _, machine := range c.Nodes {
+		if !machine.Online {
+			offline = append(offline, machine.Name)
+		}
+	}
+	if len(offline) == 0 {
+		return nil
+	}
+	return []entry{{render.Message(&reason.Reason{Code: reason.NodesOffline, Nodes: offline}), openPage("/machines")}}
+}
+
+var pastTense = map[string]string{"create": "added", "rename": "moved", "delete": "deleted"}
+
+// recentEntries has no ages, because those would need a timer.
+func recentEntries(folders []api.FolderStatus, changes []api.RecentChange) (out []entry) {
+	for _, change := range changes {
+		what := path.Base(path.Join(change.Folder, change.Path))
+		if change.Count > 0 {
+			what = fmt.Sprintf("%d files in %s", change.Count, what)
+		}
+		label := fmt.Sprintf("%s — %s on %s", what, cmp.Or(pastTense[change.Action], "changed"), change.Node)
+		out = append(out, entry{label, reveal(folders, change)})
+	}
+	return out
+}
+
+// reveal leads to the directory of a change. Opening the file itself could run a program that a guest has sent.
+func reveal(folders []api.FolderStatus, change api.RecentChange) action {
+	timeline := openPage(api.FolderPage(change.Folder, "timeline", ""))
+	i := slices.IndexFunc(folders, func(f api.FolderStatus) bool { return f.Name == change.Folder })
+	if i < 0 || change.Action == "delete" {
+		return timeline
+	}
+	place, err := api.DecodePath(change.Path, change.PathB64)
+	if change.CurrentPath != "" {
+		place, err = api.DecodePath(change.CurrentPath, change.CurrentPathB64)
+	}
+	if change.Count == 0 {
+		place = path.Dir(place)
+	}
+	if err != nil || !filepath.IsLocal(path.Clean(place)) {
+		return timeline
+	}
+	return openDirectory(filepath.Join(folders[i].Path, place))
+}
+
+// fit makes one short line of any text. A session bus refuses invalid UTF-8.
+func fit(text string) string {
+	letters := []rune(text)
+	if len(letters) > maxLabel {
+		letters = append(letters[:maxLabel-1], '…')
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+			return ' '
+		}
+		return r
+	}, string(letters))
+}
