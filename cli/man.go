@@ -46,6 +46,8 @@ problems.`
 # ENVIRONMENT
 **LOCKSTEP_HOME** sets Lockstep's home directory, unless --home is given.
 
+**LOCKSTEP_NOTIFICATIONS**=off keeps the daemon from showing notifications on the desktop.
+
 **LOCKSTEP_UI_PORT** replaces the web interface's default port, 7418. 0 means any free port.
 
 **LOCKSTEP_AUTOSTART**=external says that you start the daemon yourself, so Lockstep neither offers that nor warns.

@@ -43,6 +43,7 @@ func TestScripts(t *testing.T) {
 			e.Setenv("LOCKSTEP_UI_PORT", "0")
 			e.Setenv("DBUS_SYSTEM_BUS_ADDRESS", "unix:path="+os.DevNull) // A metered connection must not pause it.
 			e.Setenv("LOCKSTEP_HOME", e.WorkDir+"/home")
+			e.Setenv("LOCKSTEP_NOTIFICATIONS", "off")
 			e.Defer(func() { // a script that fails may leave detached daemons behind
 				logs, _ := filepath.Glob(filepath.Join(e.WorkDir, "*", "logs"))
 				for _, dir := range logs {

@@ -210,8 +210,12 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	if err != nil {
 		return err
 	}
+	usesDesktop := a.node.Program != "" && a.env.getenv("LOCKSTEP_NOTIFICATIONS") != "off"
 	set, err := node.LoadSettings(home)
 	if err != nil {
+		if usesDesktop && !a.out.terminal(a.out.stderr) { // Nobody reads the log of a service that fails at login.
+			node.ShowFailedStart(parent, home, err)
+		}
 		return err
 	}
 	uiPort, err := a.env.uiPort()
@@ -271,6 +275,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 			ShareCommand: shareCommand(a.node.Program, o, set), Restart: restart,
 			Autostart:     starter.handle,
 			FollowMetered: true,
+			Desktop:       usesDesktop,
 			Ready: func(addr string) {
 				fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 				close(serving)

@@ -153,7 +153,7 @@ func (m *machines) command(s step) (*exec.Cmd, error) {
 	cmd := exec.Command("sh", "-c", line)
 	cmd.Dir = home
 	cmd.Env = []string{"HOME=" + home, "XDG_DATA_HOME=" + data, "PATH=" + m.path, "TMPDIR=" + os.TempDir(), "LC_ALL=C.UTF-8", "TZ=UTC", "LOCKSTEP_UI_PORT=0"}
-	cmd.Env = append(cmd.Env, "LOCKSTEP_AUTOSTART=external")
+	cmd.Env = append(cmd.Env, "LOCKSTEP_AUTOSTART=external", "LOCKSTEP_NOTIFICATIONS=off")
 	cmd.Env = append(cmd.Env, "DBUS_SYSTEM_BUS_ADDRESS=unix:path="+os.DevNull) // A metered connection must not pause it.
 	return cmd, nil
 }

@@ -109,6 +109,8 @@ const (
 	AlertsFile = "alerts.json"
 	// NotifiedFile records what was reported to notify_command.
 	NotifiedFile = "notified.json"
+	// ShownFile records what was shown on the desktop.
+	ShownFile = "shown.json"
 	// PreviousPrefix starts the names of the home directories that earlier nodes were moved to.
 	PreviousPrefix = "previous-"
 	// SharesDir holds a home directory for each share that this machine has accepted.

@@ -44,6 +44,8 @@ type RunOptions struct {
 	Restart func(context.Context) error
 	// UIPort is the port that the web UI prefers if ui_listen is not set. Zero means any free port.
 	UIPort uint16
+	// Desktop allows notifications on the user's desktop, if there is one and the settings agree.
+	Desktop bool
 	// CheckpointsOnly leaves the node stopped and serves its checkpoints, until it joins a cluster. That
 	// works even if a hostile member has left the metadata in a state from which the node cannot start.
 	CheckpointsOnly bool

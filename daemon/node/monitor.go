@@ -2,8 +2,10 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -20,15 +22,26 @@ import (
 func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (err error) {
 	settings := d.live.Get()
 	var notifier *notify.Notifier
+	var desktop *notify.Desktop
 	var wg sync.WaitGroup
 	monitorCtx, stop := context.WithCancel(ctx)
 	defer func() {
 		stop()
 		wg.Wait()
-		if notifier != nil && err != nil && ctx.Err() == nil {
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if desktop != nil {
+			desktop.ReportExit(ctx, err)
+		}
+		if notifier != nil {
 			notifier.ReportExit(ctx, err)
 		}
 	}()
+	if d.opts.Desktop {
+		desktop = newDesktop(d.opts, func() bool { return d.live.Get().Notifications })
+		wg.Go(func() { desktop.Run(monitorCtx) })
+	}
 	if len(settings.NotifyCommand) > 0 {
 		notifier = notify.New(d.home, settings.NotifyCommand, settings.NotifyTimeout, d.log)
 		wg.Go(func() { notifier.Run(monitorCtx) })
@@ -67,4 +80,14 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		}
 	}
 	return run(ctx)
+}
+
+// ShowFailedStart tells the desktop, if there is one, why the daemon for the home directory dir cannot start.
+func ShowFailedStart(ctx context.Context, dir string, cause error) {
+	o := RunOptions{Home: dir, Log: slog.New(slog.DiscardHandler)}
+	newDesktop(o, func() bool { return true }).ReportExit(ctx, cause)
+}
+
+func newDesktop(o RunOptions, enabled func() bool) *notify.Desktop {
+	return notify.NewDesktop(notify.DesktopOptions{Home: home.Dir(o.Home), Enabled: enabled, Now: time.Now, Log: o.Log})
 }

@@ -15,11 +15,12 @@ import (
 // toastScript shows the toast in its environment. It uses PowerShell's identity, because Windows drops the toasts of
 // programs that no installer has registered.
 const toastScript = `$ErrorActionPreference = 'Stop'; ` +
-	`$manager = [Windows.UI.Notifications.ToastNotificationManager,Windows.UI.Notifications,ContentType=WindowsRuntime]; ` +
+	`$toasts = [Windows.UI.Notifications.ToastNotificationManager,` +
+	`Windows.UI.Notifications,ContentType=WindowsRuntime]; ` +
 	`$xml = [Windows.Data.Xml.Dom.XmlDocument,Windows.Data.Xml.Dom,ContentType=WindowsRuntime]::new(); ` +
 	`$xml.LoadXml($env:LOCKSTEP_TOAST); ` +
 	`$app = '{1AC14E77-02E7-4E5D-B744-2EB1AE5198B7}\WindowsPowerShell\v1.0\powershell.exe'; ` +
-	`$manager::CreateToastNotifier($app).Show([Windows.UI.Notifications.ToastNotification]::new($xml))`
+	`$toasts::CreateToastNotifier($app).Show([Windows.UI.Notifications.ToastNotification]::new($xml))`
 
 // loggedIn relies on services and SSH logins running in session 0.
 func loggedIn() bool {

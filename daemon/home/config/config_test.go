@@ -46,8 +46,8 @@ func TestParse(t *testing.T) {
 		"limit_up = \"2 MiB/s\"\nlimit_down = 0\nlog_level = \"debug\"\nlog_format=\"json\"\nscan_interval = \"1h30m\"\nscrub_days = 0\nscrub_rate = \"0\"\n" +
 		"free_space_reserve = \"5 GiB\"\ncache_size = 0\nerase_delay = \"30d\"\n"))
 	want := Config{Name: "desk", Listen: "[::]:7417", Advertise: "desk.example:7000", MDNS: true, LimitUp: 2 << 20,
-		PauseOnMetered: "auto",
-		LogLevel:       "debug", LogFormat: "json", ScanInterval: 90 * time.Minute, Reserve: 5 << 30, EraseDelay: 30 * 24 * time.Hour, NotifyTimeout: 30 * time.Second}
+		PauseOnMetered: "auto", Notifications: true,
+		LogLevel: "debug", LogFormat: "json", ScanInterval: 90 * time.Minute, Reserve: 5 << 30, EraseDelay: 30 * 24 * time.Hour, NotifyTimeout: 30 * time.Second}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}

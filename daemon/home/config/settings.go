@@ -60,6 +60,8 @@ type Config struct {
 	// NotifyTimeout limits each run.
 	NotifyCommand []string
 	NotifyTimeout time.Duration
+	// Notifications is whether to show notifications on the desktop.
+	Notifications bool
 }
 
 // setting declares one key of config.toml.
@@ -263,13 +265,19 @@ The address on which to serve Prometheus /metrics and /healthz, such as
 "127.0.0.1:7419". There is no authentication. If empty, they are not served.`,
 		},
 		{
+			key: "notifications", field: bind(&c.Notifications, boolType()),
+			defaultValue: true, atOnce: true, since: level.Desktop,
+			effect: `
+Whether to show a notification when something needs your attention, if this
+machine has a desktop.`,
+		},
+		{
 			key: "notify_command", field: bind(&c.NotifyCommand, commandType()),
 			defaultValue: []any{},
 			effect: `
 A program and its arguments, to run on a conflict, a held mass deletion or an
 error. It receives LOCKSTEP_EVENT, LOCKSTEP_MESSAGE and other environment
-variables, and JSON on standard input. For desktop notifications on Linux, use
-["sh", "-c", 'notify-send -a Lockstep -- "$LOCKSTEP_MESSAGE"']`,
+variables, and JSON on standard input.`,
 		},
 		{
 			key: "notify_timeout", field: bind(&c.NotifyTimeout, durationType(parseNotifyTimeout)),

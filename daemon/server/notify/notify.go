@@ -1,6 +1,7 @@
-// Package notify runs the user's notify_command when a node needs attention.
+// Package notify tells the user when a node needs attention. Notifier runs notify_command, and Desktop shows
+// notifications. Each remembers what it has reported, because a desktop is not always there.
 //
-// The notifier is a client of the control API, so it cannot block syncing. It compares successive
+// Each is a client of the control API, so it cannot block syncing. It compares successive
 // states instead of queueing events. Whatever happens while the command runs, or during the pause
 // that follows, is therefore combined into one notification of each kind.
 package notify
@@ -32,7 +33,7 @@ type Notifier struct {
 
 	saved      savedState
 	conditions tracker
-	listed     map[string]folderVersion // by folder ID; the state in which its conflicts were last listed
+	conflicts  *conflictLister
 }
 
 // savedState is the content of notified.json.
@@ -44,24 +45,18 @@ type savedState struct {
 	ExitError string `json:"exit_error,omitempty"`
 }
 
-type folderVersion struct {
-	historyHash string
-	conflicts   int
-}
-
 // New returns a Notifier for the node in h. args holds a program and its arguments, and must not
 // be empty. Each run is killed after timeout.
 func New(h home.Dir, args []string, timeout time.Duration, log *slog.Logger) *Notifier {
 	n := &Notifier{
 		home: h, node: api.NewClient(string(h)), command: command{args: args, timeout: timeout, home: string(h)},
-		log: log, listed: make(map[string]folderVersion),
+		log: log,
 	}
+	n.conflicts = newConflictLister(n.node, log)
 	if err := home.ReadJSON(h.Path(home.NotifiedFile), &n.saved); err != nil {
 		log.Warn("open conflicts will be reported again", "error", err)
 	}
-	if n.saved.Conflicts == nil {
-		n.saved.Conflicts = make(map[string]conflictMark)
-	}
+	n.saved.Conflicts = orEmpty(n.saved.Conflicts)
 	return n
 }
 
@@ -106,7 +101,7 @@ func (n *Notifier) ReportExit(ctx context.Context, err error) {
 func (n *Notifier) check(ctx context.Context, st api.Status) bool {
 	due := n.conditions.update(st, time.Now())
 	alerted := n.sendAlerts(ctx, st.Alerts)
-	conflicts := n.newConflicts(ctx, st)
+	conflicts := n.conflicts.newConflicts(ctx, st, n.saved.Conflicts)
 	n.send(ctx, kindConflict, conflicts)
 	changed := len(conflicts) > 0 || n.saved.ExitError != ""
 	// If a shutdown interrupted the command, the conflicts are reported after the next start.
@@ -131,30 +126,6 @@ func (n *Notifier) sendAlerts(ctx context.Context, alerts []api.Alert) bool {
 		n.save()
 	}
 	return true
-}
-
-// newConflicts returns the unreported open conflicts in the folders that this node syncs.
-func (n *Notifier) newConflicts(ctx context.Context, st api.Status) (out []event) {
-	for _, f := range st.Folders {
-		version := folderVersion{f.HistoryHash, f.ConflictsOpen}
-		if f.ConflictsOpen == 0 || n.listed[f.ID] == version {
-			continue
-		}
-		var open []api.Conflict
-		err := api.OpConflicts.Call(ctx, n.node, api.ConflictsRequest{Folder: f.Name}, func(c api.Conflict) error {
-			open = append(open, c)
-			return nil
-		})
-		if err != nil { // the next check tries again
-			n.log.Debug("cannot list conflicts for notifications", "folder", f.Name, "error", err)
-			continue
-		}
-		events, mark := n.saved.Conflicts[f.ID].advance(open)
-		n.saved.Conflicts[f.ID] = mark
-		n.listed[f.ID] = version
-		out = append(out, events...)
-	}
-	return out
 }
 
 func (n *Notifier) send(ctx context.Context, k kind, events []event) {

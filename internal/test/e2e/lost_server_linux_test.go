@@ -84,7 +84,7 @@ func recoverOnTerminal(t *testing.T, ctx context.Context, n *harness.Node, code 
 	must(t, err)
 	defer ptmx.Close()
 	cmd := exec.CommandContext(ctx, binary, "--home", n.Home, "recover")
-	cmd.Env = []string{"TERM=dumb"}
+	cmd.Env = []string{"TERM=dumb", "LOCKSTEP_NOTIFICATIONS=off"}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
 	must(t, errors.Join(cmd.Start(), tty.Close()))
 	// An unexpected question gets an empty answer, so that the test fails instead of hanging.

@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
+	os.Setenv("LOCKSTEP_NOTIFICATIONS", "off") // for daemons that the harness does not start
 	os.Exit(func() int {
 		if binary = os.Getenv("LOCKSTEP_BINARY"); binary != "" {
 			return m.Run()

@@ -48,7 +48,8 @@ func newUser(t *testing.T, name string) *user {
 		t.Fatal(err)
 	}
 	u.env = []string{"HOME=" + u.dir, "LOCKSTEP_UI_PORT=0", "PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
-	u.env = append(u.env, "LOCKSTEP_AUTOSTART=external") // As root, set-up would install a real service.
+	u.env = append(u.env, "LOCKSTEP_NOTIFICATIONS=off")
+	u.env = append(u.env, "LOCKSTEP_AUTOSTART=external")                   // As root, set-up would install a real service.
 	u.env = append(u.env, "DBUS_SYSTEM_BUS_ADDRESS=unix:path="+os.DevNull) // A metered connection must not pause it.
 	return u
 }

@@ -355,6 +355,7 @@ func (c *Cluster) env() []string {
 	env = append(env, "LOCKSTEP_UI_PORT=0") // leave the default port to the user's own node
 	// A developer's metered connection must not pause the nodes.
 	env = append(env, "DBUS_SYSTEM_BUS_ADDRESS=unix:path="+os.DevNull)
+	env = append(env, "LOCKSTEP_NOTIFICATIONS=off")
 	return append(env, c.opts.Env...)
 }
 

@@ -1,0 +1,199 @@
+package notify
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+)
+
+const (
+	overviewPage = "/overview"
+	// stoppedDelay gives a disk time to be mounted after a login, and a node time to repair itself.
+	stoppedDelay = time.Minute
+)
+
+// topic is what the items under one title have in common.
+type topic string
+
+const (
+	topicExit     topic = "exit"
+	topicDanger   topic = "danger"
+	topicStopped  topic = "stopped"
+	topicDisk     topic = "disk"
+	topicHeld     topic = "held"
+	topicUnsent   topic = "unsent"
+	topicProblem  topic = "problem"
+	topicConflict topic = "conflict"
+	topicAlert    topic = "alert"
+)
+
+// titles lists the most important topic first.
+var titles = []struct {
+	topic topic
+	text  string
+}{
+	{topicExit, "Lockstep has stopped"},
+	{topicDanger, "Your files or their history may be at risk"},
+	{topicStopped, "Syncing has stopped"},
+	{topicDisk, "A disk is running out of space"},
+	{topicHeld, "Did you mean to delete these files?"},
+	{topicUnsent, "Changes are not leaving this machine"},
+	{topicProblem, "Something is not syncing as it should"},
+	{topicConflict, "Changes are in conflict"},
+	{topicAlert, "Something has changed in Lockstep"},
+}
+
+// item is one thing to tell the user.
+type item struct {
+	topic topic
+	text  string // complete sentences
+	page  string // the route in the web UI that has the remedy
+	// key identifies a lasting condition, which is shown once it has lasted for delay.
+	key   string
+	delay time.Duration
+}
+
+// message is one notification on the desktop.
+type message struct{ title, body, page string }
+
+// combine describes the most important of one or more items, and mentions the rest.
+func combine(items []item) (m message) {
+	for _, title := range titles {
+		group := slices.DeleteFunc(slices.Clone(items), func(i item) bool { return i.topic != title.topic })
+		switch {
+		case len(group) == 0:
+		case m.title != "":
+			m.body += " " + title.text
+			if !strings.HasSuffix(title.text, "?") {
+				m.body += ", too."
+			}
+		default:
+			m = message{title: title.text, body: group[0].text, page: group[0].page}
+			if len(group) == 2 {
+				m.body += " There is 1 more like this."
+			} else if len(group) > 2 {
+				m.body += fmt.Sprintf(" There are %d more like this.", len(group)-1)
+			}
+		}
+	}
+	if slices.ContainsFunc(items, func(i item) bool { return i.page != m.page }) {
+		m.page = overviewPage
+	}
+	return m
+}
+
+func conflictItem(e event) item {
+	text := fmt.Sprintf("“%.80s” in %s was changed in two places. Choose what to keep.", path.Base(e.Path), e.Folder)
+	return item{topic: topicConflict, text: text, page: "/conflicts"}
+}
+
+// alertItem gives dangers a topic of their own, so that they do not wait for the pause after harmless news.
+func alertItem(a api.Alert) item {
+	news := item{topic: topicAlert, text: render.Message(a.Cause) + ".", page: overviewPage}
+	if a.Urgent || hasCode(a.Cause, reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles) {
+		news.topic = topicDanger
+	}
+	return news
+}
+
+// isOwnRequest reports whether a only repeats what the user has asked of this machine.
+func isOwnRequest(a api.Alert, self string) bool {
+	isRequest := hasCode(a.Cause, reason.HistoryPurged, reason.HistoryDestroyed, reason.RetentionShortened,
+		reason.CopiesLowered, reason.TagDeleted, reason.RemovedEverywhere, reason.MachineRemoved,
+		reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.DeviceAdded, reason.AccessAdded,
+		reason.ServerMarked, reason.ServerUnmarked)
+	return isRequest && !a.Urgent && slices.Equal(a.Cause.Nodes, []string{self})
+}
+
+func unsentItem(f api.FolderStatus) item {
+	text := fmt.Sprintf("What you saved in %s has reached no other machine for over a day. ", f.Name)
+	switch {
+	case f.State == api.StatePaused:
+		text = fmt.Sprintf("%s is still paused, so anything that you saved there has reached no other machine.", f.Name)
+	case f.Share != nil:
+		text += fmt.Sprintf("It is waiting for %s, which shares the folder.", f.Share.Owner)
+	default:
+		text += "Check that another of your machines is on, and that both are online."
+	}
+	return item{topic: topicUnsent, text: text, page: overviewPage, key: "unsent/" + f.ID, delay: reconnectDelay}
+}
+
+// conditionItems words the conditions that are worth an interruption. A single path that cannot sync is not.
+func conditionItems(st api.Status) (out []item) {
+	for _, e := range conditions(st) {
+		c := item{key: string(e.Cause.Code) + "/" + e.Folder, page: overviewPage, delay: stoppedDelay}
+		switch {
+		case e.Cause.Is(reason.DeletionsHeld): // See folderItems.
+			continue
+		case hasCode(e.Cause, reason.DiskFull, reason.StoppedDiskFull, reason.SnapshotDiskFull, reason.HistoryDiskFull):
+			// One disk causes several of these, in every folder.
+			c = item{topic: topicDisk, key: "disk_full", page: spacePage(st, e.Folder), delay: errorDelay}
+			c.text = "This machine has no room for new files or versions. Free up some space, and syncing continues."
+		case hasCode(e.Cause, reason.HistoryFillsDisk, reason.HistoryCrowdsDisk):
+			c.topic = topicDisk
+			c.key = "disk_low"
+			c.text = describe("", e.Cause)
+		case e.Path != "":
+			continue
+		case e.Cause.Is(reason.Halted):
+			c.topic = topicStopped
+			c.text = describe(e.Folder, e.Cause.Cause)
+		default:
+			c.topic = topicProblem
+			c.text = describe(e.Folder, e.Cause)
+		}
+		out = append(out, c)
+	}
+	for _, f := range st.Folders {
+		out = append(out, folderItems(f)...)
+	}
+	return out
+}
+
+func folderItems(f api.FolderStatus) (out []item) {
+	page := api.FolderPage(f.Name, "files", "")
+	for _, h := range f.Held {
+		const format = "%d files are gone from %s. The other machines keep them until you confirm that or bring them back."
+		key := fmt.Sprintf("held/%s/%d", f.ID, h.Since.Unix()) // The next deletion is news, however soon it comes.
+		out = append(out, item{topic: topicHeld, text: fmt.Sprintf(format, h.Deletes, f.Name), page: page, key: key})
+	}
+	if f.Share != nil && f.Share.State == api.LinkStopped && f.Share.Cause != nil {
+		out = append(out, item{
+			topic: topicStopped, text: describe(f.Name, f.Share.Cause), page: page,
+			key: string(reason.Halted) + "/" + f.Name, delay: stoppedDelay,
+		})
+	}
+	return out
+}
+
+// spacePage returns the page that frees space in a folder, which may be empty.
+func spacePage(st api.Status, folder string) string {
+	if folder == "" || st.Cluster.Halted {
+		return overviewPage
+	}
+	return api.FolderPage(folder, "space", "")
+}
+
+// describe leaves out the advice, which names commands. The page has it.
+func describe(folder string, cause *reason.Reason) string {
+	if folder == "" {
+		return "On this machine: " + render.Message(cause) + "."
+	}
+	return "In " + folder + ": " + render.Message(cause) + "."
+}
+
+// hasCode reports whether r or one of its causes has one of the codes.
+func hasCode(r *reason.Reason, codes ...reason.Code) bool {
+	for ; r != nil; r = r.Cause {
+		if slices.Contains(codes, r.Code) {
+			return true
+		}
+	}
+	return false
+}
