@@ -44,7 +44,7 @@ const icons = `
   arrow-up chevron-left chevron-right circle-check clock copy download ellipsis-vertical
   file file-plus file-text film folder folder-input folder-plus git-compare-arrows
   headphones house image info laptop layout-dashboard link lock log-out menu
-  pause pencil play plus refresh-cw rotate-ccw search smartphone stethoscope
+  pause pencil play plus refresh-cw rotate-ccw search settings smartphone stethoscope
   trash triangle-exclamation-point upload wifi-off x`;
 
 /** @param {string} path */

@@ -8,6 +8,7 @@ import { refresh } from "./lib/session.js";
 import { folderState, followStatus, live, openConflicts, shareOf, statusOf } from "./lib/status.js";
 import { html, useEffect } from "./lib/view.js";
 import { Checkpoints } from "./pages/checkpoints.js";
+import { Config } from "./pages/config.js";
 import { Conflicts } from "./pages/conflicts.js";
 import { Diagnostics } from "./pages/diagnostics.js";
 import { Machines } from "./pages/machines.js";
@@ -40,6 +41,7 @@ export const pages = new Map([
   ["conflicts", withStatus(Conflicts)],
   ["checkpoints", withStatus(Checkpoints)],
   ["machines", withStatus(Machines)],
+  ["settings", withStatus(Config)],
   ["diagnostics", withStatus(Diagnostics)],
 ]);
 export const Folder = withStatus(ManagedFolder);
@@ -65,6 +67,7 @@ export function Navigation() {
     <//>
     <${NavLink} href="#/checkpoints" icon="clock" label="Checkpoints" />
     <${NavLink} href="#/machines" icon="laptop" label="Machines" />
+    <${NavLink} href="#/settings" icon="settings" label="Machine settings" />
     <${NavLink} href="#/diagnostics" icon="stethoscope" label="Diagnostics" />`;
 }
 
