@@ -43,7 +43,7 @@ func runRestart(ctx context.Context, a *app) error {
 	if _, err := node.LoadSettings(home); err != nil {
 		return withSettingsHint(fmt.Errorf("nothing was restarted: %w", err))
 	}
-	_, err = api.OpRestart.Call(ctx, a.daemon.serviceAt(home), api.StopRequest{})
+	err = requestRestart(ctx, a.daemon, home)
 	wasRunning := api.CodeOf(err) != api.CodeNotRunning
 	isEarlierRelease := api.CodeOf(err) == api.CodeUsage
 	switch {
@@ -72,6 +72,28 @@ func runRestart(ctx context.Context, a *app) error {
 	}
 	_, err = fmt.Fprintln(a.out.stdout, outcome)
 	return err
+}
+
+// requestRestart waits for a daemon that is starting or stopping, which holds the lock but has no socket. Taken for
+// stopped, it would be moved out of its terminal or container.
+func requestRestart(ctx context.Context, daemon *connector, home string) error {
+	for deadline := time.Now().Add(restartTimeout); time.Now().Before(deadline); {
+		_, refusal := api.OpRestart.Call(ctx, daemon.serviceAt(home), api.StopRequest{})
+		if api.CodeOf(refusal) != api.CodeNotRunning {
+			return refusal
+		}
+		inUse, err := node.InUse(home)
+		if err != nil {
+			return err
+		}
+		if !inUse {
+			return refusal
+		}
+		if err := ctxutil.Sleep(ctx, daemonPollInterval); err != nil {
+			return err
+		}
+	}
+	return api.Errorf(api.CodeTimeout, "the daemon is still starting or stopping after %s", restartTimeout)
 }
 
 func awaitRestart(ctx context.Context, daemon *connector, home string) error {
