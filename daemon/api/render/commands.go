@@ -5,11 +5,12 @@ package render
 
 // Findings and fixes of "doctor".
 const (
-	OnlyNode          = "this is the only machine; run `lockstep invite` to add another"
-	FixNotAtRelay     = "switch it on and start Lockstep; if it is running, see `lockstep relay status` there"
-	FixRemoved        = "to join again, run `lockstep join TOKEN` with a new invite"
-	FixNoChangeTimes  = "run `lockstep verify` to find such files"
-	FixSettings       = "correct that line with `lockstep config set KEY VALUE` or `lockstep config unset KEY`"
+	OnlyNode         = "this is the only machine; run `lockstep invite` to add another"
+	FixNotAtRelay    = "switch it on and start Lockstep; if it is running, see `lockstep relay status` there"
+	FixRemoved       = "to join again, run `lockstep join TOKEN` with a new invite"
+	FixNoChangeTimes = "run `lockstep verify` to find such files"
+	FixSettings      = "correct that line with `lockstep config set KEY VALUE` or `lockstep config unset KEY`; " +
+		"`lockstep config --sample` shows every key"
 	FixScanOften      = "run `lockstep config set scan_interval 1m` and `lockstep restart`"
 	FixListen         = "run `lockstep config set listen 0.0.0.0:7417` and `lockstep restart`"
 	FixAdvertise      = "run `lockstep config set advertise HOST:%s` and `lockstep restart`"
