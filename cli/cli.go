@@ -155,6 +155,7 @@ change becomes a numbered revision that you can look at or take back.
 	addGroup("troubleshooting", "Troubleshooting:",
 		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
 	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newShareProcessCommand(a), newManCommand(a), newRevisionsTopic())
+	root.AddCommand(newFileManagerCommand(a))
 
 	a.complete.addTo(root)
 	patchBashCompletion(root)

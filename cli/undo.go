@@ -91,7 +91,12 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 		return err
 	}
 	r.DryRun = dryRun
-	if !dryRun && a.prompt.shouldAsk() {
+	return undoAndReport(ctx, a, svc, arg, r)
+}
+
+// undoAndReport asks if necessary, sends r and prints the result. arg names the path in messages.
+func undoAndReport(ctx context.Context, a *app, svc api.Service, arg string, r api.UndoRequest) (err error) {
+	if !r.DryRun && a.prompt.shouldAsk() {
 		if r, err = confirmUndo(ctx, a, svc, r); err != nil {
 			return err
 		}
@@ -99,7 +104,7 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 	stop := a.out.syncProgress(ctx, svc, "undo", r.Target.Folder)
 	report, err := callUndo(ctx, svc, r)
 	stop()
-	if !dryRun && errors.Is(err, context.Canceled) {
+	if !r.DryRun && errors.Is(err, context.Canceled) {
 		return fmt.Errorf("undo %s: interrupted, but the undo may already be committed; check `lockstep log`", printable(arg))
 	}
 	if err != nil {

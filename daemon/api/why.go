@@ -74,3 +74,26 @@ type WhyResult struct {
 	// Steps is the trace of the path's most recent sync, oldest first.
 	Steps []Step `json:"steps"`
 }
+
+// OpStates sums up what OpWhy would say about each entry of a directory on disk.
+var OpStates = unary[WhyRequest, FileStates](Operation{
+	Name: "states", Timeout: quickTimeout,
+	Summary: "Get the sync state of each file in a directory",
+	Route:   ByFolder, Guest: GuestAllowed,
+})
+
+// FileState is the state of a file, or of a directory and all that is in it.
+type FileState string
+
+// File states.
+const (
+	FileSynced    FileState = "synced" // by the rule of FolderStatus.InSync
+	FileSyncing   FileState = "syncing"
+	FileWaiting   FileState = "waiting"   // paused, or too few machines are online
+	FileAttention FileState = "attention" // blocked, held or in conflict
+)
+
+// FileStates groups the names in a directory by their state. It leaves out ignored files.
+type FileStates struct {
+	Names map[FileState][]RawPath `json:"names"`
+}

@@ -61,7 +61,7 @@ const (
 
 // Why explains a path. It also counts the paths below it that are not in sync, and explains the first few.
 func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, err error) {
-	pending, backlog := in.pendingPaths(p)
+	pending, backlog, _ := in.pendingPaths(p)
 	v := in.ws.Machine.View()
 	defer v.Close()
 	folder := v.In(in.ws.ID)
@@ -87,9 +87,14 @@ func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, 
 			paths = append(paths, q)
 		}
 	}
+	var disk vfs.FS
+	if f, err := in.ws.Open(); err == nil { // Otherwise the folder halts, and says why.
+		defer f.Close()
+		disk = f
+	}
 	var all []Explanation
 	for _, q := range append([]id.Path{p}, paths[:min(len(paths), maxBelow)]...) {
-		x, err := in.explainPath(folder, q, pending)
+		x, err := in.explainPath(disk, folder, q, pending)
 		if err != nil {
 			return x, nil, 0, err
 		}
@@ -99,8 +104,9 @@ func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, 
 }
 
 // pendingPaths collects what the components know about the paths within dir, and possibly about
-// others. Later sources take precedence. backlog has further incoming entries, at any path.
-func (in *Inspector) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, backlog []entry.ID) {
+// others. Later sources take precedence. backlog has further incoming entries, at any path. complete is false
+// if the loop did not contribute.
+func (in *Inspector) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, backlog []entry.ID, complete bool) {
 	pending, s := map[id.Path]Explanation{}, in.board.get()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -109,7 +115,7 @@ func (in *Inspector) pendingPaths(dir id.Path) (pending map[id.Path]Explanation,
 		cancel()
 	}
 	// If the loop is not running or has stalled, the disk still explains most paths.
-	_ = in.inbox.do(ctx, func(l *loop) error {
+	err := in.inbox.do(ctx, func(l *loop) error {
 		backlog = l.explainPending(dir, s.local, pending)
 		return nil
 	})
@@ -124,7 +130,7 @@ func (in *Inspector) pendingPaths(dir id.Path) (pending map[id.Path]Explanation,
 			pending[b.Path] = Explanation{Step: Stuck, Reason: b.Reason, Since: pending[b.Path].Since}
 		}
 	}
-	return pending, backlog
+	return pending, backlog, err == nil
 }
 
 // explainPending adds the paths that the loop is working on to pending. It returns the incoming entries
@@ -200,8 +206,9 @@ func waitingRepository(waiting []tentative.Waiting, p id.Path) *reason.Reason {
 	return nil
 }
 
+// explainPath explains p alone. disk is nil if the folder cannot be opened.
 func (in *Inspector) explainPath(
-	folder *meta.FolderView, p id.Path, pending map[id.Path]Explanation,
+	disk vfs.FS, folder *meta.FolderView, p id.Path, pending map[id.Path]Explanation,
 ) (x Explanation, err error) {
 	if p == "" {
 		return Explanation{Step: InSync}, nil
@@ -222,7 +229,7 @@ func (in *Inspector) explainPath(
 		return x, err
 	}
 	if x.Step == "" {
-		x.Step, x.Reason, err = in.compareWithDisk(p, x.Head.Entry)
+		x.Step, x.Reason, err = in.compareWithDisk(disk, p, x.Head.Entry)
 	}
 	return x, err
 }
@@ -245,12 +252,10 @@ func (in *Inspector) withProgress(p id.Path, x Explanation) Explanation {
 }
 
 // compareWithDisk explains a path that no component is working on.
-func (in *Inspector) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Reason, error) {
-	f, err := in.ws.Open()
-	if err != nil {
-		return Stuck, reason.New(reason.Inaccessible), nil // The folder halts, and says why.
+func (in *Inspector) compareWithDisk(f vfs.FS, p id.Path, head entry.Entry) (Step, *reason.Reason, error) {
+	if f == nil {
+		return Stuck, reason.New(reason.Inaccessible), nil
 	}
-	defer f.Close()
 	st, err := workspace.Lstat(f, p)
 	if err != nil {
 		return Stuck, workspace.IOReason(reason.ReadFailed, err), nil

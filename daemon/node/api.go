@@ -45,6 +45,7 @@ func (n *node) api() api.Handlers {
 	h := api.Handlers{}
 	api.OpStatus.Handle(h, n.reporter.Status)
 	api.OpWhy.Handle(h, n.reporter.Why)
+	api.OpStates.Handle(h, n.reporter.States)
 	api.OpWait.Handle(h, n.waiter.Wait)
 	api.OpEvents.Handle(h, n.observer.Events)
 	api.OpDismiss.Handle(h, n.alerts.Dismiss)

@@ -1,0 +1,122 @@
+package filemanager
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"os/exec"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/internal/desktop"
+)
+
+// Kind says how far an action has got.
+type Kind string
+
+// Kinds of messages. An action ends with Done or Failed.
+const (
+	Working  Kind = "working"
+	Question Kind = "question"
+	Done     Kind = "done"
+	Failed   Kind = "failed"
+)
+
+// Message replaces what an action has shown so far.
+type Message struct {
+	Kind Kind   `json:"kind"`
+	Text string `json:"text"`           // plain text; empty to show nothing
+	Link string `json:"link,omitempty"` // for the clipboard
+}
+
+// Dialogs is how an action talks to the user.
+type Dialogs interface {
+	Show(context.Context, Message) error
+	// Ask returns true only if the user has agreed.
+	Ask(ctx context.Context, question string) (bool, error)
+}
+
+// Extension has the extension show the dialogs. It writes each Message as a line of JSON, and after a question
+// reads the line "yes" or "no".
+type Extension struct {
+	In  *bufio.Reader
+	Out io.Writer
+}
+
+// Show implements Dialogs.
+func (e Extension) Show(_ context.Context, m Message) error { return json.NewEncoder(e.Out).Encode(m) }
+
+// Ask implements Dialogs.
+func (e Extension) Ask(ctx context.Context, question string) (bool, error) {
+	if err := e.Show(ctx, Message{Kind: Question, Text: question}); err != nil {
+		return false, err
+	}
+	answer, _ := e.In.ReadString('\n') // A file manager that has quit has not agreed.
+	return answer == "yes\n", nil
+}
+
+// KDialog uses the program kdialog, because Dolphin's menus can only run commands. Without it, results are
+// notifications, and questions fail.
+type KDialog struct {
+	Title string
+}
+
+// Show implements Dialogs.
+func (k KDialog) Show(ctx context.Context, m Message) error {
+	if m.Text == "" {
+		return nil
+	}
+	if m.Kind == Working {
+		return desktop.Notify(ctx, k.Title, m.Text)
+	}
+	cmd := k.command(ctx, "--msgbox", richText(m.Text))
+	if m.Kind == Failed {
+		cmd = k.command(ctx, "--error", richText(m.Text))
+	}
+	if m.Link != "" && copyWithKlipper(ctx, m.Link) != nil {
+		// The link is a secret, so it must not be on a command line.
+		m.Text = "The clipboard is not available. Copy this link yourself:\n" + m.Link
+		cmd = k.command(ctx, "--textbox", "-", "600", "150")
+		cmd.Stdin = strings.NewReader(m.Text)
+	}
+	if err := cmd.Start(); err != nil {
+		return desktop.Notify(ctx, k.Title, m.Text)
+	}
+	_ = cmd.Wait() // Its status only says how the dialog was closed.
+	return nil
+}
+
+// Ask implements Dialogs.
+func (k KDialog) Ask(ctx context.Context, question string) (bool, error) {
+	err := k.command(ctx, "--yes-label", k.Title, "--no-label", "Cancel", "--warningyesno", richText(question)).Run()
+	if errors.Is(err, exec.ErrNotFound) {
+		return false, errors.New("nothing was changed, because this needs your consent; install kdialog, and try again")
+	}
+	return err == nil, nil
+}
+
+func (k KDialog) command(ctx context.Context, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "kdialog", append([]string{"--title", "Lockstep: " + k.Title}, args...)...)
+}
+
+// richText keeps kdialog from interpreting the markup and backslashes in a file's name.
+func richText(plain string) string {
+	escaper := strings.NewReplacer("\n", "<br>", `\`, "&#92;")
+	return "<qt>" + escaper.Replace(html.EscapeString(plain)) + "</qt>"
+}
+
+// copyWithKlipper uses Plasma's clipboard, which keeps the text after this process ends.
+func copyWithKlipper(ctx context.Context, text string) error {
+	bus, err := desktop.SessionBus()
+	if err != nil {
+		return fmt.Errorf("reach the clipboard: %w", err)
+	}
+	defer bus.Close()
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	klipper := bus.Object("org.kde.klipper", "/klipper")
+	return klipper.CallWithContext(ctx, "org.kde.klipper.klipper.setClipboardContents", 0, text).Err
+}
