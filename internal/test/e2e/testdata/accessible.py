@@ -1,6 +1,6 @@
-"""Usage: accessible.py find|click TEXT
+"""Usage: accessible.py find|miss|choose|press TEXT
 
-Finds a label on the screen that contains TEXT, or clicks the menu item or button with that name.
+Checks that a label contains TEXT or that none does, or activates the menu item or the dialog's button named TEXT.
 """
 
 import sys
@@ -11,17 +11,21 @@ verb, text = sys.argv[1:]
 labels = []
 
 
-def search(node):
+def search(node, in_dialog):
     role = node.getRoleName()
     if role in ("table", "layered pane", "menu bar", "tool bar"):  # The files can be thousands.
         return False
-    if verb == "find" and role == "label":
+    if verb in ("find", "miss") and role in ("label", "status bar"):
         labels.append(node.name)
-        return text in node.name
-    if verb == "click" and role in ("menu item", "push button") and node.name.replace("_", "") == text:
+        if text in node.name:
+            return True
+    is_item = verb == "choose" and role == "menu item"
+    is_button = verb == "press" and role == "push button" and in_dialog
+    if (is_item or is_button) and node.name.replace("_", "") == text:
         return node.queryAction().doAction(0)
-    return any(search(child) for child in node if child)
+    in_dialog = in_dialog or role in ("dialog", "alert")
+    return any(search(child, in_dialog) for child in node if child)
 
 
-if not search(pyatspi.Registry.getDesktop(0)):
-    sys.exit(f"{text!r} is not on the screen: {labels}")
+if search(pyatspi.Registry.getDesktop(0), False) == (verb == "miss"):
+    sys.exit(f"cannot {verb} {text!r}: {labels}")
