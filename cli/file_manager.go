@@ -183,7 +183,7 @@ func (m *menuAction) makeLink(ctx context.Context) error {
 	}
 	m.link = link.URL
 	unwrapped := strings.ReplaceAll(explainLink(link), "\n  ", " ") // The dialog has its own width.
-	fmt.Fprint(&m.printed, "The link is on your clipboard.\n\n", unwrapped)
+	fmt.Fprint(&m.printed, filemanager.LinkCopied, "\n\n", unwrapped)
 	return nil
 }
 

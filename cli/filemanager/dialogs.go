@@ -25,6 +25,9 @@ const (
 	Failed   Kind = "failed"
 )
 
+// LinkCopied starts the text of a Message that has a Link.
+const LinkCopied = "The link is on your clipboard."
+
 // Message replaces what an action has shown so far.
 type Message struct {
 	Kind Kind   `json:"kind"`
@@ -78,8 +81,8 @@ func (k KDialog) Show(ctx context.Context, m Message) error {
 	}
 	if m.Link != "" && copyWithKlipper(ctx, m.Link) != nil {
 		// The link is a secret, so it must not be on a command line.
-		m.Text = "The clipboard is not available. Copy this link yourself:\n" + m.Link
-		cmd = k.command(ctx, "--textbox", "-", "600", "150")
+		m.Text = "Copy this link:\n" + m.Link + strings.TrimPrefix(m.Text, LinkCopied)
+		cmd = k.command(ctx, "--textbox", "-", "600", "300")
 		cmd.Stdin = strings.NewReader(m.Text)
 	}
 	if err := cmd.Start(); err != nil {

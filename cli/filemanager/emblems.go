@@ -60,6 +60,9 @@ func Emblems(ctx context.Context, svc api.Service, in io.Reader, out io.Writer) 
 			v.apply(r)
 		case st := <-statuses:
 			v.setStatus(st)
+			if st == nil { // Withdrawing the emblems costs the daemon nothing.
+				due = time.After(0)
+			}
 		case <-due:
 			started := time.Now()
 			if err := v.update(ctx); err != nil {
