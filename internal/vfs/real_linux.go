@@ -304,6 +304,12 @@ func (r *realFS) renameIn(from id.Path, src openDir, to id.Path, dst openDir, m 
 
 // renameAt is renameat2. It emulates NoReplace on filesystems without rename flags.
 func renameAt(src int, from id.Path, dst int, to id.Path, m RenameMode) error {
+	if m == Exchange {
+		// The result is the same both ways round, but the events are not. The last one for the destination must be
+		// an arrival, or file managers take the file for deleted.
+		src, dst = dst, src
+		from, to = to, from
+	}
 	err := retry(func() error { return unix.Renameat2(src, from.Base(), dst, to.Base(), renameFlags(m)) })
 	unsupported := err == unix.EINVAL || err == unix.EOPNOTSUPP
 	if m != NoReplace || !unsupported {

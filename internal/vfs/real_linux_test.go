@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"bufio"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -483,5 +484,40 @@ func TestRenameUnderAMovedDirectory(t *testing.T) {
 			}
 			must(t, f.Close())
 		}
+	}
+}
+
+// File managers stop showing a file if the last event for its name says that it was moved away.
+func TestExchangeEndsWithArrival(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	staged, target := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "a")
+	check(os.WriteFile(staged, nil, 0o600))
+	check(os.WriteFile(target, nil, 0o600))
+	watch, err := unix.InotifyInit1(unix.IN_CLOEXEC)
+	check(err)
+	defer unix.Close(watch)
+	_, err = unix.InotifyAddWatch(watch, filepath.Dir(target), unix.IN_MOVE)
+	check(err)
+	src, err := os.Open(filepath.Dir(staged))
+	check(err)
+	defer src.Close()
+	dst, err := os.Open(filepath.Dir(target))
+	check(err)
+	defer dst.Close()
+
+	check(renameAt(int(src.Fd()), "a", int(dst.Fd()), "a", Exchange))
+	events := make([]byte, 4096)
+	n, err := unix.Read(watch, events)
+	check(err)
+	var last unix.InotifyEvent
+	_, err = binary.Decode(events[n/2:], binary.NativeEndian, &last) // There are two of the same size.
+	check(err)
+	if last.Mask != unix.IN_MOVED_TO {
+		t.Errorf("the last event is %#x, want IN_MOVED_TO", last.Mask)
 	}
 }
