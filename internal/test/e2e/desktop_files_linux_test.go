@@ -99,26 +99,32 @@ func (m *fileManager) waitEmblems(want emblemCounts) {
 	m.waitEmblemsThat(fmt.Sprint("the emblems ", want), func(got emblemCounts) bool { return maps.Equal(got, want) })
 }
 
-// onScreen waits until testdata/accessible.py succeeds.
+// access reads or operates the screen as a screen reader would.
+func (m *fileManager) access(verb, text string) error {
+	out, err := m.command("/usr/bin/python3", "testdata/accessible.py", verb, text).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
 func (m *fileManager) onScreen(verb, text string) {
 	m.t.Helper()
-	m.until(verb+" "+text, func() error {
-		out, err := m.command("/usr/bin/python3", "testdata/accessible.py", verb, text).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		return nil
-	})
+	m.until(verb+" "+text, func() error { return m.access(verb, text) })
 }
 
 // choose uses an item in the context menu of the first file.
 func (m *fileManager) choose(item string) {
 	m.t.Helper()
-	m.run("xdotool", "mousemove", strconv.Itoa(m.first.X), strconv.Itoa(m.first.Y), "click", "3")
-	if item == "Versions" {
-		m.screenshot(m.program + "-menu")
-	}
-	m.onScreen("choose", item)
+	m.until("the menu item "+item, func() error {
+		// A click is lost if it only closes the previous menu. The pointer leaves, because it would tint an emblem.
+		m.run("xdotool", "key", "Escape", "mousemove", strconv.Itoa(m.first.X), strconv.Itoa(m.first.Y),
+			"click", "3", "sleep", "1", "mousemove", "1023", "767")
+		if item == "Versions" {
+			m.screenshot(m.program + "-menu")
+		}
+		return m.access("choose", item)
+	})
 }
 
 // answer waits for a dialog, and closes it with a button.
@@ -215,7 +221,7 @@ func TestDesktopFileMenu(t *testing.T) {
 		m.answer("1 of 2 copies", "Cancel")
 		waitContent(t, m.ctx, treePath(node, "Videos/film"), "film")
 		m.choose("Free up space")
-		m.answer("1 of 2 copies", "Free up space")
+		m.answer("Free the space anyway", "Free up space")
 		m.answer("removed 1 file", "Close")
 		m.waitEmblems(nil)
 		waitContent(t, m.ctx, treePath(other, "Videos/film"), "film")
@@ -237,7 +243,7 @@ func TestDesktopHugeDirectory(t *testing.T) {
 		m.open(node, treePath(node, ""))
 		m.until("all files to be selected", func() error {
 			m.run("xdotool", "key", "ctrl+a")
-			return m.command("/usr/bin/python3", "testdata/accessible.py", "find", "20000 items").Run()
+			return m.access("find", "20000 items")
 		})
 		m.run("xdotool", "key", "ctrl+shift+i")
 		m.write("released", "")

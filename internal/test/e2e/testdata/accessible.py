@@ -21,7 +21,7 @@ def search(node, in_dialog):
             return True
     is_item = verb == "choose" and role == "menu item"
     is_button = verb == "press" and role == "push button" and in_dialog
-    if (is_item or is_button) and node.name.replace("_", "") == text:
+    if (is_item or is_button) and node.name.endswith(text):  # GTK 4 repeats a label that has a mnemonic.
         return node.queryAction().doAction(0)
     in_dialog = in_dialog or role in ("dialog", "alert")
     return any(search(child, in_dialog) for child in node if child)
