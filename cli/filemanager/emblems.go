@@ -7,8 +7,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +21,7 @@ import (
 // States without an emblem.
 const (
 	stateNone    api.FileState = "none"    // ignored, or outside the folders
-	stateUnknown api.FileState = "unknown" // in a folder, but the daemon does not answer
+	stateUnknown api.FileState = "unknown" // in a folder, but the daemon does not answer or was not asked
 )
 
 const (
@@ -32,12 +34,19 @@ const (
 	// restFactor is how much longer than an update the following pause is. It keeps a huge directory from
 	// occupying the daemon.
 	restFactor = 3
+
+	// A file manager may never release the directories that the user has left. So only the minLive latest ones
+	// keep their emblems, and earlier ones up to liveBudget files. A directory counts as directoryCost files more.
+	minLive       = 3
+	liveBudget    = 5000
+	directoryCost = 100
 )
 
 // Emblems reports the states of the files that a file manager shows, until in ends.
 //
-// It reads the lines "show URI", when a file appears or changes, and "hide URI". It writes "STATE URI" whenever
-// the state of a shown file changes. That is an api.FileState, "unknown" or "none".
+// It reads the lines "show URI", when a file appears or changes, "hide URI", and "enter URI", when the user turns to
+// a directory. It writes "STATE URI" whenever the state of a shown file changes. That is
+// an api.FileState, "unknown" or "none".
 func Emblems(ctx context.Context, svc api.Service, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -81,7 +90,7 @@ func Emblems(ctx context.Context, svc api.Service, in io.Reader, out io.Writer) 
 
 // request is one line from the file manager.
 type request struct {
-	show      bool
+	verb      string
 	uri       string
 	dir, name string
 	realDir   string // dir without symlinks
@@ -95,8 +104,8 @@ func readRequests(ctx context.Context, in io.Reader, requests chan<- request) {
 		if err != nil {
 			continue
 		}
-		r := request{show: verb == "show", uri: uri, dir: filepath.Dir(path), name: filepath.Base(path)}
-		if r.show {
+		r := request{verb: verb, uri: uri, dir: filepath.Dir(path), name: filepath.Base(path)}
+		if verb == "show" {
 			// This can hang on a network drive. Here, that does not keep other emblems from being withdrawn.
 			r.realDir, _ = filepath.EvalSymlinks(r.dir) // A directory that is gone is in no folder.
 		}
@@ -152,10 +161,13 @@ type view struct {
 	dirs      map[string]*directory
 	status    api.Status // the last one received
 	reachable bool
+	uses      int // counts the requests
 }
 
 type directory struct {
 	realPath string
+	lastUse  int              // a value of view.uses
+	dormant  bool             // beyond liveBudget
 	files    map[string]*file // by URI
 	// stale is true if the states need an update. unsettled is true if they can change although the
 	// status does not, as when a program closes a file without having written to it.
@@ -168,12 +180,19 @@ type file struct {
 }
 
 func (v *view) apply(r request) {
+	v.uses++
+	if r.verb == "enter" {
+		if d := v.dirs[filepath.Join(r.dir, r.name)]; d != nil {
+			d.lastUse = v.uses
+		}
+		return
+	}
 	d := v.dirs[r.dir]
 	if d == nil {
 		d = &directory{files: map[string]*file{}}
 		v.dirs[r.dir] = d
 	}
-	if !r.show {
+	if r.verb == "hide" {
 		delete(d.files, r.uri)
 		if len(d.files) == 0 {
 			delete(v.dirs, r.dir)
@@ -181,6 +200,7 @@ func (v *view) apply(r request) {
 		return
 	}
 	d.realPath = r.realDir
+	d.lastUse = v.uses
 	d.stale = true
 	if d.files[r.uri] == nil {
 		d.files[r.uri] = &file{name: r.name} // Without a state, it is sure to get an answer.
@@ -205,13 +225,18 @@ func (v *view) setStatus(st *api.Status) {
 func (v *view) update(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	for _, d := range v.dirs {
-		if !d.stale {
+	latestFirst := func(a, b *directory) int { return b.lastUse - a.lastUse }
+	cost := 0
+	for i, d := range slices.SortedFunc(maps.Values(v.dirs), latestFirst) {
+		cost += directoryCost + len(d.files)
+		dormant := i >= minLive && cost > liveBudget
+		if !d.stale && dormant == d.dormant {
 			continue
 		}
+		d.dormant = dormant
 		d.stale = false
 		d.unsettled = false
-		states, others := v.statesIn(ctx, d.realPath)
+		states, others := v.statesIn(ctx, d)
 		for uri, f := range d.files {
 			state, isListed := states[f.name]
 			if !isListed {
@@ -227,17 +252,17 @@ func (v *view) update(ctx context.Context) error {
 	return v.out.Flush()
 }
 
-// statesIn returns the states of some names in dir, and the state of all others.
-func (v *view) statesIn(ctx context.Context, dir string) (map[string]api.FileState, api.FileState) {
+// statesIn returns the states of some names in d, and the state of all others.
+func (v *view) statesIn(ctx context.Context, d *directory) (map[string]api.FileState, api.FileState) {
 	roots := map[string]api.FileState{}
 	for _, f := range v.status.Folders {
 		if f.Path == "" {
 			continue
 		}
-		if rel, err := filepath.Rel(f.Path, dir); err == nil && filepath.IsLocal(rel) {
-			return v.statesInFolder(ctx, f, dir)
+		if rel, err := filepath.Rel(f.Path, d.realPath); err == nil && filepath.IsLocal(rel) {
+			return v.statesInFolder(ctx, f, d)
 		}
-		if filepath.Dir(f.Path) != dir {
+		if filepath.Dir(f.Path) != d.realPath {
 			continue
 		}
 		state := stateUnknown
@@ -250,15 +275,15 @@ func (v *view) statesIn(ctx context.Context, dir string) (map[string]api.FileSta
 }
 
 func (v *view) statesInFolder(
-	ctx context.Context, f api.FolderStatus, dir string,
+	ctx context.Context, f api.FolderStatus, d *directory,
 ) (map[string]api.FileState, api.FileState) {
-	if !v.reachable {
+	if !v.reachable || d.dormant {
 		return nil, stateUnknown
 	}
 	if f.State == api.StatePaused || f.State == api.StateHalted { // Nothing looks at its files.
 		return nil, summary.BestState(f, v.status.Cluster)
 	}
-	res, err := api.OpStates.Call(ctx, v.svc, api.WhyRequest{Target: api.Target{Local: api.RawPath(dir)}})
+	res, err := api.OpStates.Call(ctx, v.svc, api.WhyRequest{Target: api.Target{Local: api.RawPath(d.realPath)}})
 	if err != nil {
 		return nil, stateUnknown
 	}

@@ -82,6 +82,7 @@ class States:
     def __init__(self):
         self.files = {}  # weak references, by URI
         self.states = {}
+        self.redrawing = set()  # The file manager asks about these only because we told it to.
         self.start()
 
     def start(self):
@@ -110,12 +111,16 @@ class States:
         uri = file.get_uri()
         if self.file(uri) != file:
             self.files[uri] = file.weak_ref(self.hide, uri)
+        elif uri in self.redrawing:
+            self.redrawing.remove(uri)
+            return
         self.send("show", uri)
 
     def hide(self, uri):
         if self.file(uri) is None:  # Otherwise another file has taken its name.
             self.files.pop(uri, None)
             self.states.pop(uri, None)
+            self.redrawing.discard(uri)
             self.send("hide", uri)
 
     def on_line(self, line):
@@ -129,6 +134,7 @@ class States:
         file = self.file(uri)
         if file is not None and state != self.get(uri):
             self.states[uri] = state
+            self.redrawing.add(uri)
             file.invalidate_extension_info()
 
 
@@ -212,5 +218,7 @@ class LockstepExtension(GObject.GObject, Host.InfoProvider, Host.MenuProvider):
             items.append(item)
         return items
 
-    def get_background_items(self, *_args):
+    def get_background_items(self, *args):
+        if args[-1] is not None:
+            self.states.send("enter", args[-1].get_uri())
         return []
