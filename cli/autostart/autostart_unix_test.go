@@ -42,6 +42,11 @@ func TestEntriesBelongToOneHome(t *testing.T) {
 			t.Errorf("%s lacks %s:\n%s", file, want, entry)
 		}
 	}
+	extension, err := os.ReadFile(filepath.Join(first.DataDir, "nautilus-python/extensions/lockstep.py"))
+	must(t, err)
+	if want := `["/my bin/lockstep", "--home", "/100% \"$a\""]`; !strings.Contains(string(extension), want) {
+		t.Errorf("the extension lacks %s", want)
+	}
 	must(t, first.RemoveLoginEntry())
 	must(t, first.RemoveFiles(desktop.Share()))
 	for _, file := range files {

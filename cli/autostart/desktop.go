@@ -27,7 +27,7 @@ type Desktop struct {
 	ConfigDir, DataDir string
 }
 
-// InstallFiles copies share to DataDir, and makes its desktop entries run Program with Home.
+// InstallFiles copies share to DataDir, and makes its desktop entries and extensions run Program with Home.
 func (d Desktop) InstallFiles(share fs.FS) error {
 	launcher, err := os.ReadFile(filepath.Join(d.DataDir, launcherFile))
 	if err == nil && !d.owns(launcher) {
@@ -46,6 +46,10 @@ func (d Desktop) InstallFiles(share fs.FS) error {
 		if filepath.Ext(name) == ".desktop" {
 			text = strings.ReplaceAll(text, "\nExec=lockstep ", "\nExec="+d.execPrefix())
 			mode = 0o755 // Dolphin refuses a user's service menu otherwise.
+		}
+		if filepath.Ext(name) == ".py" { // Python understands the escapes in Go's strings.
+			command := fmt.Sprintf(`COMMAND = [%q, "--home", %q]`, d.Program, d.Home)
+			text = strings.Replace(text, `COMMAND = ["lockstep"]`, command, 1)
 		}
 		return writeFile(filepath.Join(d.DataDir, name), text, mode)
 	})
