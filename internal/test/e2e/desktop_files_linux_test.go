@@ -242,6 +242,9 @@ func TestDesktopHugeDirectory(t *testing.T) {
 		m.write("bin/lockstep", fmt.Sprintf(held, m.path("released"), binary))
 		m.open(node, treePath(node, ""))
 		m.until("all files to be selected", func() error {
+			if m.program == "nautilus" { // Its files have no focus at first. The pause avoids a double click.
+				m.run("xdotool", "mousemove", "340", "120", "click", "1", "sleep", "1")
+			}
 			m.run("xdotool", "key", "ctrl+a")
 			return m.access("find", "20000 items")
 		})
