@@ -56,6 +56,14 @@ func TestEntriesBelongToOneHome(t *testing.T) {
 	}
 }
 
+func TestProgramWithPercentSign(t *testing.T) {
+	t.Parallel()
+	d := Desktop{Program: "/100%/lockstep", Home: "/home"}
+	if got, want := d.execPrefix(), `env "/100%%/lockstep" --home "/home" `; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestEntrySwitchedOffByDesktop(t *testing.T) {
 	t.Parallel()
 	d := Desktop{Program: "/bin/lockstep", Home: "/home", ConfigDir: t.TempDir()}

@@ -79,7 +79,11 @@ func (d Desktop) owns(entry []byte) bool {
 }
 
 func (d Desktop) execPrefix() string {
-	return quoteExec(d.Program) + " --home " + quoteExec(d.Home) + " "
+	program := quoteExec(d.Program)
+	if strings.Contains(d.Program, "%") { // GLib looks for the program before it unescapes this, and drops the entry.
+		program = "env " + program
+	}
+	return program + " --home " + quoteExec(d.Home) + " "
 }
 
 // quoteExec quotes an argument as "The Exec key" in the Desktop Entry Specification requires.
