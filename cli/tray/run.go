@@ -72,7 +72,8 @@ func perform(ctx context.Context, o Options, chosen action) error {
 		if info, err := os.Stat(string(chosen)); err != nil || !info.IsDir() {
 			return browse(ctx, o, overview)
 		}
-		return desktop.Open(string(chosen))
+		// With the separator, the opener cannot run a file that arrives later, or "x.bat" for "x" as Windows may.
+		return desktop.Open(string(chosen) + string(filepath.Separator))
 	}
 	return nil
 }
