@@ -28,8 +28,8 @@ type Notifier struct {
 	// arrivals gets a value when a program takes a name on the bus, as many do at a login.
 	arrivals chan struct{}
 
-	mu     sync.Mutex
-	clicks map[uint32]func() // by the ID of the notification
+	mu      sync.Mutex
+	waiting map[uint32]Notification // those that stay until they are clicked, by ID
 }
 
 // NewNotifier connects to the user's session, which may not have a desktop yet, or fails with ErrNoDesktop.
@@ -38,7 +38,7 @@ func NewNotifier() (*Notifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Notifier{conn: conn, arrivals: make(chan struct{}, 1), clicks: make(map[uint32]func())}
+	n := &Notifier{conn: conn, arrivals: make(chan struct{}, 1), waiting: make(map[uint32]Notification)}
 	signals := make(chan *dbus.Signal, 64)
 	conn.Signal(signals)
 	go func() {
@@ -118,14 +118,25 @@ func (n *Notifier) Show(ctx context.Context, message Notification) error {
 	defer n.mu.Unlock()
 	var id uint32
 	call := service.CallWithContext(ctx, serviceName+".Notify", 0,
-		"Lockstep", uint32(0), "lockstep", printable(message.Title), body, actions, hints, timeout)
+		"Lockstep", n.waitingID(message.Title), "lockstep", printable(message.Title), body, actions, hints, timeout)
 	if err := call.Store(&id); err != nil {
 		return fmt.Errorf("show a notification: %w", err)
 	}
 	if actions != nil {
-		n.clicks[id] = message.Click
+		n.waiting[id] = message
 	}
 	return nil
+}
+
+// waitingID returns the notification that a new one replaces, or 0. They would otherwise pile up while the user is
+// away. The caller holds mu.
+func (n *Notifier) waitingID(title string) uint32 {
+	for id, earlier := range n.waiting {
+		if earlier.Title == title {
+			return id
+		}
+	}
+	return 0
 }
 
 func (n *Notifier) handle(signal *dbus.Signal) {
@@ -137,16 +148,16 @@ func (n *Notifier) handle(signal *dbus.Signal) {
 	id, _ := signal.Body[0].(uint32)
 	switch signal.Name {
 	case serviceName + ".ActionInvoked":
-		if click := n.clicks[id]; click != nil {
+		if click := n.waiting[id].Click; click != nil {
 			go click()
 		}
 	case serviceName + ".NotificationClosed":
-		delete(n.clicks, id)
+		delete(n.waiting, id)
 	case busName + ".NameOwnerChanged":
 		name, _ := signal.Body[0].(string)
 		oldOwner, _ := signal.Body[1].(string)
 		if name == serviceName && oldOwner != "" {
-			clear(n.clicks) // The next service gives the same IDs to other programs.
+			clear(n.waiting) // The next service gives the same IDs to other programs.
 		}
 		if strings.HasPrefix(name, ":") { // Every client gets such a name.
 			return

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/server/notify"
+	"github.com/lockstep-sync/lockstep/internal/desktop"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -114,6 +115,20 @@ func TestDesktopNotifications(t *testing.T) {
 	d.clickNotification("stopped", "Lockstep has stopped", "limit_up")
 }
 
+func TestDesktopNotificationsDoNotPileUp(t *testing.T) {
+	ctx := testContext(t, time.Minute)
+	d := newDesktop(t, ctx)
+	d.startClickableNotifications()
+	d.enter()
+	screen, err := desktop.NewNotifier()
+	must(t, err)
+	defer screen.Close()
+	for _, body := range []string{"first", "second", "third"} {
+		must(t, screen.Show(ctx, desktop.Notification{Title: "Conflict", Body: body, Click: func() {}}))
+	}
+	d.clickNotification("replaced", "third")
+}
+
 // The notifier runs in the test, where its clock can race ahead of the daemon's.
 func TestDesktopUnsentSaves(t *testing.T) {
 	for index, name := range []string{"committed", "queued", "paused"} {
@@ -165,12 +180,17 @@ func TestDesktopShareNotifications(t *testing.T) {
 	d.clickNotification("share-unsent", "which shares the folder")
 }
 
-// notifyDaysLater shows the notifications of n, with a clock that gains a day at each check.
-func (d *testDesktop) notifyDaysLater(n *harness.Node) {
+// enter makes the test's own process use the desktop.
+func (d *testDesktop) enter() {
 	for _, variable := range d.env {
 		name, value, _ := strings.Cut(variable, "=")
 		d.t.Setenv(name, value)
 	}
+}
+
+// notifyDaysLater shows the notifications of n, with a clock that gains a day at each check.
+func (d *testDesktop) notifyDaysLater(n *harness.Node) {
+	d.enter()
 	now := time.Now()
 	notifier := notify.NewDesktop(notify.DesktopOptions{
 		Home: home.Dir(n.Home), Enabled: func() bool { return true }, Log: slog.Default(),
