@@ -42,6 +42,7 @@ const (
 // Advice and descriptions of the HTTP servers.
 const (
 	HintSignIn    = "run `lockstep ui` to sign in"
+	HintLoginURL  = "open the URL from `lockstep ui --print`"
 	HintUIAddress = "use the address from `lockstep ui`; behind a reverse proxy, run `lockstep config set ui_url URL`"
 	HintRestart   = "if you have upgraded Lockstep, restart the daemon with `lockstep restart`"
 	HelpToken     = "The token from `lockstep ui --json`."

@@ -114,6 +114,9 @@ func Listen(o Options) (*Server, error) {
 // Address returns the HOST:PORT on which the server listens.
 func (s *Server) Address() string { return s.addr.String() }
 
+// localConnKey finds a request's net.Conn in its context, if browsers connect from this machine without a proxy.
+type localConnKey struct{}
+
 // Run serves requests until ctx is done. It returns an error only if the listener fails.
 func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
@@ -123,8 +126,14 @@ func (s *Server) Run(ctx context.Context) error {
 	go uploads.Run(ctx, func(string) bool { return true }) // It has no shares.
 	registerUploads(mux, adminDoor{s.auth, s.node}, uploads)
 	connections := connlimit.New(maxConnections, maxConnections)
+	accept := func(ctx context.Context, conn net.Conn) context.Context {
+		if s.addr.IP.IsLoopback() && s.public.Host == "" {
+			ctx = context.WithValue(ctx, localConnKey{}, conn)
+		}
+		return connections.Accept(ctx, conn)
+	}
 	server := &http.Server{
-		ConnContext: connections.Accept, ConnState: connections.Track,
+		ConnContext: accept, ConnState: connections.Track,
 		Handler: s.protect(mux), ReadTimeout: clientTimeout, MaxHeaderBytes: 64 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelWarn),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/sockowner"
 )
 
 type emptyRequest struct{}
@@ -79,7 +81,13 @@ func registerSite(web huma.API, site siteResponse, a accounts) {
 	post(web, "session", "Describe the caller and its folders", a.session)
 }
 
-func (h handlers) login(_ context.Context, r loginRequest) (loginResponse, error) {
+func (h handlers) login(ctx context.Context, r loginRequest) (loginResponse, error) {
+	// Other users can read the code on the browser's command line, and be faster than the browser.
+	conn, isLocal := ctx.Value(localConnKey{}).(net.Conn)
+	if isLocal && sockowner.IsStranger(conn) {
+		return loginResponse{}, newError(http.StatusUnauthorized,
+			"this login link works only for the user who runs Lockstep", render.HintLoginURL)
+	}
 	if token := h.auth.redeem(r.Code); token != "" {
 		return loginResponse{token}, nil
 	}

@@ -1,0 +1,64 @@
+// Package sockowner finds out which user of this machine has opened a TCP connection.
+package sockowner
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// attempts allows for Linux skipping rows of a table that changes while it is read.
+const attempts = 3
+
+// IsStranger reports whether conn, which a loopback listener has accepted, comes from neither this user nor root.
+// It returns false on systems that cannot tell, which are all but Linux.
+func IsStranger(conn net.Conn) bool {
+	for range attempts {
+		table, err := os.ReadFile("/proc/self/net/tcp")
+		if err != nil {
+			return false
+		}
+		table6, _ := os.ReadFile("/proc/self/net/tcp6") // missing if IPv6 is disabled
+		if uid := owner(string(table)+string(table6), conn.RemoteAddr(), conn.LocalAddr()); uid != "" {
+			return uid != "0" && uid != strconv.Itoa(os.Geteuid())
+		}
+	}
+	// Under WSL, the other end can be a program of Windows.
+	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
+	return !strings.Contains(strings.ToLower(string(release)), "microsoft")
+}
+
+// owner returns the user ID of a socket in table, or "".
+func owner(table string, local, remote net.Addr) string {
+	const localColumn, remoteColumn, stateColumn, uidColumn = 1, 2, 3, 7
+	const established = "01" // A socket that is closing can be listed as root's.
+	locals := spellings(local)
+	remotes := spellings(remote)
+	for line := range strings.Lines(table) {
+		row := strings.Fields(line)
+		if len(row) <= uidColumn || row[stateColumn] != established {
+			continue
+		}
+		if slices.Contains(locals, row[localColumn]) && slices.Contains(remotes, row[remoteColumn]) {
+			return row[uidColumn]
+		}
+	}
+	return ""
+}
+
+// spellings returns how the tables for IPv4 and IPv6 write a TCP address.
+func spellings(address net.Addr) (out []string) {
+	tcp := address.(*net.TCPAddr)
+	for _, ip := range []net.IP{tcp.IP.To4(), tcp.IP.To16()} {
+		var hex []byte
+		for word := range slices.Chunk(ip, 4) {
+			hex = fmt.Appendf(hex, "%08X", binary.NativeEndian.Uint32(word))
+		}
+		out = append(out, fmt.Sprintf("%s:%04X", hex, tcp.Port))
+	}
+	return out
+}
