@@ -23,7 +23,7 @@ func Probe(f FS, dir id.Path) (Capabilities, error) {
 		p.check(err)
 	}
 	// Names come last, because their listing shows that the disk was still there.
-	for _, step := range []func(){p.content, p.metadata, p.attributes, p.links, p.names} {
+	for _, step := range []func(){p.content, p.exchange, p.metadata, p.attributes, p.links, p.names} {
 		if p.err == nil {
 			step()
 		}
@@ -95,12 +95,23 @@ func (p *prober) content() {
 		}
 		p.check(p.create(other, func(to Handle) { p.Reflinks = Clone(to, h) == nil }))
 	}))
-	p.NoExchange = p.refused(p.fs.Rename(p.file, other, Exchange))
 	if h, err := p.fs.Open(other); p.check(err) {
 		_, err = h.Lease()
 		p.NoLeases = errors.Is(err, ErrNotSupported)
 		p.check(h.Close())
 	}
+}
+
+// exchange has files of its own, because a driver that takes the exchange for a plain rename destroys one.
+func (p *prober) exchange() {
+	left, right := p.dir.Join("left"), p.dir.Join("right")
+	p.check(p.create(left, nil))
+	p.check(p.create(right, nil))
+	refused := p.refused(p.fs.Rename(left, right, Exchange))
+	names, err := p.fs.ReadDir(p.dir) // Lstat would find both in the kernel's cache.
+	p.check(err)
+	bothRemain := slices.Contains(names, left.Base()) && slices.Contains(names, right.Base())
+	p.NoExchange = refused || !bothRemain
 }
 
 func (p *prober) metadata() {

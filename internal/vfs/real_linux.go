@@ -302,9 +302,16 @@ func (r *realFS) renameIn(from id.Path, src openDir, to id.Path, dst openDir, m 
 	return pathError("rename", from, mountBusy(err))
 }
 
+// obeysRenameFlags is false for FUSE, whose drivers may take an exchange for a plain rename. The other way round,
+// that would move the user's file away.
+func obeysRenameFlags(dir int) bool {
+	var st unix.Statfs_t
+	return unix.Fstatfs(dir, &st) == nil && st.Type != unix.FUSE_SUPER_MAGIC
+}
+
 // renameAt is renameat2. It emulates NoReplace on filesystems without rename flags.
 func renameAt(src int, from id.Path, dst int, to id.Path, m RenameMode) error {
-	if m == Exchange {
+	if m == Exchange && obeysRenameFlags(dst) {
 		// The result is the same both ways round, but the events are not. The last one for the destination must be
 		// an arrival, or file managers take the file for deleted.
 		src, dst = dst, src
