@@ -62,6 +62,8 @@ func runRestart(ctx context.Context, a *app) error {
 	if status, err := a.daemon.status(ctx); err == nil && status.Node.Version != a.node.Version {
 		fmt.Fprintf(a.out.stderr, "warning: the daemon runs another copy of Lockstep, which has version %s\n",
 			printable(status.Node.Version))
+		fmt.Fprintln(a.out.stderr,
+			"to use this copy, run `lockstep service install` if it is a service, or `lockstep stop` and restart again")
 	}
 	if a.out.json {
 		return printJSON(a.out.stdout, jsonObject{{"home", home}, {"was_running", wasRunning}})
