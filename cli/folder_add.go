@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 func newFolderAddCommand(a *app) *cobra.Command {
@@ -167,7 +169,9 @@ func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 
 // printJoined reports what happens to the existing files of a directory that is added.
 func printJoined(w io.Writer, res api.FolderAddResult) error {
-	if res.Notice != "" {
+	if res.Cause.Is(reason.Paused) {
+		fmt.Fprintln(w, render.Text(res.Cause))
+	} else if res.Notice != "" {
 		fmt.Fprintln(w, printable(res.Notice))
 	}
 	if res.ReadOnly {

@@ -207,6 +207,9 @@ func showStatus(out *printer, st api.Status) error {
 func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	fmt.Fprintf(w, "machine  %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
 		seconds(st.Node.UptimeS), st.Node.Version)
+	if pause := summary.PauseWithoutFolders(st); pause != nil {
+		wrapPhrase(w, "         ", 9, oneLine(render.Text(pause)))
+	}
 	if relay := st.Node.Relay; relay != nil {
 		wrapPhrase(w, "         ", 9, oneLine(render.Text(relay.Cause)))
 	}

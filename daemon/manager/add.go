@@ -94,6 +94,10 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	res.Name = name
 	res.Path = root
 	res.Joined = joined
+	if pause := s.folders.Pause(f); pause.PausedBy != "" { // The user would take the files for protected.
+		res.Cause = pause.Reason(name)
+		res.Notice = api.Message(res.Cause)
+	}
 	if !f.IsZero() {
 		res.ID = f.String()
 	}

@@ -71,22 +71,28 @@ type pauser struct {
 
 // run follows the machine's pause, and ends those of the folders on time, until ctx is done.
 func (p *pauser) run(ctx context.Context) error {
-	for {
+	for ctx.Err() == nil {
 		changed := p.machine.Changed()
 		next, err := p.applyAll()
 		if err != nil && ctx.Err() == nil {
 			return fmt.Errorf("pause or resume the folders: %w", err)
 		}
-		for waiting := true; waiting; {
-			waiting = false
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-changed:
-			case <-p.rescheduled:
-			case <-p.machine.Alarm(next):
-				waiting = !p.machine.IsOver(next)
-			}
+		p.await(ctx, changed, next)
+	}
+	return nil
+}
+
+// await returns when a pause has changed, the time next has come, or ctx is done.
+func (p *pauser) await(ctx context.Context, changed <-chan struct{}, next time.Time) {
+	for !p.machine.IsOver(next) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			return
+		case <-p.rescheduled:
+			return
+		case <-p.machine.Alarm(next):
 		}
 	}
 }

@@ -314,6 +314,9 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	default:
 		out.add(reason.Reason{Code: reason.NoQuorum})
 	}
+	if pause := PauseWithoutFolders(st); pause != nil {
+		out = append(out, pause)
+	}
 	if problem := st.Node.Relay.Problem(); problem != nil {
 		out = append(out, problem)
 	}
@@ -353,6 +356,15 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 		}
 	}
 	return append(out, mountProblems(st.Mounts)...)
+}
+
+// PauseWithoutFolders returns the pause of a machine that has no folder to report it, or nil. Such a machine may
+// still store the history of all the others.
+func PauseWithoutFolders(st api.Status) *reason.Reason {
+	if st.Node.PausedBy == "" || len(st.Folders) > 0 {
+		return nil
+	}
+	return st.Node.Pause.Reason("")
 }
 
 func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {

@@ -193,7 +193,8 @@ export function AddFolderDialog({ name = "" }) {
     const unmatched = result.unmatched
       ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings`
       : "";
-    notify(`Added ${result.name}${unmatched}${translated(result.stignore)}${saved}${next}`);
+    const paused = result.cause?.code === "paused" ? ". It syncs when this machine's pause ends" : "";
+    notify(`Added ${result.name}${paused}${unmatched}${translated(result.stignore)}${saved}${next}`);
   }
 
   const { status } = useStore(live);

@@ -281,6 +281,7 @@ export function Problems({ status, only }) {
     if (problem.code === "remote_writer_lost") return null; // LostRemotes shows it.
     if (problem.code === "urgent_alert") return null; // See Alerts.
     if (problem.cause?.code === "files_stranded") return null; // See Stranded.
+    if (problem.code === "paused") return null; // See MachinePause.
     if (!only && problem.cause?.code === "paused" && problem.cause.cause) return null; // See MachinePause.
     if (only && problem.folder && problem.folder !== only) return null;
     const {
