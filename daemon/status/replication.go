@@ -45,6 +45,12 @@ func describeReplication(
 	}
 	var complete, lacking []string
 	behind := make(map[reason.Code][]string)
+	var paused []string
+	for _, k := range r.Keepers {
+		if obstacle(k) == reason.KeepersPaused {
+			paused = append(paused, name(k.Writer))
+		}
+	}
 	candidates := 0
 	for _, k := range r.Keepers {
 		if !k.IsBucket() {
@@ -69,6 +75,8 @@ func describeReplication(
 		case !k.Active:
 		case code != "":
 			behind[code] = append(behind[code], name(k.Writer))
+		case len(k.Missing) > 0 && len(paused) > 0: // A paused machine hands out nothing, and may well have them.
+			behind[reason.KeepersPaused] = append(behind[reason.KeepersPaused], paused...)
 		case len(k.Missing) > 0:
 			behind[reason.KeepersIncomplete] = append(behind[reason.KeepersIncomplete], k.Name)
 		default:

@@ -79,3 +79,16 @@ func TestAdviceWithoutAnyKeeper(t *testing.T) {
 		t.Errorf("got %q, want the advice to store history", got)
 	}
 }
+
+func TestPausedSourceIsNoDamage(t *testing.T) {
+	source, receiver := id.Node{'a'}, id.Node{'b'}
+	r := meta.Replication{Copies: 2, Head: 5, Keepers: []command.Keeper{
+		{ID: receiver, Writer: receiver, Active: true, Watermark: 5, Missing: []command.Span{command.SpanOf(3, 4)}},
+		{ID: source, Writer: source, Active: true, Watermark: 5},
+	}}
+	obstacles := map[id.Node]reason.Code{source: reason.KeepersPaused}
+	state := describeReplication("docs", r, id.Node.Short, func(k command.Keeper) reason.Code { return obstacles[k.ID] })
+	if got := render.Text(state.Reasons...); strings.Contains(got, "verify") || !strings.Contains(got, "paused on") {
+		t.Errorf("got %q, want the pause as the cause", got)
+	}
+}
