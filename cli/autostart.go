@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/cli/autostart"
+	"github.com/lockstep-sync/lockstep/cli/tray"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	desktopfiles "github.com/lockstep-sync/lockstep/packaging/desktop"
@@ -229,6 +230,7 @@ func (s *autostarter) addToDesktop(ctx context.Context) error {
 			return err
 		}
 	}
+	tray.ExplainAbsence(ctx)
 	return startTray(s.app, s.home)
 }
 

@@ -22,8 +22,9 @@ const (
 	// hostName is the name on the session bus of the panel that shows icons.
 	hostName = "org.kde.StatusNotifierWatcher"
 
-	noHost = `this desktop has no tray at the moment; the icon will appear as soon as it has one
-on GNOME, install and turn on the extension "AppIndicator and KStatusNotifierItem Support"`
+	noHost = "this desktop has no tray at the moment; the icon will appear as soon as it has one\n" + gnomeAdvice
+
+	gnomeAdvice = `on GNOME, install and turn on the extension "AppIndicator and KStatusNotifierItem Support"`
 )
 
 var errNoDesktop = fmt.Errorf("%w to show an icon in; use `lockstep status` instead", desktop.ErrNoDesktop)
@@ -67,6 +68,26 @@ func Run(ctx context.Context, o Options) error {
 	return serve(ctx, o, m)
 }
 
+// ExplainAbsence shows a notification if the desktop has no tray. It is for the moment at which the user asks for
+// the icon: at each login it would nag, and the panel may merely be late.
+func ExplainAbsence(ctx context.Context) {
+	bus, err := desktop.SessionBus()
+	if err != nil {
+		return
+	}
+	defer bus.Close()
+	if exists, err := hasHost(ctx, bus); err != nil || exists {
+		return
+	}
+	_ = desktop.Notify(ctx, "This desktop has no tray for Lockstep's icon",
+		"Your files sync all the same. To see the icon "+gnomeAdvice+".")
+}
+
+func hasHost(ctx context.Context, bus *dbus.Conn) (exists bool, err error) {
+	err = bus.BusObject().CallWithContext(ctx, "org.freedesktop.DBus.NameHasOwner", 0, hostName).Store(&exists)
+	return exists, err
+}
+
 // awaitHost returns when there is a tray, or ctx is done. At login, the panel may well start later than this program.
 func awaitHost(ctx context.Context, bus *dbus.Conn, messages io.Writer) error {
 	signals := make(chan *dbus.Signal, 1)
@@ -76,8 +97,8 @@ func awaitHost(ctx context.Context, bus *dbus.Conn, messages io.Writer) error {
 		return err
 	}
 	for first := true; ; first = false {
-		var exists bool
-		if err := bus.BusObject().Call("org.freedesktop.DBus.NameHasOwner", 0, hostName).Store(&exists); err != nil {
+		exists, err := hasHost(ctx, bus)
+		if err != nil && ctx.Err() == nil {
 			return err
 		}
 		if exists {

@@ -12,3 +12,6 @@ func Run(context.Context, Options) error {
 	return errors.New("the tray icon is available only on Linux and Windows; " +
 		"`lockstep ui` shows the state of your folders in a browser")
 }
+
+// ExplainAbsence does nothing, because nothing promises an icon here.
+func ExplainAbsence(context.Context) {}

@@ -124,3 +124,6 @@ func encodeIcon(picture image.Image) ([]byte, error) {
 	}
 	return append(file, images.Bytes()...), nil
 }
+
+// ExplainAbsence does nothing, because Windows always has a tray.
+func ExplainAbsence(context.Context) {}

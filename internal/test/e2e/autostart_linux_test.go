@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,7 +28,7 @@ func TestDesktopAutostart(t *testing.T) {
 	d := newDesktop(t, ctx)
 	requirePrograms(t, "gio", "desktop-file-validate")
 	b := newBrowser(t, ctx)
-	d.startPanel()
+	d.startClickableNotifications()
 	d.write("bin/systemctl", "#!/bin/sh\nexit 1\n") // This also protects the host's own systemd.
 	d.write("home/.local/share/lockstep/config.toml", "listen = \""+freeAddress(t)+"\"\n")
 	d.env = append(d.env, "LOCKSTEP_UI_PORT=0", "LOCKSTEP_HOME=", "LOCKSTEP_AUTOSTART=",
@@ -50,9 +51,22 @@ func TestDesktopAutostart(t *testing.T) {
 		t.Fatalf("set-up has not added the login entry:\n%s", report)
 	}
 
+	d.clickNotification("no-tray", "AppIndicator")
+	d.startPanel()
+	d.useTrayMenu("paused", "autostart-tray", "key End Return") // Quit
+	d.until("the tray to quit", func() error {
+		var names []string
+		must(t, d.bus.BusObject().Call("org.freedesktop.DBus.ListNames", 0).Store(&names))
+		if strings.Contains(strings.Join(names, " "), "StatusNotifierItem-") {
+			return errors.New("it is still on the bus")
+		}
+		return nil
+	})
+
 	d.run(binary, "stop")
 	launch(loginEntry)
 	d.until("the daemon", func() error { return d.command(binary, "status").Run() })
+	d.waitTrayIcon("paused")
 
 	must(t, os.Remove(loginEntry))
 	must(t, os.Remove(d.path("opened")))
@@ -62,6 +76,11 @@ func TestDesktopAutostart(t *testing.T) {
 	b.audit("autostart-warning")
 	b.click("Start automatically")
 	b.seeNo(warning)
+
+	b.click("Machine settings", "Start Lockstep automatically")
+	b.see(warning)
+	b.click("Start Lockstep automatically")
+	b.see("Lockstep starts when you log in")
 
 	d.run(binary, "service", "uninstall")
 	if _, err := os.Stat(loginEntry); err == nil {
