@@ -96,7 +96,7 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 		if only := f.Settings[api.SettingOnly]; only != "" && only != "*" {
 			path += "  only=" + printable(only)
 		}
-		t.add(f.Name, state, count(f.HeadRevision), count(f.Files), size(int64(f.Bytes)), path)
+		t.add(cmp.Or(f.Title, f.Name), state, count(f.HeadRevision), count(f.Files), size(int64(f.Bytes)), path)
 	}
 	return t.print(a.out.stdout)
 }

@@ -259,14 +259,15 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 // writeFolders describes each folder, after an empty line.
 func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 	for _, f := range st.Folders {
+		title := cmp.Or(f.Title, f.Name)
+		indent := strings.Repeat(" ", displayWidth(title)+2)
 		var phrase strings.Builder
-		wrapPhrase(&phrase, "", len(f.Name)+2, printable(f.Summary))
+		wrapPhrase(&phrase, "", len(indent), printable(f.Summary))
 		text := strings.TrimSuffix(phrase.String(), "\n")
 		if colour {
 			text = paintSummary(f, text)
 		}
-		fmt.Fprintf(w, "\n%s  %s\n", f.Name, text)
-		indent := strings.Repeat(" ", len(f.Name)+2)
+		fmt.Fprintf(w, "\n%s  %s\n", title, text)
 		isStoppedShare := f.Share != nil && f.State == api.StateHalted
 		nodeStopped := st.Cluster.Halted || isStoppedShare
 		if nodeStopped && f.Files == 0 { // A stopped node has not counted its files.
@@ -317,41 +318,42 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 
 // writeFolderDetails lists a folder's blocked, held and local-only changes.
 func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
+	title := cmp.Or(f.Title, f.Name) // Commands keep the name, which needs no quotes.
 	if len(f.Blocked) > 0 {
-		fmt.Fprintf(w, "\nblocked in %s (see `lockstep why PATH` for details):\n", f.Name)
+		fmt.Fprintf(w, "\nblocked in %s (see `lockstep why PATH` for details):\n", title)
 		printPaths(w, f.Blocked)
 	}
 	if t := f.Tentative; t != nil && len(t.Waiting) > 0 {
-		fmt.Fprintf(w, "\nwaiting in %s:\n", f.Name)
+		fmt.Fprintf(w, "\nwaiting in %s:\n", title)
 		printPaths(w, t.Waiting)
 		if more := t.WaitingPaths() - len(t.Waiting); more > 0 {
 			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
 		}
 	}
 	for _, h := range f.Held {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", f.Name, formatTime(h.Since), oneLine(h.Reason)))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", title, formatTime(h.Since), oneLine(h.Reason)))
 	}
 	if len(f.Held) > 0 {
 		wrapPhrase(w, "  ", 2, fmt.Sprintf("commit the deletions with `lockstep folder allow %s`, or restore the files with `lockstep folder revert %s`", f.Name, f.Name))
 	}
 	if len(f.LocalOnly) > 0 && isRevoked(f) {
-		fmt.Fprintf(w, "\nchanges in %s that the owner does not have, and that stay on this machine:\n", f.Name)
+		fmt.Fprintf(w, "\nchanges in %s that the owner does not have, and that stay on this machine:\n", title)
 		printPaths(w, f.LocalOnly)
 	} else if len(f.LocalOnly) > 0 && f.Mode != "receive" {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `lockstep folder allow %s`, or restore them with `lockstep folder revert %s`):", f.Name, f.Name, f.Name))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `lockstep folder allow %s`, or restore them with `lockstep folder revert %s`):", title, f.Name, f.Name))
 		printPaths(w, f.LocalOnly)
 	} else if len(f.LocalOnly) > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `lockstep folder revert %s`):", f.Name, f.Name))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `lockstep folder revert %s`):", title, f.Name))
 		printPaths(w, f.LocalOnly)
 	}
 	if len(f.UnsentPaths) > 0 {
-		fmt.Fprintf(w, "\nthe changes in %s that have not been sent include:\n", f.Name)
+		fmt.Fprintf(w, "\nthe changes in %s that have not been sent include:\n", title)
 		for _, p := range f.UnsentPaths {
 			fmt.Fprintf(w, "  %q\n", p)
 		}
 	}
 	if f.Withheld > 0 {
-		fmt.Fprintf(w, "\nnot installed in %s, because they could do harm on this machine:\n", f.Name)
+		fmt.Fprintf(w, "\nnot installed in %s, because they could do harm on this machine:\n", title)
 		for _, p := range f.WithheldPaths {
 			fmt.Fprintf(w, "  %q\n", p)
 		}
@@ -364,23 +366,24 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		writeSkipped(w, f)
 	}
 	if f.UnprotectedBytes > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this machine's files and has not been copied into history or to another machine yet", f.Name, size(f.UnprotectedBytes)))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this machine's files and has not been copied into history or to another machine yet", title, size(f.UnprotectedBytes)))
 	}
 }
 
 // writePeerDetails lists what other nodes cannot sync.
 func writePeerDetails(w *strings.Builder, f api.FolderStatus) {
+	title := cmp.Or(f.Title, f.Name)
 	for _, n := range f.Nodes {
 		if n.Self || !n.Active() {
 			continue
 		}
 		if n.Error != "" {
-			wrapPhrase(w, "\n", 2, fmt.Sprintf("%s is halted on %q: %s", f.Name, n.Name, printable(n.Error)))
+			wrapPhrase(w, "\n", 2, fmt.Sprintf("%s is halted on %q: %s", title, n.Name, printable(n.Error)))
 		}
 		if len(n.Paths) == 0 {
 			continue
 		}
-		fmt.Fprintf(w, "\nnot synced in %s on %q:\n", f.Name, n.Name)
+		fmt.Fprintf(w, "\nnot synced in %s on %q:\n", title, n.Name)
 		printPaths(w, n.Paths)
 		if more := n.Blocked + n.NeverSynced + n.LocalOnly - len(n.Paths); more > 0 {
 			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))

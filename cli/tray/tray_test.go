@@ -121,3 +121,35 @@ func TestFollowerWaitsForChanges(t *testing.T) {
 		}
 	})
 }
+
+func TestMachineThatIsOffIsNoAlarm(t *testing.T) {
+	for name, c := range map[string]struct {
+		folder api.FolderStatus
+		online bool
+		want   state
+	}{
+		"nothing saved":      {folder: api.FolderStatus{Tentative: &api.Tentative{}}, want: paused},
+		"saves wait":         {folder: api.FolderStatus{Tentative: &api.Tentative{OwnSaves: 2}}, want: paused},
+		"not noticed yet":    {folder: api.FolderStatus{State: api.StateIdle}, want: paused},
+		"reading":            {folder: api.FolderStatus{Tentative: &api.Tentative{Unsaved: 1}}, want: working},
+		"too many saves":     {folder: api.FolderStatus{Tentative: &api.Tentative{Full: true}}, want: attention},
+		"on, but no history": {folder: api.FolderStatus{Tentative: &api.Tentative{}}, online: true, want: attention},
+	} {
+		st := api.Status{Folders: []api.FolderStatus{c.folder}}
+		st.Cluster.Nodes = []api.ClusterMember{{Name: "desk", Role: "voter", Online: c.online}}
+		summary.CompleteStatus(&st, time.Now())
+		if got := viewOf(st, nil); got.state != c.want {
+			t.Errorf("%s: got %+v, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestFoldersHaveTheirTitles(t *testing.T) {
+	st := statusWith(api.FolderStatus{Name: "folder-08ad19", Title: "写真", ConflictsOpen: 1})
+	v := viewOf(st, []api.RecentChange{{Folder: "folder-08ad19", Count: 2}})
+	for _, line := range []entry{v.folders[0], v.details[0], v.recent[0]} {
+		if !strings.Contains(line.label, "写真") {
+			t.Errorf("the menu has %q", line.label)
+		}
+	}
+}

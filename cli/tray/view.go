@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 const (
@@ -85,14 +86,20 @@ func viewOfError(err error) view {
 
 func viewOf(st api.Status, recent []api.RecentChange) view {
 	v := view{recent: recentEntries(st.Folders, recent)}
-	var busy, resting []entry
+	var busy, resting, waiting []entry
 	for _, f := range st.Folders {
-		v.folders = append(v.folders, entry{f.Name, openDirectory(f.Path)})
+		title := cmp.Or(f.Title, f.Name)
+		v.folders = append(v.folders, entry{title, openDirectory(f.Path)})
 		switch {
 		case f.State == api.StatePaused:
-			resting = append(resting, entry{f.Name + ": paused" + render.PauseEnd(f.Pause.Reason(f.Name)), overview})
+			resting = append(resting, entry{title + ": paused" + render.PauseEnd(f.Pause.Reason(f.Name)), overview})
+		case awaitsMachines(st.Cluster) && hasDoneAllItCan(f):
+			repeatsHeadline := f.Reasons[0].Is(reason.NewSavesAwaitHistory) || f.Reasons[0].Is(reason.CannotCommit)
+			if !repeatsHeadline {
+				waiting = append(waiting, entry{title + ": " + render.Message(f.Reasons[0]), overview})
+			}
 		case !f.InSync:
-			busy = append(busy, entry{f.Name + ": " + f.Summary, overview})
+			busy = append(busy, entry{title + ": " + f.Summary, overview})
 		}
 	}
 	v.folders = atMost(maxFolders, v.folders)
@@ -113,6 +120,8 @@ func viewOf(st api.Status, recent []api.RecentChange) view {
 		v.say(paused, "Paused"+render.PauseEnd(st.Node.Pause.Reason("")), nil)
 	case len(busy) > 0:
 		v.say(working, "Not in sync yet", slices.Concat(busy, resting))
+	case awaitsMachines(st.Cluster):
+		v.say(paused, "Waiting for another machine", slices.Concat(absentMachines(st.Cluster), waiting, resting))
 	case len(resting) > 0:
 		v.say(paused, "Paused", resting)
 	case len(st.Folders) == 0:
@@ -121,6 +130,18 @@ func viewOf(st api.Status, recent []api.RecentChange) view {
 		v.say(synced, "In sync", absentMachines(st.Cluster))
 	}
 	return v
+}
+
+// awaitsMachines reports whether history waits for machines that are off, as it does daily in a household of two.
+func awaitsMachines(c api.ClusterStatus) bool { return summary.QuorumAdvice(c) != nil }
+
+// hasDoneAllItCan reports whether nothing moves in f until more machines are online.
+func hasDoneAllItCan(f api.FolderStatus) bool {
+	standstills := []reason.Code{
+		reason.NewSavesAwaitHistory, reason.SavesAwaitHistory, reason.SyncedWith,
+		reason.CannotCommit, reason.ChangesQueued,
+	}
+	return len(f.Reasons) > 0 && slices.ContainsFunc(standstills, f.Reasons[0].Is)
 }
 
 func (v *view) say(s state, headline string, details []entry) {
@@ -139,12 +160,14 @@ func atMost(limit int, entries []entry) []entry {
 
 func problemEntries(st api.Status) (out []entry) {
 	for _, problem := range st.Problems {
+		label := render.Message(summary.Titled(st.Folders, problem))
 		switch {
 		case problem.Is(reason.Paused), problem.Cause.Is(reason.Paused): // That has an icon of its own.
+		case problem.Is(reason.NoQuorum) && awaitsMachines(st.Cluster): // So has that.
 		case problem.Cause.Is(reason.ConflictsOpen):
-			out = append(out, entry{render.Message(problem), openPage("/conflicts")})
+			out = append(out, entry{label, openPage("/conflicts")})
 		default:
-			out = append(out, entry{render.Message(problem), overview})
+			out = append(out, entry{label, overview})
 		}
 	}
 	return out
@@ -169,7 +192,7 @@ var pastTense = map[string]string{"create": "added", "rename": "moved", "delete"
 // recentEntries has no ages, because those would need a timer.
 func recentEntries(folders []api.FolderStatus, changes []api.RecentChange) (out []entry) {
 	for _, change := range changes {
-		what := path.Base(path.Join(change.Folder, change.Path))
+		what := path.Base(path.Join(summary.Title(folders, change.Folder), change.Path))
 		if change.Count > 0 {
 			what = fmt.Sprintf("%d files in %s", change.Count, what)
 		}

@@ -77,12 +77,12 @@ func (d *digest) check(ctx context.Context, st api.Status, now time.Time, show f
 	conflictMarks := maps.Clone(d.saved.Conflicts)
 	if !d.pauses(topicConflict, now) {
 		for _, e := range d.conflicts.newConflicts(ctx, st, conflictMarks) {
-			due = append(due, conflictItem(e))
+			due = append(due, conflictItem(st.Folders, e))
 		}
 	}
 	var alerts []uint64
 	for _, a := range st.Alerts {
-		switch news := alertItem(a); {
+		switch news := alertItem(st.Folders, a); {
 		case slices.Contains(d.saved.Alerts, a.ID), isOwnRequest(a, st.Node.Name):
 		case d.pauses(news.topic, now):
 			continue

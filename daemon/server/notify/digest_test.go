@@ -215,3 +215,12 @@ func TestRestartLoopIsShownOnce(t *testing.T) {
 	}
 	l.expect(0, "address in use")
 }
+
+func TestFoldersHaveTheirTitles(t *testing.T) {
+	l := newLaptop(t)
+	l.docs.Title = "Docs"
+	l.docs.ConflictsOpen = 1
+	l.expect(time.Hour, "in Docs was changed")
+	l.docs.Held = []api.Held{{Deletes: 60, Since: l.now}}
+	l.expect(time.Hour, "gone from Docs")
+}

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 const (
@@ -88,14 +90,15 @@ func combine(items []item) (m message) {
 	return m
 }
 
-func conflictItem(e event) item {
-	text := fmt.Sprintf("“%.80s” in %s was changed in two places. Choose what to keep.", path.Base(e.Path), e.Folder)
+func conflictItem(folders []api.FolderStatus, e event) item {
+	folder := summary.Title(folders, e.Folder)
+	text := fmt.Sprintf("“%.80s” in %s was changed in two places. Choose what to keep.", path.Base(e.Path), folder)
 	return item{topic: topicConflict, text: text, page: "/conflicts"}
 }
 
 // alertItem gives dangers a topic of their own, so that they do not wait for the pause after harmless news.
-func alertItem(a api.Alert) item {
-	news := item{topic: topicAlert, text: render.Message(a.Cause) + ".", page: overviewPage}
+func alertItem(folders []api.FolderStatus, a api.Alert) item {
+	news := item{topic: topicAlert, text: render.Message(summary.Titled(folders, a.Cause)) + ".", page: overviewPage}
 	if a.Urgent || hasCode(a.Cause, reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles) {
 		news.topic = topicDanger
 	}
@@ -112,10 +115,11 @@ func isOwnRequest(a api.Alert, self string) bool {
 }
 
 func unsentItem(f api.FolderStatus) item {
-	text := fmt.Sprintf("What you saved in %s has reached no other machine for over a day. ", f.Name)
+	folder := cmp.Or(f.Title, f.Name)
+	text := fmt.Sprintf("What you saved in %s has reached no other machine for over a day. ", folder)
 	switch {
 	case f.State == api.StatePaused:
-		text = fmt.Sprintf("%s is still paused, so anything that you saved there has reached no other machine.", f.Name)
+		text = fmt.Sprintf("%s is still paused, so anything that you saved there has reached no other machine.", folder)
 	case f.Share != nil:
 		text += fmt.Sprintf("It is waiting for %s, which shares the folder.", f.Share.Owner)
 	default:
@@ -143,10 +147,10 @@ func conditionItems(st api.Status) (out []item) {
 			continue
 		case e.Cause.Is(reason.Halted):
 			c.topic = topicStopped
-			c.text = describe(e.Folder, e.Cause.Cause)
+			c.text = describe(summary.Title(st.Folders, e.Folder), e.Cause.Cause)
 		default:
 			c.topic = topicProblem
-			c.text = describe(e.Folder, e.Cause)
+			c.text = describe(summary.Title(st.Folders, e.Folder), e.Cause)
 		}
 		out = append(out, c)
 	}
@@ -158,14 +162,15 @@ func conditionItems(st api.Status) (out []item) {
 
 func folderItems(f api.FolderStatus) (out []item) {
 	page := api.FolderPage(f.Name, "files", "")
+	folder := cmp.Or(f.Title, f.Name)
 	for _, h := range f.Held {
 		const format = "%d files are gone from %s. The other machines keep them until you confirm that or bring them back."
 		key := fmt.Sprintf("held/%s/%d", f.ID, h.Since.Unix()) // The next deletion is news, however soon it comes.
-		out = append(out, item{topic: topicHeld, text: fmt.Sprintf(format, h.Deletes, f.Name), page: page, key: key})
+		out = append(out, item{topic: topicHeld, text: fmt.Sprintf(format, h.Deletes, folder), page: page, key: key})
 	}
 	if f.Share != nil && f.Share.State == api.LinkStopped && f.Share.Cause != nil {
 		out = append(out, item{
-			topic: topicStopped, text: describe(f.Name, f.Share.Cause), page: page,
+			topic: topicStopped, text: describe(folder, f.Share.Cause), page: page,
 			key: string(reason.Halted) + "/" + f.Name, delay: stoppedDelay,
 		})
 	}

@@ -194,7 +194,7 @@ export function AddFolderDialog({ name = "" }) {
       ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings`
       : "";
     const paused = result.cause?.code === "paused" ? ". It syncs when this machine's pause ends" : "";
-    notify(`Added ${result.name}${paused}${unmatched}${translated(result.stignore)}${saved}${next}`);
+    notify(`Added ${titleOf(result.name)}${paused}${unmatched}${translated(result.stignore)}${saved}${next}`);
   }
 
   const { status } = useStore(live);
@@ -209,14 +209,15 @@ export function AddFolderDialog({ name = "" }) {
     onValue=${edit("name")}
     help="Choose one of your other machines' folders to sync with it."
   />`;
+  const nameField = html`<${Field}
+    label="Name"
+    value=${request.name}
+    onValue=${edit("name")}
+    help="Folders with the same name sync with each other. The default is the directory's name."
+  />`;
   const form = html`${!name && existing.length > 0 && chooser}
     <${DirectoryField} value=${request.path} onValue=${edit("path")} help="The directory to sync on this machine." />
-    <${Field}
-      label="Name"
-      value=${request.name}
-      onValue=${edit("name")}
-      help="Folders with the same name sync with each other. The default is the directory's name."
-    />
+    ${!name && nameField}
     <${Field}
       label="Direction"
       options=${directions}
@@ -234,7 +235,7 @@ export function AddFolderDialog({ name = "" }) {
   let submit = "Add";
   if (merge) submit = "Merge";
   else if (estimate) submit = fits(estimate) ? "Start syncing" : "Add anyway";
-  return html`<${Dialog} title="Add a folder" submit=${submit} action=${add}>
+  return html`<${Dialog} title=${name ? `Sync ${titleOf(name)} here` : "Add a folder"} submit=${submit} action=${add}>
     ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status?.cluster.notice}</p>`}
     ${merge ? html`<${MergePlan} ...${merge} />` : form} ${estimate && html`<${Estimate} estimate=${estimate} />`}
     ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history." />`}
