@@ -8,8 +8,10 @@ import (
 
 // withoutFailpoint lists the functions that need no failpoint, grouped by reason.
 var withoutFailpoint = map[string][]string{
-	"touches only Lockstep's own files": {"removeStaleParts", "finish", "openCrashLog", "runCommit", "mergeWithTool", "write"},
-	"never replaces an existing entry":  {"ensureFolder", "writeManPages"},
+	"touches only Lockstep's own files": {
+		"removeStaleParts", "finish", "openCrashLog", "runCommit", "mergeWithTool", "write", "disable",
+	},
+	"never replaces an existing entry": {"ensureFolder", "writeManPages"},
 }
 
 // A function that modifies the user's files must first hit a failpoint, so that tests can
