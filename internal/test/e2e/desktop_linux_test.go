@@ -147,9 +147,6 @@ func (d *testDesktop) startNotifications() *desktopProcess {
 	return daemon
 }
 
-// inSession is an option for newCluster and startCluster that puts all nodes into the session.
-func (d *testDesktop) inSession(o *harness.Options) { o.Env = append(o.Env, d.env...) }
-
 func (d *testDesktop) path(name string) string { return filepath.Join(d.dir, name) }
 
 // write creates an executable file in the session's directory. HOME is "home" there, and "bin" is on PATH.
