@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/server/metrics"
 	"github.com/lockstep-sync/lockstep/daemon/server/notify"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 // monitor calls run while serving the web UI and metrics and sending notifications, as configured. All
@@ -39,7 +40,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		}
 	}()
 	if d.opts.Desktop {
-		desktop = newDesktop(d.opts, func() bool { return d.live.Get().Notifications })
+		desktop = newDesktop(d.opts, d.notifiesDesktop)
 		wg.Go(func() { desktop.Run(monitorCtx) })
 	}
 	if len(settings.NotifyCommand) > 0 {
@@ -90,4 +91,13 @@ func ShowFailedStart(ctx context.Context, dir string, cause error) {
 
 func newDesktop(o RunOptions, enabled func() bool) *notify.Desktop {
 	return notify.NewDesktop(notify.DesktopOptions{Home: home.Dir(o.Home), Enabled: enabled, Now: time.Now, Log: o.Log})
+}
+
+// notifiesDesktop applies the setting notifications. Until the upgrade is finished that cannot be turned off, so its
+// default does not apply.
+func (d *daemon) notifiesDesktop() bool {
+	if cfg, err := d.home.LoadConfig(); err == nil && cfg.Level < level.Desktop {
+		return false
+	}
+	return d.live.Get().Notifications
 }

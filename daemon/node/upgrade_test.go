@@ -128,3 +128,18 @@ func TestVersionsAreForgottenAfterGoingBack(t *testing.T) {
 		t.Errorf("the node still believes in %+v", got)
 	}
 }
+
+func TestDesktopNotificationsWaitForTheUpgrade(t *testing.T) {
+	t.Parallel()
+	n := startAtFloor(t, time.Now)
+	d := &daemon{home: n.home, live: n.metered.live}
+	if d.notifiesDesktop() {
+		t.Error("notifications are on while they cannot be turned off")
+	}
+	if err := n.transport.Levels.Raise(level.Desktop); err != nil {
+		t.Fatal(err)
+	}
+	if !d.notifiesDesktop() {
+		t.Error("notifications are off after the upgrade")
+	}
+}

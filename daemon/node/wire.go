@@ -92,6 +92,7 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	})
 	n.members.OnChange = n.membersChanged
 	n.membersChanged()
+	n.metered.setLevel(n.cfg.Level)
 	return nil
 }
 
@@ -100,6 +101,7 @@ func (n *node) saveLevel(l level.Level, from id.Node) error {
 	if err := n.home.UpdateConfig(func(c *home.Config) { c.Level = l }); err != nil {
 		return err
 	}
+	n.metered.setLevel(l)
 	if !n.quorum.LogEmpty() { // A node that has just joined only learns its cluster's level.
 		n.log.Info("the upgrade is finished; older versions can no longer sync with this machine",
 			"new_level", int(l), "from", n.members.Name(from))
