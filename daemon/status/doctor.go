@@ -62,6 +62,7 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 		f.Folders = append(f.Folders, fact)
 	}
 	slices.SortFunc(f.Folders, func(a, b doctor.Folder) int { return strings.Compare(a.Name, b.Name) })
+	f.Pause = d.Folders.MachinePause()
 	f.Members = d.memberFacts(ctx)
 	d.Process.Mapper.Refresh(ctx)
 	f.Node = d.nodeFacts()
@@ -164,7 +165,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	w := e.Inspect().Watching()
 	facts := doctor.Folder{
 		Name: rec.Name, Root: info.Root, Dirs: totals.Dirs, Unwatched: w.Unwatched, WatchError: w.Why, PendingBytes: info.PendingBytes,
-		Waiting: len(info.Tentative.Waiting), QueueFull: info.Tentative.Full,
+		Waiting: len(info.Tentative.Waiting), QueueFull: info.Tentative.Full, Pause: d.Folders.Pause(f),
 	}
 	if info.Phase == folder.StateHalted && info.Err != nil {
 		facts.Halted = render.Text(haltCause(info.Err).InFolder(rec.Name))

@@ -162,7 +162,8 @@ func (s *Service) prepareUndo(
 	}
 	offline, err = s.saveChanges(ctx, by, e)
 	if err != nil {
-		return false, s.quorum.CommitError("save local changes before the undo", err, "nothing was undone")
+		err = s.quorum.CommitError("save local changes before the undo", err, "nothing was undone")
+		return false, author.NamePausedFolder(err, f.Name)
 	}
 	return offline, nil
 }

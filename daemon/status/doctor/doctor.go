@@ -29,6 +29,7 @@ type Facts struct {
 	Remotes []api.Remote
 
 	Autostart api.Autostart
+	Pause     api.Pause // that of the whole machine
 }
 
 // Home describes the node's home directory.
@@ -104,6 +105,7 @@ type Folder struct {
 	Name, Root string
 	Err        error // set if the root is missing or inaccessible
 	Halted     string
+	Pause      api.Pause
 	Dirs       uint64
 	// Unwatched counts the directories that cannot be watched, and WatchError gives the cause.
 	Unwatched    int
@@ -158,6 +160,7 @@ var checks = []check{
 	{name: "home", run: checkHome},
 	{name: "daemon", run: checkDaemon},
 	{name: "autostart", run: checkAutostart},
+	{name: "pause", daemon: true, run: checkPause},
 	{name: "files", run: checkFiles},
 	{name: "inotify", linux: true, run: checkInotify},
 	{name: "watching", daemon: true, run: checkWatching},

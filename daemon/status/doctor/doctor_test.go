@@ -174,6 +174,9 @@ func TestFindings(t *testing.T) {
 		}, note, "", "cannot help"},
 		{"quorum", "removed", func(f *Facts) { f.Node.Removed, f.Node.Voters, f.Node.VotersOnline = true, 3, 1 }, skipped, "", "removed"},
 		{"reachability", "removed", func(f *Facts) { f.Node.Removed = true }, problem, "", "join again"},
+		{"pause", "machine", func(f *Facts) { f.Pause.PausedBy = api.PausedByMetered }, note, "", "is metered"},
+		{"pause", "folder", func(f *Facts) { f.Folders[0].Pause.PausedBy = api.PausedByFolder },
+			note, "docs", "resume docs"},
 		{"reachability", "direct", func(*Facts) {}, api.LevelOK, "b", "direct (round trip: 1.2ms)"},
 		{"reachability", "relayed", func(f *Facts) {
 			f.Members[0].Connection = api.Connection{Route: api.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.New(reason.NoResponse)}

@@ -8,6 +8,25 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
+// checkPause gives notes rather than problems, because the user may want the pause.
+func checkPause(f Facts) []api.Finding {
+	var out []api.Finding
+	add := func(folder string, pause api.Pause) {
+		cause := pause.Reason(folder)
+		finding := withFix(note("%s", render.Message(cause)), "%s", render.Hint(cause))
+		out = append(out, about(folder, finding))
+	}
+	if f.Pause.PausedBy != "" {
+		add("", f.Pause)
+	}
+	for _, x := range f.Folders {
+		if x.Pause.PausedBy == api.PausedByFolder {
+			add(x.Name, x.Pause)
+		}
+	}
+	return orDefault(out, ok("nothing is paused on this machine"))
+}
+
 func checkDisk(f Facts) []api.Finding {
 	var out []api.Finding
 	for _, x := range f.Folders {
