@@ -74,6 +74,7 @@ type menuAction struct {
 	path   string
 	target api.Target
 	link   string
+	names  []string // of machines and folders, which keep their case in a sentence
 }
 
 func newMenuAction(a app, dialogs filemanager.Dialogs) *menuAction {
@@ -111,9 +112,12 @@ func (m *menuAction) connect(ctx context.Context, location string) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, filemanager.Patience)
 	defer cancel()
-	_, err = api.OpStatus.Call(ctx, m.svc, api.StatusRequest{})
+	status, err := api.OpStatus.Call(ctx, m.svc, api.StatusRequest{})
 	switch {
 	case err == nil:
+		for _, folder := range status.Folders {
+			m.names = append(m.names, folder.Name)
+		}
 		return nil
 	case api.CodeOf(err) == api.CodeNotRunning:
 		return errors.New("nothing was changed, because Lockstep is not running; " +
@@ -153,7 +157,7 @@ func (m *menuAction) ask(ctx context.Context, question string) (bool, error) {
 // takeText returns what has been printed since the last dialog.
 func (m *menuAction) takeText() string {
 	defer m.printed.Reset()
-	return strings.TrimSpace(m.printed.String())
+	return filemanager.Sentences(m.printed.String(), m.names...)
 }
 
 func (m *menuAction) openVersions(ctx context.Context) error {
@@ -182,6 +186,9 @@ func (m *menuAction) makeLink(ctx context.Context) error {
 		return err
 	}
 	m.link = link.URL
+	if site := link.Serving.ServedBy; site != nil {
+		m.names = append(m.names, site.Machine)
+	}
 	unwrapped := strings.ReplaceAll(explainLink(link), "\n  ", " ") // The dialog has its own width.
 	fmt.Fprint(&m.printed, filemanager.LinkCopied, "\n\n", unwrapped)
 	return nil

@@ -203,7 +203,7 @@ func TestDesktopFileMenu(t *testing.T) {
 		must(t, os.WriteFile(path, []byte("bad"), 0o644))
 		waitSynced(t, m.ctx, c, node)
 		m.choose("Undo last change")
-		m.answer("undid revision", "Close")
+		m.answer("Undid revision", "Close")
 		waitContent(t, m.ctx, treePath(other, name), "good")
 
 		m.choose("Copy link")
@@ -222,7 +222,7 @@ func TestDesktopFileMenu(t *testing.T) {
 		waitContent(t, m.ctx, treePath(node, "Videos/film"), "film")
 		m.choose("Free up space")
 		m.answer("Free the space anyway", "Free up space")
-		m.answer("removed 1 file", "Close")
+		m.answer("Removed 1 file", "Close")
 		m.waitEmblems(nil)
 		waitContent(t, m.ctx, treePath(other, "Videos/film"), "film")
 	})
