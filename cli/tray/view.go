@@ -187,7 +187,7 @@ func absentMachines(c api.ClusterStatus) []entry {
 	return []entry{{render.Message(&reason.Reason{Code: reason.NodesOffline, Nodes: offline}), openPage("/machines")}}
 }
 
-var pastTense = map[string]string{"create": "added", "rename": "moved", "delete": "deleted"}
+var pastTense = map[string]string{"create": "added", "recover": "recovered", "rename": "moved", "delete": "deleted"}
 
 // recentEntries has no ages, because those would need a timer.
 func recentEntries(folders []api.FolderStatus, changes []api.RecentChange) (out []entry) {

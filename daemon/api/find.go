@@ -101,7 +101,7 @@ type RecentResult struct {
 const ActionMixed = "mixed"
 
 // RecentChange is the last change of one file, or a burst: many changes of one kind that one machine made
-// without a pause. The Path of a burst is the directory that has all of them.
+// without a pause. The Path of a burst is the directory that has all of them. Action can also be "recover".
 type RecentChange struct {
 	Folder string `json:"folder"`
 	LogVersion

@@ -22,6 +22,8 @@ const (
 	// after which large commits are only counted.
 	maxRecentCommits = 10_000
 	maxRecentChanges = 10_000
+	// actionRecover takes the place of "create" for a file that has come back from history.
+	actionRecover = "recover"
 )
 
 // Recent handles api.OpRecent.
@@ -171,6 +173,9 @@ func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
 	q.seenEntries[subject.ID] = true
 	q.seenPaths[path] = true
 
+	if action == "create" && q.isRecovery(c, after) {
+		action = actionRecover
+	}
 	b := q.extend(c, action)
 	if b.count == 0 {
 		b.dir = path.Dir()
@@ -183,10 +188,28 @@ func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
 		return
 	}
 	change := api.RecentChange{Folder: q.name, LogVersion: *q.reader.logVersion(q.view, c, after, before)}
+	if action == actionRecover {
+		change.Action = action
+	}
 	if after.Entry.Exists() && path != after.Path {
 		change.CurrentPath, change.CurrentPathB64 = api.EncodePath(string(path))
 	}
 	b.listed = append(b.listed, change)
+}
+
+// isRecovery reports whether the new file x brings back a deleted one. The answer only chooses a word, so history
+// that cannot be read counts as no.
+func (q *recentQuery) isRecovery(c meta.Commit, x meta.Version) bool {
+	if c.Origin.Restores() {
+		return true
+	}
+	// Phones, guests and offline machines recover a file by saving it again.
+	previous, found, err := q.folder.At(x.Path, c.Revision-1)
+	if err != nil || !found {
+		return false
+	}
+	deletion, found, err := revisions.DeletionOf(q.folder, previous)
+	return err == nil && found && deletion.Last.Entry.SameContent(x.Entry)
 }
 
 // isNews reports whether a person would want to hear of an action on x.

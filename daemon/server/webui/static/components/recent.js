@@ -15,7 +15,14 @@ import { UndoDialog } from "./undo.js";
 const LIMIT = 20;
 
 /** @type {Record<string, string>} */
-const verbs = { create: "Added", modify: "Edited", rename: "Moved", delete: "Deleted", mixed: "Changed" };
+const verbs = {
+  create: "Added",
+  recover: "Recovered",
+  modify: "Edited",
+  rename: "Moved",
+  delete: "Deleted",
+  mixed: "Changed",
+};
 
 export function Recent() {
   const recent = useLoad((signal) => call("recent", { limit: LIMIT }, signal), "", useChange());
