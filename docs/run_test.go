@@ -175,7 +175,7 @@ func (m *machines) do(s step) ([]string, error) {
 	if s.background {
 		return m.start(s, cmd)
 	}
-	if strings.Contains(s.command, "share accept") {
+	if strings.Contains(s.command, "share accept") || strings.Contains(s.command, "--detach") {
 		m.detached = append(m.detached, s.machine)
 	}
 	out, err := m.output(cmd)
