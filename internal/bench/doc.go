@@ -5,6 +5,7 @@
 //	go run ./internal/bench -dir /var/tmp -json results.jsonl
 //	go run ./internal/bench -dir /var/tmp -json results.jsonl -resume
 //	go run ./internal/bench -workloads W1,W4 -tools cp,lockstep -scale 0.01
+//	go run ./internal/bench -workloads W2 -tools lockstep,syncthing -fs xfs
 //	go run ./internal/bench -report results.jsonl
 //
 // With -report, bench measures nothing. It draws docs/images/performance.svg and

@@ -42,6 +42,7 @@ type options struct {
 	scale            float64
 	binary           string
 	image            int64
+	filesystem       string
 	patience         time.Duration
 	resume           bool
 	report, chart    string
@@ -58,6 +59,7 @@ func parse(args []string) (o options, err error) {
 	fl.Float64Var(&o.scale, "scale", 1, "fraction of the full data size; use 0.01 for a quick trial")
 	fl.StringVar(&o.binary, "binary", "", "lockstep binary to measure (default: build it from this module)")
 	fl.Int64Var(&o.image, "image", 28, "size in GiB of the sparse filesystem image used when run as root")
+	fl.StringVar(&o.filesystem, "fs", "ext4", "filesystem of that image: ext4, xfs or btrfs")
 	fl.DurationVar(&o.patience, "patience", 20*time.Second, "stop repeating a scenario once a tool has spent this long on it, except for "+strings.Join(referenceTools, ", ")+
 		" (0 means no limit)")
 	fl.BoolVar(&o.resume, "resume", false, "reuse the completed runs in the -json file")
@@ -170,7 +172,8 @@ func compareAll(ctx context.Context, o options, dir string, isolated bool) (err 
 	fmt.Fprintf(b.out, "# %s\n# %s\n", env.machine(), env.tools())
 	b.writeJSON(env)
 	if isolated {
-		undo, err := mountImage("ext4", b.fs, b.imageSize)
+		fmt.Fprintf(b.out, "# on %s\n", o.filesystem)
+		undo, err := mountImage(o.filesystem, b.fs, b.imageSize)
 		if err != nil {
 			return err
 		}

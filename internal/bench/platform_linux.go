@@ -181,11 +181,15 @@ func setupNamespaces() error {
 // mountImage creates a filesystem in a sparse file of size bytes and mounts it at dir. The
 // returned function unmounts and deletes it.
 func mountImage(kind, dir string, size int64, mkfsArgs ...string) (func() error, error) {
-	mkfs := map[string][]string{
+	mkfs, known := map[string][]string{
 		// Lazy initialization would disturb the measurements.
-		"ext4": {"mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-O", "has_journal"},
-		"xfs":  {"mkfs.xfs", "-q", "-m", "reflink=1"},
+		"ext4":  {"mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-O", "has_journal"},
+		"xfs":   {"mkfs.xfs", "-q", "-m", "reflink=1"},
+		"btrfs": {"mkfs.btrfs", "-q"},
 	}[kind]
+	if !known {
+		return nil, fmt.Errorf("unknown filesystem %q", kind)
+	}
 	image := dir + ".img"
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
