@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/vfs/reflink"
 )
 
 // Clones are added and dropped in batches of at most this many files or bytes, because fsync
@@ -98,9 +101,56 @@ func (cl *Clones) Add(ctx context.Context, f File, from vfs.Handle) error {
 	return fmt.Errorf("clone file %s: the manifest is unreadable or the clone number is already in use", f.Content.Short())
 }
 
-// checkContent verifies that the new clone h contains f. The source file may have been modified
-// since it was ingested.
-func (cl *Clones) checkContent(ctx context.Context, f File, h vfs.Handle) error {
+// createVerified reflinks from into a temporary file and verifies that this contains f.
+func (cl *Clones) createVerified(ctx context.Context, f File, from vfs.Handle) (pendingClone, error) {
+	replacesCopy, err := cl.WouldSaveSpace(ctx, f)
+	if err != nil {
+		return pendingClone{}, err
+	}
+	before, atRest := restingStat(from)
+	x, err := cl.cloneSet.create(from)
+	if err != nil {
+		return pendingClone{}, err
+	}
+	x.f = f
+	// A first copy is verified in memory, as a packed one is. Before another copy is given up for
+	// the clone, the disk itself must show that it has the content.
+	content := io.ReaderAt(x.h)
+	if atRest && !replacesCopy {
+		content = reflink.Reader{Clone: x.h, Original: from, Stat: before}
+	}
+	if err := cl.checkContent(ctx, f, x.h, content); err != nil {
+		return pendingClone{}, errors.Join(err, cl.cloneSet.release(x))
+	}
+	return x, nil
+}
+
+// ctimeTick exceeds the lag of a kernel's coarse clock, which is two ticks at 100 Hz.
+const ctimeTick = 24 * time.Millisecond
+
+// restingStat returns the stat of h, and whether every later write is sure to change it. That is so once
+// the clock has passed its ctime, unless a program already has the file open or mapped for writing.
+func restingStat(h vfs.Handle) (st vfs.Stat, atRest bool) {
+	st, err := h.Stat()
+	if err != nil {
+		return st, false
+	}
+	age := time.Since(time.Unix(0, st.CTime))
+	if age < 0 {
+		return st, false
+	}
+	time.Sleep(ctimeTick - age)
+	lease, err := h.Lease()
+	if err != nil {
+		return st, false
+	}
+	lease.Release()
+	return st, true
+}
+
+// checkContent verifies that the new clone h, which it reads through content, contains f. The source
+// file may have been modified since it was ingested.
+func (cl *Clones) checkContent(ctx context.Context, f File, h vfs.Handle, content io.ReaderAt) error {
 	st, err := h.Stat()
 	if err != nil {
 		return err
@@ -118,7 +168,7 @@ func (cl *Clones) checkContent(ctx context.Context, f File, h vfs.Handle) error 
 			continue // zero chunks are never read from a clone
 		}
 		b := (*buf)[:r.Len]
-		if err = pack.ReadFull(h, b, r.Offset); err == nil {
+		if err = pack.ReadFull(content, b, r.Offset); err == nil {
 			err = Verify(Chunk, r.ID, b)
 		}
 		if isPermanent(err) {
@@ -152,16 +202,10 @@ func (c *CloneBatch) Add(ctx context.Context, f File, from vfs.Handle) error {
 	if err := c.clones.state.writable(); err != nil {
 		return err
 	}
-	x, err := c.clones.cloneSet.create(from)
-	if err == nil {
-		if err = c.clones.checkContent(ctx, f, x.h); err != nil {
-			err = errors.Join(err, c.clones.cloneSet.release(x))
-		}
-	}
+	x, err := c.clones.createVerified(ctx, f, from)
 	if err != nil {
 		return fmt.Errorf("clone file %s: %w", f.Content.Short(), err)
 	}
-	x.f = f
 	c.pending = append(c.pending, x)
 	c.bytes = c.bytes + f.Size
 	return nil

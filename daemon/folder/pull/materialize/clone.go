@@ -1,6 +1,9 @@
 package materialize
 
-import "github.com/lockstep-sync/lockstep/internal/vfs"
+import (
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/vfs/reflink"
+)
 
 // cloneOld seeds a staged big file with a reflink of the file it replaces, so that unchanged
 // blocks need not be written, and updates req to match. If it returns the old file, the caller
@@ -23,28 +26,6 @@ func cloneOld(fsys vfs.FS, it *Item, req *FillRequest) vfs.Handle {
 		return nil
 	}
 	req.Resume = true
-	req.Original = cloneReader{clone: req.Handle, original: old, stat: stat}
+	req.Original = reflink.Reader{Clone: req.Handle, Original: old, Stat: stat}
 	return old
-}
-
-// cloneReader reads a new clone by way of its original, for as long as that is unchanged. They
-// share their blocks but not their cached pages, so reading the clone always waits for the disk.
-type cloneReader struct {
-	clone    vfs.Handle
-	original vfs.Handle
-	stat     vfs.Stat // of original, before it was cloned
-}
-
-// ReadAt implements io.ReaderAt.
-func (r cloneReader) ReadAt(b []byte, off int64) (int, error) {
-	n, err := r.original.ReadAt(b, off)
-	if err == nil && r.isUnchanged() { // This must be checked after the read.
-		return n, nil
-	}
-	return r.clone.ReadAt(b, off)
-}
-
-func (r cloneReader) isUnchanged() bool {
-	now, err := r.original.Stat()
-	return err == nil && now.Same(r.stat)
 }
