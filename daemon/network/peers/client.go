@@ -108,7 +108,7 @@ func newClient(dial func(context.Context, id.Node) (net.Conn, error)) *http.Tran
 		},
 		DisableCompression:     true,
 		MaxIdleConnsPerHost:    streamsPerMember,
-		MaxConnsPerHost:        2 * servingPerMember,
+		MaxConnsPerHost:        servingPerMember,
 		IdleConnTimeout:        idleConn,
 		MaxResponseHeaderBytes: 8 << 10,
 		Protocols:              http1(),

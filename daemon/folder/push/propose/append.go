@@ -122,7 +122,11 @@ func (p *Proposer) Refusals() (refusals []Refusal) {
 }
 
 // settle takes an applied proposal out of a lane that has no owner. If an owner comes meanwhile, it is left to that.
+// All earlier proposals must have finished.
 func (l *Lane) settle(ctx context.Context, it local.Item) error {
+	if l.isStartingOver() {
+		return errStartingOver
+	}
 	if err := l.proposer.waitForApplied(ctx, l.folder, it.Sequence); err != nil {
 		return err
 	}
@@ -143,7 +147,11 @@ func (l *Lane) settle(ctx context.Context, it local.Item) error {
 		}
 		return nil
 	}
+	if l.rewind.Load() { // An owner has come and gone, and may have left earlier proposals.
+		return errStartingOver
+	}
 	if refused {
+		l.startOver() // The later saves that are under way move too.
 		return l.requeueSaves(it.Sequence)
 	}
 	b := l.local.NewBatch()
@@ -219,10 +227,17 @@ func (l *Lane) awaitRetry(ctx context.Context) error {
 		case <-pause.C:
 			isDue = true
 		case <-changed:
-		case <-l.kick:
+		case <-l.claimed:
 		}
 	}
 	return nil
+}
+
+// isBlank reports whether body is what requeueSaves leaves behind.
+func isBlank(body command.Body) bool {
+	cmd, _ := body.Command() // What cannot be decoded is not a commit.
+	commit, ok := cmd.(command.CommitCmd)
+	return ok && commit.Origin == 0
 }
 
 // requeueSaves moves a refused save to the end of the queue, together with the later ones, which may build

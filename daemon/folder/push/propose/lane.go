@@ -27,15 +27,16 @@ type Lane struct {
 	unsynced chan struct{} // wakes syncLoop; capacity 1
 	durable  atomic.Uint64 // the highest sequence number that may be sent
 
-	owned   atomic.Bool // a folder engine dequeues applied proposals
-	flowing atomic.Bool // the last proposal was accepted at once, so the next ones may overlap
-	rewind  atomic.Bool // makes run restart from the oldest queued proposal
+	owned   atomic.Bool   // a folder engine dequeues applied proposals; written under mu
+	claimed chan struct{} // tells awaitRetry of a new owner; capacity 1
+	rewind  atomic.Bool   // see startOver
+	window  window
 
 	appendMu sync.Mutex             // see HoldAppends; lock it before mu
 	appended atomic.Uint64          // see Appended; written under mu
 	grown    chan struct{}          // see Grown; capacity 1
 	refusal  atomic.Pointer[string] // why the last save was refused while the lane had no owner, or nil
-	retries  int                    // counts those refusals in a row; belongs to sendLoop
+	retries  int                    // counts those refusals in a row; belongs to settle
 
 	mu          sync.Mutex // locked from Begin to Commit or Abort; guards the fields below
 	last        id.Sequence
@@ -115,7 +116,6 @@ var errNext = errors.New("next")
 // run makes queued proposals durable and sends them until ctx is done.
 func (l *Lane) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(2 + maxInFlight)
 	g.Go(func() error { return l.syncLoop(ctx) })
 	g.Go(func() error { return l.sendLoop(ctx, g) })
 	return g.Wait()
@@ -145,14 +145,6 @@ func (l *Lane) syncLoop(ctx context.Context) error {
 	}
 }
 
-const (
-	// maxInFlight is the number of proposals of up to pipelineBytes that may await a response.
-	maxInFlight, pipelineBytes = 8, 16 << 10
-	// headStart makes it unlikely that a proposal overtakes its predecessor. If it does, the leader
-	// holds it back for a while. After that the state machine refuses it, and it is sent again.
-	headStart = 2 * time.Millisecond
-)
-
 // sendLoop sends the durable proposals in order, each from a goroutine of g.
 func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 	select {
@@ -160,11 +152,12 @@ func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 		return nil
 	case <-l.proposer.ready:
 	}
-	next := id.Sequence(1)          // Any number up to that of the oldest queued proposal finds it.
-	answered := make(chan struct{}) // closed when all earlier proposals have a response
-	close(answered)
-	for {
-		if l.rewind.Swap(false) {
+	next := id.Sequence(1) // Any number up to that of the oldest queued proposal finds it.
+	for ctx.Err() == nil {
+		if l.rewind.Load() {
+			l.window.shrink(ctx, 0)
+			l.window.confirm(0)
+			l.rewind.Store(false)
 			next = 1
 		}
 		proposal, found, err := l.firstQueued(next)
@@ -182,21 +175,16 @@ func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 			}
 			continue
 		}
-		answered = l.start(ctx, g, proposal, answered)
-		if ctx.Err() != nil {
-			return nil
-		}
+		l.start(ctx, g, proposal)
 		next = proposal.Sequence + 1
-		if l.owned.Load() {
-			continue // The folder's engine dequeues it once it is applied.
-		}
-		if err := l.settle(ctx, proposal); err != nil {
-			if ctx.Err() != nil {
-				return nil
-			}
-			return err
-		}
 	}
+	return nil
+}
+
+// startOver makes sendLoop restart from the oldest queued proposal. Until it does, no proposal is sent or settled.
+func (l *Lane) startOver() {
+	l.rewind.Store(true)
+	l.wake()
 }
 
 // firstQueued returns the first queued proposal whose sequence number is at least from.
@@ -211,28 +199,114 @@ func (l *Lane) firstQueued(from id.Sequence) (first local.Item, found bool, err 
 	return first, false, err
 }
 
-// start begins to send a proposal, and returns when the next may follow. The result is closed when
-// the proposal has a response and earlier is closed.
-func (l *Lane) start(ctx context.Context, g *errgroup.Group, it local.Item, earlier <-chan struct{}) chan struct{} {
-	var overlap <-chan time.Time
-	if l.flowing.Load() && len(it.Body) <= pipelineBytes {
-		overlap = time.After(headStart)
-	} else {
-		await(ctx, earlier, nil)
+// flight is a proposal that is under way.
+type flight struct {
+	local.Item
+	earlier   <-chan struct{} // closed when all earlier proposals have finished
+	overlaps  bool            // it does not wait for that before its first attempt
+	ownerless bool            // it finishes when it is settled, and not when it has a response
+	release   func()          // frees the request that is reserved for its first attempt, if there is one
+}
+
+// windowFor returns how many proposals may be under way, including it.
+func (l *Lane) windowFor(it local.Item) int {
+	switch {
+	case len(it.Body) > pipelineBytes:
+		return 1
+	case l.owned.Load():
+		return maxInFlight
+	case it.Sequence <= l.Appended():
+		return maxUnsettled
 	}
-	answered := make(chan struct{})
+	return 1
+}
+
+// awaitTurn waits until a proposal may be sent.
+func (l *Lane) awaitTurn(ctx context.Context, it local.Item) flight {
+	f := flight{Item: it, release: func() {}}
+	size := l.windowFor(it)
+	l.window.shrink(ctx, size-1)
+	if size > maxInFlight {
+		f.release = l.proposer.reserveRequest(ctx)
+	}
+	f.overlaps = size > 1 && l.window.isFlowing()
+	if !f.overlaps {
+		f.release() // A refused save can wait for days, and must not hold up other lanes.
+		l.window.shrink(ctx, 0)
+	}
+	f.ownerless = !l.owned.Load()
+	return f
+}
+
+// start begins to deliver a proposal, and returns when the next may follow.
+func (l *Lane) start(ctx context.Context, g *errgroup.Group, it local.Item) {
+	f := l.awaitTurn(ctx, it)
+	if ctx.Err() != nil {
+		f.release()
+		return
+	}
+	finished, earlier := l.window.add()
+	f.earlier = earlier
 	g.Go(func() error {
-		err := l.send(ctx, it, earlier)
+		err := l.deliver(ctx, f)
 		stopping := ctx.Err() != nil && !errors.Is(err, ErrFenced)
-		if err != nil && !stopping {
+		if err != nil && !stopping && !errors.Is(err, errStartingOver) {
 			return laneError(l.folder, it.Sequence, err)
 		}
 		await(ctx, earlier, nil)
-		close(answered)
+		close(finished)
 		return nil
 	})
-	await(ctx, answered, overlap)
-	return answered
+	var overlap <-chan time.Time
+	if f.overlaps {
+		overlap = time.After(headStart)
+	}
+	await(ctx, finished, overlap)
+}
+
+// deliver sends a proposal and, unless that is left to an owner, settles it after all earlier ones.
+func (l *Lane) deliver(ctx context.Context, f flight) error {
+	defer f.release()
+	mayBeRepeat, err := l.mayBeRepeat(f.Sequence)
+	if err != nil {
+		return err
+	}
+	if f.ownerless && mayBeRepeat { // Its old outcome does not show that the next one was accepted too.
+		l.window.doubt(f.Sequence)
+	}
+	if err := l.send(ctx, f); err != nil {
+		return err
+	}
+	await(ctx, f.earlier, nil)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if f.ownerless {
+		if err := l.settle(ctx, f.Item); err != nil {
+			return err
+		}
+	}
+	l.window.confirm(f.Sequence)
+	return nil
+}
+
+// mayBeRepeat reports whether an earlier run may have used a sequence number. All that those have proposed precedes
+// this run's session in the log.
+func (l *Lane) mayBeRepeat(s id.Sequence) (bool, error) {
+	v := l.proposer.opts.Machine.View()
+	defer v.Close()
+	applied, err := v.Lane(l.proposer.opts.Self, l.folder)
+	return applied.Session != l.proposer.session || s <= applied.Last, err
+}
+
+// errStartingOver ends the delivery of a proposal that sendLoop is going to read again.
+var errStartingOver = errors.New("the lane is starting over")
+
+// isStartingOver takes the lock, so that it is true for whoever has seen an effect of Release or requeueSaves.
+func (l *Lane) isStartingOver() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.rewind.Load()
 }
 
 func await(ctx context.Context, done <-chan struct{}, timeout <-chan time.Time) {
@@ -263,15 +337,18 @@ func refusalError(out meta.Outcome) error {
 }
 
 // send retries one proposal until the leader responds or the local state machine has its
-// outcome. Retries wait until earlier is closed.
-func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{}) error {
+// outcome. Retries wait until the earlier proposals have finished.
+func (l *Lane) send(ctx context.Context, it flight) error {
 	body, err := command.UnmarshalBody(it.Body)
 	if err != nil {
 		return err
 	}
 	env := l.proposer.envelope(l.folder, it.Sequence)
 	pauses := retry.Doubling(minBackoff, maxBackoff)
-	for isFirstTry := true; ; isFirstTry = false {
+	for {
+		if l.isStartingOver() {
+			return errStartingOver
+		}
 		if l.isInvalid(it.Sequence, body) {
 			// A commit without a folder uses up the sequence number and is always refused.
 			if body, err = command.Encode(command.CommitCmd{}); err != nil {
@@ -279,10 +356,19 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 			}
 		}
 		out, err := l.proposer.attempt(ctx, env, body)
+		it.release()
 		if err == nil {
 			err = refusalError(out)
 		}
-		l.flowing.Store(err == nil && out.Kind != meta.Refused && isFirstTry)
+		if it.ownerless && it.overlaps && out.Reason == meta.ReasonGap {
+			// The rest of the window has met the same gap. Retrying would send them one at a time.
+			await(ctx, it.earlier, nil)
+			l.startOver()
+			return errStartingOver
+		}
+		if err != nil || out.Kind == meta.Refused {
+			l.window.doubt(it.Sequence)
+		}
 		if err == nil && out.Kind == meta.Refused {
 			l.noteRefusal(it.Sequence, body, out.Reason)
 		}
@@ -291,7 +377,7 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 		}
 		l.proposer.log.Debug("failed to send a proposal", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
 		l.proposer.checkMembership(out)
-		await(ctx, earlier, nil)
+		await(ctx, it.earlier, nil)
 		if !sleep(ctx, pauses.NextBackOff()) {
 			return ctx.Err()
 		}
@@ -314,6 +400,9 @@ func (l *Lane) noteRefusal(s id.Sequence, body command.Body, reason string) {
 	}
 	if !l.refused && l.isOwnersCommit(body) && !isCarried(body) {
 		l.refused = true
+	}
+	if isBlank(body) { // The save that it replaces may have used the number.
+		return
 	}
 	if reason == meta.ReasonReused || reason == meta.ReasonForgotten { // The home directory is an old copy.
 		l.invalidUpTo = l.last

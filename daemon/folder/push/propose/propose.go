@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -69,7 +70,8 @@ type Proposer struct {
 	clusterMu sync.Mutex    // serializes queueing in Do
 	laneAdded chan struct{} // signals Run that unstarted is not empty; capacity 1
 
-	notMember atomic.Bool // see NotMember
+	notMember atomic.Bool         // see NotMember
+	requests  *semaphore.Weighted // see reserveRequest
 
 	mu        sync.Mutex // guards the fields below
 	lanes     map[id.Folder]*Lane
@@ -90,6 +92,7 @@ func New(o Options) *Proposer {
 	return &Proposer{
 		opts: o, log: o.Log.With("component", "propose"), session: o.Session,
 		ready: make(chan struct{}), laneAdded: make(chan struct{}, 1), lanes: make(map[id.Folder]*Lane),
+		requests: semaphore.NewWeighted(maxRequests),
 	}
 }
 
@@ -225,7 +228,7 @@ func (p *Proposer) Lane(folder id.Folder) (*Lane, error) {
 	l.mu.Lock() // The lane may be about to dequeue a proposal.
 	defer l.mu.Unlock()
 	l.owned.Store(true)
-	l.wake()
+	signal(l.claimed)
 	return l, nil
 }
 
@@ -238,9 +241,10 @@ func (p *Proposer) Release(folder id.Folder) {
 	if l == nil {
 		return
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.owned.Store(false)
-	l.rewind.Store(true) // proposals that were already sent still need dequeuing
-	l.wake()
+	l.startOver() // proposals that were already sent still need dequeuing
 }
 
 func (p *Proposer) lane(folder id.Folder) (*Lane, error) {
@@ -252,6 +256,7 @@ func (p *Proposer) lane(folder id.Folder) (*Lane, error) {
 	l := &Lane{
 		proposer: p, local: p.opts.Local, folder: folder,
 		kick: make(chan struct{}, 1), unsynced: make(chan struct{}, 1), grown: make(chan struct{}, 1),
+		claimed: make(chan struct{}, 1),
 	}
 	last, err := p.opts.Local.LastSequence(folder)
 	if err != nil {
