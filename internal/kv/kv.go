@@ -39,7 +39,8 @@ var ErrRemoved = errors.New("the key-value store's directory is gone")
 type Options struct {
 	// NoWAL disables the write-ahead log, for state that can be replayed from elsewhere.
 	NoWAL bool
-	// CacheBytes bounds the block cache and the memtables together; 0 means 24 MiB.
+	// CacheBytes bounds the block cache and the memtables together; 0 means 24 MiB. This default and
+	// the next shrink if memory is short; see sysmem.Scale.
 	CacheBytes int64
 	// MemtableBytes is the size at which a memtable is flushed; 0 means 8 MiB. Two memtables
 	// count against CacheBytes, and reads are about ten times slower if they fill it. Halving
@@ -106,7 +107,7 @@ type DB struct {
 	dir              string
 	disk             *disk
 	noWAL            bool
-	cacheBytes       int64
+	cacheBytes       int64 // 0 selects the default
 	options          pebble.Options
 	log              logger
 	reportCorruption func(error)
@@ -120,12 +121,6 @@ type DB struct {
 
 // Open opens the store in dir, creating it if necessary.
 func Open(dir string, o Options) (*DB, error) {
-	if o.CacheBytes == 0 {
-		o.CacheBytes = 24 << 20
-	}
-	if o.MemtableBytes == 0 {
-		o.MemtableBytes = 8 << 20
-	}
 	po := pebble.Options{
 		DisableWAL:         o.NoWAL,
 		MemTableSize:       o.MemtableBytes,

@@ -1,12 +1,14 @@
 package kv
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/lockstep-sync/lockstep/internal/retry"
+	"github.com/lockstep-sync/lockstep/internal/sysmem"
 )
 
 // pin prevents the store from being reopened until release is called, from any goroutine. Pins
@@ -48,7 +50,7 @@ func (d *DB) ReleaseMemory() error {
 	if !d.mu.TryLock() { // Waiting for the lock would block new readers.
 		h := d.pin()
 		defer h.release()
-		d.cache.Reserve(int(d.cacheBytes))() // Reserving the whole cache evicts its contents.
+		d.cache.Reserve(int(d.cache.MaxSize()))() // Reserving the whole cache evicts its contents.
 		return nil
 	}
 	defer d.mu.Unlock()
@@ -106,12 +108,14 @@ func (d *DB) open() error {
 	}
 }
 
-// openOnce opens the store with a cache of its own.
+// openOnce opens the store with a cache of its own. The default sizes follow the current memory budget.
 func (d *DB) openOnce() error {
-	cache := pebble.NewCache(d.cacheBytes)
+	const usualCache, usualMemtable = 24 << 20, 8 << 20
+	cache := pebble.NewCache(cmp.Or(d.cacheBytes, int64(sysmem.Scale(usualCache))))
 	defer cache.Unref() // The store holds its own reference.
 	po := d.options
 	po.Cache = cache
+	po.MemTableSize = cmp.Or(po.MemTableSize, uint64(sysmem.Scale(usualMemtable)))
 	// The default scheduler wakes ten times a second to see whether more compactions may run.
 	// With a fixed limit of one, that is unnecessary: each compaction starts the next when it
 	// finishes.

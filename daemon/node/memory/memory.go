@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/slowclock"
+	"github.com/lockstep-sync/lockstep/internal/sysmem"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -37,6 +38,9 @@ const (
 	// targetLimit is exceeded only if the live heap requires it. It aims at a process size
 	// below 256 MB.
 	targetLimit = 188 << 20
+	// minHeadroom is the least that the limit exceeds the live heap by. The runtime counts stacks, its own
+	// tables and the gaps between objects against the limit too.
+	minHeadroom = 18 << 20
 )
 
 // Trimmer returns unused memory to the operating system when the node is idle.
@@ -112,7 +116,13 @@ func memoryLimit(live int64) int64 {
 	return min(max(softLimit, live+live/2), targetLimit+max(0, live-tight)*3/2)
 }
 
-// limitMemory applies memoryLimit now and after every collection until ctx is done. GOMEMLIMIT
+// limitWithin lowers memoryLimit to a budget, as far as that does not lead to continuous collection.
+func limitWithin(budget, live int64) int64 {
+	needed := live + max(minHeadroom, live/8)
+	return min(memoryLimit(live), max(budget, needed))
+}
+
+// limitMemory applies limitWithin now and after every collection until ctx is done. GOMEMLIMIT
 // overrides it.
 func limitMemory(ctx context.Context) {
 	if os.Getenv("GOMEMLIMIT") != "" || ctx.Err() != nil {
@@ -120,7 +130,7 @@ func limitMemory(ctx context.Context) {
 	}
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)
-	debug.SetMemoryLimit(memoryLimit(int64(s[0].Value.Uint64())))
+	debug.SetMemoryLimit(limitWithin(sysmem.Budget(), int64(s[0].Value.Uint64())))
 	runtime.AddCleanup(new(*byte), limitMemory, ctx) // a pointer type avoids the tiny allocator, which could delay the cleanup
 }
 

@@ -86,6 +86,21 @@ func TestMemoryLimit(t *testing.T) {
 	}
 }
 
+func TestLimitRespectsTheBudget(t *testing.T) {
+	t.Parallel()
+	for _, mib := range []struct{ budget, live, want int64 }{
+		{48, 20, 48},
+		{48, 40, 58},
+		{48, 400, 450},
+		{192, 160, 188},
+		{8192, 20, 176},
+	} {
+		if got := limitWithin(mib.budget<<20, mib.live<<20) >> 20; got != mib.want {
+			t.Errorf("%+v: got %d", mib, got)
+		}
+	}
+}
+
 func TestLimitFollowsCollections(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "")
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -21,13 +22,17 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/sysmem"
 )
 
 // A daemon and its child talk through the child's standard streams. The end of stdin tells the child to
 // exit; the system brings that about however the daemon dies. The child writes a line to stdout when it is
-// ready, and its log to stderr as JSON.
+// ready, and its log to stderr as JSON. Each line on stdin is the number of processes that share the memory.
 
 const (
+	// processesVariable holds that number at the child's start. The child cannot wait for the first line,
+	// because a daemon of an earlier release, whose program has been replaced, sends none.
+	processesVariable = "LOCKSTEP_SHARE_PROCESSES"
 	// stopTimeout is how long a child may take to exit.
 	stopTimeout = 15 * time.Second
 	// maxLogLine is the length in bytes at which a child's log lines are cut.
@@ -46,6 +51,8 @@ func InChildProcess(command func(dir string) []string) RunFunc {
 		args := command(dir)
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 		cmd.SysProcAttr = childAttributes()
+		processes, _ := sysmem.Processes()
+		cmd.Env = append(cmd.Environ(), processesVariable+"="+strconv.Itoa(processes))
 		cmd.WaitDelay = stopTimeout
 		lifeline, err := cmd.StdinPipe()
 		if err != nil {
@@ -59,7 +66,10 @@ func InChildProcess(command func(dir string) []string) RunFunc {
 		var failure string
 		var relaying sync.WaitGroup
 		relaying.Go(func() { failure = relayLog(output, log) })
+		exited := make(chan struct{})
+		relaying.Go(func() { sendProcesses(lifeline, exited) })
 		err = cmd.Run()
+		close(exited)
 		outputWriter.Close()
 		relaying.Wait()
 		if err != nil && failure != "" {
@@ -69,6 +79,28 @@ func InChildProcess(command func(dir string) []string) RunFunc {
 			return fmt.Errorf("run the share's process: %w", err)
 		}
 		return nil
+	}
+}
+
+// sendProcesses keeps a child informed of the number of processes, until it has exited.
+func sendProcesses(lifeline io.Writer, exited <-chan struct{}) {
+	for {
+		processes, changed := sysmem.Processes()
+		if _, err := fmt.Fprintln(lifeline, processes); err != nil {
+			return // The child is exiting.
+		}
+		select {
+		case <-changed:
+		case <-exited:
+			return
+		}
+	}
+}
+
+// divideMemory applies a number of processes from the parent, if it gave one.
+func divideMemory(text string) {
+	if processes, err := strconv.Atoi(text); err == nil {
+		sysmem.Divide(processes)
 	}
 }
 
@@ -155,10 +187,14 @@ func ServeParent(ctx context.Context, dir string, log *slog.Logger, run RunFunc,
 	signal.Ignore(syscall.SIGPIPE) // Logging must not prevent a clean shutdown after the parent has died.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	divideMemory(os.Getenv(processesVariable))
 	ended := make(chan error, 2)
 	go func() { ended <- run(ctx, dir, log, func() { fmt.Println("ready") }) }()
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // An error ends the lifeline too.
+		lifeline := bufio.NewScanner(os.Stdin)
+		for lifeline.Scan() { // An error ends the lifeline too.
+			divideMemory(lifeline.Text())
+		}
 		cancel()
 		time.Sleep(stopTimeout)
 		ended <- errors.New("it did not stop in time")

@@ -3,9 +3,13 @@ package accepted
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/sysmem"
 )
 
 func TestRelayLogBoundsAFlood(t *testing.T) {
@@ -28,6 +32,29 @@ func TestRelayLogBoundsAFlood(t *testing.T) {
 	if failure != "the cause" || len(lines) >= flood || len(lines[1]) > 2*maxLogLine {
 		t.Errorf("failure %q, %d lines, the second of %d bytes", failure, len(lines), len(lines[1]))
 	}
+}
+
+// This test is not parallel, because the number belongs to the process.
+func TestChildrenLearnHowManyShareTheMemory(t *testing.T) {
+	w := newWorld(t)
+	sysmem.Divide(1)
+	stdin, lifeline := io.Pipe()
+	defer stdin.Close()
+	go sendProcesses(lifeline, t.Context().Done())
+	expect := func(want int) {
+		t.Helper()
+		var got int
+		_, err := fmt.Fscanln(stdin, &got)
+		must(t, err)
+		if got != want {
+			t.Errorf("%d processes, want %d", got, want)
+		}
+	}
+	expect(1)
+	added, _ := w.set.add(w.home)
+	expect(2)
+	w.set.drop(added)
+	expect(1)
 }
 
 func FuzzParseLogLine(f *testing.F) {

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/share/guest"
+	"github.com/lockstep-sync/lockstep/internal/sysmem"
 )
 
 // RunFunc runs the node of the share in the home directory dir until ctx is done or the node fails. It
@@ -65,8 +66,14 @@ func Start(o Options) *Set {
 	if err != nil {
 		o.Log.Error("cannot start the shared folders", "error", err)
 	}
+	// Add all before any runs, so that each sizes its caches for its final part of the memory.
+	var supervisors []func()
 	for _, dir := range dirs {
-		set.start(dir)
+		_, supervise := set.add(dir)
+		supervisors = append(supervisors, supervise)
+	}
+	for _, supervise := range supervisors {
+		go supervise()
 	}
 	return set
 }
@@ -114,7 +121,14 @@ func (set *Set) Close() {
 
 // start adds the share in dir. After Close, it is left for the next daemon to run.
 func (set *Set) start(dir home.Dir) *share {
-	s := newShare(dir, set.opts, set.phaseChanged)
+	s, supervise := set.add(dir)
+	go supervise()
+	return s
+}
+
+// add lists the share in dir. The caller must call supervise, which runs the share until it is stopped.
+func (set *Set) add(dir home.Dir) (s *share, supervise func()) {
+	s = newShare(dir, set.opts, set.phaseChanged)
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 
@@ -126,8 +140,7 @@ func (set *Set) start(dir home.Dir) *share {
 	shares := append(slices.Clone(set.current.shares), s)
 	slices.SortFunc(shares, func(a, b *share) int { return strings.Compare(a.name, b.name) })
 	set.publish(shares)
-	go s.supervise(ctx)
-	return s
+	return s, func() { s.supervise(ctx) }
 }
 
 // drop forgets a share that has stopped.
@@ -145,6 +158,7 @@ func (set *Set) phaseChanged() {
 
 // publish replaces the snapshot. The caller holds mu.
 func (set *Set) publish(shares []*share) {
+	sysmem.Divide(1 + len(shares)) // The daemon takes a part too.
 	set.outdate()
 	set.current.shares = shares
 	set.current.version++

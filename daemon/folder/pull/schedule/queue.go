@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sysmem"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -242,7 +243,8 @@ func (q *Queue) isBusy(e entry.ID) bool {
 
 func (q *Queue) take(lane Lane) (ids []entry.ID) {
 	var size int64
-	for pathBytes := 0; len(q.lanes[lane]) > 0 && len(ids) < jobEntries && pathBytes < jobPathBytes; {
+	most := sysmem.Scale(jobEntries) // A running job needs several kilobytes for each.
+	for pathBytes := 0; len(q.lanes[lane]) > 0 && len(ids) < most && pathBytes < jobPathBytes; {
 		it := q.lanes[lane][0]
 		if it.bytes < bulkBytes || lane != Normal {
 			size += it.bytes

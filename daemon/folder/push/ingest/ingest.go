@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sysmem"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -240,7 +241,7 @@ func (in *Ingester) StartReading(ctx context.Context) {
 	if len(small) > 0 {
 		slices.SortFunc(small, func(a, b *item) int { return cmp.Or(cmp.Compare(b.batch, a.batch), a.position-b.position) })
 		if isImporting(in.watch.Status()) {
-			small = small[:min(len(small), importRound)]
+			small = small[:min(len(small), sysmem.Scale(importRound))]
 		}
 		in.small = in.startRound(ctx, false, small...)
 	}
