@@ -192,7 +192,7 @@ func (n *node) wireCluster() error {
 		// Raft calls these only once it runs, by which time n.quorum is set.
 		Ping:    func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) },
 		Applied: func(m id.Node) uint64 { return n.quorum.AppliedIndex(m) },
-		Uptime:  n.memberUptime, Name: n.members.Name,
+		Uptime:  n.memberUptime, Name: n.members.Name, Level: n.transport.Levels.Present,
 	})
 	if err != nil {
 		return err

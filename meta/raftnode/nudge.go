@@ -112,15 +112,35 @@ func (n *nudger) send() {
 	for _, p := range followers {
 		go func() {
 			defer n.requests.Done()
-			var resp raft.AppendEntriesResponse
-			err := n.trans.AppendEntries(serverID(p), serverAddress(p), req, &resp)
+			accepted := n.deliver(p, req)
 			n.mu.Lock()
 			delete(n.pending, p)
 			n.mu.Unlock()
-			if err != nil || !resp.Success {
+			if !accepted {
 				once.Do(n.appendEmpty)
 			}
 		}()
+	}
+}
+
+// A rejected nudge is sent up to nudgeTries times. The pauses double from nudgePause.
+const (
+	nudgeTries = 5
+	nudgePause = time.Millisecond
+)
+
+// deliver reports whether a follower has accepted req. A commit does not wait for every follower, so a nudge can
+// overtake its entry and be rejected. Repeating it is as safe as a delay in the network, and writes nothing.
+func (n *nudger) deliver(follower id.Node, req *raft.AppendEntriesRequest) bool {
+	for try := 1; ; try++ {
+		var resp raft.AppendEntriesResponse
+		if err := n.trans.AppendEntries(serverID(follower), serverAddress(follower), req, &resp); err != nil {
+			return false
+		}
+		if resp.Success || resp.Term > req.Term || try == nudgeTries {
+			return resp.Success
+		}
+		time.Sleep(nudgePause << (try - 1))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
@@ -35,6 +36,18 @@ type storage struct {
 
 func logPath(dir string) string { return filepath.Join(dir, "log") }
 
+func openLog(o Options, snapshot uint64) (raftlog.Backend, error) {
+	if o.Logs != nil {
+		return o.Logs()
+	}
+	disk, err := raftlog.Open(logPath(o.Dir), snapshot, o.Log)
+	if err != nil {
+		return nil, err
+	}
+	disk.MayUseTail = func() bool { return o.Level != nil && o.Level() >= level.Desktop }
+	return disk, nil
+}
+
 // openStorage opens or creates the state in o.Dir. o must have its defaults. fail is called for errors
 // after which the node cannot go on. The caller must close disk.
 func openStorage(o Options, fail func(error)) (*storage, error) {
@@ -45,11 +58,7 @@ func openStorage(o Options, fail func(error)) (*storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	openLog := o.Logs
-	if openLog == nil {
-		openLog = func() (raftlog.Backend, error) { return raftlog.Open(logPath(o.Dir), snaps.Newest(), o.Log) }
-	}
-	disk, err := openLog()
+	disk, err := openLog(o, snaps.Newest())
 	if err != nil {
 		return nil, fmt.Errorf("open raft log: %w", err)
 	}

@@ -6,19 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -133,7 +134,7 @@ func listConflicts(v *meta.View, f meta.Folder) (out []api.Conflict, err error) 
 // committed returns the entries that have not been replayed and that all nodes agree on. Any
 // future leader has them, so they cannot be overwritten.
 func (l *logReplayer) committed(ctx context.Context) (out []meta.IndexedEntry, err error) {
-	var logs []*raftboltdb.BoltStore
+	var logs []*raftlog.Disk
 	var first []uint64 // A node that installed a snapshot has no earlier entries.
 	defer func() {
 		for _, s := range logs {
@@ -182,10 +183,10 @@ func (l *logReplayer) committed(ctx context.Context) (out []meta.IndexedEntry, e
 
 // openLogCopy opens a consistent copy of a Raft log, because the daemon has locked the
 // original.
-func openLogCopy(ctx context.Context, path, to string) (*raftboltdb.BoltStore, error) {
-	err := harness.Until(ctx, "a copy of "+path, func() error {
+func openLogCopy(ctx context.Context, path, to string) (log *raftlog.Disk, err error) {
+	err = harness.Until(ctx, "a copy of "+path, func() error {
 		before, e1 := boltMetaPages(path)
-		e2 := copyFile(path, to)
+		e2 := errors.Join(copyFile(path, to), copyFile(path+".tail", to+".tail"))
 		after, e3 := boltMetaPages(path)
 		if err := errors.Join(e1, e2, e3); err != nil {
 			return err
@@ -193,12 +194,12 @@ func openLogCopy(ctx context.Context, path, to string) (*raftboltdb.BoltStore, e
 		if !bytes.Equal(before, after) {
 			return errors.New("the log changed during the copy")
 		}
-		return nil
+		// This fails if the tail was being written. The entries are verified as they are read.
+		var err error
+		log, err = raftlog.Open(to, math.MaxInt64, slog.New(slog.DiscardHandler))
+		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return raftboltdb.New(raftboltdb.Options{Path: to, BoltOptions: &bbolt.Options{ReadOnly: true}})
+	return log, err
 }
 
 // boltMetaPages reads a bbolt file's two meta pages. Every transaction updates one of them last

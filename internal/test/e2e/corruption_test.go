@@ -104,6 +104,7 @@ func TestCorruptHome(t *testing.T) {
 		{"metadata pointer", newestFile, "meta/CURRENT", "deleted", "metadata store was corrupt", ""},
 		{"folder list", newestFile, "folders.json", "truncated", "folder locations was corrupt", killedNotice}, // The file is optional.
 		{"raft log", newestFile, "raft/log", "truncated", "rejoined", ""},                                      // The node may have voted, so it needs a new key.
+		{"raft log tail", newestFile, "raft/log.tail", "flipped", "rejoined", ""},
 	}
 	ctx := testContext(t, 15*time.Minute)
 	c := startCluster(t, ctx, 3)

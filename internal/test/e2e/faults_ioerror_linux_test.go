@@ -132,7 +132,8 @@ func (x *errorInjector) start(ctx context.Context) error {
 func (x *errorInjector) pathFilter() (args []string, what string, err error) {
 	switch n := x.f.rnd.IntN(4); {
 	case n == 0 && !strings.HasPrefix(x.calls, "rename"):
-		return []string{"-P", filepath.Join(x.n.Home, "raft", "log")}, ", Raft log only", nil
+		log := filepath.Join(x.n.Home, "raft", "log")
+		return []string{"-P", log, "-P", log + ".tail"}, ", Raft log only", nil
 	case n == 2 && strings.HasPrefix(x.calls, "fsync"):
 		err := filepath.WalkDir(x.n.Tree, func(p string, d fs.DirEntry, err error) error {
 			if err == nil && d.IsDir() {

@@ -1,6 +1,6 @@
-// Package raftlog stores the Raft log, term and vote in a bbolt file.
+// Package raftlog stores the Raft log, term and vote in a bbolt file, and the newest entries in a file beside it.
 //
-// [Open] returns a [Backend] only if the file is exactly what was written, because a node that has
+// [Open] returns a [Disk] only if the files are exactly what was written, because a node that has
 // forgotten an entry or a vote must not take part under its old identity. [Store] is what Raft
 // uses for the entries. It adds a cache, a timeout for writes, and a guard against compacting
 // entries that the metadata store still needs.
@@ -29,7 +29,7 @@ type Backend interface {
 
 // Open opens or creates the log at path. It verifies the structure of the file and all entries after
 // the snapshot index, and returns ErrCorrupt if any of that is damaged.
-func Open(path string, snapshot uint64, log *slog.Logger) (Backend, error) {
+func Open(path string, snapshot uint64, log *slog.Logger) (*Disk, error) {
 	if err := dropPageCache(path); err != nil {
 		return nil, err
 	}
@@ -44,7 +44,11 @@ func Open(path string, snapshot uint64, log *slog.Logger) (Backend, error) {
 	if err := s.(checksumLog).check(stableKeys, snapshot); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	return s, nil
+	d := &Disk{Backend: s, path: tailPath(path), log: log}
+	if err := d.loadTail(); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	return d, nil
 }
 
 // openUnchecked opens a log that checkBolt has found safe to read. The freelist is rebuilt on open

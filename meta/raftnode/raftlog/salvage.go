@@ -23,12 +23,19 @@ func Salvage(path string, log *slog.Logger) error {
 	if err := os.Rename(path, quarantined); err != nil {
 		return fmt.Errorf("quarantine the corrupt log: %w", err)
 	}
+	if err := os.Rename(tailPath(path), tailPath(quarantined)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("quarantine the tail of the corrupt log: %w", err)
+	}
 	if !readable {
 		return nil // the file cannot be opened safely
 	}
-	from, err := openUnchecked(quarantined)
+	database, err := openUnchecked(quarantined)
 	if err != nil {
 		return err
+	}
+	from := &Disk{Backend: database, path: tailPath(quarantined), log: log}
+	if err := from.loadTail(); err != nil && !errors.Is(err, ErrCorrupt) {
+		return errors.Join(err, from.Close())
 	}
 	to, err := openUnchecked(path)
 	if err != nil {
