@@ -93,7 +93,7 @@ func statusError(resp *http.Response) error {
 
 // newClient returns an HTTP transport that treats host names as node IDs. The underlying
 // connections are already encrypted and authenticated.
-func newClient(dial func(context.Context, id.Node) (net.Conn, error)) *http.Transport {
+func newClient(dial func(context.Context, id.Node) (net.Conn, error), maxIdle int) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			host, _, err := net.SplitHostPort(addr)
@@ -107,7 +107,7 @@ func newClient(dial func(context.Context, id.Node) (net.Conn, error)) *http.Tran
 			return dial(ctx, node)
 		},
 		DisableCompression:     true,
-		MaxIdleConnsPerHost:    streamsPerMember,
+		MaxIdleConnsPerHost:    maxIdle,
 		MaxConnsPerHost:        servingPerMember,
 		IdleConnTimeout:        idleConn,
 		MaxResponseHeaderBytes: 8 << 10,

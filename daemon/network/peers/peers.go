@@ -20,7 +20,7 @@ import (
 
 const (
 	// streamsPerMember limits the concurrent object requests of one priority to one peer. Each uses a
-	// connection. Four TLS streams saturate two cores.
+	// connection. Four TLS streams saturate two cores. A distant peer gets more; see reach.
 	streamsPerMember = 4
 	// memoryInFlight limits the bytes that all pulls together have received but not yet
 	// delivered.
@@ -141,8 +141,8 @@ type Peers struct {
 // exchanged with it.
 func New(o Options) *Peers {
 	o = o.withDefaults()
-	bulk := newClient(o.Transport.DialBulk)
-	streams := newClient(o.Transport.DialPeer)
+	bulk := newClient(o.Transport.DialBulk, maxStreams)
+	streams := newClient(o.Transport.DialPeer, streamsPerMember)
 	watchers := newWatchers()
 	traffic := &trafficTable{folders: make(map[id.Folder]*counters)}
 	serving := &quotas{serving: make(map[id.Node]*peerQuota)}

@@ -299,7 +299,8 @@ func (p *Presence) candidates(folder id.Folder, prefer []id.Node) []candidate {
 		if !p.alive(l) || l.source.inBackoff(now) {
 			continue
 		}
-		c := candidate{source: l.source, rank: 2, slow: !p.transport.Link(n).Responsive()}
+		status := p.transport.Link(n)
+		c := candidate{source: l.source, reach: reachOf(status), rank: 2, slow: !status.Responsive()}
 		at, syncs := l.last.folder(folder)
 		if l.last.hasPaused(folder) {
 			continue

@@ -53,7 +53,7 @@ const (
 	patience = 5 * time.Second
 	// maxTurns is the number of running requests from which no such extra turn is given. It keeps a
 	// line within servingPerMember.
-	maxTurns = 3 * streamsPerMember
+	maxTurns = maxStreams + 2
 )
 
 // A line orders the object requests to one peer. What has been requested cannot be held back any more,
@@ -70,14 +70,15 @@ type line struct {
 type turn struct {
 	rank
 	small   bool // see smallPull
+	width   int  // it may exceed streamsPerMember while fewer requests than this are running
 	queued  time.Time
 	started chan struct{}
 }
 
 // enter waits until a request may be sent. Unless it fails, the caller must call leave when the
 // response has ended.
-func (l *line) enter(ctx context.Context, r rank, small bool) (leave func(), err error) {
-	t := &turn{rank: r, small: small, queued: time.Now(), started: make(chan struct{})}
+func (l *line) enter(ctx context.Context, r rank, small bool, width int) (leave func(), err error) {
+	t := &turn{rank: r, small: small, width: width, queued: time.Now(), started: make(chan struct{})}
 	l.add(t)
 	select {
 	case <-t.started:
@@ -135,7 +136,7 @@ func (l *line) hasRoom(t *turn) bool {
 			alike++
 		}
 	}
-	return alike < streamsPerMember
+	return alike < streamsPerMember || len(l.running) < t.width
 }
 
 func (l *line) start(t *turn) {

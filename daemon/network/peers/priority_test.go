@@ -16,6 +16,7 @@ import (
 type lineUsers struct {
 	t       *testing.T
 	line    line
+	width   int
 	mu      sync.Mutex
 	started []string
 	leave   map[string][]func()
@@ -26,7 +27,7 @@ func newLineUsers(t *testing.T) *lineUsers { return &lineUsers{t: t, leave: map[
 func (u *lineUsers) request(name string, n int, r rank) {
 	for range n {
 		go func() {
-			if leave, err := u.line.enter(u.t.Context(), r, false); err == nil {
+			if leave, err := u.line.enter(u.t.Context(), r, false, u.width); err == nil {
 				u.mu.Lock()
 				defer u.mu.Unlock()
 				u.started = append(u.started, name)
@@ -147,7 +148,7 @@ func TestRequestsFitTheLink(t *testing.T) {
 	} {
 		l.rate.Store(c.request)
 		l.in.rate.Store(c.total)
-		if got := l.batch(); int64(got) != c.want {
+		if got := l.batch(reach{}); int64(got) != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}

@@ -116,6 +116,7 @@ func (o *Objects) pull(
 		tried:      make([]uint64, len(want)),
 		members:    o.presence.candidates(folder, prefer),
 		results:    make(chan *request),
+		turns:      make(chan *request),
 		small:      size <= smallPull,
 		rank:       rankOf(ctx, size),
 		started:    time.Now(),
@@ -124,6 +125,12 @@ func (o *Objects) pull(
 	if remote {
 		l.remote = true
 		l.members = o.bucketWriters(l.members)
+	}
+	// A small pull shares one connection anyway, and history must leave room for the other priorities.
+	if l.small || l.rank.priority == Background {
+		for m := range l.members {
+			l.members[m].reach.mayWiden = false
+		}
 	}
 	l.assign()
 	l.meter.startPull(want)
@@ -152,7 +159,7 @@ const (
 )
 
 // pull is the state of one call to Pull. The calling goroutine does all scheduling. Request
-// goroutines only update state and send their request to results when done.
+// goroutines only update state and send their request to turns before it starts and to results when done.
 type pull struct {
 	objects *Objects
 	folder  id.Folder
@@ -166,6 +173,7 @@ type pull struct {
 
 	state   []atomic.Uint32
 	results chan *request
+	turns   chan *request // requests that are about to be sent; see topUp
 
 	// The remaining fields belong to the scheduling goroutine.
 	tried    []uint64 // per object, a bit set of members not to ask again
@@ -179,6 +187,7 @@ type pull struct {
 // A candidate is one pull's state for a peer.
 type candidate struct {
 	source   *source
+	reach    reach
 	rank     int // lower is asked first
 	busy     int // requests of this pull in progress
 	failures int
@@ -197,11 +206,13 @@ type candidate struct {
 
 // A request asks one peer for a batch of objects and records the result.
 type request struct {
-	member  int
-	index   []int // indexes into pull.want
-	owned   []int // the subset to requeue if not received
-	started time.Time
-	stop    context.CancelCauseFunc
+	member   int
+	index    []int // indexes into pull.want
+	owned    []int // the subset to requeue if not received
+	started  time.Time
+	stop     context.CancelCauseFunc
+	width    int           // see turn.width
+	toppedUp chan struct{} // closed when index is final
 	// sentAt is when the request was sent and waiting is when the current read started, both in
 	// Unix nanoseconds or 0. bytes counts the bytes received.
 	sentAt, waiting, bytes atomic.Int64
@@ -241,6 +252,9 @@ func (l *pull) schedule(ctx context.Context) {
 		}
 		select {
 		case <-pollDue.C:
+		case due := <-l.turns:
+			l.topUp(due)
+			close(due.toppedUp)
 		case finished := <-l.results:
 			delete(l.requests, finished)
 			l.handleResult(finished, ctx.Err() != nil)
@@ -295,6 +309,7 @@ func (l *pull) dispatch(ctx context.Context) {
 		f.owned = append([]int(nil), f.index...)
 		fctx, stop := context.WithCancelCause(ctx)
 		f.stop = stop
+		f.width = c.source.width(c.reach, l.sizeOf(f))
 		go func() {
 			f.err = l.send(fctx, f, c.source)
 			stop(nil)
@@ -320,8 +335,8 @@ func (l *pull) next() *request {
 		}
 		if f == nil {
 			if m := l.pick(i, now, -1); m >= 0 {
-				f = &request{member: m, started: now}
-				limit = l.members[m].source.batch()
+				f = &request{member: m, started: now, toppedUp: make(chan struct{})}
+				limit = l.members[m].source.batch(l.members[m].reach)
 			}
 		}
 		if f != nil && len(f.index) < batchObjects && fits(i) && l.tier(i, f.member, now) >= 0 {
@@ -336,6 +351,40 @@ func (l *pull) next() *request {
 	}
 	l.pending = rest
 	return f
+}
+
+// topUp adds pending objects to a request whose turn has come. It got its size when it joined the line,
+// which on a distant link is several round trips ago, when the transfer was still much slower.
+func (l *pull) topUp(f *request) {
+	c := &l.members[f.member]
+	if c.slow {
+		return // it would take back what hedge has moved away from it
+	}
+	room := c.source.batch(c.reach) - l.sizeOf(f)
+	// The request already has its place among those that the peer may have.
+	c.busy--
+	defer func() { c.busy++ }()
+	now := time.Now()
+	rest := l.pending[:0]
+	for _, i := range l.pending {
+		fits := len(f.index) < batchObjects && l.want[i].maxLen() <= room
+		if !fits || l.state[i].Load() != wantOpen || l.tier(i, f.member, now) < 0 {
+			rest = append(rest, i)
+			continue
+		}
+		f.index = append(f.index, i)
+		f.owned = append(f.owned, i)
+		room -= l.want[i].maxLen()
+	}
+	l.pending = rest
+}
+
+// sizeOf returns the most bytes that a request can bring.
+func (l *pull) sizeOf(f *request) (size int) {
+	for _, i := range f.index {
+		size += l.want[i].maxLen()
+	}
+	return size
 }
 
 // wakeBy makes the scheduler run again no later than t.

@@ -23,7 +23,7 @@ var (
 
 // send performs one request of a pull. It sets all result fields of f except err.
 func (l *pull) send(ctx context.Context, f *request, to *source) error {
-	leave, err := l.awaitTurn(ctx, to)
+	leave, err := l.awaitTurn(ctx, to, f.width)
 	if err != nil {
 		return err
 	}
@@ -33,6 +33,12 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 			return context.Cause(ctx)
 		}
 		defer down.turns.Release(1)
+	}
+	select {
+	case l.turns <- f:
+		<-f.toppedUp
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 	client := l.objects.bulk
 	if l.small {
@@ -53,7 +59,10 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 	// Connecting through a relay takes several round trips and has its own timeout.
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { watchdog.Stop() },
-		GotConn: func(httptrace.GotConnInfo) { watchdog.Reset(l.objects.stallAfter) },
+		GotConn: func(httptrace.GotConnInfo) {
+			f.sentAt.Store(time.Now().UnixNano()) // a handshake says nothing about the rate
+			watchdog.Reset(l.objects.stallAfter)
+		},
 	})
 
 	body := encodeWants(want)
@@ -86,9 +95,9 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 }
 
 // awaitTurn waits until a request may be sent. Unless it fails, the caller must call leave afterwards.
-func (l *pull) awaitTurn(ctx context.Context, to *source) (leave func(), err error) {
+func (l *pull) awaitTurn(ctx context.Context, to *source, width int) (leave func(), err error) {
 	if !l.remote {
-		return to.line.enter(ctx, l.rank, l.small)
+		return to.line.enter(ctx, l.rank, l.small, width)
 	}
 	// A slow bucket must not delay other pulls.
 	if err := l.objects.remoteSlots.Acquire(ctx, 1); err != nil {

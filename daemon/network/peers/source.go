@@ -123,17 +123,29 @@ func (s *source) stopTimer() {
 	}
 }
 
-// batch returns the size in bytes of a request to this peer. The running requests together are about
-// one second of transfer, so that the line is soon free for a pull with a higher priority.
-func (s *source) batch() int {
-	rate := s.rate.Load()
+// budget returns the bytes that the running requests to this peer should add up to.
+func (s *source) budget(r reach) int64 {
+	rate := s.rate.Load() * int64(r.streams())
 	if rate == 0 {
-		return batchBytes / 16
+		return batchBytes / 4
 	}
 	if total := s.in.rate.Load(); total > 0 { // A request that ran alone was faster than those to come.
-		rate = min(rate, total/streamsPerMember)
+		rate = min(rate, total)
 	}
-	return int(min(max(rate, batchBytes/64), batchBytes))
+	return int64(float64(rate) * r.ahead().Seconds())
+}
+
+// batch returns the size in bytes of a request to this peer.
+func (s *source) batch(r reach) int {
+	share := s.budget(r) / int64(r.streams())
+	return int(min(max(share, batchBytes/64), batchBytes))
+}
+
+// width returns how many requests of the given size may run together. A request cannot be smaller than a
+// chunk, so a link that is slow as well as distant has no room for further ones.
+func (s *source) width(r reach, size int) int {
+	fitting := s.budget(r) / int64(max(size, batchBytes/64))
+	return int(min(max(fitting, streamsPerMember), int64(r.streams())))
 }
 
 // observe updates the estimate of the peer's transfer rate.

@@ -120,7 +120,7 @@ func (l *pull) assign() {
 // that it must not be asked now.
 func (l *pull) tier(i, m int, now time.Time) int {
 	c := &l.members[m]
-	if c.dead || l.tried[i]&(1<<m) != 0 || c.busy >= streamsPerMember {
+	if c.dead || l.tried[i]&(1<<m) != 0 || c.busy >= c.reach.streams() {
 		return -1
 	}
 	owner := int(l.owner[i])

@@ -57,6 +57,8 @@ type LinkStatus struct {
 	Relay string
 	// RTT is the latest round-trip time, or zero if none has been measured.
 	RTT time.Duration
+	// MinRTT is the shortest round-trip time of this session. Unlike RTT, it does not grow when queues fill.
+	MinRTT time.Duration
 	// Since is when the member last became reachable. A change of route does not reset it.
 	Since time.Time
 	// LastHeard is when data last arrived, or zero if none has since startup.
@@ -559,6 +561,7 @@ func (t *linkTable) status(node id.Node) (st LinkStatus) {
 	st.Since = l.since
 	st.LastHeard = s.frames.lastRead.load()
 	st.RTT = time.Duration(s.rtt.Load())
+	st.MinRTT = time.Duration(s.minRTT.Load())
 	if s.direct() {
 		st.Route = Direct
 		st.Address = s.route.address

@@ -56,6 +56,7 @@ type session struct {
 	close  context.CancelCauseFunc
 
 	rtt       atomic.Int64 // a time.Duration
+	minRTT    atomic.Int64 // the least value of rtt
 	probes    chan struct{}
 	callbacks chan *Conn    // connections that the peer dialed at this node's request
 	bulk      atomic.Int32  // open bulk connections
@@ -209,7 +210,11 @@ func (s *session) ping() {
 		s.close(err)
 		return
 	}
-	s.rtt.Store(int64(max(time.Since(start), 1)))
+	rtt := int64(max(time.Since(start), 1))
+	s.rtt.Store(rtt)
+	if least := s.minRTT.Load(); least == 0 || rtt < least {
+		s.minRTT.Store(rtt)
+	}
 	s.frames.notePong()
 }
 
