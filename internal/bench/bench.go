@@ -129,9 +129,12 @@ func (b *bench) withSession(ctx context.Context, sc scenario, t tool, r *runner)
 	starting, cancel := context.WithTimeoutCause(ctx, b.limit, errTimeLimit)
 	defer cancel()
 	var s session
-	if sc.start != nil {
+	switch {
+	case sc.start != nil:
 		s, err = sc.start(starting, b, sub)
-	} else {
+	case sc.hardware != nil:
+		s, err = t.(pairStarter).startPair(starting, b, sub, *sc.hardware)
+	default:
 		s, err = t.start(starting, b, sub, cmp.Or(sc.nodes, 2))
 	}
 	if s != nil {

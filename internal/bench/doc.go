@@ -49,6 +49,8 @@
 //	W22b the memory of a relay with 1,000 idle nodes, which run only its client
 //	W23  searches and sorted listings of 100,000 files through the web API, each after a restart
 //	W24  the dates and thumbnails of 5,000 photos of 2 megapixels, before and after a restart, and their purge
+//	W25  edits and 500 small files with 25 ms added to each flush, beside Syncthing; needs strace
+//	W26  the same, and a 128 MiB file, at 20 Mbit/s and 600 ms instead
 //
 // # Method
 //

@@ -112,18 +112,7 @@ func (r *runner) measureWAN(ctx context.Context, workload string, route api.Rout
 	}
 	r.add(workload, "large file", "% of TCP", 100*rate/link)
 	for from, role := range []string{"leader", "follower"} {
-		var trips []float64
-		rate, err := r.sendLarge(ctx, from, role, func(transfer context.Context) error {
-			// With a small -scale, the only edit follows the transfer.
-			for pause(transfer, editPause) == nil || len(trips) == 0 {
-				took, err := r.sendEdit(ctx, from)
-				if err != nil {
-					return err
-				}
-				trips = append(trips, float64(took)/float64(wan.RTT))
-			}
-			return nil
-		})
+		rate, trips, err := r.sendLargeWithEdits(ctx, from, role, wan.RTT)
 		if err != nil {
 			return err
 		}
@@ -132,6 +121,25 @@ func (r *runner) measureWAN(ctx context.Context, workload string, route api.Rout
 		r.add(workload, "large file, "+role+" edits", "% of TCP", 100*rate/link)
 	}
 	return checkRoute(ctx, r.s.(*lockstepSession).c, route)
+}
+
+// sendLargeWithEdits is like sendLarge while the sender makes edits. It also returns the round trips that each took.
+func (r *runner) sendLargeWithEdits(
+	ctx context.Context, from int, name string, rtt time.Duration,
+) (float64, []float64, error) {
+	var trips []float64
+	rate, err := r.sendLarge(ctx, from, name, func(transfer context.Context) error {
+		// With a small -scale, the only edit follows the transfer.
+		for pause(transfer, editPause) == nil || len(trips) == 0 {
+			took, err := r.sendEdit(ctx, from)
+			if err != nil {
+				return err
+			}
+			trips = append(trips, float64(took)/float64(rtt))
+		}
+		return nil
+	})
+	return rate, trips, err
 }
 
 // sendLarge moves a new large file into the root of node 0 or 1, and returns the bytes per second

@@ -7,6 +7,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
+// A step is one part of a scenario.
+type step = func(context.Context, *runner) error
+
 // scenario is a sequence of workloads that share a session, so that a large tree is synced only
 // once.
 type scenario struct {
@@ -16,9 +19,11 @@ type scenario struct {
 	nodes     int      // defaults to 2
 	prepare   func(b *bench) error
 	after     func(b *bench) error
-	steps     []func(ctx context.Context, r *runner) error
+	steps     []step
 	// start, if set, replaces the tool's start method.
 	start func(ctx context.Context, b *bench, dir string) (session, error)
+	// hardware, if set, is simulated for two nodes. Each of the tools must be a pairStarter.
+	hardware *hardware
 	// selfRepeating means that the scenario is started once and performs all runs itself.
 	selfRepeating bool
 	// onRequest means that the scenario runs only if -workloads names it, and by default once.
@@ -87,6 +92,8 @@ func scenarios() []scenario {
 		idleRelayScenario(),
 		webScenario(),
 		photosScenario(),
+		slowDiskScenario(),
+		distantLinkScenario(),
 	}
 }
 

@@ -36,6 +36,21 @@ func (lockstepTool) start(ctx context.Context, b *bench, dir string, n int) (ses
 	return s, c.Share(ctx, folderName)
 }
 
+func (lockstepTool) startPair(ctx context.Context, b *bench, dir string, on hardware) (session, error) {
+	c, err := harness.New(harness.Options{Binary: b.binary, Dir: dir, Direct: on.link == nil, Wrap: on.wrapper})
+	if err != nil {
+		return nil, err
+	}
+	s := &lockstepSession{c: c, binary: b.binary}
+	if on.link != nil {
+		return s, startOnLink(ctx, c, *on.link, api.RouteDirect)
+	}
+	if err := addNodes(ctx, c, 2); err != nil {
+		return s, err
+	}
+	return s, c.Share(ctx, folderName)
+}
+
 // addNodes adds n nodes to c.
 func addNodes(ctx context.Context, c *harness.Cluster, n int) error {
 	for range n {

@@ -25,13 +25,31 @@ func (syncthingTool) name() string    { return "syncthing" }
 func (syncthingTool) missing() string { return missingProgram("syncthing") }
 
 func (syncthingTool) start(ctx context.Context, _ *bench, dir string, n int) (session, error) {
-	s := &syncthingSession{}
+	return startSyncthing(ctx, dir, n, hardware{})
+}
+
+func (syncthingTool) startPair(ctx context.Context, _ *bench, dir string, on hardware) (session, error) {
+	return startSyncthing(ctx, dir, 2, on)
+}
+
+func startSyncthing(ctx context.Context, dir string, n int, on hardware) (session, error) {
+	s := &syncthingSession{hardware: on}
 	for i := range n {
 		node, err := newSyncthingNode(ctx, filepath.Join(dir, nodeName(i)))
 		if err != nil {
 			return nil, err
 		}
 		s.nodes = append(s.nodes, node)
+	}
+	if on.link != nil {
+		address, stop, err := on.link.Proxy(fmt.Sprintf("127.0.0.1:%d", s.nodes[0].port))
+		if err != nil {
+			return nil, err
+		}
+		s.stopLink = stop
+		// Only the second node can dial, so all connections share the one link.
+		s.nodes[0].address = "tcp://" + address
+		s.nodes[1].address = "dynamic"
 	}
 	return s, s.startAll(ctx)
 }
@@ -72,6 +90,7 @@ func (s *syncthingSession) addFolders(ctx context.Context, names []string) error
 
 type syncthingNode struct {
 	id, home, root string
+	address        string // where the other nodes dial it
 	gui, port      int
 	d              *daemon
 }
@@ -79,6 +98,9 @@ type syncthingNode struct {
 type syncthingSession struct {
 	nodes []*syncthingNode
 	added []string // names of further folders
+
+	hardware hardware
+	stopLink func() // nil without a simulated link
 }
 
 const syncthingKey = "bench"
@@ -108,6 +130,7 @@ func newSyncthingNode(ctx context.Context, dir string) (*syncthingNode, error) {
 		return nil, err
 	}
 	n.port, err = freePort()
+	n.address = fmt.Sprintf("tcp://127.0.0.1:%d", n.port)
 	return n, err
 }
 
@@ -115,8 +138,8 @@ func newSyncthingNode(ctx context.Context, dir string) (*syncthingNode, error) {
 func (s *syncthingSession) config(i int) string {
 	var devices, members strings.Builder
 	for j, n := range s.nodes {
-		fmt.Fprintf(&devices, `<device id="%s" name="%s" compression="metadata"><address>tcp://127.0.0.1:%d</address></device>`+"\n",
-			n.id, nodeName(j), n.port)
+		fmt.Fprintf(&devices, `<device id="%s" name="%s" compression="metadata"><address>%s</address></device>`+"\n",
+			n.id, nodeName(j), n.address)
 		fmt.Fprintf(&members, `<device id="%s"></device>`, n.id)
 	}
 	me := s.nodes[i]
@@ -171,6 +194,9 @@ func (s *syncthingSession) close() error {
 	for _, n := range s.nodes {
 		n.d.stop()
 	}
+	if s.stopLink != nil {
+		s.stopLink()
+	}
 	return nil
 }
 
@@ -184,7 +210,8 @@ func (s *syncthingSession) stop(_ context.Context, node int) error {
 func (s *syncthingSession) start(_ context.Context, node int) (err error) {
 	n := s.nodes[node]
 	dir := filepath.Dir(n.home)
-	n.d, err = startDaemon(dir, "log", []string{"HOME=" + dir, "STNORESTART=1", "STNOUPGRADE=1"}, "syncthing", "serve", "--home", n.home, "--no-browser")
+	args := append(s.hardware.wrapper(n.root), "syncthing", "serve", "--home", n.home, "--no-browser")
+	n.d, err = startDaemon(dir, "log", []string{"HOME=" + dir, "STNORESTART=1", "STNOUPGRADE=1"}, args...)
 	return err
 }
 

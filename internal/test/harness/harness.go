@@ -49,6 +49,8 @@ type Options struct {
 	Settings string
 	// Env is added to each process's environment.
 	Env []string
+	// Wrap, if set, returns Node.Wrap for a new node with the given tree.
+	Wrap func(tree string) []string
 	// UID, if nonzero, is the user to run the processes as. It requires root, and that user
 	// must be able to execute Binary.
 	UID uint32
@@ -131,6 +133,9 @@ func (c *Cluster) Add(ctx context.Context, name string) (*Node, error) {
 func (c *Cluster) NewNode(name string) (*Node, error) {
 	dir := filepath.Join(c.opts.Dir, name)
 	n := &Node{Name: name, Home: filepath.Join(dir, "home"), Tree: filepath.Join(dir, "tree"), cluster: c}
+	if c.opts.Wrap != nil {
+		n.Wrap = c.opts.Wrap(n.Tree)
+	}
 	if err := os.MkdirAll(n.Tree, 0o755); err != nil {
 		return nil, err
 	}
