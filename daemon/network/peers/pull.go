@@ -15,7 +15,7 @@ const (
 	// round trip and small enough to spread a pull over several peers.
 	batchObjects = 128
 	batchBytes   = 4 << 20
-	// maxRequests limits the concurrent requests of one pull.
+	// maxRequests limits the concurrent requests of one pull, unless a distant peer needs more.
 	maxRequests = 8
 	// maxCorrupt is the number of corrupt objects that a pull tolerates from one peer.
 	maxCorrupt = 3
@@ -297,7 +297,11 @@ func (l *pull) drain() {
 
 // dispatch starts requests while there are pending objects and available peers.
 func (l *pull) dispatch(ctx context.Context) {
-	for len(l.requests) < maxRequests {
+	limit := maxRequests
+	for m := range l.members {
+		limit = max(limit, l.members[m].reach.streams())
+	}
+	for len(l.requests) < limit {
 		f := l.next()
 		if f == nil {
 			return
