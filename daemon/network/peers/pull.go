@@ -212,7 +212,7 @@ type request struct {
 	started  time.Time
 	stop     context.CancelCauseFunc
 	width    int           // see turn.width
-	toppedUp chan struct{} // closed when index is final
+	toppedUp chan struct{} // closed when index is final; nil if it is from the start
 	// sentAt is when the request was sent and waiting is when the current read started, both in
 	// Unix nanoseconds or 0. bytes counts the bytes received.
 	sentAt, waiting, bytes atomic.Int64
@@ -314,6 +314,10 @@ func (l *pull) dispatch(ctx context.Context) {
 		fctx, stop := context.WithCancelCause(ctx)
 		f.stop = stop
 		f.width = c.source.width(c.reach, l.sizeOf(f))
+		// Waking the scheduler during every poll would keep restarting the clock of reclaimFromSlowPeers.
+		if !c.inSwarm {
+			f.toppedUp = make(chan struct{})
+		}
 		go func() {
 			f.err = l.send(fctx, f, c.source)
 			stop(nil)
@@ -339,7 +343,7 @@ func (l *pull) next() *request {
 		}
 		if f == nil {
 			if m := l.pick(i, now, -1); m >= 0 {
-				f = &request{member: m, started: now, toppedUp: make(chan struct{})}
+				f = &request{member: m, started: now}
 				limit = l.members[m].source.batch(l.members[m].reach)
 			}
 		}

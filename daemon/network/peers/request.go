@@ -34,11 +34,8 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 		}
 		defer down.turns.Release(1)
 	}
-	select {
-	case l.turns <- f:
-		<-f.toppedUp
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if err := l.awaitTopUp(ctx, f); err != nil {
+		return err
 	}
 	client := l.objects.bulk
 	if l.small {
@@ -104,6 +101,20 @@ func (l *pull) awaitTurn(ctx context.Context, to *source, width int) (leave func
 		return nil, context.Cause(ctx)
 	}
 	return func() { l.objects.remoteSlots.Release(1) }, nil
+}
+
+// awaitTopUp lets the scheduler give a request its final size.
+func (l *pull) awaitTopUp(ctx context.Context, f *request) error {
+	if f.toppedUp == nil {
+		return nil
+	}
+	select {
+	case l.turns <- f:
+		<-f.toppedUp
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // query returns the URL query for an object request that begins with a part of file e.
