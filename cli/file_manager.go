@@ -112,7 +112,7 @@ func (m *menuAction) connect(ctx context.Context, location string) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, filemanager.Patience)
 	defer cancel()
-	status, err := api.OpStatus.Call(ctx, m.svc, api.StatusRequest{})
+	status, err := api.OpStatus.Call(ctx, m.svc, api.StatusRequest{Background: true})
 	switch {
 	case err == nil:
 		for _, folder := range status.Folders {

@@ -208,7 +208,7 @@ func watchdog(ctx context.Context, a *app, home string, log *slog.Logger) {
 	for {
 		// Probe three times per period, so that one slow response does not cause a restart.
 		probeCtx, cancel := context.WithTimeout(ctx, timeout/3)
-		_, err := api.OpStatus.Call(probeCtx, svc, api.StatusRequest{})
+		_, err := api.OpStatus.Call(probeCtx, svc, api.StatusRequest{Background: true})
 		cancel()
 		if err == nil || api.IsNotSetUp(err) {
 			err = notifySystemd(socket, "WATCHDOG=1")

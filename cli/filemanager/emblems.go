@@ -133,7 +133,7 @@ func LocalPath(location string) (string, error) {
 func followStatus(ctx context.Context, svc api.Service, statuses chan<- *api.Status) {
 	var after uint64
 	for {
-		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{After: after})
+		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{After: after, Background: true})
 		after = st.Change
 		latest := &st
 		pause := minPause

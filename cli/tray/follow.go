@@ -41,7 +41,7 @@ func (f *follower) run(ctx context.Context) {
 	var seen uint64
 	var answered bool
 	for ctx.Err() == nil {
-		st, err := api.OpStatus.Call(ctx, f.daemon, api.StatusRequest{After: seen})
+		st, err := api.OpStatus.Call(ctx, f.daemon, api.StatusRequest{After: seen, Background: true})
 		if err != nil {
 			f.show(viewOfError(err))
 			f.heads = nil

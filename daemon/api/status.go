@@ -35,6 +35,9 @@ type StatusRequest struct {
 	// state to change. It waits at most 20 seconds, or 1 second while a folder is busy, so that
 	// ages and progress stay current.
 	After uint64 `json:"after,omitempty"`
+	// Background is for programs that poll all day. The request does not probe idle connections, so a
+	// machine that has gone can appear online for up to 30 seconds.
+	Background bool `json:"background,omitempty"`
 }
 
 // Status describes a node, its cluster and its folders.

@@ -80,6 +80,7 @@ func (q *Quorum) CommitContext(ctx context.Context) (context.Context, context.Ca
 // voters are online. Call it before proposing a user's command, because a queued proposal
 // cannot be withdrawn.
 func (q *Quorum) WaitLeader(ctx context.Context) error {
+	q.opts.Peers.Confirm(ctx, q.Leader())
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for start := time.Now(); q.opts.Raft.Leader().IsZero(); {
@@ -237,9 +238,8 @@ func MissingVotersOf(err error) *reason.Reason {
 // HintQueued is the usual timeout hint for CommitError.
 const HintQueued = "the command is queued and will take effect when enough machines are online"
 
-// Freshness reports how current this node's state is. If linearizable is set, it first catches
-// up with the leader.
-func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshness, error) {
+// KnownFreshness reports how current this node's state is, without contacting the leader.
+func (q *Quorum) KnownFreshness() api.Freshness {
 	f := api.Freshness{LeaderContactS: -1}
 	if leader := q.opts.Raft.Leader(); leader == q.opts.Members.Self() {
 		f.LeaderContactS = 0
@@ -248,6 +248,14 @@ func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshnes
 	} else if lost := q.lostAt(); leader.IsZero() && !lost.IsZero() {
 		f.LeaderContactS = time.Since(lost).Seconds()
 	}
+	return f
+}
+
+// Freshness reports how current this node's state is. If linearizable is set, it first catches
+// up with the leader.
+func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshness, error) {
+	q.opts.Peers.Confirm(ctx, q.Leader())
+	f := q.KnownFreshness()
 	if !linearizable {
 		return f, nil
 	}

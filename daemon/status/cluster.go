@@ -44,7 +44,8 @@ type ClusterReporter struct {
 }
 
 // Nodes handles api.OpNodes.
-func (c *ClusterReporter) Nodes(context.Context, api.NodesRequest) ([]api.ClusterMember, error) {
+func (c *ClusterReporter) Nodes(ctx context.Context, _ api.NodesRequest) ([]api.ClusterMember, error) {
+	c.confirm(ctx)
 	inviters, err := c.Members.Inviters()
 	if err != nil {
 		return nil, err
@@ -54,6 +55,18 @@ func (c *ClusterReporter) Nodes(context.Context, api.NodesRequest) ([]api.Cluste
 		nodes[i].InvitedBy = inviters[m.ID]
 	}
 	return nodes, nil
+}
+
+// confirm finds out whether the members that seem to be online still are. An idle node checks that only rarely.
+func (c *ClusterReporter) confirm(ctx context.Context) { c.Peers.Confirm(ctx, c.Members.Nodes()...) }
+
+// freshness contacts the members as far as req calls for.
+func (c *ClusterReporter) freshness(ctx context.Context, req api.StatusRequest) (api.Freshness, error) {
+	if req.Background && !req.Linearizable {
+		return c.Quorum.KnownFreshness(), nil
+	}
+	c.confirm(ctx)
+	return c.Quorum.Freshness(ctx, req.Linearizable)
 }
 
 // connectivity returns the members, their connections and the quorum.

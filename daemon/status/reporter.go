@@ -101,7 +101,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		return api.Status{}, err
 	}
 	r.CheckNetwork() // The machine may have only just woken.
-	fresh, err := r.Cluster.Quorum.Freshness(ctx, req.Linearizable)
+	fresh, err := r.Cluster.freshness(ctx, req)
 	if err != nil {
 		return api.Status{}, err
 	}
@@ -319,6 +319,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	}
 	r.Folders.WaitKnown(ctx)
 	e.Stranded().Refresh()
+	r.Cluster.confirm(ctx)
 	r.Cluster.Peers.RefreshProgress(ctx, rec.ID)
 	v := r.Machine.View()
 	defer v.Close()

@@ -49,6 +49,7 @@ func NewWaiter(r *Reporter, flush flushFunc, saves *exchange.Service) *Waiter {
 func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitResult, err error) {
 	defer func() { err = w.adviseOnVoters(req, err) }()
 	start := time.Now()
+	w.cluster.confirm(ctx) // A machine that has just gone must not use up the timeout.
 	if req.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, req.Timeout)

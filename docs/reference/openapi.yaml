@@ -5315,6 +5315,9 @@ components:
           minimum: 0
           type: integer
           x-omitempty: true
+        background:
+          type: boolean
+          x-omitempty: true
         linearizable:
           type: boolean
           x-omitempty: true

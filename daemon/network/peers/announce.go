@@ -53,6 +53,7 @@ func (p *Presence) KickSoon() {
 
 // Hurry is like Kick, but does not keep a gap between heartbeats. Call it if an edit waits for them.
 func (p *Presence) Hurry() {
+	p.transport.Wake()
 	p.mu.Lock()
 	close(p.hurry)
 	p.hurry = make(chan struct{})

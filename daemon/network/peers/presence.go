@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -119,6 +120,9 @@ func (p *Presence) Online(node id.Node) bool {
 	l := p.links[node]
 	return l != nil && p.alive(l)
 }
+
+// Confirm brings Online and LastSeen up to date for nodes. See transport.Transport.Confirm.
+func (p *Presence) Confirm(ctx context.Context, nodes ...id.Node) { p.transport.Confirm(ctx, nodes...) }
 
 // LastSeen returns the time of the last contact with node, or zero if it has sent no heartbeat since
 // startup.

@@ -251,7 +251,7 @@ func (c *Client) keepAlive(ctx context.Context, conn net.Conn, reports <-chan st
 			continue
 		case <-due:
 		case <-c.opts.Transport.RelayedEnded():
-			// Sessions ping far more often, so they are the first to notice that the router has a new address.
+			// Sessions ping more often, so they are the first to notice that the router has a new address.
 		}
 		if send(conn, message{kind: kindPing}) != nil {
 			return

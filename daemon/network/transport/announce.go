@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 const (
@@ -26,6 +27,9 @@ const (
 type announcement struct {
 	Addresses []string  `json:"addresses"`
 	Neighbors []id.Node `json:"neighbors,omitempty"`
+	// Responsive counts the members that answer the sender. Its purpose is to cause an announcement when one falls
+	// silent. It is left out below level.Desktop.
+	Responsive int `json:"responsive,omitempty"`
 	// Statements is the result of Proofs.Issue for the peer. It is left out unless it has changed.
 	Statements []byte `json:"statements,omitempty"`
 }
@@ -49,6 +53,9 @@ func (t *Transport) sendAnnouncements(s *session) error {
 		a := announcement{Addresses: t.book.Lookup(t.Self())}
 		if s.direct() {
 			a.Neighbors = t.links.neighbors()
+		}
+		if s.conn.level >= level.Desktop {
+			a.Responsive = t.links.countResponsive()
 		}
 		line, err := json.Marshal(a)
 		if err != nil {
@@ -88,6 +95,8 @@ func (t *Transport) receiveAnnouncements(s *session, c *Conn) error {
 		if err != nil {
 			return fmt.Errorf("decode an announcement: %w", err)
 		}
+		// The sender may have lost the leader, and this node votes for no other until it has noticed that too.
+		t.links.wake()
 		t.links.setNeighbors(s, a.Neighbors)
 		t.recordAnnounced(s.node, a.Addresses)
 		if len(a.Statements) > 0 && t.proofs.Collect(a.Statements) {

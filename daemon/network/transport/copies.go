@@ -125,6 +125,7 @@ func (s *session) answers() bool {
 		return false
 	}
 	sent := time.Now()
+	s.alive.wake() // which ends the session if there is no answer
 	s.ping()
 	if s.ctx.Err() != nil {
 		return false

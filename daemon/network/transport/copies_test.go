@@ -112,7 +112,7 @@ func TestRestartAfterPowerLossIsNoCopy(t *testing.T) {
 	peer := start(t, m, behindNAT)
 	connect(t, peer, before)
 	muted.Store(true)
-	peer.links.session(before.Self()).probe() // only to shorten the test
+	peer.links.session(before.Self()).alive.probe() // only to shorten the test
 
 	after := startCopy(t, before)
 	socket := peer.acceptor.listener.(hiddenListener).Listener

@@ -52,7 +52,7 @@ func (t *Transport) acceptSession(c *Conn, arrived time.Time) error {
 	case current.started.After(arrived):
 		return errRedundant
 	case current.direct() && !c.route.direct():
-		current.probe() // if it is dead, the peer's next offer succeeds
+		current.alive.probe() // if it is dead, the peer's next offer succeeds
 		return errRedundant
 	}
 	return t.startSession(c, newFrameConn(c), false)
@@ -62,6 +62,7 @@ func (t *Transport) acceptSession(c *Conn, arrived time.Time) error {
 func (t *Transport) serveRequest(s *session, c *Conn, on carrier) {
 	h, err := c.readHeader()
 	if err == nil {
+		s.noteUse(c, h.purpose)
 		err = t.dispatch(s, c, h, on)
 	}
 	t.closeOnError(c, err)

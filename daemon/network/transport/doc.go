@@ -12,8 +12,9 @@
 // An address can also name a relay that is not a member; see addrbook.ThroughRelay. The caller then states the
 // node's [RelayName] as SNI, and the node receives the connection through [Transport.AcceptRelayed].
 //
-// Each side sends something about every 3 seconds and closes the session after 8 seconds of
-// silence. The rest of the daemon derives liveness from this and stays quiet while idle. Pings and
+// While a session is in use, each side sends something about every 3 seconds and closes it after 8 seconds of
+// silence. An unused one rests, with a ping every 21 seconds; see [Transport.Confirm].
+// The rest of the daemon derives liveness from this and stays quiet while idle. Pings and
 // repeated dials follow package slowclock, so that those for all members happen together.
 //
 // Bulk transfers use separate TLS connections, so that they never queue ahead of Raft messages
@@ -54,7 +55,7 @@
 // Every stream and every member connection starts with one byte that gives its purpose:
 //
 //	1  session    yamux follows; the receiver accepts by sending its first frame
-//	2  announce   lines of JSON {addresses, neighbors, statements}, sent when they change
+//	2  announce   lines of JSON {addresses, neighbors, responsive, statements}, sent when they change
 //	3  raft       the protocol of hashicorp/raft
 //	4  peer       the protocol of package peers
 //	5  relay      a 32-byte node ID, then bytes to forward to that node

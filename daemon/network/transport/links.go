@@ -20,6 +20,11 @@ const (
 	firstRetry = 100 * time.Millisecond
 	fastRetry  = 3 * time.Second
 	slowRetry  = 30 * time.Second
+	// While nothing wakes the node, a route that leads nowhere waits longer: by the time for which it has
+	// failed, divided by outageDivisor. That is capped in the same way, at fastRest or slowRest.
+	outageDivisor = 10
+	fastRest      = time.Minute
+	slowRest      = 5 * time.Minute
 	// relayDelay gives direct routes a head start.
 	relayDelay = 300 * time.Millisecond
 	// minSessionGap is the least time from the start of a session to the dial that replaces it.
@@ -68,12 +73,14 @@ type LinkStatus struct {
 	Err error
 	// RefusedFor is how long the member has kept refusing this node with ErrCopy, or zero.
 	RefusedFor time.Duration
+
+	overdue bool
 }
 
 // Responsive reports whether the member is connected and its keepalive is not overdue. It turns
 // false a few seconds before a silent member becomes unreachable.
 func (s LinkStatus) Responsive() bool {
-	return s.Route != Unreachable && time.Since(s.LastHeard) < overdueAfter
+	return s.Route != Unreachable && !s.overdue
 }
 
 // candidate is a possible route to a member. Exactly one field is set.
@@ -92,6 +99,10 @@ type attempts struct {
 	running  bool
 	failures int
 	err      error // of the last attempt
+
+	first    time.Time     // start of the first attempt
+	rest     time.Duration // postpones next unless the node is awake
+	outdated bool          // a rest has held back an attempt, which is now wanted
 }
 
 // link is the state of the connection to one member.
@@ -128,13 +139,14 @@ type linkTable struct {
 	self    id.Node
 	members Members
 	book    *addrbook.Book
-	dialed  chan struct{} // wakes run when an attempt has finished
+	dialed  chan struct{} // wakes run when an attempt has finished, or a rest has ended
 	// relayedEnded has an element if a session through a relay has ended.
 	relayedEnded chan struct{}
 
 	mu      sync.Mutex // guards the fields below and the links
 	links   map[id.Node]*link
 	copies  map[id.Node]Copy
+	woken   time.Time     // the last call of wake
 	changed chan struct{} // closed and replaced by update
 }
 
@@ -213,7 +225,11 @@ func (t *linkTable) dialResult(node id.Node) (untried bool, err error) {
 	}
 	var best candidate
 	for _, c := range candidates {
-		switch a := l.attempts[c]; {
+		a := l.attempts[c]
+		if a != nil && a.outdated {
+			untried = true
+		}
+		switch {
 		case a == nil || a.err == nil:
 			untried = true
 		case err == nil || significance(c, a.err) > significance(best, err):
@@ -316,8 +332,8 @@ func (t *linkTable) startDials(node id.Node, dial dialFunc, wg *sync.WaitGroup) 
 		if a.running || running >= len(candidates)+addrbook.MaxAddresses {
 			continue
 		}
-		if a.next.After(now) {
-			wait = min(wait, a.next.Sub(now))
+		if due := a.due(t.woken); due.After(now) {
+			wait = min(wait, due.Sub(now))
 			continue
 		}
 		a.running = true
@@ -329,19 +345,54 @@ func (t *linkTable) startDials(node id.Node, dial dialFunc, wg *sync.WaitGroup) 
 		wg.Go(func() {
 			err := dial(ctx, node, c)
 			t.mu.Lock()
-			repeated := sameDialError(a.err, err)
+			repeated := sameDialError(a.err, err) && !a.outdated
 			a.finish(now, err, likely && l.session == nil)
 			t.mu.Unlock()
 			if !repeated {
 				t.notify()
 			}
-			select {
-			case t.dialed <- struct{}{}:
-			default:
-			}
+			t.reschedule()
 		})
 	}
 	return wait
+}
+
+// reschedule makes run look for attempts that are due.
+func (t *linkTable) reschedule() {
+	select {
+	case t.dialed <- struct{}{}:
+	default:
+	}
+}
+
+// wake ends the rest of all sessions and routes.
+func (t *linkTable) wake() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.woken = time.Now()
+	for _, l := range t.links {
+		if l.session != nil {
+			l.session.alive.wake()
+		}
+		for _, a := range l.attempts {
+			if a.rest > 0 && !a.running {
+				a.outdated = t.woken.Sub(a.next) > fastRetry
+				t.reschedule()
+			}
+		}
+	}
+}
+
+// countResponsive returns the number of members for which LinkStatus.Responsive is true.
+func (t *linkTable) countResponsive() (n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, l := range t.links {
+		if l.session != nil && !l.session.alive.overdue() {
+			n++
+		}
+	}
+	return n
 }
 
 // sameDialError reports whether two attempts failed to connect for the same reason. That a member
@@ -363,14 +414,24 @@ func (l *link) firstAttempt(c candidate, now time.Time) time.Time {
 	return now.Add(delay)
 }
 
+// due returns when to start the next attempt, given when the node was last woken.
+func (a *attempts) due(woken time.Time) time.Time {
+	if a.next.Sub(woken) <= slowRetry {
+		return a.next
+	}
+	return a.next.Add(a.rest)
+}
+
 // finish records the result of an attempt and schedules the next one.
 func (a *attempts) finish(started time.Time, err error, urgent bool) {
 	limit := slowRetry
+	restLimit := slowRest
 	// A node that answered will probably answer the same again, and a handshake costs 5 kB.
 	_, incompatible := errors.AsType[*LevelError](err)
 	answered := incompatible || errors.Is(err, ErrRefused) || errors.Is(err, ErrWrongKey)
 	if urgent && !answered {
 		limit = fastRetry
+		restLimit = fastRest
 	}
 	a.running = false
 	a.err = err
@@ -378,7 +439,17 @@ func (a *attempts) finish(started time.Time, err error, urgent bool) {
 	if backoff := firstRetry << min(a.failures, 16); backoff < limit {
 		a.next = started.Add(backoff)
 	}
+	if a.failures == 0 {
+		a.first = started
+	}
 	a.failures++
+	a.outdated = false
+	a.rest = 0
+	// Both nodes report a refusal only for as long as it is repeated.
+	refused := incompatible || errors.Is(err, ErrRefused) || errors.Is(err, ErrCopy) || errors.Is(err, errOtherRun)
+	if !refused {
+		a.rest = min(started.Sub(a.first)/outageDivisor, restLimit-limit).Truncate(limit)
+	}
 }
 
 // negotiate waits until no other session is being agreed with node on that sort of route. The caller must then
@@ -483,7 +554,7 @@ func (t *linkTable) recheck() {
 	t.update(func() {
 		for _, l := range t.links {
 			if l.session != nil {
-				l.session.probe()
+				l.session.alive.probe()
 			}
 			l.resetDials(t.ctx)
 		}
@@ -559,6 +630,7 @@ func (t *linkTable) status(node id.Node) (st LinkStatus) {
 	}
 	st.Outbound = s.outbound
 	st.Since = l.since
+	st.overdue = s.alive.overdue()
 	st.LastHeard = s.frames.lastRead.load()
 	st.RTT = time.Duration(s.rtt.Load())
 	st.MinRTT = time.Duration(s.minRTT.Load())

@@ -19,7 +19,7 @@ import (
 func newMux(c io.ReadWriteCloser, client bool) (*yamux.Session, error) {
 	config := yamux.DefaultConfig()
 	config.AcceptBacklog = maxStreams / 2
-	config.EnableKeepAlive = false // see session.keepAlive
+	config.EnableKeepAlive = false // see keepAlive
 	config.ConnectionWriteTimeout = time.Minute
 	config.StreamOpenTimeout = 0
 	config.StreamCloseTimeout = 10 * time.Second
@@ -137,12 +137,16 @@ const maxFrameBody = 32<<10 - frameHeaderLen
 // and does not interrupt Read.
 type stream struct {
 	*yamux.Stream
+	used   func()     // called when data passes
 	mu     sync.Mutex // orders deadline changes with Close
 	closed atomic.Bool
 }
 
 func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Stream.Read(b)
+	if n > 0 {
+		s.used()
+	}
 	if s.closed.Load() {
 		return 0, net.ErrClosed
 	}
@@ -154,6 +158,7 @@ func (s *stream) Write(b []byte) (written int, err error) {
 		if s.closed.Load() {
 			return written, net.ErrClosed
 		}
+		s.used()
 		var n int
 		n, err = s.Stream.Write(b[written:min(len(b), written+maxFrameBody)])
 		written += n

@@ -12,23 +12,10 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/slowclock"
+	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
 const (
-	// pingInterval is the interval at which the side that dialed pings. The other side may stay
-	// silent for pingOffset longer, so that on an idle session it only answers.
-	pingInterval = 3 * time.Second
-	pingOffset   = 500 * time.Millisecond
-	// overdueAfter is the silence after which a ping has probably been lost, and deadAfter is
-	// the silence that ends the session.
-	overdueAfter = 4 * time.Second
-	deadAfter    = 8 * time.Second
-	// probeTimeout replaces deadAfter when there is reason to doubt the session.
-	probeTimeout = 2 * time.Second
-	// rttInterval is the longest time between measurements of the round-trip time.
-	rttInterval = 30 * time.Second
-
 	// maxStreams is the most streams that a session tolerates. A node stops opening streams at
 	// half that number, so two well-behaved nodes never exceed it.
 	maxStreams = 192
@@ -52,12 +39,12 @@ type session struct {
 	conn   *Conn
 	frames *frameConn
 	mux    *yamux.Session
+	alive  *keepAlive
 	ctx    context.Context // canceled when the session ends
 	close  context.CancelCauseFunc
 
-	rtt       atomic.Int64 // a time.Duration
-	minRTT    atomic.Int64 // the least value of rtt
-	probes    chan struct{}
+	rtt       atomic.Int64  // a time.Duration
+	minRTT    atomic.Int64  // the least value of rtt
 	callbacks chan *Conn    // connections that the peer dialed at this node's request
 	bulk      atomic.Int32  // open bulk connections
 	relays    *rate.Limiter // the peer's relay requests
@@ -75,8 +62,11 @@ func newSession(ctx context.Context, c *Conn, frames *frameConn, outbound bool) 
 	}
 	s := &session{
 		node: c.node, route: c.route, outbound: outbound, started: time.Now(), conn: c, frames: frames, mux: mux,
-		probes:    make(chan struct{}, 1),
 		callbacks: make(chan *Conn), relays: rate.NewLimiter(relayRate, relayBurst),
+	}
+	s.alive = &keepAlive{
+		frames: frames, outbound: outbound, mayRest: s.mayRest, nudged: make(chan struct{}, 1), used: s.started,
+		rtt: func() time.Duration { return time.Duration(s.rtt.Load()) },
 	}
 	s.ctx, s.close = context.WithCancelCause(ctx)
 	return s, nil
@@ -86,12 +76,12 @@ func newSession(ctx context.Context, c *Conn, frames *frameConn, outbound bool) 
 func (s *session) direct() bool { return s != nil && s.route.direct() }
 
 // run calls serve in a new goroutine for each incoming stream. It returns once the session has
-// ended and those calls have returned. It calls overdue whenever the peer stops being responsive.
-func (s *session) run(serve func(*Conn), overdue func()) {
+// ended and those calls have returned. It calls changed whenever the peer stops or resumes being responsive.
+func (s *session) run(serve func(*Conn), changed func()) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() {
-		s.close(s.keepAlive(func() { wg.Go(s.ping) }, overdue))
+		s.close(s.alive.run(s.ctx, func() { wg.Go(s.ping) }, changed))
 		_ = s.mux.Close()
 	})
 	var serving atomic.Int32 // unlike NumStreams, this includes streams that the peer has reset
@@ -113,7 +103,7 @@ func (s *session) run(serve func(*Conn), overdue func()) {
 }
 
 func (s *session) wrap(st *yamux.Stream) *Conn {
-	c := &stream{Stream: st}
+	c := &stream{Stream: st, used: func() {}}
 	return &Conn{Conn: c, raw: c, node: s.node, members: s.conn.members}
 }
 
@@ -127,6 +117,7 @@ func (s *session) openStream(h header) (*Conn, error) {
 		return nil, fmt.Errorf("open a stream to %s: %w", s.node.Short(), err)
 	}
 	c := s.wrap(st)
+	s.noteUse(c, h.purpose)
 	return c, c.writeHeader(h)
 }
 
@@ -142,6 +133,7 @@ func (s *session) attach(c *Conn) error {
 		return errLevelRaised
 	}
 	open := s.bulk.Add(1)
+	s.alive.wake()
 	stop := context.AfterFunc(s.ctx, func() { _ = c.Close() })
 	c.onClose(func() {
 		stop()
@@ -154,54 +146,17 @@ func (s *session) attach(c *Conn) error {
 	return nil
 }
 
-// keepAlive calls ping whenever one is due. It calls overdue when the peer has been silent for
-// overdueAfter, and returns when it has been for too long. Any data counts as a sign of life, because
-// on a slow link the answer to a ping can be queued behind it.
-func (s *session) keepAlive(ping, overdue func()) error {
-	var pinged, probed time.Time
-	var reported time.Time // the start of the last silence for which overdue was called
-	for {
-		heard := s.frames.lastRead.load()
-		wait := deadAfter - time.Since(heard)
-		if probed.After(heard) {
-			wait = min(wait, probeTimeout-time.Since(probed))
-		}
-		if wait <= 0 {
-			return errSilent
-		}
-		if untilOverdue := overdueAfter - time.Since(heard); untilOverdue > 0 {
-			wait = min(wait, untilOverdue)
-		} else if !heard.Equal(reported) {
-			reported = heard
-			overdue()
-		}
-		if time.Until(s.pingDue(pinged)) <= 0 || time.Since(pinged) >= rttInterval || probed.After(pinged) {
-			pinged = time.Now()
-			ping()
-		}
-		select {
-		case <-s.ctx.Done():
-			return nil
-		case <-s.probes:
-			if !probed.After(s.frames.lastRead.load()) { // do not extend an unanswered probe
-				probed = time.Now()
-			}
-		case <-s.frames.pongs: // saves waking up later only to find that nothing is due
-		case <-time.After(min(wait, time.Until(s.pingDue(pinged)))):
-		}
-	}
-}
+// mayRest reports whether the session may ping rarely while its streams are unused. Earlier releases expect to
+// hear something every few seconds, and bulk connections rely on the session to notice a dead peer.
+func (s *session) mayRest() bool { return s.conn.level >= level.Desktop && s.bulk.Load() == 0 }
 
-// pingDue returns when to send the next ping, given the time of the last.
-func (s *session) pingDue(pinged time.Time) time.Time {
-	if s.outbound {
-		return slowclock.Next(pinged, pingInterval)
+// noteUse makes the data on c keep the session awake, if c is a stream. A session that is relayed through c
+// looks after itself, and its pings are not work.
+func (s *session) noteUse(c *Conn, p purpose) {
+	st, isStream := c.Conn.(*stream)
+	if isStream && p != purposeRelay && p != purposeRelayed {
+		st.used = s.alive.wake
 	}
-	spoke := s.frames.lastWrite.load()
-	if pinged.After(spoke) {
-		spoke = pinged
-	}
-	return spoke.Add(pingInterval + pingOffset)
 }
 
 func (s *session) ping() {
@@ -216,14 +171,6 @@ func (s *session) ping() {
 		s.minRTT.Store(rtt)
 	}
 	s.frames.notePong()
-}
-
-// probe ends the session unless the peer responds within probeTimeout.
-func (s *session) probe() {
-	select {
-	case s.probes <- struct{}{}:
-	default:
-	}
 }
 
 // requestCallback asks the peer to dial a bulk connection, and waits for it. Callbacks are

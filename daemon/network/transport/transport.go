@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 )
@@ -174,6 +175,7 @@ func (t *Transport) DialPeer(ctx context.Context, node id.Node) (net.Conn, error
 // return it has a higher throughput and does not delay the streams. If the connection
 // cannot be made, as on a congested mobile network, DialBulk returns a stream.
 func (t *Transport) DialBulk(ctx context.Context, node id.Node) (net.Conn, error) {
+	t.Wake() // A better route is now worth looking for.
 	c, err := t.dial(ctx, node, purposePeer, onBulk)
 	if err == nil || ctx.Err() != nil || errors.Is(err, errBusy) {
 		return c, err
@@ -198,7 +200,7 @@ func (t *Transport) dial(ctx context.Context, node id.Node, p purpose, on carrie
 func (t *Transport) Link(node id.Node) LinkStatus { return t.links.status(node) }
 
 // Changed returns a channel that is closed when the route or error of any link may have changed,
-// or a link has stopped being responsive.
+// or a link has stopped or resumed being responsive.
 func (t *Transport) Changed() <-chan struct{} { return t.links.watch() }
 
 // MembersChanged connects to new members and disconnects from removed ones. Call it after every
@@ -208,6 +210,22 @@ func (t *Transport) MembersChanged() { t.links.dropFormerMembers() }
 // NetworkChanged closes the sessions that do not respond within two seconds, and retries all
 // routes immediately. Call it when this machine wakes or its addresses change.
 func (t *Transport) NetworkChanged() { t.links.recheck() }
+
+// Wake makes an idle node ping and dial the members now, and at short intervals for a while. It does not block.
+func (t *Transport) Wake() { t.links.wake() }
+
+// Confirm calls Wake, and waits until Link is as current for the given members as if the node had never been
+// idle, or until ctx is done. That takes a round trip at most, or a few seconds if one has gone unnoticed.
+func (t *Transport) Confirm(ctx context.Context, nodes ...id.Node) {
+	t.Wake()
+	for _, node := range nodes {
+		for s := t.links.session(node); s != nil && s.alive.uncertain(); s = t.links.session(node) {
+			if ctxutil.Sleep(ctx, confirmPoll) != nil {
+				return
+			}
+		}
+	}
+}
 
 // Self returns this node's ID.
 func (t *Transport) Self() id.Node { return t.identity.ID() }

@@ -41,7 +41,7 @@ func Serve(ctx context.Context, l net.Listener, node *api.Client, log *slog.Logg
 		st, err, _ := requests.Do("", func() (any, error) {
 			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 			defer cancel()
-			st, err := api.OpStatus.Call(ctx, node, api.StatusRequest{})
+			st, err := api.OpStatus.Call(ctx, node, api.StatusRequest{Background: true})
 			return &st, err
 		})
 		if err != nil {

@@ -67,7 +67,7 @@ func (d *Desktop) serve(ctx context.Context, screen *desktop.Notifier) {
 		if err := screen.Await(ctx); err != nil {
 			return
 		}
-		st, err := api.OpStatus.Call(ctx, d.node, api.StatusRequest{After: after})
+		st, err := api.OpStatus.Call(ctx, d.node, api.StatusRequest{After: after, Background: true})
 		after = st.Change
 		if err != nil || !d.opts.Enabled() { // The node is starting, or the setting has changed during the wait.
 			continue

@@ -69,7 +69,7 @@ func (n *Notifier) Run(ctx context.Context) {
 			return
 		case <-time.After(pause):
 		}
-		st, err := api.OpStatus.Call(ctx, n.node, api.StatusRequest{After: after})
+		st, err := api.OpStatus.Call(ctx, n.node, api.StatusRequest{After: after, Background: true})
 		pause = checkInterval
 		after = 0
 		if err != nil { // the node is starting or restarting

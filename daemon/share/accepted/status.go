@@ -120,13 +120,13 @@ func (r *router) status(ctx context.Context, req api.StatusRequest) (api.Status,
 			return st, err
 		}
 	}
-	o, err := r.overview(ctx, req.Linearizable)
+	o, err := r.overview(ctx, req)
 	if err != nil {
 		return api.Status{}, err
 	}
 	if req.After == o.change() {
 		r.awaitChange(ctx, o)
-		if o, err = r.overview(ctx, req.Linearizable); err != nil {
+		if o, err = r.overview(ctx, req); err != nil {
 			return api.Status{}, err
 		}
 	}
@@ -141,13 +141,14 @@ func (r *router) ownStatusUntil(ctx, outdated context.Context, req api.StatusReq
 	return api.OpStatus.Call(ctx, r.own, req)
 }
 
-func (r *router) overview(ctx context.Context, linearizable bool) (overview, error) {
-	own, err := api.OpStatus.Call(ctx, r.own, api.StatusRequest{Linearizable: linearizable})
+func (r *router) overview(ctx context.Context, req api.StatusRequest) (overview, error) {
+	req.After = 0
+	own, err := api.OpStatus.Call(ctx, r.own, req)
 	if err != nil {
 		return overview{}, err
 	}
 	now := r.set.snapshot()
-	if linearizable {
+	if req.Linearizable {
 		now.catchUp(ctx)
 	}
 	return overview{snapshot: now, own: own, reports: now.reports(ctx)}, ctx.Err()
@@ -174,7 +175,8 @@ func (r *router) awaitChange(ctx context.Context, o overview) {
 	poll := func(node api.Service, after uint64) {
 		polling.Go(func() {
 			defer cancel()
-			_, _ = api.OpStatus.Call(ctx, node, api.StatusRequest{After: after}) // The next overview shows a failure.
+			// The next overview shows a failure.
+			_, _ = api.OpStatus.Call(ctx, node, api.StatusRequest{After: after, Background: true})
 		})
 	}
 	poll(r.own, o.own.Change)

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// pingInterval is fixed, so that pings reveal nothing about what else a machine does.
-	pingInterval = 3 * slowclock.Period
+	// pingInterval is fixed, so that pings reveal nothing about what else a machine does. Two fit in
+	// the idleTimeout of every release.
+	pingInterval = 5 * slowclock.Period
 	// idleTimeout ends a connection on which nothing arrives.
 	idleTimeout = 35 * time.Second
 	// stallTimeout ends one whose other end pings, but does not take writePiece bytes.
