@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// pingInterval is fixed, so that pings reveal nothing about what else a machine does. Two fit in
-	// the idleTimeout of every release.
-	pingInterval = 5 * slowclock.Period
+	// pingInterval is fixed, so that pings reveal nothing about what else a machine does. It must stay
+	// well below the idleTimeout of every release.
+	pingInterval = 8 * slowclock.Period
 	// idleTimeout ends a connection on which nothing arrives.
 	idleTimeout = 35 * time.Second
 	// stallTimeout ends one whose other end pings, but does not take writePiece bytes.
@@ -76,10 +76,12 @@ func (l *link) err() error { return context.Cause(l.ctx) }
 
 func (l *link) ping() error {
 	for {
+		// slowclock.After can wait half an interval longer, which would exceed idleTimeout.
+		due := slowclock.Next(time.Now(), pingInterval)
 		select {
 		case <-l.ctx.Done():
 			return nil
-		case <-slowclock.After(pingInterval):
+		case <-time.After(time.Until(due)):
 		}
 		if err := l.send(kindPing, nil); err != nil {
 			return err
