@@ -88,6 +88,9 @@ func (b *Batch) Enqueue(it Item) {
 	b.kv.Set(laneKey(it.Lane), binary.BigEndian.AppendUint64(nil, uint64(it.Sequence)))
 }
 
+// ReplaceQueued gives a queued proposal another body. Unlike Enqueue, it does not make it the last of its lane.
+func (b *Batch) ReplaceQueued(it Item) { b.kv.Set(queueKey(it.Lane, it.Sequence), it.Body) }
+
 // Dequeue removes a proposal whose outcome this node has applied.
 func (b *Batch) Dequeue(lane id.Folder, s id.Sequence) { b.kv.Delete(queueKey(lane, s)) }
 

@@ -54,9 +54,11 @@ func (f *farLeader) Propose(ctx context.Context, env meta.Envelope, body command
 	return f.leader.Propose(ctx, env, body)
 }
 
-func (f *farLeader) startAt(at level.Level) *run {
-	r := f.open()
-	r.p.opts.Sender = f
+func (f *farLeader) startAt(at level.Level) *run { return f.startWith(f, at) }
+
+func (l *leader) startWith(sender Sender, at level.Level) *run {
+	r := l.open()
+	r.p.opts.Sender = sender
 	r.p.opts.Level = func() level.Level { return at }
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
