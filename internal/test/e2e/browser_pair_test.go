@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"net/url"
+	"os"
 	"testing"
 
 	"github.com/chromedp/cdproto/emulation"
@@ -242,5 +243,28 @@ func TestBrowserLoginRights(t *testing.T) {
 		a.chooseFiles(map[string]string{"gift.txt": "for you"})
 		a.expect("trip/gift.txt", "for you")
 		a.seeNo("tickets.txt")
+	})
+}
+
+func TestBrowserUndoFromAStaleList(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		save := func(content string) {
+			must(a.t, os.WriteFile(treePath(a.node, "budget.csv"), []byte(content), 0o644))
+			a.run("wait", folderName)
+		}
+		save("hotel,340\n")
+		a.open(a.addDevice("phone", "--write").URL)
+		a.click("Pair this device")
+		a.see("Edited by")
+
+		// The list stays as it is between two polls.
+		a.call(`() => {
+			const send = fetch;
+			window.fetch = (url, init) => String(url).endsWith("/recent") ? new Promise(() => {}) : send(url, init);
+		}`)
+		save("oops\n")
+		a.click("Undo the change to budget.csv")
+		a.see("Undo the later change first")
+		a.inspect("undo-stale")
 	})
 }

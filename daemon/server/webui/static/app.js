@@ -10,8 +10,9 @@ import { html, render } from "./lib/view.js";
 import { Pair } from "./pages/pair.js";
 import { AdminSignIn, followLoginLink, PublicSignIn } from "./pages/signin.js";
 
-// A phone pays for each request with its battery.
-const PUBLIC_POLL_MS = 15_000;
+// A mistake on a laptop must be listed by the time that its author turns to the phone. A hidden page does not poll,
+// which spares the battery.
+const PUBLIC_POLL_MS = 2000;
 
 async function start() {
   const site = await call("site");

@@ -43,18 +43,20 @@ export const plannedChange = (change) =>
     </span>
   </li>`;
 
-/** @param {Api.UndoResult} result */
-function summary({ changes, skipped }) {
-  if (changes === 0)
-    return skipped ? "No part of this revision can be undone." : "This revision has already been undone.";
-  return `This changes ${count(changes, "item")} on every machine. Later changes are kept.`;
+/** @param {Api.UndoResult} result @param {Api.RollbackChange[]} items */
+function summary({ changes, skipped }, items) {
+  if (changes > 0) return `This changes ${count(changes, "item")} on every machine. Later changes are kept.`;
+  if (!skipped) return "This revision has already been undone.";
+  const isOvertaken = items.some((item) => item.why === "changed");
+  if (isOvertaken) return "This is no longer the latest change. Undo the later change first.";
+  return "No part of this revision can be undone.";
 }
 
 /** @param {Api.ChangesWithUndoResult} plan */
 function describe({ result, items }) {
   const shown = items.slice(0, MAX_SHOWN);
   const hidden = result.changes + result.skipped - shown.length;
-  return html`<p>${summary(result)}</p>
+  return html`<p>${summary(result, items)}</p>
     <${Warning} text=${result.warning} />
     ${
       shown.length > 0 &&

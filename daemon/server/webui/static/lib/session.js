@@ -5,9 +5,6 @@ import { connections, Store, useStore } from "./hooks.js";
 /** @typedef {Api.SessionResponse} Session */
 /** @typedef {typeof import("../admin.js")} Admin */
 
-// The notice of an outage should not stay for long on a page that works again.
-const RECONNECT_MS = 3000;
-
 /** session is the last answer to the operation of that name. No page is shown while it is null. */
 export const session = new Store(/** @type {Session | null} */ (null));
 
@@ -72,13 +69,13 @@ async function poll(interval, signal) {
     } catch (error) {
       if (!signal.aborted) outage.set(/** @type {Error} */ (error));
     }
-    do await rest(outage.value ? Math.min(interval, RECONNECT_MS) : interval);
+    do await rest(interval);
     while (document.hidden && !signal.aborted);
   }
 }
 
 /**
- * rest ends early when the user or the network comes back, so that a long interval does not show stale files.
+ * rest ends early when the user or the network comes back, so that the page does not show stale files.
  * @param {number} interval
  */
 async function rest(interval) {
