@@ -38,7 +38,7 @@ var crashModes = map[string]memfs.CrashMode{"kill": memfs.Kill, "power loss": me
 func collectCrashes(mem *memfs.FS, recorded *map[id.Path]itemResult, before func(n int), f func()) []crashImage {
 	var out []crashImage
 	n := 0
-	mem.Hook(func(c memfs.Call) error {
+	mem.Hook(oneAtATime(func(c memfs.Call) error {
 		if before != nil {
 			before(n)
 		}
@@ -60,7 +60,7 @@ func collectCrashes(mem *memfs.FS, recorded *map[id.Path]itemResult, before func
 			}
 		}
 		return nil
-	})
+	}))
 	f()
 	mem.Hook(nil)
 	return out
@@ -206,7 +206,7 @@ func crashInRace(t *testing.T, o memfs.Options, action string, p id.Path, at int
 	s.must(err)
 	n, wrote := 0, false
 	var all []crashImage
-	s.mem.Hook(func(c memfs.Call) error {
+	s.mem.Hook(oneAtATime(func(c memfs.Call) error {
 		if n == at {
 			_, wrote = memActions[action](s.user.(*memfs.FS), p)
 		}
@@ -216,7 +216,7 @@ func crashInRace(t *testing.T, o memfs.Options, action string, p id.Path, at int
 			all = append(all, crashImage{mem: s.mem.Crash(memfs.Kill, 0), label: fmt.Sprintf("%s %s at %d, killed before %d: %v", action, p, at, n-1, c), wrote: true})
 		}
 		return nil
-	})
+	}))
 	s.commit(staged)
 	s.mem.Hook(nil)
 	for _, cr := range all {
@@ -380,7 +380,7 @@ func TestRecoverWithMissingParent(t *testing.T) {
 				s.must(err)
 				n, wrote := 0, false
 				var all []crashImage
-				s.mem.Hook(func(c memfs.Call) error {
+				s.mem.Hook(oneAtATime(func(c memfs.Call) error {
 					if n == at {
 						_, wrote = memActions["replace"](s.user.(*memfs.FS), "d/x")
 					}
@@ -389,7 +389,7 @@ func TestRecoverWithMissingParent(t *testing.T) {
 						all = append(all, crashImage{mem: s.mem.Crash(memfs.Kill, 0), label: fmt.Sprintf("at %d, killed before %d: %v", at, n-1, c)})
 					}
 					return nil
-				})
+				}))
 				s.commit(staged)
 				s.mem.Hook(nil)
 				for _, cr := range all {

@@ -164,12 +164,10 @@ func writeIntents(fsys vfs.FS, p id.Path, list []intent) error {
 	}
 	_, err = h.WriteAt(encodeIntents(list), 0)
 	if err == nil {
-		err = h.Sync()
+		// If only the name survives a power loss, the checksum tells Recover that no step has run.
+		err = syncTogether(h.Sync, func() error { return fsys.SyncDir(p.Dir()) })
 	}
 	err = closeAfter(h, err)
-	if err == nil {
-		err = fsys.SyncDir(p.Dir())
-	}
 	if err != nil {
 		_ = fsys.Unlink(p) // No step has run, so a stray log is harmless.
 		return fmt.Errorf("write intent log: %w", err)

@@ -145,14 +145,14 @@ func runRace(t *testing.T, o memfs.Options, action string, p id.Path, at int) bo
 	n, wrote := 0, false
 	var end func()
 	var op memfs.Call
-	s.mem.Hook(func(c memfs.Call) error {
+	s.mem.Hook(oneAtATime(func(c memfs.Call) error {
 		if n == at {
 			op = c
 			end, wrote = memActions[action](s.user.(*memfs.FS), p)
 		}
 		n++
 		return nil
-	})
+	}))
 	res := s.commit(staged)
 	s.mem.Hook(nil)
 	if end != nil {

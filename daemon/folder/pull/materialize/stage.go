@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -46,6 +47,8 @@ const (
 	// syncfsMinFiles is the number of files at which one syncfs becomes cheaper than one fsync
 	// per file.
 	syncfsMinFiles = 64
+	// syncWorkers limits the fsyncs that overlap, each of which occupies a thread.
+	syncWorkers = 8
 )
 
 // Staged is a set of staged items. It must be passed to either Commit or Discard exactly once.
@@ -228,13 +231,44 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 		return nil
 	}
 	for _, st := range s.plan.steps {
-		if st.op == opInstall && st.expect.Kind != vfs.Absent {
-			// Without exchange, a replacement takes two renames. Recover relies on the presence
-			// of the staged entry to tell whether the second one happened.
+		if st.needsDurableName() && s.plan.roles[st.item].stage != entry.File { // syncFilled has covered files.
 			return fsys.SyncDir(s.dir)
 		}
 	}
 	return nil
+}
+
+// needsDurableName reports whether the step is a replacement. Without exchange, that takes two renames.
+// Recover relies on the presence of the staged entry to tell whether the second one happened.
+func (s step) needsDurableName() bool { return s.op == opInstall && s.expect.Kind != vfs.Absent }
+
+// syncFilled makes the files of one batch durable, and their names if necessary. files is indexed by item.
+func (s *Staged) syncFilled(fsys vfs.FS, files map[int]vfs.Handle) error {
+	var syncs []func() error
+	for _, i := range slices.Sorted(maps.Keys(files)) {
+		if s.entries[i].err == nil {
+			syncs = append(syncs, files[i].Sync)
+		}
+	}
+	needsName := func(st step) bool { return st.needsDurableName() && files[st.item] != nil }
+	if slices.ContainsFunc(s.plan.steps, needsName) {
+		syncs = append(syncs, func() error { return fsys.SyncDir(s.dir) })
+	}
+	if err := syncTogether(syncs...); err != nil {
+		return &syncError{err}
+	}
+	return nil
+}
+
+// syncTogether runs syncs whose order does not matter, and waits for all of them. A disk may write
+// anything before it is asked to, so this allows no state that a power loss could not leave otherwise.
+func syncTogether(syncs ...func() error) error {
+	var g errgroup.Group
+	g.SetLimit(syncWorkers)
+	for _, f := range syncs {
+		g.Go(f)
+	}
+	return g.Wait()
 }
 
 // useSyncAll reports whether one SyncAll should replace n separate syncs.
@@ -344,6 +378,7 @@ func (s *Staged) batchLen(files []int) int {
 func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int, sync bool) error {
 	var reqs []FillRequest
 	var reqItems []int
+	files := make(map[int]vfs.Handle, len(part))
 	handles := make([]vfs.Handle, 0, len(part))
 	defer func() {
 		for _, h := range handles {
@@ -363,10 +398,11 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 			continue
 		}
 		handles = append(handles, h)
+		files[i] = h
 		st.reused = complete
 		st.inherited = st.inherited && !st.reused
 		if complete || it.Want.Size == 0 {
-			st.err = finishFile(fsys, h, s, i, sync)
+			st.err = finishFile(fsys, h, s, i)
 			if isFatal(st.err) {
 				return st.err
 			}
@@ -381,6 +417,19 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 		reqs = append(reqs, req)
 		reqItems = append(reqItems, i)
 	}
+	if err := x.fillRequests(ctx, fsys, s, reqs, reqItems); err != nil {
+		return err
+	}
+	if sync {
+		if err := s.syncFilled(fsys, files); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// fillRequests writes the content of the given items, each of which has one request. Errors are as for fill.
+func (x *Executor) fillRequests(ctx context.Context, fsys vfs.FS, s *Staged, reqs []FillRequest, items []int) error {
 	if len(reqs) == 0 {
 		return nil
 	}
@@ -388,10 +437,10 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 	if len(errs) != len(reqs) {
 		return fmt.Errorf("fill files: got %d results for %d requests", len(errs), len(reqs))
 	}
-	for n, i := range reqItems {
+	for n, i := range items {
 		st := &s.entries[i]
 		if st.err = errs[n]; st.err == nil {
-			st.err = finishFile(fsys, reqs[n].Handle, s, i, sync)
+			st.err = finishFile(fsys, reqs[n].Handle, s, i)
 		}
 		if st.path != st.treePath {
 			x.setPartial(st.path, st.err != nil)
@@ -400,11 +449,11 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 			return st.err
 		}
 	}
-	return ctx.Err()
+	return nil
 }
 
-// finishFile sets the mode and mtime of a filled file, optionally syncs it, and saves its stat.
-func finishFile(fsys vfs.FS, h vfs.Handle, s *Staged, i int, sync bool) error {
+// finishFile sets the mode and mtime of a filled file, and saves its stat.
+func finishFile(fsys vfs.FS, h vfs.Handle, s *Staged, i int) error {
 	if err := s.stageMetadata(fsys, i); err != nil {
 		return err
 	}
@@ -423,11 +472,6 @@ func finishFile(fsys vfs.FS, h vfs.Handle, s *Staged, i int, sync bool) error {
 		}
 		if st, err = h.Stat(); err != nil {
 			return err
-		}
-	}
-	if sync {
-		if err := h.Sync(); err != nil {
-			return &syncError{err}
 		}
 	}
 	// The mtime is not checked because filesystems may round or clamp it. FAT has a resolution
