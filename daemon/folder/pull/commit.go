@@ -21,6 +21,7 @@ import (
 // their rows. It returns one result per operation. Only one Commit may run at a time, and nothing else
 // may change the rows involved. After an error, the folder must stop until Recover has run.
 func (j *Job) Commit(ctx context.Context, fits []bool) ([]materialize.Result, error) {
+	defer j.ws.Installs.Begin()()
 	defer j.puller.wakeSweeper()
 	defer j.Discard()
 	changing := &pathSet{make(map[id.Path]bool, len(j.tasks)), time.Now()}

@@ -46,6 +46,7 @@ func (j *Job) CommitEdit() ([]materialize.Result, error) {
 		return j.results(), nil
 	}
 	defer j.puller.wakeSweeper()
+	defer j.ws.Installs.Begin()()
 	results, err := j.puller.exec.Commit(staged, func(i int) bool { return j.items[i].pending() }, nil)
 	if err != nil {
 		return nil, err

@@ -98,7 +98,10 @@ func New(o Options) *Puller {
 }
 
 // Recover finishes an interrupted job and records it. Call it before the first scan.
-func (p *Puller) Recover(ctx context.Context) error { return p.exec.Recover(ctx) }
+func (p *Puller) Recover(ctx context.Context) error {
+	defer p.ws.Installs.Begin()()
+	return p.exec.Recover(ctx)
+}
 
 const (
 	minSweepDelay, maxSweepDelay = 500 * time.Millisecond, 10 * time.Second

@@ -68,6 +68,8 @@ type Workspace struct {
 	// Databases has the databases that were seen in use since the folder started.
 	Databases sqlite.Known
 	damageMu  sync.Mutex
+	// Installs tells whether the install journals may have changed.
+	Installs Installs
 
 	capabilities atomic.Pointer[vfs.Capabilities]
 	probed       atomic.Bool

@@ -158,6 +158,28 @@ func TestChangeToIdleFolderIsFlushed(t *testing.T) {
 	})
 }
 
+func TestJournalsAreFlushedOnlyAfterPulls(t *testing.T) {
+	withFolder(t, "f=old", func(t *testing.T, f *folder) {
+		edit := func(when string, want int) {
+			f.Given("write f=" + when)
+			before := f.Disk.OpCount(memfs.OpSyncDir)
+			f.flush()
+			if got := f.Disk.OpCount(memfs.OpSyncDir) - before; got != want {
+				t.Errorf("%s: %d directories were flushed, want %d", when, got, want)
+			}
+		}
+		f.pull()
+		edit("pulled", 2)
+		edit("quiet", 1)
+		end := f.Workspace.Installs.Begin()
+		edit("pulling", 2)
+		edit("still-pulling", 2)
+		end()
+		edit("ended", 2)
+		edit("quiet-again", 1)
+	})
+}
+
 // The system reports a failed write only once, so a later flush that succeeds proves nothing.
 func TestFileStaysAtRiskAfterFailedFsync(t *testing.T) {
 	withFolder(t, "f=old g=old", func(t *testing.T, f *folder) {

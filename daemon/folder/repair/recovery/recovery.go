@@ -37,6 +37,8 @@ const tmpDir = id.Path(id.ReservedName + "/tmp")
 type Guard struct {
 	ws      *workspace.Workspace
 	flushed uint64 // the last epoch that this run has ended
+	// retired is the mark of ws.Installs from before tmpDir was last synced.
+	retired uint64
 
 	mu    sync.Mutex
 	state local.DiskState
@@ -217,11 +219,24 @@ func (g *Guard) fsync(ctx context.Context, f vfs.FS, dirty local.Dirty) error {
 	if dirty.All {
 		return errors.Join(f.SyncAll(), rows.Err())
 	}
-	// Finished pull jobs must not reappear.
-	if err := f.SyncDir(tmpDir); err != nil && !workspace.IsGone(err) {
-		return err
+	return errors.Join(g.syncRetired(f), rows.Err())
+}
+
+// syncRetired keeps finished pull jobs from reappearing. That includes those of an earlier run, because the
+// recovery at each start counts as an install.
+func (g *Guard) syncRetired(f vfs.FS) error {
+	if !g.ws.Installs.ActiveSince(g.retired) {
+		return nil
 	}
-	return rows.Err()
+	mark := g.ws.Installs.Mark()
+	err := f.SyncDir(tmpDir)
+	if err == nil {
+		g.retired = mark
+	}
+	if workspace.IsGone(err) {
+		return nil
+	}
+	return err
 }
 
 // Hold returns why a file must not be proposed, or nil if it may be. A file is held if a power loss
