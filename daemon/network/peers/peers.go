@@ -141,7 +141,7 @@ type Peers struct {
 // exchanged with it.
 func New(o Options) *Peers {
 	o = o.withDefaults()
-	bulk := newClient(o.Transport.DialBulk, maxStreams)
+	bulk := newClient(o.Transport.DialBulk, maxTurns)
 	streams := newClient(o.Transport.DialPeer, streamsPerMember)
 	watchers := newWatchers()
 	traffic := &trafficTable{folders: make(map[id.Folder]*counters)}

@@ -69,15 +69,17 @@ type line struct {
 // A turn is one request's use of a line.
 type turn struct {
 	rank
-	small   bool // see smallPull
-	width   int  // it may exceed streamsPerMember while fewer requests than this are running
+	small bool // see smallPull
+	// The turn may exceed streamsPerMember while fewer than width() requests are running. That changes with
+	// the peer's rate while the turn waits. It is called with line.mu held.
+	width   func() int
 	queued  time.Time
 	started chan struct{}
 }
 
 // enter waits until a request may be sent. Unless it fails, the caller must call leave when the
 // response has ended.
-func (l *line) enter(ctx context.Context, r rank, small bool, width int) (leave func(), err error) {
+func (l *line) enter(ctx context.Context, r rank, small bool, width func() int) (leave func(), err error) {
 	t := &turn{rank: r, small: small, width: width, queued: time.Now(), started: make(chan struct{})}
 	l.add(t)
 	select {
@@ -136,7 +138,7 @@ func (l *line) hasRoom(t *turn) bool {
 			alike++
 		}
 	}
-	return alike < streamsPerMember || len(l.running) < t.width
+	return alike < streamsPerMember || len(l.running) < t.width()
 }
 
 func (l *line) start(t *turn) {

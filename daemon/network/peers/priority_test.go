@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +17,7 @@ import (
 type lineUsers struct {
 	t       *testing.T
 	line    line
-	width   int
+	width   atomic.Int32
 	mu      sync.Mutex
 	started []string
 	leave   map[string][]func()
@@ -25,9 +26,10 @@ type lineUsers struct {
 func newLineUsers(t *testing.T) *lineUsers { return &lineUsers{t: t, leave: map[string][]func(){}} }
 
 func (u *lineUsers) request(name string, n int, r rank) {
+	width := func() int { return int(u.width.Load()) }
 	for range n {
 		go func() {
-			if leave, err := u.line.enter(u.t.Context(), r, false, u.width); err == nil {
+			if leave, err := u.line.enter(u.t.Context(), r, false, width); err == nil {
 				u.mu.Lock()
 				defer u.mu.Unlock()
 				u.started = append(u.started, name)

@@ -211,7 +211,7 @@ type request struct {
 	owned    []int // the subset to requeue if not received
 	started  time.Time
 	stop     context.CancelCauseFunc
-	width    int           // see turn.width
+	width    func() int    // see turn.width
 	toppedUp chan struct{} // closed when index is final; nil if it is from the start
 	// sentAt is when the request was sent and waiting is when the current read started, both in
 	// Unix nanoseconds or 0. bytes counts the bytes received.
@@ -313,7 +313,8 @@ func (l *pull) dispatch(ctx context.Context) {
 		f.owned = append([]int(nil), f.index...)
 		fctx, stop := context.WithCancelCause(ctx)
 		f.stop = stop
-		f.width = c.source.width(c.reach, l.sizeOf(f))
+		size := l.sizeOf(f)
+		f.width = func() int { return c.source.width(c.reach, size) }
 		// Waking the scheduler during every poll would keep restarting the clock of reclaimFromSlowPeers.
 		if !c.inSwarm {
 			f.toppedUp = make(chan struct{})

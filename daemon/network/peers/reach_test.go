@@ -26,7 +26,7 @@ func TestOnlyDistantFastLinksGetMoreRequests(t *testing.T) {
 		{"fast", near, 100 << 20, 64 << 10, 4, 4 << 20},
 		{"congested", near, 2 << 20, 64 << 10, 4, 512 << 10},
 		{"distant", distant, 2 << 20, 64 << 10, 12, 256 << 10},
-		{"distant and unmeasured", distant, 0, 64 << 10, 12, (1 << 20) / 12},
+		{"distant and unmeasured", distant, 0, 64 << 10, 4, (1 << 20) / 12},
 		{"distant and slow", distant, 128 << 10, 64 << 10, 4, 64 << 10},
 		{"distant with large chunks", distant, 2 << 20, 1 << 20, 4, 1 << 20},
 		{"distant and relayed", relayed, 2 << 20, 64 << 10, 4, 768 << 10},
@@ -44,7 +44,7 @@ func TestOnlyDistantFastLinksGetMoreRequests(t *testing.T) {
 func TestWideLineKeepsRoomForOtherPriorities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := newLineUsers(t)
-		u.width = maxStreams
+		u.width.Store(maxStreams)
 		u.request("history", streamsPerMember, rank{Background, 1})
 		u.expect(slices.Repeat([]string{"history"}, streamsPerMember)...)
 		u.request("video", maxStreams, rank{Ordinary, 70 << 20})
@@ -56,6 +56,22 @@ func TestWideLineKeepsRoomForOtherPriorities(t *testing.T) {
 		u.request("history", 1, rank{Background, 1})
 		time.Sleep(2 * patience)
 		u.expect("history")
+	})
+}
+
+func TestWaitingRequestsFollowTheCurrentWidth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := newLineUsers(t)
+		u.request("video", 2*maxStreams, rank{Ordinary, 70 << 20})
+		u.expect(slices.Repeat([]string{"video"}, streamsPerMember)...)
+
+		u.width.Store(maxStreams)
+		u.finish("video", 1)
+		u.expect(slices.Repeat([]string{"video"}, maxStreams-streamsPerMember+1)...)
+
+		u.width.Store(streamsPerMember)
+		u.finish("video", maxStreams-streamsPerMember)
+		u.expect()
 	})
 }
 

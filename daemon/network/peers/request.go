@@ -92,7 +92,7 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 }
 
 // awaitTurn waits until a request may be sent. Unless it fails, the caller must call leave afterwards.
-func (l *pull) awaitTurn(ctx context.Context, to *source, width int) (leave func(), err error) {
+func (l *pull) awaitTurn(ctx context.Context, to *source, width func() int) (leave func(), err error) {
 	if !l.remote {
 		return to.line.enter(ctx, l.rank, l.small, width)
 	}

@@ -144,6 +144,10 @@ func (s *source) batch(r reach) int {
 // width returns how many requests of the given size may run together. A request cannot be smaller than a
 // chunk, so a link that is slow as well as distant has no room for further ones.
 func (s *source) width(r reach, size int) int {
+	if s.rate.Load() == 0 {
+		// Many new connections at once would overflow the queue of a slow link, and delay edits by seconds.
+		return streamsPerMember
+	}
 	fitting := s.budget(r) / int64(max(size, batchBytes/64))
 	return int(min(max(fitting, streamsPerMember), int64(r.streams())))
 }
