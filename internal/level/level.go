@@ -19,7 +19,8 @@ const (
 	Reach Level = 20
 	// Devices adds paired devices and their links, logins for one directory, and names as people write them.
 	Devices Level = 21
-	// Desktop adds the name of the directory that a folder was added from.
+	// Desktop adds the name of the directory that a folder was added from, resting connections, the tail of the
+	// Raft log, and more saves of mounts under way at once.
 	Desktop Level = 22
 
 	// Latest is the highest level that has been defined.
