@@ -76,11 +76,39 @@ func (q *Quorum) CommitContext(ctx context.Context) (context.Context, context.Ca
 	return ctxutil.WithIdleTimeout(ctx, CommitTimeout, catchingUp)
 }
 
+// ConfirmLeader makes an idle node ping and dial the members, and waits until Leader is as current as if it had
+// never been idle. A leader may have been replaced without noticing, unless most voters still answer it.
+func (q *Quorum) ConfirmLeader(ctx context.Context) {
+	if leader := q.Leader(); leader != q.opts.Members.Self() {
+		q.opts.Peers.Confirm(ctx, leader)
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	voters := q.Voters()
+	online := make(chan bool, len(voters))
+	for _, m := range voters {
+		go func() {
+			q.opts.Peers.Confirm(ctx, m)
+			online <- q.opts.Peers.Online(m)
+		}()
+	}
+	reached := 0
+	for range voters {
+		if <-online {
+			reached++
+		}
+		if 2*reached > len(voters) {
+			return
+		}
+	}
+}
+
 // WaitLeader waits until a leader is known. It returns ErrNoQuorum if ctx is done or too few
 // voters are online. Call it before proposing a user's command, because a queued proposal
 // cannot be withdrawn.
 func (q *Quorum) WaitLeader(ctx context.Context) error {
-	q.opts.Peers.Confirm(ctx, q.Leader())
+	q.ConfirmLeader(ctx)
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for start := time.Now(); q.opts.Raft.Leader().IsZero(); {
@@ -246,15 +274,29 @@ func (q *Quorum) KnownFreshness() api.Freshness {
 	} else if seen := q.opts.Peers.LastSeen(leader); !seen.IsZero() {
 		f.LeaderContactS = time.Since(seen).Seconds()
 	} else if lost := q.lostAt(); leader.IsZero() && !lost.IsZero() {
-		f.LeaderContactS = time.Since(lost).Seconds()
+		f.LeaderContactS = max(time.Since(lost), q.voterSilence()).Seconds() // An idle node notices the loss late.
 	}
 	return f
+}
+
+// voterSilence returns the time since any other voter was heard, or zero if none has been.
+func (q *Quorum) voterSilence() time.Duration {
+	var latest time.Time
+	for _, m := range q.Voters() {
+		if seen := q.opts.Peers.LastSeen(m); seen.After(latest) {
+			latest = seen
+		}
+	}
+	if latest.IsZero() {
+		return 0
+	}
+	return time.Since(latest)
 }
 
 // Freshness reports how current this node's state is. If linearizable is set, it first catches
 // up with the leader.
 func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshness, error) {
-	q.opts.Peers.Confirm(ctx, q.Leader())
+	q.ConfirmLeader(ctx)
 	f := q.KnownFreshness()
 	if !linearizable {
 		return f, nil

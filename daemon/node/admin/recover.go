@@ -58,6 +58,7 @@ type Recovery struct {
 
 // Recover restarts this node as the only member of a cluster that has lost its quorum.
 func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none api.RecoverResult, err error) {
+	r.Quorum.ConfirmLeader(ctx) // An idle node may have missed that a member has gone, or is back.
 	// After a theft, a hostile member must not be able to hold the recovery up.
 	trustsOthers := !req.RemoveOthers && !r.Quorum.Removed()
 	var followers []id.Node
