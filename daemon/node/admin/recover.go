@@ -140,6 +140,11 @@ func (r *Recovery) gather(ctx context.Context) ([]id.Node, error) {
 		}
 		for _, m := range reached {
 			err := r.Follower.CatchUpWith(ctx, m)
+			if err != nil { // A leader refuses, and may have connected too recently to be known as one.
+				limited, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+				_ = r.Quorum.WaitLeader(limited)
+				cancel()
+			}
 			if r.Raft.Status().HasQuorum {
 				return reached, nil
 			}
