@@ -149,7 +149,21 @@ func formatGeneration(g local.Generation) string {
 var errTornGeneration = errors.New("the generation is incomplete")
 
 // readGeneration returns zero if there is no file, as in a backup from before the first generation.
-func readGeneration(f vfs.FS) (g local.Generation, err error) {
+// It waits up to a second for an incomplete file, because a restore empties it before writing it, and
+// the files that were restored by then would otherwise pass for the user's changes.
+func readGeneration(f vfs.FS) (local.Generation, error) {
+	const retries, delay = 50, 20 * time.Millisecond
+	for range retries {
+		g, err := readGenerationOnce(f)
+		if !errors.Is(err, errTornGeneration) {
+			return g, err
+		}
+		time.Sleep(delay)
+	}
+	return readGenerationOnce(f)
+}
+
+func readGenerationOnce(f vfs.FS) (g local.Generation, err error) {
 	h, err := f.Open(generationPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return g, nil
