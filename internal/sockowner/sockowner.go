@@ -2,7 +2,9 @@
 package sockowner
 
 import (
+	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,13 +16,25 @@ import (
 // attempts allows for Linux skipping rows of a table that changes while it is read.
 const attempts = 3
 
+// reading has an element during a lookup. Any user can make the tables large, and ask for many lookups at once.
+var reading = make(chan struct{}, 1)
+
 // IsStranger reports whether conn, which a loopback listener has accepted, comes from neither this user nor root.
-// It returns false on systems that cannot tell, which are all but Linux.
-func IsStranger(conn net.Conn) bool {
+// It returns false on systems that cannot tell, which are all but Linux, and true if ctx ends while it waits.
+func IsStranger(ctx context.Context, conn net.Conn) bool {
+	select {
+	case reading <- struct{}{}:
+		defer func() { <-reading }()
+	case <-ctx.Done():
+		return true
+	}
 	for range attempts {
 		table, err := os.ReadFile("/proc/self/net/tcp")
-		if err != nil {
+		if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 			return false
+		}
+		if err != nil {
+			return true // A stranger may have caused the failure, by using up the file descriptors.
 		}
 		table6, _ := os.ReadFile("/proc/self/net/tcp6") // missing if IPv6 is disabled
 		if uid := owner(string(table)+string(table6), conn.RemoteAddr(), conn.LocalAddr()); uid != "" {

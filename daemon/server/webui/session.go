@@ -84,7 +84,7 @@ func registerSite(web huma.API, site siteResponse, a accounts) {
 func (h handlers) login(ctx context.Context, r loginRequest) (loginResponse, error) {
 	// Other users can read the code on the browser's command line, and be faster than the browser.
 	conn, isLocal := ctx.Value(localConnKey{}).(net.Conn)
-	if isLocal && sockowner.IsStranger(conn) {
+	if isLocal && sockowner.IsStranger(ctx, conn) {
 		return loginResponse{}, newError(http.StatusUnauthorized,
 			"this login link works only for the user who runs Lockstep", render.HintLoginURL)
 	}
