@@ -88,7 +88,25 @@ func (d *disk) Unwrap() vfs.FS { return d.FS }
 
 // Create implements vfs.FS.
 func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.openFile("create", name, func() (vfs.File, error) { return d.FS.Create(name, c) })
+	f, err := d.openFile("create", name, func() (vfs.File, error) { return d.FS.Create(name, c) })
+	if err != nil || !strings.HasPrefix(d.PathBase(name), "MANIFEST-") {
+		return f, err
+	}
+	// Pebble syncs the directory only after it has also created the marker that names the manifest.
+	// If a power loss kept the marker alone, the store could not be opened.
+	if err := d.syncDir(d.PathDir(name)); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+func (d *disk) syncDir(name string) error {
+	dir, err := d.OpenDir(name)
+	if err != nil {
+		return err
+	}
+	err = dir.Sync()
+	return errors.Join(err, dir.Close())
 }
 
 // OpenReadWrite implements vfs.FS.

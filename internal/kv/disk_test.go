@@ -126,3 +126,26 @@ func TestWALRotationFailureIsFatal(t *testing.T) {
 		}
 	}
 }
+
+// A power loss can keep a new marker and drop an older directory entry, unless that was synced.
+func TestManifestIsDurableBeforeItsMarker(t *testing.T) {
+	mem := crashedStore(t).(*vfs.MemFS)
+	var markers atomic.Int32
+	inspect := errorfs.InjectorFunc(func(op errorfs.Op) error {
+		_, number, isMarker := strings.Cut(op.Path, ".MANIFEST-")
+		if op.Kind != errorfs.OpCreate || !isMarker {
+			return nil
+		}
+		markers.Add(1)
+		if _, err := crash(mem).Stat("db/MANIFEST-" + number); err != nil {
+			t.Errorf("after a crash at %s: %v", op.Path, err)
+		}
+		return nil
+	})
+	if err := open(t, "db", Options{FS: errorfs.Wrap(mem, inspect)}).Close(); err != nil {
+		t.Fatal(err)
+	}
+	if markers.Load() == 0 {
+		t.Error("no marker was created")
+	}
+}
