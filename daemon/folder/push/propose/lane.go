@@ -214,6 +214,9 @@ func (l *Lane) windowFor(it local.Item) int {
 	case len(it.Body) > pipelineBytes:
 		return 1
 	case l.owned.Load():
+		if l.mustNotOvertake(it) {
+			return 1
+		}
 		return maxInFlight
 	case it.Sequence <= l.Appended():
 		return maxUnsettled
@@ -369,8 +372,8 @@ func (l *Lane) send(ctx context.Context, it flight) error {
 		if err != nil || out.Kind == meta.Refused {
 			l.window.doubt(it.Sequence)
 		}
-		if err == nil && out.Kind == meta.Refused {
-			l.noteRefusal(it.Sequence, body, out.Reason)
+		if err == nil {
+			l.noteRefusal(it.Sequence, body, out)
 		}
 		if err == nil || errors.Is(err, ErrFenced) {
 			return err
@@ -381,18 +384,22 @@ func (l *Lane) send(ctx context.Context, it flight) error {
 		if !sleep(ctx, pauses.NextBackOff()) {
 			return ctx.Err()
 		}
-		known, err := l.proposer.hasOutcome(l.folder, it.Sequence)
+		out, known, err := l.proposer.outcome(l.folder, it.Sequence)
 		if err != nil {
 			return err
 		}
 		if known {
+			l.noteRefusal(it.Sequence, body, out)
 			return nil
 		}
 	}
 }
 
-// noteRefusal keeps later proposals from overtaking one that will be queued again.
-func (l *Lane) noteRefusal(s id.Sequence, body command.Body, reason string) {
+// noteRefusal keeps later proposals from overtaking one that will be queued again, if out is a refusal.
+func (l *Lane) noteRefusal(s id.Sequence, body command.Body, out meta.Outcome) {
+	if out.Kind != meta.Refused {
+		return
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s <= l.invalidUpTo {
@@ -404,7 +411,7 @@ func (l *Lane) noteRefusal(s id.Sequence, body command.Body, reason string) {
 	if isBlank(body) { // The save that it replaces may have used the number.
 		return
 	}
-	if reason == meta.ReasonReused || reason == meta.ReasonForgotten { // The home directory is an old copy.
+	if out.Reason == meta.ReasonReused || out.Reason == meta.ReasonForgotten { // The home directory is an old copy.
 		l.invalidUpTo = l.last
 	}
 }

@@ -17,6 +17,25 @@ import (
 // its changes to entries that they do not know yet, but history records its ID, so the copy that requeueSaves has made
 // would count as a repeat. That copy is therefore replaced by a new save of the ignored changes. The others are
 // left out, because merging them twice would make conflict copies.
+//
+// An owner queues saves again unchanged, so its lane avoids the case: such a save waits for the earlier ones.
+
+// mustNotOvertake reports whether a proposal is an appended save that builds on an entry which is not in history yet.
+func (l *Lane) mustNotOvertake(it local.Item) bool {
+	if it.Sequence > l.Appended() {
+		return false
+	}
+	save, _ := portableSave(it)
+	v := l.proposer.opts.Machine.View()
+	defer v.Close()
+	tree := v.In(l.folder).Entries() // After a read error, entries are unknown, which is the safe answer.
+	return slices.ContainsFunc(save.Changes, func(c entry.Change) bool {
+		if c.Old.Exists() {
+			return isPremature(tree, c)
+		}
+		return isUnknown(tree, c.New.Parent)
+	})
+}
 
 // renewOvertaker replaces a queued save if it was accepted in the place of applied, which is then a blank.
 // The save has not been sent again, since nothing overlaps with a blank. The caller must have an open Tx.
@@ -58,9 +77,10 @@ func (l *Lane) renewOvertaker(applied local.Item) error {
 
 // isPremature reports whether tree has never had the entry of c, or its new parent.
 func isPremature(tree rules.Tree, c entry.Change) bool {
-	isUnknown := func(e entry.ID) bool { return e != entry.Root && tree.Head(e).State == 0 }
-	return isUnknown(c.ID) || isUnknown(c.New.Parent)
+	return isUnknown(tree, c.ID) || isUnknown(tree, c.New.Parent)
 }
+
+func isUnknown(tree rules.Tree, e entry.ID) bool { return e != entry.Root && tree.Head(e).State == 0 }
 
 // queuedWithHash returns the first queued proposal from a sequence number on whose body has the given hash.
 func (l *Lane) queuedWithHash(from id.Sequence, hash id.Digest) (match local.Item, found bool, err error) {

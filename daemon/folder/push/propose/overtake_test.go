@@ -95,6 +95,67 @@ func TestEditThatPassesARefusedSaveIsNotLost(t *testing.T) {
 	})
 }
 
+// An owner queues the same saves again, so history must not have the ID of one whose changes it ignored.
+func TestSaveInAnOwnedLaneWaitsForWhatItBuildsOn(t *testing.T) {
+	for name, appendSaves := range map[string]func(*testing.T, *run){
+		"parent": func(t *testing.T, r *run) { r.appendChain(t) },
+		"entry": func(t *testing.T, r *run) {
+			for i := range 5 {
+				r.appendEdits(t, fmt.Sprint(i))
+			}
+		},
+	} {
+		for _, lost := range []id.Sequence{0, 10} {
+			t.Run(fmt.Sprint(name, ", lost response ", lost), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					l := &farLeader{leader: newLeader(t)}
+					r := l.startWith(responseLoser{l, lost}, level.Desktop)
+					_, err := r.p.Lane(folder)
+					check(t, err)
+					l.removeBetween(10, 11, r)
+					appendSaves(t, r)
+					next, err := r.p.waitForOutcome(t.Context(), folder, 11)
+					check(t, errors.Join(err, r.stop()))
+					if next.Kind != meta.Refused {
+						t.Errorf("the save after the refused one has the outcome %+v", next)
+					}
+				})
+			})
+		}
+	}
+}
+
+// responseLoser drops the responses to one proposal.
+type responseLoser struct {
+	Sender
+	lost id.Sequence
+}
+
+func (r responseLoser) Propose(ctx context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {
+	out, err := r.Sender.Propose(ctx, env, body)
+	if env.Lane == folder && env.Sequence == r.lost {
+		return meta.Outcome{}, errors.New("connection lost")
+	}
+	return out, err
+}
+
+func TestIndependentSavesInAnOwnedLaneOverlap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &farLeader{leader: newLeader(t)}
+		r := l.startAt(level.Desktop)
+		_, err := r.p.Lane(folder)
+		check(t, err)
+		for i := range 20 {
+			check(t, r.p.Append(folder, "", change(fmt.Sprint(i)).Changes))
+		}
+		check(t, r.p.WaitAppended(t.Context(), folder))
+		check(t, r.stop())
+		if l.peak != maxInFlight {
+			t.Errorf("%d requests at once, want %d", l.peak, maxInFlight)
+		}
+	})
+}
+
 // unsteadyLeader reorders proposals, loses them or their responses, and applies some after it has reported a failure.
 type unsteadyLeader struct {
 	*leader

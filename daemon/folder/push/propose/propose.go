@@ -287,11 +287,11 @@ func (p *Proposer) lastApplied(folder id.Folder) (id.Sequence, error) {
 	return lane.Last, err
 }
 
-// hasOutcome reports whether the local state machine has the outcome of a proposal.
-func (p *Proposer) hasOutcome(lane id.Folder, seq id.Sequence) (bool, error) {
+// outcome returns the outcome of a proposal, if the local state machine has it.
+func (p *Proposer) outcome(lane id.Folder, seq id.Sequence) (out meta.Outcome, known bool, err error) {
 	v := p.opts.Machine.View()
-	_, known, err := v.Outcome(p.opts.Self, lane, seq)
-	return known, errors.Join(err, v.Close())
+	out, known, err = v.Outcome(p.opts.Self, lane, seq)
+	return out, known, errors.Join(err, v.Close())
 }
 
 func (p *Proposer) envelope(lane id.Folder, seq id.Sequence) meta.Envelope {
