@@ -34,10 +34,10 @@ const (
 	burstBytes = 64 << 20
 	// softLimit is the lowest memory limit given to the runtime. It excludes the executable and
 	// the memory-mapped Raft log.
-	softLimit = 176 << 20
+	softLimit = 164 << 20
 	// targetLimit is exceeded only if the live heap requires it. It aims at a process size
 	// below 256 MB.
-	targetLimit = 188 << 20
+	targetLimit = 176 << 20
 	// minHeadroom is the least that the limit exceeds the live heap by. The runtime counts stacks, its own
 	// tables and the gaps between objects against the limit too.
 	minHeadroom = 18 << 20

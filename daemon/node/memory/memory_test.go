@@ -92,8 +92,8 @@ func TestLimitRespectsTheBudget(t *testing.T) {
 		{48, 20, 48},
 		{48, 40, 58},
 		{48, 400, 450},
-		{192, 160, 188},
-		{8192, 20, 176},
+		{192, 150, 176},
+		{8192, 20, 164},
 	} {
 		if got := limitWithin(mib.budget<<20, mib.live<<20) >> 20; got != mib.want {
 			t.Errorf("%+v: got %d", mib, got)
