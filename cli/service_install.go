@@ -280,18 +280,24 @@ func (s *nodeService) enable(ctx context.Context) error {
 	if s.installed {
 		return s.systemctl(ctx, "enable")
 	}
+	_, err := s.define(ctx)
+	return err
+}
+
+// define installs the service with its current configuration.
+func (s *nodeService) define(ctx context.Context) (service.Service, error) {
 	c, err := s.installConfig()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	svc, err := service.New(nil, c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := s.install(ctx, svc); err != nil {
-		return fmt.Errorf("install %s: %w", s.file, err)
+		return nil, fmt.Errorf("install %s: %w", s.file, err)
 	}
-	return nil
+	return svc, nil
 }
 
 // disable keeps an installed service from starting automatically, and leaves it running.
@@ -318,16 +324,9 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 	if s.manager == loginEntryManager {
 		return installLoginEntry(ctx, a, s)
 	}
-	c, err := s.installConfig()
+	svc, err := s.define(ctx)
 	if err != nil {
 		return err
-	}
-	svc, err := service.New(nil, c)
-	if err != nil {
-		return err
-	}
-	if err := s.install(ctx, svc); err != nil {
-		return fmt.Errorf("install %s: %w", s.file, err)
 	}
 	s.installed = true
 	if err := startService(ctx, a, svc, s.home); err != nil {
