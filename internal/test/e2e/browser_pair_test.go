@@ -41,6 +41,23 @@ func (a appTest) expectMenu(name, want string) {
 	a.call(`() => document.querySelector("dialog").click()`)
 }
 
+func TestBrowserMenuReopensAtOnce(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		a.open(a.addDevice("phone", "--write").URL)
+		a.click("Pair this device", folderName, "Actions for budget.csv")
+		a.until("the first menu's close event", `async () => {
+			const first = document.querySelector("dialog");
+			const closed = new Promise((done) => first.addEventListener("close", done));
+			first.click();
+			await Promise.resolve(); // The page renders, but no frame passes.
+			document.querySelector("[aria-label='Actions for budget.csv']").click();
+			await closed;
+			return true;
+		}`)
+		a.click("Move")
+	})
+}
+
 func (a appTest) addDevice(name, right string) api.Pairing {
 	a.t.Helper()
 	return decode[api.Pairing](a.t, a.run("device", "add", name, right, folderName, "--json"))

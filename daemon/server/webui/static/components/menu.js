@@ -55,11 +55,12 @@ function Sheet({ subject, items, anchor, onClose }) {
       </button>`,
   );
   // A click on the backdrop counts as one on the dialog.
+  // The close event comes a frame late, when the menu may have been opened again with another sheet.
   return html`<dialog
     ref=${ref}
     class="menu"
     aria-label=${subject}
-    onClose=${onClose}
+    onClose=${() => ref.current && onClose()}
     onClick=${close}
     onKeyDown=${step}
   >
