@@ -54,6 +54,7 @@ func sizesOf(trees ...harness.Tree) sizes {
 //     frees everything else, except small amounts in large packs.
 //   - A thin node evicts everything, because the other nodes are keepers and have caught up. With
 //     reflinks, current files move from packs to clones, and move back once they leave the tree.
+//   - A thin node packs copies of current files for undo, some time after a change or a restart.
 type gcModel struct {
 	nodes  []*harness.Node
 	byNode map[*harness.Node]*nodeModel
@@ -162,19 +163,29 @@ func (g *gcModel) collect(t *testing.T, ctx context.Context, n *harness.Node) {
 	g.updateDisplaced(t)
 	unpacked := unpackedFiles(t, n) // List these first, so that a file packed between the two reads is counted in one of them.
 	initial, freed := packBytes(t, n), int64(0)
-	removedFiles := func() map[string]int64 { // files that may have been packed since
+	packable := func() map[string]int64 { // files that may have been packed since
 		now := unpackedFiles(t, n)
 		out := maps.Clone(unpacked)
 		maps.DeleteFunc(out, func(p string, _ int64) bool { _, present := now[p]; return present })
+		for p, e := range g.trees[g.head] {
+			if a.thin && e.Kind == "file" { // a copy for undo
+				out[p] = e.Size
+			}
+		}
 		return out
 	}
 	must(t, harness.Until(ctx, "a collection without concurrent packing", func() error {
 		g.updateDisplaced(t)
 		before := len(a.displaced)
-		freed += runGC(t, ctx, n).Freed
+		sizeBefore := packBytes(t, n)
+		freedNow := runGC(t, ctx, n).Freed
+		freed += freedNow
 		a.remaining = packBytes(t, n)
+		if a.thin && freedNow+a.remaining-sizeBefore > slackBytes {
+			return fmt.Errorf("%s packed a file, perhaps after the collection", n.Name)
+		}
 		added := freed + a.remaining - initial
-		if unknown := abs(added - nearestSubsetSum(removedFiles(), added, 0)); len(displacedSizes(t, n)) > 0 && unknown > (added+a.remaining)/100+slackBytes {
+		if unknown := abs(added - nearestSubsetSum(packable(), added, 0)); len(displacedSizes(t, n)) > 0 && unknown > (added+a.remaining)/100+slackBytes {
 			return fmt.Errorf("%s is packing a displaced file", n.Name)
 		}
 		// This comes last, because the check above misses a file that was removed while it ran.
@@ -189,7 +200,7 @@ func (g *gcModel) collect(t *testing.T, ctx context.Context, n *harness.Node) {
 	stays += (stays + total(g.needed())) / overheadRatio
 	stays += nearestSubsetSum(pending, a.remaining-stays, a.remaining/rewriteRatio)
 	model := initial - stays - min(max(0, a.remaining-stays), a.remaining/rewriteRatio)
-	model += nearestSubsetSum(removedFiles(), freed-model, 0)
+	model += nearestSubsetSum(packable(), freed-model, 0)
 	a.gotFreed += freed
 	a.wantFreed += model
 	g.check(t, n, freed, model, stays)
