@@ -1,7 +1,6 @@
 package mount
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -230,15 +229,7 @@ func TestRedirectionSavesOnce(t *testing.T) {
 func TestWriteToMappingAfterClose(t *testing.T) {
 	m := newMounted(t)
 	m.writeElsewhere("note", "old text")
-	file := m.open("note", os.O_RDWR)
-	memory, err := syscall.Mmap(int(file.Fd()), 0, 8, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
-	m.must(err)
-	m.must(file.Close())
-	// A page fault in Go code could stall the goroutines that serve it, so the kernel does the writing.
-	zeros, err := os.Open("/dev/zero")
-	m.must(err)
-	_, err = zeros.Read(memory[:3])
-	m.must(errors.Join(err, zeros.Close(), syscall.Munmap(memory)))
+	m.zeroThroughMapping("note", 0, func() {})
 	m.until("the write is synced", func() bool {
 		data, err := os.ReadFile(filepath.Join(m.synced, "note"))
 		return err == nil && string(data) == "\x00\x00\x00 text"

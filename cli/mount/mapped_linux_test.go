@@ -2,9 +2,12 @@ package mount
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -25,21 +28,66 @@ func (m *mounted) goOnline() { m.intercept.Store(nil) }
 
 // zeroThroughMapping calls prepare once the kernel has the file, and then zeroes three bytes at offset in a
 // way that leaves no call that could return an error.
+//
+// Another process has the mapping. While munmap waits for the mount, it locks the address space, which the
+// goroutines that serve the mount may need to grow.
 func (m *mounted) zeroThroughMapping(name string, offset int, prepare func()) {
 	m.t.Helper()
-	file := m.open(name, os.O_RDWR)
-	content, err := io.ReadAll(file)
+	writer := exec.Command(os.Args[0], strconv.Itoa(offset))
+	writer.Env = append(os.Environ(), mappedFileEnv+"="+m.at(name))
+	writer.Stderr = os.Stderr
+	proceed, err := writer.StdinPipe()
 	m.must(err)
+	defer proceed.Close()
+	mapped, err := writer.StdoutPipe()
+	m.must(err)
+	m.must(writer.Start())
+	_, err = mapped.Read(make([]byte, 1))
+	m.must(err)
+	prepare()
+	m.must(proceed.Close())
+	m.must(writer.Wait())
+}
+
+// mappedFileEnv makes the test program run writeToMapping on the file that it names.
+const mappedFileEnv = "LOCKSTEP_TEST_MAPPED_FILE"
+
+func TestMain(m *testing.M) {
+	path := os.Getenv(mappedFileEnv)
+	if path == "" {
+		os.Exit(m.Run())
+	}
+	if err := writeToMapping(path, os.Args[1]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// writeToMapping maps and closes a file, prints a line, and zeroes three bytes when its input ends.
+func writeToMapping(path, offsetArg string) error {
+	offset, err := strconv.Atoi(offsetArg)
+	if err != nil {
+		return err
+	}
+	file, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	content, err := io.ReadAll(file)
+	if err != nil {
+		return err
+	}
 	const access = syscall.PROT_READ | syscall.PROT_WRITE
 	memory, err := syscall.Mmap(int(file.Fd()), 0, len(content), access, syscall.MAP_SHARED)
-	m.must(err)
-	m.must(file.Close())
-	prepare()
-	// A page fault in Go code could stall the goroutines that serve it, so the kernel does the writing.
-	zeros, err := os.Open("/dev/zero")
-	m.must(err)
-	_, err = zeros.Read(memory[offset : offset+3])
-	m.must(errors.Join(err, zeros.Close(), syscall.Munmap(memory)))
+	if err := errors.Join(err, file.Close()); err != nil {
+		return err
+	}
+	fmt.Fprintln(os.Stdout, "mapped")
+	if _, err := io.ReadAll(os.Stdin); err != nil {
+		return err
+	}
+	clear(memory[offset : offset+3])
+	return syscall.Munmap(memory)
 }
 
 func TestOfflineWriteToMappingIsSavedLater(t *testing.T) {
