@@ -307,6 +307,7 @@ func TestSilentSourceFailsAndRecovers(t *testing.T) {
 			t.Errorf("failed after %v", took)
 		}
 		time.Sleep(retryPause)
+		synctest.Wait() // The abandoned pull has read w.silent.
 		w.silent = false
 		w.read(0, 1)
 	})
