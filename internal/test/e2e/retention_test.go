@@ -14,6 +14,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // retentionOutput is the output of `folder retention --json`.
@@ -102,13 +104,23 @@ func TestPruneLargeRevisionInBatches(t *testing.T) {
 	c := startCluster(t, ctx, 1)
 	n := c.Nodes[0]
 	const files = 25_000
+	name := func(i int) string { return fmt.Sprintf("%02d/%05d", i/1000, i) }
 	for i := range files {
-		writeFile(t, n, fmt.Sprintf("old/%02d/%05d", i/1000, i), nil)
+		writeFile(t, n, name(i), nil)
+	}
+	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
+	original := waitIdle(t, ctx, c).HeadRevision
+	for i := range files {
+		must(t, os.Chmod(treePath(n, name(i)), 0o700))
 	}
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
 	before := waitIdle(t, ctx, c).HeadRevision
-	must(t, os.Rename(treePath(n, "old"), treePath(n, "new")))
+	// A rollback changes all files in one revision. Only it and its predecessor stay.
+	lockstep(t, ctx, n, 0, "rollback", fmt.Sprintf("%s@%d", folderName, original), "--yes")
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
+	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=2")
+	lockstep(t, ctx, n, 0, "gc")
+	lockstep(t, ctx, n, 0, "ls", fmt.Sprintf("%s@%d", folderName, before))
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=1")
 	must(t, n.Stop(ctx))
 	must(t, n.Start(ctx, failpoint.Env+"=prune/written=kill"))
@@ -119,19 +131,40 @@ func TestPruneLargeRevisionInBatches(t *testing.T) {
 	writeFile(t, n, "between", []byte("committed between prune batches"))
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
 	lockstep(t, ctx, n, 1, "show", fmt.Sprintf("%s@%d", folderName, before))
-	first, last := "new/00/00000", fmt.Sprintf("new/%02d/%05d", (files-1)/1000, files-1)
-	if got := versions(t, ctx, n, last); len(got) != 2 {
-		t.Errorf("%s has versions %+v, want 2 while the prune is incomplete", last, got)
+	if !hasUnsweptVersions(t, ctx, n) {
+		t.Error("the prune is complete although it was interrupted")
 	}
 	lockstep(t, ctx, n, 0, "gc")
-	for _, p := range []string{first, last} {
+	if hasUnsweptVersions(t, ctx, n) {
+		t.Error("gc has not completed the prune")
+	}
+	for _, p := range []string{name(0), name(files - 1)} {
 		if got := versions(t, ctx, n, p); len(got) != 1 {
-			t.Errorf("%s has versions %+v, want only the move", p, got)
+			t.Errorf("%s has versions %+v, want only the rollback", p, got)
 		}
 	}
 	if v := decode[api.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.Problems != 0 {
 		t.Errorf("verify: %+v", v)
 	}
+}
+
+// hasUnsweptVersions restarts n to read its store, because no command lists the versions of pruned revisions.
+func hasUnsweptVersions(t *testing.T, ctx context.Context, n *harness.Node) bool {
+	t.Helper()
+	must(t, n.Stop(ctx))
+	defer func() { must(t, n.Start(ctx)) }()
+	st, err := store.Open(filepath.Join(n.Home, "meta"), store.Options{})
+	must(t, err)
+	defer func() { must(t, st.Close()) }()
+	machine, err := meta.NewMachine(st, nil)
+	must(t, err)
+	v := machine.View()
+	defer v.Close()
+	folder, _, err := v.FolderByName(folderName)
+	must(t, err)
+	_, unswept, err := v.In(folder.ID).Unswept(1)
+	must(t, err)
+	return unswept
 }
 
 // After random edits, prunes, collections and kills, every retained revision on every node must
