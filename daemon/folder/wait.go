@@ -172,6 +172,15 @@ func (e *Engine) waitOnce(ctx context.Context) (id.Revision, error) {
 // WaitFor waits until a revision is on disk. It retries blocked paths, and returns a *BlockedError
 // if any remain.
 func (e *Engine) WaitFor(ctx context.Context, revision id.Revision) error {
+	err := e.retryAndWait(ctx, revision)
+	if _, blocked := errors.AsType[*BlockedError](err); blocked {
+		// The retry may have come before a change that has since removed the obstacle.
+		return e.retryAndWait(ctx, revision)
+	}
+	return err
+}
+
+func (e *Engine) retryAndWait(ctx context.Context, revision id.Revision) error {
 	if err := e.Stopped(); err != nil {
 		return err
 	}

@@ -252,3 +252,19 @@ func TestCaseFoldingFilesystem(t *testing.T) {
 		}
 	}
 }
+
+// The wait's first retry of F comes before the revision that makes room for it.
+func TestWaitRetriesWhatItsRevisionUnblocks(t *testing.T) {
+	withCluster(t, func(c *cluster) {
+		c.run("requires linux")
+		b := c.node("b")
+		b.wrapFS(vfstest.Folding)
+		c.run("given f=1", "a: write F=2", "b: blocked F")
+		next := c.head().Revision + 1
+		waited := make(chan error, 1)
+		go func() { waited <- b.engine.WaitFor(t.Context(), next) }()
+		c.run("a: rm f")
+		must(<-waited)
+		c.run("sync; tree F=2")
+	})
+}
