@@ -410,6 +410,11 @@ func TestCheckpointsExpireByThemselves(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	f := newKeptFolder(t, ctx, a, b)
 	pruned := f.saveAndReplace("file")
+	// b stores a file that it has replaced some seconds later, which a real erase delay outlasts.
+	waitUntil(t, "b to sweep the replaced file", func() bool {
+		displaced, _ := filepath.Glob(filepath.Join(b.folders.Engine(f.id).Root(), id.ReservedName, "kept", "*"))
+		return len(displaced) == 0
+	})
 	f.check(api.OpFolderSet.Call(ctx, a.api(), api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}))
 	f.check(api.OpRetention.Call(ctx, a.api(), api.RetentionRequest{Folder: "docs", Apply: true}, nil))
 	for _, n := range f.keepers {
