@@ -164,15 +164,24 @@ func TestDivergedLeaderRejoins(t *testing.T) {
 	}
 }
 
+// stopAndOpenStore stops n and opens its metadata. restart closes that, and starts n again.
+func stopAndOpenStore(t *testing.T, ctx context.Context, n *harness.Node) (st *store.Store, restart func()) {
+	t.Helper()
+	must(t, n.Stop(ctx))
+	st, err := store.Open(filepath.Join(n.Home, "meta"), store.Options{})
+	must(t, err)
+	return st, func() {
+		must(t, st.Close())
+		must(t, n.Start(ctx))
+	}
+}
+
 // corruptVersion overwrites an old version in n's metadata with its predecessor, which breaks
 // the hash chain.
 func corruptVersion(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
-	must(t, n.Stop(ctx))
-	defer func() { must(t, n.Start(ctx)) }()
-	st, err := store.Open(filepath.Join(n.Home, "meta"), store.Options{})
-	must(t, err)
-	defer func() { must(t, st.Close()) }()
+	st, restart := stopAndOpenStore(t, ctx, n)
+	defer restart()
 	db, release := st.Acquire()
 	defer release()
 	it, err := db.Iter([]byte("v"), []byte("w"))

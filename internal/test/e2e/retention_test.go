@@ -15,7 +15,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // retentionOutput is the output of `folder retention --json`.
@@ -151,11 +150,8 @@ func TestPruneLargeRevisionInBatches(t *testing.T) {
 // hasUnsweptVersions restarts n to read its store, because no command lists the versions of pruned revisions.
 func hasUnsweptVersions(t *testing.T, ctx context.Context, n *harness.Node) bool {
 	t.Helper()
-	must(t, n.Stop(ctx))
-	defer func() { must(t, n.Start(ctx)) }()
-	st, err := store.Open(filepath.Join(n.Home, "meta"), store.Options{})
-	must(t, err)
-	defer func() { must(t, st.Close()) }()
+	st, restart := stopAndOpenStore(t, ctx, n)
+	defer restart()
 	machine, err := meta.NewMachine(st, nil)
 	must(t, err)
 	v := machine.View()
