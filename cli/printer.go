@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"golang.org/x/term"
 
@@ -32,6 +33,17 @@ func (p *printer) notice(list ...string) {
 			fmt.Fprintln(p.messages(), printable(s))
 		}
 	}
+}
+
+// paragraph prints a long message to stderr. It wraps only on a terminal, so that logs can be searched.
+func (p *printer) paragraph(text string) {
+	if !p.terminal(p.stderr) {
+		p.notice(text)
+		return
+	}
+	var sb strings.Builder
+	wrapPhrase(&sb, "", 2, printable(text))
+	fmt.Fprint(p.messages(), sb.String())
 }
 
 // warnIfPartial turns the error of a list that only lacks some shares into a notice. It returns other errors.

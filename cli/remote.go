@@ -144,18 +144,19 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 		return err
 	}
 	if res.Versioned {
-		a.out.notice("this bucket keeps deleted objects, so retention and purge free nothing unless a lifecycle rule expires noncurrent versions")
+		a.out.paragraph("this bucket keeps deleted objects, so retention and purge free nothing unless " +
+			"a lifecycle rule expires noncurrent versions")
 	}
 	if res.SameDisk {
-		a.out.notice("this directory is on the same disk as your files or their history, and would be lost with " +
+		a.out.paragraph("this directory is on the same disk as your files or their history, and would be lost with " +
 			"it; if you meant another disk, run `lockstep remote rm " + res.Name + "`, mount the disk and add it again")
 	}
 	if res.Removable {
-		a.out.notice("this disk may be unplugged, so it is an extra copy; to count it towards a folder's copies, " +
+		a.out.paragraph("this disk may be unplugged, so it is an extra copy; to count it towards a folder's copies, " +
 			"run this command again with --stays-attached")
 	}
 	if r.SessionToken != "" && strings.HasPrefix(r.URL, "s3://") {
-		a.out.notice("these credentials are temporary; when they expire, run this command again with new ones")
+		a.out.paragraph("these credentials are temporary; when they expire, run this command again with new ones")
 	}
 	if a.out.json {
 		return printJSON(a.out.stdout, res)

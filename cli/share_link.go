@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 
 	qr "github.com/piglig/go-qr"
@@ -84,7 +85,7 @@ func runShareLink(ctx context.Context, a *app, r api.ShareLinkRequest, limits sh
 	if a.out.json {
 		return printJSON(a.out.stdout, link)
 	}
-	fmt.Fprint(a.out.stderr, drawQR(link.URL, a.out.colour(a.out.stderr)), explainLink(link))
+	fmt.Fprint(a.out.stderr, drawQR(link.URL, a.out.colour(a.out.stderr)), explainLink(link, r.Target))
 	_, err = fmt.Fprintln(a.out.stdout, link.URL)
 	return err
 }
@@ -101,7 +102,7 @@ func linkTarget(link api.Guest) string {
 }
 
 // explainLink says what a link allows, and how to revoke it.
-func explainLink(link api.ShareLink) string {
+func explainLink(link api.ShareLink, target api.Target) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	what := linkTarget(link.Guest)
@@ -119,12 +120,19 @@ func explainLink(link api.ShareLink) string {
 	default:
 		say("anyone with this link can read %s and its later changes, %s", what, until)
 	}
-	if !link.UploadOnly {
+	isFile := link.Revision == 0 && namesLocalFile(target) // An earlier revision may have had a directory there.
+	if !link.UploadOnly && !isFile {
 		say("inside a directory, names that start with a dot stay hidden")
 	}
 	fmt.Fprintf(&sb, "to revoke it, run: lockstep share rm %s %s\n", link.Folder, link.Name)
 	sb.WriteString(explainServing("it", link.Serving))
 	return sb.String()
+}
+
+// namesLocalFile reports whether target is the path of a regular file on this machine.
+func namesLocalFile(target api.Target) bool {
+	info, err := os.Lstat(string(target.Local))
+	return err == nil && info.Mode().IsRegular()
 }
 
 // drawQR draws text as a QR code, with two rows of modules in each line. Without colour, it

@@ -3,10 +3,14 @@ package cli
 import (
 	"image"
 	"image/draw"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	qr "github.com/piglig/go-qr"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
 // A scanner that sees light characters on a dark terminal reads the URL.
@@ -30,5 +34,19 @@ func TestDrawnQRCodeScans(t *testing.T) {
 	}
 	if got, err := qr.Decode(screen); got != url {
 		t.Errorf("scanned %q, with error %v", got, err)
+	}
+}
+
+func TestLinkToFileOmitsHiddenNames(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "plan.txt")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]bool{file: false, dir: true, "": true} {
+		text := explainLink(api.ShareLink{}, api.Target{Local: api.RawPath(path)})
+		if strings.Contains(text, "stay hidden") != want {
+			t.Errorf("link to %q: %s", path, text)
+		}
 	}
 }

@@ -96,8 +96,9 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 
 // undoAndReport asks if necessary, sends r and prints the result. arg names the path in messages.
 func undoAndReport(ctx context.Context, a *app, svc api.Service, arg string, r api.UndoRequest) (err error) {
+	var shown []api.RollbackChange
 	if !r.DryRun && a.prompt.shouldAsk() {
-		if r, err = confirmUndo(ctx, a, svc, r); err != nil {
+		if r, shown, err = confirmUndo(ctx, a, svc, r); err != nil {
 			return err
 		}
 	}
@@ -119,6 +120,11 @@ func undoAndReport(ctx context.Context, a *app, svc api.Service, arg string, r a
 		}
 		err = printJSON(a.out.stdout, report)
 	} else {
+		// The list is still on the screen above the question, unless it was cut short or has changed.
+		shownInFull := len(shown) <= maxListedChanges && slices.Equal(shown, report.List)
+		if shownInFull && a.out.terminal(a.out.stdout) {
+			report.List = nil
+		}
 		err = report.print(a.out.stdout)
 	}
 	switch {
@@ -134,25 +140,33 @@ func undoAndReport(ctx context.Context, a *app, svc api.Service, arg string, r a
 }
 
 // confirmUndo asks first if r would delete anything, as undoing the creation of a file does,
-// or change ignore rules. It returns the request to send.
-func confirmUndo(ctx context.Context, a *app, svc api.Service, r api.UndoRequest) (api.UndoRequest, error) {
+// or change ignore rules. It returns the request to send, and the changes that it asked about.
+func confirmUndo(
+	ctx context.Context, a *app, svc api.Service, r api.UndoRequest,
+) (api.UndoRequest, []api.RollbackChange, error) {
 	dryRun := r
 	dryRun.DryRun = true
 	dryRun.SaveFirst = true
 	preview, err := callUndo(ctx, svc, dryRun)
 	isHarmless := preview.Counts["delete"] == 0 && preview.Warning == ""
 	if err != nil || isHarmless {
-		return r, nil //nolint:nilerr // The undo reports any error that remains.
+		return r, nil, nil //nolint:nilerr // The undo reports any error that remains.
 	}
 	writeChanges(a.prompt.stderr, preview.List, maxListedChanges)
 	if preview.Counts["delete"] > 0 {
-		fmt.Fprintln(a.prompt.stderr, "there is no earlier version of what this change created, so undoing it deletes that; it stays in history")
+		const note = "there is no earlier version of what this change created, so undoing it deletes that; " +
+			"it stays in history"
+		if a.prompt.dialog != nil {
+			fmt.Fprintln(a.prompt.stderr, note)
+		} else {
+			a.out.paragraph(note)
+		}
 	}
 	fmt.Fprint(a.prompt.stderr, preview.arrivalAdvice())
 	writeWarning(a.prompt.stderr, preview.Warning)
 	r.IfUnchangedSince = preview.Previous
 	question := fmt.Sprintf("Undo %s on every machine (%s)?", preview.revisions(), summarizeChanges(preview.Counts, 0))
-	return r, a.prompt.confirm(ctx, question, errors.New("undo: nothing was changed"))
+	return r, preview.List, a.prompt.confirm(ctx, question, errors.New("undo: nothing was changed"))
 }
 
 // revisions names the revision, or the range of them, that the undo takes back.

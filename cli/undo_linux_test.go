@@ -69,3 +69,26 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestUndoOnTerminalListsOnceAndWraps(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	undo := func(_ context.Context, _ api.UndoRequest, emit func(api.RollbackChange) error) (api.UndoResult, error) {
+		res := api.UndoResult{Undone: 7, Changes: 1, Counts: map[string]uint64{"delete": 1}}
+		return res, emit(api.RollbackChange{Action: "delete", Path: "plan.txt"})
+	}
+	api.OpUndo.Handle(w.fake, undo)
+	s := newScreen(t, 80)
+	w.In, w.Out, w.Err = s.tty, s.tty, s.tty
+	if _, err := s.ptmx.WriteString("y\n"); err != nil {
+		t.Fatal(err)
+	}
+	code := Main(t.Context(), w.Deps, []string{"undo", "docs"})
+	shown := s.remaining()
+	if code != 0 || strings.Count(shown, "plan.txt") != 1 {
+		t.Errorf("exit %d, want one list: %q", code, shown)
+	}
+	if !strings.Contains(shown, "deletes\n  that") {
+		t.Errorf("the note is not wrapped: %q", shown)
+	}
+}
