@@ -51,7 +51,8 @@ export function LinkDialog(props) {
   }
   const choices = isDirectory && !rev ? { read: "View and download", upload: "Upload only" } : null;
   const hidesNames = isDirectory && terms.access !== "upload";
-  const form = html`<p>
+  // The text takes the focus. Otherwise the date field would, and a phone may open its picker.
+  const form = html`<p tabindex="-1" autofocus>
       Anyone who has the link can ${effect()}.${hidesNames && " Names that start with a dot stay hidden."}
     </p>
     ${admin.value && html`<${Site} folder=${folder} reopen=${() => openDialog(LinkDialog, props)} />`}
