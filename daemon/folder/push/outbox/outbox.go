@@ -128,9 +128,25 @@ func (o *Outbox) stored(from id.Sequence, fn func(id.Sequence, id.Digest, comman
 	})
 }
 
+// errFound stops an iteration over the queue.
+var errFound = errors.New("found")
+
+// reloadHash reads the hash of a proposal again, because the lane replaces a save that has overtaken a refused one.
+func (o *Outbox) reloadHash(p *proposal) error {
+	err := o.stored(p.sequence, func(sequence id.Sequence, hash id.Digest, _ command.Command) error {
+		if sequence == p.sequence {
+			p.hash = hash
+		}
+		return errFound
+	})
+	if errors.Is(err, errFound) {
+		return nil
+	}
+	return err
+}
+
 // read returns the command of a proposal.
 func (o *Outbox) read(p *proposal) (cmd command.Command, err error) {
-	errFound := errors.New("found")
 	err = o.stored(p.sequence, func(_ id.Sequence, _ id.Digest, first command.Command) error {
 		cmd = first
 		return errFound
@@ -295,6 +311,9 @@ func (o *Outbox) outcome(v *meta.View, p *proposal) (meta.Outcome, bool, error) 
 		return meta.Outcome{}, false, nil
 	}
 	outcome, ok, err := v.Outcome(o.ws.Self, o.ws.ID, p.sequence)
+	if err == nil && ok && outcome.Entry != p.hash {
+		err = o.reloadHash(p)
+	}
 	if !ok || outcome.Entry != p.hash {
 		outcome = meta.Outcome{Kind: meta.Refused, Reason: "this machine already used the sequence number for another proposal, so its home directory is an outdated copy"}
 	}

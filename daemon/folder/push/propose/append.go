@@ -154,9 +154,6 @@ func (l *Lane) settle(ctx context.Context, it local.Item) error {
 		l.startOver() // The later saves that are under way move too.
 		return l.requeueSaves(it.Sequence)
 	}
-	if err := l.renewOvertaker(it); err != nil {
-		return err
-	}
 	b := l.local.NewBatch()
 	b.Dequeue(l.folder, it.Sequence)
 	return b.Commit(false)

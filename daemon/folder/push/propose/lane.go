@@ -277,6 +277,11 @@ func (l *Lane) deliver(ctx context.Context, f flight) error {
 	if f.ownerless && mayBeRepeat { // Its old outcome does not show that the next one was accepted too.
 		l.window.doubt(f.Sequence)
 	}
+	if !f.overlaps && !l.window.isFlowing() {
+		if err := l.renewOvertakers(ctx, f.Item); err != nil {
+			return err
+		}
+	}
 	if err := l.send(ctx, f); err != nil {
 		return err
 	}
@@ -424,6 +429,7 @@ func (l *Lane) InvalidateQueued() {
 	defer l.mu.Unlock()
 	l.invalidUpTo = l.last
 	l.refused = false
+	l.window.doubt(l.last) // The first copy must be sent alone; see renewOvertakers.
 }
 
 func (l *Lane) isInvalid(s id.Sequence, body command.Body) bool {

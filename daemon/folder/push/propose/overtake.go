@@ -1,12 +1,12 @@
 package propose
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -14,11 +14,11 @@ import (
 )
 
 // A save that is under way overtakes a refused one if the folder is restored between the two. The rules then ignore
-// its changes to entries that they do not know yet, but history records its ID, so the copy that requeueSaves has made
+// its changes to entries that they do not know yet, but history records its ID, so the copy that is queued again
 // would count as a repeat. That copy is therefore replaced by a new save of the ignored changes. The others are
 // left out, because merging them twice would make conflict copies.
 //
-// An owner queues saves again unchanged, so its lane avoids the case: such a save waits for the earlier ones.
+// A lane with an owner avoids the case, because such a save waits for the earlier ones. It can only inherit one.
 
 // mustNotOvertake reports whether a proposal is an appended save that builds on an entry which is not in history yet.
 func (l *Lane) mustNotOvertake(it local.Item) bool {
@@ -37,26 +37,61 @@ func (l *Lane) mustNotOvertake(it local.Item) bool {
 	})
 }
 
-// renewOvertaker replaces a queued save if it was accepted in the place of applied, which is then a blank.
-// The save has not been sent again, since nothing overlaps with a blank. The caller must have an open Tx.
-func (l *Lane) renewOvertaker(applied local.Item) error {
-	body, err := command.UnmarshalBody(applied.Body)
-	if err != nil || !isBlank(body) {
+// renewOvertakers replaces the queued saves that have overtaken next, which is about to be sent alone. All earlier
+// proposals must have finished.
+func (l *Lane) renewOvertakers(ctx context.Context, next local.Item) error {
+	if l.Appended() == 0 { // An owner's own changes are still in its directory.
+		return nil
+	}
+	save, ok := portableSave(next)
+	if !ok { // The copy of a refused save may follow, and must be sent alone too.
+		l.window.doubt(next.Sequence)
+		return nil
+	}
+	if l.isStartingOver() { // Earlier proposals may have finished without being sent.
+		return errStartingOver
+	}
+	if err := l.proposer.waitForApplied(ctx, l.folder, next.Sequence-1); err != nil {
 		return err
 	}
+	defer l.HoldAppends()() // An owner may still be making the copies.
+	tx := l.Begin()
+	defer tx.Abort()
 	v := l.proposer.opts.Machine.View()
 	defer v.Close()
-	outcome, found, err := v.Outcome(l.proposer.opts.Self, l.folder, applied.Sequence)
-	if err != nil || !found || outcome.Kind == meta.Refused {
+	applied, err := v.Lane(l.proposer.opts.Self, l.folder)
+	if err != nil {
 		return err
 	}
-	again, found, err := l.queuedWithHash(applied.Sequence+1, outcome.Entry)
-	if err != nil || !found {
+	inHistory, err := v.In(l.folder).HasCommit(save.ID())
+	if err != nil {
 		return err
 	}
-	save, ok := portableSave(again)
+	isSpent := next.Sequence <= max(applied.Last, l.invalidUpTo)
+	if isSpent || inHistory || save.IsCarried() {
+		return nil
+	}
+	err = l.local.Queue(l.folder, next.Sequence+1, func(later local.Item) error {
+		if later.Sequence > next.Sequence+maxUnsettled { // It cannot have been under way at the same time.
+			return errNext
+		}
+		return l.renewIfIgnored(v, later)
+	})
+	if errors.Is(err, errNext) {
+		return nil
+	}
+	return err
+}
+
+// renewIfIgnored replaces a queued save if history has its ID, but not all of its changes.
+func (l *Lane) renewIfIgnored(v *meta.View, it local.Item) error {
+	save, ok := portableSave(it)
 	if !ok || save.IsCarried() { // The author of a carried save still has it.
 		return nil
+	}
+	inHistory, err := v.In(l.folder).HasCommit(save.ID())
+	if err != nil || !inHistory {
+		return err
 	}
 	tree := v.In(l.folder).Entries()
 	save.Changes = slices.DeleteFunc(save.Changes, func(c entry.Change) bool { return !isPremature(tree, c) })
@@ -69,9 +104,9 @@ func (l *Lane) renewOvertaker(applied local.Item) error {
 	if err != nil {
 		return err
 	}
-	again.Body = renewed.Marshal()
+	it.Body = renewed.Marshal()
 	b := l.local.NewBatch()
-	b.ReplaceQueued(again)
+	b.ReplaceQueued(it)
 	return b.Commit(true) // Its number already counts as durable.
 }
 
@@ -81,19 +116,3 @@ func isPremature(tree rules.Tree, c entry.Change) bool {
 }
 
 func isUnknown(tree rules.Tree, e entry.ID) bool { return e != entry.Root && tree.Head(e).State == 0 }
-
-// queuedWithHash returns the first queued proposal from a sequence number on whose body has the given hash.
-func (l *Lane) queuedWithHash(from id.Sequence, hash id.Digest) (match local.Item, found bool, err error) {
-	err = l.local.Queue(l.folder, from, func(it local.Item) error {
-		body, err := command.UnmarshalBody(it.Body)
-		if err != nil || body.Hash != hash {
-			return err
-		}
-		match = it
-		return errNext
-	})
-	if errors.Is(err, errNext) {
-		return match, true, nil
-	}
-	return match, false, err
-}
