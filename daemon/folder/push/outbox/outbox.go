@@ -196,6 +196,10 @@ func (o *Outbox) track(p *proposal, cmd command.Command) {
 func (o *Outbox) Add(b *local.Batch, cmd command.Command) (id.Sequence, error) {
 	tx := o.lane.Begin()
 	defer tx.Abort()
+	return o.addIn(tx, b, cmd)
+}
+
+func (o *Outbox) addIn(tx *propose.Tx, b *local.Batch, cmd command.Command) (id.Sequence, error) {
 	if err := o.TrackAppended(); err != nil {
 		b.Discard()
 		return 0, err
@@ -371,17 +375,26 @@ func (o *Outbox) retry(refusal string) error {
 	defer o.lane.HoldAppends()()
 	o.lane.InvalidateQueued()
 	refused := o.proposals[0]
+	lastAppended := o.lane.Appended()
 	return o.stored(1, func(sequence id.Sequence, _ id.Digest, cmd command.Command) error {
 		old := o.find(sequence)
 		if old == nil || len(old.changes) == 0 {
 			return nil
 		}
+		tx := o.lane.Begin()
+		defer tx.Abort()
 		b := o.ws.Local.NewBatch()
+		if sequence <= lastAppended {
+			if err := tx.MoveAppended(b, sequence); err != nil {
+				b.Discard()
+				return err
+			}
+		}
 		if old == refused { // The lane may not have sent the others yet, and it must not skip a number.
 			b.Dequeue(o.ws.ID, sequence)
 			o.proposals = o.proposals[1:]
 		}
-		if _, err := o.Add(b, cmd); err != nil {
+		if _, err := o.addIn(tx, b, cmd); err != nil {
 			return err
 		}
 		again := o.proposals[len(o.proposals)-1]

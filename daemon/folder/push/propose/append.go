@@ -233,28 +233,49 @@ func (l *Lane) awaitRetry(ctx context.Context) error {
 	return nil
 }
 
-// isBlank reports whether body is what requeueSaves leaves behind.
+// isBlank reports whether body is what a save leaves behind when it is queued again.
 func isBlank(body command.Body) bool {
 	cmd, _ := body.Command() // What cannot be decoded is not a commit.
 	commit, ok := cmd.(command.CommitCmd)
 	return ok && commit.Origin == 0
 }
 
+// blank returns a proposal that uses up a sequence number and is always refused.
+func (l *Lane) blank(s id.Sequence) (local.Item, error) {
+	body, err := command.Encode(command.CommitCmd{Folder: l.folder})
+	return local.Item{Lane: l.folder, Sequence: s, Body: body.Marshal()}, err
+}
+
+// MoveAppended prepares b for Commit when the owner queues a save again whose sequence number, from, was at most
+// Lane.Appended. The copy then counts as appended, and a blank takes the save's place. So if the owner stops,
+// the lane keeps each save, once and in its order.
+func (t *Tx) MoveAppended(b *local.Batch, from id.Sequence) error {
+	blank, err := t.lane.blank(from)
+	if err != nil {
+		return err
+	}
+	b.ReplaceQueued(blank)
+	b.SetAppended(t.lane.folder, t.seq)
+	t.appended = true
+	return nil
+}
+
 // requeueSaves moves a refused save to the end of the queue, together with the later ones, which may build
 // on it. A lane cannot skip a number, so those leave behind commands that are always refused. The caller must
 // have an open Tx.
 func (l *Lane) requeueSaves(refused id.Sequence) error {
-	blank, err := command.Encode(command.CommitCmd{Folder: l.folder})
-	if err != nil {
-		return err
-	}
 	b := l.local.NewBatch()
 	var bodies [][]byte
-	err = l.local.Queue(l.folder, refused, func(it local.Item) error {
-		if _, ok := portableSave(it); ok {
-			bodies = append(bodies, slices.Clone(it.Body))
-			b.Enqueue(local.Item{Lane: l.folder, Sequence: it.Sequence, Body: blank.Marshal()})
+	err := l.local.Queue(l.folder, refused, func(it local.Item) error {
+		if _, ok := portableSave(it); !ok {
+			return nil
 		}
+		blank, err := l.blank(it.Sequence)
+		if err != nil {
+			return err
+		}
+		bodies = append(bodies, slices.Clone(it.Body))
+		b.ReplaceQueued(blank)
 		return nil
 	})
 	if err != nil {

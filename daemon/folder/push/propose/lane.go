@@ -51,6 +51,8 @@ type Tx struct {
 	seq  id.Sequence
 	hash id.Digest
 	done bool
+
+	appended bool // see MoveAppended
 }
 
 // Begin reserves the next sequence number. It blocks while another Tx on the lane is open.
@@ -87,6 +89,9 @@ func (t *Tx) Commit(b *local.Batch, cmd command.Command) error {
 		return err
 	}
 	t.lane.last = t.seq
+	if t.appended {
+		t.lane.appended.Store(uint64(t.seq))
+	}
 	t.hash = body.Hash
 	signal(t.lane.unsynced)
 	return nil

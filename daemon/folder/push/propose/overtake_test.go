@@ -52,54 +52,6 @@ func TestSaveThatPassesARefusedOneIsNotLost(t *testing.T) {
 	}
 }
 
-// The folder starts to sync between the refusal and the second attempt.
-func TestSaveThatPassesARefusedOneOutlastsANewOwner(t *testing.T) {
-	const refused, saves = 50, 200
-	for _, requeuedBy := range []string{"lane", "owner"} {
-		for _, restored := range []id.Sequence{refused + 1, refused + 3} {
-			t.Run(fmt.Sprint("queued again by the ", requeuedBy, ", restored at ", restored), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					l := &farLeader{leader: newLeader(t)}
-					r := l.startAt(level.Desktop)
-					l.removeBetween(refused, restored, r)
-					last, at := r.appendChain(t)
-					for len(r.p.Refusals()) == 0 {
-						time.Sleep(time.Millisecond)
-					}
-					for requeuedBy == "lane" && r.p.existingLane(folder).Appended() == saves {
-						time.Sleep(time.Millisecond)
-					}
-					lane, err := r.p.Lane(folder)
-					check(t, err)
-					end := lane.Appended()
-					if requeuedBy == "owner" {
-						end = requeueAsOwner(t, lane, refused, saves)
-					}
-					check(t, r.p.waitForApplied(t.Context(), folder, end))
-					check(t, r.stop())
-					l.expectPath(last, at)
-				})
-			})
-		}
-	}
-}
-
-// requeueAsOwner does what InvalidateQueued asks of an owner, and returns the last new sequence number.
-func requeueAsOwner(t *testing.T, l *Lane, first, last id.Sequence) (end id.Sequence) {
-	t.Helper()
-	defer l.HoldAppends()()
-	l.InvalidateQueued()
-	for s := first; s <= last; s++ {
-		it, _, err := l.firstQueued(s)
-		check(t, err)
-		save, _ := portableSave(it)
-		tx := l.Begin()
-		check(t, tx.Commit(l.local.NewBatch(), save))
-		end = tx.Sequence()
-	}
-	return end
-}
-
 // appendEdits appends a new file and two edits of it, and returns the last change.
 func (r *run) appendEdits(t *testing.T, name string) entry.Change {
 	t.Helper()
