@@ -374,41 +374,51 @@ func (o *Outbox) retry(refusal string) error {
 	o.retryAt = time.Time{}
 	defer o.lane.HoldAppends()()
 	o.lane.InvalidateQueued()
-	refused := o.proposals[0]
 	lastAppended := o.lane.Appended()
-	return o.stored(1, func(sequence id.Sequence, _ id.Digest, cmd command.Command) error {
+	// The originals stay until all have their copies, so that a crash cannot change their order.
+	originals := o.ws.Local.NewBatch()
+	err := o.stored(1, func(sequence id.Sequence, _ id.Digest, cmd command.Command) error {
 		old := o.find(sequence)
 		if old == nil || len(old.changes) == 0 {
 			return nil
 		}
-		tx := o.lane.Begin()
-		defer tx.Abort()
-		b := o.ws.Local.NewBatch()
-		if sequence <= lastAppended {
-			if err := tx.MoveAppended(b, sequence); err != nil {
-				b.Discard()
-				return err
-			}
-		}
-		if old == refused { // The lane may not have sent the others yet, and it must not skip a number.
-			b.Dequeue(o.ws.ID, sequence)
-			o.proposals = o.proposals[1:]
-		}
-		if _, err := o.addIn(tx, b, cmd); err != nil {
+		// The lane may not have sent it yet, and must not skip a number.
+		if err := o.lane.Blank(originals, sequence); err != nil {
 			return err
 		}
-		again := o.proposals[len(o.proposals)-1]
-		again.changes = old.changes
-		again.waiters = old.waiters
-		o.count(old, -1)
-		old.changes = nil
-		old.cost = 0
-		old.waiters = nil
-		if old != refused {
-			o.count(old, 1)
-		}
-		return nil
+		return o.addCopy(old, cmd, lastAppended)
 	})
+	if err != nil {
+		originals.Discard()
+		return err
+	}
+	refused := o.proposals[0]
+	o.proposals = o.proposals[1:]
+	o.count(refused, -1)
+	originals.Dequeue(o.ws.ID, refused.sequence)
+	return originals.Commit(false)
+}
+
+// addCopy queues the command of old again, and hands its changes and waiters over to the copy.
+func (o *Outbox) addCopy(old *proposal, cmd command.Command, lastAppended id.Sequence) error {
+	tx := o.lane.Begin()
+	defer tx.Abort()
+	b := o.ws.Local.NewBatch()
+	if old.sequence <= lastAppended {
+		tx.MarkAppended(b)
+	}
+	if _, err := o.addIn(tx, b, cmd); err != nil {
+		return err
+	}
+	again := o.proposals[len(o.proposals)-1]
+	again.changes = old.changes
+	again.waiters = old.waiters
+	o.count(old, -1)
+	old.changes = nil
+	old.cost = 0
+	old.waiters = nil
+	o.count(old, 1)
+	return nil
 }
 
 // Deadline returns when Collect is due even if the state machine has not changed, or zero.

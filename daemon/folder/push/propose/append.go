@@ -240,24 +240,21 @@ func isBlank(body command.Body) bool {
 	return ok && commit.Origin == 0
 }
 
-// blank returns a proposal that uses up a sequence number and is always refused.
-func (l *Lane) blank(s id.Sequence) (local.Item, error) {
+// Blank makes b replace a queued proposal with one that uses up its sequence number and is always refused.
+func (l *Lane) Blank(b *local.Batch, s id.Sequence) error {
 	body, err := command.Encode(command.CommitCmd{Folder: l.folder})
-	return local.Item{Lane: l.folder, Sequence: s, Body: body.Marshal()}, err
-}
-
-// MoveAppended prepares b for Commit when the owner queues a save again whose sequence number, from, was at most
-// Lane.Appended. The copy then counts as appended, and a blank takes the save's place. So if the owner stops,
-// the lane keeps each save, once and in its order.
-func (t *Tx) MoveAppended(b *local.Batch, from id.Sequence) error {
-	blank, err := t.lane.blank(from)
 	if err != nil {
 		return err
 	}
-	b.ReplaceQueued(blank)
+	b.ReplaceQueued(local.Item{Lane: l.folder, Sequence: s, Body: body.Marshal()})
+	return nil
+}
+
+// MarkAppended makes the proposal count as appended once Commit has committed b. The owner must call it for the copy
+// of an appended save, so that the lane keeps that if the owner stops.
+func (t *Tx) MarkAppended(b *local.Batch) {
 	b.SetAppended(t.lane.folder, t.seq)
 	t.appended = true
-	return nil
 }
 
 // requeueSaves moves a refused save to the end of the queue, together with the later ones, which may build
@@ -270,13 +267,8 @@ func (l *Lane) requeueSaves(refused id.Sequence) error {
 		if _, ok := portableSave(it); !ok {
 			return nil
 		}
-		blank, err := l.blank(it.Sequence)
-		if err != nil {
-			return err
-		}
 		bodies = append(bodies, slices.Clone(it.Body))
-		b.ReplaceQueued(blank)
-		return nil
+		return l.Blank(b, it.Sequence)
 	})
 	if err != nil {
 		b.Discard()

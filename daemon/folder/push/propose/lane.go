@@ -52,7 +52,7 @@ type Tx struct {
 	hash id.Digest
 	done bool
 
-	appended bool // see MoveAppended
+	appended bool // see MarkAppended
 }
 
 // Begin reserves the next sequence number. It blocks while another Tx on the lane is open.

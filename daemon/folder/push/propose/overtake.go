@@ -48,10 +48,9 @@ func (l *Lane) renewOvertakers(ctx context.Context, next local.Item) error {
 		l.window.doubt(next.Sequence)
 		return nil
 	}
-	if l.isStartingOver() { // Earlier proposals may have finished without being sent.
-		return errStartingOver
-	}
-	if err := l.proposer.waitForApplied(ctx, l.folder, next.Sequence-1); err != nil {
+	// This need not be the number before next, because a lane may skip some after a recovery.
+	previous := l.window.lastConfirmed()
+	if err := l.proposer.waitForApplied(ctx, l.folder, previous); err != nil {
 		return err
 	}
 	defer l.HoldAppends()() // An owner may still be making the copies.

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -50,6 +51,25 @@ func TestSaveThatPassesARefusedOneIsNotLost(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The search for overtakers must not wait for a proposal that a recovered history lacks.
+func TestAppendedSaveFollowsAGapAfterARecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &farLeader{leader: newLeader(t)}
+		l.must(meta.Envelope{Node: self, Session: id.Session{9}}, command.RecoverCmd{Recoveries: 1})
+		r := l.open()
+		b := r.l.NewBatch()
+		b.Enqueue(local.Item{Lane: folder, Sequence: 7})
+		b.Dequeue(folder, 7)
+		check(t, errors.Join(b.Commit(true), r.stop()))
+
+		r = l.startAt(level.Desktop)
+		last, at := r.appendChain(t)
+		r.drain(t)
+		check(t, r.stop())
+		l.expectPath(last, at)
+	})
 }
 
 // appendEdits appends a new file and two edits of it, and returns the last change.

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -19,26 +20,26 @@ import (
 const saves, refused = 200, 50
 
 // own claims the lane and collects its outcomes, as an engine does, until done returns true.
-func own(t *testing.T, r propose.Removal, done func(*outbox.Outbox) bool) {
-	t.Helper()
+func own(r propose.Removal, done func(*outbox.Outbox) bool) error {
 	lane, err := r.Lane(r.Folder)
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
 	box := outbox.New(&workspace.Workspace{
 		ID: r.Folder, Self: r.Options.Self, Local: r.Options.Local, Log: slog.New(slog.DiscardHandler),
 	}, lane)
 	if err := box.Load(); err != nil {
-		t.Fatal(err)
+		return err
 	}
 	for !done(box) {
 		time.Sleep(10 * time.Millisecond)
 		v := r.Options.Machine.View()
 		_, err := box.Collect(v)
 		if err := errors.Join(err, v.Close()); err != nil {
-			t.Fatal(err)
+			return err
 		}
 	}
+	return nil
 }
 
 // The folder starts to sync between the refusal and the second attempt.
@@ -55,7 +56,7 @@ func TestSaveThatPassesARefusedOneOutlastsANewOwner(t *testing.T) {
 					for requeuedBy == "lane" && r.Extent(r.Folder).Last == saves {
 						time.Sleep(time.Millisecond)
 					}
-					own(t, r, func(box *outbox.Outbox) bool { return box.Newest() == 0 })
+					check(t, own(r, func(box *outbox.Outbox) bool { return box.Newest() == 0 }))
 					const copies = saves - refused + 1
 					if last := r.Extent(r.Folder).Last; last != saves+copies {
 						t.Errorf("%d proposals, want %d", last, saves+copies)
@@ -72,12 +73,52 @@ func TestSavesThatAnOwnerHasQueuedAgainOutlastIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := propose.StartRemoval(t, refused, 0)
 		finish := r.AppendChain(t)
-		own(t, r, func(box *outbox.Outbox) bool { return box.Newest() > saves })
-		r.Release(r.Folder)
-		time.Sleep(time.Minute)
-		if _, err := r.Do(t.Context(), command.FolderCmd{Op: command.FolderRestore, ID: r.Folder}); err != nil {
-			t.Error(err)
-		}
+		check(t, own(r, func(box *outbox.Outbox) bool { return box.Newest() > saves }))
+		releaseAndRestore(t, r)
 		finish()
 	})
+}
+
+// An unreadable proposal stops the owner halfway, and leaves the queue as a crash would.
+func TestSavesKeepTheirOrderIfAnOwnerQueuesOnlySomeAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := propose.StartRemoval(t, refused, 0)
+		finish := r.AppendChain(t)
+		db := r.Options.Local
+		var last local.Item
+		check(t, db.Queue(r.Folder, saves, func(it local.Item) error {
+			last = it
+			return nil
+		}))
+		setBody := func(body []byte) {
+			b := db.NewBatch()
+			b.ReplaceQueued(local.Item{Lane: r.Folder, Sequence: saves, Body: body})
+			check(t, b.Commit(false))
+		}
+		err := own(r, func(*outbox.Outbox) bool {
+			setBody([]byte{0})
+			return false
+		})
+		if r.Extent(r.Folder).Last == saves {
+			t.Errorf("the owner stopped before it had made a copy: %v", err)
+		}
+		setBody(last.Body)
+		releaseAndRestore(t, r)
+		finish()
+	})
+}
+
+func releaseAndRestore(t *testing.T, r propose.Removal) {
+	t.Helper()
+	r.Release(r.Folder)
+	time.Sleep(time.Minute)
+	_, err := r.Do(t.Context(), command.FolderCmd{Op: command.FolderRestore, ID: r.Folder})
+	check(t, err)
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Error(err)
+	}
 }

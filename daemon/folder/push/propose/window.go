@@ -87,3 +87,9 @@ func (w *window) confirm(s id.Sequence) {
 	defer w.mu.Unlock()
 	w.confirmed = s
 }
+
+func (w *window) lastConfirmed() id.Sequence {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.confirmed
+}
