@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // purge deletes a file and purges it.
@@ -19,6 +20,18 @@ func (m *machine) purge(path string) api.PurgeResult {
 	must(m.t, os.Remove(filepath.Join(m.root, path)))
 	m.wait(0)
 	return call(m, api.OpPurge, api.PurgeRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(path)}})
+}
+
+// awaitSwept waits until m no longer checks deleted files for late writes. After a restart, that takes a minute.
+func (m *machine) awaitSwept() {
+	m.t.Helper()
+	eventually(m.t, func() error {
+		displaced, err := filepath.Glob(filepath.Join(m.root, id.ReservedName, "kept", "*"))
+		if len(displaced) > 0 {
+			return fmt.Errorf("%q have not been swept", displaced)
+		}
+		return err
+	})
 }
 
 func describeHolders(holders []api.Holder) (out []string) {
@@ -77,6 +90,7 @@ func testPurgedByOther(t *testing.T, p *prefix) {
 
 	t.Log("only a command on the writer erases it early")
 	call(b, api.OpGC, api.GCRequest{Now: true})
+	a.awaitSwept()
 	a.stop()
 	b.awaitHolders("a offline", "offsite offline")
 	a.start()
