@@ -247,6 +247,8 @@ func FuzzParseOnly(f *testing.F) {
 	f.Add(`a\,b,[[:alpha:]-z]*\ ,**/x`, "a,b/x")
 	f.Add("docs/**,!docs/[", "docs/a")
 	f.Add("b**/0", "b/1/0")
+	f.Add("0", "._")
+	f.Add("a", "a/.git/index.lock")
 	f.Fuzz(func(t *testing.T, text, path string) {
 		o, err := ParseOnly(text)
 		if err != nil {
@@ -266,10 +268,15 @@ func FuzzParseOnly(f *testing.F) {
 		if o.Includes(p, false) && !o.Includes(p, true) || o.Includes(p, true) && !o.Includes(p.Dir(), true) {
 			t.Errorf("%q includes %q but not its parent", text, path)
 		}
-		var s Set
+		var s, builtInOnly Set
 		s.SetOnly(o)
-		if sc := s.In(p.Dir()); sc.Match(p, true).Ignored() == o.Includes(p, true) || s.Match(p, false).Ignored() == o.Includes(p, false) {
-			t.Errorf("%q: the set differs on %q", text, path)
+		scope := s.In(p.Dir())
+		for _, dir := range []bool{false, true} {
+			// A selection does not override the built-in rules.
+			want := !o.Includes(p, dir) || builtInOnly.Match(p, dir).Ignored()
+			if scope.Match(p, dir).Ignored() != want || s.Match(p, dir).Ignored() != want {
+				t.Errorf("%q: the set differs on %q", text, path)
+			}
 		}
 	})
 }
