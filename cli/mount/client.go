@@ -215,6 +215,17 @@ func (c *client) answered(path string, err error) {
 	}
 }
 
+// reconnected records that the daemon serves the folder again, after a restart or a restore. That ends
+// the report of a request that failed meanwhile, even if no program uses the mount.
+func (c *client) reconnected() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.problem.Is(reason.MountRequestFailed) {
+		c.problem = nil
+		c.announce(cmp.Or(c.pinned, c.unsaved))
+	}
+}
+
 // hasPassed reports whether an answer about path ends the problem.
 func (c *client) hasPassed(path string) bool {
 	switch {

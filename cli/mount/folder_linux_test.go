@@ -183,6 +183,22 @@ func TestMountNamesThePauseThatFailsARead(t *testing.T) {
 	}
 }
 
+func TestRestoredFolderIsNoLongerReportedMissing(t *testing.T) {
+	m := newMounted(t)
+	m.setPatience(firstPause)
+	watches := m.countCalls(api.OpDriveWatch.Operation)
+	_, err := api.OpFolderRemove.Call(t.Context(), m.daemon, api.FolderRemoveRequest{Name: "docs", Everywhere: true})
+	m.must(err)
+	m.until("the mount has noticed the removal", func() bool { return watches.Load() > 1 })
+	m.wantError(os.Mkdir(m.at("dir"), 0o755), syscall.EIO)
+	if problem := m.problem.Load(); !problem.Is(reason.MountRequestFailed) {
+		t.Fatalf("the mount reports %q", problem)
+	}
+	_, err = api.OpFolderRestore.Call(t.Context(), m.daemon, api.RemovedFolderRequest{Name: "docs"})
+	m.must(err)
+	m.until("the problem is over", func() bool { return m.problem.Load() == nil })
+}
+
 // The spool is what the user finds if the mount is killed.
 func TestSpoolHasTheWholeFile(t *testing.T) {
 	m := newMounted(t)

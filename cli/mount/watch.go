@@ -5,6 +5,7 @@ package mount
 import (
 	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -19,8 +20,10 @@ const lastWatchPause = 5 * time.Second
 func (v *volume) watch(ctx context.Context) {
 	pauses := retry.Doubling(firstPause, lastWatchPause)
 	for {
+		reconnected := sync.OnceFunc(v.reconnected)
 		err := api.OpDriveWatch.Call(ctx, v.service, api.DriveWatchRequest{Folder: v.folder}, func(event api.DriveEvent) error {
 			pauses.Reset()
+			reconnected()
 			if event.All {
 				v.answered("", nil)
 				v.root.invalidateAll()
