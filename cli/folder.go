@@ -147,7 +147,7 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	case res.DryRun:
 		format = "would stop syncing %s on this machine; no files would be deleted\n"
 	case res.Everywhere:
-		format = "stopped syncing %s on all machines; no files were deleted\nto undo this within 30 days, run `lockstep folder restore %[1]s`\n"
+		format = "stopped syncing %s on all machines; no files were deleted\nto get the folder back within 30 days, run `lockstep folder restore %[1]s`\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, res.Name)
 	printGuestsOfRemoved(a.out.stdout, res)

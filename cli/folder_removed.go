@@ -45,28 +45,69 @@ its history, tags and settings. NAME may also be an ID from
 "lockstep folder ls --removed".
 
 Directories may have been reused meanwhile, so they do not resume syncing by
-themselves. On each machine, "lockstep status" shows the command that does it.`,
+themselves. On a terminal, you are asked about this machine's directory. On
+each machine, "lockstep status" shows the command that resumes it.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.complete.removedFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			svc, err := a.daemon.service()
-			if err != nil {
-				return err
-			}
-			res, err := api.OpFolderRestore.Call(cmd.Context(), svc, api.RemovedFolderRequest{Name: args[0], As: as})
-			if err != nil {
-				return err
-			}
-			if a.out.json {
-				return printJSON(a.out.stdout, res)
-			}
-			_, err = fmt.Fprintf(a.out.stdout, "restored %s at revision %d\nto sync it here, run `lockstep folder add %s --name %[1]s`; on other machines, see `lockstep status`\n",
-				res.Name, res.HeadRevision, shellQuote(cmp.Or(res.Path, "PATH")))
-			return err
+			return runFolderRestore(cmd.Context(), a, api.RemovedFolderRequest{Name: args[0], As: as})
 		},
 	}
 	cmd.Flags().StringVar(&as, "as", "", "restore the folder under a new `NAME`")
 	return cmd
+}
+
+func runFolderRestore(ctx context.Context, a *app, r api.RemovedFolderRequest) error {
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	res, err := api.OpFolderRestore.Call(ctx, svc, r)
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
+	}
+	fmt.Fprintf(a.out.stdout, "restored %s at revision %d\n", res.Name, res.HeadRevision)
+	resumed, err := offerToResume(ctx, a, svc, res)
+	if resumed {
+		fmt.Fprintf(a.out.stdout, "it syncs again at %s\n", printable(res.Path))
+	} else {
+		path := shellQuote(cmp.Or(res.Path, "PATH"))
+		fmt.Fprintf(a.out.stdout, "to sync it here, run `lockstep folder add %s --name %s`\n", path, res.Name)
+	}
+	fmt.Fprintln(a.out.stdout, "on other machines, `lockstep status` shows the command that resumes it")
+	return err
+}
+
+// offerToResume syncs the former directory of a restored folder again, if the user agrees. It always asks, because
+// the directory may have been put to private use in ways that a plan does not show.
+func offerToResume(ctx context.Context, a *app, svc api.Service, f api.RemovedFolder) (resumed bool, _ error) {
+	if f.Path == "" || !a.prompt.shouldAsk() {
+		return false, nil
+	}
+	add := func(dryRun bool) (api.FolderAddResult, error) {
+		stop := a.out.syncProgress(ctx, svc, "comparing files", f.Name)
+		defer stop()
+		return api.OpFolderAdd.Call(ctx, svc, api.FolderAddRequest{Path: api.RawPath(f.Path), Name: f.Name, DryRun: dryRun})
+	}
+	preview, err := add(true)
+	if err != nil || preview.Plan == nil || preview.Plan.NeedsPreference {
+		return false, ctx.Err() // "folder add" explains the cause, and has the flags that its advice names.
+	}
+	if preview.Path != f.Path {
+		return false, nil // It is now a symlink to another directory, which would not get the former settings.
+	}
+	if err := printPlan(a.out.stderr, *preview.Plan, preview.Mode, false); err != nil {
+		return false, err
+	}
+	yes, err := a.prompt.askYesNo(ctx, fmt.Sprintf("Sync %s again?", printable(f.Path)))
+	if err != nil || !yes {
+		return false, err
+	}
+	_, err = add(false)
+	return err == nil, err
 }
 
 func newFolderDestroyCommand(a *app) *cobra.Command {
