@@ -129,7 +129,8 @@ func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.Devic
 func explainPairing(p api.Pairing) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
-	say("scan this with %s, or open %s there and type the code", shareLabel(p.Name, p.Label), p.ServedBy.URL)
+	say(`scan this with %s, or open %s there, tap "I have a pairing code" and type it`,
+		shareLabel(p.Name, p.Label), p.ServedBy.URL)
 	say("it works once, until %s; whoever uses it gets %s, with all history",
 		formatMinute(p.PairBy), deviceFoldersLabel(p.Device))
 	say("to revoke it, run `lockstep device rm %s`", p.Name)
