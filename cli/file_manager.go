@@ -189,7 +189,7 @@ func (m *menuAction) makeLink(ctx context.Context) error {
 	if site := link.Serving.ServedBy; site != nil {
 		m.names = append(m.names, site.Machine)
 	}
-	unwrapped := strings.ReplaceAll(explainLink(link, m.target), "\n  ", " ") // The dialog has its own width.
+	unwrapped := strings.ReplaceAll(explainLink(link), "\n  ", " ") // The dialog has its own width.
 	fmt.Fprint(&m.printed, filemanager.LinkCopied, "\n\n", unwrapped)
 	return nil
 }

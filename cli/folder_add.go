@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 func newFolderAddCommand(a *app) *cobra.Command {
@@ -167,8 +169,17 @@ func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 	}
 }
 
+// printPlainName introduces a name such as folder-08ad19, which nobody would recognize in later messages.
+func printPlainName(w io.Writer, res api.FolderAddResult) {
+	title := spelling.Title(res.Name, filepath.Base(res.Path))
+	if title != "" && !spelling.Same(title, res.Name) {
+		fmt.Fprintf(w, "%s is the plain name of %q; commands accept both\n", res.Name, title)
+	}
+}
+
 // printJoined reports what happens to the existing files of a directory that is added.
 func printJoined(w io.Writer, res api.FolderAddResult) error {
+	printPlainName(w, res)
 	if res.Cause.Is(reason.Paused) {
 		fmt.Fprintln(w, render.Text(res.Cause))
 	} else if res.Notice != "" {

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	qr "github.com/piglig/go-qr"
@@ -85,7 +84,7 @@ func runShareLink(ctx context.Context, a *app, r api.ShareLinkRequest, limits sh
 	if a.out.json {
 		return printJSON(a.out.stdout, link)
 	}
-	fmt.Fprint(a.out.stderr, drawQR(link.URL, a.out.colour(a.out.stderr)), explainLink(link, r.Target))
+	fmt.Fprint(a.out.stderr, drawQR(link.URL, a.out.colour(a.out.stderr)), explainLink(link))
 	_, err = fmt.Fprintln(a.out.stdout, link.URL)
 	return err
 }
@@ -102,7 +101,7 @@ func linkTarget(link api.Guest) string {
 }
 
 // explainLink says what a link allows, and how to revoke it.
-func explainLink(link api.ShareLink, target api.Target) string {
+func explainLink(link api.ShareLink) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	what := linkTarget(link.Guest)
@@ -120,19 +119,12 @@ func explainLink(link api.ShareLink, target api.Target) string {
 	default:
 		say("anyone with this link can read %s and its later changes, %s", what, until)
 	}
-	isFile := link.Revision == 0 && namesLocalFile(target) // An earlier revision may have had a directory there.
-	if !link.UploadOnly && !isFile {
+	if !link.UploadOnly && !link.File {
 		say("inside a directory, names that start with a dot stay hidden")
 	}
 	fmt.Fprintf(&sb, "to revoke it, run: lockstep share rm %s %s\n", link.Folder, link.Name)
 	sb.WriteString(explainServing("it", link.Serving))
 	return sb.String()
-}
-
-// namesLocalFile reports whether target is the path of a regular file on this machine.
-func namesLocalFile(target api.Target) bool {
-	info, err := os.Lstat(string(target.Local))
-	return err == nil && info.Mode().IsRegular()
 }
 
 // drawQR draws text as a QR code, with two rows of modules in each line. Without colour, it

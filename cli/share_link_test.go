@@ -3,8 +3,6 @@ package cli
 import (
 	"image"
 	"image/draw"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -38,15 +36,10 @@ func TestDrawnQRCodeScans(t *testing.T) {
 }
 
 func TestLinkToFileOmitsHiddenNames(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "plan.txt")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for path, want := range map[string]bool{file: false, dir: true, "": true} {
-		text := explainLink(api.ShareLink{}, api.Target{Local: api.RawPath(path)})
+	for isFile, want := range map[bool]bool{true: false, false: true} {
+		text := explainLink(api.ShareLink{File: isFile})
 		if strings.Contains(text, "stay hidden") != want {
-			t.Errorf("link to %q: %s", path, text)
+			t.Errorf("file=%v: %s", isFile, text)
 		}
 	}
 }

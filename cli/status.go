@@ -128,6 +128,7 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 		return st, api.Errorf(api.CodeFailed, "status: folder %q is not on this machine", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Unsubscribed = nil
+	st.UnsubscribedTitles = nil
 	st.Alerts = slices.DeleteFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Folder != "" && a.Cause.Folder != o.folder })
 	return st, nil
 }
@@ -305,15 +306,26 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	if len(st.Folders)+len(st.Unsubscribed)+len(st.Mounts) == 0 && !hasPending {
 		fmt.Fprintln(w, "\nno folders: add one with `lockstep folder add PATH`")
 	}
-	if len(st.Unsubscribed) > 0 {
-		fmt.Fprintf(w, "\nfolders not on this machine: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Unsubscribed, ", "), st.Unsubscribed[0])
-	}
+	writeUnsubscribed(w, st)
 	writeMounts(w, st.Mounts)
 	if len(st.Alerts) > 0 {
 		fmt.Fprintln(w)
 		writeAlerts(w, st.Alerts)
 	}
 	return nil
+}
+
+// writeUnsubscribed lists the folders that this machine does not sync.
+func writeUnsubscribed(w *strings.Builder, st api.Status) {
+	if len(st.Unsubscribed) == 0 {
+		return
+	}
+	var titles []string
+	for _, name := range st.Unsubscribed {
+		titles = append(titles, cmp.Or(st.UnsubscribedTitles[name], name))
+	}
+	fmt.Fprintf(w, "\nfolders not on this machine: %s; add one with: lockstep up --name %s PATH\n",
+		strings.Join(titles, ", "), st.Unsubscribed[0])
 }
 
 // writeFolderDetails lists a folder's blocked, held and local-only changes.

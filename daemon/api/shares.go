@@ -169,6 +169,8 @@ type ShareLink struct {
 	Guest
 	Serving
 	URL string `json:"url"`
+	// File is true if the link leads to one file, and not to a directory or a whole folder.
+	File bool `json:"file,omitempty"`
 }
 
 // ShareInvitation is a new share and its single-use token, or a new login.

@@ -49,8 +49,10 @@ type Status struct {
 	// LostRemotes lists the remotes that nobody has written since this node recovered the cluster.
 	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
 	// Unsubscribed names the cluster's folders that this node does not sync.
-	Unsubscribed []string  `json:"unsubscribed"`
-	Freshness    Freshness `json:"freshness"`
+	Unsubscribed []string `json:"unsubscribed"`
+	// UnsubscribedTitles maps those names to Folder.Title, for the folders that have one.
+	UnsubscribedTitles map[string]string `json:"unsubscribed_titles,omitempty"`
+	Freshness          Freshness         `json:"freshness"`
 	// NoticeReasons describes recent damage to this node's data and its repair, and shares that need the owner.
 	NoticeReasons []*reason.Reason `json:"notice_reasons,omitempty"`
 	// Notices holds the text of each of NoticeReasons.

@@ -182,9 +182,14 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	}
 	addGuests(&st, shares, time.Now())
 	all, err := v.Folders()
+	st.UnsubscribedTitles = map[string]string{}
 	for _, rec := range all {
-		if !rec.Removed && engines[rec.ID] == nil {
-			st.Unsubscribed = append(st.Unsubscribed, rec.Name)
+		if rec.Removed || engines[rec.ID] != nil {
+			continue
+		}
+		st.Unsubscribed = append(st.Unsubscribed, rec.Name)
+		if title := manager.Title(rec, ""); title != "" {
+			st.UnsubscribedTitles[rec.Name] = title
 		}
 	}
 	slices.Sort(st.Unsubscribed)

@@ -4885,6 +4885,9 @@ components:
           format: date-time
           type: string
           x-omitempty: true
+        file:
+          type: boolean
+          x-omitempty: true
         folder:
           type: string
         gone:
@@ -5398,6 +5401,11 @@ components:
           type:
             - array
             - "null"
+        unsubscribed_titles:
+          additionalProperties:
+            type: string
+          type: object
+          x-omitempty: true
       type: object
     StayedPath:
       additionalProperties: false

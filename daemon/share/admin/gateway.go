@@ -186,7 +186,8 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker comman
 	if !flushed && !r.UploadOnly && !content.Past {
 		serving.Warn(&reason.Reason{Code: reason.LinkLacksChanges, Folder: folder.Name})
 	}
-	return api.ShareLink{Guest: link, Serving: serving, URL: at.URL + "/link/" + secret + "/"}, nil
+	isFile := root.Entry.Kind == entry.File
+	return api.ShareLink{Guest: link, Serving: serving, URL: at.URL + "/link/" + secret + "/", File: isFile}, nil
 }
 
 // isMissing reports whether Options.Resolve has found the folder, but not the path.

@@ -226,6 +226,17 @@ func TestLinks(t *testing.T) {
 		}
 	})
 
+	t.Run("explanation", func(t *testing.T) {
+		for path, want := range map[string]bool{"": true, "public": true, "public/deep/notes.txt": false} {
+			for _, revision := range []string{"", "@head"} {
+				printed := lockstep(t, ctx, owner.node, 0, "share", "link", folderName+":"+path+revision).Stderr
+				if strings.Contains(printed, "stay hidden") != want {
+					t.Errorf("link to %q: %s", path+revision, printed)
+				}
+			}
+		}
+	})
+
 	t.Run("ended", func(t *testing.T) {
 		v := visitor{t}
 		printed := lockstep(t, ctx, owner.node, 0, "share", "link", folderName+":public", "--name", "brief")
