@@ -161,8 +161,10 @@ function Code({ pairing, renew }) {
   }
   if (!device.pair_by) return html`<p role="status"><strong>${device.label ?? device.name}</strong> is paired.</p>`;
   return html`<${QRCode} text=${pairing.url} alt="QR code that pairs the device" />
-    <p>Scan this with its camera. Or open <strong>${pairing.served_by?.url}</strong> there,
-      tap “I have a pairing code”, and type:</p>
+    <p>
+      Scan this with its camera. Or open <strong>${pairing.served_by?.url}</strong> there, tap “I have a pairing code”,
+      and type:
+    </p>
     <${Command} text=${pairing.code} />
     <${Serving} warnings=${pairing.warnings} />
     <p class="muted">It works once, until ${dateTime(device.pair_by)}. Whoever uses it gets these folders.</p>`;
