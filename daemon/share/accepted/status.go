@@ -216,6 +216,7 @@ func (o overview) merge() api.Status {
 		}
 		if i := slices.Index(st.Unsubscribed, r.share.name); i >= 0 {
 			st.Unsubscribed = slices.Delete(st.Unsubscribed, i, i+1)
+			delete(st.UnsubscribedTitles, r.share.name)
 			st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{Code: reason.ShareHidesFolder, Folder: r.share.name})
 		}
 	}
