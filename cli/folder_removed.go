@@ -87,26 +87,28 @@ func offerToResume(ctx context.Context, a *app, svc api.Service, f api.RemovedFo
 	if f.Path == "" || !a.prompt.shouldAsk() {
 		return false, nil
 	}
-	add := func(dryRun bool) (api.FolderAddResult, error) {
+	r := api.FolderAddRequest{Path: api.RawPath(f.Path), Name: f.Name, DryRun: true}
+	add := func() (api.FolderAddResult, error) {
 		stop := a.out.syncProgress(ctx, svc, "comparing files", f.Name)
 		defer stop()
-		return api.OpFolderAdd.Call(ctx, svc, api.FolderAddRequest{Path: api.RawPath(f.Path), Name: f.Name, DryRun: dryRun})
+		return api.OpFolderAdd.Call(ctx, svc, r)
 	}
-	preview, err := add(true)
+	preview, err := add()
 	if err != nil || preview.Plan == nil || preview.Plan.NeedsPreference {
 		return false, ctx.Err() // "folder add" explains the cause, and has the flags that its advice names.
 	}
-	if preview.Path != f.Path {
-		return false, nil // It is now a symlink to another directory, which would not get the former settings.
-	}
-	if err := printPlan(a.out.stderr, *preview.Plan, preview.Mode, false); err != nil {
+	if _, err := announceSpace(ctx, a, svc, r); err != nil {
 		return false, err
 	}
-	yes, err := a.prompt.askYesNo(ctx, fmt.Sprintf("Sync %s again?", printable(f.Path)))
+	if err := printJoined(a.out.stderr, preview); err != nil {
+		return false, err
+	}
+	yes, err := a.prompt.askYesNo(ctx, fmt.Sprintf("Sync %s again?", printable(preview.Path)))
 	if err != nil || !yes {
 		return false, err
 	}
-	_, err = add(false)
+	r.DryRun = false
+	_, err = add()
 	return err == nil, err
 }
 

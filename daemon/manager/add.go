@@ -101,7 +101,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	if !f.IsZero() {
 		res.ID = f.String()
 	}
-	if before := s.folders.Removed()[f]; before.Root == root { // a restored folder
+	if before, restored := s.folders.Removed()[f]; restored && leadsTo(before.Root, root) {
 		if r.Only != "" {
 			before.Settings.Only = set.Only
 		}
@@ -127,6 +127,12 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 		return res, nil
 	}
 	return res, s.startAdded(f, res, set, rules)
+}
+
+// leadsTo reports whether path is root, or has become a symlink to it. root must contain no symlinks.
+func leadsTo(path, root string) bool {
+	resolved, err := filepath.EvalSymlinks(path)
+	return err == nil && resolved == root
 }
 
 // applyMode changes the direction in set, unless mode is empty.
