@@ -39,7 +39,8 @@ func Same(a, b string) bool { return strings.EqualFold(norm.NFC.String(a), norm.
 func Title(name string, candidates ...string) string {
 	for _, written := range candidates {
 		spellsName := FolderName(written) == name || FormerFolderName(written) == name
-		if spellsName && written != name && IsDirectory(written) {
+		posesAsCommand := strings.Contains(written, "`") // Messages put their advice between backticks.
+		if spellsName && written != name && IsDirectory(written) && !posesAsCommand {
 			return written
 		}
 	}

@@ -30,6 +30,7 @@ func TestTitle(t *testing.T) {
 		{FolderName("写真"), "写真", "写真"},
 		{"photos", "Documents", ""},
 		{"ssh", ".ssh", ""},
+		{FolderName("run `this`"), "run `this`", ""},
 		{"folder", "", ""},
 	} {
 		if got := Title(c.name, c.written); got != c.want {
