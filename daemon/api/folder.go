@@ -187,6 +187,11 @@ type FolderPlan struct {
 	Different PlanPaths `json:"different"`
 	// Unreadable paths were unreadable or changing, and will be compared later.
 	Unreadable PlanPaths `json:"unreadable"`
+	// NoLongerPrivate and OtherPermissions have the files and directories that will get the folder's
+	// permissions instead of their own. The former are closed to other users so far, and will not be. The files
+	// are counted above too.
+	NoLongerPrivate  PlanPaths `json:"no_longer_private"`
+	OtherPermissions PlanPaths `json:"other_permissions"`
 	// MayBeOutdated is true if LocalOnly or Different paths might match pruned revisions.
 	MayBeOutdated bool `json:"may_be_outdated,omitempty"`
 	// Limit is the number of paths that may differ without a preference. NeedsPreference is true if a
@@ -206,6 +211,9 @@ type PlanPaths struct {
 type PlanPath struct {
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`
+	// Mode and NewMode are octal, and set only in the categories for permissions.
+	Mode    string `json:"mode,omitempty"`
+	NewMode string `json:"new_mode,omitempty"`
 }
 
 // SavedFiles locates the local files that were replaced by the cluster's versions. They exist

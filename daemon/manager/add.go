@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
@@ -264,7 +266,11 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	if err != nil {
 		s.log.Warn("cannot read the record of the files' earlier versions; edits become conflicts", "folder", res.Name, "error", err)
 	}
-	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, Private: rules.parsedAfter(kept), KeepDeleted: unrelated, Bases: bases, DryRun: res.DryRun})
+	stayLocal := set.Mode == string(folder.ModeReceive) && prefer != "cluster"
+	a, err := adopt.Open(adopt.Options{
+		Workspace: ws, Only: selection, Private: rules.parsedAfter(kept), KeepDeleted: unrelated, Bases: bases,
+		DifferingStay: prefer == "mine" || stayLocal, DryRun: res.DryRun,
+	})
 	if err != nil {
 		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}
@@ -286,6 +292,10 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	}
 	if rules != nil {
 		res.Stignore.AlreadySynced = plan.IgnoredHere
+	}
+	if set.Mode == string(folder.ModeSend) || runtime.GOOS == "windows" { // The directory keeps its permissions.
+		plan.Exposed = adopt.ModeChanges{}
+		plan.OtherMode = adopt.ModeChanges{}
 	}
 	res.Plan = planOf(plan, prefer, len(pruned) > 0 && !unrelated)
 	if res.DryRun {
@@ -369,6 +379,7 @@ func planOf(r adopt.Report, prefer string, pruned bool) *api.FolderPlan {
 		Equal: planPaths(r.Equal), Outdated: planPaths(r.Older), DeletedRemotely: planPaths(r.Gone),
 		RemoteOnly: planPaths(r.OnlyThere), LocalOnly: planPaths(r.OnlyHere),
 		Edited: planPaths(r.Edited), Different: planPaths(r.Different), Unreadable: planPaths(r.Unread),
+		NoLongerPrivate: planModes(r.Exposed), OtherPermissions: planModes(r.OtherMode),
 		Limit: PlanLimit, Prefer: prefer,
 	}
 	out.MayBeOutdated = pruned && out.Different.Count+out.LocalOnly.Count > 0
@@ -382,6 +393,15 @@ func planPaths(paths adopt.Paths) api.PlanPaths {
 	for _, p := range paths.First {
 		text, b64 := api.EncodePath(string(p))
 		out.Sample = append(out.Sample, api.PlanPath{Path: text, PathB64: b64})
+	}
+	return out
+}
+
+func planModes(changes adopt.ModeChanges) api.PlanPaths {
+	out := planPaths(changes.Paths)
+	for i, change := range changes.Modes {
+		out.Sample[i].Mode = fmt.Sprintf("%03o", change.From)
+		out.Sample[i].NewMode = fmt.Sprintf("%03o", change.To)
 	}
 	return out
 }

@@ -48,6 +48,23 @@ func (s *Paths) add(p id.Path) {
 	}
 }
 
+// ModeChange has the permission bits that a path has on disk, and those that it will get.
+type ModeChange struct{ From, To uint32 }
+
+// ModeChanges counts files and directories whose permissions will change.
+type ModeChanges struct {
+	Paths
+	// Modes has an element for each of Paths.First.
+	Modes []ModeChange
+}
+
+func (s *ModeChanges) record(p id.Path, change ModeChange) {
+	s.add(p)
+	if i, isSampled := slices.BinarySearch(s.First, p); isSampled {
+		s.Modes = slices.Insert(s.Modes, i, change)[:len(s.First)]
+	}
+}
+
 // Report classifies the paths of a directory and of its folder.
 type Report struct {
 	Equal     Paths // has the current content
@@ -58,6 +75,9 @@ type Report struct {
 	OnlyHere  Paths
 	OnlyThere Paths
 	Unread    Paths // could not be read, or changed while it was read
+	// Exposed and OtherMode have the files and directories that will get other permissions. Those in
+	// Exposed are closed to other users so far, and will not be. The files are in one of the classes above too.
+	Exposed, OtherMode ModeChanges
 	// IgnoredHere counts the files of the head that the local ignore rules leave out.
 	IgnoredHere int
 }
@@ -77,6 +97,8 @@ type Options struct {
 	KeepDeleted bool
 	// Bases, if set, tells what the files that match no version were edited from.
 	Bases Bases
+	// DifferingStay is true if the head will not replace the differing files, which so keep their permissions.
+	DifferingStay bool
 	// DryRun stores nothing.
 	DryRun bool
 }
@@ -95,6 +117,8 @@ type Adopter struct {
 	selection *ignore.Only
 	// continues is true if Options.Bases is from an earlier share of the folder, whose history the owner still has.
 	continues bool
+	// privateRoot is true if the directory itself keeps other users out. Its permissions do not sync.
+	privateRoot bool
 
 	mu        sync.Mutex // guards the rest while Compare runs
 	remote    *history.Tree
@@ -131,6 +155,9 @@ const (
 	batchRows   = 1000
 )
 
+// The permission bits of users other than the owner.
+const group, others = 0o070, 0o007
+
 // Open returns an Adopter, which must be closed. The directory need not have a marker.
 func Open(o Options) (*Adopter, error) {
 	ws := o.Workspace
@@ -154,6 +181,9 @@ func Open(o Options) (*Adopter, error) {
 		claimed: map[entry.ID]bool{},
 	}
 	a.selection = o.Only.Ignoring(localRules).Ignoring(o.Private)
+	if root, err := f.Lstat(""); err == nil {
+		a.privateRoot = root.Mode&(group|others) == 0
+	}
 	return a, nil
 }
 
@@ -303,6 +333,11 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 			return err
 		}
 	}
+	if it.adopted {
+		a.reportMode(it, a.remote.Head(it.row.ID))
+	} else if class == &a.report.Different && !a.o.DifferingStay {
+		a.reportMode(it, it.head)
+	}
 	isTopDifference := it.differs && !it.parent.differs
 	if it.row.Kind != entry.Dir || isTopDifference {
 		class.add(it.path)
@@ -311,6 +346,30 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 		return a.flush()
 	}
 	return nil
+}
+
+// reportMode reports an item if the version that it gives way to has other permissions. History may have no record
+// of the item's own, so the user must be told beforehand.
+func (a *Adopter) reportMode(it *item, next entry.Version) {
+	change := ModeChange{From: it.row.Mode, To: next.Mode}
+	switch {
+	case !next.IsLive(), next.Kind != it.row.Kind, next.Kind == entry.Symlink, next.Mode == it.row.Mode:
+	case !a.privateRoot && it.isExposedBy(next.Mode):
+		a.report.Exposed.record(it.path, change)
+	default:
+		a.report.OtherMode.record(it.path, change)
+	}
+}
+
+// isExposedBy reports whether mode admits the group or the other users, who have had no access so far.
+func (it *item) isExposedBy(mode uint32) bool {
+	for dir := it.parent; dir != nil; dir = dir.parent {
+		if dir.head.IsLive() && dir.head.Mode&(group|others) == 0 {
+			return false // The directory keeps them out.
+		}
+	}
+	admits := func(class uint32) bool { return it.row.Mode&class == 0 && mode&class != 0 }
+	return admits(group) || admits(others)
 }
 
 // candidates returns the versions that have an item's kind and size, best first.

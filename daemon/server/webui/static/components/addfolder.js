@@ -1,5 +1,5 @@
 import { call } from "../lib/api.js";
-import { count } from "../lib/format.js";
+import { count, number } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
 import { titleOf } from "../lib/session.js";
@@ -69,6 +69,8 @@ const localOutcomes = {
   edited: "Edited here, and will be sent to the other machines",
   different: "Different on both sides",
   unreadable: "Not readable now, and will be compared later",
+  no_longer_private: "Private here, but the folder's permissions will open them to this machine's other users",
+  other_permissions: "Will get the folder's permissions, if this disk stores permissions",
 };
 
 const preferences = {
@@ -90,11 +92,26 @@ const oneWayOutcomes = {
   receive: { local_only: "Only here, and will not be sent", edited: "Edited here, and will not be sent" },
 };
 
+/**
+ * examples lists the first paths of a category, and says how many it leaves out.
+ * @param {Api.PlanPaths} paths
+ */
+function examples(paths) {
+  const names = (paths.sample ?? []).map((file) => {
+    const name = display(pathOf(file));
+    return file.mode ? `${name} (${file.mode} becomes ${file.new_mode})` : name;
+  });
+  const more = paths.count - names.length;
+  return names.join(", ") + (more > 0 ? ` and ${number(more)} more` : "");
+}
+
 /** @param {{name: string, plan: Api.FolderPlan, mode: string}} props */
 function MergePlan({ name, plan, mode }) {
   const outcomes = { ...localOutcomes, remote_only: "Will be downloaded", ...oneWayOutcomes[mode] };
   const labels = /** @type {[Outcome, string][]} */ (Object.entries(outcomes));
   const rows = labels.filter(([key]) => plan[key].count > 0);
+  /** @param {Outcome} key */
+  const unit = (key) => (key === "no_longer_private" || key === "other_permissions" ? "item" : "file");
   return html`<${Notice} tone="warn"
       >The folder ${titleOf(name)} already exists, and this directory is not empty. They will be merged.<//
     >
@@ -102,13 +119,8 @@ function MergePlan({ name, plan, mode }) {
       ${rows.map(
         ([key, label]) =>
           html`<li>
-            <p>${label}: <strong>${count(plan[key].count, "file")}</strong></p>
-            <small
-              >${plan[key].sample
-                ?.slice(0, 3)
-                .map((file) => display(pathOf(file)))
-                .join(", ")}</small
-            >
+            <p>${label}: <strong>${count(plan[key].count, unit(key))}</strong></p>
+            <small>${examples(plan[key])}</small>
           </li>`,
       )}
     </ul>`;
@@ -238,6 +250,6 @@ export function AddFolderDialog({ name = "" }) {
   return html`<${Dialog} title=${name ? `Sync ${titleOf(name)} here` : "Add a folder"} submit=${submit} action=${add}>
     ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status?.cluster.notice}</p>`}
     ${merge ? html`<${MergePlan} ...${merge} />` : form} ${estimate && html`<${Estimate} estimate=${estimate} />`}
-    ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history." />`}
+    ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history. A version that you choose keeps its own permissions, even if it is listed above." />`}
   <//>`;
 }
