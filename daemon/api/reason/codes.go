@@ -543,6 +543,7 @@ const (
 // Values of Reason.Since. Folder, Revision and Detail are those of the alert.
 const (
 	SinceUndone          Code = "since_undone"
+	SinceAccessEnded     Code = "since_access_ended" // by the removal of the folder
 	SinceRevoked         Code = "since_revoked"
 	SinceMachineRemoved  Code = "since_machine_removed"
 	SincePolicyRestored  Code = "since_policy_restored"

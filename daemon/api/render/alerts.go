@@ -11,6 +11,9 @@ const hintCheckpoints = "if that was not intended, run `lockstep checkpoints` so
 // hintOutsideRollback covers a mass rewrite during which files arrived, so that no one revision has them all.
 const hintOutsideRollback = "; if a file is still missing, find it with `lockstep log {folder}`"
 
+const hintTwoMachines = "to always store it on two machines, sync the folder on both, " +
+	"and run `lockstep folder set {folder} copies=2`"
+
 const hintEraseNow = "if it was intended, `lockstep gc --now` on {nodes:all} erases it without the delay"
 
 // alertMessages describes destructive actions and mass rewrites, and the way back from each.
@@ -56,8 +59,9 @@ var alertMessages = table{
 		hint: hintCheckpoints,
 	},
 	reason.LeftToServer: {
-		text: "to save space, the history of {folder} was left to the server {detail:quoted} alone {when}",
-		hint: "to store it on two machines, run `lockstep folder set {folder} copies=2`",
+		text: "the history of {folder} was left to the server {detail:quoted} alone {when}, " +
+			"to save space or because no other machine synced the folder",
+		hint: hintTwoMachines,
 	},
 	reason.CopiesLowered: {
 		text: "{author} lowered the copies of {folder} from {total} to {count} {when}",
@@ -137,6 +141,7 @@ var alertMessages = table{
 
 	reason.SinceUndone:         {text: "that has since been undone"},
 	reason.SinceMachineRemoved: {text: "that machine has since been removed"},
+	reason.SinceAccessEnded:    {text: "that access ended when the folder was removed, but may have been used"},
 	reason.SinceRevoked:        {text: "it has since been revoked, but may have been used"},
 	reason.SincePolicyRestored: {
 		text: "the policy has since been put back",
@@ -153,7 +158,7 @@ var alertMessages = table{
 	},
 	reason.SinceCheckpoint: {
 		text: "this machine keeps its copy in a checkpoint until {time:date}, and then frees the space",
-		hint: "to store it on two machines, run `lockstep folder set {folder} copies=2`",
+		hint: hintTwoMachines,
 	},
 	reason.SinceTakenOver: {
 		text: "that has since been undone; this machine keeps its former copy in a checkpoint until {time:date}",

@@ -42,6 +42,7 @@ func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 
 // outcome returns the code for since, or "" if there is none.
 func (a alert) outcome(v *meta.View) (reason.Code, error) {
+	grantsAccess := a.isAboutLoginOrLink() || a.Cause.Code == reason.AccessAdded || a.Cause.Code == reason.FolderShared
 	f, exists, err := v.Folder(a.Folder)
 	switch {
 	case err != nil:
@@ -50,6 +51,8 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 		return reason.SinceDestroyed, nil
 	case f.Removed && a.Cause.Code == reason.RemovedEverywhere:
 		return "", nil
+	case f.Removed && grantsAccess:
+		return reason.SinceAccessEnded, nil
 	case f.Removed:
 		return reason.SinceRemoved, nil
 	}

@@ -29,6 +29,15 @@ func TestHintsFollowTheState(t *testing.T) {
 	remove := func(w *world) { w.remove() }
 	restore := func(w *world) { w.command(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"}) }
 	destroy := func(w *world) { w.destroy(w.remove()) }
+	addLink := func(name string) step {
+		secret := id.Sum([]byte(name))
+		return func(w *world) {
+			w.command(command.ShareCmd{
+				Op: command.ShareAdd, ID: command.ShareID(secret[:]), Kind: command.ShareLink, Folder: w.Folder,
+				Name: name, Invitation: secret, Guest: id.Node(secret[:]),
+			})
+		}
+	}
 	otherCommits := func(w *world) {
 		c := meta.Envelope{Node: nodeC, Session: id.Session{3}, Lane: w.Folder, Sequence: 1}
 		change := historytest.Put("new", w.OpenChunks()("text"))
@@ -44,6 +53,8 @@ func TestHintsFollowTheState(t *testing.T) {
 		"others after a rewrite":  {[]step{rewrite, otherCommits}, "other machines", "`lockstep rollback docs@1 --dry-run`"},
 		"rewrite pruned":          {[]step{rewrite, prune}, "revision 1 has since been pruned", checkpoints},
 		"rewrite removed":         {[]step{rewrite, remove}, "since been removed", "`lockstep folder restore docs`"},
+		"link removed":            {[]step{addLink("x"), remove}, "access ended", ""},
+		"links removed":           {[]step{addLink("x"), addLink("y"), remove}, "access ended", ""},
 		"tag pruned":              {[]step{edit, tag(1), untag, prune}, "since been pruned", checkpoints},
 		"tag moved":               {[]step{edit, tag(1), untag, tag(2)}, "moved from revision 1", "--delete"},
 		"tag put back":            {[]step{tag(1), untag, tag(1)}, "undone", ""},
