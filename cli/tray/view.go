@@ -160,7 +160,7 @@ func atMost(limit int, entries []entry) []entry {
 
 func problemEntries(st api.Status) (out []entry) {
 	for _, problem := range st.Problems {
-		label := render.Message(summary.Titled(st.Folders, problem))
+		label := render.Message(problem)
 		switch {
 		case problem.Is(reason.Paused), problem.Cause.Is(reason.Paused): // That has an icon of its own.
 		case problem.Is(reason.NoQuorum) && awaitsMachines(st.Cluster): // So has that.

@@ -119,7 +119,9 @@ type RemovedFolderRequest struct {
 // RemovedFolder is a folder that was removed from the cluster.
 type RemovedFolder struct {
 	Name string `json:"name"`
-	ID   string `json:"id"`
+	// Title is as in Folder.
+	Title string `json:"title,omitempty"`
+	ID    string `json:"id"`
 	// Path is where this node synced the folder, if it did.
 	Path         string    `json:"path"`
 	HeadRevision uint64    `json:"head_revision"`

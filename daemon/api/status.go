@@ -50,10 +50,11 @@ type Status struct {
 	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
 	// Unsubscribed names the cluster's folders that this node does not sync.
 	Unsubscribed []string `json:"unsubscribed"`
-	// UnsubscribedTitles maps those names to Folder.Title, for the folders that have one.
+	// UnsubscribedTitles maps those names, and the names of removed folders, to Folder.Title if there is one.
 	UnsubscribedTitles map[string]string `json:"unsubscribed_titles,omitempty"`
 	Freshness          Freshness         `json:"freshness"`
-	// NoticeReasons describes recent damage to this node's data and its repair, and shares that need the owner.
+	// NoticeReasons describes recent damage to this node's data and its repair, folders that were removed or
+	// restored, and shares that need the owner.
 	NoticeReasons []*reason.Reason `json:"notice_reasons,omitempty"`
 	// Notices holds the text of each of NoticeReasons.
 	Notices []string    `json:"notices,omitempty"`

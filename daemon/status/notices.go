@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
@@ -48,10 +49,10 @@ type Notices struct {
 	Refusals func() []propose.Refusal
 }
 
-// Storage describes damage to this node's data and how it is being repaired.
+// Storage describes damage to this node's data and how it is being repaired, and folders that were removed.
 func (n *Notices) Storage() []*reason.Reason {
 	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.refusedSaves(), n.refusedMountSaves(), n.space(), n.Forecast())
-	out = append(out, n.historyInTheWay()...)
+	out = slices.Concat(out, n.historyInTheWay(), n.removedFolders())
 	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)
@@ -166,9 +167,23 @@ func quarantineNotices(dir home.Dir) (out []*reason.Reason) {
 	return out
 }
 
-// Cluster describes recent rejoins, recoveries, folder removals and pending folders.
+// Cluster describes recent rejoins, recoveries and pending folders.
 func (n *Notices) Cluster() []*reason.Reason {
 	out := append(n.rejoin(), n.pendingFolders()...)
+	v := n.Machine.View()
+	defer v.Close()
+	if lost, err := v.Members().Lost(); err == nil && len(lost) > 0 {
+		var names []string
+		for _, r := range lost {
+			names = append(names, r.Name)
+		}
+		out = append(out, &reason.Reason{Code: reason.RecoveredWithout, Nodes: names})
+	}
+	return out
+}
+
+// removedFolders names the folders that stopped syncing here because they were removed from all machines.
+func (n *Notices) removedFolders() (out []*reason.Reason) {
 	v := n.Machine.View()
 	defer v.Close()
 	all, _ := v.Folders()
@@ -179,13 +194,6 @@ func (n *Notices) Cluster() []*reason.Reason {
 		} else if ok && time.Since(r.At) < 24*time.Hour {
 			out = append(out, &reason.Reason{Code: reason.FolderRemoved, Folder: f.Name, Path: r.Root})
 		}
-	}
-	if lost, err := v.Members().Lost(); err == nil && len(lost) > 0 {
-		var names []string
-		for _, r := range lost {
-			names = append(names, r.Name)
-		}
-		out = append(out, &reason.Reason{Code: reason.RecoveredWithout, Nodes: names})
 	}
 	return out
 }
@@ -208,7 +216,9 @@ func (n *Notices) rejoin() []*reason.Reason {
 func (n *Notices) pendingFolders() (out []*reason.Reason) {
 	all, _ := mappings.LoadPending(n.Home) // an unreadable list stops the node
 	for _, p := range all {
-		out = append(out, manager.PendingReason(p))
+		notice := manager.PendingReason(p)
+		notice.Title = spelling.Title(p.Name, filepath.Base(p.Root))
+		out = append(out, notice)
 	}
 	return out
 }

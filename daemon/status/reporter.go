@@ -184,10 +184,12 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	all, err := v.Folders()
 	st.UnsubscribedTitles = map[string]string{}
 	for _, rec := range all {
-		if rec.Removed || engines[rec.ID] != nil {
+		if engines[rec.ID] != nil {
 			continue
 		}
-		st.Unsubscribed = append(st.Unsubscribed, rec.Name)
+		if !rec.Removed {
+			st.Unsubscribed = append(st.Unsubscribed, rec.Name)
+		}
 		if title := manager.Title(rec, ""); title != "" {
 			st.UnsubscribedTitles[rec.Name] = title
 		}

@@ -1582,6 +1582,10 @@ components:
           x-omitempty: true
         needs_preference:
           type: boolean
+        no_longer_private:
+          $ref: "#/components/schemas/PlanPaths"
+        other_permissions:
+          $ref: "#/components/schemas/PlanPaths"
         outdated:
           $ref: "#/components/schemas/PlanPaths"
         prefer:
@@ -3265,6 +3269,12 @@ components:
     PlanPath:
       additionalProperties: false
       properties:
+        mode:
+          type: string
+          x-omitempty: true
+        new_mode:
+          type: string
+          x-omitempty: true
         path:
           type: string
         path_b64:
@@ -3638,6 +3648,9 @@ components:
           x-omitempty: true
         time:
           format: date-time
+          type: string
+          x-omitempty: true
+        title:
           type: string
           x-omitempty: true
         total:
@@ -4023,6 +4036,9 @@ components:
         removed:
           format: date-time
           type: string
+        title:
+          type: string
+          x-omitempty: true
       type: object
     RemovedFolderRequest:
       additionalProperties: false

@@ -25,6 +25,7 @@ type Reason struct {
 	Code Code `json:"code"`
 
 	Folder     string    `json:"folder,omitempty"` // folder name
+	Title      string    `json:"title,omitempty"`  // Folder as people write it, if that is known and differs
 	Path       string    `json:"path,omitempty"`   // for display only: JSON does not preserve invalid UTF-8
 	Nodes      []string  `json:"nodes,omitempty"`  // node names
 	Count      int       `json:"count,omitempty"`

@@ -179,7 +179,7 @@ var clusterMessages = table{
 	},
 	reason.FolderRestored: {
 		text: "folder {folder:quoted} was restored, but is not synced on this machine",
-		hint: "resume with `lockstep folder add {path} --name {folder}`, or dismiss this with `lockstep folder rm {folder}`",
+		hint: "resume with `lockstep up --name {folder} {path}`, or dismiss this with `lockstep folder rm {folder}`",
 	},
 	reason.PurgePending:  {text: "this machine has not erased all purged data yet, and keeps trying: {detail:plain}"},
 	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},

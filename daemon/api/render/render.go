@@ -121,13 +121,27 @@ func joinClauses(clauses ...string) string {
 
 var placeholder = regexp.MustCompile(`\{[\w:]+\}`)
 
+// expand fills in a template. Sentences call a folder by its title. Commands, which are between backticks, use its
+// name, because that needs no quotes.
 func expand(template string, r *reason.Reason) string {
+	parts := strings.Split(template, "`")
+	for i, part := range parts {
+		folder := cmp.Or(r.Title, r.Folder)
+		if isCommand := i%2 == 1; isCommand {
+			folder = r.Folder
+		}
+		parts[i] = fill(part, r, folder)
+	}
+	return strings.Join(parts, "`")
+}
+
+func fill(template string, r *reason.Reason, folder string) string {
 	return placeholder.ReplaceAllStringFunc(template, func(name string) string {
 		switch name {
 		case "{folder}":
-			return cmp.Or(r.Folder, "FOLDER")
+			return cmp.Or(folder, "FOLDER")
 		case "{folder:quoted}":
-			return strconv.Quote(r.Folder)
+			return strconv.Quote(folder)
 		case "{path}":
 			return strconv.Quote(r.Path)
 		case "{path:plain}":
@@ -181,7 +195,7 @@ func expand(template string, r *reason.Reason) string {
 		case "{cause}":
 			return Message(r.Cause)
 		case "{cause:it}": // for a message that has named the folder already
-			if rest, ok := strings.CutPrefix(Message(r.Cause), "folder "+strconv.Quote(r.Folder)+" "); ok {
+			if rest, ok := strings.CutPrefix(Message(r.Cause), "folder "+strconv.Quote(folder)+" "); ok {
 				return "it " + rest
 			}
 			return Message(r.Cause)

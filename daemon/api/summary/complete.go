@@ -12,7 +12,7 @@ import (
 // CompleteStatus fills in the fields of st that are derived from its other fields.
 func CompleteStatus(st *api.Status, now time.Time) {
 	for i := range st.Folders {
-		completeFolder(&st.Folders[i], st.Cluster, now)
+		completeFolder(st, &st.Folders[i], now)
 	}
 	CompleteTotals(st, now)
 }
@@ -23,18 +23,21 @@ func CompleteTotals(st *api.Status, now time.Time) {
 	st.Problems = Problems(*st, now)
 	setText(&st.Node.Notice, st.Node.Reasons...)
 	setText(&st.Cluster.Notice, st.Cluster.Reasons...)
-	for i, a := range st.Alerts {
-		st.Alerts[i].Message = render.Message(a.Cause)
-		st.Alerts[i].Hint = render.Hint(a.Cause)
+	for i := range st.Alerts {
+		a := &st.Alerts[i]
+		a.Cause = titled(st, a.Cause)
+		a.Message = render.Message(a.Cause)
+		a.Hint = render.Hint(a.Cause)
 	}
+	st.NoticeReasons = allTitled(st, st.NoticeReasons)
 	st.Notices = nil
 	for _, r := range st.NoticeReasons {
 		st.Notices = append(st.Notices, render.Text(r))
 	}
 }
 
-func completeFolder(f *api.FolderStatus, c api.ClusterStatus, now time.Time) {
-	f.Reasons = Folder(*f, c, now)
+func completeFolder(st *api.Status, f *api.FolderStatus, now time.Time) {
+	f.Reasons = allTitled(st, Folder(*f, st.Cluster, now))
 	f.Summary = render.Text(f.Reasons...)
 	f.InSync = IsInSync(f.Reasons[0])
 	setText(&f.Error, f.Cause)
@@ -43,6 +46,9 @@ func completeFolder(f *api.FolderStatus, c api.ClusterStatus, now time.Time) {
 	if f.Tentative != nil {
 		f.Tentative.SyncedWith = SyncedWith(*f)
 		completePaths(f.Tentative.Waiting)
+	}
+	if f.Replication != nil {
+		f.Replication.Reasons = allTitled(st, f.Replication.Reasons)
 	}
 	completeReplication(f.Replication)
 	// The summary already has the hints for these.

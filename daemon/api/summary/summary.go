@@ -355,7 +355,8 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 			out.add(reason.Reason{Code: reason.FolderProblem, Folder: f.Name, Cause: cause})
 		}
 	}
-	return append(out, mountProblems(st.Mounts)...)
+	out = append(out, mountProblems(st.Mounts)...)
+	return allTitled(&st, out)
 }
 
 // PauseWithoutFolders returns the pause of a machine that has no folder to report it, or nil. Such a machine may

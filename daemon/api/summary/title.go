@@ -1,6 +1,9 @@
 package summary
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
@@ -15,14 +18,27 @@ func Title(folders []api.FolderStatus, name string) string {
 	return name
 }
 
-// Titled returns a copy of r that calls folders by their titles. It is only for messages, because the commands in
-// hints would need quotes.
-func Titled(folders []api.FolderStatus, r *reason.Reason) *reason.Reason {
+// titled returns a copy of r in which r and its causes have the titles that st knows for their folders.
+func titled(st *api.Status, r *reason.Reason) *reason.Reason {
 	if r == nil {
 		return nil
 	}
-	titled := *r
-	titled.Folder = Title(folders, r.Folder)
-	titled.Cause = Titled(folders, r.Cause)
-	return &titled
+	c := *r
+	c.Title = cmp.Or(r.Title, st.UnsubscribedTitles[r.Folder])
+	for _, f := range st.Folders {
+		if f.Name == r.Folder {
+			c.Title = f.Title
+		}
+	}
+	c.Cause = titled(st, r.Cause)
+	return &c
+}
+
+// allTitled applies titled to a copy of reasons.
+func allTitled(st *api.Status, reasons []*reason.Reason) []*reason.Reason {
+	out := slices.Clone(reasons)
+	for i, r := range reasons {
+		out[i] = titled(st, r)
+	}
+	return out
 }

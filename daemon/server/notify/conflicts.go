@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
@@ -42,7 +43,7 @@ func (l *conflictLister) newConflicts(ctx context.Context, st api.Status, marks 
 			l.log.Debug("cannot list conflicts for notifications", "folder", f.Name, "error", err)
 			continue
 		}
-		events, mark := marks[f.ID].advance(open)
+		events, mark := marks[f.ID].advance(cmp.Or(f.Title, f.Name), open)
 		marks[f.ID] = mark
 		l.listed[f.ID] = version
 		out = append(out, events...)

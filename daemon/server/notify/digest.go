@@ -82,7 +82,7 @@ func (d *digest) check(ctx context.Context, st api.Status, now time.Time, show f
 	}
 	var alerts []uint64
 	for _, a := range st.Alerts {
-		switch news := alertItem(st.Folders, a); {
+		switch news := alertItem(a); {
 		case slices.Contains(d.saved.Alerts, a.ID), isOwnRequest(a, st.Node.Name):
 		case d.pauses(news.topic, now):
 			continue

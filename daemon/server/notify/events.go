@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -45,8 +46,9 @@ type conflictMark struct {
 	Time   time.Time `json:"time"`
 }
 
-// advance returns an event for each open conflict after m, and the mark that covers them.
-func (m conflictMark) advance(open []api.Conflict) (events []event, next conflictMark) {
+// advance returns an event for each open conflict after m, and the mark that covers them. title is what
+// the messages call the folder.
+func (m conflictMark) advance(title string, open []api.Conflict) (events []event, next conflictMark) {
 	next.Time = m.Time
 	for _, c := range open {
 		number, _ := strconv.ParseUint(strings.TrimPrefix(c.ID, c.Folder+"#"), 10, 64)
@@ -56,7 +58,7 @@ func (m conflictMark) advance(open []api.Conflict) (events []event, next conflic
 		}
 		if number > m.Number || c.Time.After(m.Time) {
 			events = append(events, event{
-				Message: fmt.Sprintf("%s: %q has a conflict", c.Folder, c.Path),
+				Message: fmt.Sprintf("%s: %q has a conflict", title, c.Path),
 				Folder:  c.Folder, Path: c.Path, PathB64: c.PathB64, Conflict: &c,
 			})
 		}
@@ -107,7 +109,7 @@ func conditions(st api.Status) (out []event) {
 		for _, b := range f.Blocked {
 			if b.Cause != nil && !b.Cause.Is(reason.NeverSynced) {
 				out = append(out, event{
-					Message: fmt.Sprintf("%s: cannot sync %q: %s", f.Name, b.Path, b.Reason),
+					Message: fmt.Sprintf("%s: cannot sync %q: %s", cmp.Or(f.Title, f.Name), b.Path, b.Reason),
 					Folder:  f.Name, Path: b.Path, PathB64: b.PathB64, Cause: b.Cause,
 				})
 			}

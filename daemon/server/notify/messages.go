@@ -97,8 +97,8 @@ func conflictItem(folders []api.FolderStatus, e event) item {
 }
 
 // alertItem gives dangers a topic of their own, so that they do not wait for the pause after harmless news.
-func alertItem(folders []api.FolderStatus, a api.Alert) item {
-	news := item{topic: topicAlert, text: render.Message(summary.Titled(folders, a.Cause)) + ".", page: overviewPage}
+func alertItem(a api.Alert) item {
+	news := item{topic: topicAlert, text: render.Message(a.Cause) + ".", page: overviewPage}
 	if a.Urgent || hasCode(a.Cause, reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles) {
 		news.topic = topicDanger
 	}

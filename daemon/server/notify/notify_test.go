@@ -33,7 +33,7 @@ func TestConflictsAreReportedOnce(t *testing.T) {
 		{"number reused", []api.Conflict{at("2", 30)}, 1},
 	} {
 		var got []event
-		if got, mark = mark.advance(step.open); len(got) != step.want {
+		if got, mark = mark.advance("docs", step.open); len(got) != step.want {
 			t.Errorf("%s: got %d events, want %d", step.name, len(got), step.want)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -184,7 +185,8 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker comman
 	}
 	serving := s.opts.Sites.Await(ctx, at, content)
 	if !flushed && !r.UploadOnly && !content.Past {
-		serving.Warn(&reason.Reason{Code: reason.LinkLacksChanges, Folder: folder.Name})
+		title := spelling.Title(folder.Name, folder.Directory())
+		serving.Warn(&reason.Reason{Code: reason.LinkLacksChanges, Folder: folder.Name, Title: title})
 	}
 	isFile := root.Entry.Kind == entry.File
 	return api.ShareLink{Guest: link, Serving: serving, URL: at.URL + "/link/" + secret + "/", File: isFile}, nil

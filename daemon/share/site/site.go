@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -173,9 +174,15 @@ func (f *Finder) Await(ctx context.Context, s Site, c Content) api.Serving {
 		return out
 	}
 	if lack := f.awaitContent(ctx, s.node, c); lack != "" {
-		out.Warn(&reason.Reason{Code: lack, Nodes: []string{s.Machine}, Folder: c.Folder.Name})
+		out.Warn(s.lacks(lack, c.Folder))
 	}
 	return out
+}
+
+// lacks returns a warning about what s does not have of a folder.
+func (s Site) lacks(code reason.Code, folder meta.Folder) *reason.Reason {
+	title := spelling.Title(folder.Name, folder.Directory())
+	return &reason.Reason{Code: code, Nodes: []string{s.Machine}, Folder: folder.Name, Title: title}
 }
 
 // AwaitFolders is like Await for a device. That is used for long, so it warns only of folders that s will never have.
@@ -189,7 +196,7 @@ func (f *Finder) AwaitFolders(ctx context.Context, s Site, folders []meta.Folder
 		syncs, _ := onDisk(last, Content{Folder: folder})
 		keeps, _ := f.inHistory(s.node, Content{Folder: folder})
 		if !syncs && !keeps {
-			out.Warn(&reason.Reason{Code: reason.SiteLacksFolder, Nodes: []string{s.Machine}, Folder: folder.Name})
+			out.Warn(s.lacks(reason.SiteLacksFolder, folder))
 		}
 	}
 	return out

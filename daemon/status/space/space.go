@@ -68,6 +68,7 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 			return out, err
 		}
 		for _, cause := range advice {
+			cause.Title = manager.Title(folders[i], "")
 			out.Advice = append(out.Advice, api.SpaceAdvice{Cause: cause, Summary: render.Text(cause)})
 		}
 	}

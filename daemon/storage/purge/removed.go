@@ -10,7 +10,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -47,8 +49,9 @@ func (s *Service) RemovedFolders(context.Context, api.FoldersRequest) ([]api.Rem
 
 func (s *Service) describeRemoved(v *meta.View, f meta.Folder) (api.RemovedFolder, error) {
 	head, err := v.In(f.ID).Head()
+	root := s.opts.Folders.Removed()[f.ID].Root
 	return api.RemovedFolder{
-		Name: f.Name, ID: f.ID.String(), Path: s.opts.Folders.Removed()[f.ID].Root, HeadRevision: uint64(head.Revision),
+		Name: f.Name, Title: manager.Title(f, root), ID: f.ID.String(), Path: root, HeadRevision: uint64(head.Revision),
 		Removed: f.RemovedAt, Node: s.opts.Members.Name(f.RemovedBy), Expires: f.RemovedAt.Add(GracePeriod),
 	}, err
 }
@@ -87,6 +90,7 @@ func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest)
 		return res, err
 	}
 	res.Name = cmp.Or(r.As, f.Name)
+	res.Title = spelling.Title(res.Name, res.Title) // It may not fit the new name.
 	if err := id.CheckName(res.Name); err != nil {
 		return res, reason.Errorf(reason.InvalidRequest, "%s: %w", action, err)
 	}

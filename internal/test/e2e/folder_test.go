@@ -190,7 +190,7 @@ func TestFolderRecreatedWhileOffline(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait")
 	was := snapshot(t, b)
 	must(t, b.Start(ctx))
-	waitNotice(t, ctx, b, "its files remain at "+b.Tree)
+	waitStorageNotice(t, ctx, b, "its files remain at "+b.Tree)
 	if d := harness.Diff(was, snapshot(t, b)); len(d) > 0 {
 		t.Errorf("b's files have changed: %s", harness.Summary(d))
 	}

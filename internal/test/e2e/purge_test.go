@@ -187,12 +187,12 @@ func TestRemovedFolderIsRestoredOrDestroyed(t *testing.T) {
 
 	lockstep(t, ctx, a, 0, "folder", "rm", folderName, "--everywhere")
 	for _, n := range c.Nodes {
-		waitNotice(t, ctx, n, "was removed")
+		waitStorageNotice(t, ctx, n, "was removed")
 		runGC(t, ctx, n)
 	}
 	lockstep(t, ctx, b, 0, "folder", "restore", folderName)
 	for _, n := range c.Nodes {
-		waitNotice(t, ctx, n, "lockstep folder add")
+		waitStorageNotice(t, ctx, n, "lockstep up --name")
 		lockstep(t, ctx, n, 0, "folder", "add", n.Tree, "--name", folderName)
 	}
 	writeFile(t, a, "g", []byte("syncs again"))
