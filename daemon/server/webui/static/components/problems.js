@@ -19,7 +19,7 @@ export function PauseButton({ folder }) {
   const paused = folder.state === "paused";
   async function toggle() {
     await call("folder/pause", { name: folder.name, paused: !paused });
-    notify(`${paused ? "Resumed" : "Paused"} ${folder.name}`);
+    notify(`${paused ? "Resumed" : "Paused"} ${titleOf(folder.name)}`);
   }
   return html`<${Button} icon=${paused ? "play" : "pause"} action=${toggle}>${paused ? "Resume" : "Pause"}<//>`;
 }
@@ -46,7 +46,7 @@ function ApproveDialog({ name }) {
     ${restored > 0 && html`<p>It keeps ${count(restored, "file")} that another machine has changed.</p>`}
     ${suspect_files > 0 && html`<p>This sends ${count(suspect_files, "file")} that a power loss may have damaged.</p>`}`;
   return html`<${Dialog}
-    title="Approve the changes in ${name}?"
+    title="Approve the changes in ${titleOf(name)}?"
     submit="Approve"
     danger
     action=${approve}
@@ -65,7 +65,7 @@ function RevertDialog({ name }) {
     html`<p>This restores ${count(plan.restored, "item")} on this machine from history.</p>
       ${plan.displaced > 0 && html`<p>It moves ${count(plan.displaced, "local item")} to <code>.lockstep/reverted</code>.</p>`}`;
   return html`<${Dialog}
-    title="Revert the changes in ${name}?"
+    title="Revert the changes in ${titleOf(name)}?"
     submit="Revert"
     action=${revert}
     disabled=${!preview.data}
@@ -77,14 +77,19 @@ function RevertDialog({ name }) {
 /** @param {{name: string}} props */
 function CatchUpDialog({ name }) {
   const preview = useLoad((signal) => call("folder/revert", { name, dry_run: true }, signal));
-  const catchUp = () => call("folder/revert", { name }).then(() => notify(`${name} is catching up`));
+  const catchUp = () => call("folder/revert", { name }).then(() => notify(`${titleOf(name)} is catching up`));
   /** @param {Api.FolderRevertResult} plan */
   const describe = ({ restored, displaced, edited = 0, undone = 0 }) =>
     html`<p>This brings back ${count(restored, "newer file")} on this machine.</p>
       ${displaced > 0 && html`<p>It moves ${count(displaced, "outdated file")} to <code>.lockstep/reverted</code>.</p>`}
       ${undone > 0 && html`<p>It undoes ${count(undone, "change")} that the restore has already sent.</p>`}
       ${edited > 0 && html`<p>It keeps and syncs ${count(edited, "file")} that changed since the restore.</p>`}`;
-  return html`<${Dialog} title="Let ${name} catch up?" submit="Catch up" action=${catchUp} disabled=${!preview.data}>
+  return html`<${Dialog}
+    title="Let ${titleOf(name)} catch up?"
+    submit="Catch up"
+    action=${catchUp}
+    disabled=${!preview.data}
+  >
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;
 }
@@ -94,7 +99,7 @@ function LocateDialog({ name }) {
   const [path, setPath] = useState("");
   const move = () =>
     call("folder/move", { name, path }).then((result) => notify(`The folder is now at ${result.path}`));
-  return html`<${Dialog} title="Where is ${name} now?" submit="Use this directory" action=${move}>
+  return html`<${Dialog} title="Where is ${titleOf(name)} now?" submit="Use this directory" action=${move}>
     <${DirectoryField} value=${path} onValue=${setPath} help="Choose the place that you moved the folder to." />
   <//>`;
 }
@@ -199,7 +204,7 @@ function remedy(problem, status) {
     case "history_crowds_disk":
       return {
         hint: "Free some space, or keep less history",
-        actions: status.folders.map(({ name }) => link(folderURL(name, "space"), `Space used by ${name}`)),
+        actions: status.folders.map(({ name }) => link(folderURL(name, "space"), `Space used by ${titleOf(name)}`)),
       };
     case "split_recovered_here":
     case "split_recovered_there": {

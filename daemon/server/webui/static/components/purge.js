@@ -158,7 +158,7 @@ export function RemovedFolders({ folders }) {
   const row = (folder) =>
     html`<li key=${folder.id}>
       <div class="grow">
-        <span class="title">${folder.name}</span>
+        <span class="title">${folder.title ?? folder.name}</span>
         <p class="muted">Removed on ${folder.node} · can be restored until ${dateTime(folder.expires)}</p>
       </div>
       <div class="inline">
@@ -177,10 +177,10 @@ export function RemovedFolders({ folders }) {
 function RestoreDialog({ folder }) {
   const [name, setName] = useState(folder.name);
   async function restore() {
-    await call("folder/restore", { name: folder.id, as: name });
-    notify(`Restored ${name}`);
+    const restored = await call("folder/restore", { name: folder.id, as: name });
+    notify(`Restored ${restored.title ?? name}`);
   }
-  return html`<${Dialog} title="Restore ${folder.name}?" submit="Restore" action=${restore}>
+  return html`<${Dialog} title="Restore ${folder.title ?? folder.name}?" submit="Restore" action=${restore}>
     <p>Its history, tags and settings come back. To resume syncing, choose “Sync here” on each machine.</p>
     <${Field} label="Name" required value=${name} onValue=${setName} />
   <//>`;
@@ -191,12 +191,12 @@ function DestroyDialog({ folder }) {
   const preview = useLoad((signal) => call("folder/destroy", { name: folder.id, dry_run: true }, signal));
   async function destroy() {
     await call("folder/destroy", { name: folder.id });
-    notify(`Destroyed ${folder.name}`);
+    notify(`Destroyed ${folder.title ?? folder.name}`);
     erasures.set(erasures.value + 1);
   }
   /** @param {Api.ResponseOf<"folder/destroy">} plan */
   const remaining = (plan) => html`<${Remaining} of=${plan} />`;
-  return html`<${Dialog} title="Destroy ${folder.name}?" submit="Destroy" danger action=${destroy}>
+  return html`<${Dialog} title="Destroy ${folder.title ?? folder.name}?" submit="Destroy" danger action=${destroy}>
     <p>
       This erases its history, and you cannot undo it. That includes all that this machine's checkpoints keep of it. No
       current files are deleted. The content does not disappear everywhere at once:

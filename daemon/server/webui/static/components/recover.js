@@ -2,6 +2,7 @@
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
+import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Field, Loaded, Notice } from "./basic.js";
@@ -86,8 +87,8 @@ function RecoveredDialog({ result }) {
     const resume = () => call("share/set", { folder, name, resume: true }).then(shares.reload);
     const rights = upload_only ? "upload to" : write ? "change" : "read";
     return html`<div class="inline" key="${folder}/${name}">
-      <span class="push">The ${kind} <strong>${name}</strong> could ${rights} ${folder}.</span>
-      <${Button} aria-label="Resume ${name} in ${folder}" action=${resume}>Resume<//>
+      <span class="push">The ${kind} <strong>${name}</strong> could ${rights} ${titleOf(folder)}.</span>
+      <${Button} aria-label="Resume ${name} in ${titleOf(folder)}" action=${resume}>Resume<//>
     </div>`;
   }
   /** @param {Api.Shares} shares */
@@ -135,9 +136,11 @@ function RescuedDialog({ name, rescued, next }) {
   const notSynced = "That directory is not synced or backed up. Move what you want to keep into a folder.";
   /** @param {Api.Rescued} rescue */
   function describe({ folder, path, synced, files, incomplete }) {
-    const saved = html`<p>The newer files of ${folder} are now in <code>${path}</code>. ${!synced && notSynced}</p>`;
+    const saved = html`<p>
+      The newer files of ${titleOf(folder)} are now in <code>${path}</code>. ${!synced && notSynced}
+    </p>`;
     return html`${files > 0 && saved}
-    ${incomplete && html`<p>Lost from ${folder}, because their backup is incomplete: ${incomplete.join(", ")}.</p>`}`;
+    ${incomplete && html`<p>Lost from ${titleOf(folder)}, because their backup is incomplete: ${incomplete.join(", ")}.</p>`}`;
   }
   function proceed() {
     next?.();

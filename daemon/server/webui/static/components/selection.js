@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { bytes, count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
+import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Card, Loaded, Notice, PathReasons } from "./basic.js";
@@ -221,7 +222,7 @@ export function Stranded({ status, only }) {
     const actions = html`<${Button} action=${() => keep(name, path)}>Keep on this machine<//>`;
     return html`<${Notice} key=${name} tone=${stranded.unsent ? "warn" : "info"} actions=${actions}>
       <strong
-        >${!only && `${name}: `}${count(stranded.files, "file")} on this machine${" "}
+        >${!only && `${titleOf(name)}: `}${count(stranded.files, "file")} on this machine${" "}
         ${stranded.files === 1 ? "does" : "do"} not sync</strong
       >
       <p>

@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { Loaded, Notice } from "./basic.js";
@@ -44,7 +45,7 @@ export function StillSynced({ status, only }) {
     if (only && name !== only) return null;
     const button = html`<button onClick=${() => openDialog(ForgetDialog, { name })}>Review and stop syncing</button>`;
     return html`<${Notice} key=${name} actions=${button}>
-      <strong>${!only && `${name}: `}Ignore rules match ${count(paths, "synced path")}</strong>
+      <strong>${!only && `${titleOf(name)}: `}Ignore rules match ${count(paths, "synced path")}</strong>
       <p>Rules apply only to new files, so older ones keep syncing.</p>
     <//>`;
   });

@@ -1,4 +1,5 @@
 import { count } from "../lib/format.js";
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Notice, PathReasons } from "./basic.js";
 
@@ -14,7 +15,7 @@ export function Waiting({ status, only }) {
     const total =
       (tentative.edited_on_both_sides ?? 0) + (tentative.git_directories ?? 0) + (tentative.by_former_machines ?? 0);
     return html`<${Notice} key=${name}>
-      <strong>${!only && `${name}: `}${count(total, "item")} will sync later. Nothing is lost.</strong>
+      <strong>${!only && `${titleOf(name)}: `}${count(total, "item")} will sync later. Nothing is lost.</strong>
       <${PathReasons} paths=${tentative.waiting} />
     <//>`;
   });
@@ -30,7 +31,7 @@ export function ComingConflicts({ status }) {
     const paths = tentative.waiting?.filter(({ cause }) => cause?.code === "edited_on_both_sides");
     return html`<${Notice} key=${name}>
       <strong
-        >${name}: ${count(tentative.edited_on_both_sides, "item")} may become${" "}
+        >${titleOf(name)}: ${count(tentative.edited_on_both_sides, "item")} may become${" "}
         ${tentative.edited_on_both_sides === 1 ? "a conflict" : "conflicts"}.</strong
       >
       <${PathReasons} paths=${paths} />

@@ -74,13 +74,16 @@ function Summary({ checkpoint, size }) {
   const row = (folder) =>
     html`<tr key=${folder.id}>
       <td>
-        <strong>${folder.name}</strong>
+        <strong>${titleOf(folder.name)}</strong>
         <p class="muted">
           Up to revision ${folder.head_revision}${folder.head_time && ` of ${dateTime(folder.head_time)}`}
         </p>
       </td>
       <td class="numeric">
-        <a class="button" aria-label="Browse ${folder.name} in ${name}" href=${checkpointURL(name, folder.name)}
+        <a
+          class="button"
+          aria-label="Browse ${titleOf(folder.name)} in ${name}"
+          href=${checkpointURL(name, folder.name)}
           >Browse</a
         >
       </td>
@@ -115,8 +118,8 @@ function Browser({ checkpoint, folder, path, rev }) {
     ${path ? "Restore this directory" : "Restore all files"}
   </button>`;
   return html`<${Notice} actions=${restoreAll}>
-      You are looking at revision ${rev} of ${folder.name}. If these files are already damaged, choose an earlier
-      revision below.
+      You are looking at revision ${rev} of ${titleOf(folder.name)}. If these files are already damaged, choose an
+      earlier revision below.
     <//>
     <${Listing}
       key=${path}

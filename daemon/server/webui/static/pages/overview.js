@@ -142,7 +142,7 @@ function FolderRow({ folder, status }) {
         ${status.messages.folders?.[name]?.map(({ message }) => html`<${Sentence} text=${message} />`)}
       </p>
       <p class="muted"><${Sentence} text=${replication?.summary} /></p>
-      ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}
+      ${transferSize > 0 && html`<progress aria-label="Download of ${titleOf(name)}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}
     </div>
     <div class="inline">
       ${folder.conflicts_open > 0 && html`<a class="button" href="#/conflicts">Resolve conflicts</a>`}

@@ -5,6 +5,7 @@ import { UnmatchedNotice } from "../components/selection.js";
 import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
+import { titleOf } from "../lib/session.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 
 /** @import { Query } from "../lib/router.js" */
@@ -162,10 +163,10 @@ function RemoveDialog({ name, share, guests }) {
       }
       throw error;
     }
-    notify(`This machine no longer syncs ${name}`);
+    notify(`This machine no longer syncs ${titleOf(name)}`);
     navigate("#/");
   }
-  return html`<${Dialog} title="Stop syncing ${name} on this machine?" submit="Remove" danger action=${remove}>
+  return html`<${Dialog} title="Stop syncing ${titleOf(name)} on this machine?" submit="Remove" danger action=${remove}>
     <p>
       No files are deleted.${" "}
       ${share ? "To sync it again, you need a new invitation." : "You can add the folder again later."}

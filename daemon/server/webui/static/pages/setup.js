@@ -8,6 +8,7 @@ import { becomeServer, StaysOnField } from "../components/server.js";
 import { call } from "../lib/api.js";
 import { Store, useLoad, useStore } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
+import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useEffect, useState } from "../lib/view.js";
 
@@ -129,7 +130,7 @@ function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
  */
 export function SuspendedShares({ shares }) {
   if (!shares?.length) return null;
-  const names = shares.map(({ folder, name }) => `${name} (${folder})`).join(", ");
+  const names = shares.map(({ folder, name }) => `${name} (${titleOf(folder)})`).join(", ");
   return html`<p>It granted the shares with these guests, which are suspended until you resume them: ${names}.</p>`;
 }
 

@@ -272,14 +272,19 @@ function RevokeDialog({ folder, guest: { name, kind, accepted }, changed }) {
   const isGuest = kind === "guest";
   async function revoke() {
     await call("share/rm", { folder, name });
-    notify(isGuest ? `Stopped sharing ${folder} with ${name}` : `Revoked the ${kind} ${name}`);
+    notify(isGuest ? `Stopped sharing ${titleOf(folder)} with ${name}` : `Revoked the ${kind} ${name}`);
     changed();
   }
   if (!isGuest)
     return html`<${Dialog} title="Revoke the ${kind} ${name}?" submit="Revoke" danger action=${revoke}>
       <p>It stops working for good. Files that were added with it stay.</p>
     <//>`;
-  return html`<${Dialog} title="Stop sharing ${folder} with ${name}?" submit="Stop sharing" danger action=${revoke}>
+  return html`<${Dialog}
+    title="Stop sharing ${titleOf(folder)} with ${name}?"
+    submit="Stop sharing"
+    danger
+    action=${revoke}
+  >
     <p>
       ${accepted ? "The guest keeps the files that it has, and its changes stay in your history." : "The invitation stops working."}
     </p>
