@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +91,8 @@ func runDeviceAdd(ctx context.Context, a *app, r api.DeviceAddRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, pairing)
 	}
-	fmt.Fprint(a.out.stderr, drawQR(pairing.URL, a.out.colour(a.out.stderr)), explainPairing(pairing))
+	titles := titlesOf(ctx, svc)
+	fmt.Fprint(a.out.stderr, drawQR(pairing.URL, a.out.colour(a.out.stderr)), explainPairing(pairing, titles))
 	_, err = fmt.Fprintf(a.out.stdout, "url   %s\ncode  %s\n", pairing.URL, pairing.Code)
 	return err
 }
@@ -108,7 +110,7 @@ func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.Devic
 	var chosen []api.DeviceFolder
 	for len(folders) > 0 {
 		name := folders[0].Name
-		answer, err := a.prompt.ask(ctx, name+": write, read or nothing? [w/r/N]")
+		answer, err := a.prompt.ask(ctx, cmp.Or(folders[0].Title, name)+": write, read or nothing? [w/r/N]")
 		if err != nil {
 			return nil, err
 		}
@@ -126,21 +128,21 @@ func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.Devic
 	return chosen, nil
 }
 
-func explainPairing(p api.Pairing) string {
+func explainPairing(p api.Pairing, titles folderTitles) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say(`scan this with %s, or open %s there, tap "I have a pairing code" and type it`,
 		shareLabel(p.Name, p.Label), p.ServedBy.URL)
 	say("it works once, until %s; whoever uses it gets %s, with all history",
-		formatMinute(p.PairBy), deviceFoldersLabel(p.Device))
+		formatMinute(p.PairBy), deviceFoldersLabel(p.Device, titles))
 	say("to revoke it, run `lockstep device rm %s`", p.Name)
 	return sb.String() + explainServing("your files", p.Serving)
 }
 
-func deviceFoldersLabel(d api.Device) string {
+func deviceFoldersLabel(d api.Device, titles folderTitles) string {
 	var parts []string
 	for _, f := range d.Folders {
-		parts = append(parts, fmt.Sprintf("%s (%s)", f.Name, accessLabel(f.Write)))
+		parts = append(parts, fmt.Sprintf("%s (%s)", titles.of(f.Name), accessLabel(f.Write)))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -162,12 +164,12 @@ func newDeviceLsCommand(a *app) *cobra.Command {
 			if a.out.json {
 				return printJSON(a.out.stdout, list)
 			}
-			return printDevices(a.out.stdout, list.Devices)
+			return printDevices(a.out.stdout, list.Devices, titlesOf(cmd.Context(), svc))
 		},
 	}
 }
 
-func printDevices(w io.Writer, devices []api.Device) error {
+func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error {
 	if len(devices) == 0 {
 		_, err := fmt.Fprintln(w, "you have no devices; pair a phone with `lockstep device add NAME`")
 		return err
@@ -176,7 +178,7 @@ func printDevices(w io.Writer, devices []api.Device) error {
 	t := newTable("NAME", "STATE", "LINKS", "LAST CONTACT", "FOLDERS")
 	for _, d := range devices {
 		name := shareLabel(d.Name, d.Label)
-		t.add(name, string(d.State), fmt.Sprint(d.Links), formatMinute(d.LastContact), deviceFoldersLabel(d))
+		t.add(name, string(d.State), fmt.Sprint(d.Links), formatMinute(d.LastContact), deviceFoldersLabel(d, titles))
 		if d.State == api.GuestSuspended {
 			const format = "%s is suspended; if it is yours, `lockstep share set %s %[1]s --resume` resumes all of it"
 			wrapPhrase(&advice, "", 2, fmt.Sprintf(format, d.Name, d.Folders[0].Name))

@@ -189,7 +189,8 @@ func (m *menuAction) makeLink(ctx context.Context) error {
 	if site := link.Serving.ServedBy; site != nil {
 		m.names = append(m.names, site.Machine)
 	}
-	unwrapped := strings.ReplaceAll(explainLink(link), "\n  ", " ") // The dialog has its own width.
+	explanation := explainLink(link, titlesOf(ctx, m.svc))
+	unwrapped := strings.ReplaceAll(explanation, "\n  ", " ") // The dialog has its own width.
 	fmt.Fprint(&m.printed, filemanager.LinkCopied, "\n\n", unwrapped)
 	return nil
 }

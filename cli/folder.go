@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os/user"
 	"strings"
@@ -112,7 +113,8 @@ if there is not enough space, nothing is changed.
 
 With --everywhere, the folder is removed from all machines. You can undo that
 for 30 days with "lockstep folder restore". After that its history is erased. To
-erase it sooner, run "lockstep folder destroy". Its shares end for good.
+erase it sooner, run "lockstep folder destroy". Its guests, links and devices
+lose it for good. On a terminal, you are asked first if it has any.
 
 To get back a folder that someone else shares, you need a new invitation. It is
 not removed while changes are waiting to be sent, unless you use --force. Changes
@@ -124,13 +126,32 @@ that a read-only or revoked share cannot send do not count. They stay in your fi
 	}
 	cmd.Flags().BoolVar(&everywhere, "everywhere", false, "stop syncing the folder on all machines")
 	cmd.Flags().BoolVar(&force, "force", false, "give up a shared folder even if it has unsent changes")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
+}
+
+// confirmEndOfShares asks before r revokes shares, because restoring the folder does not bring them back.
+func confirmEndOfShares(ctx context.Context, a *app, svc api.Service, r api.FolderRemoveRequest, title string) error {
+	if !r.Everywhere || r.DryRun || !a.prompt.shouldAsk() {
+		return nil
+	}
+	r.DryRun = true
+	preview, err := api.OpFolderRemove.Call(ctx, svc, r)
+	if err != nil || len(preview.Guests) == 0 {
+		return err
+	}
+	fmt.Fprintf(a.out.stderr, "%s would lose access to %s, even if you restored it\n", listNames(preview.Guests), title)
+	return a.prompt.confirm(ctx, "Remove it from all machines?", errors.New("the folder was not removed"))
 }
 
 func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	svc, err := a.daemon.service()
 	if err != nil {
+		return err
+	}
+	titles := titlesOf(ctx, svc) // Afterwards, the folder may be gone.
+	if err := confirmEndOfShares(ctx, a, svc, r, titles.of(r.Name)); err != nil {
 		return err
 	}
 	res, err := api.OpFolderRemove.Call(ctx, svc, r)
@@ -147,9 +168,10 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	case res.DryRun:
 		format = "would stop syncing %s on this machine; no files would be deleted\n"
 	case res.Everywhere:
-		format = "stopped syncing %s on all machines; no files were deleted\nto get the folder back within 30 days, run `lockstep folder restore %[1]s`\n"
+		format = "stopped syncing %s on all machines; no files were deleted\n" +
+			"to get the folder back within 30 days, run `lockstep folder restore " + res.Name + "`\n"
 	}
-	_, err = fmt.Fprintf(a.out.stdout, format, res.Name)
+	_, err = fmt.Fprintf(a.out.stdout, format, titles.of(res.Name))
 	printGuestsOfRemoved(a.out.stdout, res)
 	if res.Unsent > 0 {
 		fmt.Fprintf(a.out.stdout, "the owner does not have %s that you made in %s\n", plural(uint64(res.Unsent), "change", "changes"), printable(res.Path))
@@ -202,7 +224,7 @@ func runFolderMove(ctx context.Context, a *app, name, path string) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
-	fmt.Fprintf(a.out.stdout, "%s is now at %s\n", res.Name, printable(res.Path))
+	fmt.Fprintf(a.out.stdout, "%s is now at %s\n", titlesOf(ctx, svc).of(res.Name), printable(res.Path))
 	if res.PreviousExists {
 		fmt.Fprintf(a.out.stdout, "%s still exists but is no longer synced\n", printable(res.Previous))
 	}
@@ -255,6 +277,7 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
+	title := titlesOf(ctx, svc).of(res.Name)
 	sent := "%s: sent %s held after a power loss\n"
 	deleted := "%s: deleted %s on all machines (still available in history)\n"
 	if res.DryRun {
@@ -266,15 +289,15 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 		if res.DryRun {
 			format = "%s: would send %s from the backup to all machines\n"
 		}
-		fmt.Fprintf(a.out.stdout, format, res.Name, plural(uint64(res.Outdated), "outdated file", "outdated files"))
+		fmt.Fprintf(a.out.stdout, format, title, plural(uint64(res.Outdated), "outdated file", "outdated files"))
 	}
 	if res.SuspectFiles > 0 {
-		fmt.Fprintf(a.out.stdout, sent, res.Name, plural(uint64(res.SuspectFiles), "file", "files"))
+		fmt.Fprintf(a.out.stdout, sent, title, plural(uint64(res.SuspectFiles), "file", "files"))
 		if res.Deletes+res.Restored == 0 {
 			return nil
 		}
 	}
-	_, err = fmt.Fprintf(a.out.stdout, deleted, res.Name, plural(uint64(res.Deletes), "file", "files"))
+	_, err = fmt.Fprintf(a.out.stdout, deleted, title, plural(uint64(res.Deletes), "file", "files"))
 	if res.DryRun {
 		for _, p := range res.Missing.Sample {
 			fmt.Fprintf(a.out.stdout, "  %q\n", p.Path)
@@ -284,7 +307,7 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 		}
 	}
 	if err == nil && res.Restored > 0 {
-		_, err = fmt.Fprintf(a.out.stdout, "%s: keeping %s that another machine has since changed\n", res.Name, plural(uint64(res.Restored), "file", "files"))
+		_, err = fmt.Fprintf(a.out.stdout, "%s: keeping %s that another machine has since changed\n", title, plural(uint64(res.Restored), "file", "files"))
 	}
 	return err
 }
@@ -323,26 +346,27 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
+	title := titlesOf(ctx, svc).of(res.Name)
 	if res.FromBackup {
-		printCatchUp(a, res)
+		printCatchUp(a, title, res)
 		return nil
 	}
 	format := "%s: restored %s from history\n"
 	if res.DryRun {
 		format = "%s: would restore %s from history\n"
 	}
-	fmt.Fprintf(a.out.stdout, format, res.Name, plural(uint64(res.Restored), "path", "paths"))
+	fmt.Fprintf(a.out.stdout, format, title, plural(uint64(res.Restored), "path", "paths"))
 	switch {
 	case res.Displaced > 0 && res.DryRun:
-		fmt.Fprintf(a.out.stdout, "%s: would move %s with local changes to .lockstep/reverted\n", res.Name, plural(uint64(res.Displaced), "path", "paths"))
+		fmt.Fprintf(a.out.stdout, "%s: would move %s with local changes to .lockstep/reverted\n", title, plural(uint64(res.Displaced), "path", "paths"))
 	case res.Displaced > 0:
-		fmt.Fprintf(a.out.stdout, "%s: moved %s with local changes to %s\n", res.Name, plural(uint64(res.Displaced), "path", "paths"), printable(res.DisplacedDir))
+		fmt.Fprintf(a.out.stdout, "%s: moved %s with local changes to %s\n", title, plural(uint64(res.Displaced), "path", "paths"), printable(res.DisplacedDir))
 	}
 	return nil
 }
 
 // printCatchUp describes how a folder that was restored from a backup catches up.
-func printCatchUp(a *app, res api.FolderRevertResult) {
+func printCatchUp(a *app, title string, res api.FolderRevertResult) {
 	received := plural(uint64(res.Restored), "newer file", "newer files")
 	edited := plural(uint64(res.Edited), "file", "files")
 	outdated := plural(uint64(res.Displaced), "outdated file", "outdated files")
@@ -351,16 +375,16 @@ func printCatchUp(a *app, res api.FolderRevertResult) {
 		if res.DryRun {
 			format = "%s: would undo %s that the restore has already sent to other machines\n"
 		}
-		fmt.Fprintf(a.out.stdout, format, res.Name, plural(uint64(res.Undone), "change", "changes"))
+		fmt.Fprintf(a.out.stdout, format, title, plural(uint64(res.Undone), "change", "changes"))
 	}
 	if res.DryRun {
-		fmt.Fprintf(a.out.stdout, "%s: would bring back %s, and keep %s changed since the restore\n", res.Name, received, edited)
-		fmt.Fprintf(a.out.stdout, "%s: would move %s to .lockstep/reverted\n", res.Name, outdated)
+		fmt.Fprintf(a.out.stdout, "%s: would bring back %s, and keep %s changed since the restore\n", title, received, edited)
+		fmt.Fprintf(a.out.stdout, "%s: would move %s to .lockstep/reverted\n", title, outdated)
 		return
 	}
-	fmt.Fprintf(a.out.stdout, "%s: bringing back %s, and keeping %s changed since the restore\n", res.Name, received, edited)
+	fmt.Fprintf(a.out.stdout, "%s: bringing back %s, and keeping %s changed since the restore\n", title, received, edited)
 	if res.DisplacedDir != "" {
-		fmt.Fprintf(a.out.stdout, "%s: moved %s to %s\n", res.Name, outdated, printable(res.DisplacedDir))
+		fmt.Fprintf(a.out.stdout, "%s: moved %s to %s\n", title, outdated, printable(res.DisplacedDir))
 	}
 }
 

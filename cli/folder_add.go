@@ -33,10 +33,11 @@ The command first says how much space this machine will need. If that does not
 fit, it warns you, and on a terminal it asks whether to go on.
 
 When joining, existing files are compared with the folder's history. Identical
-files are left alone, and outdated ones are updated. Files that the cluster has
-since deleted are deleted locally and remain in history. Files that exist on one
-side only are copied to the other. Use --prefer to decide about files that
-differ and match no earlier version:
+files stay, and outdated ones are updated. Both get the folder's permissions,
+and the comparison says where those differ. Files that the cluster has since
+deleted are deleted locally and remain in history. Files that exist on one side
+only are copied to the other. Use --prefer to decide about files whose content
+differs and matches no earlier version:
 
   --prefer cluster  use the cluster's versions and save yours in history
   --prefer mine     use your versions; the cluster's remain in history
@@ -170,16 +171,16 @@ func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 }
 
 // printPlainName introduces a name such as folder-08ad19, which nobody would recognize in later messages.
-func printPlainName(w io.Writer, res api.FolderAddResult) {
-	title := spelling.Title(res.Name, filepath.Base(res.Path))
-	if title != "" && !spelling.Same(title, res.Name) {
-		fmt.Fprintf(w, "%s is the plain name of %q; commands accept both\n", res.Name, title)
+func printPlainName(w io.Writer, name, root string) {
+	title := spelling.Title(name, filepath.Base(root))
+	if title != "" && !spelling.Same(title, name) {
+		fmt.Fprintf(w, "%s is the plain name of %q; commands accept both\n", name, title)
 	}
 }
 
 // printJoined reports what happens to the existing files of a directory that is added.
 func printJoined(w io.Writer, res api.FolderAddResult) error {
-	printPlainName(w, res)
+	printPlainName(w, res.Name, res.Path)
 	if res.Cause.Is(reason.Paused) {
 		fmt.Fprintln(w, render.Text(res.Cause))
 	} else if res.Notice != "" {
@@ -214,6 +215,31 @@ type planRow struct {
 // printPlan prints how a directory compares with the folder. If verbose is set, it includes
 // empty categories and sample paths.
 func printPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) error {
+	if err := printContentPlan(w, p, mode, verbose); err != nil {
+		return err
+	}
+	return printPermissionPlan(w, p)
+}
+
+// printPermissionPlan names the paths whose permissions a plan replaces.
+func printPermissionPlan(w io.Writer, p api.FolderPlan) error {
+	if p.NoLongerPrivate.Count+p.OtherPermissions.Count == 0 {
+		return nil
+	}
+	const exposed = "private here, but the folder's permissions open them to this machine's other users"
+	if err := printSample(w, exposed, p.NoLongerPrivate, len(p.NoLongerPrivate.Sample)); err != nil {
+		return err
+	}
+	const other = "these get the folder's permissions, if this disk stores permissions"
+	if err := printSample(w, other, p.OtherPermissions, len(p.OtherPermissions.Sample)); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(w, "\npermissions are the same on all machines; to keep yours, set them on one that syncs the folder")
+	return err
+}
+
+// printContentPlan is the part of printPlan that concerns the files' content.
+func printContentPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) error {
 	differ := map[string]string{
 		"":        "keep both versions as conflicts",
 		"both":    "keep both versions as conflicts",
@@ -236,9 +262,16 @@ func printPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) error {
 	case "receive":
 		localOnly = "none (this machine only receives)"
 		edited = localOnly
+		if p.Prefer != "cluster" && !p.NeedsPreference {
+			differ = "keep yours here (this machine only receives)"
+		}
+	}
+	identical := "none"
+	if p.NoLongerPrivate.Count+p.OtherPermissions.Count > 0 {
+		identical = "keep the content; see below for permissions"
 	}
 	rows := []planRow{
-		{"identical", "none", p.Equal},
+		{"identical", identical, p.Equal},
 		{"outdated", update, p.Outdated},
 		{"deleted in cluster", remove, p.DeletedRemotely},
 		{"cluster only", download, p.RemoteOnly},
@@ -304,7 +337,11 @@ func printSample(w io.Writer, heading string, paths api.PlanPaths, limit int) er
 	fmt.Fprintf(&sb, "\n%s:\n", heading)
 	shown := paths.Sample[:min(limit, len(paths.Sample))]
 	for _, f := range shown {
-		fmt.Fprintf(&sb, "  %s\n", printable(f.Path))
+		line := printable(f.Path)
+		if f.Mode != "" {
+			line += fmt.Sprintf(" (%s becomes %s)", f.Mode, f.NewMode)
+		}
+		fmt.Fprintf(&sb, "  %s\n", line)
 	}
 	if more := paths.Count - len(shown); more > 0 {
 		fmt.Fprintf(&sb, "  and %s more\n", count(uint64(more)))
@@ -331,7 +368,8 @@ func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 	if res.Plan.NeedsPreference {
 		return false, nil // the daemon refuses the merge and explains why
 	}
-	fmt.Fprintf(a.out.stderr, "the cluster already has a folder %s, and %s is not empty\n", res.Name, printable(res.Path))
+	title := titlesOf(ctx, svc).of(res.Name)
+	fmt.Fprintf(a.out.stderr, "the cluster already has a folder %s, and %s is not empty\n", title, printable(res.Path))
 	if err := printPlan(a.out.stderr, *res.Plan, res.Mode, false); err != nil {
 		return false, err
 	}

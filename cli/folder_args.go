@@ -191,7 +191,7 @@ func (r folderResolver) candidates(ctx context.Context) (folders []api.Folder, _
 	if slices.Contains([]string{"lockstep folder restore", "lockstep folder destroy"}, r.cmd.CommandPath()) {
 		removed, err := api.OpRemovedFolders.Call(ctx, svc, api.FoldersRequest{})
 		for _, f := range removed {
-			title := spelling.Title(f.Name, filepath.Base(f.Path))
+			title := spelling.Title(f.Name, f.Title, filepath.Base(f.Path))
 			folders = append(folders, api.Folder{Name: f.Name, Title: title, Path: f.Path})
 		}
 		return folders, err

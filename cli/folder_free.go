@@ -59,7 +59,7 @@ func runFolderFree(ctx context.Context, a *app, path string, dryRun bool) error 
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
-	printFreed(a.out.stdout, res)
+	printFreed(a.out.stdout, res, titlesOf(ctx, svc))
 	return nil
 }
 
@@ -71,7 +71,7 @@ func confirmFewerCopies(ctx context.Context, a *app, svc api.Service, t api.Targ
 	if err != nil || !preview.TooFewCopies() {
 		return false, err
 	}
-	printFreed(a.out.stderr, preview)
+	printFreed(a.out.stderr, preview, titlesOf(ctx, svc))
 	return true, a.prompt.confirm(ctx, "Free the space anyway?", errors.New("free: nothing was removed"))
 }
 
@@ -80,7 +80,7 @@ func inFolder(folder, path string) string {
 	return printable(api.Target{Folder: folder, Rel: api.RawPath(path)}.String())
 }
 
-func printFreed(w io.Writer, res api.FolderFreeResult) {
+func printFreed(w io.Writer, res api.FolderFreeResult, titles folderTitles) {
 	what := inFolder(res.Folder, res.Path)
 	files := fmt.Sprintf("%s (%s)", plural(uint64(res.Files), "file", "files"), size(res.Bytes))
 	holders := strings.Join(res.Holders, ", ")
@@ -99,9 +99,9 @@ func printFreed(w io.Writer, res api.FolderFreeResult) {
 		fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
 	}
 	if res.WasKeeper && res.DryRun {
-		fmt.Fprintf(w, "this machine would stop storing the whole history of %s\n", res.Folder)
+		fmt.Fprintf(w, "this machine would stop storing the whole history of %s\n", titles.of(res.Folder))
 	} else if res.WasKeeper {
-		fmt.Fprintf(w, "this machine no longer stores the whole history of %s\n", res.Folder)
+		fmt.Fprintf(w, "this machine no longer stores the whole history of %s\n", titles.of(res.Folder))
 	}
 	if res.TooFewCopies() {
 		fmt.Fprintf(w, "warning: that leaves %d of %d copies; if you lose %s, you lose these files and old versions\n", len(res.Holders), res.Copies, holders)

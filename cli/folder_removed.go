@@ -20,7 +20,7 @@ func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
 	}
 	t := newTable("FOLDER", "REMOVED", "MACHINE", "EXPIRES", "ID")
 	for _, f := range list {
-		t.add(f.Name, formatTime(f.Removed), f.Node, formatTime(f.Expires), f.ID)
+		t.add(cmp.Or(f.Title, f.Name), formatTime(f.Removed), f.Node, formatTime(f.Expires), f.ID)
 	}
 	return t.print(a.out.stdout)
 }
@@ -69,15 +69,17 @@ func runFolderRestore(ctx context.Context, a *app, r api.RemovedFolderRequest) e
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
-	fmt.Fprintf(a.out.stdout, "restored %s at revision %d\n", res.Name, res.HeadRevision)
+	fmt.Fprintf(a.out.stdout, "restored %s at revision %d\n", cmp.Or(res.Title, res.Name), res.HeadRevision)
 	resumed, err := offerToResume(ctx, a, svc, res)
 	if resumed {
 		fmt.Fprintf(a.out.stdout, "it syncs again at %s\n", printable(res.Path))
 	} else {
+		// Unlike "folder add", this also works if the directory has been deleted.
 		path := shellQuote(cmp.Or(res.Path, "PATH"))
-		fmt.Fprintf(a.out.stdout, "to sync it here, run `lockstep folder add %s --name %s`\n", path, res.Name)
+		fmt.Fprintf(a.out.stdout, "to sync it here, run `lockstep up --name %s %s`\n", res.Name, path)
 	}
 	fmt.Fprintln(a.out.stdout, "on other machines, `lockstep status` shows the command that resumes it")
+	fmt.Fprintln(a.out.stdout, "if it had guests, links or devices, add them again")
 	return err
 }
 
@@ -95,7 +97,7 @@ func offerToResume(ctx context.Context, a *app, svc api.Service, f api.RemovedFo
 	}
 	preview, err := add()
 	if err != nil || preview.Plan == nil || preview.Plan.NeedsPreference {
-		return false, ctx.Err() // "folder add" explains the cause, and has the flags that its advice names.
+		return false, ctx.Err() // "up" explains the cause, and has the flags that its advice names.
 	}
 	if _, err := announceSpace(ctx, a, svc, r); err != nil {
 		return false, err
@@ -140,9 +142,10 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 	}
 	ask := !a.prompt.yes && !dryRun
 	res, err := api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
+	title := cmp.Or(res.Title, res.Name)
 	revisions := plural(res.HeadRevision, "revision", "revisions")
 	if err == nil && ask {
-		if err = a.prompt.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every machine and bucket, and all that this machine's checkpoints keep of it?", revisions, res.Name)); err == nil {
+		if err = a.prompt.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every machine and bucket, and all that this machine's checkpoints keep of it?", revisions, title)); err == nil {
 			res, err = api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: res.ID})
 		}
 	}
@@ -152,9 +155,9 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 	case a.out.json:
 		return printJSON(a.out.stdout, res)
 	case dryRun:
-		_, err = fmt.Fprintf(a.out.stdout, "would destroy %s: %s\n", res.Name, revisions)
+		_, err = fmt.Fprintf(a.out.stdout, "would destroy %s: %s\n", title, revisions)
 	default:
-		_, err = fmt.Fprintf(a.out.stdout, "destroyed %s: %s\n", res.Name, revisions)
+		_, err = fmt.Fprintf(a.out.stdout, "destroyed %s: %s\n", title, revisions)
 	}
 	if err != nil {
 		return err

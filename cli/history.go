@@ -112,11 +112,11 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 		}
 		return out.close()
 	}
-	return printLog(a, read, o.hashes)
+	return printLog(a, read, o.hashes, titlesIn(folders))
 }
 
 // printLog prints a folder's revisions as they arrive, or a path's versions as a table.
-func printLog(a *app, read logReader, withHashes bool) error {
+func printLog(a *app, read logReader, withHashes bool, titles folderTitles) error {
 	var versions *table
 	shortened := false
 	fresh, err := read(func(folder string, e api.LogEntry) error {
@@ -124,7 +124,7 @@ func printLog(a *app, read logReader, withHashes bool) error {
 			shortened = shortened || unlistedChanges(*e.Commit) > 0
 			text := formatRevision(*e.Commit, withHashes)
 			if folder != "" {
-				text = folder + "  " + text
+				text = titles.of(folder) + "  " + text
 			}
 			_, err := io.WriteString(a.out.stdout, text)
 			return err

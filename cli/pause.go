@@ -92,7 +92,7 @@ func runPause(ctx context.Context, a *app, args []string, req api.FolderPauseReq
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
-	_, err = fmt.Fprintln(a.out.stdout, describePause(res))
+	_, err = fmt.Fprintln(a.out.stdout, describePause(res, titlesOf(ctx, svc)))
 	return err
 }
 
@@ -105,10 +105,10 @@ func explainResumeError(ctx context.Context, svc api.Service, name string, err e
 	return api.AsError(err).WithHint("run `lockstep resume` to resume all folders")
 }
 
-func describePause(res api.FolderPauseResult) string {
+func describePause(res api.FolderPauseResult, titles folderTitles) string {
 	what, resume := "all folders", "lockstep resume"
 	if res.Name != "" {
-		what, resume = res.Name, "lockstep folder resume "+res.Name
+		what, resume = titles.of(res.Name), "lockstep folder resume "+res.Name
 	}
 	if !res.Paused {
 		return "resumed " + what

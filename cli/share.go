@@ -139,23 +139,25 @@ func runShareAdd(ctx context.Context, a *app, r api.ShareAddRequest, limits shar
 	if a.out.json {
 		return printJSON(a.out.stdout, invitation)
 	}
+	titles := titlesOf(ctx, svc)
 	if r.WebDAV {
-		return printLogin(a.out, invitation)
+		return printLogin(a.out, invitation, titles)
 	}
-	fmt.Fprint(a.out.stderr, explainInvitation(invitation))
+	fmt.Fprint(a.out.stderr, explainInvitation(invitation, titles))
 	_, err = fmt.Fprintln(a.out.stdout, invitation.Token)
 	return err
 }
 
 // explainInvitation says what the guest will see, and how it accepts.
-func explainInvitation(inv api.ShareInvitation) string {
+func explainInvitation(inv api.ShareInvitation, titles folderTitles) string {
+	folder := titles.of(inv.Folder)
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
-	say("invited %s to %s: %s", shareLabel(inv.Name, inv.Label), inv.Folder, shareTerms(inv.Guest))
+	say("invited %s to %s: %s", shareLabel(inv.Name, inv.Label), folder, shareTerms(inv.Guest))
 	if inv.Replaced {
 		say("the earlier invitation for %s no longer works", inv.Name)
 	}
-	say("%s will see the files that %s has now, all later versions, and the names and addresses of your machines", inv.Name, inv.Folder)
+	say("%s will see the files that %s has now, all later versions, and the names and addresses of your machines", inv.Name, folder)
 	say("%s will not see your other folders, earlier versions, files that are already deleted, or ignored files that have never synced", inv.Name)
 	accept := "lockstep share accept TOKEN"
 	if inv.AllowHooks {
@@ -281,10 +283,11 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, g)
 	}
+	titles := titlesOf(ctx, svc)
 	if g.Kind == api.ShareKindLink {
-		fmt.Fprintf(a.out.stdout, "the link %s to %s is %s\n", g.Name, linkTarget(g), shareTerms(g))
+		fmt.Fprintf(a.out.stdout, "the link %s to %s is %s\n", g.Name, linkTarget(g, titles), shareTerms(g))
 	} else {
-		fmt.Fprintf(a.out.stdout, "%s is shared with %s: %s\n", sharedPlace(g), g.Name, shareTerms(g))
+		fmt.Fprintf(a.out.stdout, "%s is shared with %s: %s\n", sharedPlace(g, titles), g.Name, shareTerms(g))
 	}
 	setsExpiry := r.NeverExpires || !r.Expires.IsZero()
 	if setsExpiry && g.Kind == api.ShareKindLink && g.State == api.GuestActive {
@@ -376,7 +379,7 @@ func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
 	case g.Accepted:
 		format = "stopped sharing %s with %s, who keeps the files received so far\n"
 	}
-	_, err = fmt.Fprintf(a.out.stdout, format, g.Folder, g.Name)
+	_, err = fmt.Fprintf(a.out.stdout, format, titlesOf(ctx, svc).of(g.Folder), g.Name)
 	return err
 }
 
@@ -412,8 +415,9 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 		_, err := fmt.Fprintln(w, "nothing is shared; invite a guest with `lockstep share add FOLDER NAME`")
 		return err
 	}
+	titles := titlesOf(ctx, svc)
 	if len(shares.Guests) > 0 {
-		if err := printGuests(w, shares.Guests); err != nil {
+		if err := printGuests(w, shares.Guests, titles); err != nil {
 			return err
 		}
 	}
@@ -426,10 +430,10 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 	if len(shares.Guests) > 0 {
 		fmt.Fprintln(w)
 	}
-	return printAcceptedShares(w, shares.Accepted)
+	return printAcceptedShares(w, shares.Accepted, titles)
 }
 
-func printGuests(w io.Writer, guests []api.Guest) error {
+func printGuests(w io.Writer, guests []api.Guest, titles folderTitles) error {
 	header := []string{"FOLDER", "GUEST", "STATE", "ACCESS", "USED", "EXPIRES", "LAST CONTACT"}
 	withKinds := slices.ContainsFunc(guests, usesSite)
 	if withKinds {
@@ -443,11 +447,11 @@ func printGuests(w io.Writer, guests []api.Guest) error {
 			expires = g.AcceptBy
 		}
 		row := []string{
-			g.Folder, shareLabel(g.Name, g.Label), guestStateLabel(g), rightsLabel(g), usageLabel(g.Used, g.Quota),
-			formatMinute(expires), contactLabel(g.Online, g.LastContact),
+			titles.of(g.Folder), shareLabel(g.Name, g.Label), guestStateLabel(g), rightsLabel(g),
+			usageLabel(g.Used, g.Quota), formatMinute(expires), contactLabel(g.Online, g.LastContact),
 		}
 		if withKinds {
-			row = append(row, kindLabel(g))
+			row = append(row, kindLabel(g, titles))
 		}
 		t.add(row...)
 	}
@@ -457,11 +461,11 @@ func printGuests(w io.Writer, guests []api.Guest) error {
 	return printShareAdvice(w, guests)
 }
 
-func printAcceptedShares(w io.Writer, folders []api.SharedFolder) error {
+func printAcceptedShares(w io.Writer, folders []api.SharedFolder, titles folderTitles) error {
 	t := newTable("FOLDER", "SHARED BY", "STATE", "ACCESS", "USED", "EXPIRES", "LAST CONTACT")
 	for _, f := range folders {
 		s := f.Share
-		t.add(f.Name, printable(s.Owner), string(s.State), accessLabel(s.Write)+hooksLabel(s.AllowHooks),
+		t.add(titles.of(f.Name), printable(s.Owner), string(s.State), accessLabel(s.Write)+hooksLabel(s.AllowHooks),
 			usageLabel(s.Used, s.Quota), formatMinute(s.Expires),
 			contactLabel(s.State == api.LinkConnected, s.LastContact))
 	}

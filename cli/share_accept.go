@@ -137,6 +137,7 @@ func (c *shareAcceptor) accept(ctx context.Context) error {
 		return printJSON(w, res)
 	}
 	fmt.Fprintf(w, "accepted %s from %q, %s, at %s\n", res.Name, res.Owner, accessLabel(res.Write), printable(res.Path))
+	printPlainName(w, res.Name, res.Path)
 	if c.request.Name == "" && res.Name != res.Folder {
 		fmt.Fprintf(w, "it is called %s here, because the name %q is in use\n", res.Name, res.Folder)
 	}

@@ -84,27 +84,29 @@ func runShareLink(ctx context.Context, a *app, r api.ShareLinkRequest, limits sh
 	if a.out.json {
 		return printJSON(a.out.stdout, link)
 	}
-	fmt.Fprint(a.out.stderr, drawQR(link.URL, a.out.colour(a.out.stderr)), explainLink(link))
+	titles := titlesOf(ctx, svc)
+	fmt.Fprint(a.out.stderr, drawQR(link.URL, a.out.colour(a.out.stderr)), explainLink(link, titles))
 	_, err = fmt.Fprintln(a.out.stdout, link.URL)
 	return err
 }
 
 // linkTarget names the file or directory of a link.
-func linkTarget(link api.Guest) string {
+func linkTarget(link api.Guest, titles folderTitles) string {
+	folder := titles.of(link.Folder)
 	switch {
 	case link.Gone:
-		return "something deleted from " + link.Folder
+		return "something deleted from " + folder
 	case link.Path == "":
-		return "all of " + link.Folder
+		return "all of " + folder
 	}
-	return link.Folder + ":" + printable(string(link.Path))
+	return folder + ":" + printable(string(link.Path))
 }
 
 // explainLink says what a link allows, and how to revoke it.
-func explainLink(link api.ShareLink) string {
+func explainLink(link api.ShareLink, titles folderTitles) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
-	what := linkTarget(link.Guest)
+	what := linkTarget(link.Guest, titles)
 	until := "until you revoke it"
 	if !link.Expires.IsZero() {
 		until = "until " + formatMinute(link.Expires)

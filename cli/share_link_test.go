@@ -37,7 +37,7 @@ func TestDrawnQRCodeScans(t *testing.T) {
 
 func TestLinkToFileOmitsHiddenNames(t *testing.T) {
 	for isFile, want := range map[bool]bool{true: false, false: true} {
-		text := explainLink(api.ShareLink{File: isFile})
+		text := explainLink(api.ShareLink{File: isFile}, nil)
 		if strings.Contains(text, "stay hidden") != want {
 			t.Errorf("file=%v: %s", isFile, text)
 		}

@@ -22,11 +22,11 @@ func checkLoginFlags(r api.ShareAddRequest) error {
 }
 
 // printLogin shows a new WebDAV login. Only what a client needs goes to stdout.
-func printLogin(out *printer, login api.ShareInvitation) error {
+func printLogin(out *printer, login api.ShareInvitation, titles folderTitles) error {
 	var sb strings.Builder
 	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("created the WebDAV login %s for %s: %s",
-		shareLabel(login.Name, login.Label), sharedPlace(login.Guest), shareTerms(login.Guest))
+		shareLabel(login.Name, login.Label), sharedPlace(login.Guest, titles), shareTerms(login.Guest))
 	say("the password is not shown again; to revoke it, run `lockstep share rm %s %s`", login.Folder, login.Name)
 	fmt.Fprint(out.stderr, sb.String(), explainServing("it", login.Serving))
 	_, err := fmt.Fprintf(out.stdout, "url       %s\nuser      %s\npassword  %s\nbrowser   %s\n",
@@ -43,11 +43,11 @@ func shareLabel(name, label string) string {
 }
 
 // sharedPlace names the folder of a share, or the directory of a login.
-func sharedPlace(g api.Guest) string {
+func sharedPlace(g api.Guest, titles folderTitles) string {
 	if g.Path == "" && !g.Gone {
-		return g.Folder
+		return titles.of(g.Folder)
 	}
-	return linkTarget(g)
+	return linkTarget(g, titles)
 }
 
 func usesSite(g api.Guest) bool {
@@ -63,12 +63,12 @@ func rightsLabel(g api.Guest) string {
 }
 
 // kindLabel says how a share is used, and what a link leads to.
-func kindLabel(g api.Guest) string {
+func kindLabel(g api.Guest, titles folderTitles) string {
 	switch {
 	case g.Kind == api.ShareKindDevice:
 		return "device"
-	case g.Kind == api.ShareKindLogin && sharedPlace(g) != g.Folder:
-		return "WebDAV login for " + sharedPlace(g)
+	case g.Kind == api.ShareKindLogin && sharedPlace(g, titles) != titles.of(g.Folder):
+		return "WebDAV login for " + sharedPlace(g, titles)
 	case g.Kind == api.ShareKindLogin:
 		return "WebDAV login"
 	case g.Kind != api.ShareKindLink:
@@ -76,7 +76,7 @@ func kindLabel(g api.Guest) string {
 	case g.Gone:
 		return "link to a deleted path"
 	}
-	label := "link to " + g.Folder + ":" + printable(string(g.Path))
+	label := "link to " + titles.of(g.Folder) + ":" + printable(string(g.Path))
 	if g.Revision != 0 {
 		label += fmt.Sprintf("@%d", g.Revision)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
 // minPollInterval is the minimum time between successive status requests.
@@ -128,7 +129,6 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 		return st, api.Errorf(api.CodeFailed, "status: folder %q is not on this machine", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Unsubscribed = nil
-	st.UnsubscribedTitles = nil
 	st.Alerts = slices.DeleteFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Folder != "" && a.Cause.Folder != o.folder })
 	return st, nil
 }
@@ -324,8 +324,12 @@ func writeUnsubscribed(w *strings.Builder, st api.Status) {
 	for _, name := range st.Unsubscribed {
 		titles = append(titles, cmp.Or(st.UnsubscribedTitles[name], name))
 	}
-	fmt.Fprintf(w, "\nfolders not on this machine: %s; add one with: lockstep up --name %s PATH\n",
-		strings.Join(titles, ", "), st.Unsubscribed[0])
+	which := "one"
+	if !spelling.Same(titles[0], st.Unsubscribed[0]) { // The name alone would not tell which folder is meant.
+		which = titles[0]
+	}
+	fmt.Fprintf(w, "\nfolders not on this machine: %s; add %s with: lockstep up --name %s PATH\n",
+		strings.Join(titles, ", "), which, st.Unsubscribed[0])
 }
 
 // writeFolderDetails lists a folder's blocked, held and local-only changes.

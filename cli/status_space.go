@@ -27,8 +27,10 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 		return printJSON(a.out.stdout, s)
 	}
 	defer a.out.notice(s.Warning)
+	titles := titlesOf(ctx, svc)
+	titles.addRemoved(ctx, svc)
 	var text strings.Builder
-	if err := writeUsage(&text, s); err != nil {
+	if err := writeUsage(&text, s, titles); err != nil {
 		return err
 	}
 	for _, advice := range s.Advice {
@@ -44,12 +46,12 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 }
 
 // writeUsage says what each folder takes on this machine, and what else does.
-func writeUsage(w *strings.Builder, s api.Space) error {
+func writeUsage(w *strings.Builder, s api.Space, titles folderTitles) error {
 	t := newTable("FOLDER", "CURRENT FILES", "THEIR STORED COPY", "OLDER VERSIONS", "TOTAL HERE")
 	t.right = map[int]bool{1: true, 2: true, 3: true, 4: true}
 	anyRemoved := false
 	for _, f := range s.Folders {
-		name := f.Name
+		name := titles.of(f.Name)
 		if f.Removed {
 			name += " (removed)"
 			anyRemoved = true

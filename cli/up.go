@@ -668,23 +668,24 @@ func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 			return nil // the daemon is stopping and reports its own error
 		}
 		for _, f := range st.Folders {
+			title := cmp.Or(f.Title, f.Name)
 			switch verdict := summary.Folder(f, st.Cluster, time.Time{})[0]; {
 			case f.Name != u.Name:
 			case f.State == api.StateHalted:
-				return u.printLine("%s is halted: %s", f.Name, oneLine(f.Error))
+				return u.printLine("%s is halted: %s", title, oneLine(f.Error))
 			case st.Cluster.Superseded != "", verdict.Is(reason.FolderSplit):
-				return u.printLine("%s: %s", f.Name, printable(st.Cluster.Notice))
+				return u.printLine("%s: %s", title, printable(st.Cluster.Notice))
 			case f.State == api.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
-				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))
+				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", title, plural(uint64(len(f.Blocked)), "path", "paths"))
 			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted), verdict.Is(reason.UpgradeThisNode), verdict.Is(reason.UpgradeOtherNodes):
-				return u.printLine("%s: %s", f.Name, printable(f.Summary))
+				return u.printLine("%s: %s", title, printable(f.Summary))
 			case f.State == api.StatePaused:
-				return u.printLine("%s: %s", f.Name, printable(f.Summary))
+				return u.printLine("%s: %s", title, printable(f.Summary))
 			case !summary.IsInSync(verdict):
 			case f.HeadRevision == 0:
-				return u.printLine("%s is empty; files that you add to %s will be synced", f.Name, printable(f.Path))
+				return u.printLine("%s is empty; files that you add to %s will be synced", title, printable(f.Path))
 			default:
-				return u.printLine("%s: in sync at revision %s: %s, %s", f.Name, count(f.HeadRevision), plural(f.Files, "file", "files"), size(int64(f.Bytes)))
+				return u.printLine("%s: in sync at revision %s: %s, %s", title, count(f.HeadRevision), plural(f.Files, "file", "files"), size(int64(f.Bytes)))
 			}
 		}
 		select {

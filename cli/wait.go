@@ -98,12 +98,14 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 	if len(res.Folders) == 0 {
 		fmt.Fprintln(a.out.stderr, "this machine has no folders; add one with `lockstep folder add PATH`")
 	}
+	titles := titlesOf(ctx, svc)
 	for _, f := range res.Folders {
-		if _, err := fmt.Fprintf(a.out.stdout, "%s: %s (%s)\n", f.Name, waitOutcome(f, r.All), seconds(res.ElapsedS)); err != nil {
+		title := titles.of(f.Name)
+		if _, err := fmt.Fprintf(a.out.stdout, "%s: %s (%s)\n", title, waitOutcome(f, r.All), seconds(res.ElapsedS)); err != nil {
 			return err
 		}
 		if f.Replication != nil {
-			fmt.Fprintf(a.out.stdout, "%s: %s\n", f.Name, f.Replication.Summary)
+			fmt.Fprintf(a.out.stdout, "%s: %s\n", title, f.Replication.Summary)
 		}
 	}
 	return nil
