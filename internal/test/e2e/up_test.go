@@ -164,10 +164,10 @@ func TestUpAndJoin(t *testing.T) {
 	if !strings.HasSuffix(line, " --name my-files ~/'My Files'") {
 		t.Errorf("unexpected join command: %s", line)
 	}
-	waitLine(t, ctx, out, "my-files: in sync at revision 1: 1 file, 5 B")
+	waitLine(t, ctx, out, "My Files: in sync at revision 1: 1 file, 5 B")
 
 	got, stopLaptop := laptop.start(t, ctx, line+" --node-name laptop --listen 127.0.0.1:0")
-	waitLine(t, ctx, got, "my-files: in sync at revision 1: 1 file, 5 B")
+	waitLine(t, ctx, got, "My Files: in sync at revision 1: 1 file, 5 B")
 	if b, err := os.ReadFile(filepath.Join(laptop.dir, "My Files", "a.txt")); err != nil || string(b) != "hello" {
 		t.Errorf("synced file = %q, %v; want hello", b, err)
 	}
