@@ -232,13 +232,14 @@ func (p *localPlanner) committedAt(at *site, l entry.Location) entry.Version {
 
 // identify sets at.old.
 func (p *localPlanner) identify(at *site, st vfs.Stat) {
-	old, stable := at.occupant, true
+	old := at.occupant
+	var wait Reason
 	if !p.ReceiveOnly {
-		old, stable = p.matcher.match(at.path, st, at.occupant)
+		old, wait = p.matcher.match(at.path, st, at.occupant, p.Now)
 	}
 	switch {
-	case !stable:
-		at.wait = Unstable
+	case wait != 0:
+		at.wait = wait
 	case old.Kind == KindOf(st) && p.byID[old.ID] == nil:
 		at.old = old
 		p.byID[old.ID] = at

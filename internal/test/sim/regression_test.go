@@ -369,3 +369,24 @@ func mergeEditAndReviveFile(w *world) {
 	w.healNetwork()
 	w.converge()
 }
+
+// Without birth times, a file that is edited and renamed counts as a new one. If its name looks like an editor's
+// backup, the removal of the old name waits. Both must still be one revision, because the machine may not return.
+// This is reduced from seed 20819023 of TestWithoutQuorum.
+func TestEditAndRenameToBackupNameIsOneRevision(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 2, func(w *world) {
+		u := newUser(w.machines[0])
+		w.users = append(w.users, u)
+		w.must(u.write("plan", "one"))
+		w.converge()
+		time.Sleep(time.Minute)
+		before := w.head().Revision
+		w.must(errors.Join(u.write("plan", "three"), u.rename("plan", "plan-2")))
+		time.Sleep(time.Minute)
+		w.converge()
+		if added := w.head().Revision - before; added != 1 {
+			w.failf("the rename took %d revisions", added)
+		}
+	})
+}
