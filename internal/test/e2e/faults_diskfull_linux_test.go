@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -77,6 +78,11 @@ func setupDiskFull(ctx context.Context, f *faultRunner, what string, p fullTarge
 		if err := fill(); err != nil {
 			return err
 		}
+		if p.name == "folder" {
+			if err := f.sendBacklog(ctx, f.c.Nodes[1], a); err != nil {
+				return err
+			}
+		}
 		notice, missed := f.waitDiskFull(ctx, a, p.wantStatus)
 		if missed == nil {
 			wantText := []string{"a disk is full;|a disk is full:|no space left on device"} // Running out of inodes also gives ENOSPC.
@@ -113,6 +119,26 @@ func setupDiskFull(ctx context.Context, f *faultRunner, what string, p fullTarge
 		}
 		return missed
 	}
+}
+
+// sendBacklog makes the effect of a full disk last. The writers may delete the few paths that are blocked, and status
+// then has nothing to report. So from writes files that they leave alone, and this waits until to has failed on them.
+func (f *faultRunner) sendBacklog(ctx context.Context, from, to *harness.Node) error {
+	dir := fmt.Sprint("0-backlog-", time.Now().UnixNano()) // It comes first in the list of blocked paths.
+	for i := range 50 {
+		writeFile(f.t, from, fmt.Sprint(dir, "/", i), bytes.Repeat([]byte("x"), 64<<10))
+	}
+	isBacklog := func(b api.BlockedPath) bool { return strings.HasPrefix(b.Path, dir) }
+	return harness.Until(ctx, "the backlog to be blocked", func() error {
+		if !to.Running() {
+			return nil
+		}
+		st, err := to.Folder(ctx, folderName)
+		if err == nil && st.State != api.StateHalted && !slices.ContainsFunc(st.Blocked, isBacklog) {
+			return fmt.Errorf("status is %q", st.Summary)
+		}
+		return err
+	})
 }
 
 // diskFullTimeout is how long to wait for a node to hit the full disk before the round counts
