@@ -45,46 +45,38 @@ func newMatcher(synced Synced, local Local, paths []id.Path) *matcher {
 }
 
 // match returns the record of what is at path, or zero if it is new. occupant is the record with that
-// path's location. wait is set if it is too early to tell. now is in Unix nanoseconds.
-func (m *matcher) match(path id.Path, st vfs.Stat, occupant Record, now int64) (_ Record, wait Reason) {
+// path's location. ok is false if a directory was seen in two places.
+func (m *matcher) match(path id.Path, st vfs.Stat, occupant Record) (_ Record, ok bool) {
 	if occupant.Kind != KindOf(st) {
 		occupant = Record{} // An entry never changes its kind.
 	} else if occupant.Stat.Ino == st.Ino {
-		return occupant, 0
+		return occupant, true
 	}
 	if m.missing != nil && !occupant.Exists() { // The filesystem has no inode numbers.
-		return m.byAppearance(path, st), 0
+		return m.byAppearance(path, st), true
 	}
 	source := m.byInode(st)
 	switch {
 	case st.Kind != vfs.Dir && occupant.Exists():
 		// Another file has taken the name. That is how editors save, so it is an edit, except in a swap.
 		if source.Exists() && m.isSwapped(source) {
-			return source, 0
+			return source, true
 		}
 	case st.Kind != vfs.Dir:
 		// The name is new. If the old name still has a file, this one is a hard link or the backup that an
 		// editor has made, and the ID stays with the old name.
 		if source.Exists() && m.atHome(source).Kind != st.Kind && m.isSameFile(source, path, st) {
-			return source, 0
-		}
-		// Without a birth time, a file that was also edited counts as new. It waits as long as the removal of its
-		// old name does, so that the two are committed together.
-		if m.isBeingSaved(source, now) && m.local.Born(path) == 0 {
-			return Record{}, Saving
+			return source, true
 		}
 	case source.Exists() && m.isSameDir(source, path, occupant.Exists()):
 		// The disk is not a snapshot, so a directory that is being moved can appear at both ends.
 		seenTwice := m.atHome(source).Ino == st.Ino && m.home(source) != path
-		if seenTwice {
-			return source, Unstable
-		}
-		return source, 0
+		return source, !seenTwice
 	case occupant.Exists() && m.movedTo(occupant) != "":
 		// The occupant has taken its ID elsewhere, and a new directory has its name.
-		return Record{}, 0
+		return Record{}, true
 	}
-	return occupant, 0
+	return occupant, true
 }
 
 func (m *matcher) byInode(st vfs.Stat) Record {
@@ -282,6 +274,9 @@ func (m *matcher) isBeingSaved(r Record, now int64) bool {
 		backup = home + "~" // This name is often ignored, and then it is not reported.
 	}
 	st := m.local.Stat(backup)
+	if !unmodified(r, st) {
+		return false // Editors do not write to their backups, and after a write the ctime does not date the rename.
+	}
 	justRenamed := st.Ino == r.Stat.Ino && max(now-st.CTime, st.CTime-now) < saveWindow
 	if !justRenamed || m.atHome(r).Kind != vfs.Absent {
 		return false

@@ -232,14 +232,13 @@ func (p *localPlanner) committedAt(at *site, l entry.Location) entry.Version {
 
 // identify sets at.old.
 func (p *localPlanner) identify(at *site, st vfs.Stat) {
-	old := at.occupant
-	var wait Reason
+	old, stable := at.occupant, true
 	if !p.ReceiveOnly {
-		old, wait = p.matcher.match(at.path, st, at.occupant, p.Now)
+		old, stable = p.matcher.match(at.path, st, at.occupant)
 	}
 	switch {
-	case wait != 0:
-		at.wait = wait
+	case !stable:
+		at.wait = Unstable
 	case old.Kind == KindOf(st) && p.byID[old.ID] == nil:
 		at.old = old
 		p.byID[old.ID] = at

@@ -370,8 +370,8 @@ func mergeEditAndReviveFile(w *world) {
 	w.converge()
 }
 
-// Without birth times, a file that is edited and renamed counts as a new one. If its name looks like an editor's
-// backup, the removal of the old name waits. Both must still be one revision, because the machine may not return.
+// Without birth times, a file that is edited and renamed counts as a new one. Even if its name looks like an
+// editor's backup, the removal of the old name must not lag behind, because the machine may not return.
 // This is reduced from seed 20819023 of TestWithoutQuorum.
 func TestEditAndRenameToBackupNameIsOneRevision(t *testing.T) {
 	t.Parallel()
@@ -388,5 +388,25 @@ func TestEditAndRenameToBackupNameIsOneRevision(t *testing.T) {
 		if added := w.head().Revision - before; added != 1 {
 			w.failf("the rename took %d revisions", added)
 		}
+	})
+}
+
+// Each write renews a file's ctime, which must not make it look like a fresh backup for ever.
+func TestRenamedFileSyncsWhileItIsWritten(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 2, func(w *world) {
+		u := newUser(w.machines[0])
+		w.users = append(w.users, u)
+		w.must(u.write("log", "one"))
+		w.converge()
+		w.must(u.rename("log", "log.1"))
+		for i := range 200 {
+			w.must(u.write("log.1", fmt.Sprint("line ", i)))
+			time.Sleep(300 * time.Millisecond)
+		}
+		if names := slices.Sorted(maps.Keys(w.machines[1].tree())); !slices.Equal(names, []string{"log.1"}) {
+			w.failf("the other machine has %q", names)
+		}
+		w.converge()
 	})
 }
