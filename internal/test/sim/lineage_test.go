@@ -105,6 +105,8 @@ type lineage struct {
 	vacated map[id.Path]bool
 	disks   map[*machine]map[id.Path]sighting
 	faults  []string
+	// beforeLoss has the last sightings that forgetDisk has dropped.
+	beforeLoss map[*machine]map[id.Path]sighting
 	// conflicts and revisions are the numbers of the last ones that were checked. Which documents were
 	// contested at their time has since been forgotten.
 	conflicts uint64
@@ -115,22 +117,28 @@ func newLineage(w *world) *lineage {
 	return &lineage{
 		w: w, saves: map[string]*save{}, actedOn: map[placed]bool{}, contested: map[document]bool{},
 		overwritten: map[*save]bool{}, vacated: map[id.Path]bool{}, disks: map[*machine]map[id.Path]sighting{},
+		beforeLoss: map[*machine]map[id.Path]sighting{},
 	}
 }
 
 // act records that m's user is about to change p, and returns the save that is there. The caller holds l.mu.
 func (l *lineage) act(m *machine, p id.Path) *save {
-	text, _ := read(m.disk.Root(), p)
-	state := placed{p, l.saves[text]}
+	text, exists := read(m.disk.Root(), p)
+	seen := l.saves[text]
+	state := placed{p, seen}
+	if isTorn := exists && seen == nil && m.lostPower; isTorn {
+		// The change still competes with other changes to the save that the power loss has damaged.
+		state.save = l.beforeLoss[m][p].save
+	}
 	if l.actedOn[state] || l.overwritten[state.save] {
 		l.contested[documentAt(p)] = true
 	}
-	if m.interrupted && l.mayHaveInstalled(m, state.save) {
+	if m.interrupted && l.mayHaveInstalled(m, seen) {
 		l.contested[documentAt(p)] = true
-		state.save.unrecorded = true
+		seen.unrecorded = true
 	}
 	l.actedOn[state] = true
-	return state.save
+	return seen
 }
 
 // mayHaveInstalled reports whether m's node, rather than its user, may have put s on the disk.
@@ -181,6 +189,9 @@ func (l *lineage) isContested(d document) bool {
 func (l *lineage) forgetDisk(m *machine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if len(l.disks[m]) > 0 {
+		l.beforeLoss[m] = l.disks[m]
+	}
 	delete(l.disks, m)
 }
 

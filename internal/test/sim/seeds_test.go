@@ -32,7 +32,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 // These seeds of TestWithoutQuorum have found faults.
 func TestOutagesThatFoundFaults(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
-	for _, seed := range []uint64{10114, 10141, 10186, 10303, 20819023} {
+	for _, seed := range []uint64{10114, 10141, 10186, 10303, 20819023, 20819170} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			simulate(t, seed, 5, func(w *world) { newOutage(w).run() })
