@@ -125,16 +125,22 @@ func setupDiskFull(ctx context.Context, f *faultRunner, what string, p fullTarge
 // then has nothing to report. So from writes files that they leave alone, and this waits until to has failed on them.
 func (f *faultRunner) sendBacklog(ctx context.Context, from, to *harness.Node) error {
 	dir := fmt.Sprint("0-backlog-", time.Now().UnixNano()) // It comes first in the list of blocked paths.
-	for i := range 50 {
-		writeFile(f.t, from, fmt.Sprint(dir, "/", i), bytes.Repeat([]byte("x"), 64<<10))
-	}
+	sent := 0
 	isBacklog := func(b api.BlockedPath) bool { return strings.HasPrefix(b.Path, dir) }
 	return harness.Until(ctx, "the backlog to be blocked", func() error {
 		if !to.Running() {
 			return nil
 		}
+		// The writers may have freed enough room for all that was sent so far.
+		if arrived, _ := os.ReadDir(filepath.Join(to.Tree, dir)); len(arrived) == sent {
+			for range 50 {
+				writeFile(f.t, from, fmt.Sprint(dir, "/", sent), bytes.Repeat([]byte("x"), 64<<10))
+				sent++
+			}
+		}
 		st, err := to.Folder(ctx, folderName)
-		if err == nil && st.State != api.StateHalted && !slices.ContainsFunc(st.Blocked, isBacklog) {
+		hasStopped := st.State == api.StateHalted || st.Error != ""
+		if err == nil && !hasStopped && !slices.ContainsFunc(st.Blocked, isBacklog) {
 			return fmt.Errorf("status is %q", st.Summary)
 		}
 		return err
