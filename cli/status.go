@@ -80,7 +80,10 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 	if err != nil {
 		return err
 	}
-	show := func(st api.Status) error { return showStatus(a.out, st) }
+	show := func(st api.Status) error {
+		warnOfOtherVersion(a, st.Node.Version)
+		return showStatus(a.out, st)
+	}
 	if o.watch {
 		show = statusWatcher(a)
 	}
@@ -116,6 +119,15 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		case <-time.After(minPollInterval):
 		}
 	}
+}
+
+// warnOfOtherVersion tells someone who has replaced the program that the previous one is still running.
+func warnOfOtherVersion(a *app, running string) {
+	if a.out.json || running == a.node.Version {
+		return
+	}
+	fmt.Fprintf(a.out.stderr, "warning: this is version %s, but the daemon runs %s\n", a.node.Version, printable(running))
+	fmt.Fprintln(a.out.stderr, render.HintRestart)
 }
 
 // filter restricts st to the folder named on the command line, if any.

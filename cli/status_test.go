@@ -112,3 +112,17 @@ func TestStatusFolderFilter(t *testing.T) {
 	w.run(t, 0, "status", "docs:")
 	w.run(t, 1, "status", "music")
 }
+
+func TestStatusSuggestsRestartAfterUpgrade(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	for version, wantHint := range map[string]bool{"1.2.2": true, w.Node.Version: false} {
+		api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
+			return api.Status{Node: api.NodeStatus{Version: version}}, nil
+		})
+		w.run(t, 0, "status")
+		if hasHint := strings.Contains(w.err.String(), "`lockstep restart`"); hasHint != wantHint {
+			t.Errorf("daemon of version %s: stderr %q", version, w.err.String())
+		}
+	}
+}
