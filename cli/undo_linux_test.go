@@ -25,6 +25,8 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 		{"undo docs", "n", "2 deleted"},
 		{"undo docs", "y", "Undo revision 7"},
 		{"undo docs --yes", "", ""},
+		{"folder destroy docs", "n", "backup"},
+		{"folder destroy docs --yes", "", ""},
 	} {
 		w := newFixture(t)
 		done := false
@@ -52,6 +54,10 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 		api.OpNodeRemove.Handle(w.fake, func(_ context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
 			done = !r.DryRun
 			return api.NodeRemoveResult{Name: r.Name, DryRun: r.DryRun}, nil
+		})
+		api.OpFolderDestroy.Handle(w.fake, func(_ context.Context, r api.RemovedFolderRequest) (api.RemovedFolder, error) {
+			done = !r.DryRun
+			return api.RemovedFolder{Name: r.Name}, nil
 		})
 		s := newScreen(t, 80)
 		w.In = s.tty

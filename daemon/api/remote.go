@@ -12,12 +12,12 @@ var (
 	// OpRemoteAdd replaces the credentials if the node already has this remote.
 	OpRemoteAdd = unary[RemoteAddRequest, RemoteAddResult](Operation{
 		Name: "remote/add", Timeout: storeTimeout,
-		Summary: "Check access to a bucket and make this node its writer",
+		Summary: "Check access to a remote and make this node its writer",
 	})
 	// OpRemoteRemove leaves the bucket's objects in place.
 	OpRemoteRemove = unary[RemoteRemoveRequest, RemoteRemoveResult](Operation{
 		Name: "remote/rm", Timeout: scanTimeout,
-		Summary: "Stop using a bucket that this node writes",
+		Summary: "Stop using a remote that this node writes",
 	})
 )
 

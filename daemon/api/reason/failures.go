@@ -253,7 +253,7 @@ var (
 	RemoveNotLocal = failure("remove_not_local", ClassFailed,
 		"use --everywhere to remove it from all machines")
 	HistoryNotMoved = failure("history_not_moved", ClassFailed,
-		"free space there, wait until another machine or a bucket has the history, "+
+		"free space there, wait until another machine or a remote has the history, "+
 			"or use --everywhere if no machine needs the folder")
 	DirectoryNotMoved = failure("directory_not_moved", ClassFailed,
 		"move the directory first; this command only records its new location")
@@ -285,7 +285,7 @@ var (
 	HolderBehind = failure("holder_behind", ClassFailed,
 		"try again when `lockstep status` shows that the history of {folder} is stored there")
 	FewerCopies = failure("fewer_copies", ClassFailed,
-		"add a machine or a bucket first, or accept that with --yes")
+		"add a machine or a remote first, or accept that with --yes")
 	SendOnlySelection = failure("send_only_selection", ClassFailed,
 		"run `lockstep folder set {folder} mode=both` first")
 	FreeUnfinished = failure("free_unfinished", ClassFailed,
