@@ -107,6 +107,8 @@ func (u *user) start(t *testing.T, ctx context.Context, line string) (out *syncB
 		}
 		if err := cmd.Wait(); err != nil {
 			t.Errorf("%q exited: %v\n%s%s", line, err, out, errs)
+		} else if t.Failed() {
+			t.Logf("%q printed:\n%s%s", line, out, errs)
 		}
 	})
 	t.Cleanup(stop)
