@@ -86,6 +86,8 @@ func (l *loop) finishFullScan(r scanResult) {
 	if l.pollingReason != "" {
 		l.nextFullScan = nextScan(now, l.w.opts.UnwatchedEvery, pollIntervalFactor*r.took)
 	}
+	// Count what the scan found first, or the folder would look in sync until the end of this round.
+	l.publishStatus()
 	l.w.mu.Lock()
 	l.w.status.LastScan = now
 	l.w.status.ScanTook = r.took
