@@ -403,6 +403,7 @@ func (l *loop) publishStatus() {
 	s.Backlog = l.machine.Len()
 	s.Dirty = s.Backlog + l.inFlight.size() + l.offered.size()
 	s.Scanning = l.fullScan != nil || len(l.moveScans) > 0 || len(l.imports) > 0 || l.machine.Imports() > 0
+	s.Incomplete = s.RescanPending || l.hasUnscannedMove(l.scans)
 	s.NextScan = l.nextFullScan
 }
 

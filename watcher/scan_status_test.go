@@ -6,6 +6,9 @@ import (
 	"os"
 	"sync"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // A finished scan with nothing dirty means "in sync", so its findings must be counted by then.
@@ -41,4 +44,67 @@ func statusAtEndOfScan(t *testing.T, o Options) (status Status) {
 		t.Fatal(err)
 	}
 	return status
+}
+
+func TestStatusIsIncompleteUntilMovedDirectoryIsScanned(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	x.followMoves = true
+	x.o.Settle.CloseAfter = testTimeout // Keep the batch whole on slow machines.
+	x.mkdir("old/sub")
+	x.write("old/sub/f", "1")
+	x.start()
+	x.must(x.stop())
+	x.must(os.Rename(x.path("old"), x.path("new")))
+	x.write("new/sub/f", "edited")
+
+	reached, resume := make(chan struct{}), make(chan struct{})
+	pause := sync.OnceFunc(func() {
+		close(reached)
+		<-resume
+	})
+	x.o.FS = func() (vfs.FS, error) {
+		f, err := vfs.OpenReal(x.root)
+		return pausingFS{f, "new/sub/f", pause}, err
+	}
+	x.run()
+	<-reached
+	if s := x.w.Status(); !s.Incomplete {
+		t.Errorf("before the edit is found: %+v", s)
+	}
+	close(resume)
+	x.flush()
+	if s := x.w.Status(); s.Incomplete {
+		t.Errorf("after the scan: %+v", s)
+	}
+}
+
+// pausingFS calls pause before it examines path.
+type pausingFS struct {
+	vfs.FS
+	path  id.Path
+	pause func()
+}
+
+func (f pausingFS) Lstat(p id.Path) (vfs.Stat, error) {
+	if p == f.path {
+		f.pause()
+	}
+	return f.FS.Lstat(p)
+}
+
+func TestStatusIsIncompleteAfterOverflow(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t).start()
+	x.inLoop(func(l *loop) {
+		l.handleOverflow()
+		l.publishStatus()
+		if s := x.w.Status(); !s.Incomplete {
+			t.Errorf("before the scan: %+v", s)
+		}
+	})
+	x.flush()
+	if s := x.w.Status(); s.Incomplete {
+		t.Errorf("after the scan: %+v", s)
+	}
 }

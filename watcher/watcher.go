@@ -148,6 +148,9 @@ type Status struct {
 	ScanTook      time.Duration // its duration, excluding waits
 	NextScan      time.Time
 	Entries       int // files, directories and symlinks found by that scan
+	// Incomplete is true while Dirty may lack changes, because events were lost or a moved
+	// directory has yet to be scanned. Periodic scans do not set it.
+	Incomplete bool
 }
 
 // Watcher watches one folder. Its methods are safe for concurrent use.

@@ -109,6 +109,8 @@ type Info struct {
 	LocalChanges int
 	// Unqueued counts those of LocalChanges that are still being read.
 	Unqueued int
+	// Incomplete is true while LocalChanges may lack changes that a rescan has yet to find.
+	Incomplete bool
 	// QueuedSaves counts this node's own proposals in the outbox.
 	QueuedSaves int
 	// Unsent has some of the paths that a guest's queued saves change, in byte order.
@@ -171,7 +173,7 @@ func (in *Inspector) Info() (Info, error) {
 	info := Info{
 		ID: in.ws.ID, Root: in.ws.Root, Mode: in.scope.mode(), Only: in.scope.only.String(),
 		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
-		LocalChanges: unqueued + s.queued + len(s.local.LocalOnly), Unqueued: unqueued,
+		LocalChanges: unqueued + s.queued + len(s.local.LocalOnly), Unqueued: unqueued, Incomplete: watch.Incomplete,
 		QueuedSaves: s.proposals, Unsent: s.unsent, Tentative: s.tentative,
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
 		PendingBytes: max(0, s.pulls.Bytes-in.puller.StagedBytes()), UnprotectedBytes: in.packer.PendingBytes(),

@@ -28,6 +28,8 @@ func State(in folder.Info, quorum bool) api.FolderState {
 		return api.StateScanning
 	case in.LocalChanges > left || in.PendingFiles > len(in.Blocked) || in.OnDisk < in.Head.Revision:
 		return api.StateSyncing
+	case in.Incomplete:
+		return api.StateScanning
 	case in.Tentative.CarriedSaves > 0:
 		return api.StateSyncing
 	}

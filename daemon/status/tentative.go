@@ -12,7 +12,7 @@ import (
 // tentative returns api.FolderStatus.Tentative for a running folder without a quorum. It is nil if the
 // folder has nobody to exchange saves with, and carries none.
 func (r *Reporter) tentative(e *folder.Engine, info folder.Info) *api.Tentative {
-	t := &api.Tentative{Scanning: info.Phase != folder.StateRunning, Unsaved: info.Unqueued}
+	t := &api.Tentative{Scanning: info.Phase != folder.StateRunning || info.Incomplete, Unsaved: info.Unqueued}
 	for _, state := range r.Exchange.Peers(info.ID) {
 		name := r.Cluster.Members.Name(state.Node)
 		h, _ := r.Cluster.Peers.Last(state.Node)
