@@ -300,7 +300,6 @@ func (l *loop) resetNotifier() {
 func (l *loop) handleOverflow() {
 	l.w.mu.Lock()
 	l.w.status.LastOverflow = time.Now()
-	l.w.status.RescanPending = true
 	l.w.mu.Unlock()
 	l.scheduleRebuild()
 }
@@ -310,6 +309,7 @@ func (l *loop) handleOverflow() {
 func (l *loop) scheduleRebuild() {
 	l.w.mu.Lock()
 	l.w.status.Overflows++
+	l.w.status.RescanPending = true
 	l.w.mu.Unlock()
 	l.barrier.clear()
 	if !l.rebuild {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -68,7 +69,11 @@ func TestStatusIsIncompleteUntilMovedDirectoryIsScanned(t *testing.T) {
 		return pausingFS{f, "new/sub/f", pause}, err
 	}
 	x.run()
-	<-reached
+	select {
+	case <-reached:
+	case <-time.After(testTimeout):
+		t.Error("the moved directory was not scanned")
+	}
 	if s := x.w.Status(); !s.Incomplete {
 		t.Errorf("before the edit is found: %+v", s)
 	}
@@ -93,11 +98,11 @@ func (f pausingFS) Lstat(p id.Path) (vfs.Stat, error) {
 	return f.FS.Lstat(p)
 }
 
-func TestStatusIsIncompleteAfterOverflow(t *testing.T) {
+func TestStatusIsIncompleteAfterLostEvents(t *testing.T) {
 	t.Parallel()
 	x := newFixture(t).start()
 	x.inLoop(func(l *loop) {
-		l.handleOverflow()
+		l.scheduleRebuild() // An overflow is only one of the causes.
 		l.publishStatus()
 		if s := x.w.Status(); !s.Incomplete {
 			t.Errorf("before the scan: %+v", s)

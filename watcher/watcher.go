@@ -138,7 +138,7 @@ type Status struct {
 	Why       string
 	Overflows uint64 // number of times events were lost
 	// LastOverflow is when the event queue last overflowed, or zero. RescanPending is true
-	// until the resulting scan finishes.
+	// from any loss of events until the resulting scan finishes.
 	LastOverflow  time.Time
 	RescanPending bool
 	Dirty         int // changed paths not yet processed
