@@ -260,7 +260,8 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 	if !rescue && durable {
 		info, err := engine.Inspect().Info()
 		uncommitted := info.LocalChanges + info.Tentative.CarriedSaves
-		rescue = err != nil || info.Phase != folder.StateRunning || uncommitted > 0 || m.needsRescue(f)
+		scanned := info.Phase == folder.StateRunning && !info.Incomplete
+		rescue = err != nil || !scanned || uncommitted > 0 || m.needsRescue(f)
 	}
 	if rescue {
 		if unreadable, err = engine.Content().Rescue(ctx); err == nil { // changes since the first pass
