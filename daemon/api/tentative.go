@@ -12,7 +12,7 @@ type Tentative struct {
 	OwnSaves     int      `json:"own_saves"`
 	CarriedSaves int      `json:"carried_saves"`
 	Authors      []string `json:"authors,omitempty"`
-	// Scanning is true until the folder has been scanned. Unsaved counts the changed paths that are
+	// Scanning is true until a first scan or a rescan ends. Unsaved counts the changed paths that are
 	// still being read, and Installing is true while saves of others are being written to the disk.
 	Scanning   bool `json:"scanning,omitempty"`
 	Unsaved    int  `json:"unsaved,omitempty"`

@@ -26,7 +26,7 @@ const (
 	eventCapacity = 8192
 	// observeInterval is the minimum time between snapshots.
 	observeInterval = 100 * time.Millisecond
-	// recheckInterval is the minimum time between snapshots that look for deleted blocked paths.
+	// recheckInterval is the minimum time between snapshots that look for changes without a signal.
 	recheckInterval = 2 * time.Second
 	// maxCommitEvents limits the commit events per folder and snapshot to the newest ones.
 	maxCommitEvents = 500
@@ -64,6 +64,8 @@ type snapshot struct {
 	folders map[id.Folder]folderSnapshot
 	// unsynced counts the blocked and local-only paths, except for those that are never synced.
 	unsynced int
+	// scanning is true if any folder is being scanned.
+	scanning bool
 	// heads covers all folders of the cluster, including those not on this node.
 	heads map[id.Folder]id.Revision
 }
@@ -77,7 +79,7 @@ type folderSnapshot struct {
 }
 
 // Run records events until ctx is done. It takes a snapshot only after a change is
-// signaled or while paths are blocked, so an idle node does no work.
+// signaled, during a scan or while paths are blocked, so an idle node does no work.
 func (o *Observer) Run(ctx context.Context) error {
 	applied, stopApplied := o.reporter.Machine.Watch()
 	defer stopApplied()
@@ -108,8 +110,9 @@ func (o *Observer) Run(ctx context.Context) error {
 		o.watchEngines(ctx)
 		// Deleting an uncommitted file signals no change, but taking a snapshot notices it. Peers
 		// would otherwise keep reporting the file. The delay allows 100 checked paths per second.
+		// A scan that finds nothing also ends without a signal.
 		var recheck <-chan time.Time
-		if cur.unsynced > 0 {
+		if cur.unsynced > 0 || cur.scanning {
 			recheck = time.After(max(recheckInterval, time.Duration(cur.unsynced)*time.Second/100))
 		}
 		select {
@@ -188,6 +191,7 @@ func (o *Observer) snapshot() (cur snapshot, err error) {
 			return cur, err
 		}
 		synced = synced && st.State == api.StateIdle
+		cur.scanning = cur.scanning || st.State == api.StateScanning
 		local := summary.LocalNode(st, "")
 		cur.unsynced += local.Blocked + local.LocalOnly
 		o.reporter.lag.update(f, st.HeadRevision, st.Nodes, time.Now())
