@@ -150,7 +150,7 @@ func readBatch(in io.Reader, header responseHeader, after uint64) (batch []*raft
 //
 // The sender's term shuts out every leader that may lack the entries, and so could overwrite them.
 func (r *Receiver) asLeaderlessFollower(ctx context.Context, senderTerm uint64, fn func(term uint64) error) error {
-	return r.Requests.Exclusively(ctx, func() error {
+	err := r.Requests.Exclusively(ctx, func() error {
 		var term uint64
 		// Raft handles heartbeats on other goroutines, and could store two terms in the wrong order.
 		err := r.Requests.WithoutHeartbeats(func() error {
@@ -169,6 +169,12 @@ func (r *Receiver) asLeaderlessFollower(ctx context.Context, senderTerm uint64, 
 		}
 		return fn(term)
 	})
+	if errors.Is(err, raftnet.ErrStopped) {
+		// The transport closes before Raft has finished, and Raft may still read the caller's snapshot.
+		// Wait out here, because closing the transport waits for WithoutHeartbeats.
+		<-r.Stopped
+	}
+	return err
 }
 
 // appendCommitted stores and commits entries that continue this node's committed ones. Raft keeps its own
@@ -250,13 +256,10 @@ func (r *Receiver) skipTrailingNoops(index uint64) uint64 {
 	return index
 }
 
-// handToRaft delivers a request, and returns only when Raft has finished with it or has stopped. It cannot
-// be canceled, because the caller would then let other requests in, and close data, too early.
+// handToRaft delivers a request, and returns only when Raft has finished with it or the transport is closed.
+// It cannot be canceled, because the caller would then let other requests in, and close data, too early.
 func (r *Receiver) handToRaft(request any, data io.Reader) error {
 	response, err := r.Requests.Call(context.Background(), request, data)
-	if errors.Is(err, raftnet.ErrStopped) {
-		<-r.Stopped // the transport closes before Raft has finished
-	}
 	if err != nil {
 		return err
 	}

@@ -183,11 +183,15 @@ func (i *Interceptor) respond(rpc raft.RPC, r raft.RPCResponse) {
 // Consumer implements raft.Transport.
 func (i *Interceptor) Consumer() <-chan raft.RPC { return i.out }
 
-// Close implements raft.WithClose. It also closes the underlying transport.
+// Close implements raft.WithClose. It also closes the underlying transport, and waits for a
+// running call of WithoutHeartbeats.
 func (i *Interceptor) Close() error {
 	i.once.Do(func() { close(i.stop) })
 	err := i.Transport.Close() // unblocks goroutines that are draining snapshots
 	i.done.Wait()
+	// Raft's shutdown does not wait for its heartbeat handler, which panics if the log is closed under it.
+	i.heartbeats <- struct{}{}
+	<-i.heartbeats
 	return err
 }
 
