@@ -217,9 +217,9 @@ func (n *node) fileCommand(name string, args []string) bool {
 	case "random":
 		data := make([]byte, value(strconv.Atoi(args[1])))
 		value(rand.NewChaCha8([32]byte{}).Read(data))
-		must(os.WriteFile(n.path(args[0]), data, 0o644))
+		withoutForks(func() { must(os.WriteFile(n.path(args[0]), data, 0o644)) })
 	case "append":
-		writeAndClose(value(os.OpenFile(n.path(args[0]), appendFlags, 0)), args[1])
+		withoutForks(func() { writeAndClose(value(os.OpenFile(n.path(args[0]), appendFlags, 0)), args[1]) })
 	case "open":
 		n.file = value(os.OpenFile(n.path(args[0]), appendFlags, 0))
 	case "close":
@@ -258,6 +258,14 @@ func (n *node) fileCommand(name string, args []string) bool {
 
 const appendFlags = os.O_WRONLY | os.O_APPEND
 
+// withoutForks keeps other tests from starting programs during write. Until its exec, such a child
+// would keep the file open for writing, and waits skip open files.
+func withoutForks(write func()) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	write()
+}
+
 func writeAndClose(f *os.File, text string) {
 	_, err := f.WriteString(text)
 	must(errors.Join(err, f.Close()))
@@ -286,7 +294,7 @@ func (n *node) write(spec string) {
 	switch kind {
 	case "=":
 		n.cluster.digest([]byte(text))
-		must(os.WriteFile(p, []byte(text), 0o644))
+		withoutForks(func() { must(os.WriteFile(p, []byte(text), 0o644)) })
 	case "->":
 		// An existing link is replaced atomically.
 		must(os.Symlink(text, n.path("../link")))
