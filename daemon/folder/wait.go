@@ -81,9 +81,10 @@ func (e *Engine) Capture(ctx context.Context) error {
 	if err := e.board.running(ctx); err != nil {
 		return err
 	}
-	// The contents of a moved directory are compared only after its move is queued.
+	// The contents of a moved directory are compared only after its move is queued, and a file that
+	// changes while it is read has to be read again. The limit keeps a constant writer from holding the wait.
 	for range 4 {
-		rescans := e.board.get().local.Rescans
+		restarts := e.board.get().local.Restarts
 		// Events may be late or lost, so only a scan finds all that is on disk now.
 		if err := e.watch.Flush(ctx); err != nil {
 			return err
@@ -100,7 +101,7 @@ func (e *Engine) Capture(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if e.board.get().local.Rescans == rescans {
+		if e.board.get().local.Restarts == restarts {
 			return nil
 		}
 	}

@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -132,6 +133,37 @@ func TestWaitIncludesWriteDuringHashing(t *testing.T) {
 		a.flush(t.Context())
 		c.checkConverged()
 	})
+}
+
+// A later report of a file must not end a wait for the earlier one, which was never queued.
+func TestWaitIncludesFileThatIsReportedAgain(t *testing.T) {
+	for name, tc := range map[string]struct{ before, during string }{
+		"scan":           {before: "append d/large more; "},
+		"edit":           {during: "append d/large more; "},
+		"replacement":    {during: createLarge("d/large") + "; "},
+		"rename":         {during: "mv d/large d/large2; "},
+		"renamed parent": {during: "mv d d2; "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, func(c *cluster) {
+				const pause = 300 * time.Millisecond // The outcome must be the same however far the waits come.
+				c.run("given d/", "b: stop")
+				a := c.node("a")
+				resume := a.stallReads("d/large", time.Hour)
+				c.run("a: " + createLarge("d/large") + "; await why d/large hashing; " + tc.before + "nowait")
+				flushed := make(chan error, 1)
+				go func() { flushed <- a.engine.Flush(t.Context()) }()
+				time.Sleep(pause)
+				c.run("a: " + tc.during + "nowait")
+				ctx, cancel := context.WithTimeout(t.Context(), pause)
+				defer cancel()
+				_ = a.engine.Capture(ctx) // Another wait scans the folder, and gives up.
+				resume()
+				must(<-flushed)
+				require(len(c.headTree()) == 2, "the wait ended before the file was committed")
+			})
+		})
+	}
 }
 
 func TestContinuouslyWrittenFile(t *testing.T) {

@@ -134,6 +134,7 @@ func (in *Ingester) Add(b watcher.Batch) {
 			old.next = &item{Dirty: d, batch: in.batch}
 			continue
 		default:
+			in.noteRestart(old)
 			in.drop(old)
 		}
 		if in.reserved.Contains(d.Path) {
@@ -190,6 +191,14 @@ func (in *Ingester) drop(it *item) {
 	in.parkedChanged = in.parkedChanged || it.state == parked
 	delete(in.items, it.Path)
 	delete(in.active, it.Path)
+}
+
+// noteRestart records that a later report takes over from it; see Status.Restarts. Nobody waits for a
+// parked path, and the watcher's Flush follows the paths of an unacknowledged batch by itself.
+func (in *Ingester) noteRestart(it *item) {
+	if it.state != parked && !in.isInBatch(it) {
+		in.status.Restarts++
+	}
 }
 
 // release gives up the stored chunks of a reading, unless a record refers to them.
@@ -308,6 +317,7 @@ func (in *Ingester) finishReading(r *reading, large bool) {
 		in.release(r)
 	case it.next != nil && !succeeded:
 		in.release(r)
+		in.noteRestart(it)
 		in.admit(it.next)
 	case !r.attempted:
 		in.release(r)
@@ -379,10 +389,11 @@ func (in *Ingester) Close() {
 type Status struct {
 	// Active counts the paths that are on their way to the outbox.
 	Active int
-	// Received is the number of the newest batch. All paths up to the batch Handled are queued or parked.
+	// Received is the number of the newest batch. All paths up to the batch Handled are queued, parked
+	// or counted in Restarts.
 	Received, Handled uint64
-	// Rescans counts the times that a subtree was given back to the watcher.
-	Rescans uint64
+	// Restarts counts the times that a path or a subtree was left to a later batch.
+	Restarts uint64
 	// Rechecking is true if the parked paths are due to be examined.
 	Rechecking bool
 	// Unreadable, LocalOnly and Held have the parked paths. A deleted tree is listed by its root.

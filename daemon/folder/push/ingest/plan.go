@@ -295,7 +295,7 @@ func (p *pass) followUp() {
 		case inBatch && it.MovedFrom != "": // The watcher scans it in the background.
 		case u.Old.Kind == entry.Dir && movedOrReplaced:
 			in.watch.RecheckTree(u.Path) // The records of its contents are only a guess.
-			in.status.Rescans++
+			in.status.Restarts++
 		case !inBatch && !entry.OnlyDirTime(u.Old.Entry, u.New.Entry):
 			in.watch.Recheck(u.Path)
 		}
@@ -343,11 +343,15 @@ func (p *pass) advanceItem(it *item) {
 	}
 	switch {
 	case it.next != nil:
+		in.noteRestart(it)
 		in.drop(it)
 		in.admit(it.next)
 	case p.disk.errs[it.Path] != nil:
 		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, p.disk.errs[it.Path]))
 	case wait == 0:
+		if st.Kind != it.Stat.Kind { // It may have been renamed.
+			in.noteRestart(it)
+		}
 		in.drop(it)
 		if p.disk.superseded[it.Path] {
 			in.watch.Changed(it.Path)
@@ -356,6 +360,7 @@ func (p *pass) advanceItem(it *item) {
 		!unchanged && it.Stat.Kind != vfs.Dir,
 		wait == reconcile.Unread && it.state != parked:
 		// The report is out of date, so the path has to settle again.
+		in.noteRestart(it)
 		in.drop(it)
 		in.watch.Requeue(it.Path)
 	case wait == reconcile.Unread: // It was parked, and may be readable or released by now.
