@@ -16,16 +16,11 @@ export LOCKSTEP_REQUIRE_S3=1 LOCKSTEP_REQUIRE_SSHD=1 LOCKSTEP_REQUIRE_PEBBLE=1
 
 readonly E2E=./internal/test/e2e
 
-# Without -run, these packages run only their smoke tests.
-readonly INTEGRATION_PACKAGES=("$E2E" ./daemon/node ./internal/test/scenario)
-
 # The extended end-to-end tests that .ci/run runs. .ci/soak runs the others.
 readonly GATE_TESTS=(
-  TestBrowserManageFoldersAndMachines TestBrowserHistory TestBrowserFiles TestFreeAndKeep TestBrowserAttacks
-  TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestKillDuringGC
-  TestMergeText TestLaggingNodePreservesLocalWrites
-  TestQuorumLossAndReturn TestRemovedNodeLosesAccess TestRecover TestBackupAndRestore TestUpgradeToLaterRelease
-  TestGitRepository TestNetworkNAT TestReachThroughRelay TestSyncWithoutQuorum
+  TestBrowserFiles TestBrowserAttacks TestRemovedNodeLosesAccess
+  TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestLaggingNodePreservesLocalWrites
+  TestQuorumLossAndReturn TestSyncWithoutQuorum TestBackupAndRestore
 )
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.

@@ -40,8 +40,7 @@ func Scale[T any](quick, extended T) T {
 }
 
 // DefaultToSmokeTests limits a slow package to the tests that match pattern, unless -run names others or the
-// extended suite is enabled. Call it from TestMain, and list the package under INTEGRATION_PACKAGES in
-// .ci/lib.sh. It parses the command line.
+// extended suite is enabled. Call it from TestMain. It parses the command line.
 func DefaultToSmokeTests(pattern string) {
 	flag.Parse()
 	selection := flag.Lookup("test.run")
