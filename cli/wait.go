@@ -22,8 +22,9 @@ func newWaitCommand(a *app) *cobra.Command {
 		Short: "Wait until local changes are committed and folders are in sync",
 		Long: `Wait until this machine's changes in FOLDER, or in all folders, are committed
 and stored in history, and this machine is up to date. You can then overwrite
-the files and still restore them. Files that are open for writing are not waited
-for, except SQLite databases that are between transactions or in WAL mode.
+the files and still restore them. Files that are still being written may be
+skipped with a warning, which does not affect the exit code. Open SQLite
+databases are waited for if they are between transactions or in WAL mode.
 
 Even with --all, this covers only this machine's changes and what the others
 have already committed, so run it on the machine where you edited.
@@ -89,6 +90,12 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 		fmt.Fprintln(a.out.stderr, "these paths are never synced:")
 		printPaths(a.out.stderr, res.Warnings)
 	}
+	for _, f := range res.Folders {
+		if len(f.Unsettled) > 0 {
+			fmt.Fprintln(a.out.stderr, "did not wait for these files; wait again once they are written:")
+			printPaths(a.out.stderr, f.Unsettled)
+		}
+	}
 	if len(res.Disconnected) > 0 {
 		fmt.Fprintf(a.out.stderr, "stopped waiting for machines that went offline: %s\n", strings.Join(res.Disconnected, ", "))
 	}
@@ -116,6 +123,9 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 func waitOutcome(f api.WaitFolder, all bool) string {
 	if len(f.Peers) > 0 {
 		outcome := "this machine's saves have reached " + strings.Join(f.Peers, ", ")
+		if len(f.Unsettled) > 0 {
+			outcome += ", except files that are still being written"
+		}
 		for _, n := range f.Nodes {
 			if n.Partial && slices.Contains(f.Peers, n.Name) {
 				outcome += "; " + render.Text(&reason.Reason{Code: reason.NodesPartial, Nodes: []string{n.Name}})
@@ -128,6 +138,9 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 	}
 	if f.Caveat != nil {
 		return fmt.Sprintf("revision %d is applied on this machine; %s", f.Revision, render.Text(f.Caveat))
+	}
+	if len(f.Unsettled) > 0 {
+		return fmt.Sprintf("local changes are committed as of revision %d, except files that are still being written", f.Revision)
 	}
 	if f.Skipped > 0 {
 		skipped := &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped}

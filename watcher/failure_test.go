@@ -170,7 +170,7 @@ func TestMissingRootIsNotADeletion(t *testing.T) {
 			os.RemoveAll(x.path("d"))
 			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
-			err := x.w.Flush(ctx)
+			_, err := x.w.Flush(ctx)
 			if !errors.Is(err, ErrRootMissing) && !errors.Is(err, ErrStopped) {
 				t.Errorf("Flush: %v", err)
 			}
@@ -216,7 +216,7 @@ func TestNeverStartsWithoutItsRoot(t *testing.T) {
 			if b, ok := <-w.Batches(); ok {
 				t.Errorf("reported %v", b)
 			}
-			if err := w.Flush(context.Background()); !errors.Is(err, ErrStopped) {
+			if _, err := w.Flush(context.Background()); !errors.Is(err, ErrStopped) {
 				t.Errorf("Flush: %v", err)
 			}
 		})
@@ -254,7 +254,7 @@ func TestFolderCannotBeOpenedForAWhile(t *testing.T) {
 	x.write("g", "1")
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	if err := x.w.Flush(ctx); !errors.Is(err, syscall.EMFILE) {
+	if _, err := x.w.Flush(ctx); !errors.Is(err, syscall.EMFILE) {
 		t.Errorf("Flush: %v", err)
 	}
 	broken.Store(false)

@@ -219,7 +219,7 @@ func (x *fixture) flush() {
 	x.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	if err := x.w.Flush(ctx); err != nil {
+	if _, err := x.w.Flush(ctx); err != nil {
 		x.t.Fatalf("Flush: %v", err)
 	}
 }

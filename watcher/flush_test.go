@@ -72,7 +72,8 @@ func (x *fixture) startFlush() <-chan error {
 	started := make(chan struct{})
 	go func() {
 		close(started)
-		c <- x.w.Flush(x.t.Context())
+		_, err := x.w.Flush(x.t.Context())
+		c <- err
 	}()
 	<-started
 	return c
@@ -109,7 +110,7 @@ func TestFlushWaitsUntilDone(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := x.w.Flush(ctx); err != context.Canceled {
+	if _, err := x.w.Flush(ctx); err != context.Canceled {
 		t.Errorf("canceled Flush: %v", err)
 	}
 	third.Done()

@@ -112,7 +112,7 @@ func TestUnmount(t *testing.T) {
 	if got := x.all(); len(got) > 0 {
 		t.Errorf("reported %v", got)
 	}
-	if err := x.w.Flush(context.Background()); !errors.Is(err, ErrStopped) {
+	if _, err := x.w.Flush(context.Background()); !errors.Is(err, ErrStopped) {
 		t.Errorf("Flush: %v", err)
 	}
 }

@@ -69,6 +69,7 @@ type flush struct {
 	mark  uint64
 	scan  uint64 // number of the latest scan at that time
 	since time.Time
+	open  *[]id.Path // set to the skipped files before done reports success
 	done  chan<- error
 	ctx   context.Context
 }
@@ -373,6 +374,7 @@ func (l *loop) completeFlushes() {
 		case l.hasUnscannedMove(f.scan), l.inFlight.includesUpTo(f.mark), l.offered.includesUpTo(f.mark), len(l.newlyBlocked) > 0, l.machine.Unfinished(f.mark, f.since):
 			kept = append(kept, f)
 		default:
+			*f.open = l.machine.DirtyUpTo(f.mark)
 			f.done <- nil
 		}
 	}

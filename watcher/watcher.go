@@ -290,9 +290,10 @@ func (w *Watcher) Scan(ctx context.Context, under id.Path) error {
 }
 
 // Flush scans the whole folder and waits until every change found so far has been delivered and
-// acknowledged. It does not wait for files that are open for writing; see Busy.
-func (w *Watcher) Flush(ctx context.Context) error {
-	return w.request(ctx, func(l *loop, done chan<- error) {
+// acknowledged. It does not wait for files that are open for writing, and returns those in byte order.
+func (w *Watcher) Flush(ctx context.Context) ([]id.Path, error) {
+	var open []id.Path
+	err := w.request(ctx, func(l *loop, done chan<- error) {
 		l.requestFullScan(func(err error) {
 			if err != nil {
 				done <- err
@@ -301,9 +302,13 @@ func (w *Watcher) Flush(ctx context.Context) error {
 			l.pollWriters()
 			now := time.Now()
 			l.machine.Expedite(now)
-			l.flushes = append(l.flushes, flush{mark: l.machine.Mark(), scan: l.scans, since: now, done: done, ctx: ctx})
+			l.flushes = append(l.flushes, flush{mark: l.machine.Mark(), scan: l.scans, since: now, open: &open, done: done, ctx: ctx})
 		})
 	})
+	if err != nil {
+		return nil, err // The loop may still write to open.
+	}
+	return open, nil
 }
 
 // request runs f on the loop and waits for its result.

@@ -437,8 +437,10 @@ type WaitFolder struct {
 	// Skipped counts remote changes that are not applied because the node is send-only.
 	Skipped int `json:"skipped"`
 	// InSync is true if every online, unpaused node holds the part of Revision that it receives,
-	// and Caveat is nil.
+	// Unsettled is empty and Caveat is nil.
 	InSync bool `json:"in_sync"`
+	// Unsettled lists local files that were not waited for, because they are still being written.
+	Unsettled []BlockedPath `json:"unsettled,omitempty"`
 	// Caveat is set if this node cannot tell whether there is a newer revision.
 	Caveat *reason.Reason `json:"caveat,omitempty"`
 	// Unsubscribed is true if this machine does not sync the folder, but has saved to it through a mount.

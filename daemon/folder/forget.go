@@ -43,7 +43,7 @@ type Forgetter struct {
 	inbox  *inbox
 	census *census
 	engine interface {
-		Wait(context.Context) (id.Revision, error)
+		Wait(context.Context) (WaitResult, error)
 		WaitFor(context.Context, id.Revision) error
 	}
 }

@@ -433,7 +433,7 @@ func (ts *Transactions) awaitEvents(ctx context.Context, tx *transaction) {
 	if !ts.isInPlace(tx) {
 		_ = ts.engine.Capture(ctx)
 	} else if ts.ws.Capabilities().NoCTime {
-		_ = ts.watch.Flush(ctx)
+		_, _ = ts.watch.Flush(ctx)
 	}
 }
 

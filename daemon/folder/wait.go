@@ -76,98 +76,134 @@ func (e *Engine) Submit(ctx context.Context, cmd command.Command) (meta.Outcome,
 }
 
 // Capture waits until the changes that are on disk now are in the outbox or wait for the user. It
-// needs no quorum, and skips files that are open for writing.
+// needs no quorum, and skips files that are open for writing or change whenever they are read.
 func (e *Engine) Capture(ctx context.Context) error {
+	_, err := e.CaptureSettled(ctx)
+	return err
+}
+
+// CaptureSettled is like Capture, and returns the paths that it skipped. Of several that keep
+// changing without being open, it returns only one.
+func (e *Engine) CaptureSettled(ctx context.Context) (unsettled []Blocked, err error) {
 	if err := e.board.running(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	// The contents of a moved directory are compared only after its move is queued, and a file that
 	// changes while it is read has to be read again. The limit keeps a constant writer from holding the wait.
+	skipped := map[id.Path]*reason.Reason{}
 	for range 4 {
 		restarts := e.board.get().local.Restarts
-		// Events may be late or lost, so only a scan finds all that is on disk now.
-		if err := e.watch.Flush(ctx); err != nil {
-			return err
-		}
-		// Paths that were delayed or parked get another chance. The loop also publishes before it answers,
-		// so the snapshot below counts the last batch of the flush.
-		if err := e.inbox.tell(ctx, func(l *loop) { l.ingester.Retry() }); err != nil {
-			return err
-		}
-		batch := e.board.get().local.Received
-		err := e.board.until(ctx, func(s snapshot) (bool, error) {
-			return s.local.Handled >= batch && !s.local.Rechecking, nil
-		})
+		open, err := e.captureOnce(ctx)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if e.board.get().local.Restarts == restarts {
-			return nil
+		clear(skipped)
+		for _, p := range open {
+			skipped[p] = reason.New(reason.PathOpen)
 		}
+		local := e.board.get().local
+		if local.Restarts == restarts {
+			break
+		}
+		skipped[local.LastRestart] = reason.New(reason.PathSettling)
 	}
-	return nil
+	return sorted(skipped), nil
+}
+
+// captureOnce scans the folder, and waits until the ingester has handled the result. It returns the
+// changed files that are open for writing.
+func (e *Engine) captureOnce(ctx context.Context) (open []id.Path, err error) {
+	// Events may be late or lost, so only a scan finds all that is on disk now.
+	open, err = e.watch.Flush(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// Paths that were delayed or parked get another chance. The loop also publishes before it answers,
+	// so the snapshot below counts the last batch of the flush.
+	if err := e.inbox.tell(ctx, func(l *loop) { l.ingester.Retry() }); err != nil {
+		return nil, err
+	}
+	batch := e.board.get().local.Received
+	return open, e.board.until(ctx, func(s snapshot) (bool, error) {
+		return s.local.Handled >= batch && !s.local.Rechecking, nil
+	})
 }
 
 // Flush is like Capture, and then waits until the changes are in this node's history.
 func (e *Engine) Flush(ctx context.Context) error {
+	_, err := e.flushSettled(ctx)
+	return err
+}
+
+func (e *Engine) flushSettled(ctx context.Context) ([]Blocked, error) {
 	for {
 		withdrawals := e.board.get().withdrawals
-		if err := e.Capture(ctx); err != nil {
-			return err
+		unsettled, err := e.CaptureSettled(ctx)
+		if err != nil {
+			return nil, err
 		}
 		if _, err := e.inbox.drain(ctx, func(*loop) error { return nil }); err != nil || e.opts.Guest == nil {
-			return err
+			return unsettled, err
 		}
 		if err := e.inbox.tell(ctx, func(*loop) {}); err != nil { // The loop publishes what it has collected.
-			return err
+			return nil, err
 		}
 		// The changes of a withdrawn save are local again, and have yet to be queued or reported.
 		if e.board.get().withdrawals == withdrawals {
-			return nil
+			return unsettled, nil
 		}
 	}
 }
 
-// Wait lets open transactions end, and calls Flush and then WaitFor with the head, which it returns.
-func (e *Engine) Wait(ctx context.Context) (id.Revision, error) {
+// WaitResult is what a successful Wait has reached.
+type WaitResult struct {
+	// Revision is the head that is on disk.
+	Revision id.Revision
+	// Unsettled lists paths whose local changes Revision may lack; see CaptureSettled.
+	Unsettled []Blocked
+}
+
+// Wait lets open transactions end, and calls Flush and then WaitFor with the head.
+func (e *Engine) Wait(ctx context.Context) (WaitResult, error) {
 	if err := e.board.running(ctx); err != nil {
-		return 0, err
+		return WaitResult{}, err
 	}
 	before := e.board.get()
-	revision, err := e.waitOnce(ctx)
+	reached, err := e.waitOnce(ctx)
 	if err != nil {
-		return revision, err
+		return WaitResult{}, err
 	}
 	// Catching up can reveal local changes. New files are not sent until the ignore files above them
 	// have arrived, and a file that is no longer tracked may count as new.
 	if len(before.pulls.NewIgnoreFiles) > 0 || e.board.get().untracked != before.untracked {
 		return e.waitOnce(ctx)
 	}
-	return revision, nil
+	return reached, nil
 }
 
-func (e *Engine) waitOnce(ctx context.Context) (id.Revision, error) {
+func (e *Engine) waitOnce(ctx context.Context) (WaitResult, error) {
 	transactionsEnded := func(s snapshot) (bool, error) { return len(s.reserved) == 0, blockedError(s.undiscarded) }
 	if err := e.board.until(ctx, transactionsEnded); err != nil {
-		return 0, err
+		return WaitResult{}, err
 	}
-	if err := e.Flush(ctx); err != nil {
-		return 0, err
+	unsettled, err := e.flushSettled(ctx)
+	if err != nil {
+		return WaitResult{}, err
 	}
 	head, before, err := e.inspector.Progress()
 	if err != nil {
-		return head.Revision, err
+		return WaitResult{}, err
 	}
 	if err := e.WaitFor(ctx, head.Revision); err != nil {
-		return head.Revision, err
+		return WaitResult{}, err
 	}
 	if before != head.Revision || e.watch.Status().Dirty > 0 {
 		// Let the watcher dismiss the events of installed files, which count as local changes.
 		ctx, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
 		defer cancel()
-		_ = e.watch.Flush(ctx)
+		_, _ = e.watch.Flush(ctx)
 	}
-	return head.Revision, nil
+	return WaitResult{Revision: head.Revision, Unsettled: unsettled}, nil
 }
 
 // WaitFor waits until a revision is on disk. It retries blocked paths, and returns a *BlockedError

@@ -131,13 +131,13 @@ func TestLostVersionFailsOnlyItsOwnWait(t *testing.T) {
 	for _, e := range n.folders.Engines() {
 		receipt := e.NewReceipt()
 		defer receipt.Close()
-		revision, err := e.Wait(ctx)
+		reached, err := e.Wait(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
 		second := saveLarge(t, file, "second")
 		release()
-		checkCause(t, e.AwaitStored(ctx, receipt, revision, ""), reason.VersionOverwritten)
+		checkCause(t, e.AwaitStored(ctx, receipt, reached.Revision, ""), reason.VersionOverwritten)
 		checkVersion(t, ctx, c, mustWaitDocs(t, ctx, c), second)
 	}
 }

@@ -203,10 +203,11 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	}
 	receipt := e.NewReceipt()
 	defer receipt.Close()
-	rev, err := e.Wait(ctx)
+	reached, err := e.Wait(ctx)
 	if err != nil {
 		return err
 	}
+	rev := reached.Revision
 	if err := e.Stranded().Check(ctx); err != nil {
 		return err
 	}
@@ -229,6 +230,7 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	name := w.folders.Name(f)
 	local := api.FolderStatus{AppliedRevision: uint64(rev), Only: info.Only, Skipped: info.Skipped}
 	out := api.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
+	out.Unsettled = qualifiedPaths(name, reached.Unsettled)
 	connectivity := w.cluster.connectivity()
 	if upgrade := summary.UpgradeNeeded(connectivity); upgrade != nil {
 		out.Caveat = upgrade

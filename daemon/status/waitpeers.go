@@ -81,7 +81,8 @@ func (w *Waiter) syncing(f id.Folder, nodes []id.Node) []id.Node {
 
 // waitExchanged is like waitFolder, for a node without a leader.
 func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, res *api.WaitResult) error {
-	if err := e.Capture(ctx); err != nil {
+	unsettled, err := e.CaptureSettled(ctx)
+	if err != nil {
 		return err
 	}
 	if err := e.Unsent(); err != nil {
@@ -105,7 +106,8 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	local := api.FolderStatus{AppliedRevision: uint64(info.OnDisk), Only: info.Only, Skipped: info.Skipped}
 	res.Folders = append(res.Folders, api.WaitFolder{
 		Name: name, Revision: uint64(info.OnDisk), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped,
-		Caveat: &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(w.cluster.connectivity())},
+		Unsettled: qualifiedPaths(name, unsettled),
+		Caveat:    &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(w.cluster.connectivity())},
 	})
 	res.Disconnected = append(res.Disconnected, dropped...)
 	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.Inspect().NeverSynced())...)

@@ -210,11 +210,23 @@ func (m *Machine) NextSeq() uint64 {
 	return m.last
 }
 
+// DirtyUpTo returns the dirty paths with a sequence number up to mark, in byte order.
+func (m *Machine) DirtyUpTo(mark uint64) (paths []id.Path) {
+	for p, e := range m.entries {
+		if e.Seq <= mark {
+			paths = append(paths, p)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
 // Unfinished reports whether any path with a sequence number up to mark is still dirty. It
-// excludes files found open for writing at or after since.
+// excludes files found open for writing at or after since, unless they have settled.
 func (m *Machine) Unfinished(mark uint64, since time.Time) bool {
 	for _, e := range m.entries {
-		if e.Seq <= mark && e.busyAt.Before(since) {
+		isAwaited := e.busyAt.Before(since) || e.phase == settled
+		if e.Seq <= mark && isAwaited {
 			return true
 		}
 	}

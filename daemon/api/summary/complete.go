@@ -69,7 +69,9 @@ func CompleteWait(w *api.WaitResult) {
 	completePaths(w.Warnings)
 	for i := range w.Folders {
 		f := &w.Folders[i]
-		f.InSync = f.Caveat == nil && IsInSync(SyncVerdict(f.Revision, f.Nodes))
+		isLatest := f.Caveat == nil && len(f.Unsettled) == 0
+		f.InSync = isLatest && IsInSync(SyncVerdict(f.Revision, f.Nodes))
+		completePaths(f.Unsettled)
 		completeNodes(f.Nodes, f.Revision)
 		completeReplication(f.Replication)
 	}

@@ -127,8 +127,9 @@ func (s *Service) awaitSent(ctx context.Context, f id.Folder) bool {
 		queued, err := s.opts.Local.UnsentSaves(f)
 		return err == nil && queued == 0 && s.opts.Folders.Engine(f) == nil
 	}
-	_, err := s.opts.Wait(ctx, api.WaitRequest{Folder: name, Timeout: sendTimeout})
-	return err == nil
+	res, err := s.opts.Wait(ctx, api.WaitRequest{Folder: name, Timeout: sendTimeout})
+	skippedFiles := slices.ContainsFunc(res.Folders, func(f api.WaitFolder) bool { return len(f.Unsettled) > 0 })
+	return err == nil && !skippedFiles
 }
 
 // commitOwnRemoval is like commit for the command that removes this node. The others disconnect

@@ -145,7 +145,9 @@ func TestSQLiteWaitIncludesOpenDatabases(t *testing.T) {
 		conn := sqlitetest.Open(t, treePath(a, mode), "pragma journal_mode="+mode, sqlitetest.Schema)
 		waitTransfers(t, ctx, b, mode, 0)
 		conn.Exec(sqlitetest.Transfer)
-		lockstep(t, ctx, a, 0, "wait", "--all")
+		if r := lockstep(t, ctx, a, 0, "wait", "--all"); !strings.Contains(r.Stdout, "in sync") {
+			t.Errorf("%s: wait printed %s%s", mode, r.Stderr, r.Stdout)
+		}
 		if got := sqlitetest.Transfers(t, treePath(b, mode)); got != 1 {
 			t.Errorf("%s: the other node has %d transfers, want 1", mode, got)
 		}

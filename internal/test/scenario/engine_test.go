@@ -166,6 +166,28 @@ func TestWaitIncludesFileThatIsReportedAgain(t *testing.T) {
 	}
 }
 
+func TestWaitNamesFileThatChangesAtEveryRead(t *testing.T) {
+	withCluster(t, func(c *cluster) {
+		a := c.node("a")
+		a.options.Settle.OverdueAfter = time.Hour // An overdue file is committed although it changes.
+		var isWritten atomic.Bool
+		edit := func() {
+			if !isWritten.Load() {
+				must(os.Chtimes(a.path("large"), time.Time{}, time.Now()))
+			}
+		}
+		a.wrapFS(func(f vfs.FS) vfs.FS { return hookedFS{f, "large", edit} })
+		c.run("b: stop", "a: "+createLarge("large")+"; nowait")
+		unsettled := value(a.engine.Wait(t.Context())).Unsettled
+		require(len(unsettled) == 1 && unsettled[0].Path == "large", "the wait skipped %v", unsettled)
+
+		isWritten.Store(true)
+		unsettled = value(a.engine.Wait(t.Context())).Unsettled
+		require(len(unsettled) == 0, "the wait still skipped %v", unsettled)
+		c.checkConverged()
+	})
+}
+
 func TestContinuouslyWrittenFile(t *testing.T) {
 	withCluster(t, func(c *cluster) {
 		c.run("given log=0", "mark before")

@@ -198,6 +198,7 @@ func (in *Ingester) drop(it *item) {
 func (in *Ingester) noteRestart(it *item) {
 	if it.state != parked && !in.isInBatch(it) {
 		in.status.Restarts++
+		in.status.LastRestart = it.Path
 	}
 }
 
@@ -394,6 +395,8 @@ type Status struct {
 	Received, Handled uint64
 	// Restarts counts the times that a path or a subtree was left to a later batch.
 	Restarts uint64
+	// LastRestart is the path that Restarts counted last.
+	LastRestart id.Path
 	// Rechecking is true if the parked paths are due to be examined.
 	Rechecking bool
 	// Unreadable, LocalOnly and Held have the parked paths. A deleted tree is listed by its root.

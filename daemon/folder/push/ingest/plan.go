@@ -296,6 +296,7 @@ func (p *pass) followUp() {
 		case u.Old.Kind == entry.Dir && movedOrReplaced:
 			in.watch.RecheckTree(u.Path) // The records of its contents are only a guess.
 			in.status.Restarts++
+			in.status.LastRestart = u.Path
 		case !inBatch && !entry.OnlyDirTime(u.Old.Entry, u.New.Entry):
 			in.watch.Recheck(u.Path)
 		}

@@ -1,0 +1,43 @@
+package e2e
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func TestWaitNamesOpenFile(t *testing.T) {
+	ctx := testContext(t, 2*time.Minute)
+	c := newCluster(t)
+	for _, name := range []string{"a", "b"} {
+		_, err := c.Add(ctx, name)
+		must(t, err)
+	}
+	must(t, c.Share(ctx, folderName))
+	b := c.Nodes[1]
+	expect := func(flag, want string) {
+		t.Helper()
+		if out := lockstep(t, ctx, b, 0, "wait", flag).Stdout; !strings.Contains(out, want) {
+			t.Errorf("wait %s printed %s, want %s", flag, out, want)
+		}
+	}
+
+	video, err := os.Create(treePath(b, "video"))
+	must(t, err)
+	defer video.Close()
+	_, err = video.WriteString("the first half")
+	must(t, err)
+	expect("--all", "except files that are still being written")
+	expect("--peers", "except files that are still being written")
+	expect("--json", `"in_sync":false,"unsettled":[{"path":"video"`)
+	preview, err := api.OpLeave.Call(ctx, b.Client(), api.LeaveRequest{DryRun: true})
+	if err == nil || !strings.Contains(err.Error(), "has not sent") {
+		t.Errorf("leaving overlooks the file: %+v, %v", preview, err)
+	}
+
+	must(t, video.Close())
+	expect("--all", "in sync at revision 1 on 2 of 2 machines")
+}
