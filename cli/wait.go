@@ -139,12 +139,8 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 	if f.Caveat != nil {
 		return fmt.Sprintf("revision %d is applied on this machine; %s", f.Revision, render.Text(f.Caveat))
 	}
-	if len(f.Unsettled) > 0 {
-		return fmt.Sprintf("local changes are committed as of revision %d, except files that are still being written", f.Revision)
-	}
-	if f.Skipped > 0 {
-		skipped := &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped}
-		return fmt.Sprintf("all local changes are committed as of revision %d; %s", f.Revision, render.Text(skipped))
+	if len(f.Unsettled) > 0 || f.Skipped > 0 {
+		return partialOutcome(f, all)
 	}
 	if f.Owner != "" {
 		return render.Text(&reason.Reason{Code: reason.InSyncWithOwner, Nodes: []string{f.Owner}, Revision: f.Revision})
@@ -153,4 +149,24 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 		return fmt.Sprintf("in sync at revision %d on this machine", f.Revision)
 	}
 	return render.Text(summary.Wait(f)...)
+}
+
+// partialOutcome is the waitOutcome of a folder in which some local files differ from the revision.
+func partialOutcome(f api.WaitFolder, all bool) string {
+	outcome := fmt.Sprintf("all local changes are committed as of revision %d", f.Revision)
+	if len(f.Unsettled) > 0 {
+		outcome = fmt.Sprintf("local changes are committed as of revision %d, except files that are still being written", f.Revision)
+	}
+	var notices []*reason.Reason
+	if f.Skipped > 0 {
+		notices = append(notices, &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped})
+	}
+	if all && f.Owner == "" {
+		aboutPeers := summary.Wait(f)[1:] // The first reason is the verdict, which would say "in sync".
+		notices = append(notices, aboutPeers...)
+	}
+	if len(notices) == 0 {
+		return outcome
+	}
+	return outcome + "; " + render.Text(notices...)
 }

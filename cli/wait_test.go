@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -20,6 +21,27 @@ func TestSyncActivity(t *testing.T) {
 	}
 	if _, left := syncActivity(st, ""); left != 7 {
 		t.Errorf("left %d", left)
+	}
+}
+
+func TestWaitKeepsNoticesBesideUnsettledFiles(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	folder := api.WaitFolder{
+		Name: "docs", Revision: 7, Skipped: 2, Unsettled: []api.BlockedPath{{Path: "video"}},
+		Nodes: []api.FolderNode{{Name: "a", AppliedRevision: 7, Online: true}, {Name: "b", AppliedRevision: 6}},
+	}
+	api.OpWait.Handle(w.fake, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+		return api.WaitResult{Folders: []api.WaitFolder{folder}}, nil
+	})
+	out := w.run(t, 0, "wait", "--all")
+	for _, want := range []string{"still being written", "send-only", `"b" is offline`} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q lacks %q", out, want)
+		}
+	}
+	if strings.Contains(out, "in sync") {
+		t.Errorf("%q claims to be in sync", out)
 	}
 }
 
