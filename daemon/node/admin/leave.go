@@ -64,12 +64,13 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 		return reason.Errorf(reason.LeaveCutOff, "%s: too few of the other machines are online", action).
 			WithVoters(s.opts.Quorum.Advice())
 	}
-	res.Unsent, err = s.sendChanges(ctx)
+	var unsettled []api.BlockedPath
+	res.Unsent, unsettled, err = s.sendChanges(ctx)
 	if err != nil {
 		return err
 	}
 	if len(res.Unsent) > 0 && !r.Force {
-		return reason.Errorf(reason.LeaveUnsent, "%s: this machine may have changes in %s that it has not sent", action, strings.Join(res.Unsent, ", "))
+		return unsentError(res.Unsent, unsettled)
 	}
 
 	removal := api.NodeRemoveRequest{Force: r.Force, DryRun: r.DryRun}
@@ -91,6 +92,16 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 	return err
 }
 
+// unsentError explains why the given folders keep this node from leaving.
+func unsentError(folders []string, unsettled []api.BlockedPath) error {
+	err := reason.Errorf(reason.LeaveUnsent, "leave: this machine may have changes in %s that it has not sent", strings.Join(folders, ", "))
+	if len(unsettled) == 0 {
+		return err
+	}
+	refusal := api.AsError(err).WithPaths(unsettled)
+	return refusal.WithHint("close the programs that are writing to these files; if that does not help, %s", refusal.Hint)
+}
+
 // reachesOthers reports whether the cluster can commit, and another member answers.
 func (s *Service) reachesOthers(ctx context.Context) bool {
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
@@ -100,11 +111,11 @@ func (s *Service) reachesOthers(ctx context.Context) bool {
 }
 
 // sendChanges waits for each folder that this node syncs or has saved to, and returns the sorted names of
-// those that may have unsent changes.
-func (s *Service) sendChanges(ctx context.Context) (unsent []string, err error) {
+// those that may have unsent changes, and the files in them that are still being written.
+func (s *Service) sendChanges(ctx context.Context) (unsent []string, unsettled []api.BlockedPath, err error) {
 	folders, err := s.opts.Local.SavedTo()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for f := range s.opts.Folders.Engines() {
 		if !slices.Contains(folders, f) {
@@ -112,24 +123,29 @@ func (s *Service) sendChanges(ctx context.Context) (unsent []string, err error) 
 		}
 	}
 	for _, f := range folders {
-		if !s.awaitSent(ctx, f) {
+		skipped, sent := s.awaitSent(ctx, f)
+		if !sent {
 			unsent = append(unsent, s.opts.Folders.Name(f))
 		}
+		unsettled = append(unsettled, skipped...)
 	}
 	slices.Sort(unsent)
-	return unsent, context.Cause(ctx)
+	return unsent, unsettled, context.Cause(ctx)
 }
 
 // awaitSent reports whether this node's changes in a folder are known to be sent within sendTimeout.
-func (s *Service) awaitSent(ctx context.Context, f id.Folder) bool {
+// It does not wait for files that are still being written, and returns them.
+func (s *Service) awaitSent(ctx context.Context, f id.Folder) (unsettled []api.BlockedPath, sent bool) {
 	name := s.opts.Folders.Name(f)
 	if rec, err := s.opts.Folders.ByName(name); err != nil || rec.ID != f { // It has been removed.
 		queued, err := s.opts.Local.UnsentSaves(f)
-		return err == nil && queued == 0 && s.opts.Folders.Engine(f) == nil
+		return nil, err == nil && queued == 0 && s.opts.Folders.Engine(f) == nil
 	}
 	res, err := s.opts.Wait(ctx, api.WaitRequest{Folder: name, Timeout: sendTimeout})
-	skippedFiles := slices.ContainsFunc(res.Folders, func(f api.WaitFolder) bool { return len(f.Unsettled) > 0 })
-	return err == nil && !skippedFiles
+	for _, folder := range res.Folders {
+		unsettled = append(unsettled, folder.Unsettled...)
+	}
+	return unsettled, err == nil && len(unsettled) == 0
 }
 
 // commitOwnRemoval is like commit for the command that removes this node. The others disconnect

@@ -35,7 +35,13 @@ func TestWaitNamesOpenFile(t *testing.T) {
 	expect("--json", `"in_sync":false,"unsettled":[{"path":"video"`)
 	preview, err := api.OpLeave.Call(ctx, b.Client(), api.LeaveRequest{DryRun: true})
 	if err == nil || !strings.Contains(err.Error(), "has not sent") {
-		t.Errorf("leaving overlooks the file: %+v, %v", preview, err)
+		t.Fatalf("leaving overlooks the file: %+v, %v", preview, err)
+	}
+	if paths := api.AsError(err).Paths; len(paths) != 1 || paths[0].Path != "video" {
+		t.Errorf("the refusal names %+v, want the file", paths)
+	}
+	if hint := api.AsError(err).Hint; !strings.Contains(hint, "close the programs") || !strings.Contains(hint, "--force") {
+		t.Errorf("the refusal advises %q", hint)
 	}
 
 	must(t, video.Close())
