@@ -442,6 +442,25 @@ func TestUnfinishedExcludesBusyFiles(t *testing.T) {
 	}
 }
 
+func TestUnfinishedIncludesBusyFileThatHasSettled(t *testing.T) {
+	w := newWorld(Config{})
+	w.write("held")
+	mark, since := w.m.Mark(), w.now
+	open := Observation{Stat: w.file("held").stat, Probe: Busy, Tracked: true}
+	w.now = w.now.Add(time.Minute)
+	w.m.Due(w.now, 1)
+	w.m.Observe("held", open, w.now)
+	if !w.m.Unfinished(mark, since) {
+		t.Error("finished before the settled file was reported")
+	}
+	if batch := w.m.Close(w.now); len(batch) != 1 {
+		t.Fatalf("reported %v, want the file", batch)
+	}
+	if w.m.Unfinished(mark, since) {
+		t.Error("unfinished after the file was reported")
+	}
+}
+
 func TestFoundSkipsBurstDelay(t *testing.T) {
 	m := New(Config{})
 	now := time.Unix(1000, 0)
