@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -204,15 +206,24 @@ func TestUpAndJoin(t *testing.T) {
 	})
 }
 
-// freeAddress returns a loopback address that is currently unused.
+// portsTried keeps parallel tests from choosing the same port.
+var portsTried atomic.Int32
+
+// freeAddress returns a loopback address that is currently unused. Its port is below the ephemeral
+// range, so that no outgoing connection takes it before a daemon listens there.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	const firstPort, ports = 30_000, 2_700 // above those of the packages harness and s3test
+	for range ports {
+		offset := os.Getpid()*101 + int(portsTried.Add(1))
+		address := fmt.Sprintf("127.0.0.1:%d", firstPort+offset%ports)
+		if l, err := net.Listen("tcp", address); err == nil {
+			must(t, l.Close())
+			return address
+		}
 	}
-	defer l.Close()
-	return l.Addr().String()
+	t.Fatal("no port is free")
+	return ""
 }
 
 // checkDoctor checks that `lockstep doctor` succeeds and finds the other node reachable.
