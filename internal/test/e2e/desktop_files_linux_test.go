@@ -246,6 +246,8 @@ func TestDesktopHugeDirectory(t *testing.T) {
 				m.run("xdotool", "mousemove", "340", "120", "click", "1", "sleep", "1")
 			}
 			m.run("xdotool", "key", "ctrl+a")
+			// Nemo works on that for seconds. Wait until it shows any label, or further keys could keep it busy.
+			m.onScreen("find", "")
 			return m.access("find", "20000 items")
 		})
 		m.run("xdotool", "key", "ctrl+shift+i")
