@@ -127,8 +127,8 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 			outcome += ", except files that are still being written"
 		}
 		for _, n := range f.Nodes {
-			if n.Partial && slices.Contains(f.Peers, n.Name) {
-				outcome += "; " + render.Text(&reason.Reason{Code: reason.NodesPartial, Nodes: []string{n.Name}})
+			if notice := peerNotice(n, f.Peers); notice != nil {
+				outcome += "; " + render.Text(notice)
 			}
 		}
 		return outcome
@@ -151,6 +151,25 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 	return render.Text(summary.Wait(f)...)
 }
 
+// peerNotice returns why n may lack some of the saves that have reached the named nodes, or nil.
+func peerNotice(n api.FolderNode, reached []string) *reason.Reason {
+	name := []string{n.Name}
+	isReached := slices.Contains(reached, n.Name)
+	switch {
+	case isReached && n.Partial:
+		return &reason.Reason{Code: reason.NodesPartial, Nodes: name}
+	case isReached || n.Self:
+		return nil
+	case !n.Online:
+		return &reason.Reason{Code: reason.NodesOffline, Nodes: name}
+	case n.Paused:
+		return &reason.Reason{Code: reason.PausedOnNodes, Nodes: name}
+	case n.Skipped > 0:
+		return &reason.Reason{Code: reason.PeerSkipped, Nodes: name, Count: n.Skipped}
+	}
+	return nil
+}
+
 // partialOutcome is the waitOutcome of a folder in which some local files differ from the revision.
 func partialOutcome(f api.WaitFolder, all bool) string {
 	outcome := fmt.Sprintf("all local changes are committed as of revision %d", f.Revision)
@@ -161,7 +180,14 @@ func partialOutcome(f api.WaitFolder, all bool) string {
 	if f.Skipped > 0 {
 		notices = append(notices, &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped})
 	}
-	if all && f.Owner == "" {
+	if all && f.Owner == "" && len(f.Nodes) > 1 {
+		reached := 0
+		for _, n := range f.Nodes {
+			if summary.StateAt(n, f.Revision) == api.SyncCurrent {
+				reached++
+			}
+		}
+		outcome += fmt.Sprintf("; that revision has reached %d of %d machines", reached, len(f.Nodes))
 		aboutPeers := summary.Wait(f)[1:] // The first reason is the verdict, which would say "in sync".
 		notices = append(notices, aboutPeers...)
 	}

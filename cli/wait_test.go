@@ -35,13 +35,25 @@ func TestWaitKeepsNoticesBesideUnsettledFiles(t *testing.T) {
 		return api.WaitResult{Folders: []api.WaitFolder{folder}}, nil
 	})
 	out := w.run(t, 0, "wait", "--all")
-	for _, want := range []string{"still being written", "send-only", `"b" is offline`} {
+	for _, want := range []string{"still being written", "send-only", "reached 1 of 2 machines", `"b" is offline`} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q lacks %q", out, want)
 		}
 	}
 	if strings.Contains(out, "in sync") {
 		t.Errorf("%q claims to be in sync", out)
+	}
+}
+
+func TestWaitPeersExplainsOmittedNodes(t *testing.T) {
+	t.Parallel()
+	folder := api.WaitFolder{Peers: []string{"b"}, Nodes: []api.FolderNode{
+		{Name: "a", Self: true, Online: true, Skipped: 1}, {Name: "b", Online: true},
+		{Name: "c", Online: true, Skipped: 2}, {Name: "d"},
+	}}
+	const want = `this machine's saves have reached b; "c" is send-only and has skipped 2 changes; "d" is offline`
+	if got := waitOutcome(folder, false); got != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
 

@@ -157,7 +157,7 @@ var pathMessages = table{
 	reason.PathUnknown:     {text: "it exists neither on this machine nor in the folder's history"},
 	reason.PathOpen: {
 		text: "a program has it open for writing",
-		hint: "it is committed once it is closed, or has not changed for a minute (2 s if it is already tracked)",
+		hint: "it is committed once it is closed, or has not changed for 2 s (a minute if the file is new)",
 	},
 	reason.PathSettling:  {text: "it was changed locally and will be committed once writes stop"},
 	reason.PathHashing:   {text: "it was changed locally and is being read"},
