@@ -138,7 +138,7 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 	st.Folders = slices.DeleteFunc(st.Folders, func(f api.FolderStatus) bool { return f.Name != o.folder })
 	st.Mounts = slices.DeleteFunc(st.Mounts, func(m api.Mount) bool { return m.Folder != o.folder })
 	if len(st.Folders) == 0 && len(st.Mounts) == 0 {
-		return st, api.Errorf(api.CodeFailed, "status: folder %q is not on this machine", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
+		return st, api.Errorf(api.CodeFailed, "status: %q is not the name or top directory of a folder on this machine", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Unsubscribed = nil
 	st.Alerts = slices.DeleteFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Folder != "" && a.Cause.Folder != o.folder })

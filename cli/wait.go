@@ -131,7 +131,7 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 				outcome += "; " + render.Text(notice)
 			}
 		}
-		return outcome
+		return outcome + unreportedClause(f)
 	}
 	if f.Unsubscribed {
 		return fmt.Sprintf("the changes made through mounts are in history as of revision %d", f.Revision)
@@ -145,10 +145,22 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 	if f.Owner != "" {
 		return render.Text(&reason.Reason{Code: reason.InSyncWithOwner, Nodes: []string{f.Owner}, Revision: f.Revision})
 	}
-	if !all || len(f.Nodes) == 1 {
-		return fmt.Sprintf("in sync at revision %d on this machine", f.Revision)
+	local := fmt.Sprintf("in sync at revision %d on this machine", f.Revision)
+	if !all {
+		return local
+	}
+	if len(f.Nodes) == 1 {
+		return local + unreportedClause(f)
 	}
 	return render.Text(summary.Wait(f)...)
+}
+
+// unreportedClause returns a suffix that names the offline members that f.Nodes lacks, or "".
+func unreportedClause(f api.WaitFolder) string {
+	if len(f.Unreported) == 0 {
+		return ""
+	}
+	return "; " + render.Text(&reason.Reason{Code: reason.NodesOffline, Nodes: f.Unreported})
 }
 
 // peerNotice returns why n may lack some of the saves that have reached the named nodes, or nil.
@@ -162,10 +174,10 @@ func peerNotice(n api.FolderNode, reached []string) *reason.Reason {
 		return nil
 	case !n.Online:
 		return &reason.Reason{Code: reason.NodesOffline, Nodes: name}
+	case n.Skipped > 0: // Resuming such a node would not help.
+		return &reason.Reason{Code: reason.PeerSkipped, Nodes: name, Count: n.Skipped}
 	case n.Paused:
 		return &reason.Reason{Code: reason.PausedOnNodes, Nodes: name}
-	case n.Skipped > 0:
-		return &reason.Reason{Code: reason.PeerSkipped, Nodes: name, Count: n.Skipped}
 	}
 	return nil
 }
@@ -181,13 +193,10 @@ func partialOutcome(f api.WaitFolder, all bool) string {
 		notices = append(notices, &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped})
 	}
 	if all && f.Owner == "" && len(f.Nodes) > 1 {
-		reached := 0
-		for _, n := range f.Nodes {
-			if summary.StateAt(n, f.Revision) == api.SyncCurrent {
-				reached++
-			}
-		}
-		outcome += fmt.Sprintf("; that revision has reached %d of %d machines", reached, len(f.Nodes))
+		reached := summary.CountReached(f.Revision, f.Nodes)
+		outcome += fmt.Sprintf("; the committed changes have reached %d of %d machines", reached, len(f.Nodes))
+	}
+	if all && f.Owner == "" {
 		aboutPeers := summary.Wait(f)[1:] // The first reason is the verdict, which would say "in sync".
 		notices = append(notices, aboutPeers...)
 	}

@@ -29,7 +29,7 @@ func TestWaitKeepsNoticesBesideUnsettledFiles(t *testing.T) {
 	w := newFixture(t)
 	folder := api.WaitFolder{
 		Name: "docs", Revision: 7, Skipped: 2, Unsettled: []api.BlockedPath{{Path: "video"}},
-		Nodes: []api.FolderNode{{Name: "a", AppliedRevision: 7, Online: true}, {Name: "b", AppliedRevision: 6}},
+		Nodes: []api.FolderNode{{Name: "a", Self: true, AppliedRevision: 7, Online: true, Skipped: 2}, {Name: "b", AppliedRevision: 6}},
 	}
 	api.OpWait.Handle(w.fake, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
 		return api.WaitResult{Folders: []api.WaitFolder{folder}}, nil
@@ -50,8 +50,8 @@ func TestWaitPeersExplainsOmittedNodes(t *testing.T) {
 	folder := api.WaitFolder{Peers: []string{"b"}, Nodes: []api.FolderNode{
 		{Name: "a", Self: true, Online: true, Skipped: 1}, {Name: "b", Online: true},
 		{Name: "c", Online: true, Skipped: 2}, {Name: "d"},
-	}}
-	const want = `this machine's saves have reached b; "c" is send-only and has skipped 2 changes; "d" is offline`
+	}, Unreported: []string{"e"}}
+	const want = `this machine's saves have reached b; "c" is send-only and has skipped 2 changes; "d" is offline; "e" is offline`
 	if got := waitOutcome(folder, false); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

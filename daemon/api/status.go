@@ -250,7 +250,7 @@ type FolderStatus struct {
 	FirstSkipped string `json:"first_skipped,omitempty"`
 	// Transactions lists the paths of the open transactions for display. Each counts as a local change.
 	Transactions []string `json:"transactions,omitempty"`
-	// AwaitingClose lists for display up to 100 of the pending paths that wait for a database to be closed.
+	// AwaitingClose lists for display up to 100 of the pending paths that wait for a file or database to be closed.
 	AwaitingClose []string `json:"awaiting_close,omitempty"`
 	// Unwatched counts the directory trees that cannot be watched and are scanned periodically
 	// instead.
@@ -439,6 +439,8 @@ type WaitFolder struct {
 	// InSync is true if every online, unpaused node holds the part of Revision that it receives,
 	// Unsettled is empty and Caveat is nil.
 	InSync bool `json:"in_sync"`
+	// Unreported is ClusterStatus.Unreported. Nodes lacks these members, which may sync the folder too.
+	Unreported []string `json:"unreported,omitempty"`
 	// Unsettled lists local files that were not waited for, because they are still being written.
 	Unsettled []BlockedPath `json:"unsettled,omitempty"`
 	// Caveat is set if this node cannot tell whether there is a newer revision.

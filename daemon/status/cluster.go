@@ -100,6 +100,7 @@ func (c *ClusterReporter) connectivity() api.ClusterStatus {
 		st.Nodes = append(st.Nodes, m)
 	}
 	slices.SortFunc(st.Nodes, func(a, b api.ClusterMember) int { return strings.Compare(a.Name, b.Name) })
+	slices.Sort(st.Unreported)
 	index, known := c.leaderIndex()
 	caughtUp := known && c.Raft.AppliedIndex() >= index
 	st.Stale = st.HasQuorum && !caughtUp

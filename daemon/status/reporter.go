@@ -270,7 +270,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		st.Transactions = append(st.Transactions, path.Clean(string(p)))
 	}
 	for _, w := range info.Waiting {
-		if w.Reason.Is(reason.DatabaseOpen) {
+		if w.Reason.Is(reason.DatabaseOpen) || w.Reason.Is(reason.FileBusy) {
 			st.AwaitingClose = append(st.AwaitingClose, string(w.Path))
 		}
 	}
@@ -355,6 +355,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	}
 	if res.Step == "in_sync" || res.Step == "unknown" {
 		res.PeerReasons = pathOnPeers(path, res.Revision, st.Nodes)
+		res.PeerReasons = append(res.PeerReasons, skippingPeers(st.Nodes)...)
 		if caveat := summary.HeadUnknown(c); caveat != nil {
 			res.PeerReasons = append(res.PeerReasons, caveat)
 		}

@@ -232,6 +232,7 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	out := api.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
 	out.Unsettled = qualifiedPaths(name, reached.Unsettled)
 	connectivity := w.cluster.connectivity()
+	out.Unreported = connectivity.Unreported
 	if upgrade := summary.UpgradeNeeded(connectivity); upgrade != nil {
 		out.Caveat = upgrade
 	} else if _, known := w.cluster.leaderIndex(); !known {

@@ -104,10 +104,12 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	}
 	name := w.folders.Name(f)
 	local := api.FolderStatus{AppliedRevision: uint64(info.OnDisk), Only: info.Only, Skipped: info.Skipped}
+	connectivity := w.cluster.connectivity()
 	res.Folders = append(res.Folders, api.WaitFolder{
 		Name: name, Revision: uint64(info.OnDisk), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped,
-		Unsettled: qualifiedPaths(name, unsettled),
-		Caveat:    &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(w.cluster.connectivity())},
+		Unsettled:  qualifiedPaths(name, unsettled),
+		Unreported: connectivity.Unreported,
+		Caveat:     &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(connectivity)},
 	})
 	res.Disconnected = append(res.Disconnected, dropped...)
 	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.Inspect().NeverSynced())...)

@@ -36,3 +36,14 @@ func pathOnPeers(path id.Path, rev uint64, nodes []api.FolderNode) (out []*reaso
 	}
 	return out
 }
+
+// skippingPeers names the send-only peers that have skipped changes. They do not report which paths
+// they lack, so this is not part of pathOnPeers, which would mark every file in a file manager.
+func skippingPeers(nodes []api.FolderNode) (out []*reason.Reason) {
+	for _, n := range nodes {
+		if !n.Self && n.Active() && n.Skipped > 0 {
+			out = append(out, &reason.Reason{Code: reason.PeerSkipped, Nodes: []string{n.Name}, Count: n.Skipped})
+		}
+	}
+	return out
+}

@@ -79,7 +79,7 @@ const (
 const (
 	DatabaseBusy    Code = "database_busy"
 	DatabaseOpen    Code = "database_open"
-	AwaitingClose   Code = "awaiting_close"   // Path
+	AwaitingClose   Code = "awaiting_close"   // Path, which may also be an ordinary file
 	DatabaseDamaged Code = "database_damaged" // Path, Detail
 	DatabaseSidecar Code = "database_sidecar" // Path
 )

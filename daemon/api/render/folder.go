@@ -41,7 +41,7 @@ var folderMessages = table{
 
 	reason.DatabaseBusy:    {text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode"},
 	reason.DatabaseOpen:    {text: "a program has a database open here; close it to receive the change"},
-	reason.AwaitingClose:   {text: "{path} is out of date until you close the program that has its database open"},
+	reason.AwaitingClose:   {text: "{path} is out of date until you close the program that is using it"},
 	reason.DatabaseDamaged: {text: "the SQLite database {path} is damaged and syncs as it is ({detail}); find an intact version with: lockstep log"},
 	reason.DatabaseSidecar: {text: "it is part of the SQLite database {path}, which syncs as one file"},
 

@@ -76,13 +76,9 @@ func neverSyncedPaths(f api.FolderStatus) (n int) {
 
 // SyncVerdict reports whether every active node holds the part of rev that it receives.
 func SyncVerdict(rev uint64, nodes []api.FolderNode) *reason.Reason {
-	current := 0
 	active := make(map[api.SyncState]bool)
 	for _, n := range nodes {
 		state := StateAt(n, rev)
-		if state == api.SyncCurrent {
-			current++
-		}
 		active[state] = active[state] || n.Active()
 	}
 	code := reason.InSync
@@ -96,7 +92,19 @@ func SyncVerdict(rev uint64, nodes []api.FolderNode) *reason.Reason {
 	case len(nodes) == 1:
 		return &reason.Reason{Code: reason.InSyncAlone, Revision: rev}
 	}
-	return &reason.Reason{Code: code, Revision: rev, Count: current, Total: len(nodes)}
+	return &reason.Reason{Code: code, Revision: rev, Count: CountReached(rev, nodes), Total: len(nodes)}
+}
+
+// CountReached returns how many of the nodes hold rev. It leaves out a send-only peer that has skipped
+// changes, because users read the count as the number of machines that have this node's saves.
+func CountReached(rev uint64, nodes []api.FolderNode) (count int) {
+	for _, n := range nodes {
+		mayLackSaves := !n.Self && n.Skipped > 0
+		if StateAt(n, rev) == api.SyncCurrent && !mayLackSaves {
+			count++
+		}
+	}
+	return count
 }
 
 // IsInSync reports whether verdict, which is the first reason of a folder's summary, says that the
@@ -123,7 +131,8 @@ func HeadUnknown(c api.ClusterStatus) *reason.Reason {
 
 // Wait describes the outcome of a wait for all nodes.
 func Wait(f api.WaitFolder) []*reason.Reason {
-	out := append(reasonList{SyncVerdict(f.Revision, f.Nodes)}, peerProgress(f.Revision, f.Nodes, api.ClusterStatus{}, time.Time{})...)
+	cluster := api.ClusterStatus{Unreported: f.Unreported}
+	out := append(reasonList{SyncVerdict(f.Revision, f.Nodes)}, peerProgress(f.Revision, f.Nodes, cluster, time.Time{})...)
 	return append(out, peerProblems(f.Nodes)...)
 }
 

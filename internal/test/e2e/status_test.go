@@ -258,3 +258,18 @@ func TestPeerProblemsAreReported(t *testing.T) {
 	waitOutput(t, ctx, a, 5, `(?s)out of sync.*halted on "b": the directory.*missing`, "status", "--check")
 	lockstep(t, ctx, a, 1, "wait", "--all")
 }
+
+func TestSendOnlyPeerIsNotCountedAsCopy(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	lockstep(t, ctx, b, 0, "folder", "set", folderName, "mode=send")
+	writeFile(t, a, "x", []byte("1"))
+	waitSummary(t, ctx, a, `in sync at revision 1 on 1 of 2 machines; "b" is send-only`)
+
+	out := lockstep(t, ctx, a, 0, "why", folderName+":x").Stdout
+	if !strings.Contains(out, `"b" is send-only`) {
+		t.Errorf("%q does not name the machine that lacks the file", out)
+	}
+}

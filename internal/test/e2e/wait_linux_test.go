@@ -47,3 +47,44 @@ func TestWaitNamesOpenFile(t *testing.T) {
 	must(t, video.Close())
 	expect("--all", "in sync at revision 1 on 2 of 2 machines")
 }
+
+func TestStatusNamesOpenFileThatDelaysUpdate(t *testing.T) {
+	ctx := testContext(t, 2*time.Minute)
+	c := newCluster(t)
+	for _, name := range []string{"a", "b"} {
+		_, err := c.Add(ctx, name)
+		must(t, err)
+	}
+	must(t, c.Share(ctx, folderName))
+	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, os.WriteFile(treePath(a, "notes"), []byte("old"), 0o644))
+	lockstep(t, ctx, a, 0, "wait", "--all")
+
+	notes, err := os.OpenFile(treePath(b, "notes"), os.O_WRONLY, 0)
+	must(t, err)
+	defer notes.Close()
+	must(t, os.WriteFile(treePath(a, "notes"), []byte("newer"), 0o644))
+	waitSummary(t, ctx, b, `receiving 1 path; "notes" is out of date until you close`)
+
+	must(t, notes.Close())
+	lockstep(t, ctx, a, 0, "wait", "--all")
+}
+
+func TestWaitNamesNodeOfflineSinceStart(t *testing.T) {
+	ctx := testContext(t, 2*time.Minute)
+	c := newCluster(t)
+	for _, name := range []string{"a", "b"} {
+		_, err := c.Add(ctx, name)
+		must(t, err)
+	}
+	must(t, c.Share(ctx, folderName))
+	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, b.Stop(ctx))
+	must(t, a.Stop(ctx))
+	must(t, a.Start(ctx))
+
+	out := lockstep(t, ctx, a, 0, "wait", "--all", "--linearizable").Stdout
+	if !strings.Contains(out, `on this machine; "b" is offline`) {
+		t.Errorf("%q does not name the machine", out)
+	}
+}
