@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -83,6 +84,35 @@ func TestGCWithLostManifest(t *testing.T) {
 	}
 	if res, err := api.OpGC.Call(ctx, c, api.GCRequest{}); err != nil || len(res.Abandoned) > 0 {
 		t.Errorf("subsequent GC: %+v, %v", res, err)
+	}
+}
+
+// A request waits for a collection that the daemon has started by itself.
+func TestGCWaitsForBackgroundCollection(t *testing.T) {
+	t.Parallel()
+	h, _, ctx, c, stop := startWithFolder(t)
+	stop()
+	var n *node
+	defer startNode(t, ctx, h, func(x *node) { n = x })()
+
+	result := make(chan error, 1)
+	requestDuringMark := func(context.Context, *chunks.Marker) error {
+		go func() {
+			_, err := api.OpGC.Call(ctx, c, api.GCRequest{})
+			result <- err
+		}()
+		time.Sleep(time.Second) // Let the request collide with this collection.
+		return nil
+	}
+	err := chunks.ErrCollecting
+	for errors.Is(err, chunks.ErrCollecting) && ctx.Err() == nil {
+		_, err = n.chunks.Collect(ctx, chunks.CollectOptions{DryRun: true, Mark: requestDuringMark})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := <-result; err != nil {
+		t.Errorf("GC did not wait: %v", err)
 	}
 }
 

@@ -271,13 +271,23 @@ func (c *Collector) Free(ctx context.Context, selected meta.Selection) (int64, e
 
 // collectExhaustively frees all that is unreferenced or exempt, and returns its size in bytes.
 func (c *Collector) collectExhaustively(ctx context.Context, exempt liveset.Exemptions) (int64, error) {
+	var stats chunks.CollectStats
+	err := retryWhileCollecting(ctx, func() (err error) {
+		stats, _, err = c.collectExcept(ctx, api.GCRequest{Exhaustive: true}, exempt)
+		return err
+	})
+	return max(0, stats.Freed), err
+}
+
+// retryWhileCollecting repeats attempt while it collides with a scheduled collection or a repair, which
+// do not hold Collector.running. That can take long, so checks that can go stale belong inside attempt.
+func retryWhileCollecting(ctx context.Context, attempt func() error) error {
 	for {
-		stats, _, err := c.collectExcept(ctx, api.GCRequest{Exhaustive: true}, exempt)
-		if !errors.Is(err, chunks.ErrCollecting) {
-			return max(0, stats.Freed), err
+		if err := attempt(); !errors.Is(err, chunks.ErrCollecting) {
+			return err
 		}
-		if err := ctxutil.Sleep(ctx, time.Second); err != nil { // A scheduled collection is running.
-			return 0, err
+		if err := ctxutil.Sleep(ctx, time.Second); err != nil {
+			return err
 		}
 	}
 }

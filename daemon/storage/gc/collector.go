@@ -182,10 +182,15 @@ func (c *Collector) freeSpace(
 	// asked.
 	withoutLoss := request
 	withoutLoss.AcceptLoss = false
-	stats, lost, err := c.evict(ctx, withoutLoss, true)
-	if request.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
-		stats, lost, err = c.collectAcceptingLoss(ctx, lost, withoutLoss)
-	}
+	var stats chunks.CollectStats
+	var lost []id.Digest
+	err = retryWhileCollecting(ctx, func() (err error) {
+		stats, lost, err = c.evict(ctx, withoutLoss, true)
+		if request.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
+			stats, lost, err = c.collectAcceptingLoss(ctx, lost, withoutLoss)
+		}
+		return err
+	})
 	res.Objects += stats.Objects
 	res.Freed += max(0, stats.Freed)
 	res.Kept = stats.Remaining
