@@ -42,6 +42,25 @@ func TestFailedShareDoesNotEndTheWait(t *testing.T) {
 	})
 }
 
+func TestVerifyResultOutlastsTheRejoin(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newGuestWorld(t)
+		ctx, stopNode := context.WithCancel(t.Context())
+		defer stopNode()
+		own := api.Handlers{}
+		api.OpVerify.Handle(own, func(context.Context, api.VerifyRequest, func(api.VerifyItem) error) (api.VerifyResult, error) {
+			stopNode()
+			return api.VerifyResult{Problems: 1, Rejoining: true}, nil
+		})
+		discard := func(api.VerifyItem) error { return nil }
+		res, err := api.OpVerify.Call(ctx, w.with(own), api.VerifyRequest{Repair: true}, discard)
+		if err != nil || res.Problems != 1 {
+			t.Errorf("got %+v, %v; want the node's own result", res, err)
+		}
+	})
+}
+
 func TestCheckpointsOfSharesAreListed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -47,11 +47,11 @@ func (v *verification) repairHistory(ctx context.Context) (note string) {
 	if !v.repair {
 		return api.Message(reason.New(reason.HistoryRepairable)) + manualFix
 	}
-	if !v.rejoin {
+	if !v.res.Rejoining {
 		if blocker := v.scrubber.rejoinBlocker(ctx); blocker != "" {
 			return blocker + manualFix
 		}
-		v.rejoin = true
+		v.res.Rejoining = true
 	}
 	return api.Message(reason.New(reason.HistoryRefetching))
 }

@@ -353,7 +353,7 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 	if err != nil {
 		return v.res, err
 	}
-	if v.rejoin { // the result is not saved, because the rejoin makes it obsolete
+	if v.res.Rejoining { // the result is not saved, because the rejoin makes it obsolete
 		s.fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: reasonCorruptHistory})
 		return v.res, nil
 	}
