@@ -40,13 +40,16 @@ func copiesAwaitMachines(f api.FolderStatus) bool {
 	return offline && hasExchangePeers(f)
 }
 
-// folderTotals gives the number and size of a folder's files. These do not include queued saves.
+// folderTotals gives the number and size of a folder's files in history, and says if the disk differs.
 func folderTotals(f api.FolderStatus) string {
 	totals := plural(f.Files, "file", "files") + ", " + size(int64(f.Bytes))
 	hasSaves := f.Tentative != nil && f.Tentative.Saves() > 0
 	isCutOff := f.State == api.StateOffline && f.LocalChanges > 0
 	if hasSaves || isCutOff {
 		return totals + " (not counting queued saves)"
+	}
+	if f.Skipped > 0 {
+		return totals + " (counting skipped changes)"
 	}
 	return totals
 }

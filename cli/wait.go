@@ -131,7 +131,7 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 				outcome += "; " + render.Text(notice)
 			}
 		}
-		return outcome + unreportedClause(f)
+		return outcome + offlineClause(f)
 	}
 	if f.Unsubscribed {
 		return fmt.Sprintf("the changes made through mounts are in history as of revision %d", f.Revision)
@@ -150,17 +150,18 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 		return local
 	}
 	if len(f.Nodes) == 1 {
-		return local + unreportedClause(f)
+		return local + offlineClause(f)
 	}
 	return render.Text(summary.Wait(f)...)
 }
 
-// unreportedClause returns a suffix that names the offline members that f.Nodes lacks, or "".
-func unreportedClause(f api.WaitFolder) string {
-	if len(f.Unreported) == 0 {
+// offlineClause returns a suffix that names the offline members, or "".
+func offlineClause(f api.WaitFolder) string {
+	offline := summary.Offline(f)
+	if offline == nil {
 		return ""
 	}
-	return "; " + render.Text(&reason.Reason{Code: reason.NodesOffline, Nodes: f.Unreported})
+	return "; " + render.Text(offline)
 }
 
 // peerNotice returns why n may lack some of the saves that have reached the named nodes, or nil.
@@ -172,8 +173,8 @@ func peerNotice(n api.FolderNode, reached []string) *reason.Reason {
 		return &reason.Reason{Code: reason.NodesPartial, Nodes: name}
 	case isReached || n.Self:
 		return nil
-	case !n.Online:
-		return &reason.Reason{Code: reason.NodesOffline, Nodes: name}
+	case !n.Online: // See offlineClause.
+		return nil
 	case n.Skipped > 0: // Resuming such a node would not help.
 		return &reason.Reason{Code: reason.PeerSkipped, Nodes: name, Count: n.Skipped}
 	case n.Paused:
@@ -194,7 +195,8 @@ func partialOutcome(f api.WaitFolder, all bool) string {
 	}
 	if all && f.Owner == "" && len(f.Nodes) > 1 {
 		reached := summary.CountReached(f.Revision, f.Nodes)
-		outcome += fmt.Sprintf("; the committed changes have reached %d of %d machines", reached, len(f.Nodes))
+		total := len(f.Nodes) + len(f.Unreported)
+		outcome += fmt.Sprintf("; the committed changes have reached %d of %d machines", reached, total)
 	}
 	if all && f.Owner == "" {
 		aboutPeers := summary.Wait(f)[1:] // The first reason is the verdict, which would say "in sync".

@@ -51,7 +51,7 @@ func TestWaitPeersExplainsOmittedNodes(t *testing.T) {
 		{Name: "a", Self: true, Online: true, Skipped: 1}, {Name: "b", Online: true},
 		{Name: "c", Online: true, Skipped: 2}, {Name: "d"},
 	}, Unreported: []string{"e"}}
-	const want = `this machine's saves have reached b; "c" is send-only and has skipped 2 changes; "d" is offline; "e" is offline`
+	const want = `this machine's saves have reached b; "c" is send-only and has skipped 2 changes; "d" and "e" are offline`
 	if got := waitOutcome(folder, false); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

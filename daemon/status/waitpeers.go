@@ -45,10 +45,14 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 	out := &res.Folders[len(res.Folders)-1]
 	var cause *reason.Reason
 	out.Peers, cause = w.reached(f, nodes, res.Disconnected)
-	if len(out.Peers) == 0 {
-		return waitFailed(w.folders.Name(f), cause)
+	if len(out.Peers) > 0 {
+		return nil
 	}
-	return nil
+	failure := waitFailed(w.folders.Name(f), cause)
+	if offline := summary.Offline(*out); offline != nil {
+		return failure.WithHint("%s; switch on a machine that receives the folder, or run `lockstep doctor`", render.Text(offline))
+	}
+	return failure
 }
 
 // reached names those of the awaited nodes that have this node's saves. If there are none, cause says why.

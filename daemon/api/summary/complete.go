@@ -70,7 +70,7 @@ func CompleteWait(w *api.WaitResult) {
 	for i := range w.Folders {
 		f := &w.Folders[i]
 		isLatest := f.Caveat == nil && len(f.Unsettled) == 0
-		f.InSync = isLatest && IsInSync(SyncVerdict(f.Revision, f.Nodes))
+		f.InSync = isLatest && IsInSync(SyncVerdict(f.Revision, f.Nodes, f.Unreported))
 		completePaths(f.Unsettled)
 		completeNodes(f.Nodes, f.Revision)
 		completeReplication(f.Replication)

@@ -74,8 +74,9 @@ func neverSyncedPaths(f api.FolderStatus) (n int) {
 	return n
 }
 
-// SyncVerdict reports whether every active node holds the part of rev that it receives.
-func SyncVerdict(rev uint64, nodes []api.FolderNode) *reason.Reason {
+// SyncVerdict reports whether every active node holds the part of rev that it receives. The
+// unreported members (see api.ClusterStatus) may sync the folder too, so they are part of the total.
+func SyncVerdict(rev uint64, nodes []api.FolderNode, unreported []string) *reason.Reason {
 	active := make(map[api.SyncState]bool)
 	for _, n := range nodes {
 		state := StateAt(n, rev)
@@ -92,7 +93,7 @@ func SyncVerdict(rev uint64, nodes []api.FolderNode) *reason.Reason {
 	case len(nodes) == 1:
 		return &reason.Reason{Code: reason.InSyncAlone, Revision: rev}
 	}
-	return &reason.Reason{Code: code, Revision: rev, Count: CountReached(rev, nodes), Total: len(nodes)}
+	return &reason.Reason{Code: code, Revision: rev, Count: CountReached(rev, nodes), Total: len(nodes) + len(unreported)}
 }
 
 // CountReached returns how many of the nodes hold rev. It leaves out a send-only peer that has skipped
@@ -132,20 +133,38 @@ func HeadUnknown(c api.ClusterStatus) *reason.Reason {
 // Wait describes the outcome of a wait for all nodes.
 func Wait(f api.WaitFolder) []*reason.Reason {
 	cluster := api.ClusterStatus{Unreported: f.Unreported}
-	out := append(reasonList{SyncVerdict(f.Revision, f.Nodes)}, peerProgress(f.Revision, f.Nodes, cluster, time.Time{})...)
+	verdict := SyncVerdict(f.Revision, f.Nodes, f.Unreported)
+	out := append(reasonList{verdict}, peerProgress(f.Revision, f.Nodes, cluster, time.Time{})...)
 	return append(out, peerProblems(f.Nodes)...)
+}
+
+// Offline names the offline members that sync the folder or may do so. It returns nil if there are none.
+func Offline(f api.WaitFolder) *reason.Reason {
+	names := offlineNames(f.Nodes, f.Unreported)
+	if len(names) == 0 {
+		return nil
+	}
+	return &reason.Reason{Code: reason.NodesOffline, Nodes: names}
+}
+
+func offlineNames(nodes []api.FolderNode, unreported []string) []string {
+	names := slices.Clone(unreported)
+	for _, n := range nodes {
+		if !n.Self && !n.Online {
+			names = append(names, n.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // peerProgress describes the other nodes that do not hold all of rev for a harmless reason.
 func peerProgress(rev uint64, nodes []api.FolderNode, c api.ClusterStatus, now time.Time) (out reasonList) {
 	var paused, behind, unknown, partial []string
 	var details reasonList
-	offline := slices.Clone(c.Unreported)
 	for _, n := range nodes {
 		switch state := StateAt(n, rev); {
-		case n.Self:
-		case !n.Online:
-			offline = append(offline, n.Name)
+		case n.Self, !n.Online:
 		case n.Paused:
 			paused = append(paused, n.Name)
 		case state == api.SyncUnknown:
@@ -163,7 +182,7 @@ func peerProgress(rev uint64, nodes []api.FolderNode, c api.ClusterStatus, now t
 	out.addNodes(reason.PausedOnNodes, paused)
 	out.addNodes(reason.NodesBehind, behind)
 	out.addNodes(reason.NodesUnknown, unknown)
-	slices.Sort(offline)
+	offline := offlineNames(nodes, c.Unreported)
 	if len(offline) == 1 {
 		out.add(offlineNode(offline[0], lastSeen(c, offline[0]), now))
 	} else {

@@ -31,7 +31,7 @@ func TestInSyncRule(t *testing.T) {
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Paused, n.Held = true, 60 }, false, `in sync at revision 5 on 1 of 2 machines; syncing is paused on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Partial = true }, false, `in sync at revision 5 on 2 of 2 machines; "b" syncs only part`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Skipped = 2 }, false, `in sync at revision 5 on 1 of 2 machines; "b" is send-only`},
-		{func(_ *api.FolderNode, c *api.ClusterStatus) { c.Unreported = []string{"c"} }, false, `in sync at revision 5 on 2 of 2 machines; "c" is offline`},
+		{func(_ *api.FolderNode, c *api.ClusterStatus) { c.Unreported = []string{"c"} }, false, `in sync at revision 5 on 2 of 3 machines; "c" is offline`},
 		{func(_ *api.FolderNode, c *api.ClusterStatus) { c.Stale = true }, false, "checking the cluster"},
 	} {
 		f := api.FolderStatus{State: api.StateIdle, HeadRevision: 5, AppliedRevision: 5}

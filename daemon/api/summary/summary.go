@@ -132,7 +132,8 @@ func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reaso
 	case upgrade != nil:
 		out.add(*upgrade)
 	default:
-		out = append(reasonList{SyncVerdict(f.HeadRevision, f.Nodes)}, peerProgress(f.HeadRevision, f.Nodes, c, now)...)
+		verdict := SyncVerdict(f.HeadRevision, f.Nodes, c.Unreported)
+		out = append(reasonList{verdict}, peerProgress(f.HeadRevision, f.Nodes, c, now)...)
 	}
 	return out
 }

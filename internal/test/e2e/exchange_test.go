@@ -211,11 +211,12 @@ func TestExchangeOfUnpackedVersions(t *testing.T) {
 func TestSavesDoNotReachSendOnlyPeer(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
-	cluster := startWithOneVoter(t, ctx, "b")
-	a, b := cluster.Nodes[0], cluster.Nodes[1]
+	cluster := startWithOneVoter(t, ctx, "b", "c")
+	a, b, c := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
 	lockstep(t, ctx, b, 0, "folder", "set", folderName, "mode=send")
+	must(t, c.Stop(ctx))
 	writeFile(t, a, "report", []byte("0"))
-	checkFails(t, ctx, a, 1, []string{`"b" is send-only`}, "wait", "--peers")
+	checkFails(t, ctx, a, 1, []string{`"b" is send-only`, `"c" is offline`}, "wait", "--peers")
 }
 
 // Neither status nor wait --peers hides what the other machine has not installed.

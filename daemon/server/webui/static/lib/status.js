@@ -96,13 +96,14 @@ export function folderState(folder) {
 export const openConflicts = (status) => status.folders.reduce((sum, folder) => sum + folder.conflicts_open, 0);
 
 /**
- * totalsNote follows a folder's number of files and size, which do not include queued saves.
+ * totalsNote follows a folder's number of files and size in history, and says if the disk differs.
  * @param {Api.FolderStatus} folder
  */
-export function totalsNote({ state, local_changes, tentative }) {
+export function totalsNote({ state, local_changes, tentative, skipped }) {
   const hasSaves = tentative?.own_saves || tentative?.carried_saves;
   const isCutOff = state === "offline" && local_changes > 0;
-  return hasSaves || isCutOff ? " (not counting queued saves)" : "";
+  if (hasSaves || isCutOff) return " (not counting queued saves)";
+  return skipped ? " (counting skipped changes)" : "";
 }
 
 /**
