@@ -143,6 +143,9 @@ func verifySummary(v api.VerifyResult) string {
 		checked = append(checked, plural(uint64(v.Remotes), "remote", "remotes"))
 	}
 	line("checked %s", strings.Join(checked, ", "))
+	if v.Restarting {
+		line("stopped early to rebuild this machine's metadata, without checking any remotes or accepted shares")
+	}
 	if v.Changed > 0 {
 		line("skipped %s being modified", plural(uint64(v.Changed), "file", "files"))
 	}

@@ -62,6 +62,14 @@ func TestVerify(t *testing.T) {
 	w.run(t, 5, "verify")
 }
 
+func TestVerifySaysThatItStoppedEarly(t *testing.T) {
+	t.Parallel()
+	got := verifySummary(api.VerifyResult{Problems: 1, Restarting: true})
+	if !strings.Contains(got, "stopped early") {
+		t.Errorf("%q reads like a complete check", got)
+	}
+}
+
 func TestWriteScrub(t *testing.T) {
 	t.Parallel()
 	last := time.Date(2026, 12, 1, 10, 0, 0, 0, time.Local)

@@ -76,9 +76,9 @@ type VerifyResult struct {
 	OnPeers []VerifyPeer `json:"on_peers"`
 	// Unplugged names the remotes that were skipped because their disks are not plugged in.
 	Unplugged []string `json:"unplugged_remotes,omitempty"`
-	// Rejoining means that the node is stopping to fetch its history again. That cancels the request,
+	// Restarting means that the node is stopping to replace corrupt metadata. That cancels the request,
 	// so remotes and accepted shares are not checked.
-	Rejoining bool `json:"rejoining,omitempty"`
+	Restarting bool `json:"restarting,omitempty"`
 	// InRemotes counts the other incomplete versions, which a bucket holds.
 	InRemotes int `json:"in_remotes,omitempty"`
 	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.

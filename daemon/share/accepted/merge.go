@@ -252,7 +252,7 @@ func (r *router) collect(ctx context.Context, req api.GCRequest) (api.GCResult, 
 
 func (r *router) verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 	res, err := api.OpVerify.Call(ctx, r.own, req, emit)
-	if err != nil || req.Folder != "" || res.Rejoining {
+	if err != nil || req.Folder != "" || res.Restarting {
 		return res, err
 	}
 	for _, report := range r.settledReports(ctx) {

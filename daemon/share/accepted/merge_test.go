@@ -51,7 +51,7 @@ func TestVerifyResultOutlastsTheRejoin(t *testing.T) {
 		own := api.Handlers{}
 		api.OpVerify.Handle(own, func(context.Context, api.VerifyRequest, func(api.VerifyItem) error) (api.VerifyResult, error) {
 			stopNode()
-			return api.VerifyResult{Problems: 1, Rejoining: true}, nil
+			return api.VerifyResult{Problems: 1, Restarting: true}, nil
 		})
 		discard := func(api.VerifyItem) error { return nil }
 		res, err := api.OpVerify.Call(ctx, w.with(own), api.VerifyRequest{Repair: true}, discard)

@@ -63,11 +63,11 @@ func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error
 	return res, err
 }
 
-// Verify verifies the node. Unless req names a folder or the node is rejoining, it then downloads and
+// Verify verifies the node. Unless req names a folder or the node is restarting, it then downloads and
 // checks the buckets.
 func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 	res, err := s.Verifier.Verify(ctx, req, emit)
-	if err != nil || req.Folder != "" || res.Rejoining {
+	if err != nil || req.Folder != "" || res.Restarting {
 		return res, err
 	}
 	for _, r := range s.Remotes.all() {

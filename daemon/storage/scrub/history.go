@@ -47,11 +47,11 @@ func (v *verification) repairHistory(ctx context.Context) (note string) {
 	if !v.repair {
 		return api.Message(reason.New(reason.HistoryRepairable)) + manualFix
 	}
-	if !v.res.Rejoining {
+	if !v.rejoin {
 		if blocker := v.scrubber.rejoinBlocker(ctx); blocker != "" {
 			return blocker + manualFix
 		}
-		v.res.Rejoining = true
+		v.rejoin = true
 	}
 	return api.Message(reason.New(reason.HistoryRefetching))
 }

@@ -348,12 +348,15 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 	}
 	err := v.run(ctx)
 	if quarantine.IsCorrupt(err) {
-		return v.res, v.reportCorruptStore(err)
+		v.res.Restarting = true
+		err = v.reportCorruptStore(err)
+		return v.res, err
 	}
 	if err != nil {
 		return v.res, err
 	}
-	if v.res.Rejoining { // the result is not saved, because the rejoin makes it obsolete
+	if v.rejoin { // the result is not saved, because the rejoin makes it obsolete
+		v.res.Restarting = true
 		s.fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: reasonCorruptHistory})
 		return v.res, nil
 	}

@@ -168,6 +168,10 @@ func TestVerifyDetectsCorruptMetadata(t *testing.T) {
 				if err != nil || res.Unrepaired != len(found) {
 					t.Errorf("%+v, %v", res, err)
 				}
+				isQuarantined := len(found) > 0 && found[0].Part == api.PartIndex
+				if res.Restarting != isQuarantined {
+					t.Errorf("Restarting is %t after %+v", res.Restarting, found)
+				}
 				return found
 			}
 			if found := verify(); len(found) != 0 {

@@ -56,6 +56,9 @@ type verification struct {
 	save func(cursor) error
 	emit func(api.VerifyItem) error
 
+	// rejoin is set if the node must rejoin after the pass to replace a corrupt history.
+	rejoin bool
+
 	res          api.VerifyResult
 	found        []api.VerifyProblem // the first unrepaired problems
 	packProblems []api.VerifyProblem // reported after a repair has been attempted
