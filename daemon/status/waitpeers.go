@@ -50,7 +50,8 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 	}
 	failure := waitFailed(w.folders.Name(f), cause)
 	if offline := summary.Offline(*out); offline != nil {
-		return failure.WithHint("%s; switch on a machine that receives the folder, or run `lockstep doctor`", render.Text(offline))
+		hint := &reason.Reason{Code: reason.ReceiverNeeded, Cause: offline}
+		return failure.WithHint("%s", render.Text(hint))
 	}
 	return failure
 }

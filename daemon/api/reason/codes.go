@@ -350,6 +350,7 @@ const (
 	PeerQueueFull   Code = "peer_queue_full"   // Nodes
 	PeerNoRoom      Code = "peer_no_room"      // Nodes
 	RestFollows     Code = "rest_follows"      // Cause
+	ReceiverNeeded  Code = "receiver_needed"   // Cause
 )
 
 // Reasons why a version that this node has committed is not stored.

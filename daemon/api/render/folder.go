@@ -187,6 +187,7 @@ var folderMessages = table{
 		text: "no other machine that syncs it is reachable",
 		hint: "switch one on, or run `lockstep doctor` to check the connections",
 	},
+	reason.ReceiverNeeded: {text: "{cause}; switch on a machine that receives the folder, or run `lockstep doctor`"},
 	reason.SavesPending: {
 		text: "this machine's saves have not all reached {nodes} yet",
 		hint: "run `lockstep status` there for details",
