@@ -24,6 +24,7 @@ Without FOLDER, the remotes that this machine writes are downloaded and checked.
 
 With --repair, corrupt data is replaced from an intact copy on this or another
 machine. Corrupt files are saved in .lockstep/damaged in their folder.
+Corrupt chunks are replaced even without it, in the background for a remote.
 
 The exit code is 5 if problems are found or, with --repair, if any remain.`,
 		Args: cobra.MaximumNArgs(1),
@@ -50,6 +51,7 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 		return err
 	}
 	doc := verifyJSON{Found: []api.VerifyProblem{}}
+	unrepairedInRemotes := 0
 	bar := a.out.progress("verify")
 	doc.VerifyResult, err = api.OpVerify.Call(ctx, svc, r, func(it api.VerifyItem) error {
 		if p := it.Progress; p != nil {
@@ -57,6 +59,9 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 		}
 		if it.Problem == nil {
 			return nil
+		}
+		if it.Problem.Part == api.PartRemote && !it.Problem.Repaired {
+			unrepairedInRemotes++
 		}
 		if a.out.json {
 			doc.Found = append(doc.Found, *it.Problem)
@@ -77,11 +82,11 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 	if err != nil {
 		return err
 	}
-	return verifyOutcome(doc.VerifyResult, r.Repair)
+	return verifyOutcome(doc.VerifyResult, unrepairedInRemotes, r.Repair)
 }
 
 // verifyOutcome returns an error if problems were found or, with repair, if any remain.
-func verifyOutcome(v api.VerifyResult, repair bool) error {
+func verifyOutcome(v api.VerifyResult, unrepairedInRemotes int, repair bool) error {
 	switch {
 	case v.Problems == 0, repair && v.Unrepaired == 0:
 		return nil
@@ -90,7 +95,11 @@ func verifyOutcome(v api.VerifyResult, repair bool) error {
 	case v.Unrepaired == 0:
 		return api.Errorf(api.CodeProblems, "verify: %s found and already repaired", plural(uint64(v.Problems), "problem", "problems"))
 	}
-	return api.Errorf(api.CodeProblems, "verify: %s found", plural(uint64(v.Problems), "problem", "problems")).WithHint("run `lockstep verify --repair`")
+	hint := "run `lockstep verify --repair`"
+	if v.Unrepaired == unrepairedInRemotes { // The daemon repairs remotes without being asked.
+		hint = "verify again when `lockstep remote ls` shows that the remote is current"
+	}
+	return api.Errorf(api.CodeProblems, "verify: %s found", plural(uint64(v.Problems), "problem", "problems")).WithHint("%s", hint)
 }
 
 // problemSubject names the object of a problem, as PATH@REV if possible.

@@ -62,6 +62,19 @@ func TestVerify(t *testing.T) {
 	w.run(t, 5, "verify")
 }
 
+func TestVerifyRecommendsNoRepairForRemote(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	api.OpVerify.Handle(w.fake, func(_ context.Context, _ api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
+		problem := api.VerifyProblem{Part: api.PartRemote, Pack: "offsite", Message: "an object is corrupt"}
+		return api.VerifyResult{Problems: 1, Unrepaired: 1}, emit(api.VerifyItem{Problem: &problem})
+	})
+	w.run(t, 5, "verify")
+	if got := w.err.String(); strings.Contains(got, "--repair") || !strings.Contains(got, "remote ls") {
+		t.Errorf("stderr %q", got)
+	}
+}
+
 func TestVerifySaysThatItStoppedEarly(t *testing.T) {
 	t.Parallel()
 	got := verifySummary(api.VerifyResult{Problems: 1, Restarting: true})

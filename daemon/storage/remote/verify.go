@@ -116,7 +116,7 @@ func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyPr
 	if x.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
 		err = x.checkRecords(ctx)
 	}
-	p := api.VerifyProblem{Note: "its content is uploaded again if a machine has it"}
+	p := api.VerifyProblem{Note: "its content will be uploaded again in the background, if a machine has it"}
 	if repair && err == nil {
 		var missing int
 		if missing, err = x.target.save(ctx, true); missing > 0 {

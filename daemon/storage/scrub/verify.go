@@ -398,7 +398,7 @@ func (v *verification) repairPacks(ctx context.Context) error {
 	}
 	for _, p := range v.packProblems {
 		p.Repaired = missing == 0
-		p.Note = "recovered all chunks from local files and other members; the pack itself is unchanged"
+		p.Note = "recovered all chunks from local files and other members"
 		if missing > 0 {
 			p.Note = fmt.Sprintf("could not recover %s (%s)", plural(missing, "chunk"), v.scrubber.repairer.PeerSummary())
 		}
