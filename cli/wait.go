@@ -145,14 +145,15 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 	if f.Owner != "" {
 		return render.Text(&reason.Reason{Code: reason.InSyncWithOwner, Nodes: []string{f.Owner}, Revision: f.Revision})
 	}
-	local := fmt.Sprintf("in sync at revision %d on this machine", f.Revision)
-	if !all {
-		return local
-	}
-	if len(f.Nodes) == 1 {
-		return local + offlineClause(f)
+	if !all || machineCount(f) == 1 {
+		return fmt.Sprintf("in sync at revision %d on this machine", f.Revision)
 	}
 	return render.Text(summary.Wait(f)...)
+}
+
+// machineCount returns how many members sync the folder or may do so.
+func machineCount(f api.WaitFolder) int {
+	return len(f.Nodes) + len(f.Unreported)
 }
 
 // offlineClause returns a suffix that names the offline members, or "".
@@ -193,10 +194,9 @@ func partialOutcome(f api.WaitFolder, all bool) string {
 	if f.Skipped > 0 {
 		notices = append(notices, &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped})
 	}
-	if all && f.Owner == "" && len(f.Nodes) > 1 {
+	if all && f.Owner == "" && machineCount(f) > 1 {
 		reached := summary.CountReached(f.Revision, f.Nodes)
-		total := len(f.Nodes) + len(f.Unreported)
-		outcome += fmt.Sprintf("; the committed changes have reached %d of %d machines", reached, total)
+		outcome += fmt.Sprintf("; this machine's committed changes have reached %d of %d machines", reached, machineCount(f))
 	}
 	if all && f.Owner == "" {
 		aboutPeers := summary.Wait(f)[1:] // The first reason is the verdict, which would say "in sync".

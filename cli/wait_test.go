@@ -57,6 +57,20 @@ func TestWaitPeersExplainsOmittedNodes(t *testing.T) {
 	}
 }
 
+func TestWaitAllCountsUnreportedMember(t *testing.T) {
+	t.Parallel()
+	for skipped, want := range map[int]string{
+		0: `in sync at revision 7 on 1 of 2 machines; "b" is offline`,
+		1: "this machine's committed changes have reached 1 of 2 machines",
+	} {
+		self := api.FolderNode{Name: "a", Self: true, Online: true, AppliedRevision: 7, Skipped: skipped}
+		folder := api.WaitFolder{Revision: 7, Skipped: skipped, Nodes: []api.FolderNode{self}, Unreported: []string{"b"}}
+		if got := waitOutcome(folder, true); !strings.Contains(got, want) {
+			t.Errorf("%q lacks %q", got, want)
+		}
+	}
+}
+
 func TestWaitAllReportsNodesBehind(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

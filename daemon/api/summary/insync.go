@@ -82,6 +82,7 @@ func SyncVerdict(rev uint64, nodes []api.FolderNode, unreported []string) *reaso
 		state := StateAt(n, rev)
 		active[state] = active[state] || n.Active()
 	}
+	total := len(nodes) + len(unreported)
 	code := reason.InSync
 	switch {
 	case active[api.SyncBlocked]:
@@ -90,10 +91,10 @@ func SyncVerdict(rev uint64, nodes []api.FolderNode, unreported []string) *reaso
 		code = reason.Propagating
 	case slices.ContainsFunc(nodes, func(n api.FolderNode) bool { return n.Self && n.Skipped > 0 }):
 		return reason.New(reason.AllCommitted)
-	case len(nodes) == 1:
+	case total == 1:
 		return &reason.Reason{Code: reason.InSyncAlone, Revision: rev}
 	}
-	return &reason.Reason{Code: code, Revision: rev, Count: CountReached(rev, nodes), Total: len(nodes) + len(unreported)}
+	return &reason.Reason{Code: code, Revision: rev, Count: CountReached(rev, nodes), Total: total}
 }
 
 // CountReached returns how many of the nodes hold rev. It leaves out a send-only peer that has skipped

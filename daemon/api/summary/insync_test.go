@@ -47,6 +47,16 @@ func TestInSyncRule(t *testing.T) {
 	}
 }
 
+// After a restart, nothing is known about an offline member, which may well hold the revision.
+func TestUnreportedMemberRulesOutAlone(t *testing.T) {
+	t.Parallel()
+	nodes := []api.FolderNode{{Name: "a", Self: true, Online: true, AppliedRevision: 5}}
+	const want = "in sync at revision 5 on 1 of 2 machines"
+	if got := render.Text(SyncVerdict(5, nodes, []string{"b"})); got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 func TestVotersNeeded(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -84,7 +84,7 @@ func TestWaitNamesNodeOfflineSinceStart(t *testing.T) {
 	must(t, a.Start(ctx))
 
 	out := lockstep(t, ctx, a, 0, "wait", "--all", "--linearizable").Stdout
-	if !strings.Contains(out, `on this machine; "b" is offline`) {
+	if !strings.Contains(out, `on 1 of 2 machines; "b" is offline`) {
 		t.Errorf("%q does not name the machine", out)
 	}
 }
