@@ -49,7 +49,7 @@ func folderTotals(f api.FolderStatus) string {
 		return totals + " (not counting queued saves)"
 	}
 	if f.Skipped > 0 {
-		return totals + " (in history; the files here differ)"
+		return totals + " (in history; some differ here)"
 	}
 	return totals
 }

@@ -24,7 +24,7 @@ Without FOLDER, the remotes that this machine writes are downloaded and checked.
 
 With --repair, corrupt data is replaced from an intact copy on this or another
 machine. Corrupt files are saved in .lockstep/damaged in their folder.
-Corrupt chunks are replaced even without it, in the background for a remote.
+Corrupt chunks are replaced without --repair too (remotes in the background).
 
 The exit code is 5 if problems are found or, with --repair, if any remain.`,
 		Args: cobra.MaximumNArgs(1),

@@ -33,7 +33,10 @@ var storageMessages = table{
 	},
 	reason.RemoteWrongKey: {text: "the recovery key does not match the remote", hint: "use the key that `lockstep remote add` printed"},
 	reason.RemoteGone:     {text: "the remote holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
-	reason.RemoteCorrupt:  {text: "data in the remote is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
+	reason.RemoteCorrupt: {
+		text: "data in the remote is corrupt or missing",
+		hint: "its writer uploads lost content again; if this persists, run `lockstep verify --repair` there",
+	},
 	reason.RemoteAhead: {
 		text: "the remote has history that this cluster lacks",
 		hint: "to get its files, run `lockstep --home ~/rescue-home remote recover LOCATION --read-only --to ~/Rescued` " +

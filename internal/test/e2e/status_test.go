@@ -272,5 +272,5 @@ func TestSendOnlyPeerIsNotCountedAsCopy(t *testing.T) {
 	if !strings.Contains(out, `"b" is send-only`) {
 		t.Errorf("%q does not name the machine that lacks the file", out)
 	}
-	waitOutput(t, ctx, b, 0, `1 file, 1 B \(in history; the files here differ\)`, "status")
+	waitOutput(t, ctx, b, 0, `1 file, 1 B \(in history; some differ here\)`, "status")
 }

@@ -103,7 +103,7 @@ export function totalsNote({ state, local_changes, tentative, skipped }) {
   const hasSaves = tentative?.own_saves || tentative?.carried_saves;
   const isCutOff = state === "offline" && local_changes > 0;
   if (hasSaves || isCutOff) return " (not counting queued saves)";
-  return skipped ? " (in history; the files here differ)" : "";
+  return skipped ? " (in history; some differ here)" : "";
 }
 
 /**
