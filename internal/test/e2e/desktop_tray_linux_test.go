@@ -94,8 +94,20 @@ func (tr testTray) waitLine(prefix string) (id int32) {
 
 func (tr testTray) click(prefix string) {
 	tr.d.t.Helper()
+	tr.sendClick(prefix, 0)
+}
+
+// quit clicks "Quit" and waits for a clean exit. It asks for no reply, because the exit can come first.
+func (tr testTray) quit() {
+	tr.d.t.Helper()
+	tr.sendClick("Quit", dbus.FlagNoReplyExpected)
+	tr.d.waitExit(tr.desktopProcess)
+}
+
+func (tr testTray) sendClick(prefix string, flags dbus.Flags) {
+	tr.d.t.Helper()
 	id := tr.waitLine(prefix)
-	must(tr.d.t, tr.menu.Call("com.canonical.dbusmenu.Event", 0, id, "clicked", dbus.MakeVariant(0), uint32(0)).Err)
+	must(tr.d.t, tr.menu.Call("com.canonical.dbusmenu.Event", flags, id, "clicked", dbus.MakeVariant(0), uint32(0)).Err)
 }
 
 // useTrayMenu clicks the icon of a state, takes a screenshot, and has xdotool give the input, which closes the menu.
@@ -203,8 +215,7 @@ func TestDesktopTray(t *testing.T) {
 	d.waitOpened("conflicts")
 	d.useTrayMenu("attention", "tray-attention", "key Escape")
 
-	tray.click("Quit")
-	d.waitExit(tray.desktopProcess)
+	tray.quit()
 	if !a.Running() {
 		t.Error("quitting stopped the daemon")
 	}
