@@ -25,7 +25,7 @@ readonly GATE_TESTS=(
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
 readonly GATE_RACE_PACKAGES=(
-  ./daemon/network/... ./daemon/folder/push/... ./daemon/share/host ./daemon/share/protocol
+  ./daemon/network/... ./daemon/folder/push/{content,deleteguard,ingest} ./daemon/share/host ./daemon/share/protocol
   ./daemon/storage/keeper ./daemon/server ./watcher
 )
 
