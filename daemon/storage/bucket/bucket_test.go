@@ -46,8 +46,8 @@ func TestRepository(t *testing.T) {
 		"outdated writer": testOutdatedWriter, "failed deletion": testFailedDeletion, "checksum": testChecksum,
 		"expiry": testExpiry, "used again": testUsedAgain,
 		"around bad sector": testCollectAroundBadSector, "unreadable table": testUnreadableTable,
-		"unreadable manifest": testUnreadableManifest,
-		"invented packs":      testInventedPacks, "lost packs": testLostPacks,
+		"unreadable manifest": testUnreadableManifest, "replaced metadata": testReplacedMetadata,
+		"invented packs": testInventedPacks, "lost packs": testLostPacks,
 		"new epoch": testNewEpoch, "used by other writer": testUsedByOtherWriter, "expire all": testExpireAll,
 		"flood": testFlood, "recovered from old": testRecoveredFromOld, "name without time": testNameWithoutTime,
 	} {
@@ -197,17 +197,18 @@ func (f *fixture) table(values ...[]byte) table {
 	return table{db}
 }
 
-func (f *fixture) checkSnapshot(want [][]byte) {
+func (f *fixture) checkSnapshot(want [][]byte) Loaded {
 	f.Helper()
 	f.rebuild()
 	db := f.table()
-	_, err := f.r.LoadSnapshot(f.ctx, db.DB, time.Time{})
+	loaded, err := f.r.LoadSnapshot(f.ctx, db.DB, time.Time{})
 	f.must(err)
 	for i, v := range append(slices.Clone(want), nil) {
 		if got, _, _ := db.Get(fmt.Appendf(nil, "row %03d", i)); !bytes.Equal(got, v) {
 			f.Fatalf("row %d differs", i)
 		}
 	}
+	return loaded
 }
 
 func testRoundTrip(f *fixture) {
@@ -409,7 +410,9 @@ func testSnapshots(f *fixture) {
 	f.must(f.collect(false))
 	for key, b := range f.objects("") { // no single object is essential
 		f.overwrite(key, flip(b, len(b)/2))
-		f.checkSnapshot(rows)
+		if f.checkSnapshot(rows).Outdated {
+			f.Errorf("without %s, the newest snapshot counts as outdated", key)
+		}
 		f.overwrite(key, b)
 	}
 	names := slices.Sorted(maps.Keys(f.objects(snapshotDir)))
@@ -418,7 +421,38 @@ func testSnapshots(f *fixture) {
 	}
 	f.overwrite(names[2], []byte("garbage"))
 	f.overwrite(names[3], f.objects(snapshotDir)[names[0]])
-	f.checkSnapshot(rows[:21])
+	if !f.checkSnapshot(rows[:21]).Outdated {
+		f.Error("the older snapshot does not count as outdated")
+	}
+}
+
+// The next snapshot repairs the metadata, although its rows have changed and the lost ones never come back.
+func testReplacedMetadata(f *fixture) {
+	checkCorrupt := func(want int) {
+		f.Helper()
+		if report, err := f.r.Verify(f.ctx, true); err != nil || len(report) != want {
+			f.Fatalf("Verify = %q, %v; want %d corrupt objects", report, err, want)
+		}
+	}
+	damage := func(packs map[string][]byte) {
+		for key, b := range packs {
+			f.overwrite(key, flip(b, len(b)/2))
+		}
+	}
+	f.save("first")
+	damage(f.objects(packDir))
+	checkCorrupt(2)
+	checkCorrupt(2)
+	f.save("second")
+	checkCorrupt(0)
+
+	f.Log("damage that only an old snapshot suffers is reported once")
+	f.must(f.collect(true))
+	old := f.objects(packDir)
+	f.save("third")
+	damage(old)
+	checkCorrupt(2)
+	checkCorrupt(0)
 }
 
 func testCollect(f *fixture) {

@@ -290,9 +290,30 @@ func (r *Repository) Verify(ctx context.Context, full bool) ([]string, error) {
 		return err
 	})
 	if err == nil && full {
-		corrupt, err = r.checkPacks(ctx, func([]byte, []entry) error { return nil })
+		corrupt, err = r.unrepairedPacks(ctx)
 	}
 	lost = append(lost, corrupt...)
 	slices.Sort(lost)
 	return slices.Compact(lost), err
+}
+
+// unrepairedPacks checks all packs, and names those whose damage is new or still awaits an upload.
+func (r *Repository) unrepairedPacks(ctx context.Context) ([]string, error) {
+	knownMetadata := map[string]bool{}
+	for p, row := range r.index.list() {
+		if row.Corrupt && row.Class != contentClass {
+			knownMetadata[p.name()] = true
+		}
+	}
+	corrupt, err := r.checkPacks(ctx, func([]byte, []entry) error { return nil })
+	if err != nil || len(knownMetadata) == 0 {
+		return corrupt, err
+	}
+
+	// Lost metadata is not uploaded again once its rows have changed. A new snapshot takes its place.
+	replaced, err := r.hasWholeSnapshot(ctx)
+	if err != nil || !replaced {
+		return corrupt, err
+	}
+	return slices.DeleteFunc(corrupt, func(name string) bool { return knownMetadata[name] }), nil
 }

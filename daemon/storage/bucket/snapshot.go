@@ -165,11 +165,34 @@ func (r *Repository) checkSnapshot(ctx context.Context) (lost []string, err erro
 	return lost, err
 }
 
+// hasWholeSnapshot reports whether the index has both copies of all rows in the last snapshot that this node wrote.
+func (r *Repository) hasWholeSnapshot(ctx context.Context) (bool, error) {
+	name, _, err := r.index.db.Get([]byte(keySnapshot))
+	if err != nil || len(name) == 0 {
+		return false, err
+	}
+	d, err := r.client.readDocument(ctx, string(name)+copySuffixes[0])
+	if err != nil {
+		return false, err
+	}
+	for _, chunk := range d.Snapshot.Chunks {
+		for _, kind := range []chunks.Kind{metaPrimary, metaSpare} {
+			l, found, err := r.index.find(Object{kind, chunk})
+			if err != nil || !found || l.Corrupt {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}
+
 // Loaded is the result of LoadSnapshot.
 type Loaded struct {
 	Snapshot
 	// Skipped names the unreadable snapshot objects that would have been preferred.
 	Skipped []string
+	// Outdated means that a newer snapshot was skipped, and not just another copy of this one.
+	Outdated bool
 	// Newest is the number of the bucket's newest snapshot; see Owner.RecoveredAt.
 	Newest uint64
 }
@@ -193,11 +216,12 @@ func (r *Repository) LoadSnapshot(ctx context.Context, db *kv.DB, before time.Ti
 	if len(all) == 0 {
 		return Loaded{}, fmt.Errorf("%w: the first upload did not finish", ErrNotFound)
 	}
-	var names []string
+	var names, preferred []string
 	var tooNew []time.Time
 	for _, s := range all {
 		if before.IsZero() || s.created.Before(before) {
 			names = append(names, s.objects...)
+			preferred = s.objects
 		} else {
 			tooNew = append(tooNew, s.created)
 		}
@@ -212,7 +236,8 @@ func (r *Repository) LoadSnapshot(ctx context.Context, db *kv.DB, before time.Ti
 			err = r.loadRows(ctx, d.Snapshot.Chunks, db)
 		}
 		if err == nil {
-			return Loaded{Snapshot: *d.Snapshot, Skipped: names[:i], Newest: all.newest()}, nil
+			outdated := !slices.Contains(preferred, name)
+			return Loaded{Snapshot: *d.Snapshot, Skipped: names[:i], Outdated: outdated, Newest: all.newest()}, nil
 		}
 		if !errors.Is(err, ErrCorrupt) {
 			return Loaded{}, err
