@@ -173,6 +173,13 @@ func verifySummary(v api.VerifyResult) string {
 	for _, name := range v.Unplugged {
 		line("skipped remote %s, whose disk is not plugged in", name)
 	}
+	for _, r := range v.OtherRemotes {
+		if r.Online {
+			line("skipped remote %s; to check it, run `lockstep verify` on %s", printable(r.Name), printable(r.Writer))
+		} else {
+			line("skipped remote %s on %s, which is offline", printable(r.Name), printable(r.Writer))
+		}
+	}
 	if v.InRemotes > 0 {
 		line("skipped the content of %s that a remote keeps", plural(uint64(v.InRemotes), "version", "versions"))
 	}

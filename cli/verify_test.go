@@ -83,6 +83,17 @@ func TestVerifySaysThatItStoppedEarly(t *testing.T) {
 	}
 }
 
+func TestVerifyNamesRemotesOfOtherMachines(t *testing.T) {
+	t.Parallel()
+	others := []api.VerifyRemote{{Name: "usb", Writer: "nas", Online: true}, {Name: "cloud", Writer: "pi"}}
+	got := verifySummary(api.VerifyResult{OtherRemotes: others})
+	for _, want := range []string{"skipped remote usb", "`lockstep verify` on nas", "cloud on pi, which is offline"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in %s", want, got)
+		}
+	}
+}
+
 func TestWriteScrub(t *testing.T) {
 	t.Parallel()
 	last := time.Date(2026, 12, 1, 10, 0, 0, 0, time.Local)

@@ -76,6 +76,8 @@ type VerifyResult struct {
 	OnPeers []VerifyPeer `json:"on_peers"`
 	// Unplugged names the remotes that were skipped because their disks are not plugged in.
 	Unplugged []string `json:"unplugged_remotes,omitempty"`
+	// OtherRemotes lists the remotes that were skipped because this node is not set up to write them.
+	OtherRemotes []VerifyRemote `json:"other_remotes,omitempty"`
 	// Restarting means that the node is stopping to replace corrupt metadata. That cancels the request,
 	// so remotes and accepted shares are not checked.
 	Restarting bool `json:"restarting,omitempty"`
@@ -91,6 +93,13 @@ type VerifyResult struct {
 	Behind     []VerifyBehind `json:"behind"`
 	Problems   int            `json:"problems"`
 	Unrepaired int            `json:"unrepaired"` // problems that were not repaired
+}
+
+// VerifyRemote names a remote and the member that can check it.
+type VerifyRemote struct {
+	Name   string `json:"name"`
+	Writer string `json:"writer"`
+	Online bool   `json:"online"` // false if the writer is offline or no longer has the remote
 }
 
 // VerifyBehind describes a folder that is not up to date on this node.

@@ -32,6 +32,7 @@ func TestWithBucket(t *testing.T) {
 		"superseded":     testSuperseded,
 		"collection":     testCollection,
 		"corruption":     testCorruption,
+		"verifyByOther":  testVerifyByOther,
 		"emptied":        testEmptied,
 		"purgedByOther":  testPurgedByOther,
 		"destroyExpires": testDestroyExpires,
@@ -307,6 +308,22 @@ func testCorruption(t *testing.T, p *prefix) {
 	namesVersion := func(x api.VerifyProblem) bool { return x.Path == old.path && x.Revision == old.revision && !x.Repaired }
 	if !slices.ContainsFunc(problems, namesVersion) {
 		t.Fatalf("the verification reports %+v", problems)
+	}
+}
+
+// Only the writer can check a bucket, and the others must not seem to have done so.
+func testVerifyByOther(t *testing.T, p *prefix) {
+	a := newCluster(t)
+	b := a.invite()
+	p.create(a)
+	b.awaitState(api.RemoteCurrent)
+
+	if res, _ := a.verify(api.VerifyRequest{}); res.Remotes != 1 || len(res.OtherRemotes) > 0 {
+		t.Errorf("the writer reports %+v", res)
+	}
+	want := []api.VerifyRemote{{Name: remoteName, Writer: "a", Online: true}}
+	if res, _ := b.verify(api.VerifyRequest{}); res.Remotes != 0 || !slices.Equal(res.OtherRemotes, want) {
+		t.Errorf("the other machine reports %+v", res)
 	}
 }
 

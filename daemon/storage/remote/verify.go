@@ -64,7 +64,7 @@ func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error
 }
 
 // Verify verifies the node. Unless req names a folder or the node is restarting, it then downloads and
-// checks the buckets.
+// checks the buckets that it writes, and names the others.
 func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 	res, err := s.Verifier.Verify(ctx, req, emit)
 	if err != nil || req.Folder != "" || res.Restarting {
@@ -102,7 +102,21 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 			}
 		}
 	}
+	res.OtherRemotes = s.otherRemotes()
 	return res, context.Cause(ctx)
+}
+
+// otherRemotes returns the cluster's remotes to which this node has no access.
+func (s Storage) otherRemotes() (others []api.VerifyRemote) {
+	all, _ := s.Remotes.List() // The node's own verification reports unreadable metadata.
+	for _, r := range all {
+		own := r.URL != "" // Only the writer knows the location.
+		if own || r.Cause.Is(reason.RemoteTakenOver) {
+			continue
+		}
+		others = append(others, api.VerifyRemote{Name: r.Name, Writer: r.Writer, Online: r.State != api.RemoteOffline})
+	}
+	return others
 }
 
 // verify checks every object. What was lost is always uploaded again; with repair, verify waits for that.
@@ -127,7 +141,7 @@ func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyPr
 		}
 	}
 	for _, name := range corrupt {
-		p.Message = fmt.Sprintf("the object %s is missing or corrupt", name)
+		p.Message = "missing or corrupt object " + name
 		found = append(found, p)
 	}
 	return found, err
