@@ -31,7 +31,7 @@ writer. If the command is interrupted, run it again.
 The recovery key is read from --key-file, $LOCKSTEP_RECOVERY_KEY or the
 terminal. LOCATION and its credentials are as for "lockstep remote add".
 
-If the remote is damaged or an upload was unfinished, everything else is
+If anything was lost to damage or an unfinished upload, everything else is
 recovered, the lost versions are listed and the exit code is 5.
 
 If a former member returns, run "lockstep invite" on the new machine and
@@ -141,8 +141,8 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 	case res.Incomplete > 0:
 		return api.Errorf(api.CodeProblems, "remote recover: the remote is missing %s", plural(res.Incomplete, "version", "versions")).
 			WithHint("everything else was recovered; if a file's newest version is lost, go back to an older one with `lockstep rollback`")
-	case len(res.Corruption) > 0:
-		return api.Errorf(api.CodeProblems, "remote recover: the remote has corrupt objects").
+	case res.Outdated:
+		return api.Errorf(api.CodeProblems, "remote recover: a newer snapshot in the remote is corrupt").
 			WithHint("everything up to %s was recovered", formatTime(res.Created))
 	}
 	return nil
@@ -190,6 +190,11 @@ func printRecovered(out *printer, res node.RestoreResult, readOnly bool) error {
 	}
 	for _, name := range res.Corruption {
 		fmt.Fprintf(&b, "corrupt object: %s\n", name)
+	}
+	// A repair uploads the content again, and leaves the damaged pack until the next collection.
+	lostNothing := res.Incomplete == 0 && !res.Outdated
+	if len(res.Corruption) > 0 && lostNothing {
+		b.WriteString("everything was recovered from intact copies\n")
 	}
 	for _, name := range res.IncompleteNames {
 		fmt.Fprintf(&b, "lost: %s\n", printable(name))

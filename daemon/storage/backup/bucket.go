@@ -77,6 +77,7 @@ type storedResult struct {
 	Incomplete      uint64           `json:"lacking"`
 	IncompleteNames []string         `json:"lacking_names"`
 	Corruption      []string         `json:"damage"`
+	Outdated        bool             `json:"outdated,omitempty"`
 	SoleMember      bool             `json:"alone"`
 	Members         []string         `json:"members"`
 }
@@ -254,6 +255,7 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 	r.result.Created = snapshot.Created
 	r.result.Node = snapshot.Node
 	r.result.SoleMember = true
+	r.result.Outdated = snapshot.Outdated
 	b.newest = snapshot.Newest
 	r.result.Corruption = append(r.result.Corruption, snapshot.Skipped[:min(len(snapshot.Skipped), maxLostNamed)]...)
 	c, err := r.config()

@@ -53,6 +53,8 @@ type RestoreResult struct {
 	Incomplete      uint64   `json:"incomplete"`
 	IncompleteNames []string `json:"incomplete_names"`
 	Corruption      []string `json:"corruption"` // the first few corrupt parts of the archive
+	// Outdated means that Recover fell back to an older snapshot, because a newer one is corrupt.
+	Outdated bool `json:"outdated,omitempty"`
 	// SoleMember is true if the node is now the only member. Otherwise Members lists its peers.
 	SoleMember bool     `json:"sole_member"`
 	Members    []string `json:"members"`

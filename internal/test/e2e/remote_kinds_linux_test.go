@@ -149,6 +149,7 @@ func (k *kindTest) checkLifeCycle(t *testing.T, point string) {
 		t.Fatalf("verify printed: %s%s", out.Stdout, out.Stderr)
 	}
 	k.run(n, "verify")
+	k.recoverTree(snapshot(t, n), "--read-only") // The damaged pack is still there.
 
 	t.Log("a purge leaves neither the file nor the upload that was cut off")
 	must(t, os.Remove(treePath(n, "secret")))
