@@ -191,10 +191,12 @@ func printRecovered(out *printer, res node.RestoreResult, readOnly bool) error {
 	for _, name := range res.Corruption {
 		fmt.Fprintf(&b, "corrupt object: %s\n", name)
 	}
-	// A repair uploads the content again, and leaves the damaged pack until the next collection.
-	lostNothing := res.Incomplete == 0 && !res.Outdated
-	if len(res.Corruption) > 0 && lostNothing {
-		b.WriteString("everything was recovered from intact copies\n")
+	switch {
+	case res.Outdated:
+		b.WriteString("lost: any later changes, because a newer snapshot is corrupt\n")
+	case len(res.Corruption) > 0 && res.Incomplete == 0:
+		// A repair uploads the content again, and leaves the damaged pack until the next collection.
+		b.WriteString("all of that state was recovered from intact copies\n")
 	}
 	for _, name := range res.IncompleteNames {
 		fmt.Fprintf(&b, "lost: %s\n", printable(name))
