@@ -49,27 +49,21 @@ func TestHoldersCannotLockOutOtherShares(t *testing.T) {
 	m := newMachine(t).start("webdav_url = 'https://files.example'") // a proxy can use all connections
 	other := m.writer()
 	other.URL = "http://" + m.address + "/dav/"
-	const piece, pieces = 32 << 10, 32
-	body := strings.NewReader(strings.Repeat("x", piece*pieces))
-	slow, status := other.beginPut("a", fmt.Sprint("Content-Length: ", body.Len()))
-	lastSent := time.Now()
+	slow, status := other.beginPut("a", "Content-Length: 4")
 	_, secret, _ := strings.Cut(m.link(api.ShareLinkRequest{UploadOnly: true}).URL, "/link/")
+	const batch = 20
 	for i := range 300 {
 		// The redirect is sent once the body has arrived, which it never does.
 		m.send(fmt.Sprintf("GET /link/%s HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 192.0.2.%d\r\nContent-Length: 1\r\n\r\n",
 			strings.TrimSuffix(secret, "/"), i/48))
-		m.status() // gives the server time to read the secret
-
-		// On a busy machine, this loop outlasts the minute after which a silent upload counts as stalled.
-		if time.Since(lastSent) > 30*time.Second {
-			_, err := io.CopyN(slow, body, piece)
-			must(t, err)
-			lastSent = time.Now()
+		// A status gives the server time to read the secrets. With one for each connection, a busy machine
+		// would need more than the minute after which the upload and the first connections count as stalled.
+		if (i+1)%batch == 0 {
+			m.status()
 		}
 	}
 	other.want(200, "OPTIONS", "", "")
-	_, err := io.Copy(slow, body)
-	must(t, err)
+	fmt.Fprint(slow, "kept")
 	if got := status(); got != 201 {
 		t.Errorf("the upload that was running: got %d", got)
 	}
