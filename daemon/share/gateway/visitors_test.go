@@ -51,16 +51,20 @@ func TestHoldersCannotLockOutOtherShares(t *testing.T) {
 	other.URL = "http://" + m.address + "/dav/"
 	slow, status := other.beginPut("a", "Content-Length: 4")
 	_, secret, _ := strings.Cut(m.link(api.ShareLinkRequest{UploadOnly: true}).URL, "/link/")
-	const batch = 20
-	for i := range 300 {
+	const flood = 300
+	ended := make(chan error, flood)
+	for i := range flood {
 		// The redirect is sent once the body has arrived, which it never does.
-		m.send(fmt.Sprintf("GET /link/%s HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 192.0.2.%d\r\nContent-Length: 1\r\n\r\n",
+		conn := m.send(fmt.Sprintf("GET /link/%s HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 192.0.2.%d\r\nContent-Length: 1\r\n\r\n",
 			strings.TrimSuffix(secret, "/"), i/48))
-		// A status gives the server time to read the secrets. With one for each connection, a busy machine
-		// would need more than the minute after which the upload and the first connections count as stalled.
-		if (i+1)%batch == 0 {
-			m.status()
-		}
+		go func() {
+			_, err := io.ReadAll(conn)
+			ended <- err
+		}()
+	}
+	// The limit has been reached once the server hangs up on one of them.
+	if err := <-ended; errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatal("no connection of the link had to make way")
 	}
 	other.want(200, "OPTIONS", "", "")
 	fmt.Fprint(slow, "kept")
