@@ -324,3 +324,44 @@ func TestBrowserUploadLinkResumesInNewPage(t *testing.T) {
 	b.awaitUpload("Arrived")
 	owner.wantResumed(proxy, film, "inbox/film.bin")
 }
+
+// seeUncovered waits until a tap in the middle of each named control would reach it.
+func (b *browser) seeUncovered(names ...string) {
+	b.t.Helper()
+	for _, name := range names {
+		b.until("nothing to cover "+name, `(name) => {
+			const control = `+findControl+`(name);
+			if (!control) return false;
+			const {x, y, width, height} = control.getBoundingClientRect();
+			return control.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+		}`, name)
+	}
+}
+
+func TestBrowserToastLeavesControlsFreeOnPhone(t *testing.T) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	owner := newLinkOwner(t, ctx, map[string]string{"a.txt": "a", "b.txt": "b", "c.txt": "c"})
+	b.do(chromedp.EmulateViewport(375, 800))
+	b.signIn(owner.node)
+	b.click(folderName)
+	deleteFile := func(name string) {
+		t.Helper()
+		b.click("Actions for "+name, "Delete", "Delete")
+		b.see("Deleted " + name)
+	}
+
+	deleteFile("a.txt")
+	b.click("Actions for c.txt", "Select")
+	b.see("1 selected")
+	b.seeUncovered("Menu", "Undo", "Download selected")
+	b.click("Clear")
+
+	// An upload that fails keeps the tray open.
+	b.chooseFiles(map[string]string{"Thumbs.db": "ignored"})
+	b.see("1 upload failed")
+	b.seeNo("Deleted a.txt")
+
+	deleteFile("b.txt")
+	b.seeUncovered("Menu", "Undo", "Done", "Try again")
+}

@@ -39,8 +39,11 @@ function forgetOverlays() {
 
 export const closeDialog = () => dialog.set(null);
 
-/** Overlays shows the current dialog and toast. */
-export function Overlays() {
+/**
+ * Overlays shows the current dialog, and stacks the toast on its children in the corner of the window.
+ * @param {{children?: Children}} props
+ */
+export function Overlays({ children }) {
   const message = useStore(toast);
   useEffect(() => {
     if (!message || message.undo || message.failed) return;
@@ -49,17 +52,20 @@ export function Overlays() {
   }, [message]);
   useLayoutEffect(() => forgetOverlays, []);
   return html`${useStore(dialog)}
-    <div role="status">
-      ${
-        message &&
-        html`<div class="toast">
-          <${Icon} name=${message.failed ? "triangle-exclamation-point" : "circle-check"} />
-          <span class="grow"><${Sentence} text=${message.text} /></span>
-          ${message.undo && html`<${Button} action=${message.undo}>Undo<//>`}
-          <button class="quiet" aria-label="Dismiss" onClick=${dismissToast}><${Icon} name="x" /></button>
-        </div>`
-      }
+    <div class="corner">
+      <div role="status">${message && html`<${Message} ...${message} />`}</div>
+      ${children}
     </div>`;
+}
+
+/** @param {Toast} toast */
+function Message({ text, undo, failed }) {
+  return html`<div class="toast">
+    <${Icon} name=${failed ? "triangle-exclamation-point" : "circle-check"} />
+    <span class="grow"><${Sentence} text=${text} /></span>
+    ${undo && html`<${Button} action=${undo}>Undo<//>`}
+    <button class="quiet" aria-label="Dismiss" onClick=${dismissToast}><${Icon} name="x" /></button>
+  </div>`;
 }
 
 /**

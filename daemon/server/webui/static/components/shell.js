@@ -50,8 +50,7 @@ export function Shell({ interval, failure }) {
       ${error && html`<${Disconnected} error=${error} />`}
       <${Page} user=${user} isFailing=${Boolean(error)} />
     </main>
-    <${UploadTray} />
-    <${Overlays} />
+    <${Overlays}><${UploadTray} /><//>
   </div>`;
 }
 

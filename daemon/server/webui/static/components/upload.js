@@ -8,7 +8,7 @@ import { refresh, session, titleOf } from "../lib/session.js";
 import { plan, send, withFreeNames } from "../lib/uploadplan.js";
 import { describe, isSaving, remove, retry, summarize, uploads } from "../lib/uploads.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
-import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { Button, Dialog, dismissToast, notify, openDialog } from "./actions.js";
 import { Icon, Notice, Sentence } from "./basic.js";
 import { Menu } from "./menu.js";
 
@@ -42,6 +42,7 @@ const complain = (message) => notify(message, { failed: true });
 export async function upload(place, chosen, onStart = () => {}) {
   /** @param {Planned[]} decided */
   function start(decided) {
+    dismissToast(); // Above the tray, an earlier Undo would seem to be for this upload.
     send(place, decided);
     onStart();
   }
