@@ -112,6 +112,7 @@ type stoppedNode struct {
 	addresses     *addrbook.Book
 	relayAdvice   []*reason.Reason
 	joiner        *Joiner
+	recoverer     recoverer
 	folders       []api.FolderStatus
 	requested     chan *cluster.FatalError // a remedy requested by the user; capacity 1
 

@@ -107,7 +107,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	var wg sync.WaitGroup
 	askCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	for _, o := range others {
+	for _, o := range n.recoverer.narrow(others, time.Now()) {
 		wg.Go(func() {
 			st, err := join.QueryStatus(askCtx, old, n.cfg.Cluster, o)
 			mu.Lock()
@@ -139,6 +139,10 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 			return r, nil
 		}
 		if errors.Is(err, join.ErrOriginalRunning) {
+			return r, err
+		}
+		// A member that begins a recovery may close the connection before it has answered.
+		if !join.IsFinal(err) && n.recoverer.choose(a.ID, time.Now()) {
 			return r, err
 		}
 		failed = append(failed, err)
