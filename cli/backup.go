@@ -235,8 +235,9 @@ cluster and catches up. If the original is still running or was removed, pass an
 invite token with --join. If all other machines are permanently lost, use
 --i-know-the-others-are-gone.
 
-To get a folder's files back, start the daemon and run
-"lockstep folder add PATH --name NAME".`,
+To get a folder's files back, run "lockstep up --detach --name FOLDER PATH".
+A backup has no access to remotes. If the original machine wrote to one, run
+"lockstep remote add" again, with its recovery key.`,
 		Example: `  lockstep restore-backup /mnt/usb/lockstep.backup
   ssh nas cat lockstep.backup | lockstep restore-backup -`,
 		Args: cobra.ExactArgs(1),
@@ -329,6 +330,7 @@ func printRestored(out *printer, res node.RestoreResult) error {
 	} else {
 		fmt.Fprintf(out.stdout, "it will rejoin the cluster as soon as it reaches one of: %s\n", strings.Join(res.Members, ", "))
 	}
-	_, err := fmt.Fprintln(out.stdout, "next: run `lockstep daemon`, then `lockstep folder add PATH --name FOLDER` to get your files back")
+	_, err := fmt.Fprintln(out.stdout, "next: get your files back with `lockstep up --detach --name FOLDER PATH`;\n"+
+		"      if the old machine wrote to a backup disk or bucket, run `lockstep remote add` again")
 	return err
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
 
 func newUpCommand(a *app) *cobra.Command {
@@ -324,6 +325,9 @@ func (u *upCommand) ready(ctx context.Context) error {
 	}
 	createdFolder := false
 	if u.opts.path != "" {
+		if err := u.waitForRejoin(ctx, st); err != nil {
+			return err
+		}
 		r, err := addRequest(u.app.env, u.opts.path, u.opts.folder, u.opts.prefer)
 		if err != nil {
 			return err
@@ -370,6 +374,40 @@ func (u *upCommand) ready(ctx context.Context) error {
 		return nil
 	}
 	return u.followFirstSync(ctx, &rep)
+}
+
+// waitForRejoin waits while the node, whose status is st, is on its way back into the cluster, as after
+// restore-backup. It cannot add a folder until then.
+func (u *upCommand) waitForRejoin(ctx context.Context, st api.Status) error {
+	if !isRejoining(st) {
+		return nil
+	}
+	defer u.app.out.progress("rejoining").stop()
+	deadline := u.app.env.now().Add(joinRestartTimeout)
+	for isRejoining(st) {
+		if u.app.env.now().After(deadline) {
+			return api.Errorf(api.CodeNoQuorum, "up: the folder was not added, because this machine could not rejoin its cluster").
+				WithHint("switch on the other machines and see `lockstep status` there, then run the same command again")
+		}
+		if err := ctxutil.Sleep(ctx, upPollInterval); err != nil {
+			return err
+		}
+		latest, err := api.OpStatus.Call(ctx, u.svc, api.StatusRequest{})
+		if err == nil { // The node does not answer while it restarts.
+			st = latest
+		}
+	}
+	return nil
+}
+
+// rejoinSteps are the states of a stopped node that starts again without the user's help.
+var rejoinSteps = []reason.Code{
+	reason.StoppedPreparing, reason.StoppedRecovering, reason.StoppedRejoining,
+	reason.StoppedAwaitingAdmission, reason.StoppedUnreachable,
+}
+
+func isRejoining(st api.Status) bool {
+	return slices.ContainsFunc(st.Cluster.Reasons, func(r *reason.Reason) bool { return slices.Contains(rejoinSteps, r.Code) })
 }
 
 // followFirstSync reports the outcome of the first sync after up has started the daemon.

@@ -163,6 +163,51 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 }
 
+// A restored machine has to rejoin before it can add a folder, and the guide runs up at once. If it was
+// the server, one laptop has to recover the cluster first, and the other must follow that one.
+func TestUpAfterRestoreBackup(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	for _, tt := range []struct {
+		name   string
+		lost   int // index of the node; 0 is the server
+		server bool
+	}{{"server", 0, true}, {"laptop", 1, false}} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 4*time.Minute)
+			c := startCluster(t, ctx, 3)
+			lockstep(t, ctx, c.Nodes[0], 0, "node", "set", "a", "server=true")
+			must(t, c.WaitVoters(ctx, 1))
+			lost := c.Nodes[tt.lost]
+			survivors := slices.Delete(slices.Clone(c.Nodes), tt.lost, tt.lost+1)
+			writeFile(t, lost, "plan.md", []byte("plan"))
+			waitSynced(t, ctx, c, lost)
+			file := filepath.Join(t.TempDir(), "lost.backup")
+			lockstep(t, ctx, lost, 0, "backup", file)
+			must(t, lost.Stop(ctx))
+
+			r, err := c.NewNode("r")
+			must(t, err)
+			must(t, r.Init(ctx, "restore-backup", file))
+			up := []string{"up", "--detach", "--json", "--name", folderName, r.Tree}
+			if tt.server {
+				up = append(up, "--server")
+			}
+			report := lockstep(t, ctx, r, 0, up...)
+			defer lockstep(t, context.WithoutCancel(ctx), r, 0, "stop")
+			if isServer := decode[map[string]any](t, report.Stdout)["server"] == true; isServer != tt.server {
+				t.Errorf("server = %v, want %v: %s", isServer, tt.server, report.Stderr)
+			}
+			waitContent(t, ctx, treePath(r, "plan.md"), "plan")
+			writeFile(t, r, "new.md", []byte("new"))
+			for _, n := range survivors {
+				waitContent(t, ctx, treePath(n, "new.md"), "new")
+			}
+		})
+	}
+}
+
 // checkRestoreFails checks that a command fails with the given message and leaves no node in
 // the home directory.
 func checkRestoreFails(t *testing.T, ctx context.Context, n *harness.Node, wantText string, args ...string) {
