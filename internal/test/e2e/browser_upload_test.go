@@ -338,7 +338,7 @@ func (b *browser) seeUncovered(names ...string) {
 	}
 }
 
-func TestBrowserToastLeavesControlsFreeOnPhone(t *testing.T) {
+func TestBrowserOverlaysLeaveControlsFreeOnPhone(t *testing.T) {
 	ctx := testContext(t, 10*time.Minute)
 	b := newBrowser(t, ctx)
 	owner := newLinkOwner(t, ctx, map[string]string{"a.txt": "a", "b.txt": "b", "c.txt": "c"})
@@ -355,7 +355,9 @@ func TestBrowserToastLeavesControlsFreeOnPhone(t *testing.T) {
 	b.click("Actions for c.txt", "Select")
 	b.see("1 selected")
 	b.seeUncovered("Menu", "Undo", "Download selected")
-	b.click("Clear")
+	b.click("Menu")
+	b.seeUncovered("Home", "Search")
+	b.click("Menu", "Clear")
 
 	// An upload that fails keeps the tray open.
 	b.chooseFiles(map[string]string{"Thumbs.db": "ignored"})
@@ -364,4 +366,9 @@ func TestBrowserToastLeavesControlsFreeOnPhone(t *testing.T) {
 
 	deleteFile("b.txt")
 	b.seeUncovered("Menu", "Undo", "Done", "Try again")
+
+	// On a short screen, the bar of a selection is where the tray is.
+	b.do(chromedp.EmulateViewport(375, 450))
+	b.click("Actions for c.txt", "Select")
+	b.seeUncovered("Menu", "Clear", "Download selected")
 }
