@@ -236,8 +236,9 @@ invite token with --join. If all other machines are permanently lost, use
 --i-know-the-others-are-gone.
 
 To get a folder's files back, run "lockstep up --detach --name FOLDER PATH".
-A backup has no access to remotes. If the original machine wrote to one, run
-"lockstep remote add" again, with its recovery key.`,
+Add --server if the original machine was your server. A backup omits its own
+settings, so repeat "lockstep remote add" and "lockstep public on" if it used
+them. "lockstep status" then says if any shares are suspended.`,
 		Example: `  lockstep restore-backup /mnt/usb/lockstep.backup
   ssh nas cat lockstep.backup | lockstep restore-backup -`,
 		Args: cobra.ExactArgs(1),
@@ -308,6 +309,12 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 	return err
 }
 
+const stepsAfterRestore = "next:\n" +
+	"  1. get your files back with `lockstep up --detach --name FOLDER PATH`\n" +
+	"     (add --server if the old machine was your server)\n" +
+	"  2. repeat `lockstep remote add` and `lockstep public on`, if it used them\n" +
+	"  3. see `lockstep status` for suspended shares, phones and links\n"
+
 func printRestored(out *printer, res node.RestoreResult) error {
 	fmt.Fprintf(out.stdout, "backup of machine %s, created %s: %s, %s\n", res.Node, formatTime(res.Created), plural(res.Objects, "object", "objects"), size(res.Bytes))
 	for _, f := range res.Folders {
@@ -330,7 +337,6 @@ func printRestored(out *printer, res node.RestoreResult) error {
 	} else {
 		fmt.Fprintf(out.stdout, "it will rejoin the cluster as soon as it reaches one of: %s\n", strings.Join(res.Members, ", "))
 	}
-	_, err := fmt.Fprintln(out.stdout, "next: get your files back with `lockstep up --detach --name FOLDER PATH`;\n"+
-		"      if the old machine wrote to a backup disk or bucket, run `lockstep remote add` again")
+	_, err := fmt.Fprint(out.stdout, stepsAfterRestore)
 	return err
 }

@@ -302,6 +302,11 @@ func (u *upCommand) ready(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if u.addsFolder(st) || u.opts.server {
+		if st, err = u.waitForRejoin(ctx, st); err != nil {
+			return err
+		}
+	}
 	rep := upReport{
 		out:     u.app.out.results(),
 		json:    u.app.out.json,
@@ -325,9 +330,6 @@ func (u *upCommand) ready(ctx context.Context) error {
 	}
 	createdFolder := false
 	if u.opts.path != "" {
-		if err := u.waitForRejoin(ctx, st); err != nil {
-			return err
-		}
 		r, err := addRequest(u.app.env, u.opts.path, u.opts.folder, u.opts.prefer)
 		if err != nil {
 			return err
@@ -377,27 +379,28 @@ func (u *upCommand) ready(ctx context.Context) error {
 }
 
 // waitForRejoin waits while the node, whose status is st, is on its way back into the cluster, as after
-// restore-backup. It cannot add a folder until then.
-func (u *upCommand) waitForRejoin(ctx context.Context, st api.Status) error {
-	if !isRejoining(st) {
-		return nil
-	}
-	defer u.app.out.progress("rejoining").stop()
-	deadline := u.app.env.now().Add(joinRestartTimeout)
+// restore-backup, and returns its new status. It says what the node waits for. That may be a machine that
+// the user has yet to switch on, so there is no time limit.
+func (u *upCommand) waitForRejoin(ctx context.Context, st api.Status) (api.Status, error) {
+	shown := ""
+	answered := u.app.env.now()
 	for isRejoining(st) {
-		if u.app.env.now().After(deadline) {
-			return api.Errorf(api.CodeNoQuorum, "up: the folder was not added, because this machine could not rejoin its cluster").
-				WithHint("switch on the other machines and see `lockstep status` there, then run the same command again")
+		if st.Cluster.Notice != shown {
+			shown = st.Cluster.Notice
+			fmt.Fprintf(u.app.out.stderr, "waiting: %s\n", printable(shown))
 		}
 		if err := ctxutil.Sleep(ctx, upPollInterval); err != nil {
-			return err
+			return st, err
 		}
 		latest, err := api.OpStatus.Call(ctx, u.svc, api.StatusRequest{})
-		if err == nil { // The node does not answer while it restarts.
+		if err == nil {
 			st = latest
+			answered = u.app.env.now()
+		} else if u.app.env.now().Sub(answered) > joinRestartTimeout { // It does not answer while it restarts.
+			return st, err
 		}
 	}
-	return nil
+	return st, nil
 }
 
 // rejoinSteps are the states of a stopped node that starts again without the user's help.
@@ -407,7 +410,8 @@ var rejoinSteps = []reason.Code{
 }
 
 func isRejoining(st api.Status) bool {
-	return slices.ContainsFunc(st.Cluster.Reasons, func(r *reason.Reason) bool { return slices.Contains(rejoinSteps, r.Code) })
+	isStep := func(r *reason.Reason) bool { return slices.Contains(rejoinSteps, r.Code) }
+	return slices.ContainsFunc(st.Cluster.Reasons, isStep)
 }
 
 // followFirstSync reports the outcome of the first sync after up has started the daemon.

@@ -23,7 +23,7 @@ func TestRecovererIsAskedAloneForAWhile(t *testing.T) {
 
 	later := start.Add(recoveryWait / 2)
 	if r.choose(a.ID, later) || r.choose(b.ID, later) {
-		t.Error("a second refusal changed the recoverer or its time")
+		t.Error("a second failure changed the recoverer or its time")
 	}
 	if got := r.narrow(both, later); len(got) != 1 || got[0].ID != b.ID {
 		t.Errorf("during the recovery, %v are asked", got)

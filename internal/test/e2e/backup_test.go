@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -205,6 +207,40 @@ func TestUpAfterRestoreBackup(t *testing.T) {
 				waitContent(t, ctx, treePath(n, "new.md"), "new")
 			}
 		})
+	}
+}
+
+// A server without folders is restored while the only other machine is off.
+func TestUpAfterRestoreBackupWaitsForOthers(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2)
+	lost, laptop := c.Nodes[0], c.Nodes[1]
+	file := filepath.Join(t.TempDir(), "lost.backup")
+	lockstep(t, ctx, lost, 0, "backup", file)
+	must(t, laptop.Stop(ctx))
+	must(t, lost.Stop(ctx))
+	r, err := c.NewNode("r")
+	must(t, err)
+	must(t, r.Init(ctx, "restore-backup", file))
+
+	up := exec.CommandContext(ctx, binary, "--home", r.Home, "up", "--detach", "--server")
+	stderr, err := up.StderrPipe()
+	must(t, err)
+	must(t, up.Start())
+	defer lockstep(t, context.WithoutCancel(ctx), r, 0, "stop")
+	lines := bufio.NewScanner(stderr)
+	for !strings.Contains(lines.Text(), "as soon as it can connect to b") {
+		if !lines.Scan() {
+			t.Fatalf("up did not say what it waits for: %v", up.Wait())
+		}
+	}
+	must(t, laptop.Start(ctx))
+	rest, err := io.ReadAll(stderr)
+	must(t, errors.Join(err, up.Wait()))
+	if nodes := lockstep(t, ctx, r, 0, "status").Stdout; !strings.Contains(nodes, "(server)") {
+		t.Errorf("there is no server:\n%s\nup printed: %s", nodes, rest)
 	}
 }
 
