@@ -27,8 +27,14 @@ type racer struct {
 	n       *harness.Node
 	rnd     *rand.Rand
 	outside string
-	wrote   map[string][]byte // content written, by path
+	wrote   map[string]racingWrite // by path
 	counts  map[string]int
+}
+
+// racingWrite is the content that an action wrote.
+type racingWrite struct {
+	action  string
+	content []byte
 }
 
 const raceBytes = 4096
@@ -55,7 +61,7 @@ func (r *racer) act(path string, round int) {
 	}
 	r.counts[d.name]++
 	if d.writes {
-		r.wrote[path] = content
+		r.wrote[path] = racingWrite{action: d.name, content: content}
 	}
 }
 
@@ -145,15 +151,19 @@ func (r *racer) check(ctx context.Context, round int) {
 		for _, e := range snapshot(r.t, r.n) {
 			have[fmt.Sprintf("%x", e.Sum)] = true
 		}
-		for p, text := range r.wrote {
-			if !have[hexSum(text)] {
-				out = append(out, p)
+		for p, w := range r.wrote {
+			if !have[hexSum(w.content)] {
+				out = append(out, fmt.Sprintf("%s (%s)", p, w.action))
 			}
 		}
 		slices.Sort(out)
 		return out
 	}
-	if err := harness.Until(ctx, "all of the user's writes", func() error {
+	// A displaced file may not be rechecked for a minute. The limit does not apply to the commands, because
+	// killing one would end the test before it has named the lost writes.
+	waiting, cancel := context.WithTimeout(ctx, 100*time.Second)
+	defer cancel()
+	if err := harness.Until(waiting, "all of the user's writes", func() error {
 		if m := missing(); len(m) > 0 {
 			return fmt.Errorf("%d are lost: %q", len(m), m)
 		}
@@ -190,7 +200,7 @@ func TestLocalEditsRaceWithPull(t *testing.T) {
 				paths = append(paths, fmt.Sprintf("r%d/d%d/%03d", round, d, f))
 			}
 		}
-		r.wrote = map[string][]byte{}
+		r.wrote = map[string]racingWrite{}
 		for _, p := range paths {
 			writeFile(t, a, p, padded("first "+p))
 		}
@@ -215,9 +225,7 @@ func TestLocalEditsRaceWithPull(t *testing.T) {
 		must(t, c.WaitEqual(ctx))
 		waitIdle(t, ctx, c)
 		writes += len(r.wrote)
-		checking, cancel := context.WithTimeout(ctx, 100*time.Second) // A displaced file may not be rechecked for a minute.
-		r.check(checking, round)
-		cancel()
+		r.check(ctx, round)
 	}
 	t.Logf("%d racing writes, %d bursts directly after an install; actions: %v", writes, races, r.counts)
 }
