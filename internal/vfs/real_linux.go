@@ -342,7 +342,7 @@ func renameAt(src int, from id.Path, dst int, to id.Path, m RenameMode) error {
 	})
 }
 
-// verifyRename undoes a rename and returns ErrEscape if either parent directory has moved since
+// verifyRename reverses a rename and returns ErrReversed if either parent directory has moved since
 // it was resolved, because it may now be outside the root.
 func (r *realFS) verifyRename(from id.Path, src openDir, to id.Path, dst openDir, m RenameMode) error {
 	if err := failpoint.Hit("vfs/renamed"); err != nil {
@@ -357,7 +357,7 @@ func (r *realFS) verifyRename(from id.Path, src openDir, to id.Path, dst openDir
 	}
 	// The reverse rename undoes both NoReplace and Exchange.
 	err := renameAt(dst.fd, to, src.fd, from, m)
-	return withSentinel(ErrEscape, errors.Join(errors.New("parent directory was moved during the rename"), err))
+	return withSentinel(ErrEscape, errors.Join(ErrReversed, err))
 }
 
 // isAt reports whether the open directory d is at p.

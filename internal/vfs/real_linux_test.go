@@ -467,8 +467,8 @@ func TestRenameUnderAMovedDirectory(t *testing.T) {
 				err = f.Rename("new", "d/f", m)
 			}
 			failpoint.Set("vfs/renamed", nil)
-			if !errors.Is(err, ErrEscape) {
-				t.Errorf("mode %d, out %v: %v, want ErrEscape", m, out, err)
+			if !errors.Is(err, ErrEscape) || !errors.Is(err, ErrReversed) {
+				t.Errorf("mode %d, out %v: %v, want ErrEscape and ErrReversed", m, out, err)
 			}
 			was := map[string]string{filepath.Join(root, "new"): "new", filepath.Join(outside, "f"): "old"}
 			if m == NoReplace {

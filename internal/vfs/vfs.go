@@ -141,6 +141,8 @@ var (
 	ErrMount = errors.New("path is on another filesystem mounted inside the folder")
 	// ErrEscape is returned when a path component is a symlink or leads outside.
 	ErrEscape = errors.New("path leads through a symlink or outside the folder")
+	// ErrReversed is returned by Rename, together with ErrEscape, if it has reversed the rename.
+	ErrReversed = errors.New("parent directory was moved during the rename")
 	// ErrChanged is returned by ChmodSame if the entry no longer matches the given stat.
 	ErrChanged = errors.New("file changed since it was last checked")
 )
@@ -171,7 +173,8 @@ type FS interface {
 	// Rmdir removes an empty directory.
 	Rmdir(p id.Path) error
 	// Rename renames from to to. With NoReplace or Exchange, an implementation that detects a
-	// concurrent move of either parent undoes the rename and returns ErrEscape.
+	// concurrent move of either parent reverses the rename and returns ErrReversed. The entry at
+	// from is then whatever another program has left at to meanwhile, so it may not be the original.
 	Rename(from, to id.Path, m RenameMode) error
 	// Chmod sets the permission bits of a file or directory, never of a symlink's target.
 	// It applies setuid and setgid bits only to a directory.

@@ -45,6 +45,23 @@ func (c *commit) undoExchange(s *step, in *intent) error {
 	return nil
 }
 
+// preserveReversed handles what a reversed rename has brought back to the staging path. The staged entry was
+// briefly visible, so the user may have opened, modified or replaced it.
+func (c *commit) preserveReversed(s *step, in *intent) error {
+	returned, err := c.fs.Lstat(in.stage)
+	if err != nil {
+		// The entry may be the user's. Fail the commit so that it survives until Recover.
+		c.fatal = fmt.Errorf("stat file moved from %q to %q: %w", s.path, in.stage, err)
+		return err
+	}
+	if returned.SameIgnoringCTime(in.new) {
+		// The exchange, if any, has failed, so no stat of it can reveal a write. A big file is hashed instead.
+		return c.preserveRolledBack(s, in, returned, c.exchanged)
+	}
+	c.preserveUserEntry(in, in.stage, s.path)
+	return nil
+}
+
 // preserveRolledBack handles a staged entry that was briefly visible at its final path, where a
 // program may have opened or modified it. st is its current stat, and before is its stat just
 // before the rollback.

@@ -98,6 +98,15 @@ func (c *commit) renameAt(window string, from, to id.Path, m vfs.RenameMode) err
 	return c.rename(from, to, m)
 }
 
+// place is like renameAt for the rename of a staged entry to its final path.
+func (c *commit) place(window string, s *step, in *intent, m vfs.RenameMode) error {
+	err := c.renameAt(window, in.stage, s.path, m)
+	if errors.Is(err, vfs.ErrReversed) {
+		return errors.Join(err, c.preserveReversed(s, in))
+	}
+	return err
+}
+
 // markDirty schedules dir to be synced at the end of the batch. Staging directories are skipped
 // because renames are atomic and stale entries in them are harmless.
 func (c *commit) markDirty(dir id.Path) {
@@ -178,7 +187,7 @@ func (c *commit) install(s *step, in *intent) error {
 	c.exchanged = vfs.Stat{}
 	switch s.expect.Kind {
 	case vfs.Absent:
-		err = c.renameAt("materialize/before-create", in.stage, s.path, vfs.NoReplace)
+		err = c.place("materialize/before-create", s, in, vfs.NoReplace)
 	case vfs.File, vfs.Symlink:
 		err = c.replace(s, in)
 	case vfs.Dir:
@@ -287,7 +296,7 @@ func (c *commit) exchange(window string, s *step, in *intent) (err error) {
 		_ = g.acquire(c.dirs, in.stage) // A lease, if there is one, holds off writers until the stat.
 		defer g.release()
 	}
-	if err = c.renameAt(window, in.stage, s.path, vfs.Exchange); err == nil {
+	if err = c.place(window, s, in, vfs.Exchange); err == nil {
 		c.exchanged, _ = c.dirs.Lstat(s.path) // verifyInstalled stats again and reports errors.
 	}
 	return err
@@ -303,7 +312,10 @@ func (c *commit) replaceWithoutExchange(oldFile *guard, s *step, in *intent) err
 	if err := c.verifyDisplaced(oldFile, in, in.kept); err != nil {
 		return c.putBack(in, in.kept, s.path, err)
 	}
-	if err := c.renameAt("materialize/moved-aside", in.stage, s.path, vfs.NoReplace); err != nil {
+	// The old entry has taken the name in the kept directory, and place may need one too.
+	placing := *in
+	placing.kept += "-new"
+	if err := c.place("materialize/moved-aside", s, &placing, vfs.NoReplace); err != nil {
 		// Sweep must not take the old file for one that has been replaced. If the user has taken the path
 		// meanwhile, putBack tracks it again.
 		c.untrackDisplaced(in.kept)
@@ -332,7 +344,7 @@ func (c *commit) replaceDir(s *step, in *intent) error {
 		if err := c.rmdirAt(s.path); err != nil {
 			return err
 		}
-		if err = c.renameAt("materialize/removed-dir", in.stage, s.path, vfs.NoReplace); classify(err) == Blocked {
+		if err = c.place("materialize/removed-dir", s, in, vfs.NoReplace); classify(err) == Blocked {
 			c.fatal = fmt.Errorf("replace directory %q: %w", s.path, err) // Recover recreates it; see putBack.
 		}
 		return err
