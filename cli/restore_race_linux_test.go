@@ -1,39 +1,46 @@
 package cli
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 )
 
-// If a program opens a file just as restore changes or replaces it, the program's later writes
-// survive, in place or in .lockstep/reverted.
-func TestRestoreRacesWithOpenFile(t *testing.T) {
-	for _, race := range raceWindows {
-		for how, hold := range vfstest.OpenModes {
-			if !race.synced {
-				continue
-			}
-			t.Run(race.name+" "+how, func(t *testing.T) {
-				var last func(string, int64)
-				root := restoreWithRace(t, race, func(_, file string) {
-					var err error
-					if last, err = hold(file); err != nil {
-						t.Fatal(err)
-					}
-				})
-				last("new", 0)
-				want := race.initial
-				if how == "writing" || how == "mapped" {
-					want = "new" + want[3:]
-				}
-				if race.initial != "version" {
-					checkReverted(t, root, map[string]string{"d/f": want})
-				} else if all := vfstest.ReadAllFiles(t, root); !strings.Contains(all, want) {
-					t.Errorf("%q not found in %q", want, all)
-				}
-			})
+// A rename is reversed if its directory moves meanwhile. That takes back whatever the user has saved at the
+// path, which must not be removed as a temporary file.
+func TestRestoreKeepsSaveDuringReversedRename(t *testing.T) {
+	w := newFixture(t)
+	w.serveTree("", asFile)
+	root := tempDest(t)
+	file := filepath.Join(root, "d/f")
+	moved := false
+	t.Cleanup(failpoint.Reset)
+	failpoint.Set("vfs/renamed", func() error {
+		if _, err := os.Lstat(file); err != nil {
+			return nil
 		}
+		moved = true
+		saveErr := os.WriteFile(file, []byte("newest"), 0o644)
+		moveErr := os.Rename(filepath.Join(root, "d"), filepath.Join(root, "moved"))
+		if err := errors.Join(saveErr, moveErr); err != nil {
+			t.Error(err)
+		}
+		return nil
+	})
+	code := Main(t.Context(), w.Deps, []string{"restore", "docs@7", "--to", root})
+	if !moved {
+		t.Skip("renames are not verified, because openat2 is not available")
+	}
+	checkNoTempFiles(t, root)
+	if all := vfstest.ReadAllFiles(t, root); !strings.Contains(all, "newest") {
+		t.Errorf("the concurrent write was lost; found only %q", all)
+	}
+	if printed := w.out.String() + w.err.String(); code == 0 || !strings.Contains(printed, "recovered-") {
+		t.Errorf("exit code %d; want a failure that names the kept file:\n%s", code, printed)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -156,6 +157,13 @@ func (w *restorer) install(x *staged) error {
 			return nil
 		}
 		return errors.New(render.RestoreRaced)
+	case errors.Is(err, vfs.ErrReversed):
+		// The file was briefly in place, so what has come back may be the user's. It must not be removed
+		// as a temporary file.
+		kept := id.Path("recovered-" + rand.Text())
+		if w.fs.Rename(x.temp, kept, vfs.NoReplace) == nil {
+			return fmt.Errorf("its directory was moved during the restore, so it is now at %s", filepath.Join(w.root, string(kept)))
+		}
 	}
 	return err
 }
