@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sort"
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -344,11 +345,12 @@ func (c *commit) inheritResult(i int) {
 	}
 }
 
-// retireLogs removes the batch's intent logs and hands its displaced files to Sweep. If there
-// are any, the main log moves to the kept directory to describe them.
+// retireLogs removes the batch's intent logs and hands its displaced files to Sweep. If the main
+// log describes any of them, it moves to the kept directory instead.
 func (c *commit) retireLogs() error {
+	isInMainLog := func(k *displacedEntry) bool { return k.batch == c.batch }
 	for n, p := range c.intentLogs {
-		if n == 0 && len(c.displacedFiles) > 0 {
+		if n == 0 && slices.ContainsFunc(c.displacedFiles, isInMainLog) {
 			if err := c.fs.Rename(p, batchPath(c.batch), vfs.NoReplace); err != nil {
 				return fmt.Errorf("archive intent log: %w", err)
 			}

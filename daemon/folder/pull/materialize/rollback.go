@@ -54,12 +54,25 @@ func (c *commit) preserveReversed(s *step, in *intent) error {
 		c.fatal = fmt.Errorf("stat file moved from %q to %q: %w", s.path, in.stage, err)
 		return err
 	}
+	// The entry becomes a batch of its own, so that Sweep also finds it after a restart. The current batch
+	// may have no log, and if it has one, in.kept stands there for the old version.
+	batch := randomName()
+	separate := *in
+	separate.kept = keptDir.Join(batch + "-0")
+	tracked := len(c.displacedFiles)
 	if returned.SameIgnoringCTime(in.new) {
-		// The exchange, if any, has failed, so no stat of it can reveal a write. A big file is hashed instead.
-		return c.preserveRolledBack(s, in, returned, c.exchanged)
+		// There is no stat from while it was visible, so only its hash decides whether a big file is intact.
+		err = c.preserveRolledBack(s, &separate, returned, c.exchanged)
+	} else {
+		c.preserveUserEntry(&separate, in.stage, s.path)
 	}
-	c.preserveUserEntry(in, in.stage, s.path)
-	return nil
+	if len(c.displacedFiles) == tracked {
+		return err
+	}
+	displaced := c.displacedFiles[tracked]
+	displaced.batch = batch
+	removal := intent{op: opRemove, path: s.path, kept: displaced.File, was: displaced.Was, wasVer: displaced.WasVersion}
+	return writeIntents(c.fs, batchPath(batch), []intent{removal})
 }
 
 // preserveRolledBack handles a staged entry that was briefly visible at its final path, where a

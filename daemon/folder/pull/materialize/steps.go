@@ -312,10 +312,7 @@ func (c *commit) replaceWithoutExchange(oldFile *guard, s *step, in *intent) err
 	if err := c.verifyDisplaced(oldFile, in, in.kept); err != nil {
 		return c.putBack(in, in.kept, s.path, err)
 	}
-	// The old entry has taken the name in the kept directory, and place may need one too.
-	placing := *in
-	placing.kept += "-new"
-	if err := c.place("materialize/moved-aside", s, &placing, vfs.NoReplace); err != nil {
+	if err := c.place("materialize/moved-aside", s, in, vfs.NoReplace); err != nil {
 		// Sweep must not take the old file for one that has been replaced. If the user has taken the path
 		// meanwhile, putBack tracks it again.
 		c.untrackDisplaced(in.kept)
