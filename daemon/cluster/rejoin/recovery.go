@@ -112,7 +112,6 @@ type stoppedNode struct {
 	addresses     *addrbook.Book
 	relayAdvice   []*reason.Reason
 	joiner        *Joiner
-	recoverer     recoverer
 	folders       []api.FolderStatus
 	requested     chan *cluster.FatalError // a remedy requested by the user; capacity 1
 

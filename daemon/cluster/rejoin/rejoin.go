@@ -87,7 +87,7 @@ func (n *stoppedNode) tryRequeue(ctx context.Context, next *transport.Identity, 
 }
 
 // requestAdmission asks the members to admit the new key. It tries the most up-to-date member
-// first, because that one recovers the cluster if this node was the only voter.
+// first, because that one recovers the cluster if this node was the only voter. See recoverer.
 func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Identity, others []join.Member) (r join.Response, err error) {
 	old, err := transport.LoadIdentity(n.home.IdentityDir())
 	if err != nil {
@@ -96,6 +96,10 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	// The node keeps its level, so a member that is too old for that must not admit it.
 	if old, err = old.AtLevel(n.cfg.Level); err != nil {
 		return r, err
+	}
+	var latest recoverer
+	if err := home.ReadJSON(recovererFile(n.home), &latest); err != nil {
+		n.log.Debug("cannot read which member was last asked for admission", "error", err)
 	}
 	type answer struct {
 		join.Member
@@ -107,7 +111,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	var wg sync.WaitGroup
 	askCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	for _, o := range n.recoverer.narrow(others, time.Now()) {
+	for _, o := range latest.narrow(others, time.Now()) {
 		wg.Go(func() {
 			st, err := join.QueryStatus(askCtx, old, n.cfg.Cluster, o)
 			mu.Lock()
@@ -128,21 +132,32 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 		answers = slices.DeleteFunc(answers, func(a answer) bool { return a.Lost })
 	}
 	slices.SortFunc(answers, func(a, b answer) int {
-		return cmp.Or(cmp.Compare(b.Recoveries, a.Recoveries), cmp.Compare(b.Applied, a.Applied))
+		return cmp.Or(
+			cmp.Compare(b.Recoveries, a.Recoveries),
+			cmp.Compare(b.Applied, a.Applied),
+			cmp.Compare(latest.rank(a.ID), latest.rank(b.ID)),
+		)
 	})
 	// Only a member that is in contact with the old key can tell whether another machine is using it.
 	if i := slices.IndexFunc(answers, func(a answer) bool { return a.Online }); i > 0 && answers[i].Recoveries == answers[0].Recoveries {
 		answers[0], answers[i] = answers[i], answers[0]
 	}
 	for _, a := range answers {
-		if r, err = join.Replace(ctx, old, next, n.cfg.Cluster, a.Member, n.cfg.Advertise); err == nil {
+		mayRecover := a.MemberStatus.Member // Otherwise this node is not one of its voters.
+		if mayRecover {
+			if err := latest.choose(n.home, a.ID, time.Now()); err != nil {
+				return r, err
+			}
+		}
+		r, err = join.Replace(ctx, old, next, n.cfg.Cluster, a.Member, n.cfg.Advertise)
+		if err == nil {
 			return r, nil
 		}
 		if errors.Is(err, join.ErrOriginalRunning) {
 			return r, err
 		}
-		// A member that begins a recovery may close the connection before it has answered.
-		if !join.IsFinal(err) && n.recoverer.choose(a.ID, time.Now()) {
+		// Only a refusal shows that the member is not recovering the cluster, and that the next one can be asked.
+		if !join.IsFinal(err) {
 			return r, err
 		}
 		failed = append(failed, err)
