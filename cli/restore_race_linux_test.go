@@ -14,6 +14,7 @@ import (
 // A rename is reversed if its directory moves meanwhile. That takes back whatever the user has saved at the
 // path, which must not be removed as a temporary file.
 func TestRestoreKeepsSaveDuringReversedRename(t *testing.T) {
+	vfstest.SkipWithoutOpenat2(t)
 	w := newFixture(t)
 	w.serveTree("", asFile)
 	root := tempDest(t)
@@ -34,7 +35,7 @@ func TestRestoreKeepsSaveDuringReversedRename(t *testing.T) {
 	})
 	code := Main(t.Context(), w.Deps, []string{"restore", "docs@7", "--to", root})
 	if !moved {
-		t.Skip("renames are not verified, because openat2 is not available")
+		t.Fatal("the restore never renamed the file into place")
 	}
 	checkNoTempFiles(t, root)
 	if all := vfstest.ReadAllFiles(t, root); !strings.Contains(all, "newest") {

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -66,6 +67,7 @@ var reversalSaves = map[string]userSave{
 // run commits the install, and calls save while the new entry is visible. Failpoints are global, so callers
 // must not run in parallel.
 func (r reversal) run(t *testing.T, save userSave) *fixture {
+	vfstest.SkipWithoutOpenat2(t)
 	root := t.TempDir()
 	fx := newRealFixture(t, root)
 	if r.noExchange {
@@ -105,7 +107,7 @@ func (r reversal) run(t *testing.T, save userSave) *fixture {
 	defer failpoint.Set("vfs/renamed", nil)
 	result := fx.run(items)["d/p"]
 	if !moved {
-		t.Skip("renames are not verified, because openat2 is not available")
+		t.Fatal("the install never renamed the new entry into place")
 	}
 	if finish != nil {
 		finish()
