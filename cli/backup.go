@@ -230,9 +230,10 @@ func newRestoreBackupCommand(a *app) *cobra.Command {
 the whole backup has been verified. The exit code is 5 if the backup is damaged
 or is missing some versions.
 
-When its daemon starts, the machine takes the original machine's place in the
-cluster and catches up. If the original is still running or was removed, pass an
-invite token with --join. If all other machines are permanently lost, use
+The machine takes the original machine's place in the cluster as soon as it
+reaches another one, which can be during this command. To only test a backup,
+use --dry-run. If the original is still running or was removed, pass an invite
+token with --join. If all other machines are permanently lost, use
 --i-know-the-others-are-gone.
 
 To get a folder's files back, run "lockstep up --detach --name FOLDER PATH".

@@ -72,7 +72,7 @@ var clusterMessages = table{
 	reason.OwnAddress:       {text: "it is off or on another network; here, its address is this machine's own"},
 	reason.WrongNode:        {text: "a different machine or program answers at its address"},
 	reason.Incompatible:     {text: "an incompatible version of Lockstep or another program answers at its address"},
-	reason.NotRecognized:    {text: "it does not recognize this machine as a member"},
+	reason.NotRecognized:    {text: "it does not recognize this machine as a member; if it has just recovered the cluster, wait a minute"},
 
 	reason.OlderVersion: {text: "it runs an older version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on that machine"},
 	reason.NewerVersion: {text: "it runs a newer version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on this machine"},
