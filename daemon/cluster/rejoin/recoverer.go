@@ -1,6 +1,7 @@
 package rejoin
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -13,9 +14,11 @@ import (
 // recoveryWait is how long a recoverer has to recover the cluster and admit this node.
 const recoveryWait = time.Minute
 
+var errTurnNotRecorded = errors.New("cannot record which machine is asked for admission")
+
 // recoverer is the member whose turn it is to admit this node. If this node was the only voter, asking makes
 // that member recover the cluster. Any other member that is asked meanwhile would do the same, which splits
-// the cluster.
+// the cluster. Every rejoin takes turns, because a node that has lost its state cannot know who the voters are.
 //
 // It is stored with the pending rejoin, because restore-backup begins a rejoin that the daemon may have to finish.
 // The zero value means that no member has had a turn.
@@ -29,7 +32,7 @@ func recovererFile(h home.Dir) string {
 }
 
 // hasTurn reports whether the member's turn is still running. Turns end because the member may merely be cut off
-// from a working cluster. A clock that is set back does not prolong one by more than recoveryWait.
+// from a working cluster. One that began far in the future has ended too: the clock was set back.
 func (r recoverer) hasTurn(now time.Time) bool {
 	return now.Sub(r.Chosen).Abs() < recoveryWait
 }
@@ -47,22 +50,14 @@ func (r recoverer) narrow(members []join.Member, now time.Time) []join.Member {
 	return members // An invite has named other members since.
 }
 
-// rank orders members that are equally up to date. The one that has had its turn comes last.
-func (r recoverer) rank(member id.Node) int {
-	if member == r.Member {
-		return 1
-	}
-	return 0
-}
-
 // choose durably gives member a turn, unless it has one. Call it before the request, which takes effect even if
-// this process does not wait for the answer.
+// this process does not wait for the answer. Its errors match errTurnNotRecorded.
 func (r recoverer) choose(h home.Dir, member id.Node, now time.Time) error {
 	if member == r.Member && r.hasTurn(now) {
 		return nil
 	}
 	if err := home.WriteJSON(recovererFile(h), recoverer{Member: member, Chosen: now}); err != nil {
-		return fmt.Errorf("record which member is asked for admission: %w", err)
+		return fmt.Errorf("%w: %w", errTurnNotRecorded, err)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -131,8 +132,8 @@ func TestNextProcessWaitsForRecoverer(t *testing.T) {
 	_ = v.attempt(interrupted, "b")
 
 	b.stop()
-	if err := v.attempt(t.Context()); !errors.Is(err, errNoAnswer) {
-		t.Errorf("got %v, want %v", err, errNoAnswer)
+	if err := v.attempt(t.Context()); !errors.Is(err, errRecovererSilent) {
+		t.Errorf("got %v, want %v", err, errRecovererSilent)
 	}
 }
 
@@ -167,6 +168,31 @@ func TestTurnPassesToAnotherMember(t *testing.T) {
 			_ = v.attempt(t.Context(), "c")
 			_ = v.attempt(t.Context(), "c")
 		})
+	}
+}
+
+func TestMemberWithLeaderHasFirstTurn(t *testing.T) {
+	t.Parallel()
+	v := newRestoredVoter(t)
+	for _, name := range []string{"b", "c", "d"} {
+		v.addMember(name, leaderless(8), noQuorum)
+	}
+	v.addMember("e", join.MemberStatus{Member: true, Applied: 8}, noQuorum)
+	for range 10 { // The answers arrive in any order.
+		v.gaveTurn(id.Node{2}, recoveryWait)
+		_ = v.attempt(t.Context(), "e")
+	}
+}
+
+func TestNobodyIsAskedIfTurnCannotBeRecorded(t *testing.T) {
+	t.Parallel()
+	v := newRestoredVoter(t)
+	v.addMember("b", leaderless(8), noQuorum)
+	if err := os.Mkdir(recovererFile(v.home), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := v.attempt(t.Context()); !errors.Is(err, errTurnNotRecorded) {
+		t.Errorf("got %v, want %v", err, errTurnNotRecorded)
 	}
 }
 

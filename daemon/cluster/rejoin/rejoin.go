@@ -27,7 +27,11 @@ import (
 // rejoinRetry is the delay between attempts to rejoin.
 const rejoinRetry = time.Second
 
-var errNoAnswer = errors.New("no member answered")
+var (
+	errNoAnswer = errors.New("no member answered")
+	// errRecovererSilent means that other members may be reachable, but were not asked.
+	errRecovererSilent = fmt.Errorf("%w while only one may be asked", errNoAnswer)
+)
 
 // rejoin renews the node's membership under a new key, which the old key signs. One log entry
 // removes the old member and admits the new one as a learner. It retries until it succeeds or
@@ -57,11 +61,13 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		switch {
 		case errors.Is(err, join.ErrOriginalRunning):
 			return n.recordCopy(&cluster.FatalError{Remedy: cluster.Halt, Reason: reasonCopy}) // see Pending
+		case errors.Is(err, errTurnNotRecorded):
+			return err // The rejoin could not be finished in this home directory either.
 		case errors.Is(err, join.ErrRemoved):
 			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
 		case errors.Is(err, errNoAnswer) && errors.Is(err, transport.ErrIncompatible):
 			n.setStatus(&reason.Reason{Code: reason.StoppedIncompatible, Detail: c.Reason, Cause: cluster.VersionCause(err)})
-		case errors.Is(err, errNoAnswer):
+		case errors.Is(err, errNoAnswer) && !errors.Is(err, errRecovererSilent):
 			n.setStatus(&reason.Reason{Code: reason.StoppedUnreachable, Detail: c.Reason, Nodes: n.peerNames(n.self)})
 		default:
 			n.setStatus(&reason.Reason{Code: reason.StoppedAwaitingAdmission, Detail: c.Reason, Nodes: n.peerNames(n.self)})
@@ -111,7 +117,8 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	var wg sync.WaitGroup
 	askCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	for _, o := range latest.narrow(others, time.Now()) {
+	eligible := latest.narrow(others, time.Now())
+	for _, o := range eligible {
 		wg.Go(func() {
 			st, err := join.QueryStatus(askCtx, old, n.cfg.Cluster, o)
 			mu.Lock()
@@ -124,6 +131,9 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 		})
 	}
 	wg.Wait()
+	if len(answers) == 0 && len(eligible) < len(others) {
+		return r, fmt.Errorf("%w: %w", errRecovererSilent, errors.Join(failed...))
+	}
 	if len(answers) == 0 {
 		return r, fmt.Errorf("%w: %w", errNoAnswer, errors.Join(failed...))
 	}
@@ -135,7 +145,8 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 		return cmp.Or(
 			cmp.Compare(b.Recoveries, a.Recoveries),
 			cmp.Compare(b.Applied, a.Applied),
-			cmp.Compare(latest.rank(a.ID), latest.rank(b.ID)),
+			falseFirst(a.ID == latest.Member, b.ID == latest.Member), // It has had its turn.
+			falseFirst(a.NoLeader, b.NoLeader),
 		)
 	})
 	// Only a member that is in contact with the old key can tell whether another machine is using it.
@@ -156,13 +167,25 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 		if errors.Is(err, join.ErrOriginalRunning) {
 			return r, err
 		}
-		// Only a refusal shows that the member is not recovering the cluster, and that the next one can be asked.
+		// Only a final refusal shows that the member is not recovering the cluster. The next one may answer
+		// differently even so, if it is on the other side of a split.
 		if !join.IsFinal(err) {
 			return r, err
 		}
 		failed = append(failed, err)
 	}
 	return r, errors.Join(failed...)
+}
+
+// falseFirst compares two booleans for sorting.
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
 }
 
 // adopt switches the home directory to the new membership. Every step is idempotent, and
