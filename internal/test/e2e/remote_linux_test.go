@@ -94,6 +94,8 @@ func (r *remoteTest) evict(limit int64) {
 	for _, n := range r.Nodes {
 		must(r.t, os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte(eraseAtOnce+"cache_size = 0\n"), 0o600))
 		r.run(n, "folder", "set", folderName, "history=thin")
+		// A displaced file that outlives the restart would keep an old version readable for another minute.
+		waitDisplacedPacked(r.t, r.ctx, n)
 	}
 	restartAll(r.t, r.ctx, r.Cluster)
 	for _, n := range r.Nodes {
