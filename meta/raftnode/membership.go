@@ -241,6 +241,10 @@ func (m *membership) execute(ctx context.Context, step voters.Step) error {
 		f = m.raft.RemoveServer(sid, 0, stepTimeout)
 	case voters.Promote:
 		f = m.raft.AddVoter(sid, addr, 0, stepTimeout)
+		// The library sends the entry before it counts the node as a voter, and ignores an
+		// acknowledgement that arrives in between. A barrier makes the node acknowledge again.
+		// Do not wait for it: if a second voter has just died, only promoting a third restores the quorum.
+		m.raft.ApplyLog(raft.Log{}, stepTimeout)
 	case voters.Demote:
 		f = m.raft.DemoteVoter(sid, 0, stepTimeout)
 	default:
