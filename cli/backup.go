@@ -310,6 +310,11 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 	return err
 }
 
+// othersAfterRestore announces warnings that could otherwise lead the user to remove a healthy machine.
+const othersAfterRestore = "if the old machine was your server, one of those recovers the cluster and the rest\n" +
+	"rejoin by themselves within a minute; expect warnings meanwhile, and alerts about\n" +
+	"their new keys\n"
+
 const stepsAfterRestore = "next:\n" +
 	"  1. get your files back with `lockstep up --detach --name FOLDER PATH`\n" +
 	"     (add --server if the old machine was your server)\n" +
@@ -337,6 +342,7 @@ func printRestored(out *printer, res node.RestoreResult) error {
 		fmt.Fprintln(out.stdout, "it is the only member of its cluster")
 	} else {
 		fmt.Fprintf(out.stdout, "it will rejoin the cluster as soon as it reaches one of: %s\n", strings.Join(res.Members, ", "))
+		fmt.Fprint(out.stdout, othersAfterRestore)
 	}
 	_, err := fmt.Fprint(out.stdout, stepsAfterRestore)
 	return err

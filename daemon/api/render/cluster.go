@@ -162,7 +162,7 @@ var clusterMessages = table{
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these machines: {nodes:plain}",
 		hint: "they can rejoin when they return, unless you run `lockstep node rm NAME`; " +
-			"after a recovery from a remote, they must join as new machines instead",
+			"if you ran `lockstep remote recover`, they must join as new machines instead",
 	},
 	reason.ServerAbsent: {
 		text: "the server {detail:quoted} has been out of reach since {time:date}, " +
