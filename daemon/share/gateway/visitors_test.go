@@ -153,3 +153,35 @@ func TestUploadLinksHaveAQuotaByDefault(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspendedLinkIsPaused(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t).start("")
+	kept := m.link(api.ShareLinkRequest{Name: "kept"})
+	unwanted := m.link(api.ShareLinkRequest{Name: "unwanted"})
+	_, err := api.OpRecover.Call(m.ctx, m.api, api.RecoverRequest{RemoveOthers: true})
+	must(t, err)
+	for { // The node restarts after it has answered.
+		shares, err := api.OpShares.Call(m.ctx, m.api, api.SharesRequest{})
+		if err == nil && shares.Guests[0].State == api.GuestSuspended {
+			break
+		}
+		must(t, m.ctx.Err())
+		time.Sleep(10 * time.Millisecond)
+	}
+	m.settle()
+
+	page := kept.want(410, "GET", "", "").body
+	if !strings.Contains(page, "This link is paused") || strings.Contains(page, "docs") {
+		t.Errorf("a suspended link must say only that it is paused, but shows %q", page)
+	}
+	_, err = api.OpShareSet.Call(m.ctx, m.api, api.ShareSetRequest{Folder: "docs", Name: "kept", Resume: true})
+	must(t, err)
+	kept.want(200, "GET", "", "")
+
+	_, err = api.OpShareRemove.Call(m.ctx, m.api, api.ShareRemoveRequest{Folder: "docs", Name: "unwanted"})
+	must(t, err)
+	if page := unwanted.want(410, "GET", "", "").body; !strings.Contains(page, "This link has ended") {
+		t.Errorf("a revoked link shows %q", page)
+	}
+}

@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -27,6 +28,8 @@ var (
 	ErrDenied error = &publicError{http.StatusUnauthorized, "The user name, password or link is wrong."}
 	// ErrEnded means that the share has expired, or is revoked or suspended.
 	ErrEnded error = &publicError{http.StatusGone, "This login or link has expired or was withdrawn."}
+	// ErrSuspended is the ErrEnded of a share that works again once the owner resumes it.
+	ErrSuspended = fmt.Errorf("suspended: %w", ErrEnded)
 	// ErrOverQuota means that a change would exceed the share's quota.
 	ErrOverQuota error = &publicError{http.StatusInsufficientStorage, "This would exceed the upload limit of this login or link."}
 	// ErrNotOffered means that a Session lacks an operation, or an option of one.
@@ -186,8 +189,10 @@ func fromRefusal(err error) error {
 		return err
 	}
 	switch refusal.Code {
-	case protocol.Revoked, protocol.Expired, protocol.Suspended:
+	case protocol.Revoked, protocol.Expired:
 		return ErrEnded
+	case protocol.Suspended:
+		return ErrSuspended
 	case protocol.OverQuota:
 		return ErrOverQuota
 	case protocol.ReadOnly:

@@ -158,7 +158,12 @@ func (s *Shares) active(v *meta.View, i command.ShareID) (meta.Share, error) {
 	if err != nil {
 		return share, err
 	}
-	if !ok || share.State(s.opts.Now()) != meta.ShareActive {
+	now := s.opts.Now()
+	hasExpired := !share.Expires.IsZero() && !now.Before(share.Expires) // Resuming it would not help.
+	if ok && share.State(now) == meta.ShareSuspended && !hasExpired {
+		return share, ErrSuspended
+	}
+	if !ok || share.State(now) != meta.ShareActive {
 		return share, ErrEnded
 	}
 	if s.opts.CheckMember(v) != nil {

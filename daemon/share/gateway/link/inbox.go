@@ -49,7 +49,7 @@ func (v *visit) serveInbox(ctx context.Context) error {
 		return nil
 	}
 	failure := v.explain(err)
-	if failure == endedLink {
+	if failure == endedLink || failure == pausedLink {
 		return failure
 	}
 	page.Received = received

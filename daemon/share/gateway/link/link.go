@@ -169,6 +169,9 @@ func (v *visit) explain(err error) *problem {
 	if known, ok := errors.AsType[*problem](err); ok {
 		return known
 	}
+	if errors.Is(err, access.ErrSuspended) {
+		return pausedLink
+	}
 	if errors.Is(err, access.ErrEnded) || errors.Is(err, access.ErrDenied) {
 		return endedLink
 	}
