@@ -24,7 +24,13 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 			if !share.Suspended || countedDevices[share.Device] {
 				continue
 			}
-			countedDevices[share.Device] = share.Kind == command.ShareDevice
+			if share.Kind == command.ShareDevice { // Its page sends the owner here, so each gets its own command.
+				countedDevices[share.Device] = true
+				st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{
+					Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name, Count: 1,
+				})
+				continue
+			}
 			if suspended == nil {
 				suspended = &reason.Reason{Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name}
 				st.NoticeReasons = append(st.NoticeReasons, suspended)

@@ -63,3 +63,22 @@ func TestSuspendedDeviceIsNamedInsteadOfItsLinks(t *testing.T) {
 		t.Errorf("got %q, want advice to resume only the phone", render.Text(got))
 	}
 }
+
+func TestEachSuspendedDeviceGetsItsCommand(t *testing.T) {
+	var shares []cluster.Share
+	for _, share := range []meta.Share{
+		{Name: "ipad", Kind: command.ShareDevice, Device: command.ShareID{1}, Guest: id.Node{1}, Suspended: true},
+		{Name: "link-a", Kind: command.ShareLink, Guest: id.Node{1}, Suspended: true},
+		{Name: "phone", Kind: command.ShareDevice, Device: command.ShareID{2}, Guest: id.Node{1}, Suspended: true},
+	} {
+		shares = append(shares, cluster.Share{Share: share, FolderName: "docs"})
+	}
+	var st api.Status
+	addGuests(&st, shares, time.Now())
+	text := render.Text(st.NoticeReasons...)
+	for _, share := range shares {
+		if want := "lockstep share set docs " + share.Name + " --resume"; !strings.Contains(text, want) {
+			t.Errorf("%q does not contain %q", text, want)
+		}
+	}
+}
