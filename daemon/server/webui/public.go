@@ -11,6 +11,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 )
@@ -105,6 +106,10 @@ func (publicDoor) refuseTicket(ctx context.Context) error {
 // because a phone may keep trying one that was revoked.
 func refusal(ctx context.Context, err error, wrong string) *apiError {
 	switch {
+	case errors.Is(err, access.ErrSuspended):
+		paused := newError(http.StatusUnauthorized, "this access is paused, and has not been resumed yet", "")
+		paused.body.Cause = reason.New(reason.OwnerSuspended)
+		return paused
 	case errors.Is(err, access.ErrEnded):
 		return newError(http.StatusUnauthorized, "this access has expired or was withdrawn", "")
 	case !errors.Is(err, access.ErrDenied):

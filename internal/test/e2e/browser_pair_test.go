@@ -285,3 +285,28 @@ func TestBrowserUndoFromAStaleList(t *testing.T) {
 		a.inspect("undo-stale")
 	})
 }
+
+func TestBrowserSuspendedDeviceKeepsItsPairing(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		phone := a.addDevice("phone", "--write")
+		a.open(phone.URL)
+		a.click("Pair this device")
+		a.see("Recent changes")
+
+		a.run("recover", "--i-know-the-others-are-gone", "--remove-others")
+		a.run("wait")
+		a.comeBack()
+		a.see("Your access is paused")
+		a.seeNo("Forget it")
+		a.seeNo("Password")
+		a.inspect("device-paused")
+		a.click("Sign in another way", "I have a pairing code")
+
+		a.openSite(phone.URL)
+		a.click("Try again")
+		a.see("has not been resumed yet")
+		a.run("share", "set", folderName, "phone", "--resume")
+		a.click("Try again")
+		a.see("Recent changes")
+	})
+}

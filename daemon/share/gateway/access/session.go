@@ -127,8 +127,12 @@ func (s *Session) grants(v *meta.View) (active []grant, err error) {
 			return nil, err
 		}
 	}
+	whyNone := ErrEnded
 	for _, candidate := range all {
 		share, err := s.shares.active(v, candidate.ID)
+		if errors.Is(err, ErrSuspended) {
+			whyNone = ErrSuspended
+		}
 		if errors.Is(err, ErrEnded) { // Removing a folder ends only one of a device's shares.
 			s.shares.forget(candidate.ID)
 			continue
@@ -143,7 +147,7 @@ func (s *Session) grants(v *meta.View) (active []grant, err error) {
 		active = append(active, grant{share: share, folder: folder.Name})
 	}
 	if len(active) == 0 {
-		return nil, ErrEnded
+		return nil, whyNone
 	}
 	return active, nil
 }

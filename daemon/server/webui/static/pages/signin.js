@@ -1,10 +1,10 @@
 // Signing in: the administrator with a link, and a visitor of the public site with a password or a pairing code.
 import { Form } from "../components/actions.js";
-import { Card, ErrorNotice, Field, Notice } from "../components/basic.js";
+import { Card, ErrorNotice, Field, Loaded, Notice } from "../components/basic.js";
 import { isInstalled } from "../components/install.js";
 import { Doorway, DraftWarning, forgetWork } from "../components/shell.js";
 import { call, forgetRefusedToken, keepToken, refusedToken, signIn } from "../lib/api.js";
-import { Store, useAction, useStore } from "../lib/hooks.js";
+import { Store, useAction, useLoad, useStore } from "../lib/hooks.js";
 import { html, useState } from "../lib/view.js";
 import { CodeForm } from "./pair.js";
 
@@ -45,35 +45,60 @@ export function AdminSignIn() {
 }
 
 export function PublicSignIn() {
-  // Whoever has just installed the page on an iPhone arrives here with a code.
-  const [hasCode, setHasCode] = useState(isInstalled);
-  return html`<${Doorway}>
-    <${Ended} />
-    <${Card}><${hasCode ? CodeForm : PasswordForm} /><//>
-    <button onClick=${() => setHasCode(!hasCode)}>${hasCode ? "I have a password" : "I have a pairing code"}</button>
-  <//>`;
-}
-
-function Ended() {
   const [refused, setRefused] = useState(refusedToken);
-  const retry = useAction(async (/** @type {string} */ bearer) => {
-    await call("session", {}, undefined, bearer);
-    keepToken(bearer);
-  });
-  if (!refused) return null;
   function forget() {
     forgetRefusedToken();
     forgetWork();
     setRefused(null);
   }
-  const actions = html`<button aria-busy=${retry.busy} onClick=${() => retry.run(refused)}>Try again</button>
-    <button onClick=${forget}>Forget it</button>`;
+  return html`<${Doorway}>
+    ${refused ? html`<${Refused} bearer=${refused} forget=${forget} />` : html`<${SignInForms} />`}
+  <//>`;
+}
+
+function SignInForms() {
+  // Whoever has just installed the page on an iPhone arrives here with a code.
+  const [hasCode, setHasCode] = useState(isInstalled);
+  return html`<${Card}><${hasCode ? CodeForm : PasswordForm} /><//>
+    <button onClick=${() => setHasCode(!hasCode)}>${hasCode ? "I have a password" : "I have a pairing code"}</button>`;
+}
+
+/** @param {{bearer: string, forget: () => void}} props */
+function Refused({ bearer, forget }) {
+  async function signInAgain() {
+    await call("session", {}, undefined, bearer);
+    keepToken(bearer);
+  }
+  // The owner may have resumed or revoked it since it was refused.
+  const check = useLoad(signInAgain);
+  const retry = useAction(signInAgain);
+  const [startsOver, setStartsOver] = useState(false);
+  // An error without a code is a failed connection, which says nothing about the access.
+  const refusal = retry.error?.code ? retry.error : check.error;
+  if (!refusal?.code) return html`<${Loaded} from=${check} />`;
+
+  const isPaused = refusal.cause?.code === "owner_suspended";
+  const isWaiting = isPaused && !startsOver;
+  const actions = html`<button aria-busy=${retry.busy} onClick=${() => retry.run()}>Try again</button>
+    ${!isWaiting && html`<button onClick=${forget}>Forget it</button>`}`;
+  const startOver = html`<button class="quiet" onClick=${() => setStartsOver(true)}>Sign in another way</button>`;
   return html`<${Notice} tone="warn" role="alert" actions=${actions}>
-      <strong>Your access has ended</strong>
-      <p>It was revoked or suspended, or it has expired. The owner of the files can let you in again.</p>
-      <${DraftWarning} action="Forgetting it" />
+      <${isPaused ? Paused : Ended} />
+      ${!isWaiting && html`<${DraftWarning} action="Forgetting it" />`}
     <//>
-    <${ErrorNotice} error=${retry.error} />`;
+    <${ErrorNotice} error=${retry.error} />
+    ${isWaiting ? startOver : html`<${SignInForms} />`}`;
+}
+
+function Paused() {
+  return html`<h1>Your access is paused</h1>
+    <p>It works again once the owner of the files resumes it.</p>
+    <p>If that is you, run <code>lockstep status</code> on a computer. It shows how to resume it.</p>`;
+}
+
+function Ended() {
+  return html`<strong>Your access has ended</strong>
+    <p>It was revoked, or it has expired. The owner of the files can let you in again.</p>`;
 }
 
 function PasswordForm() {
