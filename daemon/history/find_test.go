@@ -135,3 +135,18 @@ func TestFindAndRecentInALargeImport(t *testing.T) {
 	fx.wantFound(api.FindRequest{Query: "0", Limit: 2}, "big/000000, big/000002, more")
 	fx.wantRecent(api.RecentRequest{}, "delete big/000001, mixed / (12001)")
 }
+
+func TestRecentTellsARollbackFromAnEdit(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put notes good")
+	v := fx.Machine.View()
+	good, _, err := v.In(fx.Folder).Commit(1)
+	v.Close()
+	if err != nil {
+		t.Fatal(err)
+	}
+	fx.Commit("put notes overwritten")
+	fx.Do(command.RollbackCmd{Folder: fx.Folder, Path: "notes", Target: 1, TargetHash: good.Hash.Prefix()})
+	fx.wantRecent(api.RecentRequest{}, "recover notes")
+}

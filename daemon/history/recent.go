@@ -22,7 +22,7 @@ const (
 	// after which large commits are only counted.
 	maxRecentCommits = 10_000
 	maxRecentChanges = 10_000
-	// actionRecover takes the place of "create" for a file that has come back from history.
+	// actionRecover takes the place of "create" or "modify" for a file that has come back from history.
 	actionRecover = "recover"
 )
 
@@ -173,7 +173,8 @@ func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
 	q.seenEntries[subject.ID] = true
 	q.seenPaths[path] = true
 
-	if action == "create" && q.isRecovery(c, after) {
+	isEarlierVersion := action == "modify" && c.Origin.Restores()
+	if isEarlierVersion || (action == "create" && q.isRecovery(c, after)) {
 		action = actionRecover
 	}
 	b := q.extend(c, action)
