@@ -114,9 +114,9 @@ func TestCatchUpInAChain(t *testing.T) {
 		}
 		want := []string{"first", big(200 << 10), big(201 << 10), big(202 << 10), "last"} // more than one batch
 		c.proposeAll(a, want[1:]...)
+		c.partition(late, newcomer) // The leader would reach them as soon as they start.
 		c.start(late)
 		c.start(newcomer)
-		c.partition(late, newcomer)
 
 		c.catchUp(late, l)
 		c.catchUp(newcomer, late)

@@ -197,6 +197,9 @@ func (c *cluster) partition(side ...*host) {
 		for _, b := range c.hosts {
 			cut := slices.Contains(side, a) != slices.Contains(side, b)
 			c.cut[[2]id.Node{a.id, b.id}] = cut
+			if a.trans == nil || b.trans == nil { // It has never run. See start.
+				continue
+			}
 			if cut {
 				a.trans.Disconnect(serverAddress(b.id))
 			} else {
@@ -266,14 +269,14 @@ func (c *cluster) open(h *host) error {
 	return nil
 }
 
-// start opens and runs a host and connects it.
+// start opens and runs a host, and connects it to those on its side of any partition.
 func (c *cluster) start(h *host) {
 	c.t.Helper()
 	if err := c.open(h); err != nil {
 		c.t.Fatal(err)
 	}
 	for _, o := range c.hosts {
-		if o != h && o.node != nil {
+		if o != h && o.node != nil && c.linked(h.id, o.id) {
 			o.trans.Connect(serverAddress(h.id), h.trans)
 			h.trans.Connect(serverAddress(o.id), o.trans)
 		}
