@@ -106,7 +106,8 @@ var alertMessages = table{
 	},
 	reason.KeyReplaced: {
 		text: "the machine {detail:quoted} rejoined with a new key {when}",
-		hint: "that needs no invite, and is normal after a restore or a recovery; if that machine or a backup of it was stolen, run `lockstep node rm {detail:plain} --force`",
+		hint: "there is nothing to do if you have restored a machine or recovered the cluster; " +
+			"only if that machine or a backup of it was stolen, run `lockstep node rm {detail:plain} --force`",
 	},
 	reason.FolderShared: {
 		text: "{author} shared the folder {folder} with {detail:quoted} {when}",

@@ -68,6 +68,8 @@ type state struct {
 	Cursors map[id.Folder]cursor `json:"cursors"`
 
 	Admissions admissionsSeen `json:"admissions"`
+	// Shares has the hexadecimal IDs of the shares that existed when the node last stopped. See rememberShares.
+	Shares []string `json:"shares,omitempty"`
 }
 
 // logMark separates the actions that have been seen from new ones. The index alone is not enough,
@@ -126,6 +128,7 @@ func (s *Service) Run(ctx context.Context) error {
 	applied, stop := s.opts.Machine.Watch()
 	defer stop()
 	defer s.saveProgress(0)
+	defer func() { s.warn(s.rememberShares()) }()
 	// What precedes the start is skipped, so it must follow the admission without a pause.
 	for !s.tryStart() {
 		select {
@@ -246,6 +249,9 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	}
 	if a.Kind == meta.ActionSnapshot {
 		s.beforeSnapshot, err = takeInventory(v)
+		if err == nil && s.beforeSnapshot.isEmpty() {
+			s.beforeSnapshot.shares = s.rememberedShares()
+		}
 		return err
 	}
 	cause, err := s.describeAction(a, v)

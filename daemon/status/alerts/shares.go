@@ -47,8 +47,48 @@ func (a alert) revocable(v *meta.View, now time.Time) ([]api.AlertShare, error) 
 		}
 		remains := slices.ContainsFunc(parts, func(s meta.Share) bool { return s.State(now) != meta.ShareRevoked })
 		if exists && remains {
-			out = append(out, api.AlertShare{ID: hex.EncodeToString(i[:]), Name: safeName(share.Name)})
+			out = append(out, api.AlertShare{ID: hexID(i), Name: safeName(share.Name)})
 		}
 	}
 	return out, nil
+}
+
+func hexID(i command.ShareID) string { return hex.EncodeToString(i[:]) }
+
+// rememberShares records which shares exist as the node stops. If it stops in order to rejoin, it starts again from
+// an empty state, against which every share in a snapshot would look new.
+func (s *Service) rememberShares() error {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	// Until the log has reached this node's admission, v is only a part of the past.
+	if _, member, err := v.Members().Get(s.opts.Self); err != nil || !member {
+		return err
+	}
+	shares, err := v.Shares().All()
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for _, share := range shares {
+		ids = append(ids, hexID(share.ID))
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Equal(ids, s.state.Shares) {
+		s.state.Shares = ids
+		s.dirty = true
+	}
+	return nil
+}
+
+// rememberedShares returns what rememberShares last recorded, as a value for inventory.shares.
+func (s *Service) rememberedShares() map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := make(map[string]bool, len(s.state.Shares))
+	for _, share := range s.state.Shares {
+		known[share] = true
+	}
+	return known
 }

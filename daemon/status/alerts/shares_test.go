@@ -1,11 +1,14 @@
 package alerts
 
 import (
+	"context"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 func TestShareAndRewriteByGuest(t *testing.T) {
@@ -48,6 +51,35 @@ func TestShareInSnapshot(t *testing.T) {
 	w.service.beforeSnapshot = before
 	w.Machine.AfterSnapshot()
 	w.expect(`"a" shared the folder docs with "bob"`)
+}
+
+// stop does what the service does when the node stops.
+func (w *world) stop() {
+	ctx, cancel := context.WithCancel(w.T.Context())
+	cancel()
+	w.must(w.service.Run(ctx))
+}
+
+func TestRejoinReportsOnlyNewShares(t *testing.T) {
+	w := newWorld(t)
+	w.AddGuest("old")
+	w.open()
+	w.stop()
+
+	empty, err := store.Open(t.TempDir(), store.Options{})
+	w.must(err)
+	defer empty.Close()
+	rejoined := newWorldWithoutOthers(t)
+	rejoined.dir = w.dir
+	rejoined.Machine, err = meta.NewMachine(empty, nil)
+	w.must(err)
+	rejoined.open()
+	rejoined.stop() // A restart before the snapshot arrives must not make it forget.
+	rejoined.open()
+
+	w.AddGuest("bob")
+	rejoined.install(w.Fixture)
+	rejoined.expect(`"a" shared the folder docs with "bob"`)
 }
 
 func TestLoginsAndLinksShareOneAlert(t *testing.T) {

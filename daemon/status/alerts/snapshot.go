@@ -21,9 +21,12 @@ type inventory struct {
 	// urls has every member's public URL. It is nil in an inventory that was never taken.
 	urls  map[id.Node]string
 	relay command.Relay
-	// shares has the IDs of all shares. It is nil in an inventory that was never taken.
-	shares map[command.ShareID]bool
+	// shares has the hexadecimal IDs of all shares. It is nil in an inventory that was never taken.
+	shares map[string]bool
 }
+
+// isEmpty reports whether the inventory is of a state without members, as after a rejoin.
+func (before inventory) isEmpty() bool { return len(before.servers) == 0 }
 
 type folderInventory struct {
 	record      meta.Folder
@@ -74,9 +77,9 @@ func takeInventory(v *meta.View) (inventory, error) {
 	if err != nil {
 		return out, err
 	}
-	out.shares = make(map[command.ShareID]bool, len(shares))
+	out.shares = make(map[string]bool, len(shares))
 	for _, share := range shares {
-		out.shares[share.ID] = true
+		out.shares[hexID(share.ID)] = true
 	}
 	return out, nil
 }
@@ -143,7 +146,7 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 	shares, err := v.Shares().All()
 	failures = append(failures, err)
 	for _, share := range shares {
-		if before.shares == nil || before.shares[share.ID] {
+		if before.shares == nil || before.shares[hexID(share.ID)] {
 			continue
 		}
 		cause := folderShared(share.Kind, share.Name)
