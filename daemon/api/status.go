@@ -130,6 +130,8 @@ type ClusterStatus struct {
 	RemovedBy string `json:"removed_by,omitempty"`
 	// Split is set if machines continue separately after a recovery. Its nodes are on the other side.
 	Split *reason.Reason `json:"split,omitempty"`
+	// Following is set while this node is about to rejoin by itself. Its nodes have recovered the cluster.
+	Following *reason.Reason `json:"following,omitempty"`
 	// Superseded names the remote from which a newer cluster was recovered without this node.
 	Superseded string `json:"superseded,omitempty"`
 	// Halted is true if the node has stopped syncing. Reasons says why.

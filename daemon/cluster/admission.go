@@ -372,7 +372,9 @@ func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitReque
 	if err := a.opts.Quorum.WaitLeader(wait); err != nil {
 		if v := a.opts.Quorum.Voters(); len(v) == 1 && v[0] == r.Old {
 			a.opts.Log.Warn("the only voter lost its state and is rejoining; recovering the cluster on this node", "voter", r.Old)
-			a.opts.Fail(&FatalError{Remedy: Recover, Reason: fmt.Sprintf("the only voter, %s, lost its state", a.opts.Members.Name(r.Old))})
+			name := a.opts.Members.Name(r.Old)
+			why := fmt.Sprintf("history depended on %s, which was restored or has lost data", name)
+			a.opts.Fail(&FatalError{Remedy: Recover, Reason: why})
 		}
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
 	}

@@ -50,7 +50,7 @@ type StandingsOptions struct {
 	Proposer  *propose.Proposer
 	Addresses *addrbook.Book
 	Log       *slog.Logger
-	// Changed is called when Split or RemovedBy may have changed.
+	// Changed is called when Split, RemovedBy or Following may have changed.
 	Changed func()
 }
 
@@ -62,8 +62,9 @@ type Standings struct {
 	// recovery describes the last rejoin or recovery, neither of which happens while the node runs.
 	recovery RejoinRecord
 
-	mu       sync.Mutex
-	disputes disputes
+	mu        sync.Mutex
+	disputes  disputes
+	following []string // see Following
 }
 
 // disputes is stored, so that the reports outlast restarts and the peers going offline.
@@ -136,6 +137,7 @@ func (s *Standings) Run(ctx context.Context) error {
 		if err := g.Wait(); err != nil {
 			return err
 		}
+		s.noteFollowing(inquiries)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -145,6 +147,35 @@ func (s *Standings) Run(ctx context.Context) error {
 		case <-nextInquiry(inquiries, intervals):
 		}
 	}
+}
+
+// noteFollowing records the peers whose latest answer would make this node follow their recovery, if it lasts.
+func (s *Standings) noteFollowing(inquiries map[id.Node]*inquiry) {
+	var recovered []id.Node
+	for peer, q := range inquiries {
+		if q.streak.verdict == follow {
+			recovered = append(recovered, peer)
+		}
+	}
+	names := s.names(recovered)
+
+	s.mu.Lock()
+	changed := !slices.Equal(names, s.following)
+	s.following = names
+	s.mu.Unlock()
+	if changed {
+		s.opts.Changed()
+	}
+}
+
+// Following describes the recovery that this node is about to follow by itself, or returns nil.
+func (s *Standings) Following() *reason.Reason {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.following) == 0 {
+		return nil
+	}
+	return &reason.Reason{Code: reason.FollowingRecovery, Nodes: slices.Clone(s.following)}
 }
 
 // nextInquiry returns a channel that receives when a peer is to be asked again, or nil if none is.

@@ -84,6 +84,7 @@ func (c *ClusterReporter) connectivity() api.ClusterStatus {
 		st.RemovedBy = c.Standings.RemovedBy()
 	} else {
 		st.Split = c.Standings.Split()
+		st.Following = c.Standings.Following()
 	}
 	isVoter := make(map[id.Node]bool)
 	for _, s := range raft.Servers {
@@ -144,6 +145,8 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 		st.Reasons = []*reason.Reason{removal, {Code: reason.RemovalUnwanted, Nodes: removal.Nodes}}
 	case st.Split != nil:
 		st.Reasons = []*reason.Reason{st.Split}
+	case st.Following != nil:
+		st.Reasons = []*reason.Reason{st.Following}
 	case len(missing) > 0:
 		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
 		if needed := summary.UpgradeNeeded(st); needed != nil {

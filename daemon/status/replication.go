@@ -116,6 +116,32 @@ func noteSoleKeeper(r *api.Replication, state meta.Replication) {
 	}
 }
 
+// noteAbsentCandidates withdraws the advice to accept fewer copies while machines are away that may yet offer one.
+// A recovery ends all offers, so the shortage after it usually passes, whereas a lower setting would stay.
+func (c *ClusterReporter) noteAbsentCandidates(v *meta.View, r *api.Replication, state meta.Replication) error {
+	i := slices.IndexFunc(r.Reasons, func(cause *reason.Reason) bool { return cause.Is(reason.TooFewKeepers) })
+	if i < 0 {
+		return nil
+	}
+	lost, err := v.Members().Lost()
+	if err != nil {
+		return err
+	}
+	var absent []string
+	for _, m := range slices.Concat(lost, c.Members.Records()) {
+		isHere := m.ID == c.Members.Self() || c.connected(m.ID)
+		hasDecided := slices.ContainsFunc(state.Keepers, func(k command.Keeper) bool { return k.ID == m.ID })
+		if !isHere && !hasDecided {
+			absent = append(absent, m.Name)
+		}
+	}
+	if len(absent) > 0 {
+		slices.Sort(absent)
+		r.Reasons[i].Since = &reason.Reason{Code: reason.CandidatesAway, Nodes: absent}
+	}
+	return nil
+}
+
 func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replication) api.Replication {
 	self, failure := c.Members.Self(), c.Keepers.Err(f)
 	out := describeReplication(folder, r, c.Members.Name, func(k command.Keeper) reason.Code {

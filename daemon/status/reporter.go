@@ -162,6 +162,9 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 				fst.Replication.Reasons = append(fst.Replication.Reasons, unstored)
 			}
 			noteSoleKeeper(fst.Replication, copies)
+			if err := r.Cluster.noteAbsentCandidates(v, fst.Replication, copies); err != nil {
+				return st, err
+			}
 		}
 		st.Folders = append(st.Folders, fst)
 	}

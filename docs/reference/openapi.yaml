@@ -486,6 +486,9 @@ components:
     ClusterStatus:
       additionalProperties: false
       properties:
+        following:
+          $ref: "#/components/schemas/Reason"
+          x-omitempty: true
         halted:
           type: boolean
           x-omitempty: true

@@ -163,7 +163,8 @@ const (
 	SavingHistory     Code = "saving_history"
 	UnderReplicated   Code = "under_replicated"   // Revision, Count, Total
 	NoKeepers         Code = "no_keepers"         // Folder
-	TooFewKeepers     Code = "too_few_keepers"    // Folder, Count
+	TooFewKeepers     Code = "too_few_keepers"    // Folder, Count; Since is nil or a CandidatesAway
+	CandidatesAway    Code = "candidates_away"    // Nodes
 	CopiesTooLow      Code = "copies_too_low"     // Folder, Count, Total
 	CopiesImpossible  Code = "copies_impossible"  // Folder, Count, Total
 	KeepersCopying    Code = "keepers_copying"    // Nodes
@@ -368,6 +369,7 @@ const (
 	VersionsArchived    Code = "versions_archived"
 	ServerAbsent        Code = "server_absent"         // Detail (its name), Time, Nodes (all that are unreachable)
 	RecoveredAlone      Code = "recovered_alone"       // Time, Detail
+	FollowingRecovery   Code = "following_recovery"    // Nodes
 	RecoveredWithout    Code = "recovered_without"     // Nodes
 	FolderRestored      Code = "folder_restored"       // Folder, Path
 	PurgePending        Code = "purge_pending"         // Detail

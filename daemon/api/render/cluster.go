@@ -159,6 +159,10 @@ var clusterMessages = table{
 	reason.Rejoined:          {text: "this machine rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
 	reason.VersionsArchived:  {text: "old versions that only this machine had are kept in a checkpoint; see `lockstep checkpoints`"},
 	reason.RecoveredAlone:    {text: "this machine recovered the cluster as its only member at {time:date} because {detail:plain}"},
+	reason.FollowingRecovery: {
+		text: "the cluster was recovered on {nodes}, and this machine is about to rejoin it",
+		hint: "there is nothing to do, and your files and edits are kept",
+	},
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these machines: {nodes:plain}",
 		hint: "they can rejoin when they return, unless you run `lockstep node rm NAME`; " +

@@ -67,6 +67,12 @@ var storageMessages = table{
 		hint: "to add a copy, sync the whole folder on another machine or add a remote with `lockstep remote add`; " +
 			"to accept fewer, run `lockstep folder set {folder} copies={count:plain}`",
 	},
+	reason.CandidatesAway: {
+		text: "{nodes} are not connected",
+		one:  "{nodes} is not connected",
+		hint: "to add a copy, sync the whole folder there or on another machine, " +
+			"or add a remote with `lockstep remote add`",
+	},
 	reason.CopiesImpossible: {
 		text: "too few machines can store {total} copies of the history of {folder}",
 		hint: "to add a copy, sync the whole folder on another machine or run `lockstep remote add`; " +

@@ -236,6 +236,9 @@ func QuorumCause(c api.ClusterStatus) *reason.Reason {
 	if c.Removed {
 		return reason.New(reason.NodeRemoved)
 	}
+	if c.Following != nil {
+		return c.Following
+	}
 	if _, offline := splitVoters(c); len(offline) > 0 {
 		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
 	}
@@ -243,9 +246,9 @@ func QuorumCause(c api.ClusterStatus) *reason.Reason {
 }
 
 // QuorumAdvice says how many of which voters must come online to form a quorum. It returns nil if
-// there is one, or if no voter is missing.
+// there is one, if no voter is missing, or if this node no longer waits for them.
 func QuorumAdvice(c api.ClusterStatus) *reason.Reason {
-	if c.HasQuorum || c.Removed {
+	if c.HasQuorum || c.Removed || c.Following != nil {
 		return nil
 	}
 	online, offline := splitVoters(c)
@@ -277,6 +280,8 @@ func Tolerance(c api.ClusterStatus) *reason.Reason {
 		return reason.New(reason.NodeHalted)
 	case voters == 0:
 		return nil
+	case c.Following != nil:
+		return c.Following
 	case !c.HasQuorum:
 		return reason.New(reason.NoQuorum)
 	case margin < 0:
@@ -312,6 +317,8 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 		out = append(out, Removal(c))
 	case c.Halted && len(c.Reasons) > 0:
 		out.add(reason.Reason{Code: reason.Halted, Cause: c.Reasons[0]})
+	case c.Following != nil:
+		out = append(out, c.Following)
 	default:
 		out.add(reason.Reason{Code: reason.NoQuorum})
 	}

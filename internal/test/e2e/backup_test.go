@@ -210,6 +210,51 @@ func TestUpAfterRestoreBackup(t *testing.T) {
 	}
 }
 
+// While a server is being restored, the laptops give no advice that would be wrong a minute later.
+func TestAdviceWhileServerIsRestored(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 3)
+	server, first, second := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	lockstep(t, ctx, server, 0, "node", "set", "a", "server=true")
+	must(t, c.WaitVoters(ctx, 1))
+	// Without a number, one copy would do until the server has rejoined, which restore-backup need not wait for.
+	lockstep(t, ctx, server, 0, "folder", "set", folderName, "copies=2")
+	must(t, second.Stop(ctx)) // That makes the first laptop the one that recovers.
+	writeFile(t, server, "plan.md", []byte("plan"))
+	waitContent(t, ctx, treePath(first, "plan.md"), "plan")
+	file := filepath.Join(t.TempDir(), "server.backup")
+	lockstep(t, ctx, server, 0, "backup", file)
+	must(t, server.Stop(ctx))
+	waitNotice(t, ctx, first, "switch on")
+	r, err := c.NewNode("r")
+	must(t, err)
+	must(t, r.Init(ctx, "restore-backup", file))
+
+	checkStatus := func(n *harness.Node, awaited string) {
+		t.Helper()
+		var status string
+		must(t, harness.Until(ctx, n.Name+" to report "+awaited, func() error {
+			result, err := n.Run(ctx, "status")
+			status = strings.Join(strings.Fields(result.Stdout), " ")
+			if err == nil && !strings.Contains(status, awaited) {
+				return errors.New(status)
+			}
+			return err
+		}))
+		for _, wrong := range []string{"copies=1", "switch on", "voter"} {
+			if strings.Contains(status, wrong) {
+				t.Errorf("the status of %s has %q: %s", n.Name, wrong, status)
+			}
+		}
+	}
+	checkStatus(first, "too few machines can store it")
+	must(t, second.Start(ctx))
+	checkStatus(second, "is about to rejoin")
+	waitNotice(t, ctx, second, "rejoined as a new member")
+}
+
 // A server without folders is restored while the only other machine is off.
 func TestUpAfterRestoreBackupWaitsForOthers(t *testing.T) {
 	testutil.SkipUnlessExtended(t)

@@ -228,6 +228,7 @@ function remedy(problem, status) {
     case "mount_incomplete":
     case "mount_write_lost":
       return {};
+    case "following_recovery":
     case "folder_awaits_quorum":
       return { tone: "info" };
     case "exchange_full":
