@@ -300,6 +300,8 @@ func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from caller)
 		s.serveInTurn(w, r, login, from.client, func() { s.dav.Serve(w, r, login) })
 	case errors.Is(err, access.ErrDenied):
 		s.answerGuess(w, from, func() { challenge(w, "The user name or password is wrong.") })
+	case errors.Is(err, access.ErrSuspended):
+		challenge(w, "This login is paused. Ask the owner of the files to resume it.")
 	case errors.Is(err, access.ErrEnded):
 		challenge(w, "This login has ended.")
 	default:

@@ -20,7 +20,7 @@ type Children = import("preact").ComponentChildren;
 type Attributes = Record<string, unknown>;
 
 /** What a request throws. It has only a message if the daemon did not answer. */
-type Failure = Partial<Api.Error> & { message: string };
+type Failure = Partial<Api.Error> & { message: string; status?: number };
 
 /** An event, as a listener on an element of type T receives it. */
 type EventOn<T extends Element, E extends Event = Event> = E & { currentTarget: T; target: T };

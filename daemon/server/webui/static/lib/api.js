@@ -9,7 +9,7 @@ export const token = new Store(localStorage.getItem(tokenKey));
 addEventListener("storage", () => token.set(localStorage.getItem(tokenKey)));
 
 /**
- * call sends an API request. It throws an Error with the code, hint and paths of the API's error.
+ * call sends an API request. It throws an Error with the HTTP status, code, hint and paths of the API's error.
  * @template {Api.Name} N
  * @param {N} operation
  * @param {Api.RequestOf<N>} [request]
@@ -33,7 +33,7 @@ export async function call(operation, request, signal, bearer = token.value) {
     localStorage.setItem(endedKey, bearer);
     signOut();
   }
-  if (!response.ok) throw Object.assign(new Error(), body);
+  if (!response.ok) throw Object.assign(new Error(), body, { status: response.status });
   return body;
 }
 

@@ -73,9 +73,9 @@ function Refused({ bearer, forget }) {
   const check = useLoad(signInAgain);
   const retry = useAction(signInAgain);
   const [startsOver, setStartsOver] = useState(false);
-  // An error without a code is a failed connection, which says nothing about the access.
-  const refusal = retry.error?.code ? retry.error : check.error;
-  if (!refusal?.code) return html`<${Loaded} from=${check} />`;
+  // Other errors, such as a failed connection or a busy server, say nothing about the access.
+  const refusal = [retry.error, check.error].find((error) => error?.status === 401);
+  if (!refusal) return html`<${Loaded} from=${check} />${check.error && html`<${SignInForms} />`}`;
 
   const isPaused = refusal.cause?.code === "owner_suspended";
   const isWaiting = isPaused && !startsOver;
