@@ -68,8 +68,7 @@ type state struct {
 	Cursors map[id.Folder]cursor `json:"cursors"`
 
 	Admissions admissionsSeen `json:"admissions"`
-	// Shares has the hexadecimal IDs of the shares that existed when the node last stopped. See rememberShares.
-	Shares []string `json:"shares,omitempty"`
+	Known      known          `json:"known,omitzero"`
 }
 
 // logMark separates the actions that have been seen from new ones. The index alone is not enough,
@@ -128,7 +127,7 @@ func (s *Service) Run(ctx context.Context) error {
 	applied, stop := s.opts.Machine.Watch()
 	defer stop()
 	defer s.saveProgress(0)
-	defer func() { s.warn(s.rememberShares()) }()
+	defer func() { s.warn(s.remember()) }()
 	// What precedes the start is skipped, so it must follow the admission without a pause.
 	for !s.tryStart() {
 		select {
@@ -249,9 +248,6 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	}
 	if a.Kind == meta.ActionSnapshot {
 		s.beforeSnapshot, err = takeInventory(v)
-		if err == nil && s.beforeSnapshot.isEmpty() {
-			s.beforeSnapshot.shares = s.rememberedShares()
-		}
 		return err
 	}
 	cause, err := s.describeAction(a, v)
@@ -293,6 +289,9 @@ func (s *Service) observeSnapshot(v *meta.View) error {
 	applied, err := v.AppliedIndex()
 	if err != nil {
 		return err
+	}
+	if before.isEmpty() {
+		s.warn(s.recall(&before, v))
 	}
 	found, err := before.losses(v, s.opts.Now(), s.mustKeep)
 

@@ -60,8 +60,9 @@ func (w *world) stop() {
 	w.must(w.service.Run(ctx))
 }
 
-func TestRejoinReportsOnlyNewShares(t *testing.T) {
+func TestRejoinReportsOnlyWhatIsNew(t *testing.T) {
 	w := newWorld(t)
+	w.DoInCluster(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: w.Self, Server: true}})
 	w.AddGuest("old")
 	w.open()
 	w.stop()
@@ -78,8 +79,9 @@ func TestRejoinReportsOnlyNewShares(t *testing.T) {
 	rejoined.open()
 
 	w.AddGuest("bob")
+	w.DoInCluster(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: nodeC, Server: true}})
 	rejoined.install(w.Fixture)
-	rejoined.expect(`"a" shared the folder docs with "bob"`)
+	rejoined.expect(`"c" a server`, `"a" shared the folder docs with "bob"`)
 }
 
 func TestLoginsAndLinksShareOneAlert(t *testing.T) {

@@ -25,8 +25,8 @@ type inventory struct {
 	shares map[string]bool
 }
 
-// isEmpty reports whether the inventory is of a state without members, as after a rejoin.
-func (before inventory) isEmpty() bool { return len(before.servers) == 0 }
+// isEmpty reports whether the inventory was taken of a state without members, as after a rejoin.
+func (before inventory) isEmpty() bool { return before.shares != nil && len(before.servers) == 0 }
 
 type folderInventory struct {
 	record      meta.Folder
