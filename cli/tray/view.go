@@ -118,6 +118,8 @@ func viewOf(st api.Status, recent []api.RecentChange) view {
 		v.say(attention, "Needs attention", problems)
 	case allPaused:
 		v.say(paused, "Paused"+render.PauseEnd(st.Node.Pause.Reason("")), nil)
+	case st.Cluster.Following != nil:
+		v.say(working, "Not in sync yet", []entry{{render.Message(st.Cluster.Following), overview}})
 	case len(busy) > 0:
 		v.say(working, "Not in sync yet", slices.Concat(busy, resting))
 	case awaitsMachines(st.Cluster):
@@ -164,6 +166,7 @@ func problemEntries(st api.Status) (out []entry) {
 		switch {
 		case problem.Is(reason.Paused), problem.Cause.Is(reason.Paused): // That has an icon of its own.
 		case problem.Is(reason.NoQuorum) && awaitsMachines(st.Cluster): // So has that.
+		case problem.Is(reason.FollowingRecovery): // It passes by itself.
 		case problem.Cause.Is(reason.ConflictsOpen):
 			out = append(out, entry{label, openPage("/conflicts")})
 		default:

@@ -27,13 +27,12 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 			if share.Kind == command.ShareDevice { // Its page sends the owner here, so each gets its own command.
 				countedDevices[share.Device] = true
 				st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{
-					Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name, Count: 1,
+					Code: reason.DeviceSuspended, Folder: share.FolderName, Detail: share.Name, Count: 1,
 				})
 				continue
 			}
 			if suspended == nil {
 				suspended = &reason.Reason{Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name}
-				st.NoticeReasons = append(st.NoticeReasons, suspended)
 			}
 			suspended.Count++
 		case meta.ShareActive:
@@ -46,6 +45,9 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 				})
 			}
 		}
+	}
+	if suspended != nil { // It follows the devices, because their links work only once they do.
+		st.NoticeReasons = append(st.NoticeReasons, suspended)
 	}
 	for i := range st.Folders {
 		st.Folders[i].Guests = guests[st.Folders[i].Name]

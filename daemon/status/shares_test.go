@@ -76,6 +76,9 @@ func TestEachSuspendedDeviceGetsItsCommand(t *testing.T) {
 	var st api.Status
 	addGuests(&st, shares, time.Now())
 	text := render.Text(st.NoticeReasons...)
+	if strings.Index(text, "link-a") < strings.Index(text, "phone") {
+		t.Errorf("%q names a link before a device, which it may need", text)
+	}
 	for _, share := range shares {
 		if want := "lockstep share set docs " + share.Name + " --resume"; !strings.Contains(text, want) {
 			t.Errorf("%q does not contain %q", text, want)

@@ -670,6 +670,7 @@ const (
 
 // Notices for the owner of a shared folder. Detail is the guest's name.
 const (
+	DeviceSuspended   Code = "device_suspended"    // Detail, and one Folder of the device; Count is 1
 	SharesSuspended   Code = "shares_suspended"    // Count, and the first one's Folder and Detail
 	GuestNearQuota    Code = "guest_near_quota"    // Folder, Detail, Bytes, TotalBytes
 	GuestNeedsAddress Code = "guest_needs_address" // Cause

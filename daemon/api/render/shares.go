@@ -4,6 +4,10 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
 // ownerMessages has the wording for the owner of a shared folder.
 var ownerMessages = table{
+	reason.DeviceSuspended: {
+		text: "the device {detail:quoted} is suspended because of a recovery or a machine's removal",
+		hint: "if it should still have access, run `lockstep share set {folder} {detail:plain} --resume`",
+	},
 	reason.SharesSuspended: {
 		text: "{count} shares are suspended because of a recovery or a machine's removal",
 		one:  "the share of {folder} with {detail:quoted} is suspended because of a recovery or a machine's removal",

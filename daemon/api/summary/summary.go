@@ -236,10 +236,7 @@ func QuorumCause(c api.ClusterStatus) *reason.Reason {
 	if c.Removed {
 		return reason.New(reason.NodeRemoved)
 	}
-	if c.Following != nil {
-		return c.Following
-	}
-	if _, offline := splitVoters(c); len(offline) > 0 {
+	if _, offline := splitVoters(c); len(offline) > 0 && c.Following == nil {
 		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
 	}
 	return reason.New(reason.NoLeader)
@@ -281,7 +278,7 @@ func Tolerance(c api.ClusterStatus) *reason.Reason {
 	case voters == 0:
 		return nil
 	case c.Following != nil:
-		return c.Following
+		return reason.New(reason.NoLeader)
 	case !c.HasQuorum:
 		return reason.New(reason.NoQuorum)
 	case margin < 0:

@@ -157,6 +157,8 @@ func describeVoters(f Facts) []api.Finding {
 	switch {
 	case n.Voters == 0:
 		return []api.Finding{skipped("the voters are not known yet")}
+	case n.Following != nil:
+		return []api.Finding{note("%s", render.Text(n.Following))}
 	case !n.Quorum && spare >= 0:
 		return []api.Finding{note("there is no leader; an election may be in progress, so try again in a few seconds")}
 	case !n.Quorum:

@@ -71,6 +71,8 @@ type Node struct {
 	Quorum               bool
 	Servers              []string // names of the servers that may vote
 	OftenAlone           bool     // it is nearly always on, but often without a quorum
+	// Following is as in api.ClusterStatus.
+	Following *reason.Reason
 	// Relay is nil if there is none.
 	Relay *api.RelayStatus
 	// PortMapping is nil if it is off. OutsideAdvice is the result of portmap.Advice.

@@ -194,6 +194,11 @@ func TestFindings(t *testing.T) {
 		{"quorum", "none", func(f *Facts) {
 			f.Node.Quorum, f.Node.VotersOnline, f.Node.Offline = false, 1, []string{"b", "c"}
 		}, problem, "", `"b" or "c"`},
+		{"quorum", "following a recovery", func(f *Facts) {
+			f.Node.Quorum = false
+			f.Node.VotersOnline = 0
+			f.Node.Following = &reason.Reason{Code: reason.FollowingRecovery, Nodes: []string{"b"}}
+		}, note, "", "nothing to do"},
 		{"quorum", "election", func(f *Facts) { f.Node.Quorum = false }, note, "", "election"},
 		{"quorum", "no spare", func(f *Facts) { f.Node.VotersOnline, f.Node.Offline = 2, []string{"c"} }, note, "", "start c"},
 		{"quorum", "alone", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline, f.Members = 1, 1, nil }, note, "", "lockstep invite"},

@@ -131,6 +131,8 @@ func problemsIn(all []*reason.Reason, folders []Folder) (problems []Problem) {
 		switch {
 		case r.Is(reason.NoQuorum), r.Cause.Is(reason.ConflictsOpen): // They have words of their own.
 			continue
+		case r.Is(reason.FollowingRecovery): // It passes by itself.
+			continue
 		case r.Folder == "":
 			problem.Message = "The computer that serves your files needs attention."
 		case !isOwn:
