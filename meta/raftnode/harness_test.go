@@ -55,6 +55,9 @@ func (m memLog) DeleteRange(lo, hi uint64) error {
 	if m.dead.Load() {
 		return errPowerOff
 	}
+	if lo == 0 { // The library found the log empty. InmemStore would set its last index to 0 - 1.
+		return nil
+	}
 	return m.InmemStore.DeleteRange(lo, hi)
 }
 

@@ -82,7 +82,7 @@ func (c *cluster) checkNoGap(h *host) {
 	last, _ := h.log.LastIndex()
 	for i := first; i <= last; i++ {
 		if err := h.log.GetLog(i, new(raft.Log)); err != nil {
-			c.t.Errorf("log of %d to %d: entry %d: %v", first, last, i, err)
+			c.t.Fatalf("log of %d to %d: entry %d: %v", first, last, i, err)
 		}
 	}
 }
@@ -468,4 +468,21 @@ func TestOnRealDisk(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "raft", "log")); err != nil {
 		t.Error(err)
 	}
+}
+
+// Installing a snapshot empties the log. If the node then takes one of its own, the library compacts
+// the log from index 0.
+func TestSnapshotLeavesAnEmptyLogEmpty(t *testing.T) {
+	runCluster(t, 3, compacting, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
+		late := c.follower(true)
+		c.partition(late)
+		l := c.proposeAll(a, texts("missed", 3)...)
+		c.compact(l)
+		c.catchUp(late, l)
+		c.compact(late)
+		if first, last, err := raftlog.Bounds(late.log); first != 0 || last != 0 || err != nil {
+			t.Errorf("the log has entries %d to %d (error %v), want none", first, last, err)
+		}
+	})
 }
