@@ -122,7 +122,7 @@ func (s *snapshotter) take(ctx context.Context) error {
 		return err
 	}
 	s.tuner.setTrailing(trailing(bytes, entries, s.timings))
-	err := s.life.await(ctx, s.raft.Snapshot())
+	err := s.takeNewest(ctx)
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil
 	}
@@ -135,6 +135,21 @@ func (s *snapshotter) take(ctx context.Context) error {
 		return cause
 	}
 	return err
+}
+
+// takeNewest has the library take a snapshot, and another if one from a peer was installed meanwhile.
+// The library remembers the snapshot that finished last, even if it is the older one. As leader, it
+// would then not know what precedes its log, and send a lagging node the newer snapshot without end.
+func (s *snapshotter) takeNewest(ctx context.Context) error {
+	for {
+		restored := s.fsm.restored.Load()
+		if err := s.life.await(ctx, s.raft.Snapshot()); err != nil {
+			return err
+		}
+		if s.fsm.restored.Load() == restored {
+			return nil
+		}
+	}
 }
 
 // trailing converts Timings.TrailingBytes to an entry count, using the mean entry size since
