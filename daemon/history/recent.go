@@ -174,7 +174,8 @@ func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
 	q.seenPaths[path] = true
 
 	isEarlierVersion := action == "modify" && c.Origin.Restores()
-	if isEarlierVersion || (action == "create" && q.isRecovery(c, after)) {
+	isUndeleted := action == "create" && q.isRecovery(c, after)
+	if isEarlierVersion || isUndeleted {
 		action = actionRecover
 	}
 	b := q.extend(c, action)
