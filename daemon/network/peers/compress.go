@@ -27,7 +27,7 @@ const (
 // during which a read is pending. The sender cannot measure this, because on a slow link
 // responses are small enough to fit in its socket buffers. The zero value is ready to use.
 type rateMeter struct {
-	rate atomic.Int64 // bytes per second in the last window; 0 if unknown
+	rate atomic.Int64 // recent bytes per second; 0 if unknown
 	// heard is when data last arrived, in Unix nanoseconds.
 	heard atomic.Int64
 
@@ -61,6 +61,13 @@ func (f *rateMeter) finishRead(now time.Time, n int) {
 		f.rate.Store(max(int64(float64(f.bytes)/max(f.busy, time.Microsecond).Seconds()), 1))
 		f.busy = 0
 		f.bytes = 0
+		return
+	}
+	// A low rate makes requests small, and on a distant link those take many round trips to fill a window.
+	// So the rate rises as soon as this window has brought more than a whole one would at that rate.
+	atLeast := int64(float64(f.bytes) / rateWindowTime.Seconds())
+	if known := f.rate.Load(); known > 0 && atLeast > known {
+		f.rate.Store(atLeast)
 	}
 }
 

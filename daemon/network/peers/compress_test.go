@@ -41,6 +41,28 @@ func TestRateMeter(t *testing.T) {
 	}
 }
 
+// On a distant link, small responses arrive in bursts that take hardly any time to read.
+func TestLowRateRisesBeforeTheWindowEnds(t *testing.T) {
+	t.Parallel()
+	var f rateMeter
+	now := time.Now()
+	read := func(n int, took time.Duration) {
+		f.startRead(now)
+		f.finishRead(now.Add(took), n)
+		now = now.Add(took + 600*time.Millisecond)
+	}
+	read(50_000, time.Second)
+	read(1000, time.Microsecond)
+	if got := f.advertised(nil); got != 50_000 {
+		t.Errorf("after a short read: rate = %d, want it unchanged", got)
+	}
+	read(250_000, 100*time.Millisecond)
+	read(250_000, 100*time.Millisecond)
+	if got := f.advertised(nil); got != 501_000 {
+		t.Errorf("after two bursts: rate = %d, want 501000", got)
+	}
+}
+
 // Compressible data is compressed on slow links and under an upload limit. Random data never
 // is.
 func TestAdaptiveCompression(t *testing.T) {
