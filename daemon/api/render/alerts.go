@@ -132,7 +132,8 @@ var alertMessages = table{
 	reason.FormerIdentity: {
 		text: "{count} saves were added to {folder} under an earlier identity of {author}, the last as revision {revision} {when}",
 		one:  "a save was added to {folder} under an earlier identity of {author}, as revision {revision} {when}",
-		hint: "that is normal soon after a machine has rejoined or the cluster was recovered; otherwise check `lockstep log {folder}`, and take a save back with `lockstep undo {folder}@{revision}`",
+		hint: "there is nothing to do if you have just restored or rejoined a machine, or recovered the cluster; " +
+			"otherwise, or if that machine or a backup of it was stolen, check its saves in `lockstep log {folder}`",
 	},
 	reason.RemovedAuthor: {
 		text: "{count} saves by {author} were added to {folder} after that machine had been removed, the last as revision {revision} {when}",

@@ -70,8 +70,8 @@ var storageMessages = table{
 	reason.CandidatesAway: {
 		text: "{nodes} are not connected",
 		one:  "{nodes} is not connected",
-		hint: "to add a copy, sync the whole folder there or on another machine, " +
-			"or add a remote with `lockstep remote add`",
+		hint: "if {nodes:any} has the whole folder, wait for it to connect; " +
+			"otherwise sync the whole folder on another machine, or add a remote with `lockstep remote add`",
 	},
 	reason.CopiesImpossible: {
 		text: "too few machines can store {total} copies of the history of {folder}",

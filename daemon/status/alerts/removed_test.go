@@ -36,6 +36,7 @@ func TestSavesUnderReplacedKey(t *testing.T) {
 	w.expect("rejoined with a new key")
 	w.Do(historytest.SignedBy("laptop", w.Plan(func(e *pathedit.Editor) { e.Remove("d/0") })))
 	w.expect("rejoined with a new key", `a save was added to docs under an earlier identity of "laptop", as revision 2`)
+	w.expect("there is nothing to do", "there is nothing to do")
 }
 
 // A machine that rejoins starts again from an empty state, but keeps its alerts' file.

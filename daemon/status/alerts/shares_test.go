@@ -64,6 +64,8 @@ func TestRejoinReportsOnlyWhatIsNew(t *testing.T) {
 	w := newWorld(t)
 	w.DoInCluster(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: w.Self, Server: true}})
 	w.AddGuest("old")
+	w.serveOnC("https://a.example.org")
+	w.DoInCluster(serving(w.Self, "https://b.example.org"))
 	w.open()
 	w.stop()
 
