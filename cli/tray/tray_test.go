@@ -3,6 +3,7 @@ package tray
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
@@ -58,6 +60,19 @@ func TestState(t *testing.T) {
 		if got := viewOf(c.status, nil); got.state != c.want || len(got.details) > maxDetails {
 			t.Errorf("%s: got %+v, want %s", name, got, c.want)
 		}
+	}
+}
+
+func TestRejoinNeedsNoAttention(t *testing.T) {
+	following := &reason.Reason{Code: reason.FollowingRecovery, Nodes: []string{"laptop"}}
+	st := api.Status{
+		Cluster: api.ClusterStatus{Following: following},
+		Folders: []api.FolderStatus{{State: api.StateIdle}},
+	}
+	summary.CompleteStatus(&st, time.Now())
+	got := viewOf(st, nil)
+	if got.state != working || !strings.Contains(fmt.Sprint(got.details), "recovered") {
+		t.Errorf("got %+v", got)
 	}
 }
 

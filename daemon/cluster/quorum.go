@@ -38,6 +38,7 @@ type Quorum struct {
 
 	mu         sync.Mutex
 	leaderLost time.Time // guarded by mu
+	following  []string  // guarded by mu; see Following
 
 	removedOn sync.Map // id.Node -> bool; see NoteRemoval
 }
@@ -225,8 +226,31 @@ func (q *Quorum) Attendance() (a join.Voters) {
 	return a
 }
 
-// Advice says which voters must come online to form a quorum. It returns nil if enough are online.
+// noteFollowing records the sorted names for Following, and reports whether they have changed.
+func (q *Quorum) noteFollowing(recovered []string) (changed bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	changed = !slices.Equal(recovered, q.following)
+	q.following = recovered
+	return changed
+}
+
+// Following describes the recovery that this node is about to follow by itself, or returns nil.
+func (q *Quorum) Following() *reason.Reason {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.following) == 0 {
+		return nil
+	}
+	return &reason.Reason{Code: reason.FollowingRecovery, Nodes: slices.Clone(q.following)}
+}
+
+// Advice says how this node gets a quorum again: by Following, or else which voters must come online.
+// It returns nil if enough are online.
 func (q *Quorum) Advice() *reason.Reason {
+	if following := q.Following(); following != nil {
+		return following
+	}
 	a := q.Attendance()
 	return summary.VotersNeeded(a.Online, a.Offline)
 }

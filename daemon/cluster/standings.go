@@ -50,7 +50,7 @@ type StandingsOptions struct {
 	Proposer  *propose.Proposer
 	Addresses *addrbook.Book
 	Log       *slog.Logger
-	// Changed is called when Split, RemovedBy or Following may have changed.
+	// Changed is called when Split, RemovedBy or Quorum.Following may have changed.
 	Changed func()
 }
 
@@ -62,9 +62,8 @@ type Standings struct {
 	// recovery describes the last rejoin or recovery, neither of which happens while the node runs.
 	recovery RejoinRecord
 
-	mu        sync.Mutex
-	disputes  disputes
-	following []string // see Following
+	mu       sync.Mutex
+	disputes disputes
 }
 
 // disputes is stored, so that the reports outlast restarts and the peers going offline.
@@ -157,25 +156,31 @@ func (s *Standings) noteFollowing(inquiries map[id.Node]*inquiry) {
 			recovered = append(recovered, peer)
 		}
 	}
-	names := s.names(recovered)
-
-	s.mu.Lock()
-	changed := !slices.Equal(names, s.following)
-	s.following = names
-	s.mu.Unlock()
-	if changed {
+	if s.opts.Quorum.noteFollowing(s.names(recovered)) {
 		s.opts.Changed()
 	}
 }
 
-// Following describes the recovery that this node is about to follow by itself, or returns nil.
-func (s *Standings) Following() *reason.Reason {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.following) == 0 {
-		return nil
+// FindRecovery returns the name of a member whose recovery this node will follow, or "". It asks those that
+// have refused this node, because Quorum.Following is unset until Run has had an answer.
+func (s *Standings) FindRecovery(ctx context.Context) (string, error) {
+	for _, m := range s.opts.Members.Nodes() {
+		if !errors.Is(s.opts.Peers.LastError(m), transport.ErrRefused) {
+			continue
+		}
+		theirs, err := s.ask(ctx, m)
+		if err != nil {
+			continue // A member that does not answer cannot be followed.
+		}
+		v, err := s.observe(m, theirs)
+		if err != nil {
+			return "", err
+		}
+		if v == follow {
+			return s.opts.Members.Name(m), nil
+		}
 	}
-	return &reason.Reason{Code: reason.FollowingRecovery, Nodes: slices.Clone(s.following)}
+	return "", ctx.Err()
 }
 
 // nextInquiry returns a channel that receives when a peer is to be asked again, or nil if none is.

@@ -421,6 +421,7 @@ func (n *node) recovery() *admin.Recovery {
 		Home: n.home, OwnFolders: n.folders.States, LastHeartbeat: n.peers.Presence.Last,
 		Members: n.members, Quorum: n.quorum, Follower: n.follower, Machine: n.machine, Local: n.local, Raft: n.raft,
 		Remotes: n.remotes, Online: n.peers.Presence.Online, Relay: n.relay.Status, Fail: n.failed.send,
+		FindRecovery: n.standings.FindRecovery,
 	}
 }
 

@@ -84,7 +84,7 @@ func (c *ClusterReporter) connectivity() api.ClusterStatus {
 		st.RemovedBy = c.Standings.RemovedBy()
 	} else {
 		st.Split = c.Standings.Split()
-		st.Following = c.Standings.Following()
+		st.Following = c.Quorum.Following()
 	}
 	isVoter := make(map[id.Node]bool)
 	for _, s := range raft.Servers {

@@ -121,7 +121,7 @@ func (d *Diagnostics) nodeFacts() doctor.Node {
 		PortMapping: d.Process.portMapping(), OutsideAdvice: d.outsideAdvice(), WebDAV: d.Process.webDAV(),
 		Public:     d.Process.public(),
 		OftenAlone: d.OftenAlone(),
-		Following:  d.Cluster.Standings.Following(),
+		Following:  d.Cluster.Quorum.Following(),
 	}
 	for _, rec := range d.Cluster.Members.Records() {
 		if rec.Server && rec.Role != command.RoleLearner {

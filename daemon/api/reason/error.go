@@ -81,7 +81,7 @@ func (e *Error) WithDetail(detail string) *Error {
 }
 
 // WithVoters returns a copy of e, a result of Errorf, whose advice says which machines to switch on.
-// voters is a StartVoters, a StartSomeVoters or nil.
+// voters is as in Reason.MissingVoters, and may be nil.
 func (e *Error) WithVoters(voters *Reason) *Error {
 	c := *e
 	c.Reason.Cause = voters

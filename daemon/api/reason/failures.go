@@ -379,6 +379,8 @@ var (
 		"see `lockstep node ls`, and try again")
 	RecoveryNotNeeded = failure("recovery_not_needed", ClassFailed,
 		"to remove a lost machine, run `lockstep node rm NAME`; if a stolen machine prevents that, add --remove-others")
+	AlreadyRecovered = failure("already_recovered", ClassFailed,
+		"leave both machines on for a minute; only if that one was stolen, add --remove-others")
 	RecoveryBehind = failure("recovery_behind", ClassFailed,
 		"nothing was changed; try again, or recover on {nodes:plain} instead")
 	NothingToRecover = failure("nothing_to_recover", ClassFailed,

@@ -83,10 +83,11 @@ func (r *Reason) InFolder(name string) *Reason {
 	return &c
 }
 
-// MissingVoters returns the StartVoters or StartSomeVoters among r and its causes, or nil.
+// MissingVoters returns the advice about missing voters among r and its causes, or nil. That is a StartVoters,
+// a StartSomeVoters, or a FollowingRecovery if they are no longer needed.
 func (r *Reason) MissingVoters() *Reason {
 	for ; r != nil; r = r.Cause {
-		if r.Code == StartVoters || r.Code == StartSomeVoters {
+		if r.Code == StartVoters || r.Code == StartSomeVoters || r.Code == FollowingRecovery {
 			return r
 		}
 	}

@@ -76,6 +76,9 @@ func Advice(e *reason.Error) string {
 		}
 		return advice
 	}
+	if voters.Is(reason.FollowingRecovery) {
+		return joinClauses(advice, Message(voters), "try again in a minute")
+	}
 	start := startVoters(voters)
 	if m.retry {
 		start += " and try again"

@@ -236,7 +236,10 @@ func QuorumCause(c api.ClusterStatus) *reason.Reason {
 	if c.Removed {
 		return reason.New(reason.NodeRemoved)
 	}
-	if _, offline := splitVoters(c); len(offline) > 0 && c.Following == nil {
+	if c.Following != nil {
+		return c.Following
+	}
+	if _, offline := splitVoters(c); len(offline) > 0 {
 		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
 	}
 	return reason.New(reason.NoLeader)

@@ -50,6 +50,8 @@ type Recovery struct {
 	// OwnFolders is manager.Registry.States, and LastHeartbeat is peers.Presence.Last.
 	OwnFolders    func() []peers.FolderState
 	LastHeartbeat func(id.Node) (peers.Heartbeat, bool)
+	// FindRecovery is cluster.Standings.FindRecovery.
+	FindRecovery func(context.Context) (string, error)
 	// Relay is relay.Client.Status.
 	Relay func() *api.RelayStatus
 	// Fail stops the node with an error.
@@ -64,6 +66,9 @@ func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none ap
 	var followers []id.Node
 	if trustsOthers && !r.Raft.Status().HasQuorum {
 		if followers, err = r.gather(ctx); err != nil {
+			return none, err
+		}
+		if err := r.refuseSecondRecovery(ctx); err != nil {
 			return none, err
 		}
 	}
@@ -95,6 +100,16 @@ func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none ap
 	why := api.Message(reason.New(reason.RecoverRequested))
 	r.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: why, RemoveOthers: removeOthers})
 	return res, nil
+}
+
+// refuseSecondRecovery fails if this node is about to follow another's recovery. Its own would split the cluster.
+func (r *Recovery) refuseSecondRecovery(ctx context.Context) error {
+	name, err := r.FindRecovery(ctx)
+	if err != nil || name == "" {
+		return err
+	}
+	return reason.Errorf(reason.AlreadyRecovered,
+		"recover: the cluster was already recovered on %q, and this machine is about to rejoin it", name)
 }
 
 // lostFolders names the folders that neither this node nor a follower syncs or stores.

@@ -16,6 +16,9 @@ func checkReachability(f Facts) []api.Finding {
 		return []api.Finding{withFix(problem("this machine was removed from the cluster, so other machines refuse its connections"),
 			render.FixRemoved)}
 	}
+	if f.Node.Following != nil {
+		return []api.Finding{skipped("the other machines accept this one again once it has rejoined")}
+	}
 	var out []api.Finding
 	for _, m := range f.Members {
 		x := reachability(m)

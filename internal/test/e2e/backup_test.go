@@ -252,6 +252,26 @@ func TestAdviceWhileServerIsRestored(t *testing.T) {
 	checkStatus(first, "too few machines can store it")
 	must(t, second.Start(ctx))
 	checkStatus(second, "is about to rejoin")
+
+	// They run side by side, because the laptop does not wait for them before it rejoins.
+	var commands sync.WaitGroup
+	for _, args := range [][]string{
+		{"invite"}, {"leave", "--yes"}, {"doctor"}, {"wait", folderName, "--timeout", "1s"}, {"recover", "--dry-run"},
+	} {
+		commands.Go(func() {
+			result, err := second.Run(ctx, args...)
+			output := strings.Join(strings.Fields(result.Stdout+result.Stderr), " ")
+			if err != nil || !strings.Contains(output, "is about to rejoin") {
+				t.Errorf("%s does not mention the rejoin: %s (%v)", args[0], output, err)
+			}
+			for _, wrong := range []string{"switch on", "switch it on", "`lockstep recover`"} {
+				if strings.Contains(output, wrong) {
+					t.Errorf("%s says %q: %s", args[0], wrong, output)
+				}
+			}
+		})
+	}
+	commands.Wait()
 	waitNotice(t, ctx, second, "rejoined as a new member")
 }
 
