@@ -150,3 +150,13 @@ func TestRecentTellsARollbackFromAnEdit(t *testing.T) {
 	fx.Do(command.RollbackCmd{Folder: fx.Folder, Path: "notes", Target: 1, TargetHash: good.Hash.Prefix()})
 	fx.wantRecent(api.RecentRequest{}, "recover notes")
 }
+
+func TestRecentRecognizesAVersionThatIsSavedAgain(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put notes good")
+	fx.Commit("put notes overwritten")
+	fx.wantRecent(api.RecentRequest{}, "modify notes")
+	fx.Commit("put notes good")
+	fx.wantRecent(api.RecentRequest{}, "recover notes")
+}

@@ -22,6 +22,8 @@ const (
 	// after which large commits are only counted.
 	maxRecentCommits = 10_000
 	maxRecentChanges = 10_000
+	// maxCompared limits the earlier versions of a file that isRestore reads.
+	maxCompared = 20
 	// actionRecover takes the place of "create" or "modify" for a file that has come back from history.
 	actionRecover = "recover"
 )
@@ -173,7 +175,7 @@ func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
 	q.seenEntries[subject.ID] = true
 	q.seenPaths[path] = true
 
-	isEarlierVersion := action == "modify" && c.Origin.Restores()
+	isEarlierVersion := action == "modify" && q.isRestore(c, before, after)
 	isUndeleted := action == "create" && q.isRecovery(c, after)
 	if isEarlierVersion || isUndeleted {
 		action = actionRecover
@@ -197,6 +199,28 @@ func (q *recentQuery) addChange(c meta.Commit, before, after meta.Version) {
 		change.CurrentPath, change.CurrentPathB64 = api.EncodePath(string(path))
 	}
 	b.listed = append(b.listed, change)
+}
+
+// isRestore reports whether an edit brings back an earlier version of its file.
+func (q *recentQuery) isRestore(c meta.Commit, before, after meta.Version) bool {
+	if c.Origin.Restores() {
+		return true
+	}
+	if after.Entry.Size == 0 { // Many files start out empty, but emptying one brings nothing back.
+		return false
+	}
+	// Phones, guests and offline machines restore a version by saving it again.
+	compared := 0
+	for earlier := range q.tree.Records(before.ID, before.Revision) {
+		if !earlier.Purged && earlier.SameContent(after.Entry) {
+			return true
+		}
+		compared++
+		if compared == maxCompared {
+			break
+		}
+	}
+	return false
 }
 
 // isRecovery reports whether the new file x brings back a deleted one. The answer only chooses a word, so history
