@@ -283,6 +283,9 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, g)
 	}
+	if r.Resume && g.State == api.GuestActive {
+		fmt.Fprintf(a.out.stdout, "resumed %s\n", g.Name)
+	}
 	titles := titlesOf(ctx, svc)
 	if g.Kind == api.ShareKindLink {
 		fmt.Fprintf(a.out.stdout, "the link %s to %s is %s\n", g.Name, linkTarget(g, titles), shareTerms(g))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 )
 
 // link makes a link to the whole folder.
@@ -159,6 +160,7 @@ func TestSuspendedLinkIsPaused(t *testing.T) {
 	m := newMachine(t).start("")
 	kept := m.link(api.ShareLinkRequest{Name: "kept"})
 	unwanted := m.link(api.ShareLinkRequest{Name: "unwanted"})
+	phone := m.writer()
 	_, err := api.OpRecover.Call(m.ctx, m.api, api.RecoverRequest{RemoveOthers: true})
 	must(t, err)
 	for { // The node restarts after it has answered.
@@ -171,6 +173,12 @@ func TestSuspendedLinkIsPaused(t *testing.T) {
 	}
 	m.settle()
 
+	if got := phone.do("PUT", "late.txt", "text"); got.status != 401 || !strings.Contains(got.body, "is paused") {
+		t.Errorf("a suspended login gets %d: %s", got.status, got.body)
+	}
+	if text := access.PublicText(access.ErrSuspended); !strings.Contains(text, "is paused") {
+		t.Errorf("a request that was under way is told %q", text)
+	}
 	page := kept.want(410, "GET", "", "").body
 	if !strings.Contains(page, "This link is paused") || strings.Contains(page, "docs") {
 		t.Errorf("a suspended link must say only that it is paused, but shows %q", page)

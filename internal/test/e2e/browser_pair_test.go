@@ -3,6 +3,7 @@ package e2e
 import (
 	"net/url"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/cdproto/emulation"
@@ -305,7 +306,21 @@ func TestBrowserSuspendedDeviceKeepsItsPairing(t *testing.T) {
 		a.openSite(phone.URL)
 		a.click("Try again")
 		a.see("has not been resumed yet")
-		a.run("share", "set", folderName, "phone", "--resume")
+
+		// A busy server says nothing about the access.
+		a.call(`() => {
+			const busy = { code: "no_quorum", message: "The server is busy" };
+			window.realFetch = fetch;
+			window.fetch = async () => Response.json(busy, { status: 503 });
+		}`)
+		a.click("Try again")
+		a.see("The server is busy")
+		a.see("Your access is paused")
+		a.call(`() => { window.fetch = realFetch }`)
+
+		if out := a.run("share", "set", folderName, "phone", "--resume"); !strings.Contains(out, "resumed phone") {
+			a.t.Errorf("--resume printed %q", out)
+		}
 		a.click("Try again")
 		a.see("Recent changes")
 	})

@@ -3,7 +3,6 @@ package access
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -22,6 +21,9 @@ type publicError struct {
 
 func (e *publicError) Error() string { return e.text }
 
+// Is makes ErrSuspended match ErrEnded, so that whatever stops an ended share also stops a suspended one.
+func (e *publicError) Is(target error) bool { return e == ErrSuspended && target == ErrEnded }
+
 // Failures besides those with reason.Drive codes.
 var (
 	// ErrDenied means that a name, a password or the secret of a link is wrong.
@@ -29,7 +31,7 @@ var (
 	// ErrEnded means that the share has expired, or is revoked or suspended.
 	ErrEnded error = &publicError{http.StatusGone, "This login or link has expired or was withdrawn."}
 	// ErrSuspended is the ErrEnded of a share that works again once the owner resumes it.
-	ErrSuspended = fmt.Errorf("suspended: %w", ErrEnded)
+	ErrSuspended error = &publicError{http.StatusGone, "This login or link is paused. Ask the owner to resume it."}
 	// ErrOverQuota means that a change would exceed the share's quota.
 	ErrOverQuota error = &publicError{http.StatusInsufficientStorage, "This would exceed the upload limit of this login or link."}
 	// ErrNotOffered means that a Session lacks an operation, or an option of one.

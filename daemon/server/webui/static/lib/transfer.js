@@ -15,7 +15,7 @@ const FINAL_STATUSES = {
   403: "The server does not allow this upload.",
   404: "The server does not take uploads at this address.",
   405: "A proxy in front of the server does not allow uploads.",
-  410: "This login or link has expired or was withdrawn.",
+  410: "This link is paused or has ended. Reload the page to see which.",
   413: "A proxy in front of the server does not allow uploads of this size.",
 };
 
