@@ -264,6 +264,16 @@ func TestBrowserLoginRights(t *testing.T) {
 	})
 }
 
+func TestBrowserUndoIsListedAsRecovered(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		must(a.t, os.WriteFile(treePath(a.node, "budget.csv"), []byte("oops\n"), 0o644))
+		a.run("wait", folderName)
+		a.open(a.addDevice("phone", "--write").URL)
+		a.click("Pair this device", "Undo the change to budget.csv", "Undo")
+		a.see("Recovered by phone")
+	})
+}
+
 func TestBrowserUndoFromAStaleList(t *testing.T) {
 	runApp(t, householdFiles(), func(a appTest) {
 		save := func(content string) {
@@ -322,6 +332,30 @@ func TestBrowserSuspendedDeviceKeepsItsPairing(t *testing.T) {
 			a.t.Errorf("--resume printed %q", out)
 		}
 		a.click("Try again")
+		a.see("Recent changes")
+	})
+}
+
+func TestBrowserBusyServerDoesNotEndAccess(t *testing.T) {
+	runApp(t, householdFiles(), func(a appTest) {
+		phone := a.addDevice("phone", "--write")
+		a.open(phone.URL)
+		a.click("Pair this device")
+		a.see("Recent changes")
+
+		// The device is refused once, and the server is busy when the sign-in page asks why.
+		a.call(`() => {
+			const refusals = [Response.json({ code: "failed", message: "Refused" }, { status: 401 })];
+			const busy = { code: "no_quorum", message: "The server is busy" };
+			window.fetch = async () => refusals.pop() ?? Response.json(busy, { status: 503 });
+		}`)
+		a.comeBack()
+		a.see("I have a pairing code")
+		a.see("The server is busy")
+		a.seeNo("Your access has ended")
+		a.seeNo("Forget it")
+
+		a.openSite(phone.URL)
 		a.see("Recent changes")
 	})
 }
