@@ -269,7 +269,7 @@ func TestBrowserUndoIsListedAsRecovered(t *testing.T) {
 		must(a.t, os.WriteFile(treePath(a.node, "budget.csv"), []byte("oops\n"), 0o644))
 		a.run("wait", folderName)
 		a.open(a.addDevice("phone", "--write").URL)
-		a.click("Pair this device", "Undo the change to budget.csv", "Undo")
+		a.click("Pair this device", "Undo the change to budget.csv", "Undo this change")
 		a.see("Recovered by phone")
 	})
 }
