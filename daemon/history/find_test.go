@@ -151,12 +151,22 @@ func TestRecentTellsARollbackFromAnEdit(t *testing.T) {
 	fx.wantRecent(api.RecentRequest{}, "recover notes")
 }
 
-func TestRecentRecognizesAVersionThatIsSavedAgain(t *testing.T) {
+func TestRecentRecognizesAVersionThatAGuestSavesAgain(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
 	fx.Commit("put notes good")
 	fx.Commit("put notes overwritten")
-	fx.wantRecent(api.RecentRequest{}, "modify notes")
 	fx.Commit("put notes good")
+	fx.wantRecent(api.RecentRequest{}, "modify notes")
+
+	save := fx.AddGuest("phone")
+	saveAsGuest := func(line string) {
+		save.Save[0]++
+		save.Changes = fx.PlanLines(line).Changes
+		fx.DoInCluster(save)
+	}
+	saveAsGuest("put notes new")
+	fx.wantRecent(api.RecentRequest{}, "modify notes")
+	saveAsGuest("put notes good")
 	fx.wantRecent(api.RecentRequest{}, "recover notes")
 }

@@ -209,7 +209,11 @@ func (q *recentQuery) isRestore(c meta.Commit, before, after meta.Version) bool 
 	if after.Entry.Size == 0 { // Many files start out empty, but emptying one brings nothing back.
 		return false
 	}
-	// Phones, guests and offline machines restore a version by saving it again.
+	// Phones and guests restore a version by saving it again. On a member, that is as likely an editor or Git.
+	isGuest, err := q.view.Shares().IsGuest(c.Node)
+	if err != nil || !isGuest {
+		return false
+	}
 	compared := 0
 	for earlier := range q.tree.Records(before.ID, before.Revision) {
 		if !earlier.Purged && earlier.SameContent(after.Entry) {
