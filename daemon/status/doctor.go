@@ -9,10 +9,12 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
@@ -73,7 +75,11 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 		}
 		f.Node.Public = &checked
 	}
-	var err error
+	shares, err := cluster.Shares(d.Machine)
+	if err != nil {
+		return api.DoctorReport{}, fmt.Errorf("list the shares: %w", err)
+	}
+	f.Suspensions = suspensionNotices(shares, time.Now())
 	if f.Remotes, err = d.Remotes(); err != nil {
 		return api.DoctorReport{}, err
 	}

@@ -14,44 +14,55 @@ import (
 
 // addGuests names each folder's guests and logins in st, and adds notices about the shares that need the owner.
 func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
-	var suspended *reason.Reason
+	st.NoticeReasons = append(st.NoticeReasons, suspensionNotices(shares, now)...)
 	guests := make(map[string][]string)
-	countedDevices := make(map[command.ShareID]bool)
 	for _, share := range shares {
-		switch share.State(now) {
-		case meta.ShareSuspended:
-			// One command resumes a device in all its folders, and the links that only wait for it.
-			if !share.Suspended || countedDevices[share.Device] {
-				continue
-			}
-			if share.Kind == command.ShareDevice { // Its page sends the owner here, so each gets its own command.
-				countedDevices[share.Device] = true
-				st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{
-					Code: reason.DeviceSuspended, Folder: share.FolderName, Detail: share.Name, Count: 1,
-				})
-				continue
-			}
-			if suspended == nil {
-				suspended = &reason.Reason{Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name}
-			}
-			suspended.Count++
-		case meta.ShareActive:
-			if share.Kind == command.ShareWithGuest || share.Kind == command.ShareLogin {
-				guests[share.FolderName] = append(guests[share.FolderName], share.Name)
-			}
-			if isNearQuota(share.Share) {
-				st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{
-					Code: reason.GuestNearQuota, Folder: share.FolderName, Detail: share.Name, Bytes: share.Used, TotalBytes: share.Quota,
-				})
-			}
+		if share.State(now) != meta.ShareActive {
+			continue
 		}
-	}
-	if suspended != nil { // It follows the devices, because their links work only once they do.
-		st.NoticeReasons = append(st.NoticeReasons, suspended)
+		if share.Kind == command.ShareWithGuest || share.Kind == command.ShareLogin {
+			guests[share.FolderName] = append(guests[share.FolderName], share.Name)
+		}
+		if isNearQuota(share.Share) {
+			st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{
+				Code: reason.GuestNearQuota, Folder: share.FolderName, Detail: share.Name,
+				Bytes: share.Used, TotalBytes: share.Quota,
+			})
+		}
 	}
 	for i := range st.Folders {
 		st.Folders[i].Guests = guests[st.Folders[i].Name]
 	}
+}
+
+// suspensionNotices says how to resume each suspended device, and then the other suspended shares.
+func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason.Reason) {
+	var others *reason.Reason
+	countedDevices := make(map[command.ShareID]bool)
+	for _, share := range shares {
+		if share.State(now) != meta.ShareSuspended {
+			continue
+		}
+		// One command resumes a device in all its folders, and the links that only wait for it.
+		if !share.Suspended || countedDevices[share.Device] {
+			continue
+		}
+		if share.Kind == command.ShareDevice { // Its page sends the owner here, so each gets its own command.
+			countedDevices[share.Device] = true
+			notices = append(notices, &reason.Reason{
+				Code: reason.DeviceSuspended, Folder: share.FolderName, Detail: share.Name, Count: 1,
+			})
+			continue
+		}
+		if others == nil {
+			others = &reason.Reason{Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name}
+		}
+		others.Count++
+	}
+	if others != nil { // It follows the devices, because their links work only once they do.
+		notices = append(notices, others)
+	}
+	return notices
 }
 
 // isNearQuota reports whether a writer has less than a tenth of its quota left. A save that would exceed

@@ -27,6 +27,8 @@ type Facts struct {
 	Folders []Folder
 	Members []Member // excludes this node
 	Remotes []api.Remote
+	// Suspensions describes the devices and shares that wait to be resumed.
+	Suspensions []*reason.Reason
 
 	Autostart api.Autostart
 	Pause     api.Pause // that of the whole machine

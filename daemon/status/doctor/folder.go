@@ -5,24 +5,27 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 // checkPause gives notes rather than problems, because the user may want the pause.
 func checkPause(f Facts) []api.Finding {
 	var out []api.Finding
-	add := func(folder string, pause api.Pause) {
-		cause := pause.Reason(folder)
+	add := func(folder string, cause *reason.Reason) {
 		finding := withFix(note("%s", render.Message(cause)), "%s", render.Hint(cause))
 		out = append(out, about(folder, finding))
 	}
 	if f.Pause.PausedBy != "" {
-		add("", f.Pause)
+		add("", f.Pause.Reason(""))
 	}
 	for _, x := range f.Folders {
 		if x.Pause.PausedBy == api.PausedByFolder {
-			add(x.Name, x.Pause)
+			add(x.Name, x.Pause.Reason(x.Name))
 		}
+	}
+	for _, suspension := range f.Suspensions {
+		add("", suspension)
 	}
 	return orDefault(out, ok("nothing is paused on this machine"))
 }
