@@ -268,7 +268,7 @@ func runPublic[Request any](ctx context.Context, a *app, op api.Unary[Request, a
 	// Where links already work, turning on a second site is rarely what the user needs.
 	next := "To turn it on: lockstep public on HOST, or lockstep public on --lan\n"
 	if shares, err := api.OpShares.Call(ctx, svc, api.SharesRequest{}); err == nil && shares.ServedBy != nil {
-		next = explainServing("links and WebDAV logins", shares.Serving)
+		next = explainSite(shares.Serving)
 	}
 	_, err = io.WriteString(a.out.stdout, next)
 	return err

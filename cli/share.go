@@ -425,7 +425,7 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 		}
 	}
 	if needsSite {
-		fmt.Fprint(w, explainServing("links and WebDAV logins", shares.Serving))
+		fmt.Fprint(w, explainSite(shares.Serving))
 	}
 	if len(shares.Accepted) == 0 {
 		return nil

@@ -8,11 +8,21 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
-// explainServing says which machine serves what, and why that may not work.
+// explainSite is explainServing for all links and logins, with the site's URL.
+func explainSite(s api.Serving) string {
+	what := "links and WebDAV logins"
+	if s.ServedBy != nil {
+		what += " at " + s.ServedBy.URL
+	}
+	return explainServing(what, s)
+}
+
+// explainServing says which machine serves what, and why that may not work. It leaves out the site's URL,
+// which people would take for that of the link.
 func explainServing(what string, s api.Serving) string {
 	var sb strings.Builder
 	if site := s.ServedBy; site != nil {
-		wrapPhrase(&sb, "", 2, fmt.Sprintf("%s serves %s at %s", site.Machine, what, site.URL))
+		wrapPhrase(&sb, "", 2, fmt.Sprintf("%s serves %s", site.Machine, what))
 	}
 	for _, warning := range s.Warnings {
 		wrapPhrase(&sb, "warning: ", 2, oneLine(render.Text(warning.Cause)))
