@@ -380,7 +380,8 @@ var (
 	RecoveryNotNeeded = failure("recovery_not_needed", ClassFailed,
 		"to remove a lost machine, run `lockstep node rm NAME`; if a stolen machine prevents that, add --remove-others")
 	AlreadyRecovered = failure("already_recovered", ClassFailed,
-		"leave both machines on for a minute; only if that one was stolen, add --remove-others")
+		"leave both machines on for a minute; if the lost machine was stolen, run `lockstep node rm NAME` on "+
+			"{nodes}; only if {nodes} itself was stolen, add --remove-others")
 	RecoveryBehind = failure("recovery_behind", ClassFailed,
 		"nothing was changed; try again, or recover on {nodes:plain} instead")
 	NothingToRecover = failure("nothing_to_recover", ClassFailed,

@@ -165,7 +165,7 @@ var clusterMessages = table{
 	},
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these machines: {nodes:plain}",
-		hint: "they can rejoin when they return, unless you run `lockstep node rm NAME`; " +
+		hint: "each rejoins by itself within a minute of being online, unless you run `lockstep node rm NAME`; " +
 			"if you ran `lockstep remote recover`, they must join as new machines instead",
 	},
 	reason.ServerAbsent: {

@@ -77,7 +77,10 @@ func Advice(e *reason.Error) string {
 		return advice
 	}
 	if voters.Is(reason.FollowingRecovery) {
-		return joinClauses(advice, Message(voters), "try again in a minute")
+		if m.retry {
+			advice = joinClauses(advice, "try again in a minute")
+		}
+		return joinClauses(Message(voters), advice)
 	}
 	start := startVoters(voters)
 	if m.retry {

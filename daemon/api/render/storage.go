@@ -70,7 +70,7 @@ var storageMessages = table{
 	reason.CandidatesAway: {
 		text: "{nodes} are not connected",
 		one:  "{nodes} is not connected",
-		hint: "if {nodes:any} has the whole folder, wait for it to connect; " +
+		hint: "if {nodes:any} is coming back and has the whole folder, wait for it; " +
 			"otherwise sync the whole folder on another machine, or add a remote with `lockstep remote add`",
 	},
 	reason.CopiesImpossible: {

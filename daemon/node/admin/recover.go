@@ -109,7 +109,7 @@ func (r *Recovery) refuseSecondRecovery(ctx context.Context) error {
 		return err
 	}
 	return reason.Errorf(reason.AlreadyRecovered,
-		"recover: the cluster was already recovered on %q, and this machine is about to rejoin it", name)
+		"recover: the cluster was already recovered on %q, and this machine is about to rejoin it", name).WithNodes(name)
 }
 
 // lostFolders names the folders that neither this node nor a follower syncs or stores.
