@@ -28,7 +28,8 @@ func newRecoverCommand(a *app) *cobra.Command {
 		Long: `Carry on without machines that are gone for good, so that changes are added to
 history again. Switch on all that are left, and run this on any one of them. It
 first takes the newer history of those that it can reach, and they then follow
-by themselves. It is refused while enough machines are online.
+by themselves. It is refused while enough machines are online, and on a machine
+that is about to follow. Leave the recovered machine on until all have followed.
 
 On a terminal, it has you type the lost machine's name, offers to resume each
 share, and asks for the location and keys of that machine's remotes. With

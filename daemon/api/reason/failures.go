@@ -381,7 +381,8 @@ var (
 		"to remove a lost machine, run `lockstep node rm NAME`; if a stolen machine prevents that, add --remove-others")
 	AlreadyRecovered = failure("already_recovered", ClassFailed,
 		"leave both machines on for a minute; if the lost machine was stolen, run `lockstep node rm NAME` on "+
-			"{nodes}; only if {nodes} itself was stolen, add --remove-others")
+			"{nodes}; only if {nodes} itself was stolen, "+
+			"run `lockstep recover --i-know-the-others-are-gone --remove-others` here")
 	RecoveryBehind = failure("recovery_behind", ClassFailed,
 		"nothing was changed; try again, or recover on {nodes:plain} instead")
 	NothingToRecover = failure("nothing_to_recover", ClassFailed,

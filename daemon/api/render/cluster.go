@@ -165,7 +165,8 @@ var clusterMessages = table{
 	},
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these machines: {nodes:plain}",
-		hint: "each rejoins by itself within a minute of being online, unless you run `lockstep node rm NAME`; " +
+		hint: "when one is back, it rejoins by itself, or `lockstep status` says how to bring it back; " +
+			"to keep it out, run `lockstep node rm NAME`; " +
 			"if you ran `lockstep remote recover`, they must join as new machines instead",
 	},
 	reason.ServerAbsent: {
