@@ -175,7 +175,8 @@ type RecoverResult struct {
 	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
 }
 
-// LostRemote is a remote that a recovery leaves without a writer. Only that machine knew its location and keys.
+// LostRemote is a remote that a recovery or a restore leaves without a writer. Only that machine knew its location
+// and keys.
 type LostRemote struct {
 	Name   string `json:"name"`
 	Writer string `json:"writer"`

@@ -46,7 +46,7 @@ type Status struct {
 	Cluster ClusterStatus  `json:"cluster"`
 	Folders []FolderStatus `json:"folders"`
 	Remotes []Remote       `json:"remotes,omitempty"`
-	// LostRemotes lists the remotes that nobody has written since this node recovered the cluster.
+	// LostRemotes lists the remotes that nobody has written since this node recovered the cluster or was restored.
 	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
 	// Unsubscribed names the cluster's folders that this node does not sync.
 	Unsubscribed []string `json:"unsubscribed"`

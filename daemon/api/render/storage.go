@@ -43,7 +43,7 @@ var storageMessages = table{
 			"and copy what you miss from ~/Rescued; to have a backup again, run `lockstep remote add NAME NEW-LOCATION`",
 	},
 	reason.RemoteWriterLost: {
-		text: "the backup to remote {detail:plain} has stopped, because {nodes} wrote it",
+		text: "the backup to remote {detail:plain} has stopped, because its settings were lost with {nodes}",
 		hint: "continue it here with `lockstep remote add {detail:plain} LOCATION`, " +
 			"or give it up with `lockstep remote rm {detail:plain}`",
 	},

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -12,21 +11,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
-
-// lostRemotesNote is the local note that lists the remotes whose writers a recovery could not reach. The
-// recovery deletes their records, so a backup would otherwise end without a trace.
-const lostRemotesNote = "lost remotes"
-
-// lostRemote is an entry of that note.
-type lostRemote struct {
-	api.LostRemote
-	WriterID id.Node `json:"writer_id"`
-}
 
 // Remotes is the part of remote.Service that a Recovery uses.
 type Remotes interface {
@@ -213,9 +203,9 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 		return res, fmt.Errorf("list the remotes: %w", err)
 	}
 	res.LostRemotes = r.LostRemotes(remotes) // from an earlier recovery
-	for _, remote := range remotes {
-		if slices.Contains(res.Others, remote.Writer) && !slices.Contains(res.Following, remote.Writer) {
-			res.LostRemotes = append(res.LostRemotes, api.LostRemote{Name: remote.Name, Writer: remote.Writer})
+	for _, x := range remotes {
+		if slices.Contains(res.Others, x.Writer) && !slices.Contains(res.Following, x.Writer) {
+			res.LostRemotes = append(res.LostRemotes, api.LostRemote{Name: x.Name, Writer: x.Writer})
 		}
 	}
 	return res, nil
@@ -228,48 +218,44 @@ func (r *Recovery) saveLostRemotes(lost []api.LostRemote) error {
 	for _, m := range r.Members.Records() {
 		members[m.Name] = m.ID
 	}
-	entries := make([]lostRemote, len(lost))
+	entries := make([]remote.Lost, len(lost))
 	for i, l := range lost {
-		entries[i] = lostRemote{LostRemote: l, WriterID: members[l.Writer]}
-		if j := slices.IndexFunc(earlier, func(e lostRemote) bool { return e.LostRemote == l }); j >= 0 {
+		entries[i] = remote.Lost{LostRemote: l, WriterID: members[l.Writer]}
+		if j := slices.IndexFunc(earlier, func(e remote.Lost) bool { return e.LostRemote == l }); j >= 0 {
 			entries[i] = earlier[j]
 		}
 	}
-
-	var note []byte // nil deletes it
-	if len(lost) > 0 {
-		var err error
-		if note, err = json.Marshal(entries); err != nil {
-			return err
-		}
-	}
-	if err := r.Local.SetNote(lostRemotesNote, note, true); err != nil {
-		return fmt.Errorf("save the names of the lost remotes: %w", err)
-	}
-	return nil
+	return remote.SaveLost(r.Local, entries)
 }
 
-// notedRemotes returns the entries of the note, except those whose writer is still a member: that recovery
-// has yet to happen, or was undone by a rejoin.
-func (r *Recovery) notedRemotes() []lostRemote {
-	var noted []lostRemote
-	if _, err := r.Local.ReadNote(lostRemotesNote, &noted); err != nil {
+// notedRemotes returns the stored lost remotes, except those whose writer is still a member: that recovery
+// has yet to happen or was undone by a rejoin, or the backup's machine runs beside this one.
+func (r *Recovery) notedRemotes() []remote.Lost {
+	noted, err := remote.LoadLost(r.Local)
+	if err != nil {
 		return nil // Failures of the stores are reported elsewhere.
 	}
-	return slices.DeleteFunc(noted, func(l lostRemote) bool { return slices.Contains(r.Members.Nodes(), l.WriterID) })
+	return slices.DeleteFunc(noted, func(l remote.Lost) bool { return slices.Contains(r.Members.Nodes(), l.WriterID) })
 }
 
-// LostRemotes returns the remotes that nobody has written since this node recovered the cluster, given the
-// current ones. It forgets the others, so that removing one later does not bring its reminder back.
+// LostRemotes returns the remotes that nobody has written since this node recovered the cluster or was restored,
+// given the current ones. It forgets those that are written again, so that removing one later does not bring its
+// reminder back.
 func (r *Recovery) LostRemotes(current []api.Remote) (lost []api.LostRemote) {
 	noted := r.notedRemotes()
+	var remembered []api.LostRemote
 	for _, l := range noted {
-		if !slices.ContainsFunc(current, func(c api.Remote) bool { return c.Name == l.Name }) {
+		i := slices.IndexFunc(current, func(c api.Remote) bool { return c.Name == l.Name })
+		if i < 0 {
 			lost = append(lost, l.LostRemote)
 		}
+		// An offline one may be the old record, which a restored node sees while it replays the log.
+		if i < 0 || current[i].State == api.RemoteOffline {
+			remembered = append(remembered, l.LostRemote)
+		}
 	}
-	if len(lost) < len(noted) {
-		_ = r.saveLostRemotes(lost) // The next call tries again.
+	if len(remembered) < len(noted) {
+		_ = r.saveLostRemotes(remembered) // The next call tries again.
 	}
 	return lost
 }

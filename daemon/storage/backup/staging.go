@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -140,6 +141,9 @@ func (s *staging) finish(ctx context.Context) (err error) {
 					return err
 				}
 			}
+			if err := s.noteLostRemotes(v); err != nil {
+				return err
+			}
 			return s.checkVersions(ctx, v)
 		})
 	}
@@ -151,6 +155,16 @@ func (s *staging) finish(ctx context.Context) (err error) {
 		return os.RemoveAll(s.path("meta"))
 	}
 	return err
+}
+
+// noteLostRemotes makes the node ask for the remotes that the original wrote. A backup omits their settings.
+func (s *staging) noteLostRemotes(v *meta.View) error {
+	original := s.job.info.Node
+	lost, err := remote.LostWith(v, original.ID, original.Name)
+	if err != nil {
+		return err
+	}
+	return remote.SaveLost(s.local, lost)
 }
 
 // withMetadata creates the metadata store, fills it with load and passes a view of it to fn.

@@ -124,7 +124,7 @@ export function LostRemotes({ status, next }) {
     const open = () => openDialog(ReconnectDialog, { name, next });
     const button = html`<button type="button" aria-label="Reconnect ${name}" onClick=${open}>Reconnect</button>`;
     return html`<${Notice} key=${name} tone="warn" actions=${button}>
-      <strong>The backup to ${name} has stopped, because ${writer} wrote it.</strong>
+      <strong>The backup to ${name} has stopped, because its settings were lost with ${writer}.</strong>
       <p>This machine can continue it, if you have its recovery key.</p>
       <p>To give it up, run <code>lockstep remote rm ${name}</code>.</p>
     <//>`;
