@@ -286,7 +286,7 @@ func (r *Recovery) Reconnect(ctx context.Context, req api.RemoteAddRequest) (non
 	if !lost {
 		return none, reason.Errorf(reason.InvalidRequest, "reconnect remote: no lost machine wrote %q", req.Name)
 	}
-	return r.Remotes.TakeOver(ctx, req)
+	return r.continueLost(ctx, req)
 }
 
 // AddRemote handles api.OpRemoteAdd. It takes over a lost remote as Reconnect does.
@@ -296,9 +296,19 @@ func (r *Recovery) AddRemote(ctx context.Context, req api.RemoteAddRequest) (non
 		return none, err
 	}
 	if lost {
-		return r.Remotes.TakeOver(ctx, req)
+		return r.continueLost(ctx, req)
 	}
 	return r.Remotes.RemoteAdd(ctx, req)
+}
+
+// continueLost makes this node the writer of a lost remote.
+func (r *Recovery) continueLost(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
+	lostByRestore := func(l remote.Lost) bool { return l.Name == req.Name && l.Restored }
+	if slices.ContainsFunc(r.notedRemotes(), lostByRestore) {
+		// The backup may be much older than the remote, whose history a takeover would replace. RemoteAdd refuses then.
+		return r.Remotes.RemoteAdd(ctx, req)
+	}
+	return r.Remotes.TakeOver(ctx, req)
 }
 
 func (r *Recovery) isLost(name string) (bool, error) {

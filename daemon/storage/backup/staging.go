@@ -160,7 +160,7 @@ func (s *staging) finish(ctx context.Context) (err error) {
 // noteLostRemotes makes the node ask for the remotes that the original wrote. A backup omits their settings.
 func (s *staging) noteLostRemotes(v *meta.View) error {
 	original := s.job.info.Node
-	lost, err := remote.LostWith(v, original.ID, original.Name)
+	lost, err := remote.LostByRestore(v, original.ID, original.Name)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,8 @@ const lostNote = "lost remotes"
 type Lost struct {
 	api.LostRemote
 	WriterID id.Node `json:"writer_id"`
+	// Restored is true if this node was restored from the writer's backup, and false if it recovered the cluster.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // LoadLost returns what SaveLost has stored last.
@@ -42,8 +44,9 @@ func SaveLost(db *local.DB, lost []Lost) error {
 	return nil
 }
 
-// LostWith returns the remotes that a member writes, according to v. name is the member's name.
-func LostWith(v *meta.View, writer id.Node, name string) (lost []Lost, _ error) {
+// LostByRestore returns the remotes that a member writes according to v, which is from its backup. name is the
+// member's name. A backup is untrusted, and the names end up in commands to copy, so invalid ones are left out.
+func LostByRestore(v *meta.View, writer id.Node, name string) (lost []Lost, _ error) {
 	folders, err := foldersOf(v)
 	if err != nil {
 		return nil, fmt.Errorf("list the remotes: %w", err)
@@ -53,8 +56,9 @@ func LostWith(v *meta.View, writer id.Node, name string) (lost []Lost, _ error) 
 			if !k.IsBucket() || k.Writer != writer {
 				continue
 			}
-			l := Lost{LostRemote: api.LostRemote{Name: k.Name, Writer: name}, WriterID: writer}
-			if !slices.Contains(lost, l) {
+			l := Lost{LostRemote: api.LostRemote{Name: k.Name, Writer: name}, WriterID: writer, Restored: true}
+			hasValidNames := id.CheckName(l.Name) == nil && id.CheckName(l.Writer) == nil
+			if hasValidNames && !slices.Contains(lost, l) {
 				lost = append(lost, l)
 			}
 		}

@@ -210,62 +210,6 @@ func TestUpAfterRestoreBackup(t *testing.T) {
 	}
 }
 
-// A backup omits the settings of remotes, so the restored machine must say that nobody writes them.
-func TestRestoredMachineAsksForItsRemotes(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	for _, tt := range []struct {
-		name        string
-		nodes, lost int // lost is an index; 0 is the server
-	}{{"server", 2, 0}, {"laptop", 2, 1}, {"only machine", 1, 0}} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			ctx := testContext(t, 4*time.Minute)
-			c := startCluster(t, ctx, tt.nodes)
-			lockstep(t, ctx, c.Nodes[0], 0, "node", "set", "a", "server=true")
-			must(t, c.WaitVoters(ctx, 1))
-			lost := c.Nodes[tt.lost]
-			writeFile(t, lost, "plan.md", []byte("plan"))
-			waitSynced(t, ctx, c, lost)
-
-			awaitStatus := func(n *harness.Node, what string, holds func(api.Status) bool) {
-				t.Helper()
-				must(t, harness.Until(ctx, what, func() error {
-					st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
-					if err == nil && !holds(st) {
-						return fmt.Errorf("remotes: %+v; lost: %+v", st.Remotes, st.LostRemotes)
-					}
-					return err
-				}))
-			}
-			isBackedUp := func(st api.Status) bool {
-				return len(st.LostRemotes) == 0 && len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
-			}
-			disk := t.TempDir()
-			added := decode[api.RemoteAddResult](t, lockstep(t, ctx, lost, 0, "remote", "add", "usb", disk, "--json").Stdout)
-			keyFile := filepath.Join(t.TempDir(), "key")
-			must(t, os.WriteFile(keyFile, []byte(added.Key), 0o600))
-			awaitStatus(lost, "the first backup to the disk", isBackedUp)
-			file := filepath.Join(t.TempDir(), "lost.backup")
-			lockstep(t, ctx, lost, 0, "backup", file)
-			must(t, lost.Stop(ctx))
-
-			r, err := c.NewNode("r")
-			must(t, err)
-			must(t, r.Init(ctx, "restore-backup", file))
-			lockstep(t, ctx, r, 0, "up", "--detach", "--name", folderName, r.Tree)
-			defer lockstep(t, context.WithoutCancel(ctx), r, 0, "stop")
-			waitContent(t, ctx, treePath(r, "plan.md"), "plan")
-			awaitStatus(r, "the reminder", func(st api.Status) bool {
-				return slices.Equal(st.LostRemotes, []api.LostRemote{{Name: "usb", Writer: lost.Name}})
-			})
-
-			lockstep(t, ctx, r, 0, "remote", "add", "usb", disk, "--key-file", keyFile)
-			awaitStatus(r, "the backup to continue", isBackedUp)
-		})
-	}
-}
-
 // While a server is being restored, the laptops give no advice that would be wrong a minute later.
 func TestAdviceWhileServerIsRestored(t *testing.T) {
 	testutil.SkipUnlessExtended(t)

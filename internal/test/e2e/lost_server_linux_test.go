@@ -291,6 +291,67 @@ func backUpNow(t *testing.T, ctx context.Context, n *harness.Node) {
 	})
 }
 
+// A backup omits the settings of remotes, so the restored machine must say that nobody writes them.
+func TestRestoredMachineAsksForItsRemotes(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	for _, tt := range []struct {
+		name        string
+		nodes, lost int // lost is an index; 0 is the server
+		newerDisk   bool
+	}{
+		{name: "server", nodes: 2},
+		{name: "laptop", nodes: 2, lost: 1},
+		{name: "only machine", nodes: 1},
+		{name: "only machine with a newer disk", nodes: 1, newerDisk: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 4*time.Minute)
+			c := startCluster(t, ctx, tt.nodes)
+			lockstep(t, ctx, c.Nodes[0], 0, "node", "set", "a", "server=true")
+			must(t, c.WaitVoters(ctx, 1))
+			lost := c.Nodes[tt.lost]
+			writeFile(t, lost, "plan.md", []byte("plan"))
+			waitSynced(t, ctx, c, lost)
+
+			disk := t.TempDir()
+			added, err := api.OpRemoteAdd.Call(ctx, lost.Client(), api.RemoteAddRequest{Name: "usb", URL: disk})
+			must(t, err)
+			keyFile := filepath.Join(t.TempDir(), "key")
+			must(t, os.WriteFile(keyFile, []byte(added.Key), 0o600))
+			backUpNow(t, ctx, lost)
+			file := filepath.Join(t.TempDir(), "lost.backup")
+			lockstep(t, ctx, lost, 0, "backup", file)
+			if tt.newerDisk {
+				writeFile(t, lost, "later.md", []byte("later"))
+				backUpNow(t, ctx, lost)
+			}
+			must(t, lost.Stop(ctx))
+
+			r, err := c.NewNode("r")
+			must(t, err)
+			must(t, r.Init(ctx, "restore-backup", file))
+			lockstep(t, ctx, r, 0, "up", "--detach", "--name", folderName, r.Tree)
+			defer lockstep(t, context.WithoutCancel(ctx), r, 0, "stop")
+			waitContent(t, ctx, treePath(r, "plan.md"), "plan")
+			untilStatus(t, ctx, r, "the reminder", func(st api.Status) bool {
+				return slices.Equal(st.LostRemotes, []api.LostRemote{{Name: "usb", Writer: lost.Name}})
+			})
+
+			add := []string{"remote", "add", "usb", disk, "--key-file", keyFile}
+			if tt.newerDisk { // The disk has the better history, which must not be replaced.
+				checkFails(t, ctx, r, 1, []string{"remote recover"}, add...)
+				return
+			}
+			lockstep(t, ctx, r, 0, add...)
+			untilStatus(t, ctx, r, "the backup to continue", func(st api.Status) bool {
+				return len(st.LostRemotes) == 0 && len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+			})
+		})
+	}
+}
+
 // A stolen server had backed up files that the laptop never received.
 func TestLostServerWithNewerBackup(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
