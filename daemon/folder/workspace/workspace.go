@@ -285,6 +285,21 @@ func Lstat(f vfs.DirCache, p id.Path) (vfs.Stat, error) {
 	return st, err
 }
 
+// Readlink returns the target of the symlink that had the stat st at p. ok is false if it cannot be read, or
+// if another one has taken the path. A record that paired st with that one's target would never be corrected,
+// because a scan compares only stats.
+func Readlink(f vfs.FS, p id.Path, st vfs.Stat) (target string, ok bool) {
+	target, err := f.Readlink(p)
+	if err != nil {
+		return "", false
+	}
+	after, err := f.Lstat(p)
+	if err != nil || !after.Same(st) {
+		return "", false
+	}
+	return target, true
+}
+
 // IsGone reports whether err means that a path or one of its directories no longer exists.
 func IsGone(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, vfs.ErrEscape)

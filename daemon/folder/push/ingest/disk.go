@@ -110,8 +110,8 @@ func (d *disk) isWorthKeeping(r *reading, st vfs.Stat) bool {
 func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	st := d.Stat(p)
 	if st.Kind == vfs.Symlink {
-		target, err := d.fs.Readlink(p)
-		return entry.Content{Target: target}, reconcile.Storage{}, err == nil
+		target, ok := workspace.Readlink(d.fs, p, st)
+		return entry.Content{Target: target}, reconcile.Storage{}, ok
 	}
 	r := d.reading(p)
 	if r == nil || !r.stat.Same(st) {

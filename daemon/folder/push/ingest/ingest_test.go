@@ -101,6 +101,28 @@ func TestFileThatChangesDuringReadIsNotCommittedTorn(t *testing.T) {
 	})
 }
 
+func TestSymlinkDoesNotGetTheTargetOfAnother(t *testing.T) {
+	withFolder(t, "a/ b/ b/link->two", func(t *testing.T, f *foldertest.Folder) {
+		// The planner has the stat of a/link when another directory with a link of that name takes a's place.
+		replace := sync.OnceFunc(func() { f.Edit("mv a c; mv b a") })
+		f.Disk.Hook(func(c memfs.Call) error {
+			if c.Op == memfs.OpReadlink && c.Path == "a/link" {
+				replace()
+			}
+			return nil
+		})
+		f.Edit("write a/link->one")
+		f.Sync()
+		for path, want := range map[id.Path]string{"a/link": "two", "c/link": "one"} {
+			row, _, err := f.Workspace.Local.Get(f.Workspace.ID, path)
+			f.Must(err)
+			if row.Target != want {
+				t.Errorf("%s is recorded as a link to %q, want %q", path, row.Target, want)
+			}
+		}
+	})
+}
+
 func TestSaveThatBeginsAfterSettlingIsCommittedOnlyWhenComplete(t *testing.T) {
 	withFolder(t, "f=old", func(t *testing.T, f *foldertest.Folder) {
 		var w *memfs.Writer

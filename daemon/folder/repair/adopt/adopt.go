@@ -492,8 +492,8 @@ func (a *Adopter) read(ctx context.Context, it *item, hash func(context.Context,
 	case entry.Dir:
 		return true, nil
 	case entry.Symlink:
-		it.row.Target, err = a.fs.Readlink(it.path)
-		return err == nil, nil
+		it.row.Target, ok = workspace.Readlink(a.fs, it.path, it.row.Stat)
+		return ok, nil
 	}
 	h, err := a.fs.Open(it.path)
 	if err != nil {
