@@ -286,9 +286,10 @@ func Lstat(f vfs.DirCache, p id.Path) (vfs.Stat, error) {
 }
 
 // Readlink returns the target of the symlink that had the stat st at p. ok is false if it cannot be read, or
-// if another one has taken the path. A record that paired st with that one's target would never be corrected,
-// because a scan compares only stats.
-func Readlink(f vfs.FS, p id.Path, st vfs.Stat) (target string, ok bool) {
+// if another one has the path afterwards. A record that paired st with that one's target would never be
+// corrected, because a scan compares only stats.
+func (w *Workspace) Readlink(f vfs.FS, p id.Path, st vfs.Stat) (target string, ok bool) {
+	w.AwaitTimestamp(st) // A replacement in the same tick could reuse the inode, and so have the same stat.
 	target, err := f.Readlink(p)
 	if err != nil {
 		return "", false

@@ -110,7 +110,7 @@ func (d *disk) isWorthKeeping(r *reading, st vfs.Stat) bool {
 func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	st := d.Stat(p)
 	if st.Kind == vfs.Symlink {
-		target, ok := workspace.Readlink(d.fs, p, st)
+		target, ok := d.in.ws.Readlink(d.fs, p, st)
 		return entry.Content{Target: target}, reconcile.Storage{}, ok
 	}
 	r := d.reading(p)

@@ -492,7 +492,7 @@ func (a *Adopter) read(ctx context.Context, it *item, hash func(context.Context,
 	case entry.Dir:
 		return true, nil
 	case entry.Symlink:
-		it.row.Target, ok = workspace.Readlink(a.fs, it.path, it.row.Stat)
+		it.row.Target, ok = a.ws.Readlink(a.fs, it.path, it.row.Stat)
 		return ok, nil
 	}
 	h, err := a.fs.Open(it.path)
