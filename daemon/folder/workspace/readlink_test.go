@@ -25,7 +25,9 @@ func TestSymlinkReplacedAfterReadlinkHasAnotherStat(t *testing.T) {
 		must(disk.Symlink("one", "link"))
 		before, err := disk.Lstat("link")
 		must(err)
-		if target, ok := ws.Readlink(disk, "link", before); !ok || target != "one" {
+		target, ok, err := ws.Readlink(disk, "link", before, time.Now())
+		must(err)
+		if !ok || target != "one" {
 			t.Fatalf("Readlink = %q, %v", target, ok)
 		}
 

@@ -159,14 +159,17 @@ func (w *Workspace) FoldsNames() bool { return w.Capabilities().FoldsNames() }
 const coarseTick = 24 * time.Millisecond
 
 // AwaitTimestamp waits until another write to a file would change its ctime. Call it before hashing.
-func (w *Workspace) AwaitTimestamp(st vfs.Stat) {
-	c := w.Capabilities()
+func (w *Workspace) AwaitTimestamp(st vfs.Stat) { awaitTimestamp(w.Capabilities(), st, time.Now()) }
+
+// awaitTimestamp is AwaitTimestamp for a stat that was taken by the given time. The ctime is at least
+// as old as the stat, even if a wrong clock puts it in the future.
+func awaitTimestamp(c vfs.Capabilities, st vfs.Stat, taken time.Time) {
 	age := time.Since(time.Unix(0, st.CTime))
 	tick := coarseTick + c.Precision
 	// Without a real ctime, a time in the future was set by a program, and the next write replaces it.
 	setByProgram := c.NoCTime && age <= -tick
 	if !c.FineClock && age < tick && !setByProgram {
-		time.Sleep(tick - max(age, 0))
+		time.Sleep(tick - max(age, time.Since(taken)))
 	}
 }
 
@@ -285,20 +288,25 @@ func Lstat(f vfs.DirCache, p id.Path) (vfs.Stat, error) {
 	return st, err
 }
 
-// Readlink returns the target of the symlink that had the stat st at p. ok is false if it cannot be read, or
-// if another one has the path afterwards. A record that paired st with that one's target would never be
-// corrected, because a scan compares only stats.
-func (w *Workspace) Readlink(f vfs.FS, p id.Path, st vfs.Stat) (target string, ok bool) {
-	w.AwaitTimestamp(st) // A replacement in the same tick could reuse the inode, and so have the same stat.
-	target, err := f.Readlink(p)
-	if err != nil {
-		return "", false
-	}
+// Readlink returns the target of the symlink at p whose stat st was taken by the given time. ok is false if
+// it cannot be read, which err explains, or if it no longer has the path afterwards. A record that paired
+// st with another link's target would never be corrected, because a scan compares only stats.
+func (w *Workspace) Readlink(f vfs.FS, p id.Path, st vfs.Stat, taken time.Time) (target string, ok bool, err error) {
+	// A replacement in the same tick could reuse the inode, and so have the same stat.
+	awaitTimestamp(w.Capabilities(), st, taken)
+	target, readErr := f.Readlink(p)
 	after, err := f.Lstat(p)
-	if err != nil || !after.Same(st) {
-		return "", false
+	switch {
+	case IsGone(err):
+		return "", false, nil
+	case err != nil:
+		return "", false, err
+	case !after.Same(st):
+		return "", false, nil
+	case readErr != nil:
+		return "", false, readErr
 	}
-	return target, true
+	return target, true, nil
 }
 
 // IsGone reports whether err means that a path or one of its directories no longer exists.

@@ -55,6 +55,8 @@ type Folder struct {
 	BeforeRead func()
 	// BeforePlan, if set, is called once, when the next round of files has been read.
 	BeforePlan func()
+	// ClockSkew is how far the disk's clock is ahead. Set it only while the folder is stopped.
+	ClockSkew time.Duration
 	// Commits lists what the folder has committed, oldest first.
 	Commits []command.CommitCmd
 
@@ -140,7 +142,7 @@ func (f *Folder) NewDisk() *memfs.FS {
 func (f *Folder) now() int64 {
 	f.clockMu.Lock()
 	defer f.clockMu.Unlock()
-	f.clock = max(f.clock+1, time.Now().UnixNano())
+	f.clock = max(f.clock+1, time.Now().Add(f.ClockSkew).UnixNano())
 	return f.clock
 }
 

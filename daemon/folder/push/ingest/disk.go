@@ -21,6 +21,8 @@ type disk struct {
 	fs    vfs.FS
 	dirs  vfs.DirCache
 	stats map[id.Path]vfs.Stat
+	// linksSeen has the times at which the stats of symlinks were taken.
+	linksSeen map[id.Path]time.Time
 	// superseded has the files that appear as they were read, although they have changed since.
 	superseded map[id.Path]bool
 	errs       map[id.Path]error
@@ -33,6 +35,7 @@ func newDisk(in *Ingester, f vfs.FS) *disk {
 		fs:         f,
 		dirs:       vfs.NewDirCache(f),
 		stats:      map[id.Path]vfs.Stat{},
+		linksSeen:  map[id.Path]time.Time{},
 		superseded: map[id.Path]bool{},
 		errs:       map[id.Path]error{},
 	}
@@ -51,6 +54,9 @@ func (d *disk) Stat(p id.Path) vfs.Stat {
 	if !ok {
 		st = d.examine(p)
 		d.stats[p] = st
+		if st.Kind == vfs.Symlink {
+			d.linksSeen[p] = time.Now()
+		}
 	}
 	return st
 }
@@ -110,7 +116,10 @@ func (d *disk) isWorthKeeping(r *reading, st vfs.Stat) bool {
 func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	st := d.Stat(p)
 	if st.Kind == vfs.Symlink {
-		target, ok := d.in.ws.Readlink(d.fs, p, st)
+		target, ok, err := d.in.ws.Readlink(d.fs, p, st, d.linksSeen[p])
+		if err != nil {
+			d.errs[p] = err
+		}
 		return entry.Content{Target: target}, reconcile.Storage{}, ok
 	}
 	r := d.reading(p)

@@ -2,6 +2,7 @@ package ingest_test
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -119,6 +120,53 @@ func TestSymlinkDoesNotGetTheTargetOfAnother(t *testing.T) {
 			if row.Target != want {
 				t.Errorf("%s is recorded as a link to %q, want %q", path, row.Target, want)
 			}
+		}
+	})
+}
+
+// The clock of a file server may be ahead, so that a symlink never looks older than one tick.
+func TestSymlinksFromTheFutureShareOneWait(t *testing.T) {
+	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+		const links = 50
+		f.ClockSkew = time.Hour
+		f.Workspace.SetCapabilities(vfs.Capabilities{})
+		f.Start(ingest.Options{})
+		for i := range links {
+			f.Edit(fmt.Sprintf("write link%d->target", i))
+		}
+		// Virtual time advances during a plan only if that sleeps.
+		var reads []time.Time
+		f.Disk.Hook(func(c memfs.Call) error {
+			if c.Op == memfs.OpReadlink {
+				reads = append(reads, time.Now())
+			}
+			return nil
+		})
+		f.Sync()
+		if len(reads) < links {
+			t.Fatalf("only %d of %d links were read", len(reads), links)
+		}
+		if waits := len(slices.CompactFunc(reads, time.Time.Equal)); waits != 1 {
+			t.Errorf("the folder waited %d times", waits)
+		}
+	})
+}
+
+func TestUnreadableSymlinkIsReportedAndRetried(t *testing.T) {
+	withFolder(t, "f=old", func(t *testing.T, f *foldertest.Folder) {
+		f.Disk.Fail(memfs.OpReadlink, "bad", 0, syscall.EPERM)
+		f.Edit("write bad->one good->two")
+		f.Sync()
+		f.Expect("create good->two")
+		if got := unreadable(f); !slices.Equal(got, []id.Path{"bad"}) {
+			t.Errorf("%q are reported as unreadable", got)
+		}
+
+		f.Disk.ClearFaults()
+		f.Must(f.RunFor(time.Minute))
+		f.Expect("create bad->one")
+		if got := unreadable(f); len(got) > 0 {
+			t.Errorf("%q are still reported as unreadable", got)
 		}
 	})
 }

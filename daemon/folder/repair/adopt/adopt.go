@@ -13,6 +13,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/zeebo/blake3"
 	"golang.org/x/sync/errgroup"
@@ -492,7 +493,8 @@ func (a *Adopter) read(ctx context.Context, it *item, hash func(context.Context,
 	case entry.Dir:
 		return true, nil
 	case entry.Symlink:
-		it.row.Target, ok = a.ws.Readlink(a.fs, it.path, it.row.Stat)
+		// An unreadable link is left to the ingester, which reports it.
+		it.row.Target, ok, _ = a.ws.Readlink(a.fs, it.path, it.row.Stat, time.Now())
 		return ok, nil
 	}
 	h, err := a.fs.Open(it.path)
