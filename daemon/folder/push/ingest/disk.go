@@ -25,7 +25,8 @@ type disk struct {
 	linksSeen map[id.Path]time.Time
 	// superseded has the files that appear as they were read, although they have changed since.
 	superseded map[id.Path]bool
-	errs       map[id.Path]error
+	// statErrs and linkErrs have the failures of Lstat and Readlink. See failure.
+	statErrs, linkErrs map[id.Path]error
 }
 
 // newDisk returns a disk whose dirs the caller must close.
@@ -37,7 +38,8 @@ func newDisk(in *Ingester, f vfs.FS) *disk {
 		stats:      map[id.Path]vfs.Stat{},
 		linksSeen:  map[id.Path]time.Time{},
 		superseded: map[id.Path]bool{},
-		errs:       map[id.Path]error{},
+		statErrs:   map[id.Path]error{},
+		linkErrs:   map[id.Path]error{},
 	}
 }
 
@@ -72,7 +74,7 @@ func (d *disk) examine(p id.Path) vfs.Stat {
 	}
 	st, err := workspace.Lstat(d.dirs, p)
 	if err != nil {
-		d.errs[p] = err
+		d.statErrs[p] = err
 		return vfs.Stat{Kind: vfs.Other}
 	}
 	if r != nil && !r.stat.Same(st) && d.isWorthKeeping(r, st) {
@@ -118,7 +120,7 @@ func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	if st.Kind == vfs.Symlink {
 		target, ok, err := d.in.ws.Readlink(d.fs, p, st, d.linksSeen[p])
 		if err != nil {
-			d.errs[p] = err
+			d.linkErrs[p] = err
 		}
 		return entry.Content{Target: target}, reconcile.Storage{}, ok
 	}
@@ -137,6 +139,15 @@ func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 		}
 	}
 	return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0 && !r.cloned, Overlay: r.overlay}, true
+}
+
+// failure returns the error that keeps p from being planned, given why the plan makes it wait. A symlink
+// whose stat matches its record is planned without its target.
+func (d *disk) failure(p id.Path, wait reconcile.Reason) error {
+	if wait == reconcile.Unread && d.linkErrs[p] != nil {
+		return d.linkErrs[p]
+	}
+	return d.statErrs[p]
 }
 
 // Born implements reconcile.Local.

@@ -171,6 +171,18 @@ func TestUnreadableSymlinkIsReportedAndRetried(t *testing.T) {
 	})
 }
 
+func TestSyncedSymlinkNeedNotBeReadable(t *testing.T) {
+	withFolder(t, "in/d/ in/d/link->one", func(t *testing.T, f *foldertest.Folder) {
+		f.Ingester.Reserve(reconcile.Subtrees{"in"})
+		f.Edit("mv in/d in/e")
+		f.Disk.Fail(memfs.OpReadlink, "in/e/link", 0, syscall.EPERM)
+		defer f.Workspace.Chunks.Lease()()
+		if _, err := subtreeOf(f, "in").Plan(t.Context(), 100); err != nil {
+			t.Errorf("Plan returned %v", err)
+		}
+	})
+}
+
 func TestSaveThatBeginsAfterSettlingIsCommittedOnlyWhenComplete(t *testing.T) {
 	withFolder(t, "f=old", func(t *testing.T, f *foldertest.Folder) {
 		var w *memfs.Writer

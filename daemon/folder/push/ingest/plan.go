@@ -342,13 +342,14 @@ func (p *pass) advanceItem(it *item) {
 	if wait == reconcile.DeleteHeld && !p.verdict.Held && it.state != parked {
 		wait = reconcile.Dependency // The deletion is only postponed.
 	}
+	readErr := p.disk.failure(it.Path, wait)
 	switch {
 	case it.next != nil:
 		in.noteRestart(it)
 		in.drop(it)
 		in.admit(it.next)
-	case p.disk.errs[it.Path] != nil:
-		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, p.disk.errs[it.Path]))
+	case readErr != nil:
+		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, readErr))
 	case wait == 0:
 		if st.Kind != it.Stat.Kind { // It may have been renamed.
 			in.noteRestart(it)

@@ -276,7 +276,7 @@ func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dir
 		return plan, nil, err
 	}
 	for _, p := range paths {
-		if err := d.errs[p]; err != nil {
+		if err := d.failure(p, plan.Waiting[p]); err != nil {
 			return plan, nil, err
 		}
 	}
