@@ -238,7 +238,7 @@ var (
 		api.SkipPurged:    "its earlier content was purged",
 		api.SkipPruned:    "its earlier version was pruned",
 		api.SkipUntracked: "that revision only started or stopped syncing it",
-		api.SkipOwnerOnly: "symlinks, permissions and protected files can be changed only on the owner's computers",
+		api.SkipOwnerOnly: "it, or something in it such as a symlink, can be changed only on the owner's computers",
 	}
 )
 

@@ -74,5 +74,5 @@ const (
 	SkipPurged    SkipReason = "purged"     // its earlier content was purged
 	SkipPruned    SkipReason = "pruned"     // its earlier version was pruned
 	SkipUntracked SkipReason = "untracked"  // the revision only started or stopped syncing it
-	SkipOwnerOnly SkipReason = "owner_only" // a guest cannot change it, or something in it
+	SkipOwnerOnly SkipReason = "owner_only" // a guest or device cannot change it, or something in it
 )

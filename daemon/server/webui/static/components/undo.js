@@ -26,7 +26,7 @@ const skipReasons = {
   purged: "its earlier content was purged",
   pruned: "its earlier version was pruned",
   untracked: "this revision only started or stopped syncing it",
-  owner_only: "symlinks, permissions and protected files can be changed only on the owner's computers",
+  owner_only: "it, or something in it such as a symlink, can be changed only on the owner's computers",
 };
 
 /**
