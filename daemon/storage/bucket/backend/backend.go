@@ -19,6 +19,7 @@ type Backend interface {
 	// Create prepares an empty store, which no other method does. It returns ErrExists if the place is in use.
 	Create(ctx context.Context) error
 	// Put creates or replaces an object, atomically and durably. If ctx ends, it may go on reading data.
+	// It returns ErrFull if there is no room. Get, List, Delete and Clean need none.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get reads length bytes at offset, or the whole object if both are 0. It returns ErrAbsent if there is
 	// no such object, and ErrCorrupt if it is too short.
@@ -41,6 +42,8 @@ var (
 	// ErrUnreadable may affect only a part of the range, and may pass, as with a loose cable.
 	ErrUnreadable = fmt.Errorf("%w: the disk cannot read it", ErrCorrupt)
 	ErrExists     = errors.New("the location is in use")
+	// ErrFull means that space or a quota has run out.
+	ErrFull = errors.New("the remote is full")
 
 	ErrDenied   = errors.New("the S3 server denied access")
 	ErrProfile  = errors.New("cannot load the AWS profile")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/diskfull"
 )
 
 // readFlags keep a FIFO from blocking the caller.
@@ -85,6 +86,8 @@ func (d disk) awaitAbandoned(ctx context.Context) error {
 
 func (disk) Close()                    {}
 func (disk) syncDir(name string) error { return atomicfile.SyncDir(name) }
+
+func (disk) isFull(_ string, err error) bool { return diskfull.Is(err) }
 
 // inRoot calls fn with the store's directory.
 func (d disk) inRoot(fn func(*os.Root) error) error {

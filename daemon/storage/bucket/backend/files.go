@@ -43,6 +43,8 @@ type fileSystem interface {
 	// replace renames a file, even if the target exists.
 	replace(from, to string) error
 	syncDir(name string) error
+	// isFull reports whether err, from a failed upload into dir, is due to a lack of space or to a quota.
+	isFull(dir string, err error) bool
 }
 
 // file is a file that is open for reading.
@@ -182,10 +184,14 @@ func (s *fileStore) Put(ctx context.Context, name string, data []byte) error {
 		s.uploading.Store(part, nil)
 		err := s.putThrough(ctx, f, part, name, data)
 		s.uploading.Delete(part)
-		if err != nil {
-			_ = f.Remove(s.path(part)) // If the disk or the connection is gone, the next Put does this.
-			s.tidy.Store(false)
+		if err == nil {
+			return nil
 		}
+		if f.isFull(s.root, err) { // Removing the part first would hide that no space was left.
+			err = fmt.Errorf("%w: %w", ErrFull, err)
+		}
+		_ = f.Remove(s.path(part)) // If the disk or the connection is gone, the next Put does this.
+		s.tidy.Store(false)
 		return err
 	})
 }

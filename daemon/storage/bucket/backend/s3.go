@@ -186,7 +186,22 @@ func (c *s3Store) Put(ctx context.Context, name string, data []byte) error {
 	sum := md5.Sum(data)
 	_, err := c.s3.PutObject(ctx, c.bucket, c.prefix+name, c.opts.upload(ctx, data), int64(len(data)),
 		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
+	if meansFull(minio.ToErrorResponse(err)) {
+		return fmt.Errorf("%w: %w", ErrFull, err)
+	}
 	return classify(ctx, err)
+}
+
+// meansFull reports whether a server has refused an upload for lack of space. Amazon S3 is never full, so each
+// of the other servers has its own way to say that.
+func meansFull(res minio.ErrorResponse) bool {
+	switch {
+	case res.StatusCode == http.StatusInsufficientStorage:
+		return true
+	case strings.HasSuffix(res.Code, "QuotaExceeded"): // Ceph and MinIO
+		return true
+	}
+	return strings.Contains(strings.ToLower(res.Message), "storage cap exceeded") // Backblaze B2
 }
 
 func (c *s3Store) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {

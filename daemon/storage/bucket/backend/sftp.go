@@ -39,12 +39,16 @@ const (
 	// These are SSH_FXP_DATA and SSH_FXP_NAME in draft-ietf-secsh-filexfer-02.
 	packetData = 103
 	packetName = 104
+	// These are SSH_FX_NO_SPACE_ON_FILESYSTEM and SSH_FX_QUOTA_EXCEEDED in draft-ietf-secsh-filexfer-13.
+	statusNoSpace       = 14
+	statusQuotaExceeded = 15
 )
 
 var (
 	errConnectionLost = errors.New("the connection was lost")
 	errReplyTooLarge  = errors.New("its reply is too large")
 	errReplyInvalid   = errors.New("its reply is invalid")
+	errDataRefused    = errors.New("the server created the file, but did not take its data")
 )
 
 // sftpURL is a parsed sftp://USER@HOST[:PORT]/PATH.
@@ -154,10 +158,14 @@ func (s *sftpServer) run(ctx context.Context, c *sftpConn, fn func(fileSystem) e
 		return fmt.Errorf("%w: %w", ErrUnreachable, failure)
 	}
 	s.idle <- c
-	if status, ok := errors.AsType[*sftp.StatusError](err); ok { // The protocol has no code for a full disk.
-		return fmt.Errorf("the server refused a request, and may be full: %.200s", status.Error())
+	status, refused := errors.AsType[*sftp.StatusError](err)
+	if !refused {
+		return err
 	}
-	return err
+	if errors.Is(err, ErrFull) {
+		return fmt.Errorf("%w: the server refused an upload: %.200s", ErrFull, status.Error())
+	}
+	return fmt.Errorf("the server refused a request: %.200s", status.Error())
 }
 
 func (s *sftpServer) dial(ctx context.Context) (_ *sftpConn, err error) {
@@ -334,11 +342,18 @@ func (c *sftpConn) guard(fn func(fileSystem) error) (err error) {
 
 func (c *sftpConn) open(name string) (file, error) { return c.Open(name) }
 
-func (c *sftpConn) create(ctx context.Context, name string, data []byte) (err error) {
+func (c *sftpConn) create(ctx context.Context, name string, data []byte) error {
 	f, err := c.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return err
 	}
+	if err := c.writeAndClose(ctx, f, data); err != nil {
+		return fmt.Errorf("%w: %w", errDataRefused, err)
+	}
+	return nil
+}
+
+func (c *sftpConn) writeAndClose(ctx context.Context, f *sftp.File, data []byte) (err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if _, err := f.ReadFromWithConcurrency(c.upload(ctx, data), 0); err != nil {
 		return err
@@ -347,6 +362,37 @@ func (c *sftpConn) create(ctx context.Context, name string, data []byte) (err er
 		return nil
 	}
 	return f.Sync()
+}
+
+// isFull has to guess for most servers, including OpenSSH, because version 3 of the protocol has only a general
+// code for a failure. A quota does not show in the free space, but it is the usual reason to refuse a file's data.
+func (c *sftpConn) isFull(dir string, err error) bool {
+	status, refused := errors.AsType[*sftp.StatusError](err)
+	if !refused {
+		return false
+	}
+	if status.Code == statusNoSpace || status.Code == statusQuotaExceeded {
+		return true
+	}
+	if status.FxCode() != sftp.ErrSSHFxFailure {
+		return false
+	}
+	return errors.Is(err, errDataRefused) || c.reportsNoSpace(dir)
+}
+
+// reportsNoSpace reports whether the server says that the disk with dir has no blocks or no inodes left.
+func (c *sftpConn) reportsNoSpace(dir string) bool {
+	if _, canTell := c.HasExtension("statvfs@openssh.com"); !canTell {
+		return false
+	}
+	space, err := c.StatVFS(dir)
+	if err != nil {
+		return false
+	}
+	// A total of zero means that the file system does not count them.
+	lacksBlocks := space.Blocks > 0 && space.Bavail == 0
+	lacksInodes := space.Files > 0 && space.Favail == 0
+	return lacksBlocks || lacksInodes
 }
 
 func (c *sftpConn) replace(from, to string) error {
