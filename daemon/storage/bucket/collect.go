@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -36,18 +37,22 @@ func (u *packUse) keep(l location) {
 	}
 }
 
-// obsolete chooses the packs to delete after their live records have been copied.
-func obsolete(packs map[packID]*packUse, exhaustive bool) (chosen []packID) {
+// obsolete chooses the packs to delete after their live records have been copied, in the order in which to do that.
+func obsolete(packs map[packID]*packUse, o CollectOptions) (chosen []packID) {
 	var small [classes][]packID
 	for p, u := range packs {
 		hasGarbage := u.count < u.Records
-		worthCopying := exhaustive || u.bytes < u.Size*2/3
+		worthCopying := o.Exhaustive || u.bytes < u.Size*2/3
 		switch {
 		case u.Corrupt, hasGarbage && worthCopying:
 			chosen = append(chosen, p)
 		case u.Size < smallPack:
 			small[u.Class] = append(small[u.Class], p)
 		}
+	}
+	if o.Full { // Each deletion makes room for a larger copy. Merging small packs would free nothing.
+		slices.SortFunc(chosen, func(a, b packID) int { return cmp.Compare(packs[a].bytes, packs[b].bytes) })
+		return chosen
 	}
 	for _, group := range small {
 		if len(group) >= mergeCount {
@@ -70,6 +75,11 @@ type CollectOptions struct {
 	ExpireAll bool
 	// Exhaustive leaves no unneeded object and no expired snapshot at all, however little that frees.
 	Exhaustive bool
+	// Full is for a bucket that has no room for a new snapshot. The files to retain need not include those of the
+	// newest snapshot. What only that snapshot needs is deleted once Cutoff reaches the time at which a collection
+	// first found it unused, or at once with ExpireAll. Packs that are all garbage go before anything is written,
+	// and the others are replaced one at a time. Collected.Holds is meaningless afterwards.
+	Full bool
 	// Epoch must change whenever objects may have come back into use without Reuse or Put. The wait of
 	// all unused objects then starts over.
 	Epoch uint64
@@ -108,8 +118,8 @@ func (c Collected) Holds(snapshot uint64) (cutoff time.Time, held bool) {
 // Collect deletes expired snapshots and the content that no other snapshot needs. It replaces corrupt
 // packs and those of which a third is unneeded, and merges small ones.
 //
-// mark must call keep for every file to retain, from one goroutine. That includes the files in the
-// newest snapshot, and those for which the caller relies on an earlier Reuse or Put. keep returns
+// mark must call keep for every file to retain, from one goroutine. That includes those for which the
+// caller relies on an earlier Reuse or Put and, unless o.Full is set, those in the newest snapshot. keep returns
 // chunks.ErrMissing for an unreadable manifest. If mark returns an error, no pack is deleted.
 //
 // A pack stays if the disk cannot read a part that may be needed. Collect then deletes the other packs, but
@@ -156,16 +166,21 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 			return err
 		}
 		if len(res.kept) > 0 {
-			if res.firstHeld, err = c.holdUnused(res.kept[0].number, res.Snapshot); err != nil {
+			rule := holdRule{CollectOptions: o, oldest: res.kept[0].number, newest: res.Snapshot, now: r.now()}
+			if res.firstHeld, err = c.holdUnused(rule); err != nil {
 				return err
 			}
 		}
 		// The needs of old snapshots are not marked.
-		mayLackObjects := c.lacksObject || len(res.kept) > 1
+		mayLackObjects := c.lacksObject || len(res.kept) > 1 || o.Full
 		if diskFailed && mayLackObjects {
 			c.spareUnindexed()
 		}
-		if err := c.replace(ctx, obsolete(c.packs, o.Exhaustive)); err != nil {
+		copyLimit := int64(deleteAfter)
+		if o.Full {
+			copyLimit = 0
+		}
+		if err := c.replace(ctx, obsolete(c.packs, o), copyLimit); err != nil {
 			return err
 		}
 		if len(c.spared) > 0 {
@@ -257,8 +272,9 @@ func (c *collection) markNewest(ctx context.Context, all catalog, n int) (int, e
 	return 0, nil
 }
 
-// replace copies the live records out of packs and deletes those that are not spared.
-func (c *collection) replace(ctx context.Context, packs []packID) error {
+// replace copies the live records out of packs and deletes those that are not spared. It catches up with
+// the deletions whenever it has copied copyLimit bytes.
+func (c *collection) replace(ctx context.Context, packs []packID, copyLimit int64) error {
 	if len(packs) == 0 {
 		return nil
 	}
@@ -269,7 +285,7 @@ func (c *collection) replace(ctx context.Context, packs []packID) error {
 		}
 		copied += c.packs[p].bytes
 		classContinues := i+1 < len(packs) && c.packs[packs[i+1]].Class == c.packs[p].Class
-		if classContinues && copied < deleteAfter {
+		if classContinues && copied < copyLimit {
 			continue
 		}
 		if err := c.r.uploader.flush(ctx); err != nil {

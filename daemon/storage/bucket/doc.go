@@ -12,6 +12,9 @@
 // A snapshot that has been replaced stays, with the content that it needs, until the caller of
 // [Repository.Collect] lets it expire. That does not depend on what later snapshots contain.
 //
+// A full bucket cannot take the snapshot that would release its garbage. [CollectOptions.Full] frees
+// space without one, after the same delay.
+//
 // One node writes a repository. It checks the owner object before each upload and deletion, so
 // after a takeover only the requests that it has already begun can complete.
 package bucket

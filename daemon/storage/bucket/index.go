@@ -17,7 +17,7 @@ const (
 	keySnapshot   = "s" // -> name of the last snapshot that this node completed
 	keyPack       = "p" // pack ID -> packRow
 	keyObject     = "o" // kind, ID -> location
-	keyUnused     = "u" // kind, ID -> number of the first snapshot that is known not to need the object
+	keyUnused     = "u" // kind, ID -> number of the first snapshot that is known not to need the object, or see dated
 	keyKnown      = "k" // -> number of the last snapshot that this node has seen or begun
 	keyEpoch      = "e" // -> CollectOptions.Epoch of the keyUnused rows
 	keyNotedFrom  = "n" // -> number of the newest snapshot when the keyUnused rows were last deleted

@@ -179,7 +179,8 @@ func isFullZeroChunk(d id.Digest) bool {
 
 // Put stores o unless it is already stored. It takes the results of chunks.Reader.Raw, does not
 // retain data, and returns chunks.ErrCorrupt if that is not the content of o. The object is durable
-// and readable after the next successful Flush, even if other calls fail in between.
+// and readable after the next successful Flush, even if other calls fail in between. Only
+// Discard undoes it.
 func (r *Repository) Put(ctx context.Context, o Object, data []byte, zstd bool) error {
 	return r.write(ctx, func() error { return r.uploader.put(ctx, o, data, zstd) })
 }
@@ -187,6 +188,12 @@ func (r *Repository) Put(ctx context.Context, o Object, data []byte, zstd bool) 
 // Flush uploads the buffered objects.
 func (r *Repository) Flush(ctx context.Context) error {
 	return r.write(ctx, func() error { return r.uploader.flush(ctx) })
+}
+
+// Discard forgets the buffered objects. If the bucket has no room for them, Collect and Verify fail until this
+// is called, because they flush first. The caller must not rely on any Put or Reuse since the last Flush.
+func (r *Repository) Discard(ctx context.Context) error {
+	return r.write(ctx, func() error { return r.uploader.discard(ctx) })
 }
 
 func (r *Repository) write(ctx context.Context, fn func() error) error {

@@ -3,6 +3,7 @@ package bucket
 import (
 	"encoding/binary"
 	"errors"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -13,6 +14,46 @@ import (
 // unused, the index notes the number of the newest snapshot. Only older snapshots can need the
 // object, so it stays until those have expired. Using it again deletes the note. Without a note
 // the wait starts over, so the loss of the index only delays a deletion.
+//
+// In a full bucket, even the newest snapshot may need an unused object, and no successor can make that
+// snapshot expire. The note then has the time instead, and the object stays until the cutoff reaches it.
+
+// dated is set in a note that has a time in Unix seconds. It makes the note exceed every snapshot's number, so
+// an ordinary collection starts the wait over, even in a program that knows nothing of such notes.
+const dated = 1 << 63
+
+// datedNote returns the note for an object that is found unused at t. It rounds up, which errs towards keeping.
+func datedNote(t time.Time) uint64 { return dated | uint64(max(0, t.Unix()+1)) }
+
+// holdRule decides how long unused objects stay in one collection.
+type holdRule struct {
+	CollectOptions
+	// oldest and newest are the numbers of the first and the last snapshot that have not expired.
+	oldest, newest uint64
+	now            time.Time
+}
+
+// note returns the note that an unused object must have. old is its present note, if noted is true.
+func (h holdRule) note(old uint64, noted bool) uint64 {
+	switch {
+	case noted && old <= h.newest: // A number may be higher if the newest snapshots are lost.
+		return old
+	case !h.Full:
+		return h.newest
+	case noted && old&dated != 0:
+		return old
+	}
+	return datedNote(h.now)
+}
+
+// holds reports whether an unused object with the given note must stay.
+func (h holdRule) holds(note uint64) bool {
+	if note&dated == 0 {
+		return note > h.oldest
+	}
+	unusedSince := time.Unix(int64(note&^dated), 0)
+	return !h.ExpireAll && unusedSince.After(h.Cutoff)
+}
 
 func unusedKey(o Object) []byte { return append([]byte{keyUnused[0], byte(o.Kind)}, o.ID[:]...) }
 
@@ -117,9 +158,9 @@ func (c *collection) forgetUsed() error {
 	})
 }
 
-// holdUnused notes the unmarked objects as unused since the snapshot newest, and marks those that the
-// snapshots from oldest on may need. It returns the lowest note of such content, or 0 if there is none.
-func (c *collection) holdUnused(oldest, newest uint64) (firstHeld uint64, err error) {
+// holdUnused notes the unmarked objects as unused, and marks those that must stay for the sake of
+// snapshots. It returns the lowest note of such content, or 0 if there is none.
+func (c *collection) holdUnused(rule holdRule) (firstHeld uint64, err error) {
 	x := c.r.index
 	err = x.rewrite(keyObject, func(b *kv.Batch, k, v []byte) error {
 		l, stored, err := x.resolve(v)
@@ -130,15 +171,15 @@ func (c *collection) holdUnused(oldest, newest uint64) (firstHeld uint64, err er
 		if err != nil {
 			return err
 		}
-		since, noted, err := x.number(unusedKey(o))
+		old, noted, err := x.number(unusedKey(o))
 		if err != nil {
 			return err
 		}
-		if !noted || since > newest { // Numbers are used again if the newest snapshots are lost.
-			since = newest
+		since := rule.note(old, noted)
+		if !noted || since != old {
 			b.Set(unusedKey(o), encodeRow(since))
 		}
-		if since <= oldest {
+		if !rule.holds(since) {
 			return nil
 		}
 		c.packs[l.Pack].keep(l)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/chunks/pack"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
@@ -29,6 +30,7 @@ type uploader struct {
 	scratch []byte
 	pending sync.Map // set of the Objects in open and queued packs
 	running sync.WaitGroup
+	sending sync.RWMutex // locked by an upload that must be the only one
 }
 
 type upload struct {
@@ -140,7 +142,7 @@ func (u *uploader) send(p *packBuilder) error {
 	if err := u.client.checkOwner(u.ctx); err != nil {
 		return err
 	}
-	if err := u.client.store.Put(u.ctx, p.id.name(), p.buf.Bytes()); err != nil {
+	if err := u.putPack(p); err != nil {
 		return err
 	}
 	if err := failpoint.Hit("bucket/uploaded"); err != nil {
@@ -152,6 +154,40 @@ func (u *uploader) send(p *packBuilder) error {
 	for _, e := range p.entries {
 		u.pending.Delete(e.Object)
 	}
+	return nil
+}
+
+// putPack returns backend.ErrFull only if the pack does not fit by itself. Uploads that run together can all
+// fail although some would fit, and a bucket would then be full at one attempt and have room at the next.
+func (u *uploader) putPack(p *packBuilder) error {
+	u.sending.RLock()
+	err := u.client.store.Put(u.ctx, p.id.name(), p.buf.Bytes())
+	u.sending.RUnlock()
+	if !errors.Is(err, backend.ErrFull) {
+		return err
+	}
+	u.sending.Lock()
+	defer u.sending.Unlock()
+	return u.client.store.Put(u.ctx, p.id.name(), p.buf.Bytes())
+}
+
+// discard waits for the uploads that are running, and forgets the records that have not been uploaded.
+func (u *uploader) discard(ctx context.Context) error {
+	for _, p := range u.queue {
+		if p.done == nil {
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-p.done:
+			p.done = nil
+		}
+	}
+	u.open = [classes]*packBuilder{}
+	u.queue = nil
+	u.spare = nil
+	u.pending.Clear()
 	return nil
 }
 
