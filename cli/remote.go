@@ -250,6 +250,9 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 		if r.State == api.RemoteBehind && r.Behind > 0 {
 			state = plural(r.Behind, "revision behind", "revisions behind")
 		}
+		if r.Cause.Is(reason.RemoteFull) {
+			state = "full"
+		}
 		if r.Bytes > 0 {
 			stored = size(r.Bytes)
 		}

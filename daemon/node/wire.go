@@ -397,6 +397,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Peers: n.peers.Presence, Objects: n.peers.Objects, Absence: n.absence,
 		Transport: n.transport, Addresses: n.addresses, Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
 		Keepers: n.keepers, Superseded: n.remotes.Superseded, Standings: n.standings, Upgrades: n.upgrades,
+		IsFullBucket: n.remotes.IsFull,
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Local: n.local, Folders: n.folders,

@@ -41,6 +41,8 @@ type ClusterReporter struct {
 	Notice func() []*reason.Reason
 	// Superseded returns the value of api.ClusterStatus.Superseded.
 	Superseded func() string
+	// IsFullBucket reports whether a keeper is a bucket that has no room. Its record does not say that.
+	IsFullBucket func(command.Keeper) bool
 }
 
 // Nodes handles api.OpNodes.

@@ -63,6 +63,8 @@ func describeReplication(
 		}
 		candidates++
 		switch code := obstacle(k); {
+		case k.Gone && code == reason.KeepersFull: // It has been replaced because it is full, and is not away.
+			behind[code] = append(behind[code], k.Name)
 		case k.Gone:
 			behind[reason.KeepersGone] = append(behind[reason.KeepersGone], k.Name)
 		case k.Active && k.Complete() >= r.Head:
@@ -70,7 +72,7 @@ func describeReplication(
 			if len(k.Missing) > 0 && k.Missing[0].Lost {
 				lacking = append(lacking, k.Name)
 			}
-		case k.NoRoom:
+		case k.NoRoom, k.Active && code == reason.KeepersFull:
 			behind[reason.KeepersFull] = append(behind[reason.KeepersFull], k.Name)
 		case !k.Active:
 		case code != "":
@@ -148,6 +150,8 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 		switch {
 		case k.Writer != self && !c.connected(k.Writer):
 			return reason.KeepersOffline
+		case c.IsFullBucket(k):
+			return reason.KeepersFull
 		case c.Peers.PausedOn(k.Writer, f):
 			return reason.KeepersPaused
 		case c.Keepers.Suspended(k.Writer, f):

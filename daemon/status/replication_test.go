@@ -13,8 +13,8 @@ import (
 
 func TestDescribeReplication(t *testing.T) {
 	a, b, offline := id.Node{'a'}, id.Node{'b'}, id.Node{'x'}
-	paused := id.Node{'p'}
-	obstacles := map[id.Node]reason.Code{offline: reason.KeepersOffline, paused: reason.KeepersPaused}
+	paused, full := id.Node{'p'}, id.Node{'f'}
+	obstacles := map[id.Node]reason.Code{offline: reason.KeepersOffline, paused: reason.KeepersPaused, full: reason.KeepersFull}
 	const short = "history from revision 4 on has 1 of 2 confirmed copies; "
 	for _, c := range []struct {
 		name   string
@@ -37,6 +37,14 @@ func TestDescribeReplication(t *testing.T) {
 		{
 			"full", command.Keeper{ID: b, Writer: b, Active: true, Watermark: 3, NoRoom: true},
 			short + `"b" has no room for history`,
+		},
+		{
+			"full bucket", command.Keeper{ID: b, Writer: full, Name: "s3", Active: true, Watermark: 3},
+			short + `"s3" has no room for history`,
+		},
+		{
+			"bucket that has been full for days", command.Keeper{ID: b, Writer: full, Name: "s3", Active: true, Watermark: 3, Gone: true},
+			`history from revision 1 on has 1 of 2 confirmed copies; "s3" has no room for history`,
 		},
 		{
 			"missing versions",

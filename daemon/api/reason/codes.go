@@ -453,6 +453,7 @@ const (
 	RemoteTakenOver   Code = "remote_taken_over"
 	RemoteInUse       Code = "remote_in_use"
 	RemoteUnplugged   Code = "remote_unplugged"
+	RemoteFull        Code = "remote_full" // Nodes (its writer), Time (of its newest complete copy, or zero)
 	RemoteLoginFailed Code = "remote_login_failed"
 	RemoteHostUnknown Code = "remote_host_unknown"
 	RemoteHostChanged Code = "remote_host_changed"

@@ -216,6 +216,8 @@ var (
 		"choose a directory on another disk")
 	DirectoryUnusable = failure("directory_unusable", ClassFailed,
 		"check that the disk is plugged in and has room, and that the directory exists and may be written")
+	NoRoomForRemote = failure("no_room_for_remote", ClassFailed,
+		"free some space there or raise its quota, and try again")
 	BucketUnusable = failure("bucket_unusable", ClassFailed,
 		"check the URL, --endpoint and --region")
 	RescueFailed = failure("rescue_failed", ClassFailed,

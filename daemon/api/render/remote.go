@@ -17,3 +17,11 @@ func Unplugged(writer string, saved, now time.Time) string {
 	}
 	return "the disk is unplugged, and " + age + "; it catches up when you plug it into " + writer
 }
+
+// newestCopy says how old the copy in a full remote is. saved is zero if its first upload has not finished.
+func newestCopy(saved time.Time) string {
+	if saved.IsZero() {
+		return "it has no complete copy yet"
+	}
+	return "its newest complete copy is from " + saved.Local().Format("Monday, 2006-01-02 15:04")
+}

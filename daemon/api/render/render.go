@@ -205,6 +205,8 @@ func fill(template string, r *reason.Reason, folder string) string {
 				return "it " + rest
 			}
 			return Message(r.Cause)
+		case "{copy:newest}":
+			return newestCopy(r.Time)
 		case "{pause:end}":
 			return PauseEnd(r)
 		case "{pause:resume}":

@@ -16,6 +16,11 @@ var storageMessages = table{
 		text: "its disk is not there",
 		hint: "plug it in and mount it; if it was erased or replaced, run `lockstep remote rm NAME` and add it again",
 	},
+	reason.RemoteFull: {
+		text: "the backup storage is full, and {copy:newest}",
+		hint: "the backup continues by itself once there is room; free some space there, or delete large files, " +
+			"erase them with `lockstep purge PATH`, and run `lockstep gc --now` on {nodes}",
+	},
 	reason.RemoteLoginFailed: {
 		text: "the SSH login failed",
 		hint: "have your public key added on the server; then load the key with ssh-add and repeat " +

@@ -32,6 +32,8 @@ type RemoteState struct {
 	Erasure    Erasure   `json:"erasure,omitzero"`
 	// Removable is as in command.Keeper.
 	Removable bool `json:"removable,omitempty"`
+	// NewestCopy is when the bucket last held everything. It is before Saved if that was during a long upload.
+	NewestCopy time.Time `json:"newest_copy,omitzero"`
 	// Problem is empty while the bucket works.
 	Problem reason.Code `json:"problem,omitempty"`
 }

@@ -21,6 +21,8 @@ func checkRemotes(f Facts) (out []api.Finding) {
 	for _, r := range f.Remotes {
 		x := ok("its writer, %s, reports no failure", r.Writer)
 		switch {
+		case r.Cause.Is(reason.RemoteFull): // The system's error would not say how old the copy is.
+			x = withFix(problem("%s", render.Message(r.Cause)), "%s", render.Hint(r.Cause))
 		case r.Cause != nil:
 			x = withFix(problem("%s", cmp.Or(r.Cause.Detail, render.Message(r.Cause))), "%s", render.Hint(r.Cause))
 			if r.Cause.Is(reason.RemoteFailed) && r.Writer == f.Node.Name {

@@ -110,7 +110,8 @@ func (s *Service) stores(v *meta.View) ([]store, error) {
 		online := self || s.opts.Peers.Online(m.ID)
 		all = append(all, store{machine: m.Name, self: self, reachable: online, report: r.Own})
 		for _, b := range r.Buckets {
-			bucket := store{machine: m.Name, bucket: b.Name, reachable: online && b.Problem == "", report: b.Erasure}
+			answers := b.Problem == "" || b.Problem == reason.RemoteFull
+			bucket := store{machine: m.Name, bucket: b.Name, reachable: online && answers, report: b.Erasure}
 			if b.Problem == reason.RemoteTakenOver {
 				unwritten[b.ID] = bucket
 				continue

@@ -220,6 +220,8 @@ func connectError(c Config, err error) error {
 		code = reason.BucketProfileInvalid
 	case code == reason.RemoteGone:
 		code = reason.BucketEmpty
+	case code == reason.RemoteFull:
+		code = reason.NoRoomForRemote
 	case code == reason.RemoteFailed && backend.KindOf(c.URL) != backend.S3:
 		code = reason.DirectoryUnusable
 	case code == reason.RemoteFailed, code == reason.RemoteCorrupt:

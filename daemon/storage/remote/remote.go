@@ -47,6 +47,12 @@ type progress struct {
 	// Snapshot describes the metadata that was uploaded at the time Saved.
 	Snapshot summary
 	Saved    time.Time
+	// Backlog is true if content was still to be uploaded at the last snapshot. SavedWhole is then the time
+	// of the last snapshot without a backlog, or zero.
+	Backlog    bool
+	SavedWhole time.Time
+	// Full is true from a write that found no room until there is room again.
+	Full bool
 	// Checked is the time of the last collection or check, and Requested that of the last gc command.
 	Checked, Requested time.Time
 	// DropAt, unless it is zero, asks the next collection to drop all old snapshots. It is the summary.Records
@@ -55,6 +61,14 @@ type progress struct {
 	// Holding is true if the last collection left content that only old snapshots need.
 	Holding bool
 	Erasure erasure
+}
+
+// newestCopy returns when the bucket last held everything, or zero if it never has.
+func (p progress) newestCopy() time.Time {
+	if p.Backlog {
+		return p.SavedWhole
+	}
+	return p.Saved
 }
 
 // hasNewPurges reports whether the last snapshot has purges that no collection has seen.
@@ -109,9 +123,13 @@ func (r *remote) erasureDue() bool {
 
 func (r *remote) note() string { return "remote/" + r.Writer }
 
+// state returns the progress, and why the bucket does not work. It stays full even if some requests succeed.
 func (r *remote) state() (progress, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.failure == nil && r.progress.Full {
+		return r.progress, backend.ErrFull
+	}
 	return r.progress, r.failure
 }
 
@@ -219,6 +237,8 @@ type session struct {
 	users  sync.WaitGroup
 	// These wake the loops that run checkRecords and maintain.
 	wakeCheck, wakeMaintain chan struct{}
+	// filled is signaled when a write has found no room.
+	filled chan struct{}
 }
 
 // runSession opens the bucket and keeps it up to date. It returns the reason why it stopped.
@@ -231,6 +251,7 @@ func (r *remote) runSession(ctx context.Context) error {
 	}
 	defer repo.Close() // The index is only a cache.
 	x := &session{remote: r, opts: r.opts, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
+	x.filled = make(chan struct{}, 1)
 	x.target = newTarget(x)
 	x.ctx, x.end = context.WithCancelCause(ctx)
 	defer x.users.Wait()
@@ -255,7 +276,7 @@ func (x *session) watchDisk() {
 	}
 }
 
-// keep claims the bucket's records and runs its keeper until the session ends.
+// keep claims the bucket's records and writes to it until the session ends, except while it is full.
 func (r *remote) keep(x *session) error {
 	if err := r.service.change(x.ctx, command.KeeperClaim, command.Keeper{}, r.takenOver); err != nil {
 		return err
@@ -263,11 +284,38 @@ func (r *remote) keep(x *session) error {
 	if err := r.void(x.ctx, x.repo.Generation()); err != nil {
 		return err
 	}
-	x.users.Go(func() { x.loop(x.wakeCheck, x.checkRecords) })
-	x.users.Go(x.runMaintenance)
-	return r.opts.Keepers.Keep(x.ctx, keeper.Config{
-		ID: r.ID, Name: r.Name, Target: x.target, Interval: saveInterval, Removable: r.removable(),
+	x.users.Go(func() { x.loop(x.ctx, x.wakeCheck, x.checkRecords) })
+	for {
+		if p, _ := r.state(); p.Full {
+			if err := x.awaitRoom(); err != nil {
+				return err
+			}
+		}
+		if err := x.write(); !errors.Is(err, backend.ErrFull) {
+			return err
+		}
+	}
+}
+
+// write runs the bucket's keeper and its maintenance. It returns backend.ErrFull once the bucket is full and
+// both have stopped.
+func (x *session) write() error {
+	r := x.remote
+	ctx, stop := context.WithCancelCause(x.ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { x.runMaintenance(ctx) })
+	running.Go(func() {
+		select {
+		case <-x.filled:
+			stop(backend.ErrFull)
+		case <-ctx.Done():
+		}
 	})
+	stop(r.opts.Keepers.Keep(ctx, keeper.Config{
+		ID: r.ID, Name: r.Name, Target: x.target, Interval: saveInterval, Removable: r.removable(),
+	}))
+	return context.Cause(ctx)
 }
 
 func (r *remote) setSession(x *session) {
@@ -311,6 +359,12 @@ func (x *session) observe(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
+	if errors.Is(err, backend.ErrFull) {
+		_ = x.remote.update(func(p *progress) { p.Full = true }) // It takes effect even if it cannot be stored.
+		x.remote.setFailure(err)
+		signal(x.filled)
+		return err
+	}
 	x.remote.setFailure(err)
 	signal(x.wakeMaintain)
 	if isGone(err) || errors.Is(err, bucket.ErrNotOwner) || errors.Is(err, bucket.ErrAhead) || errors.Is(err, kv.ErrCorrupt) {
@@ -330,20 +384,20 @@ func signal(c chan struct{}) {
 }
 
 // loop calls step on wake, after the metadata has changed, and hourly in case a check is due.
-func (x *session) loop(wake chan struct{}, step func(context.Context) error) {
+func (x *session) loop(ctx context.Context, wake chan struct{}, step func(context.Context) error) {
 	applied, stop := x.opts.Machine.Watch()
 	defer stop()
 	pauses := retry.Doubling(minRetry, maxRetry)
-	for delay := settleDelay; ctxutil.Sleep(x.ctx, delay) == nil; {
-		if err := step(x.ctx); err != nil {
-			_ = x.observe(x.ctx, err)
+	for delay := settleDelay; ctxutil.Sleep(ctx, delay) == nil; {
+		if err := step(ctx); err != nil {
+			_ = x.observe(ctx, err)
 			delay = pauses.NextBackOff()
 			continue
 		}
 		pauses.Reset()
 		delay = settleDelay
 		select {
-		case <-x.ctx.Done():
+		case <-ctx.Done():
 		case <-applied:
 		case <-wake:
 		case <-time.After(time.Hour):
@@ -374,12 +428,12 @@ func (x *session) catchUp() {
 	x.users.Go(func() { _ = x.opts.Keepers.CatchUp(x.ctx, id.Folder{}, 0) }) // The target reports its failures.
 }
 
-func (x *session) runMaintenance() {
+func (x *session) runMaintenance(ctx context.Context) {
 	force := true // A daemon may never run for as long as saveInterval.
 	alarm := time.AfterFunc(checkInterval, func() { signal(x.wakeMaintain) })
 	defer alarm.Stop()
-	x.loop(x.wakeMaintain, func(ctx context.Context) error {
-		err := x.maintainUnpaused(ctx, force)
+	x.loop(ctx, x.wakeMaintain, func(ctx context.Context) error {
+		err := x.unpaused(ctx, func(ctx context.Context, interrupted bool) error { return x.maintain(ctx, force || interrupted) })
 		force = err != nil
 		if remaining, held := x.remote.untilErasure(); held {
 			alarm.Reset(max(remaining, minErasureWait))
@@ -388,22 +442,22 @@ func (x *session) runMaintenance() {
 	})
 }
 
-// maintainUnpaused is maintain, but waits while the whole machine is paused. Snapshots and collections are large
-// transfers that belong to no folder.
-func (x *session) maintainUnpaused(ctx context.Context, force bool) error {
+// unpaused calls step, but waits while the whole machine is paused. Snapshots and collections are large
+// transfers that belong to no folder. If a pause interrupts step, it is called again afterwards.
+func (x *session) unpaused(ctx context.Context, step func(ctx context.Context, interrupted bool) error) error {
 	var noFolder id.Folder // It follows the machine.
+	interrupted := false
 	for {
 		if err := x.opts.Pauses.AwaitResumed(ctx, noFolder); err != nil {
 			return err
 		}
 		unpaused, cancel := x.opts.Pauses.UntilPaused(ctx, noFolder)
-		err := x.maintain(unpaused, force)
-		interrupted := err != nil && errors.Is(context.Cause(unpaused), peers.ErrPaused)
+		err := step(unpaused, interrupted)
+		interrupted = err != nil && errors.Is(context.Cause(unpaused), peers.ErrPaused)
 		cancel()
 		if !interrupted {
 			return err
 		}
-		force = true
 	}
 }
 

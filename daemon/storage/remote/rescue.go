@@ -53,25 +53,41 @@ func (s *Service) rescue(ctx context.Context, c Config) (_ []api.Rescued, snapsh
 		return nil, 0, err
 	}
 	defer func() { err = errors.Join(err, repo.Close()) }()
-	st, err := store.Open(filepath.Join(scratch, "meta"), store.Options{Log: s.opts.Log, Fatal: s.opts.Fatal})
+	var rescued []api.Rescued
+	loaded, err := s.opts.viewSnapshot(ctx, repo, filepath.Join(scratch, "meta"), func(theirs *meta.View) (err error) {
+		rescued, err = s.rescueFolders(ctx, c.Name, repo, theirs)
+		return err
+	})
+	return rescued, loaded.Newest, err
+}
+
+// viewSnapshot calls read with the metadata in the newest readable snapshot of repo. It keeps that in the
+// directory scratch meanwhile.
+func (o *Options) viewSnapshot(
+	ctx context.Context, repo *bucket.Repository, scratch string, read func(*meta.View) error,
+) (_ bucket.Loaded, err error) {
+	if err := os.RemoveAll(scratch); err != nil { // A crash may have left it.
+		return bucket.Loaded{}, err
+	}
+	defer os.RemoveAll(scratch)
+	st, err := store.Open(scratch, store.Options{Log: o.Log, Fatal: o.Fatal})
 	if err != nil {
-		return nil, 0, err
+		return bucket.Loaded{}, err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
 	db, release := st.Acquire()
 	loaded, err := repo.LoadSnapshot(ctx, db, time.Time{})
 	release()
 	if err != nil {
-		return nil, 0, err
+		return bucket.Loaded{}, err
 	}
 	machine, err := meta.NewMachine(st, nil)
 	if err != nil {
-		return nil, 0, err
+		return bucket.Loaded{}, err
 	}
-	rescued, err := view(machine, func(theirs *meta.View) ([]api.Rescued, error) {
-		return s.rescueFolders(ctx, c.Name, repo, theirs)
-	})
-	return rescued, loaded.Newest, err
+	v := machine.View()
+	err = read(v)
+	return loaded, errors.Join(err, v.Close())
 }
 
 func (s *Service) rescueFolders(

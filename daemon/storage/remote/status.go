@@ -26,6 +26,8 @@ func codeOf(err error) reason.Code {
 		return reason.RemoteDenied
 	case errors.Is(err, backend.ErrUnplugged):
 		return reason.RemoteUnplugged
+	case errors.Is(err, backend.ErrFull):
+		return reason.RemoteFull
 	case errors.Is(err, backend.ErrLogin):
 		return reason.RemoteLoginFailed
 	case errors.Is(err, backend.ErrHostUnknown):
@@ -54,7 +56,7 @@ func (s *Service) States() (out []peers.RemoteState) {
 		p, failure := r.state()
 		out = append(out, peers.RemoteState{
 			ID: r.ID, Name: r.Name, Bytes: sizes[r], Saved: p.Saved, Records: p.Snapshot.Records, Collecting: p.collectNow(), Problem: codeOf(failure),
-			Erasure: p.Erasure.report(s.opts.EraseDelay), Removable: r.removable(),
+			Erasure: p.Erasure.report(s.opts.EraseDelay), Removable: r.removable(), NewestCopy: p.newestCopy(),
 		})
 	}
 	return out
@@ -97,6 +99,12 @@ func (s *Service) Down() (out []id.Node) {
 		}
 	}
 	return out
+}
+
+// IsFull reports whether k is a bucket that its writer reports as full.
+func (s *Service) IsFull(k command.Keeper) bool {
+	isFull := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == reason.RemoteFull }
+	return k.IsBucket() && slices.ContainsFunc(s.statesOf(k.Writer), isFull)
 }
 
 // hasQueued reports whether this node has saves in f that are not committed, and therefore in no bucket.
@@ -154,6 +162,9 @@ func (s *Service) List() (out []api.Remote, err error) {
 			r.Saved = st.Saved
 			if st.Problem == reason.RemoteUnplugged && st.Removable {
 				r.State = api.RemoteUnplugged
+			} else if st.Problem == reason.RemoteFull {
+				r.State = api.RemoteFailed
+				r.Cause = &reason.Reason{Code: reason.RemoteFull, Nodes: []string{r.Writer}, Time: st.NewestCopy}
 			} else if st.Problem != "" {
 				r.State = api.RemoteFailed
 				r.Cause = reason.New(st.Problem)

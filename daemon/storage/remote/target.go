@@ -249,14 +249,23 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 			info.Paths[f.Name] = e.Root()
 		}
 	}
-	if now == p.Snapshot {
+	changed := now != p.Snapshot
+	if changed {
+		err = t.repo.Snapshot(ctx, v, info)
+	} else {
 		err = t.repo.Flush(ctx)
-	} else if err = t.repo.Snapshot(ctx, v, info); err == nil {
-		err = r.update(func(p *progress) {
+	}
+	if err != nil {
+		return 0, err
+	}
+	err = r.update(func(p *progress) {
+		p.SavedWhole = p.newestCopy()
+		p.Backlog = len(saved) < len(all)
+		if changed {
 			p.Snapshot = now
 			p.Saved = time.Now()
-		})
-	}
+		}
+	})
 	if err != nil {
 		return 0, err
 	}

@@ -79,6 +79,7 @@ const remoteStates = {
   current: { tone: "good", label: "Up to date" },
   behind: { label: "Catching up" },
   failed: { tone: "bad", label: "Failed" },
+  full: { tone: "bad", label: "Full" },
   offline: { label: "Its machine is offline" },
   unplugged: { label: "Unplugged" },
 };
@@ -87,6 +88,7 @@ const remoteStates = {
 function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revisions_behind, removable }) {
   const days = Math.floor((Date.now() - Date.parse(saved ?? "")) / 86_400_000);
   const age = days > 0 ? `, ${count(days, "day")} ago` : "";
+  const isFull = cause?.code === "remote_full";
   const facts = [
     `Written by ${writer}`,
     url,
@@ -95,10 +97,13 @@ function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revis
     revisions_behind && `${count(revisions_behind, "revision")} behind`,
     removable && "An extra copy on a disk that may be unplugged",
     state === "unplugged" && `It catches up when you plug it into ${writer}`,
+    isFull && "It catches up when there is room",
   ];
   return html`<li key="${name} ${writer}">
     <div class="grow">
-      <div class="inline"><span class="title">${name}</span><${Badge} ...${remoteStates[state]} /></div>
+      <div class="inline">
+        <span class="title">${name}</span><${Badge} ...${remoteStates[isFull ? "full" : state]} />
+      </div>
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
       <p class="muted"><${Sentence} text=${cause?.detail} /></p>
     </div>
