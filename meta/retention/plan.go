@@ -20,6 +20,9 @@ type History struct {
 	// Guests, if set, holds a number for the guest who made each of those revisions, or 0 for a member.
 	// A guest's revision never takes the place of anyone else's, among the last ones or in a period.
 	Guests []int
+	// Known, if set, returns how long the planning node has had a revision, and 0 for one that it lacks.
+	// No revision is older than that, whatever the leader's clock said.
+	Known func(id.Revision) time.Duration
 	// Dropped lists the revisions that are already pruned, in ascending order.
 	Dropped []command.RevisionRange
 	// Pins lists revisions to retain regardless of the policy, in any order.
@@ -99,6 +102,7 @@ type planner struct {
 	now     int64
 	times   []int64
 	saved   []int64
+	known   func(id.Revision) time.Duration
 	inOrder []bool // whether each timestamp is plausible
 	dropped []command.RevisionRange
 	pins    []Pin // newest first
@@ -127,6 +131,7 @@ func newPlanner(p Policy, now int64, h History) *planner {
 	for r := range numRules {
 		w.names[r] = p.rule(r)
 	}
+	w.known = h.Known
 	w.guests = h.Guests
 	w.byGuest = make(map[int]*tally)
 	w.saved = h.Saved
@@ -172,7 +177,7 @@ func (w *planner) visit(revision id.Revision, pruned bool) []string {
 	own := w.tallyOf(revision)
 	for rule := range numRules {
 		isSet := w.p.spans[rule].unit != 0
-		if isSet && w.lastInPeriod(own, rule, w.saved[revision-1], pruned) && w.within(rule) {
+		if isSet && w.lastInPeriod(own, rule, w.saved[revision-1], pruned) && w.within(rule, revision) {
 			w.buf = append(w.buf, w.names[rule])
 		}
 	}
@@ -209,9 +214,12 @@ func (w *planner) tallyOf(r id.Revision) *tally {
 }
 
 // within reports whether the current revision was the head during the rule's time span.
-func (w *planner) within(r Rule) bool {
+func (w *planner) within(r Rule, revision id.Revision) bool {
 	s := w.p.spans[r]
-	return s.unit == forever || w.supersededAt >= w.now-int64(s.duration())
+	if s.unit == forever || w.supersededAt >= w.now-int64(s.duration()) {
+		return true
+	}
+	return w.known != nil && w.known(revision+1) < s.duration()
 }
 
 // lastInPeriod reports whether the revision saved at t is the last remaining one in its

@@ -13,7 +13,7 @@
 //     backwards.
 //   - "last=N" counts remaining revisions, not revision numbers.
 //
-// A clock with a constant error cannot be detected. Package gc guards against clocks that jump.
+// Timestamps do not show that a clock was behind. Package gc therefore supplies [History.Known].
 // Planning takes 9 bytes of memory per revision.
 package retention
 

@@ -109,8 +109,7 @@ func (k *keeper) holds(text string) (found bool) {
 
 func (k *keeper) expire() {
 	k.t.Helper()
-	_, err := k.checkpoints.Expire(k.clock)
-	k.must(err)
+	k.must(k.checkpoints.Expire(k.checkpoints.List(), k.clock))
 }
 
 func TestEveryDestructiveActionIsHeldBack(t *testing.T) {

@@ -19,7 +19,7 @@ const releasedFile = "released"
 
 // Drop deletes checkpoints from List, except those that have covered an action since, and returns
 // their names. One that is being read is no longer listed, but keeps its content until its readers
-// are done. Only a local command may call Drop.
+// are done. Only a local command and Expire may call Drop.
 func (s *Store) Drop(listed []Checkpoint) (names []string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,23 +43,12 @@ func (s *Store) Waive(proposal id.Digest) (cancel func()) {
 	return func() { s.waived.Delete(proposal) }
 }
 
-// Expire drops the checkpoints that have expired by now, which must not be later than the true time.
-// It returns when the next one expires, or the zero time.
-func (s *Store) Expire(now time.Time) (next time.Time, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, c := range s.list() {
-		switch {
-		case c.Permanent:
-		case !c.Expires.After(now):
-			if err := s.drop(s.find(c.Name)); err != nil {
-				return next, err
-			}
-		case next.IsZero() || c.Expires.Before(next):
-			next = c.Expires
-		}
-	}
-	return next, nil
+// Expire drops those of the listed checkpoints that have expired by now, which must not be later than the
+// true time. Like Drop, it spares those that have covered an action since they were listed.
+func (s *Store) Expire(listed []Checkpoint, now time.Time) error {
+	lasts := func(c Checkpoint) bool { return c.Permanent || c.Expires.After(now) }
+	_, err := s.Drop(slices.DeleteFunc(slices.Clone(listed), lasts))
+	return err
 }
 
 // drop deletes a checkpoint. The caller must hold s.mu.

@@ -2,6 +2,7 @@ package gc
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -63,18 +64,35 @@ func (c *Collector) reviewPermanent() {
 // expire drops the checkpoints that have expired. It returns when to call it again, or 0 if no other
 // checkpoint will expire.
 func (c *Collector) expire() (wait time.Duration, err error) {
-	if len(c.checkpoints.List()) == 0 {
-		return 0, nil
+	return expireCheckpoints(c.checkpoints, c.pruner.clock)
+}
+
+func expireCheckpoints(store *checkpoint.Store, clock *Clock) (wait time.Duration, err error) {
+	all := store.List()
+	stamps := make([]string, len(all))
+	for i, x := range all {
+		stamps[i] = x.Stamp() // A further action changes the stamp, and so starts the age again.
 	}
-	earliest, latest := c.pruner.clock.Bounds()
-	next, err := c.checkpoints.Expire(earliest)
-	switch {
-	case err != nil || next.IsZero():
+	ages := clock.Ages("checkpoints", stamps)
+	earliest, latest := clock.Bounds()
+	var expired []checkpoint.Checkpoint
+	var waits []time.Duration
+	for i, x := range all {
+		remaining := max(x.Expires.Sub(latest), store.Delay()-ages[i])
+		switch {
+		case x.Permanent:
+		case remaining > 0:
+			waits = append(waits, min(remaining, maxExpiryWait))
+		case x.Expires.After(earliest):
+			waits = append(waits, min(x.Expires.Sub(earliest), clockRetry))
+		default:
+			expired = append(expired, x)
+		}
+	}
+	if err := store.Expire(expired, earliest); err != nil || len(waits) == 0 {
 		return 0, err
-	case next.After(latest):
-		return min(next.Sub(latest), maxExpiryWait), nil
 	}
-	return min(next.Sub(earliest), clockRetry), nil
+	return slices.Min(waits), nil
 }
 
 // collectReleased collects garbage if checkpoints have released content since the last collection.

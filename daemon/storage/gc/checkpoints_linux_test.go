@@ -123,7 +123,7 @@ func TestCollectionMemoryWithCheckpoints(t *testing.T) {
 	if peak > limit {
 		t.Errorf("the process used %d bytes", peak)
 	}
-	_, err = held.Expire(clock.Add(time.Hour))
+	err = held.Expire(held.List(), clock.Add(time.Hour))
 	must(err)
 	if measure(t, "collection without checkpoints", collect); stats.Objects == 0 {
 		t.Errorf("nothing was freed after they expired: %+v", stats)

@@ -1,7 +1,6 @@
 package gc
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -67,7 +66,8 @@ type ClockOptions struct {
 }
 
 // Clock supplies the time against which revisions age. It keeps a system clock that jumps ahead
-// from causing history to be pruned early. It is safe for concurrent use.
+// from causing history to be pruned early. Timestamps can be wrong too, so it also measures how long
+// this machine has known things; see Ages. It is safe for concurrent use.
 type Clock struct {
 	machine *meta.Machine
 	local   *local.DB
@@ -76,9 +76,12 @@ type Clock struct {
 	log     *slog.Logger
 	now     func() time.Time
 
+	noting sync.Mutex // serializes changes to the notes of what was seen when; taken before mu
+
 	mu      sync.Mutex // guards the fields below
 	state   trustedTime
-	updated time.Time // monotonic time of the last update to state
+	steady  steadyTime
+	updated time.Time // monotonic time of the last update to state and steady
 }
 
 // NewClock loads the trusted time. It must be called before Raft applies new
@@ -106,8 +109,10 @@ func (c *Clock) load() error {
 	if found, err := c.local.ReadNote(trustedTimeKey, &c.state); errors.Is(err, local.ErrBadNote) {
 		c.log.Warn("ignoring unreadable record of the last trusted time", "error", err)
 		c.state = trustedTime{}
-	} else if found || err != nil {
+	} else if err != nil {
 		return err
+	} else if found {
+		return c.loadSteady()
 	}
 	v := c.machine.View()
 	all, err := v.Folders()
@@ -127,14 +132,33 @@ func (c *Clock) load() error {
 	return c.save(true)
 }
 
+// loadSteady restores the steady time of a node that has a trusted time.
+func (c *Clock) loadSteady() error {
+	found, err := c.local.ReadNote(steadyTimeKey, &c.steady)
+	if errors.Is(err, local.ErrBadNote) {
+		c.log.Warn("ignoring unreadable record of the steady time", "error", err)
+		c.steady = steadyTime{}
+		return nil
+	}
+	if found || err != nil {
+		return err
+	}
+	// Only an earlier release saves the trusted time alone.
+	c.steady = steadyTime{Shown: c.state.Time}
+	if err := c.inheritAges(); err != nil {
+		c.log.Warn("could not read the age of history, so it counts from now", "error", err)
+	}
+	return c.save(true)
+}
+
 func (c *Clock) save(sync bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	note, err := json.Marshal(c.state)
-	if err != nil {
-		return fmt.Errorf("encode trusted time: %w", err)
+	// The steady time goes first, so that a crash in between does not look like an upgrade to loadSteady.
+	if err := c.writeNote(steadyTimeKey, c.steady, false); err != nil {
+		return err
 	}
-	return c.local.SetNote(trustedTimeKey, note, sync)
+	return c.writeNote(trustedTimeKey, c.state, sync)
 }
 
 // record updates and saves the state. It returns the notice from safeNow.
@@ -175,6 +199,7 @@ func (c *Clock) safeNow(now time.Time) (at time.Time, notice string) {
 		elapsed = max(0, now.Sub(c.updated))
 	}
 	c.state = c.state.advance(elapsed, at, confirmed)
+	c.steady = c.steady.advance(elapsed, now)
 	c.updated = now
 	k := c.state
 	if !k.Time.Before(at) {

@@ -14,7 +14,7 @@ import (
 )
 
 // A lone node cannot tell a clock that is six months ahead from having been off for six months.
-// It prunes nothing until it has run for a day.
+// It says so until it has run for a day, and the six months never count towards the ages of revisions.
 func TestClockAhead(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
@@ -28,46 +28,50 @@ func TestClockAhead(t *testing.T) {
 	if due, err := fx.duePolicies(fx.Now); err != nil || len(due) > 0 {
 		t.Fatal(due, err)
 	}
-	check := func(when string, pruned uint64, due int) {
+	check := func(when string, trusted bool, pruned uint64, due int) {
 		t.Helper()
 		res, err := fx.Retention(context.Background(), api.RetentionRequest{Folder: "docs"}, nil)
-		if err != nil || res.Pruned != pruned || strings.Contains(res.Notice, "clock is 17") != (pruned == 0) {
+		if err != nil || res.Pruned != pruned || strings.Contains(res.Notice, "clock is 17") == trusted {
 			t.Errorf("%s: would prune %d, notice %q, error %v", when, res.Pruned, res.Notice, err)
 		}
 		result := api.GCResult{DryRun: true}
-		if err := fx.applyPolicies(context.Background(), &result, nil); err != nil || (result.Notice == "") != (res.Notice == "") || len(result.Retention) != due {
+		if err := fx.applyPolicies(context.Background(), &result, nil); err != nil || (result.Notice == "") != (res.Notice == "") || (len(result.Retention) > 0) != (pruned > 0) {
 			t.Errorf("%s: gc: %+v, %v", when, result, err)
 		}
 		if list, err := fx.duePolicies(time.Now()); err != nil || len(list) != due {
 			t.Errorf("%s: %d policies are due, %v", when, len(list), err)
 		}
 	}
-	run := func(d time.Duration) { fx.clock.updated = fx.clock.updated.Add(-d) }
+	run := func(d time.Duration) {
+		fx.clock.updated = fx.clock.updated.Add(-d)
+		fx.clock.steady.Shown = fx.clock.steady.Shown.Add(-d)
+	}
 
 	fx.restart(t) // no trusted time has been saved yet
-	check("after startup", 0, 0)
+	check("after startup", false, 0, 0)
 	fx.Now = time.Now().Add(-time.Hour)
 	fx.Commit("put f four")
 	fx.restart(t)
-	check("after a commit with the new time and a crash", 0, 0)
+	check("after a commit with the new time and a crash", false, 0, 0)
 	if trusted := fx.clock.state; strings.Contains(fmt.Sprint(trusted.Time, trusted.Pending), "m=") {
 		t.Errorf("%v has a monotonic reading, which would hide clock changes", trusted)
 	}
 	run(clockWait / 2)
-	check("after half a day", 0, 0)
+	check("after half a day", false, 0, 0)
 	fx.clock.record(time.Now())
 	fx.restart(t)
-	check("after a restart", 0, 0)
+	check("after a restart", false, 0, 0)
 	run(clockWait / 2)
-	check("after a day", 2, 1)
+	check("after a day", true, 0, 1)
 	fx.clock.record(time.Now())
 	fx.restart(t)
-	check("after a day and a restart", 2, 1)
+	check("after a day and a restart", true, 0, 1)
+	run(30 * day)
+	check("after a month", true, 2, 1)
 }
 
 func TestTrustedTime(t *testing.T) {
 	t.Parallel()
-	const day = 24 * time.Hour
 	type step struct {
 		uptime, clock time.Duration // uptime since the last step; clock reading relative to the start
 		confirmed     bool

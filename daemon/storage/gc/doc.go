@@ -2,8 +2,11 @@
 //
 // Pruning is cluster-wide. The [Pruner] on one member evaluates a folder's
 // retention policy and commits the result through Raft in bounded batches. A new
-// policy is applied automatically only after a day, and the [Clock] keeps a jump
-// of the system clock from making history look old.
+// policy is applied automatically only after a day.
+//
+// No wrong clock may make history look old. So whatever expires must be old
+// enough both by its timestamp and by [Clock.Ages], which counts from when this
+// node first saw it and leaves out the jumps of the system clock.
 //
 // Collection is local to each node. The [Collector] proceeds in this order:
 //

@@ -94,7 +94,12 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 	if err != nil {
 		return job, err
 	}
-	for _, rev := range beforeGuests {
+	if h.Known, err = p.clock.revisionAges(f); err != nil {
+		return job, err
+	}
+	beforeGuests = append(beforeGuests, beforeRecentGuests(h)...)
+	slices.Sort(beforeGuests)
+	for _, rev := range slices.Compact(beforeGuests) {
 		h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "before a guest's change"})
 	}
 	linked, err := v.Shares().LinkedRevisions(f, now)
@@ -115,6 +120,16 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 	job.res.Kept = job.plan.Keeps
 	job.res.Pruned = job.plan.Drops
 	return job, err
+}
+
+// beforeRecentGuests is like meta.ShareView.RevisionsBeforeGuests, but goes by h.Known instead of timestamps.
+func beforeRecentGuests(h retention.History) (before []id.Revision) {
+	for rev := id.Revision(2); int(rev) <= len(h.Guests); rev++ {
+		if h.Guests[rev-1] != 0 && h.Known(rev) < meta.GuestRetention {
+			before = append(before, rev-1)
+		}
+	}
+	return before
 }
 
 // policyOf returns the text of f's policy.

@@ -204,8 +204,13 @@ func (p *Pruner) duePolicies(now time.Time) (due []meta.Folder, err error) {
 		return nil, err
 	}
 	trustedNow, _ := p.clock.safeNow(now)
+	keys := make([]string, len(all))
+	for i, f := range all {
+		keys[i] = f.ID.String() + " " + f.Options[retention.Option]
+	}
+	ages := p.clock.agesAt(now, "policies", keys)
 	seen := make(map[id.Folder]seenPolicy)
-	for _, f := range all {
+	for i, f := range all {
 		policy := f.Options[retention.Option]
 		if f.Removed {
 			continue
@@ -223,7 +228,7 @@ func (p *Pruner) duePolicies(now time.Time) (due []meta.Folder, err error) {
 			s = seenPolicy{policy, now}
 		}
 		seen[f.ID] = s
-		if trustedNow.Sub(s.Since) >= policyGrace {
+		if min(trustedNow.Sub(s.Since), ages[i]) >= policyGrace {
 			due = append(due, f)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/internal/slowclock"
 )
 
 const (
@@ -47,6 +48,7 @@ const (
 func (c *Collector) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.pruneLoop(ctx) })
+	g.Go(func() error { return c.sightingLoop(ctx) })
 	g.Go(func() error { return c.thinLoop(ctx) })
 	g.Go(func() error { return c.evictLoop(ctx) })
 	g.Go(func() error { return c.undoLoop(ctx) })
@@ -91,6 +93,23 @@ func (c *Collector) pruneLoop(ctx context.Context) error {
 		}
 		warned = notice != ""
 	}
+}
+
+// sightingLoop notes when revisions arrive. Every node does so, because any may come to prune them.
+func (c *Collector) sightingLoop(ctx context.Context) error {
+	if c.folders.WaitReplayed(ctx) != nil {
+		return nil // shutting down
+	}
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done(): // Note them once more, or a node that runs only briefly would never do so.
+		case <-slowclock.After(sightingInterval):
+		}
+		if err := c.pruner.clock.noteHeads(); err != nil {
+			c.log.Warn("could not note the age of new revisions", "error", err)
+		}
+	}
+	return nil
 }
 
 const collectedKey = "collected" // local note: total number of pruned revisions at the last collection

@@ -1,0 +1,162 @@
+package gc
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// sightingsPrefix and a folder's ID name a local note: sightings.
+	sightingsPrefix = "sightings/"
+	// sightingInterval is how often the heads of the folders are noted.
+	sightingInterval = 5 * time.Minute
+	// Sightings are merged while that takes at most one part in sightingPrecision off a revision's age.
+	// That leaves a few hundred for ten years.
+	sightingPrecision = 32
+)
+
+// sighting says that this machine had a folder's history up to Revision at the steady time At.
+type sighting struct {
+	Revision id.Revision `json:"revision"`
+	// Hash tells the revision from another that takes its number after a recovery.
+	Hash id.Digest     `json:"hash"`
+	At   time.Duration `json:"at"`
+}
+
+// sightings does for the revisions of one folder what Clock.Ages does for keys, without a record for each.
+// It is ordered by revision.
+type sightings []sighting
+
+// age returns how long this machine has had revision r at the steady time now, or less.
+func (all sightings) age(r id.Revision, now time.Duration) time.Duration {
+	i, _ := slices.BinarySearchFunc(all, r, func(s sighting, r id.Revision) int { return cmp.Compare(s.Revision, r) })
+	if i == len(all) {
+		return 0
+	}
+	return max(0, now-all[i].At)
+}
+
+// with adds the newest sighting, and leaves out older ones that make little difference by then.
+func (all sightings) with(newest sighting) (kept sightings) {
+	all = append(slices.Clip(all), newest)
+	for i, s := range all {
+		isInner := i > 0 && i < len(all)-1
+		if isInner && areClose(kept[len(kept)-1].At, all[i+1].At, newest.At) {
+			continue
+		}
+		kept = append(kept, s)
+	}
+	return kept
+}
+
+// areClose reports whether, at the steady time now, no sighting is needed between two others.
+func areClose(earlier, later, now time.Duration) bool {
+	return later-earlier <= (now-later)/sightingPrecision
+}
+
+// within returns the sightings of revisions that the folder's history still contains.
+func (all sightings) within(folder *meta.FolderView) (sightings, error) {
+	for i, s := range slices.Backward(all) {
+		commit, found, err := folder.Commit(s.Revision)
+		if err != nil {
+			return nil, err
+		}
+		if found && commit.Hash == s.Hash { // The hash covers all earlier revisions.
+			return all[:i+1], nil
+		}
+	}
+	return nil, nil
+}
+
+// revisionAges notes the head of f, and returns a function that says how long this machine has had a revision.
+func (c *Clock) revisionAges(f id.Folder) (func(id.Revision) time.Duration, error) {
+	c.noting.Lock()
+	defer c.noting.Unlock()
+	v := c.machine.View() // An older view would make the latest sightings look like those of another history.
+	defer v.Close()
+	folder := v.In(f)
+	head, err := folder.Head()
+	if err != nil {
+		return nil, err
+	}
+	var old sightings
+	if _, err := c.local.ReadNote(sightingsPrefix+f.String(), &old); err != nil {
+		old = nil // The ages start again, which only keeps history longer.
+	}
+	all, err := old.within(folder)
+	if err != nil {
+		return nil, err
+	}
+	now := c.counted(c.now())
+	headIsNoted := len(all) > 0 && all[len(all)-1].Revision == head.Revision
+	if head.Revision > 0 && !headIsNoted {
+		all = all.with(sighting{Revision: head.Revision, Hash: head.Hash, At: now})
+		c.note(sightingsPrefix+f.String(), all)
+	}
+	return func(r id.Revision) time.Duration { return all.age(r, now) }, nil
+}
+
+// noteHeads starts the ages of the revisions that have arrived since it was last called.
+func (c *Clock) noteHeads() error {
+	v := c.machine.View()
+	all, err := v.Folders()
+	if err = errors.Join(err, v.Close()); err != nil {
+		return err
+	}
+	for _, f := range all {
+		if f.Removed {
+			continue
+		}
+		if _, err := c.revisionAges(f.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inheritAges gives the revisions that a release without sightings has received the ages that their
+// timestamps imply. Otherwise an upgrade would suspend pruning for as long as the policy's rules last.
+// The steady time must be zero, at the last trusted time.
+func (c *Clock) inheritAges() error {
+	v := c.machine.View()
+	defer v.Close()
+	folders, err := v.Folders()
+	if err != nil {
+		return err
+	}
+	for _, f := range folders {
+		if f.Destroyed() {
+			continue
+		}
+		all, err := impliedSightings(v.In(f.ID), c.state.Time)
+		if err != nil {
+			return err
+		}
+		if err := c.writeNote(sightingsPrefix+f.ID.String(), all, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// impliedSightings derives sightings from the commit times, for a steady time that is zero at start.
+func impliedSightings(folder *meta.FolderView, start time.Time) (all sightings, err error) {
+	head, err := folder.Head()
+	if err != nil || head.Revision == 0 {
+		return nil, err
+	}
+	err = folder.Commits(head.Revision, 1, func(commit meta.Commit) error {
+		at := min(0, commit.Time.Sub(start))
+		if len(all) == 0 || !areClose(at, all[len(all)-1].At, 0) {
+			all = append(all, sighting{Revision: commit.Revision, Hash: commit.Hash, At: at})
+		}
+		return nil
+	})
+	slices.Reverse(all)
+	return all, err
+}
