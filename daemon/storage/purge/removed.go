@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -21,7 +22,6 @@ const (
 	// GracePeriod is how long a removed folder can be restored.
 	GracePeriod    = 30 * 24 * time.Hour
 	expiryInterval = 6 * time.Hour
-	removalsNote   = "removals" // local note: removals
 )
 
 // RemovedFolders handles api.OpRemovedFolders.
@@ -138,33 +138,25 @@ func (s *Service) destroyExpired(ctx context.Context, f meta.Folder) error {
 	return s.commit(ctx, action, destroyCommand(f))
 }
 
-// removal has the time of a removal in the log, and the time at which this node learned of it. The
-// grace period must have passed since both, because the leader's clock may have been behind.
-type removal struct {
-	At   time.Time `json:"at"`
-	Seen time.Time `json:"seen"`
-}
-
-type removals map[id.Folder]removal
-
-// update returns the current removals, and the folders that have expired. The present is between
-// earliest and latest.
-func (old removals) update(all []meta.Folder, earliest, latest time.Time) (next removals, expired []meta.Folder) {
-	next = removals{}
+// expiredFolders returns the removed folders whose grace period is over. It must have passed both since
+// the time in the log and since this node learned of the removal, because a clock may have been behind.
+func expiredFolders(all []meta.Folder, clock *gc.Clock) (expired []meta.Folder) {
+	var removed []meta.Folder
+	var removals []string
 	for _, f := range all {
-		if !f.Restorable {
-			continue
+		if f.Restorable {
+			removed = append(removed, f)
+			removals = append(removals, fmt.Sprint(f.ID, " ", f.RemovedAt.UnixNano()))
 		}
-		r := old[f.ID]
-		if !r.At.Equal(f.RemovedAt) {
-			r = removal{f.RemovedAt, latest}
-		}
-		next[f.ID] = r
-		if min(earliest.Sub(r.At), earliest.Sub(r.Seen)) >= GracePeriod {
+	}
+	ages := clock.Ages("removals", removals)
+	earliest, _ := clock.Bounds()
+	for i, f := range removed {
+		if min(earliest.Sub(f.RemovedAt), ages[i]) >= GracePeriod {
 			expired = append(expired, f)
 		}
 	}
-	return next, expired
+	return expired
 }
 
 // expire destroys the folders whose grace period is over. It is harmless if several nodes do so.
@@ -172,15 +164,8 @@ func (s *Service) expire(ctx context.Context, all []meta.Folder) time.Duration {
 	if !slices.ContainsFunc(all, func(f meta.Folder) bool { return f.Restorable }) {
 		return 0
 	}
-	var old removals
-	_, _ = s.opts.Local.ReadNote(removalsNote, &old) // Without it, the grace period starts again.
-	earliest, latest := s.opts.Clock.Bounds()
-	next, expired := old.update(all, earliest, latest)
 	var err error
-	if !maps.Equal(old, next) {
-		err = s.saveNote(removalsNote, next)
-	}
-	for _, f := range expired {
+	for _, f := range expiredFolders(all, s.opts.Clock) {
 		s.opts.Log.Info("destroying a removed folder after its grace period", "folder", f.Name, "removed", f.RemovedAt)
 		err = errors.Join(err, s.destroyExpired(ctx, f)) // One failure does not hold up the other folders.
 	}
