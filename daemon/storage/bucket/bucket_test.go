@@ -44,7 +44,7 @@ func TestRepository(t *testing.T) {
 		"round trip": testRoundTrip, "access": testAccess, "takeover": testTakeover, "failed upload": testFailedUpload,
 		"damage": testDamage, "snapshots": testSnapshots, "collect": testCollect, "bad sector": testBadSector,
 		"outdated writer": testOutdatedWriter, "failed deletion": testFailedDeletion, "checksum": testChecksum,
-		"expiry": testExpiry, "used again": testUsedAgain,
+		"expiry": testExpiry, "used again": testUsedAgain, "clock behind": testClockBehind,
 		"around bad sector": testCollectAroundBadSector, "unreadable table": testUnreadableTable,
 		"unreadable manifest": testUnreadableManifest, "replaced metadata": testReplacedMetadata,
 		"invented packs": testInventedPacks, "lost packs": testLostPacks,

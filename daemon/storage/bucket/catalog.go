@@ -140,6 +140,19 @@ func (all catalog) thin(recoveredAt uint64) (kept, surplus catalog) {
 	return kept, surplus
 }
 
+// redate moves the time of each snapshot forward to when it was first seen. See CollectOptions.FirstSeen.
+func (all catalog) redate(firstSeen func(names []string) []time.Time) {
+	names := make([]string, len(all))
+	for i, s := range all {
+		names[i] = s.objects[0]
+	}
+	for i, seen := range firstSeen(names) {
+		if seen.After(all[i].created) {
+			all[i].created = seen
+		}
+	}
+}
+
 // expired returns how many of the oldest snapshots had a successor by the time cutoff.
 func (all catalog) expired(cutoff time.Time) (n int) {
 	for n+1 < len(all) && !all[n+1].created.After(cutoff) {

@@ -71,6 +71,9 @@ var errDiskFailing = errors.New("the disk cannot read data that may have no othe
 type CollectOptions struct {
 	// Cutoff makes the snapshots expire that had a successor by then. The others keep what they need.
 	Cutoff time.Time
+	// FirstSeen, if set, is given the names of all snapshots, and returns when the caller first saw each.
+	// A snapshot counts as written no earlier, because the clock that dated it may have been behind.
+	FirstSeen func(names []string) []time.Time
 	// ExpireAll makes every snapshot but the newest expire.
 	ExpireAll bool
 	// Exhaustive leaves no unneeded object and no expired snapshot at all, however little that frees.
@@ -233,6 +236,9 @@ func (c *collection) mark(o Object, _ int) error {
 // expireSnapshots deletes the snapshots that are no longer needed, and returns those that have not expired.
 func (c *collection) expireSnapshots(ctx context.Context, all catalog, o CollectOptions) (catalog, error) {
 	all, surplus := all.thin(c.r.owner.RecoveredAt)
+	if o.FirstSeen != nil {
+		all.redate(o.FirstSeen)
+	}
 	expired := all.expired(o.Cutoff)
 	if o.ExpireAll {
 		expired = max(0, len(all)-1)

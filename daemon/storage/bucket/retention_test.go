@@ -80,6 +80,31 @@ func testExpiry(f *fixture) {
 	}
 }
 
+// A snapshot stays for the whole delay even if a clock that was behind has dated its successor.
+func testClockBehind(f *fixture) {
+	all := blobs(2)
+	f.save("intact", all...)
+	f.save("purged", all[0])
+	f.now = f.now.Add(45 * day) // The clock is corrected.
+	corrected := f.now
+	collect := func() Collected {
+		firstSeen := func(names []string) []time.Time { return slices.Repeat([]time.Time{corrected}, len(names)) }
+		res, err := f.collectWith(CollectOptions{Cutoff: f.now.Add(-week), FirstSeen: firstSeen, Exhaustive: true}, all[0])
+		f.must(err)
+		return res
+	}
+	first := collect()
+	if since, held := first.Holds(first.Snapshot); !held || !since.Equal(corrected) {
+		f.Fatalf("Holds = %v, %t; want %v", since, held, corrected)
+	}
+	f.read(all, 0, 0)
+
+	f.now = corrected.Add(week)
+	collect()
+	f.rebuild()
+	f.read(all[1:], 1, 1)
+}
+
 // Content that comes back and goes again between two collections gets a new delay.
 func testUsedAgain(f *fixture) {
 	all := blobs(3)

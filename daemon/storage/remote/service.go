@@ -36,6 +36,8 @@ import (
 type Clock interface {
 	// Bounds returns the earliest and the latest plausible value of the current time.
 	Bounds() (earliest, latest time.Time)
+	// Ages returns how long this machine has known each of keys, which are all that exist in the topic.
+	Ages(topic string, keys []string) []time.Duration
 }
 
 // Options holds the dependencies of a Service.

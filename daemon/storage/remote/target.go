@@ -337,6 +337,12 @@ func (t *target) planCollection(dropAt id.Digest) bucket.CollectOptions {
 	p, _ := r.state()
 	earliest, _ := t.opts.Clock.Bounds()
 	o := bucket.CollectOptions{Cutoff: earliest.Add(-t.opts.EraseDelay), ExpireAll: dropAt == p.Snapshot.Records}
+	o.FirstSeen = func(names []string) (times []time.Time) {
+		for _, age := range t.opts.Clock.Ages(r.note(), names) {
+			times = append(times, earliest.Add(-age))
+		}
+		return times
+	}
 	o.Exhaustive = o.ExpireAll || p.hasNewPurges() || r.erasureDue()
 	if !dropAt.IsZero() && !o.ExpireAll {
 		t.opts.Log.Warn("keeping a remote's old snapshots, because history has changed since the request to drop them", "remote", r.Name)

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -53,5 +54,28 @@ func TestNewSaltIsWorthASnapshot(t *testing.T) {
 	before := apply(3, command.ShareCmd{Op: command.ShareAccept, Invitation: invitation, Guest: id.Node{2}})
 	if apply(4, command.ShareCmd{Op: command.ShareSalt, ID: share, Salt: id.Digest{7}}) == before {
 		t.Error("the salt does not change the summary")
+	}
+}
+
+// correctedClock is a clock that was set forward an hour after it had seen everything.
+type correctedClock struct{ now time.Time }
+
+func (c correctedClock) Bounds() (earliest, latest time.Time) { return c.now, c.now }
+
+func (c correctedClock) Ages(_ string, keys []string) []time.Duration {
+	return slices.Repeat([]time.Duration{time.Hour}, len(keys))
+}
+
+func TestSnapshotsAgeFromWhenTheyWereSeen(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2027, 3, 10, 10, 0, 0, 0, time.UTC)
+	opts := &Options{Clock: correctedClock{now}, EraseDelay: 7 * 24 * time.Hour}
+	writer := target{remote: &remote{opts: opts}, opts: opts}
+	o := writer.planCollection(id.Digest{})
+	if o.FirstSeen == nil {
+		t.Fatal("the collection trusts the dates of snapshots")
+	}
+	if got := o.FirstSeen([]string{"snapshot"}); !got[0].Equal(now.Add(-time.Hour)) {
+		t.Errorf("the snapshot was first seen at %s, want an hour before %s", got[0], now)
 	}
 }
