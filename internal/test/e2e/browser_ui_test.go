@@ -252,7 +252,7 @@ func TestBrowserHistory(t *testing.T) {
 	u.click("Roll back")
 	u.see("This changes 3 items")
 	u.expect("late.txt", "saved after the preview")
-	u.click("Roll back")
+	u.click("Roll back and delete 1 file")
 	u.see("Rolled back " + folderName)
 	u.expect("plan.md", tripPlan("Monday"))
 	u.click("Undo")

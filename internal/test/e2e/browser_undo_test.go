@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -36,6 +37,66 @@ func TestBrowserUndoOlderChange(t *testing.T) {
 
 	u.click("Undo", "Undo this change")
 	u.expect("plan.md", "good")
+}
+
+// seeDeletion waits for a dialog whose heading and button both have label, in red.
+func (b *browser) seeDeletion(label string) {
+	b.t.Helper()
+	b.until(label+" in red", `(label) => {
+		const heading = document.querySelector("dialog h2");
+		const button = document.querySelector("dialog button.primary");
+		const isRed = (color) => {
+			const [red, green, blue] = color.match(/\d+/g).map(Number);
+			return red > 1.5 * green && red > 1.5 * blue;
+		};
+		const hasLabel = heading.textContent === label + "?" && button.textContent === label;
+		const inRed = isRed(getComputedStyle(heading).color) && isRed(getComputedStyle(button).backgroundColor);
+		return (hasLabel && inRed) || heading.textContent;
+	}`, label)
+}
+
+// A confirmation counts what its plan does, and not what the page has listed or the user has selected.
+func TestBrowserUndoSaysWhatItDeletes(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	before := u.save(u.desktop, "notes.txt", "first")
+	must(t, os.MkdirAll(treePath(u.desktop, "trip/.previews"), 0o755))
+	for i := range 7 {
+		writeFile(t, u.desktop, fmt.Sprintf("trip/%d.raw", i), []byte(fmt.Sprint(i)))
+	}
+	for i := range 3 { // The Home page does not count these.
+		writeFile(t, u.desktop, fmt.Sprintf("trip/.previews/%d.small", i), []byte(fmt.Sprint("small ", i)))
+	}
+	imported := u.save(u.desktop, "trip/7.raw", "7")
+	rollBack := func(to uint64) { // Unlike edits on disk, this is sure to be one revision.
+		lockstep(t, u.ctx, u.desktop, 0, "rollback", "--yes", fmt.Sprintf("%s@%d", folderName, to))
+	}
+	rollBack(before)
+	u.click("Home", "Undo the change to 8 files")
+	u.see("Undo the change to 13 items?") // With the two directories.
+	u.click("Undo this change")
+	u.see("Undid the change to 13 items")
+	u.expect("trip/7.raw", "7")
+	u.click("Dismiss")
+	u.see("Recovered by")
+
+	u.click("Undo the change to 8 files")
+	u.seeDeletion("Delete 11 files")
+	u.see("deletes 11 files and 2 directories")
+	u.audit("undo-deletes")
+	u.click("Delete 11 files")
+	u.see("Deleted by")
+	u.click("Dismiss")
+
+	rollBack(imported)
+	u.click(folderName, "Files", "Select trip", "Undo selected")
+	u.seeDeletion("Delete 11 files")
+	u.click("Cancel")
+
+	u.save(u.desktop, "notes.txt", "second")
+	u.click("Timeline", fmt.Sprint("Roll back to here, revision ", before))
+	u.seeDeletion("Roll back and delete 11 files")
+	u.audit("rollback-deletes")
 }
 
 func TestBrowserUndoOfIgnoreRulesWarns(t *testing.T) {

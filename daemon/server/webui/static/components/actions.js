@@ -133,7 +133,7 @@ export function Dialog({ title, action, children, ...form }) {
   const cancel = html`<button type="button" onClick=${dismiss}>${form.submit ? "Cancel" : "Close"}</button>`;
   return html`<dialog ref=${ref} aria-label=${title} onClose=${() => ref.current && dialog.set(null)}>
     <${Form} action=${run} buttons=${cancel} ...${form}
-      ><h2>${title}</h2>
+      ><h2 class=${form.danger ? "danger" : undefined}>${title}</h2>
       ${children}<//
     >
   </dialog>`;

@@ -2,11 +2,12 @@
 import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { display, pathOf, target } from "../lib/path.js";
+import { display, isInside, pathOf, target } from "../lib/path.js";
 import { refresh } from "../lib/session.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { Loaded, Notice, Warning } from "./basic.js";
+import { Deletions, wordsFor } from "./deletions.js";
 import { plannedChange } from "./undo.js";
 
 /** @typedef {keyof typeof operations} Operation */
@@ -35,41 +36,52 @@ function whyUnchanged({ occupied, skipped }) {
   return "nothing would change";
 }
 
+/** @param {Api.RollbackChange | undefined} item */
+const isChange = (item) => item !== undefined && item.action !== "skip";
+
 /**
- * plan makes a dry run for each path, parents first, and omits those that an earlier one covers.
+ * plan makes a dry run for each path, parents first, and omits those that an earlier one covers. It adds them up
+ * in the form of a single dry run.
  * @param {Operation} operation
  * @param {(path: string) => Api.RequestOf<Operation>} requestFor
  * @param {string[]} paths @param {AbortSignal} signal
  */
 async function plan(operation, requestFor, paths, signal) {
+  /** @type {{path: string, previous: number, warning?: string, isCutShort: boolean}[]} */
   const steps = [];
-  const changes = new Map();
+  /** @type {Map<string, Api.RollbackChange>} */
+  const listed = new Map();
+  const total = { changes: 0, counts: { delete: 0 } };
   const problems = [];
   for (const path of paths.toSorted()) {
+    // A list that is cut short cannot show that it covers a path, which would then be counted twice.
+    if (steps.some((step) => step.isCutShort && isInside(path, step.path))) continue;
     try {
-      const { result, items } = await call(operation, { ...requestFor(path), dry_run: true }, signal);
-      const added = items.filter((change) => !changes.has(pathOf(change)));
+      const { result, items, more } = await call(operation, { ...requestFor(path), dry_run: true }, signal);
+      const added = items.filter((change) => !listed.has(pathOf(change)));
+      const repeated = items.filter((change) => isChange(change) && isChange(listed.get(pathOf(change))));
       if (items.length === 0) problems.push(`${display(path)}: ${whyUnchanged(result)}`);
-      if (added.length > 0 && result.changes > 0)
-        steps.push({
-          path,
-          previous: result.previous,
-          warning: "warning" in result ? result.warning : "",
-          unlisted: Math.max(0, result.changes - items.length),
-        });
-      for (const change of added) changes.set(pathOf(change), change);
+      if (added.length > 0 && result.changes > 0) {
+        const warning = "warning" in result ? result.warning : "";
+        const deletes = ("counts" in result && result.counts?.delete) || 0;
+        steps.push({ path, previous: result.previous, warning, isCutShort: Boolean(more) });
+        total.changes += result.changes - repeated.length;
+        total.counts.delete += deletes - repeated.filter((change) => change.action === "delete").length;
+      }
+      for (const change of added) listed.set(pathOf(change), change);
     } catch (error) {
       signal.throwIfAborted();
       problems.push(`${display(path)}: ${/** @type {Failure} */ (error).message}`);
     }
   }
-  return { steps, changes: [...changes.values()], problems };
+  return { steps, result: total, items: [...listed.values()], problems };
 }
 
 /** @param {Awaited<ReturnType<typeof plan>>} plan */
-function describe({ steps, changes, problems }) {
-  const shown = changes.slice(0, MAX_SHOWN);
-  const hidden = steps.reduce((sum, step) => sum + step.unlisted, changes.length - shown.length);
+function describe({ steps, result, items, problems }) {
+  const shown = items.slice(0, MAX_SHOWN);
+  const skipped = items.filter((item) => !isChange(item));
+  const hidden = result.changes + skipped.length - shown.length;
   return html`${steps.length > 0 && html`<p>This changes the files on every machine. Each item gets its own revision, which you can undo in the timeline.</p>`}
     <${Warning} text=${steps.find((step) => step.warning)?.warning} />
     ${
@@ -125,12 +137,12 @@ export function BatchDialog({ folder, paths, operation, rev, onApplied }) {
       onApplied(paths.filter((path) => !left.includes(path)));
     }
   }
-  return html`<${Dialog}
-    title="${verb} ${count(remaining.length, "item")}?"
-    submit=${submit}
-    action=${commit}
-    disabled=${!preview.data?.steps.length}
-  >
+  // One selected directory can stand for thousands of files.
+  const changes = preview.data?.result.changes;
+  const title = `${verb} ${changes ? count(changes, "item") : "your selection"}?`;
+  const words = wordsFor(preview.data, operation === "undo" ? "Undo" : verb, { title, submit });
+  return html`<${Dialog} ...${words} action=${commit} disabled=${!preview.data?.steps.length}>
+    ${preview.data && html`<${Deletions} plan=${preview.data} cause="This" />`}
     <${Loaded} from=${preview}>${describe}<//>
     ${progress && html`<p class="muted" role="status">${progress}</p>`}
   <//>`;

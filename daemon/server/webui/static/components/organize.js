@@ -2,7 +2,7 @@
 import { call, revision } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useListing } from "../lib/listing.js";
-import { baseName, decode, display, join, parentOf, pathOf, target } from "../lib/path.js";
+import { baseName, decode, display, isInside, join, parentOf, pathOf, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
 import { refresh, titleOf } from "../lib/session.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
@@ -92,9 +92,6 @@ export function rearrangements(items) {
 
 /** @param {string[]} paths */
 const nameOf = (paths) => (paths.length === 1 ? display(baseName(paths[0])) : count(paths.length, "item"));
-
-/** @param {string} path @param {string} directory */
-const isInside = (path, directory) => path.startsWith(`${directory}/`);
 
 /** @param {{title: string, submit: string, directory: string, initial: string, apply(path: string): unknown}} props */
 function NameDialog({ title, submit, directory, initial, apply }) {

@@ -106,9 +106,12 @@ function Burst({ change, canUndo }) {
 }
 
 /** @param {{change: Api.RecentChange, path: string, subject: string}} props */
-function Undo({ change: { folder, revision }, path, subject }) {
+function Undo({ change, path, subject }) {
+  const { folder, revision } = change;
   if (!canRestore(folder)) return null;
   const name = `the change to ${subject}`;
-  const ask = () => openDialog(UndoDialog, { folder, path, rev: revision, name });
+  // A burst counts only the files that are news, but the undo takes back its whole revision.
+  const naming = change.count ? { counted: true } : { name };
+  const ask = () => openDialog(UndoDialog, { folder, path, rev: revision, ...naming });
   return html`<${Button} class="quiet" aria-label="Undo ${name}" action=${ask}>Undo<//>`;
 }

@@ -7,6 +7,7 @@ import { admin, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Notice, Sentence, Warning } from "./basic.js";
+import { Deletions, wordsFor } from "./deletions.js";
 
 /** @type {Record<string, string>} */
 const plannedActions = { create: "Restore", modify: "Revert", attributes: "Attributes", delete: "Delete" };
@@ -95,12 +96,11 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
     if (skipped) return html`<p>Nothing would change. ${notice}</p>`;
     return html`<p>Nothing would change, because ${name} already matches that revision.</p>`;
   }
-  return html`<${Dialog}
-    title="${verb} ${name} to ${revisionName(to)}?"
-    submit=${verb}
-    action=${commit}
-    disabled=${!preview.data?.result.changes}
-  >
+  const subject = `${name} to ${revisionName(to)}`;
+  const words = wordsFor(preview.data, verb, { title: `${verb} ${subject}?`, submit: verb });
+  const cause = `${path ? "Restoring" : "Rolling back"} ${subject}`;
+  return html`<${Dialog} ...${words} action=${commit} disabled=${!preview.data?.result.changes}>
+    ${preview.data && html`<${Deletions} plan=${preview.data} cause=${cause} />`}
     ${currentPath !== path && html`<${Notice}>This version comes back under its old name, <code>${display(path)}</code>. It does not replace <code>${display(currentPath)}</code>.<//>`}
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;

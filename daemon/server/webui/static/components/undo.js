@@ -7,6 +7,7 @@ import { admin, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Warning } from "./basic.js";
+import { Deletions, wordsFor } from "./deletions.js";
 import { takeBack } from "./restore.js";
 
 const MAX_SHOWN = 200;
@@ -90,25 +91,31 @@ function report(folder, result, name) {
 
 /**
  * UndoDialog previews and then takes back the revision rev of a folder, within path. name replaces its number.
- * @param {{folder: string, rev: number, path?: string, name?: string}} props
+ * With counted, the number of items that the undo changes does that instead.
+ * @param {{folder: string, rev: number, path?: string, name?: string, counted?: boolean}} props
  */
-export function UndoDialog({ folder, rev, path, name }) {
+export function UndoDialog({ folder, rev, path, name, counted }) {
+  /** @param {Api.UndoResult} [result] */
+  function nameFor(result) {
+    if (!counted) return name;
+    return result?.changes ? `the change to ${count(result.changes, "item")}` : "this change";
+  }
   const request = { target: target(folder, path), rev: revision(rev) };
   const preview = useLoad((signal) => call("undo", { ...request, dry_run: true }, signal));
   async function commit() {
     try {
-      report(folder, (await call("undo", request)).result, name);
+      const { result } = await call("undo", request);
+      report(folder, result, nameFor(result));
     } catch (error) {
       preview.reload();
       throw error;
     }
   }
-  return html`<${Dialog}
-    title="Undo ${name ?? revisionName(rev)}?"
-    submit="Undo this change"
-    action=${commit}
-    disabled=${!preview.data?.result.changes}
-  >
+  const title = `Undo ${nameFor(preview.data?.result) ?? revisionName(rev)}?`;
+  const words = wordsFor(preview.data, "Undo", { title, submit: "Undo this change" });
+  const cause = `Undoing ${nameFor() ?? revisionName(rev)}`;
+  return html`<${Dialog} ...${words} action=${commit} disabled=${!preview.data?.result.changes}>
+    ${preview.data && html`<${Deletions} plan=${preview.data} cause=${cause} />`}
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;
 }

@@ -52,3 +52,6 @@ export const parentOf = (path) => path.split("/").slice(0, -1).join("/");
 
 /** @param {string} directory @param {string} name */
 export const join = (directory, name) => (directory ? `${directory}/${name}` : name);
+
+/** @param {string} path @param {string} directory */
+export const isInside = (path, directory) => path.startsWith(`${directory}/`);
