@@ -22,9 +22,12 @@ const (
 	// Desktop adds the name of the directory that a folder was added from, resting connections, the tail of the
 	// Raft log, and more saves of mounts under way at once.
 	Desktop Level = 22
+	// Witness lets an only voter that went back in time take its history from another machine or from a backup,
+	// and remain the only voter.
+	Witness Level = 23
 
 	// Latest is the highest level that has been defined.
-	Latest = Desktop
+	Latest = Witness
 )
 
 // Max returns the highest level at which this program can work. That is Latest, unless a failpoint makes the
