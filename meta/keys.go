@@ -38,6 +38,8 @@ const (
 	keyShare     = 'S' // share -> rowShare
 	keyUsage     = 'H' // share -> rowUsage
 	keyGuests    = 'G' // 'k' guest -> share; 'i' invitation -> share; 'r' folder time revision -> nothing
+	keyAbandoned = 'B' // hash -> nothing; see View.IsAbandoned
+	keyGap       = 'J' // the log index that ends a gap -> the one before the gap, 8 bytes; see View.InGap
 )
 
 // Key prefixes that only mirrors use.
@@ -114,5 +116,9 @@ func outcomeKey(n id.Node, lane id.Folder, s id.Sequence) []byte {
 func partKey(n id.Node, lane id.Folder, part int) []byte {
 	return appendUint64(laneKey(keyPart, n, lane), uint64(part))
 }
+
+func abandonedKey(h id.Digest) []byte { return append([]byte{keyAbandoned}, h[:]...) }
+
+func gapKey(end uint64) []byte { return appendUint64([]byte{keyGap}, end) }
 
 func inviteKey(h id.Digest) []byte { return append([]byte{keyInvite}, h[:]...) }

@@ -17,7 +17,6 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
-	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -291,7 +290,7 @@ func forkedCommits(folder *meta.FolderView, author id.Node, remote remoteHistory
 		if !c.Carrier.IsZero() {
 			sequence = 0 // It is the carrier's.
 		}
-		for _, cmd := range redo(tree, c) {
+		for _, cmd := range meta.Redo(tree, c) {
 			out = append(out, proposal{CommitCmd: cmd, sequence: sequence, saved: c.Saved})
 		}
 	}
@@ -318,35 +317,4 @@ func lastShared(folder *meta.FolderView, head meta.Commit, remote remoteHistory)
 		}
 	}
 	return shared, nil
-}
-
-// redo returns commands that repeat the effect of c. There are several if one would be too large.
-func redo(tree *history.Tree, c meta.Commit) (out []command.CommitCmd) {
-	origin := command.OriginEdit
-	if c.Origin == command.OriginForget {
-		origin = command.OriginForget
-	}
-	size := 0
-	for p := range tree.Between(c.Revision, c.Revision) {
-		after := tree.Get(p)
-		before := tree.At(p.ID, p.Revision-1)
-		change := entry.Change{ID: p.ID, Version: after.Version.Version, Base: before.Version.Version, Saved: after.Saved}
-		if before.IsLive() {
-			change.Old = before.Entry
-		}
-		if after.IsLive() {
-			change.New = after.Entry
-		}
-		if after.Purged || change.Old == change.New || change.Check() != nil {
-			continue
-		}
-		size += command.ChangeSize(change)
-		if len(out) == 0 || size > command.MaxChangeBytes || len(out[len(out)-1].Changes) == command.MaxChanges {
-			out = append(out, command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message})
-			size = command.ChangeSize(change)
-		}
-		last := &out[len(out)-1]
-		last.Changes = append(last.Changes, change)
-	}
-	return out
 }

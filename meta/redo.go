@@ -1,0 +1,40 @@
+package meta
+
+import (
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// Redo returns commands that repeat the effect of commit c on another history, as edits. tree must have c. There
+// are several commands if one would be too large. Versions that were pruned or purged are left out. The caller must
+// check tree.Err.
+func Redo(tree *history.Tree, c Commit) (out []command.CommitCmd) {
+	origin := command.OriginEdit
+	if c.Origin == command.OriginForget {
+		origin = command.OriginForget
+	}
+	size := 0
+	for p := range tree.Between(c.Revision, c.Revision) {
+		after := tree.Get(p)
+		before := tree.At(p.ID, p.Revision-1)
+		change := entry.Change{ID: p.ID, Version: after.Version.Version, Base: before.Version.Version, Saved: after.Saved}
+		if before.IsLive() {
+			change.Old = before.Entry
+		}
+		if after.IsLive() {
+			change.New = after.Entry
+		}
+		if after.Purged || change.Old == change.New || change.Check() != nil {
+			continue
+		}
+		size += command.ChangeSize(change)
+		if len(out) == 0 || size > command.MaxChangeBytes || len(out[len(out)-1].Changes) == command.MaxChanges {
+			out = append(out, command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message})
+			size = command.ChangeSize(change)
+		}
+		last := &out[len(out)-1]
+		last.Changes = append(last.Changes, change)
+	}
+	return out
+}
