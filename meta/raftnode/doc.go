@@ -33,7 +33,8 @@
 // [Node.Run] returns an error if an entry cannot be applied or a log write fails or hangs. A corrupt
 // or failed snapshot is replaced automatically. [Open] fails if the Raft state is corrupt or older
 // than the store, because a node that has forgotten a vote or an entry is not safe as a voter. Such
-// a node must rejoin with a new identity, or continue alone through [Recover].
+// a node must rejoin with a new identity, or continue alone through [Recover]. An only voter has no
+// votes to forget, and can keep its identity and its members through [Resume].
 //
 // # Membership
 //

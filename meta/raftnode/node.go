@@ -36,6 +36,8 @@ type Node struct {
 	logs  *raftlog.Store // wraps disk
 	snaps *snapshots.Store
 
+	startMark Mark // see StartMark
+
 	trans  *raftnet.Interceptor
 	intake raftnet.Intake
 
@@ -116,6 +118,12 @@ func (n *Node) start(o Options, s *storage) error {
 		}
 	}
 	if err := s.reconcile(o.Committed); err != nil {
+		return err
+	}
+	if err := s.checkCommitted(serverID(o.Self), o.Committed); err != nil {
+		return err
+	}
+	if err := n.readStartMark(); err != nil {
 		return err
 	}
 	n.logs.SetCountReads(true)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
@@ -37,9 +38,23 @@ func (n *Node) Mark() Mark {
 	return m
 }
 
-// LogEnd returns the current term and the last log index, including uncommitted entries. If it
-// is less than an earlier result of Mark, the node has lost state.
+// LogEnd returns the current term and the last log index, including uncommitted entries.
 func (n *Node) LogEnd() Mark { return Mark{Term: n.raft.CurrentTerm(), Index: n.raft.LastIndex()} }
+
+// StartMark returns the end of the log as it was on disk when the node started. If that is less than an earlier
+// result of Mark, the node has lost state.
+func (n *Node) StartMark() Mark { return n.startMark }
+
+// readStartMark must run before Raft does. An only voter elects itself at once, and its new term would hide a loss.
+func (n *Node) readStartMark() error {
+	_, last, err := raftlog.Bounds(n.disk)
+	if err != nil {
+		return err
+	}
+	term, _ := n.disk.GetUint64(raftlog.KeyCurrentTerm) // A new node has none. Raft reports other errors.
+	n.startMark = Mark{Term: term, Index: max(last, n.snaps.Newest())}
+	return nil
+}
 
 // Committed returns the newest committed entry that contains a command, or the zero Entry if
 // there is no recent one.
@@ -52,6 +67,58 @@ func (n *Node) committed() uint64 { return max(n.raft.CommitIndex(), n.m.Applied
 // committed entry. It returns false if it cannot tell.
 func (n *Node) Forked(remote raftlog.Entry) bool {
 	return remote.Index <= n.committed() && n.logs.Contradicts(remote)
+}
+
+// Relation says how the log that a peer has applied relates to this node's.
+type Relation uint8
+
+const (
+	// Unknown means that this node cannot tell, for example because it has compacted that part of its log.
+	Unknown Relation = iota
+	// Contained means that this node's log has all that the peer has applied.
+	Contained
+	// Beyond means that the peer has applied entries after the end of this node's log.
+	Beyond
+	// Contradicted means that the two have committed different entries at one index.
+	Contradicted
+)
+
+// Compare relates a peer's log to this node's. applied is the peer's applied index, and newest is the result of
+// its Committed, read afterwards.
+func (n *Node) Compare(applied uint64, newest raftlog.Entry) Relation {
+	last := n.raft.LastIndex()
+	committed := n.committed()
+	if n.isSoleVoter() { // It commits its whole log as soon as it has elected itself.
+		committed = last
+	}
+	peerEnd := max(applied, newest.Index)
+	switch {
+	case newest.Index <= committed && n.logs.Contradicts(newest):
+		return Contradicted
+	case peerEnd > last:
+		return Beyond
+	case newest.Index == 0 || peerEnd > committed:
+		return Unknown
+	}
+	own := n.logs.LastCommand(peerEnd)
+	switch {
+	case own == newest:
+		return Contained
+	case own.Index > newest.Index: // The peer has applied something other than a command there, and would skip it.
+		return Contradicted
+	}
+	return Unknown
+}
+
+// OnlyVoter returns the only voter in this node's configuration, or zero if there are none or several.
+func (n *Node) OnlyVoter() id.Node {
+	c := configurationOf(n.raft)
+	for _, s := range c.Servers {
+		if isSoleVoter(c, s.ID) {
+			return nodeOf(string(s.ID))
+		}
+	}
+	return id.Node{}
 }
 
 // AppliedIndex returns the last log index that the state machine has applied here.

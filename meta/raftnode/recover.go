@@ -22,13 +22,7 @@ import (
 // between.
 func Recover(o Options) (err error) {
 	o = o.withDefaults()
-	ignore := func(error) {} // without Raft running, the call that fails also returns the error
-	s, err := openStorage(o, ignore)
-	if errors.Is(err, raftlog.ErrCorrupt) && o.Logs == nil {
-		if err = raftlog.Salvage(logPath(o.Dir), o.Log); err == nil {
-			s, err = openStorage(o, ignore)
-		}
-	}
+	s, err := openDamaged(o)
 	if err != nil {
 		return fmt.Errorf("recover raft %q: %w", o.Dir, err)
 	}
@@ -39,23 +33,43 @@ func Recover(o Options) (err error) {
 	return nil
 }
 
+// openDamaged is openStorage for a node that is not going to run with this state. It keeps what it can of a corrupt log.
+func openDamaged(o Options) (*storage, error) {
+	ignore := func(error) {} // without Raft running, the call that fails also returns the error
+	s, err := openStorage(o, ignore)
+	if !errors.Is(err, raftlog.ErrCorrupt) || o.Logs != nil {
+		return s, err
+	}
+	if err := raftlog.Salvage(logPath(o.Dir), o.Log); err != nil {
+		return nil, err
+	}
+	return openStorage(o, ignore)
+}
+
+// replayAll applies every entry of the log that connects to the store, because any of them may have been committed.
+// It returns the bounds of the log.
+func (s *storage) replayAll(committed uint64) (first, last uint64, err error) {
+	// Lost Raft state does not matter here, since all of it is about to be replaced.
+	err = s.reconcile(committed)
+	if err != nil && !errors.Is(err, ErrStateBehind) && !errors.Is(err, ErrLogGap) {
+		return 0, 0, err
+	}
+	first, last, err = raftlog.Bounds(s.disk)
+	if err != nil {
+		return 0, 0, err
+	}
+	if applied := s.m.AppliedIndex(); first <= applied+1 && last > applied {
+		err = s.replayUpTo(last)
+	}
+	return first, last, err
+}
+
 // continueAlone replaces the Raft state with a snapshot in which this node is the only voter, followed by
 // one entry that tells the state machine of the recovery.
 func (s *storage) continueAlone(o Options) error {
-	// Lost Raft state does not matter here, since all of it is about to be replaced.
-	err := s.reconcile(o.Committed)
-	if err != nil && !errors.Is(err, ErrStateBehind) && !errors.Is(err, ErrLogGap) {
-		return err
-	}
-	first, last, err := raftlog.Bounds(s.disk)
+	first, last, err := s.replayAll(o.Committed)
 	if err != nil {
 		return err
-	}
-	// The lost majority may have committed any of the remaining entries, so keep all that connect to the store.
-	if applied := s.m.AppliedIndex(); first <= applied+1 && last > applied {
-		if err := s.replayUpTo(last); err != nil {
-			return err
-		}
 	}
 	applied := s.m.AppliedIndex()
 	if applied == 0 {
