@@ -29,7 +29,8 @@ instead, which must be switched off and cannot return without an invite.
 If the machine has halted although it was never copied, use --resume.
 
 The machine keeps its files, and its edits are sent to the others. A file that
-both sides changed becomes a conflict.`,
+both sides changed becomes a conflict. Machines that you removed and access
+that you revoked or lowered, on either side, stay that way.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRejoin(cmd.Context(), a, request) },
 	}
@@ -82,7 +83,7 @@ func confirmRejoin(ctx context.Context, a *app, svc api.Service) error {
 	if err != nil || st.Cluster.Split == nil {
 		return err
 	}
-	fmt.Fprintf(a.out.stderr, "This machine will continue with the history, tags and settings of %s.\nIt keeps its files and edits.\n",
+	fmt.Fprintf(a.out.stderr, "This machine will continue with the history, tags and settings of %s.\nIt keeps its files and edits. What you have removed or revoked on either side stays that way.\n",
 		printable(render.Nodes(st.Cluster.Split.Nodes)))
 	return a.prompt.confirm(ctx, "Rejoin?", errors.New("rejoin: nothing was changed"))
 }

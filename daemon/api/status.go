@@ -113,7 +113,7 @@ type ClusterStatus struct {
 	Term      uint64          `json:"term"`
 	HasQuorum bool            `json:"has_quorum"`
 	Nodes     []ClusterMember `json:"nodes"`
-	// Stale is true if a leader is known, but this node is behind it or cannot tell.
+	// Stale is true if a leader is known, but this node is behind it or another online member, or cannot tell.
 	Stale bool `json:"stale,omitempty"`
 	// Unreported names the members that have been unreachable since this daemon started. It is not
 	// known which folders they sync.
@@ -128,7 +128,8 @@ type ClusterStatus struct {
 	Removed bool `json:"removed,omitempty"`
 	// RemovedBy names the machine that removed it, if that is known.
 	RemovedBy string `json:"removed_by,omitempty"`
-	// Split is set if machines continue separately after a recovery. Its nodes are on the other side.
+	// Split is set if machines continue separately after a recovery, or are online with histories that contradict
+	// each other. Its nodes are on the other side.
 	Split *reason.Reason `json:"split,omitempty"`
 	// Following is set while this node is about to rejoin by itself. Its nodes have recovered the cluster.
 	Following *reason.Reason `json:"following,omitempty"`

@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -29,6 +30,9 @@ const (
 	// Suspend leaves the node stopped, with its history readable, until the daemon is restarted or the
 	// node joins a cluster.
 	Suspend
+	// GiveWay makes an only voter that went back in time continue the history that it has fetched from a witness.
+	// It keeps its key, its members and what it has committed since.
+	GiveWay
 )
 
 // FatalError means that the node cannot continue with its current cluster state. The daemon
@@ -40,6 +44,8 @@ type FatalError struct {
 	Err    error // may be nil
 	// RemoveOthers makes Recover remove the other members, so that they cannot return without an invite.
 	RemoveOthers bool
+	// Witness names the machine or remote whose history GiveWay continues.
+	Witness string
 }
 
 func (c *FatalError) Error() string {
@@ -61,10 +67,16 @@ func AsFatal(err error) *FatalError {
 		return &FatalError{Remedy: Halt, Reason: reasonSuperseded, Err: err}
 	case errors.Is(err, meta.ErrBadEntry):
 		return &FatalError{Remedy: Suspend, Reason: "another machine sent a change that this version cannot read", Err: err}
-	case errors.Is(err, raftnode.ErrStateBehind), errors.Is(err, raftnode.ErrLogGap), errors.Is(err, raftlog.ErrCorrupt):
+	case IsLogLost(err):
 		return &FatalError{Remedy: Rejoin, Reason: "its Raft log was corrupt or out of date", Err: err}
 	}
 	return nil
+}
+
+// IsLogLost reports whether err means that the node's Raft log is corrupt, or older than its other stores.
+func IsLogLost(err error) bool {
+	causes := []error{raftnode.ErrStateBehind, raftnode.ErrLogGap, raftlog.ErrCorrupt, propose.ErrQueueAhead}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 const reasonSuperseded = "another daemon started from a copy of this home directory and replaced it"
@@ -76,6 +88,8 @@ type RejoinRecord struct {
 	Alone bool      `json:"alone,omitempty"` // true for a recovery
 	// Fork is the last log index before a recovery.
 	Fork uint64 `json:"fork,omitempty"`
+	// RemovedOthers is FatalError.RemoveOthers of a recovery.
+	RemovedOthers bool `json:"removed_others,omitempty"`
 }
 
 // SaveRejoinRecord durably stores r under RejoinNote.

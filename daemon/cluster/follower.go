@@ -10,8 +10,10 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // After a failure, a peer is not asked for firstLogRetry, doubling up to maxLogRetry.
@@ -31,6 +33,7 @@ type LineageChecker interface {
 // LogFollowerOptions holds the dependencies of a LogFollower.
 type LogFollowerOptions struct {
 	Members  *Members
+	Machine  *meta.Machine
 	Raft     *raftnode.Node
 	Peers    *peers.Presence
 	Requests *peers.Requests
@@ -61,13 +64,33 @@ func (f *LogFollower) Heard() {
 // ServeLog implements peers.LogServer. Provisional members are refused. A recovery drops all other
 // members, so the log never passes from one side of it to the other.
 func (f *LogFollower) ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error {
-	if !slices.ContainsFunc(f.opts.Members.Records(), func(r command.NodeRecord) bool { return r.ID == from }) {
-		return errors.New("the log has not confirmed this member")
+	if err := f.checkConfirmed(from); err != nil {
+		return err
 	}
 	if err := f.opts.Lineage.Check(ctx, from); err != nil {
 		return err
 	}
 	return f.opts.Raft.ServeLog(ctx, request, w)
+}
+
+// ServeState implements peers.LogServer. Only the only voter asks for the state, when it has forgotten its history.
+func (f *LogFollower) ServeState(from id.Node, w io.Writer) error {
+	if err := f.checkConfirmed(from); err != nil {
+		return err
+	}
+	if f.opts.Raft.OnlyVoter() != from {
+		return errors.New("this member is not the only voter")
+	}
+	v := f.opts.Machine.View()
+	defer v.Close()
+	return store.WriteRows(w, v.Rows())
+}
+
+func (f *LogFollower) checkConfirmed(member id.Node) error {
+	if !slices.ContainsFunc(f.opts.Members.Records(), func(r command.NodeRecord) bool { return r.ID == member }) {
+		return errors.New("the log has not confirmed this member")
+	}
+	return nil
 }
 
 // Run catches up whenever no leader is known, until ctx is done.

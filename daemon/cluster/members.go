@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -51,6 +52,9 @@ type introduction []claim
 
 // sponsor returns the member on whose word the introduction was accepted.
 func (in introduction) sponsor() id.Node { return in[len(in)-1].by }
+
+// forgottenIndex is the index of a claim from a history that this node has forgotten. Its log never overtakes that.
+const forgottenIndex = math.MaxUint64
 
 // maxIntroduced limits the provisional members per introducing member.
 const maxIntroduced = 64
@@ -322,7 +326,7 @@ func (m *Members) EndIntroductions() error {
 		return err
 	}
 	m.mu.Lock()
-	lapsed := m.dropIntroduced(func(introduction) bool { return true })
+	lapsed := m.dropIntroduced(func(in introduction) bool { return in[0].index != forgottenIndex })
 	m.mu.Unlock()
 	for _, n := range lapsed {
 		m.Disconnect(n)

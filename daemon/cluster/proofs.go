@@ -28,7 +28,9 @@ type ProofsOptions struct {
 	Members   *Members
 	Local     *local.DB
 	HasLeader func() bool
-	Log       *slog.Logger
+	// IsOnlyVoter reports whether this node is the only voter.
+	IsOnlyVoter func() bool
+	Log         *slog.Logger
 }
 
 // Proofs lets members that have never met accept each other. Connected members sign statements about
@@ -132,6 +134,9 @@ func (p *Proofs) Wanted() bool { return !p.opts.HasLeader() }
 
 // Accept implements transport.Proofs.
 func (p *Proofs) Accept(stranger id.Node, proof []byte) error {
+	if p.opts.IsOnlyVoter() {
+		return p.acceptForgotten(stranger, proof)
+	}
 	if !p.Wanted() {
 		return errHasLeader
 	}
@@ -145,6 +150,50 @@ func (p *Proofs) Accept(stranger id.Node, proof []byte) error {
 	}
 	p.opts.Members.OnChange()
 	p.opts.Log.Info("accepting a new member until the log confirms it", "node", stranger, "introduced_by", p.opts.Members.Name(signer))
+	return nil
+}
+
+// acceptForgotten is Accept for the only voter, which has admitted every member itself. If it has vouched for a key
+// that it does not know, it has gone back in time, and the stranger may be the only witness.
+func (p *Proofs) acceptForgotten(stranger id.Node, proof []byte) error {
+	s, found := findStatement(p.opts.Cluster, proof, p.opts.Identity.ID(), stranger)
+	if !found {
+		return errNoChain
+	}
+	var last RejoinRecord
+	if _, err := p.opts.Local.ReadNote(RejoinNote, &last); err != nil {
+		return err
+	}
+	if last.Alone { // It may have left the stranger behind on purpose, by recovering from an old copy.
+		return errNoChain
+	}
+	if err := p.opts.Members.introduceForgotten(s); err != nil {
+		return err
+	}
+	p.opts.Members.OnChange()
+	p.opts.Log.Warn("accepting a machine that this one has vouched for and forgotten", "node", stranger)
+	return nil
+}
+
+// introduceForgotten makes the subject of this node's own statement a provisional member, unless the state shows
+// that it has left. That lasts until the node restarts, as it does when it has given way.
+func (m *Members) introduceForgotten(s statement) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	isReplaying := m.machine.AppliedIndex() < m.index // The state may have yet to reach a removal.
+	if isReplaying || s.Recoveries != m.recoveries || m.roomFor(m.self) <= 0 {
+		return errNoChain
+	}
+	v := m.machine.View()
+	defer v.Close()
+	stranger, err := v.NeverKnew(s.Subject)
+	if err != nil {
+		return err
+	}
+	if !stranger {
+		return errNoChain
+	}
+	m.introduced[s.Subject] = introduction{{by: m.self, index: forgottenIndex}}
 	return nil
 }
 

@@ -50,6 +50,8 @@ type StandingsOptions struct {
 	Proposer  *propose.Proposer
 	Addresses *addrbook.Book
 	Log       *slog.Logger
+	// Diverged is rejoin.Detector.Diverged.
+	Diverged func() []id.Node
 	// Changed is called when Split, RemovedBy or Quorum.Following may have changed.
 	Changed func()
 }
@@ -390,12 +392,24 @@ func (s *Standings) Split() *reason.Reason {
 	nodes, recovered := s.otherSide()
 	switch {
 	case len(nodes) == 0:
-		return nil
+		return s.historiesDiffer()
 	case recovered:
 		return &reason.Reason{Code: reason.SplitRecoveredHere, Nodes: s.names(nodes)}
 	}
 	return &reason.Reason{Code: reason.SplitRecoveredThere, Nodes: s.names(nodes)}
 }
+
+// historiesDiffer names the online members whose histories contradict this node's, or returns nil.
+func (s *Standings) historiesDiffer() *reason.Reason {
+	diverged := s.opts.Diverged()
+	if len(diverged) == 0 {
+		return nil
+	}
+	return &reason.Reason{Code: reason.HistoriesDiffer, Nodes: s.names(diverged)}
+}
+
+// Differs reports whether a member is online with a history that contradicts this node's.
+func (s *Standings) Differs(member id.Node) bool { return slices.Contains(s.opts.Diverged(), member) }
 
 // RemovedBy returns the name of the machine that removed this one, or "" if that is not known.
 func (s *Standings) RemovedBy() string {
@@ -417,6 +431,9 @@ func (s *Standings) RemovedBy() string {
 // names. If there are none, it returns a *reason.Error.
 func (s *Standings) Contacts(ctx context.Context) (contacts []join.Member, names []string, err error) {
 	nodes, _ := s.otherSide()
+	if len(nodes) == 0 {
+		nodes = s.opts.Diverged()
+	}
 	if len(nodes) == 0 {
 		return nil, nil, reason.Errorf(reason.NothingToRejoin, "rejoin: this machine does not know of another cluster that it should be part of")
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"encoding/binary"
 	"fmt"
@@ -66,6 +67,23 @@ func decodeProof(cluster id.Cluster, data []byte) ([]statement, error) {
 		}
 	}
 	return proof, nil
+}
+
+// findStatement returns the valid statement of signer about subject in an encoded proof. Unlike decodeProof, it
+// checks at most one signature.
+func findStatement(cluster id.Cluster, proof []byte, signer, subject id.Node) (_ statement, found bool) {
+	parties := slices.Concat(signer[:], subject[:])
+	for encoded := range slices.Chunk(proof, statementSize) {
+		if !bytes.HasPrefix(encoded, parties) {
+			continue
+		}
+		one, err := decodeProof(cluster, encoded)
+		if err != nil {
+			return statement{}, false
+		}
+		return one[0], true
+	}
+	return statement{}, false
 }
 
 // leadingTo returns, for each signer, the statement that starts its shortest chain to subject. The

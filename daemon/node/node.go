@@ -108,6 +108,7 @@ type node struct {
 	backend    *replication.Backend
 	peers      *peers.Peers
 	detector   *rejoin.Detector
+	witnesses  *rejoin.Witnesses
 	uptime     *cluster.UptimeMeter
 	absence    *cluster.Absence
 	raft       *raftnode.Node
@@ -330,7 +331,12 @@ func (n *node) runCluster(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	startAll(ctx, g, n.releaseEngines) // the engines wait for this, so it goes first
 	n.detector.GreetPeers(ctx)
+	// A node that went back in time must not serve a login that it has forgotten to be revoked.
+	if stopping := n.witnesses.Consult(ctx); stopping {
+		return g.Wait()
+	}
 	startAll(ctx, g,
+		n.witnesses.Run,
 		n.proposer.Run,
 		n.mergeRepositories,
 		n.detector.Run,
@@ -353,6 +359,12 @@ func (n *node) runCluster(ctx context.Context) error {
 func (n *node) releaseEngines(ctx context.Context) error {
 	if n.role.awaitHistory(ctx) != nil {
 		return nil // shutting down
+	}
+	restrictor := rejoin.Restrictor{
+		Local: n.local, Machine: n.machine, Proposer: n.proposer, WaitReplayed: n.folders.WaitReplayed, Raise: n.alerts.Raise,
+	}
+	if err := restrictor.Restrict(ctx); err != nil { // first, so that a revoked share never sees this node's files
+		return err
 	}
 	return n.folders.RecreateMissing(ctx, n.proposer)
 }

@@ -54,7 +54,9 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	}
 	proofs := cluster.NewProofs(cluster.ProofsOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Local: n.local, Log: n.log,
-		HasLeader: func() bool { return !n.quorum.Leader().IsZero() }, // the transport runs only once n.quorum is set
+		// The transport runs only once n.raft is set.
+		HasLeader:   func() bool { return !n.raft.Leader().IsZero() },
+		IsOnlyVoter: func() bool { return n.raft.OnlyVoter() == n.self },
 	})
 	identity, err := n.ident.AtLevel(n.cfg.Level)
 	if err != nil {
@@ -165,10 +167,14 @@ func (n *node) wireCluster() error {
 	}
 	// So must the alerts.
 	n.changes = status.NewNotifier()
+	news, err := rejoin.LoadNews(n.local)
+	if err != nil {
+		return err
+	}
 	n.alerts = alerts.Open(alerts.Options{
 		Home: n.home, Self: n.self, Machine: n.machine, Changed: n.changes.Notify, Now: time.Now, Log: n.log,
 		Proposed:  func(f id.Folder, hash id.Digest) bool { return propose.Queued(n.local, f, hash) },
-		HeldUntil: n.checkpoints.KeepsUntil,
+		HeldUntil: n.checkpoints.KeepsUntil, OwnSnapshot: news.Index,
 		KeepsFull: func(f id.Folder) bool { return manager.KeepsFull(n.local, f) },
 	})
 	remote.ObserveSnapshots(n.machine, n.local, n.log)
@@ -176,11 +182,16 @@ func (n *node) wireCluster() error {
 	n.detector, err = rejoin.NewDetector(rejoin.DetectorOptions{
 		Session: session, Members: n.members, Addresses: n.addresses,
 		Machine: n.machine, Local: n.local, Peers: n.peers.Presence, Transport: n.transport,
-		Log: n.log, Fail: n.failed.send,
+		Log: n.log, Fail: n.failed.send, Changed: n.changes.Notify,
 	})
 	if err != nil {
 		return err
 	}
+	n.witnesses = rejoin.NewWitnesses(rejoin.WitnessesOptions{
+		Home: n.home, Detector: n.detector, Members: n.members, Addresses: n.addresses, Machine: n.machine, Local: n.local,
+		Peers: n.peers.Presence, Requests: n.peers.Requests, Level: n.transport.Levels.Present,
+		Log: n.log, Fail: n.failed.send, Fatal: n.fatal,
+	})
 	n.uptime = cluster.NewUptimeMeter(cluster.UptimeOptions{
 		Path: n.home.Path(home.UptimeFile), Peers: n.members.Nodes, Online: n.peers.Presence.Online, Log: n.log,
 		HasQuorum: func() bool { return !n.raft.Leader().IsZero() },
@@ -195,6 +206,9 @@ func (n *node) wireCluster() error {
 		Uptime:  n.memberUptime, Name: n.members.Name, Level: n.transport.Levels.Present,
 	})
 	if err != nil {
+		return err
+	}
+	if err := news.Tell(n.local, n.machine, n.alerts.Raise); err != nil {
 		return err
 	}
 	n.proposer = propose.New(propose.Options{
@@ -226,7 +240,7 @@ func (n *node) wireCluster() error {
 		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Addresses: n.addresses, Log: n.log,
 	}
 	n.follower = cluster.NewLogFollower(cluster.LogFollowerOptions{
-		Members: n.members, Raft: n.raft, Lineage: n.detector, Log: n.log,
+		Members: n.members, Machine: n.machine, Raft: n.raft, Lineage: n.detector, Log: n.log,
 		Peers: n.peers.Presence, Requests: n.peers.Requests,
 	})
 	n.absence = cluster.NewAbsence(cluster.AbsenceOptions{
@@ -235,7 +249,7 @@ func (n *node) wireCluster() error {
 	n.standings, err = cluster.NewStandings(cluster.StandingsOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Admission: n.admission, Members: n.members, Quorum: n.quorum, Machine: n.machine,
 		Local: n.local, Peers: n.peers.Presence, Transport: n.transport, Proposer: n.proposer,
-		Addresses: n.addresses, Log: n.log,
+		Addresses: n.addresses, Log: n.log, Diverged: n.detector.Diverged,
 		Changed: func() { n.changes.Notify() },
 	})
 	return err
@@ -278,6 +292,7 @@ func (n *node) wireStorage() (err error) {
 		Cluster: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers.Presence, Objects: n.peers.Objects, Pauses: n.peers.Pauses,
 		Proposer: n.proposer, Folders: n.folders, Keepers: n.keepers, Changed: n.changes.Notify, Fatal: n.fatal, Log: n.log,
+		Identity: n.ident, GiveWay: n.witnesses.GiveWayToBackup,
 		EraseDelay: n.settings.EraseDelay, Clock: n.clock, Now: n.now,
 	})
 	if err != nil {

@@ -105,9 +105,16 @@ func (c *ClusterReporter) connectivity() api.ClusterStatus {
 	slices.SortFunc(st.Nodes, func(a, b api.ClusterMember) int { return strings.Compare(a.Name, b.Name) })
 	slices.Sort(st.Unreported)
 	index, known := c.leaderIndex()
-	caughtUp := known && c.Raft.AppliedIndex() >= index
+	caughtUp := known && c.Raft.AppliedIndex() >= index && !c.anyPeerAhead()
 	st.Stale = st.HasQuorum && !caughtUp
 	return st
+}
+
+// anyPeerAhead reports whether an online member has applied more of the log than this node.
+func (c *ClusterReporter) anyPeerAhead() bool {
+	return slices.ContainsFunc(c.Members.Nodes(), func(m id.Node) bool {
+		return c.Peers.Online(m) && c.Quorum.AppliedIndex(m) > c.Raft.AppliedIndex()
+	})
 }
 
 // leaderIndex returns the log index that the leader last reported applying. known is false if no

@@ -235,6 +235,8 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	out.Unreported = connectivity.Unreported
 	if upgrade := summary.UpgradeNeeded(connectivity); upgrade != nil {
 		out.Caveat = upgrade
+	} else if connectivity.Split.Is(reason.HistoriesDiffer) {
+		out.Caveat = connectivity.Split
 	} else if _, known := w.cluster.leaderIndex(); !known {
 		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(connectivity)}
 	}
@@ -273,7 +275,9 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 				dropped = append(dropped, name)
 				continue
 			}
-			if h, ok := c.Peers.Last(m); ok && responded[m] {
+			// In another history, the same number means another revision.
+			sameHistory := responded[m] && !c.Standings.Differs(m)
+			if h, ok := c.Peers.Last(m); ok && sameHistory {
 				done, obstacle := peerProgress(name, h, f, rev)
 				if obstacle != nil {
 					st, _ := folderState(h, f)

@@ -396,6 +396,7 @@ const (
 const (
 	StoppedPreparing         Code = "stopped_preparing"          // Detail
 	StoppedRecovering        Code = "stopped_recovering"         // Detail
+	StoppedGivingWay         Code = "stopped_giving_way"         // Detail, Nodes (the witness)
 	StoppedRejoining         Code = "stopped_rejoining"          // Detail
 	StoppedAwaitingAdmission Code = "stopped_awaiting_admission" // Detail, Nodes
 	StoppedUnreachable       Code = "stopped_unreachable"        // Detail, Nodes
@@ -488,6 +489,10 @@ const (
 	FolderSplit         Code = "folder_split"          // Nodes
 )
 
+// HistoriesDiffer is like the reasons for a split, for online members whose histories contradict each other because
+// one of them went back in time. It fails "status --check", and normally ends by itself.
+const HistoriesDiffer Code = "histories_differ" // Nodes
+
 // RemovalUnwanted follows NodeRemoved among the notices about the cluster.
 const RemovalUnwanted Code = "removal_unwanted" // Nodes (as for NodeRemoved)
 
@@ -542,6 +547,16 @@ const (
 	KeeperEnded        Code = "keeper_ended"        // Folder
 	AlertsFolded       Code = "alerts_folded"       // Cause (the newest alert of a kind), Count (those left out)
 	UrgentAlert        Code = "urgent_alert"        // Folder, Cause
+)
+
+// Alerts about what happened when this machine gave up its history for another.
+const (
+	WentBackInTime   Code = "went_back_in_time"  // Detail (the machine or remote that had the forgotten history), Time
+	LogLost          Code = "log_lost"           // Time
+	SavesLeftOut     Code = "saves_left_out"     // Count
+	AccessNarrowed   Code = "access_narrowed"    // Nodes (the names of machines and shares)
+	AccessNotKept    Code = "access_not_kept"    // as AccessNarrowed
+	PurgeNotRepeated Code = "purge_not_repeated" // Folder, Path, Time
 )
 
 // Values of Reason.Since. Folder, Revision and Detail are those of the alert.

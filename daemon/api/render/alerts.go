@@ -109,6 +109,31 @@ var alertMessages = table{
 		hint: "there is nothing to do if you have restored a machine or recovered the cluster; " +
 			"only if that machine or a backup of it was stolen, run `lockstep node rm {detail:plain} --force`",
 	},
+	reason.WentBackInTime: {
+		text: "this machine had gone back in time, and at {time:date} it took the history that it had forgotten from {detail:quoted}",
+		hint: "there is nothing to do if you have restored it from a snapshot or a copy; what was saved on it since then is kept",
+	},
+	reason.LogLost: {
+		text: "at {time:date} this machine found that the end of its history was missing or damaged, and carried on without it",
+		hint: "it takes the rest from your other machines or a backup as soon as it reaches one that has it",
+	},
+	reason.SavesLeftOut: {
+		text: "{count} changes were left out of history, because you had removed their author or their folder before this machine went back in time",
+		one:  "a change was left out of history, because you had removed its author or its folder before this machine went back in time",
+		hint: "to see what was changed, run `lockstep checkpoints`",
+	},
+	reason.AccessNarrowed: {
+		text: "when two histories met, the access of {nodes} was ended or lowered as you had chosen in one of them",
+		hint: "there is nothing to do unless you want to give that access again",
+	},
+	reason.AccessNotKept: {
+		text: "the access that {nodes} got while this machine was back in time could not be kept",
+		hint: "add or share again what you still want",
+	},
+	reason.PurgeNotRepeated: {
+		text: "you had purged {path} from {folder} at {time:date}, but the history that this machine has taken may still have it",
+		hint: "to erase it, purge it again",
+	},
 	reason.FolderShared: {
 		text: "{author} shared the folder {folder} with {detail:quoted} {when}",
 		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",

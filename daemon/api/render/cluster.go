@@ -20,6 +20,10 @@ var clusterMessages = table{
 		hint: "run `lockstep rejoin` on {nodes:all}, or `lockstep node rm NAME --force` here if it was stolen; " +
 			"to continue with its history instead, run `lockstep rejoin` here",
 	},
+	reason.HistoriesDiffer: {
+		text: "this machine and {nodes} have different histories, as happens when one of them is restored from an old copy",
+		hint: "they normally merge them within a minute; if they do not, run `lockstep rejoin` on the machine that was restored",
+	},
 	reason.FolderSplit: {text: "not syncing with {nodes}, because the cluster has split"},
 
 	reason.NodesOffline: {
@@ -208,6 +212,7 @@ var clusterMessages = table{
 
 	reason.StoppedPreparing:         {text: "this machine stopped: {detail:plain}. It is preparing to repair its state"},
 	reason.StoppedRecovering:        {text: "this machine stopped: {detail:plain}. It is recovering the cluster from its own data"},
+	reason.StoppedGivingWay:         {text: "this machine stopped: {detail:plain}. It is taking the newer history of {nodes}. Your files and changes are safe"},
 	reason.StoppedRejoining:         {text: "this machine stopped: {detail:plain}. It is rejoining the cluster. Your files and queued changes are safe"},
 	reason.StoppedAwaitingAdmission: {text: "this machine stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
 	reason.StoppedUnreachable: {text: "this machine stopped: {detail:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +

@@ -121,7 +121,7 @@ func HeadUnknown(c api.ClusterStatus) *reason.Reason {
 	switch {
 	case c.Superseded != "":
 		return Superseded(c.Superseded)
-	case c.Split.Is(reason.SplitRecoveredHere):
+	case c.Split.Is(reason.SplitRecoveredHere), c.Split.Is(reason.HistoriesDiffer):
 		return c.Split
 	case !c.HasQuorum || c.Removed:
 		return &reason.Reason{Code: reason.HeadUnknown, Cause: QuorumCause(c)}

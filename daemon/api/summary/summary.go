@@ -103,6 +103,8 @@ func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reaso
 		out.add(reason.Reason{Code: reason.FolderSuperseded})
 	case c.Split.Is(reason.SplitRecoveredHere):
 		out.add(reason.Reason{Code: reason.FolderSplit, Nodes: c.Split.Nodes})
+	case c.Split.Is(reason.HistoriesDiffer):
+		out.add(*c.Split)
 	case upgrade != nil && f.State == api.StateOffline && !c.Removed:
 		out.add(*upgrade)
 		out.addCount(reason.Uncommitted, f.Name, changes)

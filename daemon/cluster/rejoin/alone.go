@@ -73,7 +73,9 @@ func (n *stoppedNode) recoverStores(c *cluster.FatalError) (err error) {
 	if err := db.SetNote(peerRunsNote, nil, false); err != nil {
 		return err
 	}
-	record := cluster.RejoinRecord{At: time.Now(), Why: c.Reason, Alone: true, Fork: machine.AppliedIndex()}
+	record := cluster.RejoinRecord{
+		At: time.Now(), Why: c.Reason, Alone: true, Fork: machine.AppliedIndex(), RemovedOthers: c.RemoveOthers,
+	}
 	if err := cluster.SaveRejoinRecord(db, record); err != nil {
 		return err
 	}

@@ -46,28 +46,29 @@ type DetectorOptions struct {
 	Log       *slog.Logger
 	// Fail stops the node with an error.
 	Fail func(error)
+	// Changed is called when Diverged may have changed. It must not block.
+	Changed func()
 }
 
 // Detector detects stale or diverged Raft state. Members remember how far each other's logs
 // have advanced, so they recognize a node whose home directory was restored from an old copy
 // and exclude it from Raft. It is safe for concurrent use.
 type Detector struct {
-	opts      DetectorOptions
-	started   chan struct{} // closed by Start, which sets the next three fields
-	raft      *raftnode.Node
-	quorum    *cluster.Quorum
-	startMark raftnode.Mark
+	opts    DetectorOptions
+	started chan struct{} // closed by Start, which sets the next two fields
+	raft    *raftnode.Node
+	quorum  *cluster.Quorum
+	// witnessed has an element once a peer has turned out to have history that this node forgot.
+	witnessed chan struct{}
 
 	mu    sync.Mutex // guards the fields below
 	seen  map[id.Node][]peerRun
 	dirty chan struct{} // has an element while seen has unsaved changes
-	// accepted holds the members that have checked and accepted this run. forked holds those
-	// whose log has diverged.
+	// accepted holds the members that have checked and accepted this run.
 	accepted     map[id.Node]bool
-	forked       map[id.Node]bool
-	matching     map[peerFolder]id.Digest // peers' heads already known to match
-	changed      chan struct{}            // closed and replaced when accepted grows
-	supersededAt time.Time                // when a peer first reported this session as superseded
+	findings     map[id.Node]finding // from each member's latest heartbeat
+	changed      chan struct{}       // closed and replaced when a member may have become allowed
+	supersededAt time.Time           // when a peer first reported this session as superseded
 }
 
 // peerRun describes one run of a member. Before is the furthest log position of its earlier
@@ -84,7 +85,8 @@ type peerRun struct {
 func NewDetector(opts DetectorOptions) (*Detector, error) {
 	d := &Detector{
 		opts: opts, started: make(chan struct{}), seen: make(map[id.Node][]peerRun), dirty: make(chan struct{}, 1),
-		accepted: make(map[id.Node]bool), forked: make(map[id.Node]bool), matching: make(map[peerFolder]id.Digest), changed: make(chan struct{}),
+		accepted: make(map[id.Node]bool), findings: make(map[id.Node]finding), changed: make(chan struct{}),
+		witnessed: make(chan struct{}, 1),
 	}
 	var seen map[id.Node][]peerRun
 	if _, err := d.opts.Local.ReadNote(peerRunsNote, &seen); err != nil {
@@ -99,7 +101,6 @@ func NewDetector(opts DetectorOptions) (*Detector, error) {
 func (d *Detector) Start(r *raftnode.Node, q *cluster.Quorum) {
 	d.quorum = q
 	d.raft = r
-	d.startMark = r.LogEnd()
 	close(d.started)
 }
 
@@ -144,7 +145,10 @@ func (d *Detector) Position() *peers.Lineage {
 	default:
 		return nil
 	}
-	return &peers.Lineage{Session: d.opts.Session, StartMark: d.startMark, Mark: d.raft.Mark(), Entry: d.raft.Committed()}
+	return &peers.Lineage{
+		Session: d.opts.Session, StartMark: d.raft.StartMark(), Mark: d.raft.Mark(), Entry: d.raft.Committed(),
+		OnlyVoter: d.raft.OnlyVoter(),
+	}
 }
 
 // Report returns a copy of a result of Position, with this node's verdict on the recipient's latest run.
@@ -156,12 +160,26 @@ func (d *Detector) Report(to id.Node, position *peers.Lineage) *peers.Lineage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if all := d.seen[to]; len(all) > 0 {
-		r := all[len(all)-1]
-		out.Of = r.Session
-		out.Old = r.Old
+		d.addVerdict(out, to, all[len(all)-1])
 	}
-	out.Forked = d.forked[to]
 	return out
+}
+
+// addVerdict tells a member what this node thinks of one of its runs. The caller must hold d.mu.
+func (d *Detector) addVerdict(out *peers.Lineage, to id.Node, run peerRun) {
+	f, compared := d.findings[to]
+	isOnlyVoter := out.OnlyVoter == d.opts.Members.Self()
+	// A member that has no verdict waits. With one, it might give up history that the only voter has forgotten.
+	mayBeWitness := !compared && isOnlyVoter
+	if mayBeWitness || f.relation == forgotten {
+		out.Of = id.Session{}
+		out.Old = false
+		out.Forked = false
+		return
+	}
+	out.Of = run.Session
+	out.Old = run.Old
+	out.Forked = f.relation == forked && f.session == run.Session
 }
 
 // Reply is like Report, but the verdict is about the run that sent h.
@@ -172,8 +190,7 @@ func (d *Detector) Reply(to id.Node, position, h *peers.Lineage) *peers.Lineage 
 	}
 	d.mu.Lock()
 	if r := d.findRun(to, h.Session); r != nil {
-		out.Of = r.Session
-		out.Old = r.Old
+		d.addVerdict(out, to, *r)
 	}
 	d.mu.Unlock()
 	v := d.opts.Machine.View()
@@ -184,7 +201,8 @@ func (d *Detector) Reply(to id.Node, position, h *peers.Lineage) *peers.Lineage 
 }
 
 // Observe processes a heartbeat. It stops the node if the heartbeat shows that this node is
-// stale, has diverged or has been superseded.
+// stale, has diverged or has been superseded. If this node is the only voter and has forgotten
+// history that the peer has, Witnesses acts on that instead.
 func (d *Detector) Observe(from id.Node, beat peers.Heartbeat) {
 	h := beat.Lineage
 	select {
@@ -193,24 +211,33 @@ func (d *Detector) Observe(from id.Node, beat peers.Heartbeat) {
 		return
 	}
 	if h == nil { // the peer predates this check
+		d.record(from, finding{relation: compatible, at: time.Now()})
 		d.markAccepted(from)
 		return
 	}
-	forked := h.Forked || d.raft.Forked(h.Entry) || d.historyDiverged(from, beat.Folders)
+	facts := d.gather(from, beat)
+	found := finding{relation: facts.relation(), session: h.Session, at: time.Now()}
 	d.mu.Lock()
-	old := d.recordRun(from, h).Old
-	d.forked[from] = forked
+	run := d.recordRun(from, h)
+	if stale := facts.isStale(run.Old); stale != run.Old {
+		run.Old = stale
+		d.markDirty()
+	}
+	old := run.Old
 	d.mu.Unlock()
+	d.record(from, found)
 	switch {
+	case found.relation == forgotten:
+		signal(d.witnessed)
 	case old || h.Of != d.opts.Session:
 	case h.Ended:
 		if d.graceExpired() {
 			d.opts.Fail(propose.ErrFenced)
 		}
 	case h.Old:
-		d.opts.Fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: "its home directory was restored from an old copy"})
-	case forked:
-		if d.outvoted() {
+		d.opts.Fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: reasonOldCopy})
+	case found.relation == forked:
+		if facts.mayGiveWay() && d.outvoted() {
 			d.opts.Fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: "its history diverged from that of most voters"})
 		}
 	default:
@@ -218,37 +245,62 @@ func (d *Detector) Observe(from id.Node, beat peers.Heartbeat) {
 	}
 }
 
-// historyDiverged reports whether a peer's head of any folder differs from this node's commit
-// at the same revision.
-func (d *Detector) historyDiverged(from id.Node, folders []peers.FolderState) bool {
-	v := d.opts.Machine.View()
-	defer v.Close()
-	for _, f := range folders {
-		key := peerFolder{from, f.Folder}
-		d.mu.Lock()
-		same := d.matching[key] == f.Hash
-		d.mu.Unlock()
-		if same || f.Revision == 0 {
-			continue
-		}
-		c, ok, err := v.In(f.Folder).Commit(f.Revision)
-		if err != nil || !ok {
-			continue // this node does not have the revision
-		}
-		if c.Hash != f.Hash {
-			d.opts.Log.Error("folder history differs from a peer's", "node", from, "folder", f.Folder, "revision", uint64(f.Revision), "peer_hash", f.Hash, "local_hash", c.Hash)
-			return true
-		}
-		d.mu.Lock()
-		d.matching[key] = f.Hash
-		d.mu.Unlock()
-	}
-	return false
+const reasonOldCopy = "its home directory was restored from an old copy"
+
+// finding is the result of comparing this node's history with that of one run of a member.
+type finding struct {
+	relation relation
+	session  id.Session
+	at       time.Time
 }
 
-type peerFolder struct {
-	node   id.Node
-	folder id.Folder
+// record replaces the finding about a member.
+func (d *Detector) record(node id.Node, f finding) {
+	d.mu.Lock()
+	previous, compared := d.findings[node]
+	d.findings[node] = f
+	wasCurrent := compared && d.isCurrent(node, previous)
+	if previous.relation != f.relation || !wasCurrent {
+		d.notify()
+	}
+	d.mu.Unlock()
+	if previous.relation == f.relation {
+		return
+	}
+	if f.relation != compatible {
+		d.opts.Log.Error("history differs from a peer's", "node", d.opts.Members.Name(node), "forgotten_here", f.relation == forgotten)
+	}
+	d.opts.Changed()
+}
+
+// isCurrent reports whether f was made since the member last connected.
+func (d *Detector) isCurrent(node id.Node, f finding) bool {
+	return !f.at.Before(d.opts.Transport.Link(node).Since)
+}
+
+// notify wakes those that wait for a member to be allowed. The caller must hold d.mu.
+func (d *Detector) notify() {
+	close(d.changed)
+	d.changed = make(chan struct{})
+}
+
+// Diverged returns the online members whose history is not one with this node's. That ends when one side has
+// given way, which it normally does by itself within seconds.
+func (d *Detector) Diverged() []id.Node {
+	return d.online(func(r relation) bool { return r != compatible })
+}
+
+// online returns the online members whose relation matches.
+func (d *Detector) online(match func(relation) bool) []id.Node {
+	var nodes []id.Node
+	d.mu.Lock()
+	for node, f := range d.findings {
+		if match(f.relation) {
+			nodes = append(nodes, node)
+		}
+	}
+	d.mu.Unlock()
+	return slices.DeleteFunc(nodes, func(n id.Node) bool { return !d.opts.Peers.Online(n) })
 }
 
 // outvoted reports whether this node's log has diverged from a majority of the voters.
@@ -258,7 +310,7 @@ func (d *Detector) outvoted() bool {
 	defer d.mu.Unlock()
 	others := 0
 	for _, v := range voters {
-		if d.forked[v] {
+		if d.findings[v].relation == forked {
 			others++
 		}
 	}
@@ -270,19 +322,33 @@ func (d *Detector) markAccepted(node id.Node) {
 	defer d.mu.Unlock()
 	if !d.accepted[node] {
 		d.accepted[node] = true
-		close(d.changed)
-		d.changed = make(chan struct{})
+		d.notify()
 	}
 }
 
 // allowed reports whether Raft may talk to a member: it has accepted this run, and is neither
 // stale nor diverged. The channel is closed when the answer may have changed.
 func (d *Detector) allowed(node id.Node) (bool, <-chan struct{}) {
+	isOnlyVoter := d.onlyVoter()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	all := d.seen[node]
 	old := len(all) > 0 && all[len(all)-1].Old
-	return d.accepted[node] && !old && !d.forked[node], d.changed
+	f := d.findings[node]
+	// A virtual machine that is restored with its memory remembers checks that were made before it went back.
+	if isOnlyVoter && !d.isCurrent(node, f) {
+		return false, d.changed
+	}
+	return d.accepted[node] && !old && f.relation == compatible, d.changed
+}
+
+// CheckProposer returns an error if a member's proposals must wait, because this node is the only voter and may have
+// forgotten that member's session. The member would take the refusal for a sign that it is a copy.
+func (d *Detector) CheckProposer(ctx context.Context, node id.Node) error {
+	if !d.onlyVoter() {
+		return nil
+	}
+	return d.Check(ctx, node)
 }
 
 // GreetPeers exchanges heartbeats with all reachable members if this node is the only voter.
@@ -294,8 +360,12 @@ func (d *Detector) GreetPeers(ctx context.Context) {
 }
 
 func (d *Detector) onlyVoter() bool {
-	voters := d.quorum.Voters()
-	return len(voters) == 1 && voters[0] == d.opts.Members.Self()
+	select {
+	case <-d.started:
+		return d.raft.OnlyVoter() == d.opts.Members.Self()
+	default:
+		return false
+	}
 }
 
 // greetAll exchanges heartbeats with the members that answer within greetTimeout.
@@ -310,9 +380,12 @@ func (d *Detector) greetAll(ctx context.Context) {
 }
 
 // markDirty has Run save the remembered runs.
-func (d *Detector) markDirty() {
+func (d *Detector) markDirty() { signal(d.dirty) }
+
+// signal fills a channel of capacity 1.
+func signal(c chan<- struct{}) {
 	select {
-	case d.dirty <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

@@ -54,6 +54,7 @@ type clusterState struct {
 	invites     []meta.Invite
 	former      map[id.Node]bool
 	recoveries  uint64
+	servers     []id.Node
 }
 
 // read fills in everything but nodes and savedTo, which come from the local store.
@@ -76,6 +77,9 @@ func (s *clusterState) read(m *meta.Machine) error {
 		return err
 	}
 	s.recoveries = info.Recoveries
+	if s.servers, err = serversOf(v); err != nil {
+		return err
+	}
 	s.former, err = v.Members().Former()
 	return err
 }
@@ -246,11 +250,8 @@ func (j *Joiner) pendingKeyIsMember(ctx context.Context, token join.Token) bool 
 
 // rejoinThrough starts or continues a rejoin that asks only the given members.
 func (j *Joiner) rejoinThrough(contacts []join.Member, why string) (none api.JoinResult, _ error) {
-	next, err := Begin(j.home, why)
+	next, err := beginThrough(j.home, contacts, why)
 	if err != nil {
-		return none, err
-	}
-	if err := home.WriteJSON(contactsFile(j.home), contacts); err != nil {
 		return none, err
 	}
 	j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it is rejoining"})

@@ -10,7 +10,12 @@ import (
 )
 
 // noteOrigins calls recovery.NoteOrigins with the history that the node is about to leave.
-func (n *stoppedNode) noteOrigins(db *local.DB) (err error) {
+func (n *stoppedNode) noteOrigins(db *local.DB) error {
+	return n.withMachine(func(m *meta.Machine, _ *store.Store) error { return recovery.NoteOrigins(db, m) })
+}
+
+// withMachine opens the metadata store for the duration of use.
+func (n *stoppedNode) withMachine(use func(*meta.Machine, *store.Store) error) (err error) {
 	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
 		return err
@@ -20,5 +25,5 @@ func (n *stoppedNode) noteOrigins(db *local.DB) (err error) {
 	if err != nil {
 		return err
 	}
-	return recovery.NoteOrigins(db, machine)
+	return use(machine, st)
 }

@@ -56,6 +56,15 @@ func Begin(h home.Dir, reason string) (*transport.Identity, error) {
 	return ident, atomicfile.SyncDir(string(h))
 }
 
+// beginThrough is like Begin for a rejoin that asks only the given members.
+func beginThrough(h home.Dir, contacts []join.Member, reason string) (*transport.Identity, error) {
+	next, err := Begin(h, reason)
+	if err != nil {
+		return nil, err
+	}
+	return next, home.WriteJSON(contactsFile(h), contacts)
+}
+
 // withNewKey calls admit with the pending key, and returns the key that is pending afterwards. The cluster refuses
 // a key that it has admitted in an interrupted attempt and has removed since. admit is then called with another.
 func withNewKey(h home.Dir, pending *transport.Identity, admit func(*transport.Identity) error) (*transport.Identity, error) {

@@ -185,17 +185,8 @@ func (n *stoppedNode) load() (err error) {
 }
 
 // readMetadata fills in n.clusterState from the metadata store.
-func (n *stoppedNode) readMetadata() (err error) {
-	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, st.Close()) }()
-	machine, err := meta.NewMachine(st, n.log)
-	if err != nil {
-		return err
-	}
-	return n.read(machine)
+func (n *stoppedNode) readMetadata() error {
+	return n.withMachine(func(m *meta.Machine, _ *store.Store) error { return n.read(m) })
 }
 
 // run applies a remedy, switching to another if the user requests one.
@@ -219,7 +210,12 @@ func (n *stoppedNode) run(ctx context.Context, c *cluster.FatalError) error {
 func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 	switch c.Remedy {
 	case cluster.Rejoin:
+		if cluster.IsLogLost(c.Err) && n.canResume() {
+			return n.resumeWithOwnState(ctx, c)
+		}
 		return n.rejoin(ctx, c)
+	case cluster.GiveWay:
+		return n.giveWay(c)
 	case cluster.Restart:
 		return nil
 	case cluster.Recover:

@@ -247,6 +247,9 @@ func (n *stoppedNode) adoptLocal(r join.Response, detail string) (err error) {
 	if err := n.noteOrigins(db); err != nil {
 		n.log.Warn("cannot read the old history, so files that are far behind may become conflict copies", "error", err)
 	}
+	if err := n.noteRestrictions(db, r.From.ID); err != nil {
+		n.log.Warn("cannot read the old history, so check that its revocations and removals still hold", "error", err)
+	}
 	if err := db.NewHistory(r.Index); err != nil {
 		return err
 	}

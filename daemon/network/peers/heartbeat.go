@@ -94,6 +94,9 @@ type Lineage struct {
 	Mark      raftnode.Mark `json:"mark"`
 	// Entry is a committed entry of the sender's log.
 	Entry raftlog.Entry `json:"entry"`
+	// OnlyVoter is the only voter in the sender's log, or zero if there are several. Programs that do not
+	// support level.Witness leave it out.
+	OnlyVoter id.Node `json:"only_voter,omitzero"`
 	// Of is the receiver's session as known to the sender, or zero. The flags describe that
 	// session. Old means that it started with less state than an earlier session had, Ended
 	// that a later session has started, and Forked that its log differs from the sender's.

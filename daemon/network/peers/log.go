@@ -13,24 +13,37 @@ import (
 )
 
 const (
-	logPath = "/v1/log"
+	logPath   = "/v1/log"
+	statePath = "/v1/state"
 	// logTimeout limits each wait for data. A peer verifies a whole snapshot before it sends any.
 	logTimeout = 2 * time.Minute
 )
 
-// LogServer is an optional interface of a Backend that serves Requests.FetchLog.
+// LogServer is an optional interface of a Backend that serves Requests.FetchLog and Requests.FetchState.
 type LogServer interface {
 	// ServeLog answers a member's request with raftnode.Node.ServeLog, or refuses it.
 	ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error
+	// ServeState writes all rows of the replicated state with store.WriteRows, or refuses to.
+	ServeState(from id.Node, w io.Writer) error
 }
 
 // FetchLog passes the request of a catchup.Source to a peer. It returns ErrStatus if the peer refuses.
 // The caller must close the response.
 func (q *Requests) FetchLog(ctx context.Context, node id.Node, request []byte) (io.ReadCloser, error) {
+	return q.fetchStream(ctx, node, logPath, request)
+}
+
+// FetchState is like FetchLog for a peer's whole replicated state, even if its log has diverged from this node's.
+// It needs level.Witness.
+func (q *Requests) FetchState(ctx context.Context, node id.Node) (io.ReadCloser, error) {
+	return q.fetchStream(ctx, node, statePath, nil)
+}
+
+func (q *Requests) fetchStream(ctx context.Context, node id.Node, path string, request []byte) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	watchdog := time.AfterFunc(logTimeout, func() { cancel(errStalled) })
 	defer watchdog.Stop()
-	resp, err := post(ctx, q.client, node, logPath, bytes.NewReader(request))
+	resp, err := post(ctx, q.client, node, path, bytes.NewReader(request))
 	if err != nil {
 		defer cancel(nil)
 		return nil, fmt.Errorf("ask machine %s for its log: %w", node.Short(), cause(ctx, err))
@@ -73,13 +86,24 @@ func (q *Requests) serveLog(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
+	q.serveStream(w, r, func(server LogServer, out io.Writer) error {
+		return server.ServeLog(r.Context(), caller(r), request, out)
+	})
+}
+
+func (q *Requests) serveState(w http.ResponseWriter, r *http.Request) {
+	q.serveStream(w, r, func(server LogServer, out io.Writer) error { return server.ServeState(caller(r), out) })
+}
+
+// serveStream answers a request with what serve writes.
+func (q *Requests) serveStream(w http.ResponseWriter, r *http.Request, serve func(LogServer, io.Writer) error) {
 	server, ok := q.backend.(LogServer)
 	if !ok {
 		http.NotFound(w, r)
 		return
 	}
 	out := &logWriter{w: w, isMember: func() bool { return q.transport.IsMember(caller(r)) }}
-	err := server.ServeLog(r.Context(), caller(r), request, out)
+	err := serve(server, out)
 	if err == nil {
 		return
 	}

@@ -59,6 +59,7 @@ func routes(presence *Presence, objects *Objects, requests *Requests) http.Handl
 	mux.HandleFunc("POST "+heartbeatPath, presence.serveHeartbeat)
 	mux.HandleFunc("POST "+deltaPath, presence.serveHeartbeat)
 	mux.HandleFunc("POST "+logPath, requests.serveLog)
+	mux.HandleFunc("POST "+statePath, requests.serveState)
 	mux.HandleFunc("POST "+hasPath, requests.serveHas)
 	mux.HandleFunc("POST "+readsPath, requests.serveReads)
 	mux.HandleFunc("POST "+catchUpPath, requests.serveCatchUp)

@@ -26,6 +26,8 @@ const (
 	DomainReplacement Domain = "lockstep 2026 node replacement v2"
 	// DomainStatement says that a key was a member at a position in the log.
 	DomainStatement Domain = "lockstep 2026 membership statement v2"
+	// DomainBackup says that the signer has written a snapshot of the metadata to a remote.
+	DomainBackup Domain = "lockstep 2027 backup snapshot v1"
 	// DomainBeacon says where the signer listens.
 	DomainBeacon Domain = "lockstep 2026 discovery beacon v2"
 )

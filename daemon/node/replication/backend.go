@@ -60,6 +60,7 @@ type Backend struct {
 var (
 	_ peers.Backend    = (*Backend)(nil)
 	_ peers.SaveSource = (*Backend)(nil)
+	_ peers.LogServer  = (*Backend)(nil)
 	_ peers.Holder     = (*Backend)(nil)
 )
 
@@ -87,6 +88,9 @@ func (b *Backend) Propose(
 ) (meta.Outcome, id.Node, error) {
 	if env.Node != from {
 		return meta.Outcome{}, id.Node{}, fmt.Errorf("proposal by %s was sent by %s", env.Node.Short(), from.Short())
+	}
+	if err := b.Detector.CheckProposer(ctx, from); err != nil {
+		return meta.Outcome{}, id.Node{}, err
 	}
 	out, err := b.Raft.Propose(ctx, env, body)
 	var notLeader *raftnode.NotLeaderError
@@ -141,6 +145,9 @@ func (b *Backend) Tailor(to id.Node, state peers.Heartbeat) peers.Heartbeat {
 func (b *Backend) ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error {
 	return b.Follower.ServeLog(ctx, from, request, w)
 }
+
+// ServeState implements peers.LogServer.
+func (b *Backend) ServeState(from id.Node, w io.Writer) error { return b.Follower.ServeState(from, w) }
 
 // Saves implements peers.SaveSource.
 func (b *Backend) Saves(to id.Node, r peers.SavesRequest) (peers.SaveBatch, error) {

@@ -40,6 +40,8 @@ type Options struct {
 	KeepsFull func(id.Folder) bool
 	// HeldUntil returns when the last checkpoint with a folder's history expires, or zero.
 	HeldUntil func(id.Folder) time.Time
+	// OwnSnapshot is the log index of a snapshot that this node has made by merging its history into another, or 0.
+	OwnSnapshot uint64
 	// Changed is called when the list has changed. It must not block.
 	Changed func()
 	Now     func() time.Time
@@ -184,6 +186,15 @@ func (s *Service) List() []api.Alert {
 	return out
 }
 
+// Raise adds alerts for what this node has done by itself.
+func (s *Service) Raise(causes ...*reason.Reason) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, cause := range causes {
+		s.add(alert{Cause: *cause})
+	}
+}
+
 // Dismiss handles api.OpDismiss. It dismisses nothing if one of the IDs is unknown.
 func (s *Service) Dismiss(_ context.Context, r api.DismissRequest) (api.DismissResult, error) {
 	s.mu.Lock()
@@ -293,6 +304,7 @@ func (s *Service) observeSnapshot(v *meta.View) error {
 	if before.isEmpty() {
 		s.warn(s.recall(&before, v))
 	}
+	before.merged = applied == s.opts.OwnSnapshot
 	found, err := before.losses(v, s.opts.Now(), s.mustKeep)
 
 	s.mu.Lock()

@@ -23,6 +23,8 @@ type inventory struct {
 	relay command.Relay
 	// shares has the hexadecimal IDs of all shares. It is nil in an inventory that was never taken.
 	shares map[string]bool
+	// merged is true if this node has itself put its revisions into the snapshot, under new numbers.
+	merged bool
 }
 
 // isEmpty reports whether the inventory was taken of a state without members, as after a rejoin.
@@ -117,7 +119,7 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 	names, namesErr := v.NodeNames()
 	failures := []error{namesErr}
 	for _, f := range before.folders {
-		causes, err := f.losses(v, names, now, mustKeep)
+		causes, err := f.losses(v, names, now, before.merged, mustKeep)
 		if err != nil { // The folder was readable before.
 			failures = append(failures, err)
 			causes = []*reason.Reason{reason.New(reason.HistoryReplaced)}
@@ -166,7 +168,9 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 }
 
 // losses is like inventory.losses for one folder. Some of the results may be nil.
-func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now time.Time, mustKeep func(id.Folder, id.Node) bool) ([]*reason.Reason, error) {
+func (before folderInventory) losses(
+	v *meta.View, names map[id.Node]string, now time.Time, merged bool, mustKeep func(id.Folder, id.Node) bool,
+) ([]*reason.Reason, error) {
 	f, exists, err := v.Folder(before.record.ID)
 	if err != nil {
 		return nil, err
@@ -178,7 +182,8 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 	if err != nil {
 		return nil, err
 	}
-	if !exists || formerHead.Hash != before.head.Hash {
+	keepsRevisions := formerHead.Hash == before.head.Hash || merged
+	if !exists || !keepsRevisions {
 		return []*reason.Reason{reason.New(reason.HistoryReplaced)}, nil
 	}
 	after, err := takeFolderInventory(v, f)
@@ -216,11 +221,12 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 	}
 	folder := v.In(f.ID)
 	for _, tag := range before.tags {
-		current, _, err := folder.Tag(tag.Name)
+		current, tagged, err := folder.Tag(tag.Name)
 		if err != nil {
 			return nil, err
 		}
-		if current.Revision != tag.Revision {
+		renumbered := merged && tagged && current.Time.Equal(tag.Time)
+		if current.Revision != tag.Revision && !renumbered {
 			out = append(out, tagDeleted(tag))
 		}
 	}

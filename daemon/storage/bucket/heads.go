@@ -19,15 +19,17 @@ type Head struct {
 // Heads identifies the history in a snapshot.
 type Heads map[id.Folder]Head
 
-// Check returns ErrAhead unless the history in v is the same as h or continues it.
+// Check returns ErrAhead unless the history in v is the same as h, continues it or has absorbed it.
 func (h Heads) Check(v *meta.View) error {
 	for folder, head := range h {
 		f, found, folderErr := v.Folder(folder)
 		c, _, err := v.In(folder).Commit(head.Revision)
-		if err := errors.Join(folderErr, err); err != nil {
+		absorbed, absorbedErr := v.IsAbandoned(head.Hash)
+		if err := errors.Join(folderErr, err, absorbedErr); err != nil {
 			return err
 		}
-		if !found || f.Purges < head.Purges || c.Hash != head.Hash {
+		hasHead := c.Hash == head.Hash || absorbed
+		if !found || f.Purges < head.Purges || !hasHead {
 			return ErrAhead
 		}
 	}

@@ -37,6 +37,8 @@ type Options struct {
 	// CheckHeads, if set, receives the heads in the newest snapshot. Its error stops Open, Claim,
 	// Snapshot and Collect, so that an outdated writer cannot replace newer history.
 	CheckHeads func(context.Context, Heads) error
+	// Sign, if set, returns the Signature for a new snapshot with the given Digest.
+	Sign func(id.Digest) []byte
 	// Dir is reserved for the local index, which is rebuilt if it is absent or corrupt.
 	Dir string
 	// Local, if set, is where Walk and Collect look for manifest nodes first.
@@ -58,6 +60,7 @@ type Repository struct {
 	client *client
 	index  *index
 	local  *chunks.Store
+	sign   func(id.Digest) []byte // may be nil
 	owner  Owner
 	now    func() time.Time
 	cancel context.CancelFunc
@@ -86,7 +89,7 @@ func open(ctx context.Context, o Options) (*Repository, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Repository{client: c, local: o.Local, now: o.Now, writing: semaphore.NewWeighted(1)}
+	r := &Repository{client: c, local: o.Local, sign: o.Sign, now: o.Now, writing: semaphore.NewWeighted(1)}
 	if r.now == nil {
 		r.now = time.Now
 	}

@@ -32,6 +32,17 @@ type Snapshot struct {
 	Info
 	Created time.Time   `json:"created"`
 	Chunks  []id.Digest `json:"chunks"` // the encoded rows
+	// Signature is the result of Options.Sign for Digest, or empty.
+	Signature []byte `json:"signature,omitempty"`
+}
+
+// Digest identifies the rows of s.
+func (s Snapshot) Digest() id.Digest {
+	var all []byte
+	for _, chunk := range s.Chunks {
+		all = append(all, chunk[:]...)
+	}
+	return id.Sum(all)
 }
 
 // Metadata is a consistent view of the metadata store, such as a *meta.View.
@@ -45,6 +56,9 @@ func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error 
 		s := Snapshot{Info: info, Created: r.now().UTC()}
 		if s.Chunks, err = r.putRows(ctx, v.Rows()); err != nil {
 			return err
+		}
+		if r.sign != nil {
+			s.Signature = r.sign(s.Digest())
 		}
 		if err := r.uploader.flush(ctx); err != nil {
 			return err

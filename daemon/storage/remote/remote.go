@@ -87,6 +87,8 @@ type remote struct {
 	// tried is closed once the first attempt to open the bucket has ended or has taken openWait.
 	tried    chan struct{}
 	setTried func()
+	// refusedAt is when the bucket was last found not to be a witness. Only run uses it.
+	refusedAt time.Time
 
 	mu       sync.Mutex
 	session  *session // nil while the bucket is not open
@@ -215,8 +217,11 @@ func (r *remote) run(ctx context.Context) {
 		case errors.Is(err, backend.ErrUnplugged): // It still holds what its watermarks say.
 			_ = ctxutil.Sleep(ctx, diskInterval)
 			continue
-		case isGone(err), errors.Is(err, bucket.ErrAhead):
+		case isGone(err):
 			_ = r.void(ctx, "gone")
+		case errors.Is(err, bucket.ErrAhead):
+			_ = r.void(ctx, "gone")
+			r.testify(ctx)
 		case errors.Is(err, bucket.ErrNotOwner):
 			if err := r.service.change(ctx, command.KeeperDrop, command.Keeper{}, r.owns); err == nil {
 				return

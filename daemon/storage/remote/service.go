@@ -25,9 +25,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
@@ -55,6 +57,9 @@ type Options struct {
 	Proposer *propose.Proposer
 	Folders  *manager.Registry
 	Keepers  *keeper.Service
+	// Identity signs the snapshots, and GiveWay is rejoin.Witnesses.GiveWayToBackup.
+	Identity *transport.Identity
+	GiveWay  func(remote string, load func(*kv.DB) error) error
 	// EraseDelay is how long a bucket keeps a snapshot that has been replaced.
 	EraseDelay time.Duration
 	// Clock says when snapshots have expired. Now dates them, so no other member may influence it.
@@ -189,6 +194,7 @@ func (s *Service) bucketOptions(c Config) bucket.Options {
 	o := c.Access()
 	o.Dir = filepath.Join(s.opts.Home.Path(home.RemotesDir), c.ID.String())
 	o.CheckHeads = s.checkHeads
+	o.Sign = s.signSnapshot
 	o.Local = s.opts.Chunks
 	o.Throttle = s.opts.Objects.WaitUpload
 	o.Now = s.opts.Now

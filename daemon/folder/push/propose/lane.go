@@ -358,6 +358,7 @@ func (l *Lane) send(ctx context.Context, it flight) error {
 	}
 	env := l.proposer.envelope(l.folder, it.Sequence)
 	pauses := retry.Doubling(minBackoff, maxBackoff)
+	var gapSince time.Time // zero unless the last attempt met a gap
 	for {
 		if l.isStartingOver() {
 			return errStartingOver
@@ -391,6 +392,14 @@ func (l *Lane) send(ctx context.Context, it flight) error {
 		l.proposer.log.Debug("failed to send a proposal", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
 		l.proposer.checkMembership(out)
 		await(ctx, it.earlier, nil)
+		switch {
+		case out.Reason != meta.ReasonGap:
+			gapSince = time.Time{}
+		case gapSince.IsZero():
+			gapSince = time.Now()
+		case time.Since(gapSince) >= gapTimeout:
+			return ErrQueueAhead
+		}
 		if !sleep(ctx, pauses.NextBackOff()) {
 			return ctx.Err()
 		}

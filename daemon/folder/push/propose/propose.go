@@ -25,6 +25,10 @@ import (
 // session. This daemon must stop.
 var ErrFenced = errors.New("another daemon with this machine's identity has taken over; one of the two uses a copied home directory, so stop it or join it as a new machine")
 
+// ErrQueueAhead is returned by Run if history lacks a proposal that has left the queue, so that the cluster refuses
+// all later ones. The node's log is then older than its queue, as in a home directory that was copied while it ran.
+var ErrQueueAhead = errors.New("history lacks changes that this machine has committed")
+
 // Sender delivers a proposal to the current leader. An error means that the proposal may or may
 // not have been committed. The outcome can be ahead of the local state machine, so it only
 // controls sending and is not returned to callers.
@@ -44,6 +48,9 @@ const (
 	// warnAfter is how long starting a session may take before a warning is logged. It allows
 	// for several elections.
 	warnAfter = 30 * time.Second
+	// gapTimeout is how long a proposal is retried although its predecessor is missing and will not be sent again.
+	// If it is the leader that has forgotten the predecessor, the leader finds that out meanwhile.
+	gapTimeout = 10 * time.Second
 )
 
 // Options configures a Proposer. The fields up to Sender are required.
@@ -97,8 +104,8 @@ func New(o Options) *Proposer {
 }
 
 // Run starts the session and sends the proposals of all lanes, including those queued before a
-// restart. It returns nil when ctx is done, and ErrFenced or ErrDelayedSession if the session
-// is superseded.
+// restart. It returns nil when ctx is done, ErrFenced or ErrDelayedSession if the session
+// is superseded, and ErrQueueAhead.
 func (p *Proposer) Run(ctx context.Context) error {
 	queued, err := p.opts.Local.Lanes()
 	if err != nil {

@@ -26,6 +26,8 @@ const NEWS = [
   "machine_left",
   "key_replaced",
   "former_identity",
+  "went_back_in_time",
+  "access_narrowed",
   "folder_shared",
   "login_added",
   "link_added",

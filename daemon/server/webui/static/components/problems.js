@@ -217,6 +217,11 @@ function remedy(problem, status) {
         actions: rejoinButton(`This machine will continue with the history, tags and settings of ${others}.`),
       };
     }
+    case "histories_differ":
+      return {
+        hint: "They normally merge them within a minute. If they do not, rejoin on the machine that was restored",
+        actions: rejoinButton(`This machine will continue with the history of ${cause.nodes?.join(", ")}.`),
+      };
     case "node_removed":
       return {
         hint:

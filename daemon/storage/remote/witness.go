@@ -1,0 +1,73 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/level"
+)
+
+// A bucket that has history which its own writer lacks is a witness that the writer went back in time. The writer then
+// takes that history, as it would from a member. It first checks its own signature, because the keys of a bucket
+// must not be enough to put files into the members' folders, or to add a member.
+
+// witnessPause is how long a bucket that turned out not to be a witness is left alone. Checking downloads its metadata.
+const witnessPause = 24 * time.Hour
+
+var errNotOwnSnapshot = errors.New("this machine has not signed the remote's newest snapshot")
+
+// signSnapshot implements bucket.Options.Sign.
+func (s *Service) signSnapshot(rows id.Digest) []byte {
+	if s.opts.Proposer.Level() < level.Witness {
+		return nil
+	}
+	return s.opts.Identity.Sign(transport.DomainBackup, s.opts.Cluster, rows[:])
+}
+
+// testify has the node give way to the history in the bucket, if it is one that the node has forgotten. Otherwise
+// the remote keeps failing with bucket.ErrAhead, and the user decides.
+func (r *remote) testify(ctx context.Context) {
+	if time.Since(r.refusedAt) < witnessPause {
+		return
+	}
+	var readErr error
+	err := r.opts.GiveWay(r.Name, func(db *kv.DB) error {
+		var snapshot bucket.Snapshot
+		if snapshot, readErr = r.loadNewest(ctx, db); readErr != nil {
+			return readErr
+		}
+		rows := snapshot.Digest()
+		if !transport.Verify(r.self, transport.DomainBackup, r.opts.Cluster, rows[:], snapshot.Signature) {
+			return errNotOwnSnapshot
+		}
+		return nil
+	})
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	r.opts.Log.Warn("cannot take the newer history from the remote", "remote", r.Name, "error", err)
+	if readErr == nil {
+		r.refusedAt = time.Now()
+	}
+}
+
+// loadNewest writes the rows of the bucket's newest snapshot to the empty database db. No session may be open.
+func (r *remote) loadNewest(ctx context.Context, db *kv.DB) (bucket.Snapshot, error) {
+	access := r.service.bucketOptions(r.Config)
+	access.CheckHeads = nil
+	repo, err := bucket.Open(ctx, access)
+	if err != nil {
+		return bucket.Snapshot{}, err
+	}
+	defer repo.Close() // The index is only a cache.
+	loaded, err := repo.LoadSnapshot(ctx, db, time.Time{})
+	if err == nil && loaded.Outdated { // The node would give way to it again and again.
+		err = bucket.ErrCorrupt
+	}
+	return loaded.Snapshot, err
+}
