@@ -40,6 +40,17 @@ var corruptions = []corruption{
 	{"deleted", func(t *testing.T, file string) { must(t, os.Remove(file)) }},
 }
 
+// flipEverySector is the corruption "flipped" for the tail of the Raft log. Nearly all of that file is unused,
+// and damage to that part is harmless.
+func flipEverySector(t *testing.T, file string) {
+	data, err := os.ReadFile(file)
+	must(t, err)
+	for i := 0; i < len(data); i += 512 {
+		data[i] ^= 0x55
+	}
+	must(t, os.WriteFile(file, data, 0o600))
+}
+
 // largestFile returns the largest file in n's home directory that matches pattern.
 func largestFile(t *testing.T, n *harness.Node, pattern string) (file string) {
 	t.Helper()
@@ -129,7 +140,11 @@ func TestCorruptHome(t *testing.T) {
 				writeFile(t, b, name, []byte("second "+name))
 				want := snapshot(t, b)
 				must(t, os.RemoveAll(filepath.Join(b.Home, "damaged"))) // Remove earlier quarantined stores to clear their notices.
-				h.do(t, k.file(t, b, k.pattern))
+				damage := h.do
+				if k.pattern == "raft/log.tail" && h.name == "flipped" {
+					damage = flipEverySector
+				}
+				damage(t, k.file(t, b, k.pattern))
 				must(t, b.Start(ctx))
 				wantText := k.notice
 				if h.name == "deleted" {

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -40,6 +38,7 @@ type Disk struct {
 	file    vfs.File // nil until the first record is written
 	round   uint64   // 0 if there is no tail
 	used    int      // bytes of the tail that may have been written in this round
+	damaged bool     // the tail has bad sectors, and must be replaced before it is written
 
 	// recent has the consecutive entries that follow those of the database. Changing it takes both locks.
 	mu     sync.RWMutex
@@ -57,7 +56,7 @@ func (d *Disk) loadTail() (err error) {
 	}
 	// The round is not continued, because a new record could mix with the sectors of an incomplete one.
 	d.used = tailSize
-	file, err := d.readTail()
+	tail, err := d.readTail()
 	if err != nil {
 		return err
 	}
@@ -65,17 +64,24 @@ func (d *Disk) loadTail() (err error) {
 	if err != nil {
 		return err
 	}
-	entries, damage := decodeTail(file, d.round)
+	entries, damage := tail.entries(d.round)
 	// A crash may have come between the two steps of storeInDatabase.
 	entries = slices.DeleteFunc(entries, func(l *raft.Log) bool { return l.Index <= last })
 	if !follows(entries, last) {
 		return fmt.Errorf("%w: its tail does not follow entry %d", ErrCorrupt, last)
 	}
 	d.recent = entries
-	return damage
+	if damage != nil {
+		return damage
+	}
+	d.damaged = slices.ContainsFunc(tail, sector.isDamaged)
+	if d.damaged {
+		d.log.Warn("an unused part of the raft log is damaged; nothing is lost, but check the disk for errors", "file", d.path)
+	}
+	return nil
 }
 
-func (d *Disk) readTail() ([]byte, error) {
+func (d *Disk) readTail() (sectors, error) {
 	if err := dropPageCache(d.path); err != nil {
 		return nil, err
 	}
@@ -87,12 +93,11 @@ func (d *Disk) readTail() ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	file := make([]byte, tailSize)
-	n, err := retryReader{f, d.log}.ReadAt(file, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
+	tail, err := readSectors(retryReader{f, d.log})
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	return file[:n], nil
+	return tail, nil
 }
 
 // follows reports whether entries continue a log that ends at last.
@@ -170,20 +175,22 @@ func (d *Disk) StoreLogs(entries []*raft.Log) error {
 }
 
 // openTail creates the tail if there is none. It is durable before the database refers to it.
+//
+// It also replaces a damaged tail, because a bad block that came to follow the last record would pass for
+// a lost one. No record is lost with the old file: the round has none until the file is open.
 func (d *Disk) openTail() error {
 	if d.file != nil {
 		return nil
 	}
+	if d.round == 0 || d.damaged {
+		if err := atomicfile.Write(d.path, emptyTail(), 0o600); err != nil {
+			return err
+		}
+		d.damaged = false
+	}
 	f, err := vfs.Default.OpenReadWrite(d.path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
-	}
-	if d.round == 0 {
-		_, err := f.WriteAt(emptyTail(), 0)
-		if err = errors.Join(err, f.Sync(), atomicfile.SyncDir(filepath.Dir(d.path))); err != nil {
-			return errors.Join(err, f.Close(), os.Remove(d.path))
-		}
-		_ = os.Chmod(d.path, 0o600) // Not every filesystem has modes, and the directory is private.
 	}
 	d.file = f
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -237,6 +238,107 @@ func TestCorruptTail(t *testing.T) {
 			l.want = l.want[:c.salvaged]
 			l.restart()
 		})
+	}
+}
+
+// spoil overwrites a part of the tail as a failing disk might.
+func (l *tailedLog) spoil(offset, length int) {
+	l.t.Helper()
+	file := readFile(l.t, l.path)
+	copy(file[offset:], bytes.Repeat([]byte{0xff}, length))
+	must(l.t, os.WriteFile(l.path, file, 0o600))
+}
+
+// Damage to a part of the tail that holds no entry costs nothing, and the next round does not inherit it.
+func TestDamageToUnusedPartOfTail(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ offset, length int }{
+		"last sector":                  {tailSize - sectorSize, sectorSize},
+		"sector after the records":     {2 * blockSize, sectorSize},
+		"padding of a record":          {sectorSize, sectorSize},
+		"padding of the last record":   {2*blockSize - sectorSize, sectorSize},
+		"block that a later round has": {3 * blockSize, blockSize},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTailedLog(t)
+			must(t, l.add(100))
+			l.spoil(c.offset, c.length)
+			l.restart()
+			for range 4 { // The first starts a round, and the others fill three blocks.
+				must(t, l.add(100))
+			}
+			l.restart()
+		})
+	}
+}
+
+// A power loss can spoil the very sector that is being written. That record was never acknowledged.
+func TestDamageToRecordThatWasCutOff(t *testing.T) {
+	t.Parallel()
+	l := newTailedLog(t)
+	must(t, l.add(3000, 3000))
+	file := readFile(t, l.path)
+	copy(file[2*blockSize:], emptyTail()[2*blockSize:])
+	must(t, os.WriteFile(l.path, file, 0o600))
+	l.spoil(blockSize, sectorSize)
+	l.want = l.want[:2]
+	l.restart()
+}
+
+// Whichever sector or block is bad, the tail has all of its entries or is reported as corrupt.
+func TestDamageNeverHidesEntries(t *testing.T) {
+	t.Parallel()
+	const round = 2
+	small := encodeEntries([]*raft.Log{{Index: 1, Data: make([]byte, 100)}})
+	large := encodeEntries([]*raft.Log{{Index: 2, Data: make([]byte, blockData+100)}})
+	intact := emptyTail()
+	copy(intact, encodeRecord(round, 0, small))
+	copy(intact[blockSize:], encodeRecord(round, blockSize, large))
+	for _, length := range []int{sectorSize, blockSize} {
+		for offset := 0; offset < tailSize; offset += length {
+			file := bytes.Clone(intact)
+			clear(file[offset : offset+length])
+			hitsData := offset == 0 || blockSize <= offset && offset <= 2*blockSize
+			mayBeRecord := offset == 3*blockSize && length == blockSize
+			entries, err := parseTail(file).entries(round)
+			if hitsData || mayBeRecord {
+				if !errors.Is(err, ErrCorrupt) {
+					t.Errorf("%d bad bytes at %d: error %v, want ErrCorrupt", length, offset, err)
+				}
+			} else if err != nil || len(entries) != 2 {
+				t.Errorf("%d bad bytes at %d: %d entries, error %v", length, offset, len(entries), err)
+			}
+		}
+	}
+}
+
+// badBlock fails every read that touches one block.
+type badBlock struct {
+	io.ReaderAt
+	offset int64
+}
+
+func (b badBlock) ReadAt(p []byte, at int64) (int, error) {
+	if at < b.offset+blockSize && b.offset < at+int64(len(p)) {
+		return 0, syscall.EIO
+	}
+	return b.ReaderAt.ReadAt(p, at)
+}
+
+func TestUnreadableBlockOfTail(t *testing.T) {
+	t.Parallel()
+	l := newTailedLog(t)
+	file := bytes.NewReader(readFile(t, l.path))
+	read := func(badOffset int64) ([]*raft.Log, error) {
+		sectors, err := readSectors(badBlock{file, badOffset})
+		must(t, err)
+		return sectors.entries(l.round)
+	}
+	if entries, err := read(5 * blockSize); err != nil || len(entries) != 1 {
+		t.Errorf("with an unused block unreadable: %d entries, error %v", len(entries), err)
+	}
+	if _, err := read(0); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("with a record unreadable: error %v, want ErrCorrupt", err)
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package raftlog stores the Raft log, term and vote in a bbolt file, and the newest entries in a file beside it.
 //
-// [Open] returns a [Disk] only if the files are exactly what was written, because a node that has
+// [Open] returns a [Disk] only if the entries, term and vote are exactly what was written, because a node that has
 // forgotten an entry or a vote must not take part under its old identity. [Store] is what Raft
 // uses for the entries. It adds a cache, a timeout for writes, and a guard against compacting
 // entries that the metadata store still needs.

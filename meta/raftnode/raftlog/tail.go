@@ -2,8 +2,12 @@ package raftlog
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
+	"slices"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -14,6 +18,9 @@ import (
 // round. Every sector has a checksum at all times, and a disk writes a sector completely or not at all, as bbolt's
 // meta pages require too. So a power loss, which leaves valid sectors of an earlier round in the last record, is
 // never confused with damage to a record that was acknowledged.
+//
+// The same rule shows which damage is harmless. All sectors of an acknowledged record belong to the current round,
+// so the log ends at the first record that has a valid sector of an earlier one. No sector after that is needed.
 const (
 	tailSize = 256 << 10
 	// A record fills whole blocks, so that writing it cannot harm the one before.
@@ -54,42 +61,141 @@ func encodeRecord(round uint64, offset int, data []byte) []byte {
 	return record
 }
 
-// decodeTail returns the entries in the complete records of a round. With ErrCorrupt, it returns those before
-// the damage.
-func decodeTail(file []byte, round uint64) (entries []*raft.Log, err error) {
-	var data []byte // of the record that begins at start
-	start := 0
-	for at := 0; at < tailSize; at += sectorSize {
-		if len(file) < at+sectorSize {
-			return entries, fmt.Errorf("%w: its tail is truncated", ErrCorrupt)
-		}
-		sector := file[at : at+sectorSize]
-		writtenIn := binary.LittleEndian.Uint64(sector)
-		offset := int(binary.LittleEndian.Uint32(sector[8:]))
-		length := int(binary.LittleEndian.Uint32(sector[12:]))
+// A sector is a decoded sector of the tail. One that is damaged has only its position.
+type sector struct {
+	position int // in the file, in bytes
+	valid    bool
+	round    uint64
+	// offset and length describe the record that the sector is part of.
+	offset, length int
+	data           []byte
+}
+
+func (s sector) isValid() bool   { return s.valid }
+func (s sector) isDamaged() bool { return !s.valid }
+
+// sectors are consecutive sectors of the tail.
+type sectors []sector
+
+// readSectors reads the tail. The sectors of a block that the disk cannot read count as damaged.
+func readSectors(r io.ReaderAt) (sectors, error) {
+	file := make([]byte, tailSize)
+	for at := 0; at < tailSize; at += blockSize {
+		block := file[at : at+blockSize]
+		n, err := r.ReadAt(block, int64(at))
 		switch {
-		case binary.LittleEndian.Uint32(sector[sectorSumAt:]) != sectorSum(sector, at):
-			return entries, fmt.Errorf("%w: its tail does not match the checksum at offset %d", ErrCorrupt, at)
-		case writtenIn < round:
-			continue
-		case writtenIn > round:
-			return entries, fmt.Errorf("%w: it is older than its tail", ErrCorrupt)
-		case offset != start: // A record is begun only when the one before is durable.
-			return entries, fmt.Errorf("%w: its tail has lost the record at offset %d", ErrCorrupt, start)
+		case errors.Is(err, io.EOF):
+			return parseTail(file[:at+n]), nil
+		case errors.Is(err, syscall.EIO):
+			clear(block) // Zeros do not match their checksum.
+		case err != nil:
+			return nil, err
 		}
-		data = append(data, sector[sectorHeader:sectorSumAt]...)
-		if complete := len(data)/sectorData*sectorSize == recordSize(length); !complete {
-			continue
+	}
+	return parseTail(file), nil
+}
+
+// parseTail splits the content of the tail into sectors, and checks their checksums.
+func parseTail(file []byte) (all sectors) {
+	for at := 0; at+sectorSize <= len(file); at += sectorSize {
+		raw := file[at : at+sectorSize]
+		s := sector{position: at}
+		if binary.LittleEndian.Uint32(raw[sectorSumAt:]) == sectorSum(raw, at) {
+			s.valid = true
+			s.round = binary.LittleEndian.Uint64(raw)
+			s.offset = int(binary.LittleEndian.Uint32(raw[8:]))
+			s.length = int(binary.LittleEndian.Uint32(raw[12:]))
+			s.data = raw[sectorHeader:sectorSumAt]
 		}
-		more, err := decodeEntries(data[:length])
+		all = append(all, s)
+	}
+	return all
+}
+
+// first returns the sectors in the first size bytes, as far as they exist.
+func (all sectors) first(size int) sectors { return all[:min(len(all), size/sectorSize)] }
+
+// entries returns the entries in the complete records of a round. With ErrCorrupt, it returns those before
+// the damage.
+func (all sectors) entries(round uint64) (entries []*raft.Log, err error) {
+	for rest := all; len(rest) > 0; {
+		start := rest[0].position
+		data, err := rest.nextRecord(round)
+		if err != nil {
+			return entries, err
+		}
+		if len(data) == 0 {
+			if err := rest.checkOnlyRecord(round, start); err != nil {
+				return entries, err
+			}
+			break
+		}
+		more, err := decodeEntries(data)
 		if err != nil {
 			return entries, err
 		}
 		entries = append(entries, more...)
-		data = nil
-		start = at + sectorSize
+		rest = rest[recordSize(len(data))/sectorSize:]
+	}
+	if len(all) < tailSize/sectorSize {
+		return entries, errTailTruncated
 	}
 	return entries, nil
+}
+
+var errTailTruncated = fmt.Errorf("%w: its tail is truncated", ErrCorrupt)
+
+// nextRecord returns the data of the record that begins at the first sector. It returns none if the log ends
+// there, because the record was never written or was cut off.
+func (all sectors) nextRecord(round uint64) (data []byte, err error) {
+	start := all[0].position
+	// Every sector of a block describes the block's record, so any valid one will do.
+	described := slices.IndexFunc(all.first(blockSize), sector.isValid)
+	if described < 0 {
+		// The block may have been unused, but it may as well have held the last record.
+		return nil, errBadSector(all[0])
+	}
+	length := all[described].length
+	size := max(blockSize, recordSize(length))
+	record := all.first(size)
+	isFromEarlierRound := func(s sector) bool { return s.valid && s.round < round }
+	if slices.ContainsFunc(record, isFromEarlierRound) {
+		return nil, nil
+	}
+	if len(record) < size/sectorSize {
+		return nil, errTailTruncated
+	}
+	if err := record.checkOnlyRecord(round, start); err != nil {
+		return nil, err
+	}
+	for _, s := range record {
+		if len(data) >= length {
+			break // The other sectors only fill the block.
+		}
+		if s.isDamaged() {
+			return nil, errBadSector(s)
+		}
+		data = append(data, s.data...)
+	}
+	return data[:length], nil
+}
+
+func errBadSector(s sector) error {
+	return fmt.Errorf("%w: its tail is unreadable or does not match the checksum at offset %d", ErrCorrupt, s.position)
+}
+
+// checkOnlyRecord returns ErrCorrupt if a sector was written after the record of the round that begins at start.
+func (all sectors) checkOnlyRecord(round uint64, start int) error {
+	for _, s := range all {
+		switch {
+		case s.isDamaged(), s.round < round:
+		case s.round > round:
+			return fmt.Errorf("%w: it is older than its tail", ErrCorrupt)
+		case s.offset != start: // A record is begun only when the one before is durable.
+			return fmt.Errorf("%w: its tail has lost the record at offset %d", ErrCorrupt, start)
+		}
+	}
+	return nil
 }
 
 // encodeEntries leaves out AppendedAt, which only the library's metrics use.
