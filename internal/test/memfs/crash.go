@@ -9,7 +9,7 @@ import (
 
 // Directory operations are journaled in disk.pending, and the durable entries of a directory
 // change only when an operation is committed. Each operation is atomic, even a rename between
-// directories.
+// directories. With Options.KeepOldNames, such a rename of a file is two operations.
 
 // A slot is the new value of one directory entry. A nil node removes the entry.
 type slot struct {
@@ -28,9 +28,9 @@ type metaOp struct {
 	ctimes  []int64  // ctimes of nodes after the operation
 	emptied []*inode // removed directories, whose own operations must commit first
 	move    bool     // set for a rename, which depends on its directories being durable
-	// ancestors holds both directories of a rename and their ancestors. Committing the rename
-	// without their earlier moves could create an unreachable cycle.
-	ancestors []*inode
+	// after holds other inodes whose earlier operations must commit first. For a rename, those are both
+	// directories and their ancestors: without their earlier moves, it could create an unreachable cycle.
+	after []*inode
 }
 
 func (m *FS) journal(op *metaOp) {
@@ -39,7 +39,7 @@ func (m *FS) journal(op *metaOp) {
 	}
 	for _, s := range op.slots {
 		for d := s.dir; op.move && d != m.root; d = d.parent {
-			op.ancestors = append(op.ancestors, d)
+			op.after = append(op.after, d)
 		}
 	}
 	m.pending = append(m.pending, op)
@@ -101,7 +101,7 @@ func (m *FS) commit(seed func(*metaOp) bool) {
 				need.nodes[s.dir] = true // The entry would be lost without its directory.
 			}
 		}
-		for _, d := range op.ancestors {
+		for _, d := range op.after {
 			need.nodes[d] = true
 		}
 		for _, n := range op.nodes {
@@ -183,7 +183,7 @@ func (t depSet) neededBy(op *metaOp) bool {
 			return true
 		}
 	}
-	for _, d := range op.ancestors {
+	for _, d := range op.after {
 		if t.nodes[d] {
 			return true
 		}
@@ -222,6 +222,11 @@ func (m *FS) Crash(mode CrashMode, seed uint64) *FS {
 	out.root = c.node(m.root)
 	for _, op := range m.pending {
 		out.pending = append(out.pending, c.op(op))
+	}
+	if mode != Kill {
+		for _, n := range c.seen {
+			n.links = 0 // revertToDurable counts the names that survive.
+		}
 	}
 	switch mode {
 	case PowerLoss:
@@ -270,7 +275,7 @@ func (n *inode) syncTree() {
 // revertToDurable resets the tree at n to its durable state. If rng is not nil, some unsynced
 // data survives.
 func (n *inode) revertToDurable(parent *inode, rng *rand.Rand) {
-	n.linked = true
+	n.links++
 	n.parent = parent
 	if rng != nil && n.dirty {
 		n.persistSome(rng)
@@ -327,7 +332,7 @@ func (c *copier) node(n *inode) *inode {
 		return got
 	}
 	out := &inode{
-		ino: n.ino, kind: n.kind, linked: n.linked, mount: n.mount, target: n.target,
+		ino: n.ino, kind: n.kind, links: n.links, mount: n.mount, target: n.target,
 		attr: n.attr, durableAttr: n.durableAttr, dirty: n.dirty,
 		data: append([]byte(nil), n.data...), durableData: append([]byte(nil), n.durableData...),
 	}
@@ -360,8 +365,8 @@ func (c *copier) op(op *metaOp) *metaOp {
 	for _, n := range op.emptied {
 		out.emptied = append(out.emptied, c.node(n))
 	}
-	for _, n := range op.ancestors {
-		out.ancestors = append(out.ancestors, c.node(n))
+	for _, n := range op.after {
+		out.after = append(out.after, c.node(n))
 	}
 	return out
 }

@@ -26,6 +26,9 @@ type Options struct {
 	NoExchange, NoLeases, NoSyncAll bool
 	// ReuseInodes gives a new entry the most recently freed inode number, as ext4 does.
 	ReuseInodes bool
+	// KeepOldNames lets a power loss keep both names of a file or symlink that was renamed between
+	// directories, until the old directory is synced. They are then hard links. Btrfs does this.
+	KeepOldNames bool
 	// EnforceModes enables checks of the owner's permission bits.
 	EnforceModes bool
 	// Capacity limits the total size of all files in bytes. Zero means no limit.
@@ -78,7 +81,7 @@ const memEpoch = 1767225600 * 1e9
 func New(opts Options) *FS {
 	m := &FS{disk: &disk{opts: opts, nextIno: 2, clock: memEpoch}, faults: &faults{}}
 	m.root = m.newInode(vfs.Dir, 0o755)
-	m.root.linked = true
+	m.root.links = 1
 	m.root.parent = m.root
 	return m
 }
@@ -100,7 +103,7 @@ type dirent struct {
 type inode struct {
 	ino    uint64
 	kind   vfs.Kind
-	linked bool   // has a name (or is the root)
+	links  uint32 // the number of its names; 1 for the root
 	parent *inode // of a linked directory
 	mount  bool   // another filesystem is mounted here
 	target string // of a symlink
@@ -158,7 +161,7 @@ func (m *FS) touch(n *inode) {
 
 // maybeFree recycles the number of n if it is unlinked and has no open handles.
 func (m *FS) maybeFree(n *inode) {
-	if m.opts.ReuseInodes && !n.linked && n.handles == 0 {
+	if m.opts.ReuseInodes && n.links == 0 && n.handles == 0 {
 		m.free = append(m.free, n.ino)
 	}
 }
@@ -172,9 +175,7 @@ func (n *inode) stat() vfs.Stat {
 	case vfs.Symlink:
 		s.Size = int64(len(n.target))
 	}
-	if n.linked {
-		s.Nlink = 1
-	}
+	s.Nlink = n.links
 	return s
 }
 

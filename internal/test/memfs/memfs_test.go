@@ -416,3 +416,24 @@ func TestOptions(t *testing.T) {
 		t.Errorf("fifo: %v", err)
 	}
 }
+
+func TestKeepOldNames(t *testing.T) {
+	m := New(Options{KeepOldNames: true})
+	linksAfterPowerLoss := func(p id.Path) uint32 {
+		st, err := m.Crash(PowerLoss, 0).Lstat(p)
+		must(t, err)
+		return st.Nlink
+	}
+	must(t, m.Mkdir("d", 0o755))
+	must(t, m.Symlink("target", "old"))
+	must(t, m.SyncAll())
+	must(t, m.Rename("old", "d/new", vfs.NoReplace))
+	must(t, m.SyncDir("d"))
+	if linksAfterPowerLoss("old") != 2 || linksAfterPowerLoss("d/new") != 2 {
+		t.Error("syncing the new directory did not leave both names")
+	}
+	must(t, m.SyncDir(""))
+	if linksAfterPowerLoss("old") != 0 || linksAfterPowerLoss("d/new") != 1 {
+		t.Error("syncing the old directory did not leave only the new name")
+	}
+}

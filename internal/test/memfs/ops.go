@@ -161,14 +161,14 @@ func (m *FS) createInode(p id.Path, k vfs.Kind, mode uint32) (*inode, error) {
 		return nil, err
 	}
 	n := m.newInode(k, mode)
+	n.links = 1
 	m.link(loc, n)
 	m.journal(&metaOp{slots: []slot{loc.slot(n)}, nodes: []*inode{n}})
 	return n, nil
 }
 
-// link adds n to a directory without journaling the change.
+// link adds n to a directory without journaling the change or counting the name.
 func (m *FS) link(loc location, n *inode) {
-	n.linked = true
 	n.parent = loc.dir
 	loc.dir.entries[loc.key] = dirent{loc.name, n}
 	m.touch(loc.dir)
@@ -230,7 +230,7 @@ func (m *FS) remove(p id.Path, allowed func(*inode) error) error {
 	}
 	delete(loc.dir.entries, loc.key)
 	m.touch(loc.dir)
-	loc.node.linked = false
+	loc.node.links--
 	loc.node.attr.ctime = m.now()
 	op := &metaOp{slots: []slot{loc.slot(nil)}, nodes: []*inode{loc.node}}
 	if loc.node.kind == vfs.Dir {
@@ -337,7 +337,7 @@ func (m *FS) Space() (free, total uint64, err error) {
 // to make operations fail.
 func (m *FS) Close() error { return nil }
 
-// Rename implements vfs.FS. It is atomic across crashes.
+// Rename implements vfs.FS. It is atomic across crashes, unless Options.KeepOldNames is set.
 func (m *FS) Rename(from, to id.Path, mode vfs.RenameMode) error {
 	return m.run(Call{Op: OpRename, Path: from, To: to}, func() error { return m.rename(from, to, mode) })
 }
@@ -370,7 +370,8 @@ func (m *FS) rename(from, to id.Path, mode vfs.RenameMode) error {
 	if dst.dir.within(src.node) || swapsWithAncestor {
 		return syscall.EINVAL // A directory cannot move into itself.
 	}
-	if src.node == dst.node && src.name == dst.name {
+	changesOnlyCase := src.dir == dst.dir && src.key == dst.key && src.name != dst.name
+	if src.node == dst.node && !changesOnlyCase {
 		return nil
 	}
 	if src.dir.within(dst.node) {
@@ -409,7 +410,7 @@ func (m *FS) move(src, dst location) error {
 			op.emptied = []*inode{old}
 		}
 		op.nodes = append(op.nodes, old)
-		old.linked = false
+		old.links--
 		old.attr.ctime = m.now()
 		defer m.maybeFree(old)
 	}
@@ -417,6 +418,12 @@ func (m *FS) move(src, dst location) error {
 	m.touch(src.dir)
 	m.link(location{dir: dst.dir, name: dst.name, key: dst.key}, src.node)
 	src.node.attr.ctime = m.now()
+	if m.opts.KeepOldNames && src.dir != dst.dir && src.node.kind != vfs.Dir {
+		op.slots = []slot{dst.slot(src.node)}
+		m.journal(op)
+		m.journal(&metaOp{slots: []slot{src.slot(nil)}, after: []*inode{src.node}})
+		return nil
+	}
 	if src.dir != dst.dir || src.key != dst.key {
 		op.slots = append(op.slots, src.slot(nil))
 	}
