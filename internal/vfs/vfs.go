@@ -117,6 +117,15 @@ func (s Stat) SameFile(t Stat) bool {
 	return s.Kind == t.Kind && s.Ino == t.Ino && s.Size == t.Size
 }
 
+// IsHardLinkOf reports whether s and t, which must be current, are two names of one file or symlink.
+//
+// Recovery from a power loss has to expect that. If a file is renamed between directories and only the
+// new one has been synced, Btrfs keeps both names. It never does so for a directory.
+func (s Stat) IsHardLinkOf(t Stat) bool {
+	sameInode := s.Ino != 0 && s.Ino == t.Ino && s.Dev == t.Dev
+	return sameInode && s.Kind != Dir && s.Nlink > 1
+}
+
 // RenameMode selects how Rename treats an existing target.
 type RenameMode uint8
 

@@ -83,6 +83,7 @@ func TestCrashAnywhere(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]memfs.Options{
 		"linux": {}, "reused inodes": {ReuseInodes: true}, "no exchange": {NoExchange: true, NoLeases: true},
+		"both names": {KeepOldNames: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -176,6 +177,67 @@ func allPaths(trees ...map[id.Path]string) []id.Path {
 		}
 	}
 	return out
+}
+
+// A power loss can keep both names of every file that Commit or Recover moves to another directory.
+// The next Recover must still leave a disk on which the work can go on, without any second name.
+func TestPowerLossKeepsBothNames(t *testing.T) {
+	t.Parallel()
+	type entries map[id.Path]entry.Entry
+	contents := newStore()
+	small, other := contents.file("small", 0o644, 1), contents.file("other", 0o644, 2)
+	big := contents.file(strings.Repeat("b", bigFile), 0o644, 3)
+	for name, tc := range map[string]struct {
+		old, want entries
+		disk      memfs.Options
+	}{
+		"removal":               {old: entries{"f": small, "l": linkEntry("f")}},
+		"edit and creation":     {old: entries{"f": small}, want: entries{"f": other, "g": small}},
+		"big file":              {old: entries{"f": small}, want: entries{"f": big}},
+		"edit without exchange": {entries{"f": small}, entries{"f": other}, memfs.Options{NoExchange: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tc.disk.KeepOldNames = true
+			s := &scenario{fixture: newFixture(t, tc.disk), old: tc.old, want: tc.want}
+			s.bytes = contents.bytes
+			for p, e := range s.old {
+				s.create(p, e)
+			}
+			s.must(s.user.SyncAll())
+			for _, first := range flickers(s.fixture, func() { s.checkAllDone(s.run(s.diff(s.old, s.want))) }) {
+				restarted := &fixture{t: labelled{t, first.label}, mem: first.mem, fs: first.mem, user: first.mem.Plain(), store: newStore()}
+				restarted.restart()
+				for _, second := range flickers(restarted, func() { restarted.must(restarted.x.Recover(t.Context())) }) {
+					second.label = first.label + ", then " + second.label
+					s.checkRecovery(t, second)
+				}
+			}
+		})
+	}
+}
+
+// flickers runs f, and returns what a power loss leaves after each rename if only the new directory has
+// been synced, and at the end. Any program can sync a directory at any time.
+func flickers(fx *fixture, f func()) (images []crashImage) {
+	var renamed memfs.Call
+	addImage := func() {
+		if renamed.Op != memfs.OpRename {
+			return
+		}
+		disk := fx.mem.Crash(memfs.Kill, 0)
+		_ = disk.SyncDir(renamed.To.Dir()) // The directory is missing if the rename has failed.
+		images = append(images, crashImage{mem: disk.Crash(memfs.PowerLoss, 0), label: fmt.Sprint("after ", renamed)})
+	}
+	fx.mem.Hook(oneAtATime(func(c memfs.Call) error {
+		addImage()
+		renamed = c
+		return nil
+	}))
+	f()
+	fx.mem.Hook(nil)
+	addImage()
+	return append(images, crashImage{mem: fx.mem.Crash(memfs.PowerLoss, 0), label: "at the end"})
 }
 
 // A write that races with a commit must survive a subsequent kill, Recover and Sweep.

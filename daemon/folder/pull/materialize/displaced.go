@@ -494,7 +494,7 @@ func (x *Executor) reclaimStaged(fsys vfs.FS, names []string) error {
 				}
 				made = true
 			}
-			return fsys.Rename(p, to.Join(p.Base()), vfs.NoReplace)
+			return finishRename(fsys, p, to.Join(p.Base()))
 		})
 		if err != nil {
 			return fmt.Errorf("save staged files for reuse: %w", err)

@@ -16,7 +16,8 @@
 //
 // After a crash, [Executor.Recover] uses the intent logs to complete or undo each step. A batch
 // that only creates files has no log, so the caller must save [Staged.Stat] to learn which
-// files were installed.
+// files were installed. A power loss may keep both names of a file that was renamed between
+// directories, which Recover allows for; see [vfs.Stat.IsHardLinkOf].
 //
 // To replace a file, Commit takes a read lease on it, checks its stat, exchanges it with the
 // staged file, and checks the stat and the lease again. Without exchange it uses two renames.

@@ -52,7 +52,7 @@ var failpointExempt = map[string][]string{
 		"dropLeftovers", "stageMetadata",
 		"dropBig", "assemble", "modifyStagedDir", "retireLogs", "forgetSwept", "openDisplaced",
 		"moveStagingToKept", "removeUnusedStaged", "drainStaged", "reclaimStaged", "Recover", "loadDisplaced",
-		"preserveUserEntry", "preserveRolledBack", "stageAll", "recoverBatch",
+		"preserveUserEntry", "preserveRolledBack", "stageAll", "recoverBatch", "finishRename", "dropSecondNames",
 	},
 	"its callers have a failpoint":      {"rename"},
 	"calls a function with a failpoint": {"putBack", "recoverInstall", "restoreVacated"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -124,10 +125,31 @@ func (x *Executor) recoverBatch(fsys vfs.FS, name string) error {
 		return fsys.Unlink(logPath)
 	}
 	// In the kept directory, the log tells loadDisplaced which version each displaced file had.
-	if err := fsys.Rename(logPath, batchPath(batch), vfs.NoReplace); err != nil {
+	if err := finishRename(fsys, logPath, batchPath(batch)); err != nil {
 		return err
 	}
 	return fsys.SyncDir(keptDir)
+}
+
+// finishRename renames from to the unused name to. If a power loss has kept both names from an earlier
+// attempt, it removes the old one.
+func finishRename(fsys vfs.FS, from, to id.Path) error {
+	renameErr := fsys.Rename(from, to, vfs.NoReplace)
+	if !errors.Is(renameErr, fs.ErrExist) {
+		return renameErr
+	}
+	source, err := fsys.Lstat(from)
+	if err != nil {
+		return err
+	}
+	target, err := fsys.Lstat(to)
+	if err != nil {
+		return err
+	}
+	if !source.IsHardLinkOf(target) {
+		return renameErr
+	}
+	return fsys.Unlink(from)
 }
 
 type recovery struct {
@@ -192,6 +214,9 @@ func unlessRaced(err error) error {
 }
 
 func (r *recovery) step(in *intent) error {
+	if err := r.dropSecondNames(in); err != nil {
+		return err
+	}
 	switch in.op {
 	case opRemove:
 		return r.restoreIfUnexpected(in)
@@ -203,6 +228,36 @@ func (r *recovery) step(in *intent) error {
 		return r.recoverDirMode(in)
 	}
 	return nil // opRmdir is atomic.
+}
+
+// dropSecondNames leaves each file of a step with one name, as the rest of the recovery assumes. A power
+// loss may have kept both names of any rename. Whichever way that went, the result is a state that the
+// step has passed through: either the rename has happened, or it has not.
+//
+// The name in the folder always stays. A file that was also in the kept directory would count as removed,
+// and the scan would then send it to the other machines as a new one.
+func (r *recovery) dropSecondNames(in *intent) error {
+	var seen []vfs.Stat
+	for _, p := range []id.Path{in.path, in.kept, in.stage} {
+		if p == "" {
+			continue
+		}
+		st, err := r.lstat(p)
+		if errors.Is(err, fs.ErrPermission) {
+			continue // The step reports this if it needs the path.
+		}
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(seen, st.IsHardLinkOf) {
+			seen = append(seen, st)
+			continue
+		}
+		if err := r.fs.Unlink(p); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // restoreIfUnexpected moves a displaced entry back if it is not the one that the intent

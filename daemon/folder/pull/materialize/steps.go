@@ -108,7 +108,7 @@ func (c *commit) place(window string, s *step, in *intent, m vfs.RenameMode) err
 }
 
 // markDirty schedules dir to be synced at the end of the batch. Staging directories are skipped
-// because renames are atomic and stale entries in them are harmless.
+// because stale entries in them are harmless, even second names of installed files.
 func (c *commit) markDirty(dir id.Path) {
 	if !dir.Within(tmpDir) {
 		c.dirtyDirs[dir] = true
