@@ -116,7 +116,57 @@ func (p *Puller) replayJournal(displaced []materialize.DisplacedFile) error {
 	if tree.Err() != nil {
 		return tree.Err()
 	}
+	if err := p.removeOldNames(f, done); err != nil {
+		return err
+	}
 	return p.record(tasks)
+}
+
+// removeOldNames completes the moves of which a power loss has kept both names. The scan would otherwise
+// send the old name to the other machines as a new file.
+func (p *Puller) removeOldNames(f vfs.FS, tasks []*task) error {
+	reused := map[entry.Location]bool{} // The user's own hard link may have moved into the vacated name.
+	for _, t := range tasks {
+		reused[t.New.Location] = true
+	}
+	var laterMoves []*task
+	for _, t := range slices.Backward(tasks) {
+		if t.Kind != reconcile.Move || t.State != materialize.Done {
+			continue
+		}
+		if t.Old.Kind == entry.Dir {
+			laterMoves = append(laterMoves, t)
+			continue
+		}
+		// Within one directory, the two names may be spellings of the only one.
+		if t.Old.Parent == t.New.Parent || reused[t.Old.Location] {
+			continue
+		}
+		from := afterMoves(t.From, laterMoves)
+		oldName, _ := workspace.Lstat(f, from) // The scan reports a path that cannot be examined.
+		newName, _ := workspace.Lstat(f, afterMoves(t.Path, laterMoves))
+		if !oldName.IsHardLinkOf(newName) {
+			continue
+		}
+		if err := f.Unlink(from); err != nil {
+			p.ws.Log.Warn("a moved file has kept its old name too, and will be synced under both", "path", from, "error", err)
+			continue
+		}
+		if err := f.SyncDir(from.Dir()); err != nil {
+			return fmt.Errorf("remove the old name %q of a moved file: %w", from, err)
+		}
+	}
+	return nil
+}
+
+// afterMoves returns where path is after some moves of directories, which are listed from last to first.
+func afterMoves(path id.Path, moves []*task) id.Path {
+	for _, m := range slices.Backward(moves) {
+		if path.Below(m.From) {
+			path = path.Rebase(m.From, m.Path)
+		}
+	}
+	return path
 }
 
 // findCompleted returns the tasks whose effect is on disk, and completes their new rows.
@@ -132,12 +182,7 @@ func findCompleted(f vfs.FS, tasks []*task, displaced []materialize.DisplacedFil
 				t.displaced = d.File
 			}
 		}
-		path := t.Path
-		for _, m := range slices.Backward(laterMoves) {
-			if path.Below(m.From) {
-				path = path.Rebase(m.From, m.Path)
-			}
-		}
+		path := afterMoves(t.Path, laterMoves)
 		if st, err := workspace.Lstat(f, path); err != nil || !t.recover(st) {
 			continue
 		}

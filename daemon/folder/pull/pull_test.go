@@ -34,21 +34,27 @@ func crashAnywhere(t *testing.T, limits *vfs.Capabilities, keeper bool) {
 		from, to string
 		disk     memfs.Options
 	}{
-		"create":             {to: "a=1 d/:555 d/e/ d/e/f=2 l>a"},
-		"edit":               {from: "a=1 l>x", to: "a=2 l>y"},
-		"without exchange":   {"a=1 d/ d/x=2", "a=3 d=4", memfs.Options{NoExchange: true, NoLeases: true}},
-		"attributes":         {from: "a=1 d/", to: "a=1:600 d/:700"},
-		"remove":             {from: "a=1 d/:555 d/x=2"},
-		"change kinds":       {from: "a=1 d/ d/x=2", to: "a/ a/x=3 d=4"},
-		"change IDs":         {from: "a=1 b=2 d/ d/x=3", to: "a=4@A b=2:600@B d/@D d/x=3@X"},
-		"move and edit":      {from: "a=1 d/", to: "d/ d/b=2@a"},
-		"swap":               {from: "a=1 b=2", to: "a=2@b b=1@a"},
-		"nested moves":       {from: "d/ d/e/:555 d/e/x=1 d/e/y=2 d/e/z=3", to: "m/@d m/f/:555@d/e m/f/u=1@d/e/x m/f/v=2@d/e/y m/w=3@d/e/z"},
-		"read-only move":     {from: "a/:555 a/d/:555 b/:555", to: "a/:555 b/:555 b/d/:555@a/d"},
-		"change case":        {"d/ d/x=1 f=2", "D/@d D/X=1@d/x F=2@f", memfs.Options{FoldCase: true}},
-		"change case and ID": {"d/ d/x=1 f=2", "D/ D/x=3 F=4", memfs.Options{FoldCase: true}},
+		"create":                   {to: "a=1 d/:555 d/e/ d/e/f=2 l>a"},
+		"edit":                     {from: "a=1 l>x", to: "a=2 l>y"},
+		"without exchange":         {"a=1 d/ d/x=2", "a=3 d=4", memfs.Options{NoExchange: true, NoLeases: true}},
+		"attributes":               {from: "a=1 d/", to: "a=1:600 d/:700"},
+		"remove":                   {from: "a=1 d/:555 d/x=2"},
+		"change kinds":             {from: "a=1 d/ d/x=2", to: "a/ a/x=3 d=4"},
+		"change IDs":               {from: "a=1 b=2 d/ d/x=3", to: "a=4@A b=2:600@B d/@D d/x=3@X"},
+		"move and edit":            {from: "a=1 d/", to: "d/ d/b=2@a"},
+		"swap":                     {from: "a=1 b=2", to: "a=2@b b=1@a"},
+		"nested moves":             {from: "d/ d/e/:555 d/e/x=1 d/e/y=2 d/e/z=3", to: "m/@d m/f/:555@d/e m/f/u=1@d/e/x m/f/v=2@d/e/y m/w=3@d/e/z"},
+		"read-only move":           {from: "a/:555 a/d/:555 b/:555", to: "a/:555 b/:555 b/d/:555@a/d"},
+		"removal keeps both names": {"a=1 d/ d/x=2", "d/", memfs.Options{KeepOldNames: true}},
+		"move keeps both names":    {"a/ b/ b/x=1 b/l>x", "a/ b/ a/x=1@b/x a/l>x@b/l", memfs.Options{KeepOldNames: true}},
+		"moves keep both names":    {"a/ b/ b/x=1", "a/ z/@b a/x=1@b/x", memfs.Options{KeepOldNames: true}},
+		"change case":              {"d/ d/x=1 f=2", "D/@d D/X=1@d/x F=2@f", memfs.Options{FoldCase: true}},
+		"change case and ID":       {"d/ d/x=1 f=2", "D/ D/x=3 F=4", memfs.Options{FoldCase: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if limits == &fat && tc.disk.KeepOldNames {
+				t.Skip("a file cannot have two names on FAT")
+			}
 			n := newLimitedNode(t, tc.disk, limits, tc.from)
 			n.keeper = keeper
 			n.set(tc.to)
