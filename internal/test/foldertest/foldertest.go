@@ -45,6 +45,8 @@ const (
 type Folder struct {
 	// Disk holds the user's files. Replace it only while the folder is stopped.
 	Disk *memfs.FS
+	// DiskOptions are those of the disks that NewDisk returns, except for the clock.
+	DiskOptions memfs.Options
 	// Packs holds the chunk store.
 	Packs     *memfs.FS
 	Workspace *workspace.Workspace
@@ -132,7 +134,9 @@ func (f *Folder) Must(err error) {
 
 // NewDisk returns a disk that durably holds the folder's marker and nothing else.
 func (f *Folder) NewDisk() *memfs.FS {
-	disk := memfs.New(memfs.Options{Now: f.now})
+	options := f.DiskOptions
+	options.Now = f.now
+	disk := memfs.New(options)
 	f.Must(writeFile(disk, Marker, f.history.Folder.String()))
 	f.Must(disk.SyncAll())
 	return disk

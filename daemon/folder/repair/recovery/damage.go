@@ -42,7 +42,10 @@ func moveToTorn(ws *workspace.Workspace, f vfs.FS, from, name id.Path, st vfs.St
 			return false, nil
 		}
 	}
-	if now, _ := f.Lstat(from); !now.Same(st) {
+	before, _ := f.Lstat(from)
+	// Moving one name of a file changes the ctime of the others.
+	isSameLink := st.Nlink > 1 && before.SameIgnoringCTime(st)
+	if !before.Same(st) && !isSameLink {
 		return false, nil
 	}
 	to, err := renameToTorn(f, from, name)
@@ -58,8 +61,12 @@ func moveToTorn(ws *workspace.Workspace, f vfs.FS, from, name id.Path, st vfs.St
 		}
 	}
 	ws.Log.Warn("a power loss damaged a file; restoring its committed version", "path", name, "damaged_copy", to)
-	if err := errors.Join(f.SyncDir(to.Dir()), f.SyncDir(from.Dir())); err != nil {
-		return true, fmt.Errorf("move %q aside: %w", name, err)
+	// The old directory goes first. Otherwise another power loss could keep both names, and the new ctime
+	// would make the damage look like the user's edit.
+	for _, dir := range []id.Path{from.Dir(), to.Dir()} {
+		if err := f.SyncDir(dir); err != nil {
+			return true, fmt.Errorf("move %q aside: %w", name, err)
+		}
 	}
 	return true, nil
 }

@@ -27,7 +27,14 @@ type folder struct {
 
 // withFolder runs a test on a running folder that has committed and fsynced the given tree.
 func withFolder(t *testing.T, tree string, test func(*testing.T, *folder)) {
+	withFolderOn(t, memfs.Options{}, tree, test)
+}
+
+// withFolderOn is like withFolder on a disk with the given options.
+func withFolderOn(t *testing.T, disk memfs.Options, tree string, test func(*testing.T, *folder)) {
 	foldertest.Run(t, func(t *testing.T, base *foldertest.Folder) {
+		base.DiskOptions = disk
+		base.Disk = base.NewDisk()
 		f := &folder{Folder: base, t: t}
 		f.Must(recovery.AdoptFilesystem(t.Context(), f.Workspace))
 		f.start("first boot")

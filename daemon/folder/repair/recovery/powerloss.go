@@ -46,6 +46,10 @@ type check struct {
 	// rewound is true if the disk lost a move or any other deletion.
 	rewound bool
 	held    map[uint64]int64
+	// damaged has the inodes whose content is in none of their entry's states.
+	damaged map[uint64]bool
+	// unknownLinks has the names that belong to no entry, of files that have several.
+	unknownLinks []sighting
 }
 
 // sighting is a name on disk.
@@ -74,7 +78,7 @@ func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskSt
 		ws: ws, fs: f, rows: ws.Local.Tree(ws.ID), states: map[entry.ID][]local.Row{},
 		byInode: map[uint64][]local.Row{}, byLocation: map[entry.Location][]local.Row{},
 		found: map[entry.ID]local.Row{}, replaced: map[entry.Location]bool{}, held: map[uint64]int64{},
-		renamed: map[entry.ID]bool{}, undeleted: map[entry.ID]bool{},
+		renamed: map[entry.ID]bool{}, undeleted: map[entry.ID]bool{}, damaged: map[uint64]bool{},
 	}
 	if err := c.load(state.Durable); err != nil {
 		return err
@@ -83,6 +87,9 @@ func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskSt
 		ws.Log.Warn("power loss detected; rereading recently written files", "paths", len(c.states))
 	}
 	if err := c.walk(ctx); err != nil {
+		return err
+	}
+	if err := c.moveDamagedLinks(); err != nil {
 		return err
 	}
 	c.record(b)
@@ -132,6 +139,8 @@ func (c *check) walk(ctx context.Context) error {
 		c.pending[level] = c.pending[level][:last]
 		var err error
 		switch r := c.match(s, level); {
+		case c.isDamaged(s):
+			err = c.moveAside(s) // Moving its other name has made it look newer.
 		case r.Kind == entry.Dir:
 			c.visitDir(s, r)
 		case r.Exists():
@@ -141,12 +150,33 @@ func (c *check) walk(ctx context.Context) error {
 		case changeTime(s.stat) > c.latest:
 			c.replaced[s.Location] = true
 			c.noteRenamed(ctx, s)
+		case s.stat.Kind == vfs.File && s.stat.Nlink > 1:
+			c.unknownLinks = append(c.unknownLinks, s)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
+}
+
+// isDamaged reports whether s is a further name of a file that was found to be damaged.
+func (c *check) isDamaged(s sighting) bool {
+	return s.stat.Kind == vfs.File && s.stat.Nlink > 1 && s.stat.Ino != 0 && c.damaged[s.stat.Ino]
+}
+
+// moveDamagedLinks moves the other names of damaged files aside too, or they would be sent as new files.
+// The power loss may have kept the temporary name through which a file was saved.
+func (c *check) moveDamagedLinks() error {
+	for _, s := range c.unknownLinks {
+		if !c.isDamaged(s) {
+			continue
+		}
+		if err := c.moveAside(s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // noteRenamed checks whether a file that the user has put at s is an entry at risk. Its content must match,
@@ -301,6 +331,15 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 			return nil
 		}
 	}
+	hasContent := func(state local.Row) bool { return sameContent(state.Content, content) }
+	if !slices.ContainsFunc(c.states[r.ID], hasContent) {
+		c.damaged[s.stat.Ino] = true
+	}
+	return c.moveAside(s)
+}
+
+// moveAside moves a file to tornDir, or else holds it.
+func (c *check) moveAside(s sighting) error {
 	moved, err := moveToTorn(c.ws, c.fs, s.path, s.path, s.stat)
 	if !moved {
 		c.held[heldKey(s.stat)] = changeTime(s.stat)

@@ -83,6 +83,63 @@ func TestTornFileIsKeptAside(t *testing.T) {
 	})
 }
 
+var btrfs = memfs.Options{KeepOldNames: true}
+
+// A move is committed, and the power loss keeps both names. The old one must not be sent as a new file,
+// and neither must have its content sent if that was lost.
+func TestCommittedMoveThatKeptBothNames(t *testing.T) {
+	for name, edits := range map[string][]string{
+		"down":              {"mv f d/moved; fsync d"},
+		"up":                {"mv d/g moved; fsync ."},
+		"without its data":  {"write new=3; fsync .", "mv new d/moved; fsync d"},
+		"through temporary": {"write tmp=3; mv tmp d/g; fsync d"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFolderOn(t, btrfs, "f=1 d/g=2", func(t *testing.T, f *folder) {
+				for _, edit := range edits {
+					f.Given(edit)
+				}
+				want := f.Files("")
+				f.crash(memfs.PowerLoss, 0)
+				f.start("second boot")
+				f.Expect()
+				f.checkRestored(want)
+				f.Sync()
+				f.Expect()
+			})
+		})
+	}
+}
+
+// A second power loss can interrupt the move of a damaged file. It must not come back as the user's edit.
+func TestTornFileIsNotCommittedAfterSecondPowerLoss(t *testing.T) {
+	for syncs := range 2 {
+		withFolderOn(t, btrfs, "d/f=old", func(t *testing.T, f *folder) {
+			f.Edit("write d/f=half; fsync d/f")
+			f.Given("write d/f=half-and-half")
+			f.crash(memfs.PowerLoss, 0)
+			f.Disk.Fail(memfs.OpSyncDir, "", syncs+1, syscall.EIO)
+			if recovery.NewGuard(f.Workspace).Start(t.Context(), "second boot") == nil {
+				t.Fatal("the check was not interrupted")
+			}
+			f.crash(memfs.PowerLoss, 0)
+			f.start("third boot")
+			f.Expect()
+			f.checkRestored("d/ d/f=half-and-half")
+		})
+	}
+}
+
+// The daemon never saw this move, so the old name is the file that it knows, and the new one is a copy.
+func TestUnseenMoveThatKeptBothNames(t *testing.T) {
+	withFolderOn(t, btrfs, "f=1 d/g=2", func(t *testing.T, f *folder) {
+		f.Edit("mv f d/moved; fsync d")
+		f.crash(memfs.PowerLoss, 0)
+		f.start("second boot")
+		f.checkRestored("d/ d/g=2 d/moved=1 f=1")
+	})
+}
+
 // What the user does before the daemon is back is a real change, even to a file that was at risk.
 func TestEditsAroundPowerLossAreCommitted(t *testing.T) {
 	for name, tc := range map[string]struct{ before, after, want string }{
