@@ -240,6 +240,9 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 
 // pendingKeyIsMember reports whether an unfinished rejoin has already been admitted.
 func (j *Joiner) pendingKeyIsMember(ctx context.Context, token join.Token) bool {
+	if pendingKeyIsInstalled(j.home) {
+		return false
+	}
 	next, err := transport.LoadIdentity(j.home.Path(home.NextIdentityDir))
 	if err != nil {
 		return false

@@ -24,8 +24,28 @@ func pendingRejoin(h home.Dir) (reason string, ok bool) {
 	if _, err := os.Lstat(filepath.Join(h.Path(home.NextIdentityDir), transport.KeyFile)); err != nil {
 		return "", false
 	}
+	if pendingKeyIsInstalled(h) {
+		return "", false
+	}
 	data, _ := atomicfile.ReadSmall(filepath.Join(h.Path(home.NextIdentityDir), reasonName))
 	return strings.TrimSpace(string(data)), true
+}
+
+// pendingKeyIsInstalled reports whether the new key is the one in use. Renaming the key finishes a rejoin,
+// but a power loss can keep both of its names.
+func pendingKeyIsInstalled(h home.Dir) bool {
+	pending := filepath.Join(h.Path(home.NextIdentityDir), transport.KeyFile)
+	return isSameFile(pending, filepath.Join(h.IdentityDir(), transport.KeyFile))
+}
+
+// isSameFile reports whether two paths exist and are names of one file.
+func isSameFile(a, b string) bool {
+	first, err := os.Lstat(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.Lstat(b)
+	return err == nil && os.SameFile(first, second)
 }
 
 // pendingRecover reports whether a recovery was started but not finished.
@@ -37,6 +57,11 @@ func pendingRecover(h home.Dir) (reason string, ok bool) {
 // Begin durably records that a rejoin is in progress and returns the new key. Until
 // endRejoin it always returns the same key, because the cluster may already have admitted it.
 func Begin(h home.Dir, reason string) (*transport.Identity, error) {
+	if pendingKeyIsInstalled(h) {
+		if err := endRejoin(h); err != nil {
+			return nil, err
+		}
+	}
 	ident, err := transport.LoadIdentity(h.Path(home.NextIdentityDir))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return ident, err

@@ -168,7 +168,7 @@ func moveEntries(h, to home.Dir, paths ...string) error {
 		if _, err := os.Lstat(p); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err := os.Rename(p, to.Path(filepath.Base(p))); err != nil {
+		if err := finishRename(p, to.Path(filepath.Base(p))); err != nil {
 			return err
 		}
 		if err := failpoint.Hit("join/moved"); err != nil {
@@ -176,4 +176,13 @@ func moveEntries(h, to home.Dir, paths ...string) error {
 		}
 	}
 	return errors.Join(atomicfile.SyncDir(string(to)), atomicfile.SyncDir(string(h)))
+}
+
+// finishRename is like os.Rename, but also removes the old name if a power loss has kept both from an
+// earlier attempt. os.Rename would succeed and change nothing.
+func finishRename(from, to string) error {
+	if isSameFile(from, to) {
+		return os.Remove(from)
+	}
+	return os.Rename(from, to)
 }
