@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 	"unsafe"
 
@@ -20,9 +21,7 @@ import (
 // faultDisk is a loop-mounted filesystem that backs some of a node's directories. It can be
 // shut down, filled, frozen or unmounted.
 type faultDisk struct {
-	f       *faultRunner
 	image   string
-	kind    string            // "ext4" or "xfs"
 	dir     string            // mount point of the whole filesystem
 	binds   map[string]string // source directory of each bind mount, keyed by target
 	order   []string
@@ -34,24 +33,31 @@ type faultDisk struct {
 func (f *faultRunner) newDisk(n *harness.Node, name, kind, size string, inodes int, targets ...string) *faultDisk {
 	requirePrograms(f.t, "mkfs."+kind)
 	base := filepath.Join(filepath.Dir(n.Home), name)
-	d := &faultDisk{f: f, image: base + ".img", kind: kind, dir: base, binds: map[string]string{}, order: targets}
-	mustRun(f.t, "truncate", "-s", size, d.image)
+	image := base + ".img"
+	mustRun(f.t, "truncate", "-s", size, image)
 	if kind == "xfs" {
-		mustRun(f.t, "mkfs.xfs", "-q", d.image)
+		mustRun(f.t, "mkfs.xfs", "-q", image)
 	} else {
-		mustRun(f.t, "mkfs.ext4", "-q", "-m", "0", "-N", fmt.Sprint(inodes), d.image)
+		mustRun(f.t, "mkfs.ext4", "-q", "-m", "0", "-N", fmt.Sprint(inodes), image)
 	}
+	d := attachDisk(f.t, image, base, targets...)
 	f.disks = append(f.disks, d)
-	must(f.t, os.MkdirAll(d.dir, 0o755))
-	f.t.Cleanup(d.detach)
-	must(f.t, d.mount())
+	syscall.Sync() // The setup must survive a simulated power loss.
+	return d
+}
+
+// attachDisk mounts an image at dir until the test ends, and bind-mounts a new directory from it at each target.
+func attachDisk(t *testing.T, image, dir string, targets ...string) *faultDisk {
+	d := &faultDisk{image: image, dir: dir, binds: map[string]string{}, order: targets}
+	must(t, os.MkdirAll(d.dir, 0o755))
+	t.Cleanup(d.detach)
+	must(t, d.mount())
 	for i, p := range targets {
 		d.binds[p] = filepath.Join(d.dir, fmt.Sprint(i))
-		must(f.t, os.MkdirAll(d.binds[p], 0o700))
-		must(f.t, os.MkdirAll(p, 0o700))
-		must(f.t, syscall.Mount(d.binds[p], p, "", syscall.MS_BIND, ""))
+		must(t, os.MkdirAll(d.binds[p], 0o700))
+		must(t, os.MkdirAll(p, 0o700))
+		must(t, syscall.Mount(d.binds[p], p, "", syscall.MS_BIND, ""))
 	}
-	syscall.Sync() // The setup must survive a simulated power loss.
 	return d
 }
 
