@@ -1,0 +1,468 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// timeTravel is a household whose server is restored from a snapshot. The server is the first node.
+type timeTravel struct {
+	t   *testing.T
+	ctx context.Context
+	*harness.Cluster
+	server *harness.Node
+	phone  *api.ShareInvitation
+	// want has the content that each file must have in the end, and saved has every version that was acknowledged.
+	want  map[string]string
+	saved map[string][]string
+}
+
+func newTimeTravel(t *testing.T, laptops int) *timeTravel {
+	t.Helper()
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	h := &timeTravel{t: t, ctx: ctx, Cluster: newCluster(t, withoutProxies), want: map[string]string{}, saved: map[string][]string{}}
+	var err error
+	h.server, err = h.Add(ctx, "nas")
+	must(t, err)
+	h.run(h.server, "node", "set", "nas", "server=true")
+	h.run(h.server, "config", "set", "webdav_listen", freeAddress(t))
+	h.restart(h.server)
+	addFolder(t, ctx, h.server)
+	for i := range laptops {
+		h.addLaptop(fmt.Sprint("laptop", i+1))
+	}
+	h.phone = h.addLogin("phone")
+	h.save(h.server, "notes", "yesterday")
+	return h
+}
+
+func (h *timeTravel) run(n *harness.Node, args ...string) string {
+	h.t.Helper()
+	return lockstep(h.t, h.ctx, n, 0, args...).Stdout
+}
+
+func (h *timeTravel) addLaptop(name string) *harness.Node {
+	h.t.Helper()
+	laptop, err := h.Add(h.ctx, name)
+	must(h.t, err)
+	addFolder(h.t, h.ctx, laptop)
+	return laptop
+}
+
+func (h *timeTravel) stop(nodes ...*harness.Node) {
+	h.t.Helper()
+	for _, n := range nodes {
+		must(h.t, n.Stop(h.ctx))
+	}
+}
+
+func (h *timeTravel) start(nodes ...*harness.Node) {
+	h.t.Helper()
+	for _, n := range nodes {
+		must(h.t, n.Start(h.ctx))
+	}
+}
+
+func (h *timeTravel) restart(n *harness.Node) {
+	h.t.Helper()
+	h.stop(n)
+	h.start(n)
+}
+
+func (h *timeTravel) addLogin(name string) *api.ShareInvitation {
+	h.t.Helper()
+	login, err := api.OpShareAdd.Call(h.ctx, h.server.Client(), api.ShareAddRequest{Folder: folderName, Name: name, WebDAV: true, Write: true})
+	must(h.t, err)
+	return &login
+}
+
+func (h *timeTravel) acknowledge(name, content string) {
+	h.want[name] = content
+	h.saved[name] = append(h.saved[name], content)
+}
+
+// save writes a file on n, and waits until all running machines have it.
+func (h *timeTravel) save(n *harness.Node, name, content string) {
+	h.t.Helper()
+	writeFile(h.t, n, name, []byte(content))
+	h.run(n, "wait", "--all", "--copies", "1", "--timeout", "60s")
+	h.acknowledge(name, content)
+}
+
+// upload has a login store a file. Like a phone, it tries again until the server answers.
+func (h *timeTravel) upload(login *api.ShareInvitation, name, content string) {
+	h.t.Helper()
+	must(h.t, harness.Until(h.ctx, login.Name+" to upload "+name, func() error {
+		status, err := requestAs(h.ctx, login, http.MethodPut, name, []byte(content))
+		if err == nil && status >= 300 {
+			err = fmt.Errorf("status %d", status)
+		}
+		return err
+	}))
+	h.acknowledge(name, content)
+}
+
+func (h *timeTravel) checkRefused(login *api.ShareInvitation) {
+	h.t.Helper()
+	status, err := requestAs(h.ctx, login, http.MethodGet, "notes", nil)
+	if err != nil || status != http.StatusUnauthorized {
+		h.t.Errorf("the revoked login %s gets status %d, error %v", login.Name, status, err)
+	}
+}
+
+// snapshot copies the server's home and folder. The returned function puts the copy back, and leaves the server off.
+func (h *timeTravel) snapshot() (restore func()) {
+	h.t.Helper()
+	disk := filepath.Dir(h.server.Home)
+	h.stop(h.server)
+	copyDir(h.t, disk, disk+".snapshot")
+	h.start(h.server)
+	return func() {
+		h.t.Helper()
+		h.stop(h.server)
+		must(h.t, os.RemoveAll(disk))
+		copyDir(h.t, disk+".snapshot", disk)
+	}
+}
+
+// awaitFiles waits until the machines are in sync with exactly the wanted files.
+func (h *timeTravel) awaitFiles(nodes ...*harness.Node) {
+	h.t.Helper()
+	for _, n := range nodes {
+		must(h.t, harness.Until(h.ctx, "all files on "+n.Name, func() error {
+			for name, want := range h.want {
+				if got, err := os.ReadFile(treePath(n, name)); err != nil || string(got) != want {
+					return fmt.Errorf("%s is %q, want %q; read error: %v", name, got, want, err)
+				}
+			}
+			return nil
+		}))
+	}
+	for _, n := range nodes {
+		untilStatus(h.t, h.ctx, n, "sync without problems", func(st api.Status) bool {
+			return len(st.Folders) > 0 && st.Folders[0].InSync && len(st.Problems) == 0
+		})
+		if got := snapshot(h.t, n); len(got) != len(h.want) {
+			h.t.Errorf("%s has the files %v, want %v", n.Name, contents(h.t, n), h.want)
+		}
+	}
+}
+
+// checkHealed checks that the household is as if nothing had happened, although nobody has run a command.
+func (h *timeTravel) checkHealed() {
+	h.t.Helper()
+	h.awaitFiles(h.Nodes...)
+	h.upload(h.phone, "afterwards", "afterwards")
+	h.awaitFiles(h.Nodes...)
+	waitIdle(h.t, h.ctx, h.Cluster)
+	for name, saved := range h.saved {
+		inHistory := versions(h.t, h.ctx, h.server, name)
+		for _, content := range saved {
+			if !slices.ContainsFunc(inHistory, func(v api.LogVersion) bool { return v.Content == hexSum([]byte(content)) }) {
+				h.t.Errorf("history lacks the version %q of %s", content, name)
+			}
+		}
+	}
+	untilStatus(h.t, h.ctx, h.server, "the server to be the only voter", func(st api.Status) bool {
+		return !slices.ContainsFunc(st.Cluster.Nodes, func(m api.ClusterMember) bool {
+			return m.Server != (m.Name == "nas") || m.Server != (m.Role == "voter")
+		})
+	})
+}
+
+// alert returns the cause of n's alert with the given code.
+func (h *timeTravel) alert(n *harness.Node, code reason.Code) (cause *reason.Reason) {
+	h.t.Helper()
+	untilStatus(h.t, h.ctx, n, "the alert "+string(code), func(st api.Status) bool {
+		i := slices.IndexFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Is(code) })
+		if i >= 0 {
+			cause = st.Alerts[i].Cause
+		}
+		return i >= 0
+	})
+	return cause
+}
+
+// Only one laptop has seen the day that the server forgets. The server works alone for a while, and the other laptop
+// may follow it before the witness returns. Only the laptops can dial.
+func TestRestoredServerGivesWay(t *testing.T) {
+	t.Parallel()
+	for name, witnessFirst := range map[string]bool{"witness first": true, "witness last": false} {
+		t.Run(name, func(t *testing.T) {
+			h := newTimeTravel(t, 2)
+			witness, absent := h.Nodes[1], h.Nodes[2]
+			for _, laptop := range h.Nodes[1:] {
+				h.run(laptop, "config", "set", "advertise", "127.0.0.1:1")
+				h.run(laptop, "config", "set", "listen", freeAddress(t))
+				h.restart(laptop)
+			}
+			stolen := h.addLogin("stolen")
+			h.save(absent, "budget", "yesterday")
+			h.stop(absent)
+			restore := h.snapshot()
+
+			h.upload(h.phone, "noon.jpg", "noon")
+			h.run(witness, "share", "rm", folderName, "stolen")
+			h.save(witness, "notes", "morning")
+			h.save(witness, "notes", "evening")
+			h.run(witness, "tag", "submitted", folderName)
+			h.stop(witness)
+
+			restore()
+			h.start(h.server)
+			for i := range 3 { // Its term and its log soon pass those that it forgot.
+				h.restart(h.server)
+				h.upload(h.phone, "night.jpg", fmt.Sprint("night ", i))
+			}
+			visitor := h.addLogin("visitor")
+			status, err := requestAs(h.ctx, stolen, http.MethodDelete, "budget", nil)
+			if err != nil || status >= 300 {
+				t.Fatalf("the server has not forgotten the revocation: status %d, error %v", status, err)
+			}
+			if witnessFirst {
+				h.start(witness)
+				h.awaitFiles(h.server, witness)
+			}
+			h.start(absent)
+			h.save(absent, "letter", "letter")
+			if !witnessFirst {
+				h.start(witness)
+			}
+
+			h.checkHealed()
+			h.checkRefused(stolen)
+			h.upload(visitor, "visitor.jpg", "visitor")
+			if got := h.run(h.server, "cat", folderName+":notes@submitted"); got != "evening" {
+				t.Errorf("the tag shows %q", got)
+			}
+			if got := versions(t, h.ctx, h.server, "night.jpg")[0].Node; got != "phone" {
+				t.Errorf("the upload is now by %q", got)
+			}
+			if got := h.alert(h.server, reason.WentBackInTime).Detail; got != witness.Name {
+				t.Errorf("the alert names the witness %q", got)
+			}
+			h.alert(h.server, reason.SavesLeftOut)
+		})
+	}
+}
+
+// The laptop that returns first has seen only a part of what the server forgets.
+func TestRestoredServerMeetsAFurtherWitness(t *testing.T) {
+	h := newTimeTravel(t, 2)
+	early, late := h.Nodes[1], h.Nodes[2]
+	stolen := h.addLogin("stolen")
+	restore := h.snapshot()
+	h.save(early, "notes", "morning")
+	h.stop(early)
+	h.run(late, "share", "rm", folderName, "stolen") // It is all that only this laptop knows.
+	h.stop(late)
+
+	restore()
+	h.start(h.server)
+	h.upload(h.phone, "night.jpg", "night")
+	h.start(early)
+	h.awaitFiles(h.server, early)
+	h.save(early, "notes", "next day")
+	h.start(late)
+	must(t, harness.Until(h.ctx, "the revocation", func() error {
+		if status, _ := requestAs(h.ctx, stolen, http.MethodGet, "notes", nil); status != http.StatusUnauthorized {
+			return fmt.Errorf("status %d", status)
+		}
+		return nil
+	}))
+	h.checkHealed()
+}
+
+// The only witness has joined after the snapshot, so the server does not know it.
+func TestRestoredServerHasForgottenItsWitness(t *testing.T) {
+	h := newTimeTravel(t, 0)
+	restore := h.snapshot()
+	laptop := h.addLaptop("laptop")
+	h.save(laptop, "notes", "today")
+	restore()
+	h.start(h.server)
+	h.checkHealed()
+}
+
+// The backup has uploads that no laptop has received.
+func TestRestoredServerGivesWayToItsBackup(t *testing.T) {
+	h := newTimeTravel(t, 1)
+	laptop := h.Nodes[1]
+	h.run(h.server, "remote", "add", "usb", t.TempDir())
+	awaitBackup := func() {
+		t.Helper()
+		h.restart(h.server) // Otherwise the remote waits for minutes.
+		untilStatus(t, h.ctx, h.server, "a current backup", func(st api.Status) bool {
+			return len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+		})
+	}
+	awaitBackup()
+	restore := h.snapshot()
+	h.save(laptop, "notes", "today")
+	h.stop(laptop)
+	h.upload(h.phone, "night.jpg", "night")
+	awaitBackup()
+
+	restore()
+	h.start(h.server)
+	h.awaitFiles(h.server)
+	h.start(laptop)
+	h.checkHealed()
+	awaitBackup()
+	h.run(h.server, "verify")
+}
+
+// The backup has only what the server committed after it went back, and must go on from there.
+func TestBackupOfAnAbandonedBranchGoesOn(t *testing.T) {
+	h := newTimeTravel(t, 1)
+	laptop := h.Nodes[1]
+	restore := h.snapshot()
+	h.save(laptop, "notes", "today")
+	h.stop(laptop)
+	restore()
+	h.start(h.server)
+	h.upload(h.phone, "night.jpg", "night")
+	h.run(h.server, "remote", "add", "usb", t.TempDir())
+	isCurrent := func(st api.Status) bool { return len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent }
+	untilStatus(t, h.ctx, h.server, "a current backup", isCurrent)
+	h.start(laptop)
+	h.checkHealed()
+	h.restart(h.server)
+	untilStatus(t, h.ctx, h.server, "a current backup", isCurrent)
+}
+
+// A backup program has copied the running server's home, so that its Raft log is older than the rest, or missing.
+func TestServerOutlivesTheEndOfItsLog(t *testing.T) {
+	t.Parallel()
+	for name, oldParts := range map[string][]string{
+		"old log and metadata": {"raft", "meta"},
+		"old log":              {"raft"},
+		"no log":               nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newTimeTravel(t, 1)
+			laptop := h.Nodes[1]
+			h.snapshot()
+			h.save(h.server, "scan", "scan")
+			h.save(laptop, "notes", "today")
+			h.stop(laptop, h.server)
+			must(t, os.RemoveAll(home.Dir(h.server.Home).RaftDir()))
+			for _, part := range oldParts {
+				must(t, os.RemoveAll(filepath.Join(h.server.Home, part)))
+				copyDir(t, filepath.Join(filepath.Dir(h.server.Home)+".snapshot", "home", part), filepath.Join(h.server.Home, part))
+			}
+
+			h.start(h.server)
+			h.alert(h.server, reason.LogLost)
+			h.save(h.server, "night", "night")
+			h.upload(h.phone, "night.jpg", "night")
+			h.start(laptop)
+			h.checkHealed()
+		})
+	}
+}
+
+// Until the upgrade is finished, the server gives way by rejoining. That loses nothing either.
+func TestRestoredServerRejoinsAtAnOlderLevel(t *testing.T) {
+	h := newTimeTravel(t, 1)
+	laptop := h.Nodes[1]
+	stolen := h.addLogin("stolen")
+	h.stop(h.Nodes...)
+	for _, n := range h.Nodes {
+		must(t, home.Dir(n.Home).UpdateConfig(func(c *home.Config) { c.Level = level.Desktop }))
+	}
+	h.start(h.Nodes...)
+	restore := h.snapshot()
+	h.run(laptop, "share", "rm", folderName, "stolen")
+	h.save(laptop, "notes", "today")
+	h.stop(laptop)
+	restore()
+	h.start(h.server)
+	for i := range 3 {
+		h.restart(h.server)
+		h.save(h.server, "night", fmt.Sprint("night ", i))
+	}
+	h.start(laptop)
+	waitNotice(t, h.ctx, h.server, "old copy")
+	h.awaitFiles(h.Nodes...)
+	if status, _ := requestAs(h.ctx, stolen, http.MethodGet, "notes", nil); status < 400 {
+		t.Errorf("the revoked login gets status %d", status)
+	}
+}
+
+// Two only voters meet, and neither can know that it is the one that went back. They must not claim to be in sync.
+func TestContradictingHistoriesAreNeverInSync(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	h := &timeTravel{t: t, ctx: ctx, Cluster: startCluster(t, ctx, 2, withoutProxies), want: map[string]string{}, saved: map[string][]string{}}
+	first, second := h.Nodes[0], h.Nodes[1]
+	h.server = first
+	restore := h.snapshot()
+	h.run(first, "node", "set", second.Name, "server=true")
+	waitRoles(t, ctx, second, map[string]string{"a": "learner", "b": "voter"})
+	h.save(second, "on b", "b")
+	h.stop(second)
+	restore()
+	h.start(first)
+	h.save(first, "on a", "a") // Both are now at revision 1.
+	for range 5 {              // Its term passes the other's.
+		h.restart(first)
+	}
+	h.start(second)
+	for _, n := range h.Nodes {
+		untilStatus(t, ctx, n, "the report", func(st api.Status) bool { return st.Cluster.Split.Is(reason.HistoriesDiffer) })
+		if out := lockstep(t, ctx, n, 5, "status", "--check").Stdout; strings.Contains(out, "in sync") {
+			t.Errorf("%s says: %s", n.Name, out)
+		}
+		if r, err := n.Run(ctx, "wait", "--all", "--timeout", "1s"); err != nil || r.Code == 0 {
+			t.Errorf("wait --all on %s: %v, %s", n.Name, err, r.Stdout)
+		}
+	}
+	h.run(first, "rejoin", "--yes")
+	h.awaitFiles(h.Nodes...)
+}
+
+// With the server away, the owner recovers in order to shut a phone and a laptop out. Then the server returns.
+func TestRejoinKeepsRevocations(t *testing.T) {
+	h := newTimeTravel(t, 2)
+	laptop, thief := h.Nodes[1], h.Nodes[2]
+	stolen, lowered := h.addLogin("stolen"), h.addLogin("lowered")
+	h.run(h.server, "wait", "--all")
+	h.stop(thief, h.server)
+	untilStatus(t, h.ctx, laptop, "the loss of the quorum", func(st api.Status) bool { return !st.Cluster.HasQuorum })
+	h.run(laptop, "recover", "--i-know-the-others-are-gone")
+	h.run(laptop, "share", "rm", folderName, "stolen")
+	h.run(laptop, "share", "set", folderName, "lowered", "--read-only")
+	h.run(laptop, "node", "rm", thief.Name, "--force", "--yes")
+	h.start(h.server)
+	waitNotice(t, h.ctx, laptop, "the cluster has split")
+	h.run(laptop, "rejoin", "--yes")
+	h.save(laptop, "later", "later")
+
+	h.checkRefused(stolen)
+	if status, _ := requestAs(h.ctx, lowered, http.MethodPut, "new", []byte("new")); status != http.StatusForbidden {
+		t.Errorf("the login that was made read-only gets status %d", status)
+	}
+	waitRoles(t, h.ctx, h.server, map[string]string{"nas": "voter", laptop.Name: "learner"})
+	h.upload(h.phone, "photo", "photo") // The recovery's suspension does not carry over.
+	if got := h.alert(laptop, reason.AccessNarrowed).Nodes; !slices.Equal(got, []string{thief.Name, "lowered", "stolen"}) {
+		t.Errorf("the alert names %v", got)
+	}
+}
