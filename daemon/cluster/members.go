@@ -326,7 +326,8 @@ func (m *Members) EndIntroductions() error {
 		return err
 	}
 	m.mu.Lock()
-	lapsed := m.dropIntroduced(func(in introduction) bool { return in[0].index != forgottenIndex })
+	// A member that this node has vouched for and forgotten stays, because the log will never confirm it.
+	lapsed := m.dropIntroduced(func(in introduction) bool { return in.sponsor() != m.self })
 	m.mu.Unlock()
 	for _, n := range lapsed {
 		m.Disconnect(n)

@@ -32,6 +32,7 @@ type prover struct {
 	members   *Members
 	env       meta.Envelope
 	hasLeader bool
+	onlyVoter bool
 }
 
 // newProver returns a node that knows the given members from its invite, and has none of the log.
@@ -53,7 +54,9 @@ func newProver(t *testing.T, others ...command.NodeRecord) *prover {
 	}
 	p.Proofs = NewProofs(ProofsOptions{
 		Cluster: proofCluster, Identity: p.key, Members: p.members, Local: store,
-		HasLeader: func() bool { return p.hasLeader }, Log: slog.New(slog.DiscardHandler),
+		HasLeader:   func() bool { return p.hasLeader },
+		IsOnlyVoter: func() bool { return p.onlyVoter },
+		Log:         slog.New(slog.DiscardHandler),
 	})
 	return p
 }
@@ -144,6 +147,48 @@ func TestProofsThatAreRefused(t *testing.T) {
 	p.hasLeader = false
 	if !p.accepts(newcomer, valid) {
 		t.Error("a valid proof was refused")
+	}
+}
+
+// The only voter has admitted every member itself. So it accepts nothing but its own word, for a key that it has forgotten.
+func TestOnlyVoterAcceptsAMemberThatItHasForgotten(t *testing.T) {
+	peer, removed, replaced, forgotten := newKey(t), newKey(t), newKey(t), newKey(t)
+	p := newProver(t).found(peer, removed, replaced)
+	p.remove(removed)
+	p.commit(command.NodeCmd{Op: command.NodeReplace, Old: replaced.ID(), Record: command.NodeRecord{ID: id.Node{7}}})
+	p.hasLeader = true
+	p.onlyVoter = true
+	later := p.index() + 1
+	altered := says(p.key, forgotten, later)
+	altered.Index++
+	for name, c := range map[string]struct {
+		key   *transport.Identity
+		proof []statement
+	}{
+		"no statements":         {forgotten, nil},
+		"another member's word": {forgotten, []statement{says(peer, forgotten, later)}},
+		"its own word":          {forgotten, []statement{says(forgotten, forgotten, later)}},
+		"about another key":     {forgotten, []statement{says(p.key, peer, later)}},
+		"altered":               {forgotten, []statement{altered}},
+		"for another cluster":   {forgotten, []statement{signStatement(p.key, id.Cluster{8}, forgotten.ID(), logPosition{index: later})}},
+		"removed subject":       {removed, []statement{says(p.key, removed, later)}},
+		"replaced subject":      {replaced, []statement{says(p.key, replaced, later)}},
+	} {
+		if p.accepts(c.key, c.proof...) {
+			t.Fatalf("%s: accepted", name)
+		}
+	}
+	if !p.accepts(forgotten, says(p.key, forgotten, later)) {
+		t.Fatal("a forgotten member was refused")
+	}
+
+	// The log of this node will never confirm the member, so catching up with it proves nothing.
+	p.admit(newKey(t))
+	if err := p.members.EndIntroductions(); err != nil {
+		t.Fatal(err)
+	}
+	if !p.members.IsMember(forgotten.ID()) {
+		t.Error("the forgotten member lapsed before it could be a witness")
 	}
 }
 

@@ -45,6 +45,7 @@ type facts struct {
 // relation draws the conclusion from f.
 func (f facts) relation() relation {
 	differs := f.log == raftnode.Contradicted || f.inGap || f.foldersDiffer || f.toldForked
+	peerHasMore := differs || f.log == raftnode.Beyond
 	isOnlyVoter := f.ownVoter == f.self
 	followsAnother := !f.peersVoter.IsZero() && f.peersVoter != f.self
 	switch {
@@ -54,7 +55,7 @@ func (f facts) relation() relation {
 		return forked
 	case isOnlyVoter && followsAnother && differs: // Either of the two voters may be the one that went back.
 		return forked
-	case isOnlyVoter && (differs || f.log == raftnode.Beyond):
+	case isOnlyVoter && peerHasMore:
 		return forgotten
 	case differs:
 		return forked

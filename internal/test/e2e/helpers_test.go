@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -309,6 +311,31 @@ func waitNotice(t *testing.T, ctx context.Context, n *harness.Node, what string)
 		}
 		return err
 	}))
+}
+
+// untilStatus waits until the status of n satisfies ok.
+func untilStatus(t *testing.T, ctx context.Context, n *harness.Node, what string, ok func(api.Status) bool) {
+	t.Helper()
+	must(t, harness.Until(ctx, what+" on "+n.Name, func() error {
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
+		if err == nil && !ok(st) {
+			err = fmt.Errorf("status is %+v", st)
+		}
+		return err
+	}))
+}
+
+// waitAlert waits until n has an alert with the given code, and returns its cause.
+func waitAlert(t *testing.T, ctx context.Context, n *harness.Node, code reason.Code) (cause *reason.Reason) {
+	t.Helper()
+	untilStatus(t, ctx, n, "the alert "+string(code), func(st api.Status) bool {
+		i := slices.IndexFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Is(code) })
+		if i >= 0 {
+			cause = st.Alerts[i].Cause
+		}
+		return i >= 0
+	})
+	return cause
 }
 
 // waitPacked waits until n's packs hold at least the given number of live bytes.

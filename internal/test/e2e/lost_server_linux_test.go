@@ -25,18 +25,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// untilStatus waits until the status of n satisfies ok.
-func untilStatus(t *testing.T, ctx context.Context, n *harness.Node, what string, ok func(api.Status) bool) {
-	t.Helper()
-	must(t, harness.Until(ctx, what+" on "+n.Name, func() error {
-		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
-		if err == nil && !ok(st) {
-			err = fmt.Errorf("status is %+v", st)
-		}
-		return err
-	}))
-}
-
 // dependOnServer makes a node the only voter, and the only keeper of the test folder.
 func dependOnServer(t *testing.T, ctx context.Context, c *harness.Cluster, server *harness.Node) {
 	t.Helper()

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"os"
 	"path/filepath"
 	"strings"
@@ -48,7 +49,11 @@ func TestStaleHomeRejoins(t *testing.T) {
 			must(t, os.Rename(saved, old.Home))
 			writeFile(t, old, "new", []byte("created offline"))
 			must(t, old.Start(ctx))
-			waitNotice(t, ctx, old, "old copy")
+			if tt.back == 0 { // The only voter keeps its key, and takes back what it has forgotten.
+				waitAlert(t, ctx, old, reason.WentBackInTime)
+			} else {
+				waitNotice(t, ctx, old, "old copy")
+			}
 			waitSynced(t, ctx, c, old)
 			if head := waitIdle(t, ctx, c); head.ConflictsOpen != 0 {
 				t.Errorf("%d conflicts on files with a single writer: %v", head.ConflictsOpen, contents(t, old))
@@ -61,8 +66,8 @@ func TestStaleHomeRejoins(t *testing.T) {
 }
 
 // The only voter is restored from an old copy and commits while the learner is offline, which
-// forks the history. When they reconnect, the learner adopts the voter's history and preserves
-// its own versions as new files or conflicts.
+// forks the history. When they reconnect, the voter takes the learner's history, although its own
+// is the longer one, and commits its own saves again on top.
 func TestForkedHistory(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
@@ -92,7 +97,7 @@ func TestForkedHistory(t *testing.T) {
 	must(t, a.Stop(ctx))
 	must(t, a.Start(ctx))
 	must(t, b.Start(ctx))
-	waitNotice(t, ctx, b, "diverged from that of most voters")
+	waitAlert(t, ctx, a, reason.WentBackInTime)
 	waitIdle(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
 	got := contents(t, a)

@@ -186,19 +186,6 @@ func (h *timeTravel) checkHealed() {
 	})
 }
 
-// alert returns the cause of n's alert with the given code.
-func (h *timeTravel) alert(n *harness.Node, code reason.Code) (cause *reason.Reason) {
-	h.t.Helper()
-	untilStatus(h.t, h.ctx, n, "the alert "+string(code), func(st api.Status) bool {
-		i := slices.IndexFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Is(code) })
-		if i >= 0 {
-			cause = st.Alerts[i].Cause
-		}
-		return i >= 0
-	})
-	return cause
-}
-
 // Only one laptop has seen the day that the server forgets. The server works alone for a while, and the other laptop
 // may follow it before the witness returns. Only the laptops can dial.
 func TestRestoredServerGivesWay(t *testing.T) {
@@ -254,10 +241,10 @@ func TestRestoredServerGivesWay(t *testing.T) {
 			if got := versions(t, h.ctx, h.server, "night.jpg")[0].Node; got != "phone" {
 				t.Errorf("the upload is now by %q", got)
 			}
-			if got := h.alert(h.server, reason.WentBackInTime).Detail; got != witness.Name {
+			if got := waitAlert(t, h.ctx, h.server, reason.WentBackInTime).Detail; got != witness.Name {
 				t.Errorf("the alert names the witness %q", got)
 			}
-			h.alert(h.server, reason.SavesLeftOut)
+			waitAlert(t, h.ctx, h.server, reason.SavesLeftOut)
 		})
 	}
 }
@@ -369,7 +356,7 @@ func TestServerOutlivesTheEndOfItsLog(t *testing.T) {
 			}
 
 			h.start(h.server)
-			h.alert(h.server, reason.LogLost)
+			waitAlert(t, h.ctx, h.server, reason.LogLost)
 			h.save(h.server, "night", "night")
 			h.upload(h.phone, "night.jpg", "night")
 			h.start(laptop)
@@ -462,7 +449,7 @@ func TestRejoinKeepsRevocations(t *testing.T) {
 	}
 	waitRoles(t, h.ctx, h.server, map[string]string{"nas": "voter", laptop.Name: "learner"})
 	h.upload(h.phone, "photo", "photo") // The recovery's suspension does not carry over.
-	if got := h.alert(laptop, reason.AccessNarrowed).Nodes; !slices.Equal(got, []string{thief.Name, "lowered", "stolen"}) {
+	if got := waitAlert(t, h.ctx, laptop, reason.AccessNarrowed).Nodes; !slices.Equal(got, []string{thief.Name, "lowered", "stolen"}) {
 		t.Errorf("the alert names %v", got)
 	}
 }
