@@ -155,7 +155,8 @@ func (a *absorber) narrow() error {
 	if err != nil {
 		return err
 	}
-	n := narrower{v: a.base, removed: a.shutOut}
+	isVoter := func(member id.Node) bool { return member == a.branch.Voter }
+	n := narrower{v: a.base, removed: a.shutOut, spare: isVoter}
 	if a.result.Narrowed, err = n.find(restrictions); err != nil {
 		return err
 	}

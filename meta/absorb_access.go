@@ -32,7 +32,7 @@ func (a *absorber) findShutOut() error {
 	return nil
 }
 
-// findRemovedMachines adds all keys of the machines that base has removed, and of those that they have let in.
+// findRemovedMachines adds all keys of the machines that base has removed or replaced, and of those that they have let in.
 func (a *absorber) findRemovedMachines() error {
 	members := a.branch.State.Members()
 	removals, err := a.base.Members().lastingRemovals()
@@ -63,6 +63,13 @@ func (a *absorber) findRemovedMachines() error {
 			}
 		}
 	}
+	superseded, err := a.findSuperseded(latest)
+	if err != nil {
+		return err
+	}
+	for _, machine := range superseded {
+		removed[machine] = true
+	}
 	delete(removed, a.branch.Voter)
 	// Only machines that base has never seen count as let in by a removed one. The user has reviewed the others.
 	var admittedOnBranch []Admission
@@ -86,6 +93,30 @@ func (a *absorber) findRemovedMachines() error {
 		}
 	}
 	return nil
+}
+
+// findSuperseded returns the machines of the branch whose keys base has replaced. The real machine has its new key, so
+// only a copy of its old disk can have used them. latest is the result of latestIDs for the branch.
+func (a *absorber) findSuperseded(latest map[id.Node]id.Node) (machines []id.Node, _ error) {
+	members, err := a.base.Members().All()
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range members {
+		if _, onBranchToo := latest[m.ID]; onBranchToo {
+			continue
+		}
+		former, err := a.base.Members().formerIDs(m.ID)
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range former {
+			if machine, known := latest[key]; known {
+				machines = append(machines, machine)
+			}
+		}
+	}
+	return machines, nil
 }
 
 // baseKnowsMachine reports whether base knows any key that a machine of the branch has had.

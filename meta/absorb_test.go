@@ -258,6 +258,26 @@ func TestAbsorbTakesNothingFromARemovedMachine(t *testing.T) {
 	}
 }
 
+// The real machine has taken a new key, so its old one is in other hands.
+func TestAbsorbTakesNothingFromAReplacedKey(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.must(w.replace(nodeA, nodeB, id.Node{0x1})) // Both histories know of this one.
+	branch := w.restored()
+	w.must(w.replace(nodeA, nodeC, id.Node{0x2}))
+
+	backdoor := branch.addGuest(nodeC, "backdoor")
+	branch.invite(nodeC, id.Node{0x3}, id.Digest{0x33})
+	branch.must(branch.replace(nodeA, id.Node{0x1}, id.Node{0x4}))
+	honest := branch.addGuest(id.Node{0x4}, "honest")
+
+	merged, result := w.absorb(branch)
+	w.equal("members", merged.memberNames(), "[a:a b:4 c:2]")
+	merged.wantStates(ShareRevoked, backdoor.ID)
+	merged.wantStates(ShareActive, honest.ID)
+	w.equal("dropped", fmt.Sprint(result.Dropped), "[backdoor n03000000]")
+}
+
 func TestSkipTo(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t).restored()
@@ -298,7 +318,7 @@ func TestMissingRestrictions(t *testing.T) {
 	restrictions, err := old.Restrictions()
 	w.ok(err, old.Close())
 	v := w.m.View()
-	missing, err := restrictions.Missing(v)
+	missing, err := restrictions.Missing(v, func(id.Node) bool { return false })
 	w.ok(err, v.Close())
 	w.equal("names", fmt.Sprint(missing.Names), "[c phone]")
 	for _, c := range missing.Commands {
@@ -307,4 +327,24 @@ func TestMissingRestrictions(t *testing.T) {
 	w.equal("members", w.memberNames(), "[a:a b:b]")
 	w.wantStates(ShareRevoked, phone.ID)
 	w.wantStates(ShareActive, spared.ID)
+}
+
+// The user must hear of each machine that stays although they may not want it.
+func TestMissingRestrictionsNameDoubtfulMachines(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.invite(nodeC, id.Node{0x1}, id.Digest{0x11}) // The user knew this one when they removed its inviter.
+	recovered := w.restored()
+	recovered.remove(nodeB, nodeC)
+	recovered.remove(nodeB, nodeA)
+	w.invite(nodeC, id.Node{0x2}, id.Digest{0x22})
+
+	old := recovered.m.View()
+	restrictions, err := old.Restrictions()
+	w.ok(err, old.Close())
+	v := w.m.View()
+	missing, err := restrictions.Missing(v, func(member id.Node) bool { return member == nodeA })
+	w.ok(err, v.Close())
+	w.equal("removed", fmt.Sprint(missing.Names), "[c]")
+	w.equal("doubtful", fmt.Sprint(missing.Doubtful), "[a n02000000]")
 }

@@ -21,6 +21,8 @@ type Restrictions struct {
 	// Invites has the hashes of the invites that were used or revoked.
 	Invites []id.Digest   `json:"invites,omitempty"`
 	Purges  []FolderPurge `json:"purges,omitempty"`
+	// Members has the keys of the machines that were left in.
+	Members []id.Node `json:"members,omitempty"`
 }
 
 // ShareRevocation says that a member has revoked a share. By is zero if the share ended with its folder.
@@ -80,6 +82,13 @@ func (v *View) Restrictions() (r Restrictions, err error) {
 	if r.Removals, err = v.Members().lastingRemovals(); err != nil {
 		return r, err
 	}
+	members, err := v.Members().All()
+	if err != nil {
+		return r, err
+	}
+	for _, m := range members {
+		r.Members = append(r.Members, m.ID)
+	}
 	r.Purges, err = v.allPurges()
 	return r, err
 }
@@ -131,18 +140,21 @@ type Narrowing struct {
 	Commands []command.Command
 	// Names has the sorted names of the machines and shares that lose access through Commands.
 	Names []string
+	// Doubtful has the sorted names of the machines that keep their access, although the user may not want that.
+	// They were spared, or were let in by a machine that loses its access.
+	Doubtful []string
 	// Purges get no command, because they name versions of the other history. Only the user can repeat them.
 	Purges []FolderPurge
 }
 
 // Missing returns the restrictions that do not hold in v. It ignores those made by a machine that v has removed,
-// which may be in the hands of a thief.
-func (r Restrictions) Missing(v *View) (Narrowing, error) {
+// which may be in the hands of a thief. It repeats no removal of a member for which spare is true.
+func (r Restrictions) Missing(v *View, spare func(member id.Node) bool) (Narrowing, error) {
 	removals, err := v.Members().lastingRemovals()
 	if err != nil {
 		return Narrowing{}, err
 	}
-	n := narrower{v: v, removed: make(map[id.Node]bool)}
+	n := narrower{v: v, removed: make(map[id.Node]bool), spare: spare}
 	for _, removal := range removals {
 		former, err := v.Members().formerIDs(removal.Node)
 		if err != nil {
@@ -161,6 +173,8 @@ type narrower struct {
 	v *View
 	// removed has the keys of the machines whose restrictions do not count.
 	removed map[id.Node]bool
+	// spare is as for Missing.
+	spare func(member id.Node) bool
 }
 
 func (n *narrower) find(r Restrictions) (Narrowing, error) {
@@ -172,6 +186,9 @@ func (n *narrower) find(r Restrictions) (Narrowing, error) {
 	}
 	slices.Sort(n.Names)
 	n.Names = slices.Compact(n.Names) // A device has a share for each folder.
+	slices.Sort(n.Doubtful)
+	isRemoved := func(name string) bool { return slices.Contains(n.Names, name) }
+	n.Doubtful = slices.DeleteFunc(slices.Compact(n.Doubtful), isRemoved)
 	return n.Narrowing, nil
 }
 
@@ -267,9 +284,44 @@ func (n *narrower) removeMembers(r Restrictions) error {
 			if err != nil {
 				return err
 			}
-			if same {
-				n.add(m.Name, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: m.ID}})
+			if !same {
+				continue
 			}
+			if err := n.removeMember(m, r.Members); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// removeMember removes m unless it is spared. Like `node rm`, it leaves the machines that m has let in to the user,
+// who has already accepted those with a key in reviewed.
+func (n *narrower) removeMember(m command.NodeRecord, reviewed []id.Node) error {
+	if n.spare(m.ID) {
+		n.Doubtful = append(n.Doubtful, m.Name)
+		return nil
+	}
+	n.add(m.Name, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: m.ID}})
+	members := n.v.Members()
+	admissions, err := members.Admissions()
+	if err != nil {
+		return err
+	}
+	for _, admitted := range AdmittedThrough(admissions, m.ID, id.Node{}) {
+		record, isMember, err := members.Get(admitted.Node)
+		if err != nil {
+			return err
+		}
+		former, err := members.formerIDs(admitted.Node)
+		if err != nil {
+			return err
+		}
+		isReviewed := slices.ContainsFunc(append(former, admitted.Node), func(key id.Node) bool {
+			return slices.Contains(reviewed, key)
+		})
+		if isMember && !isReviewed {
+			n.Doubtful = append(n.Doubtful, record.Name)
 		}
 	}
 	return nil

@@ -446,7 +446,7 @@ func (s *Standings) Contacts(ctx context.Context) (contacts []join.Member, names
 			s.opts.Log.Debug("cannot ask a peer about this node's membership", "node", peer, "error", err)
 		case !theirs.Member && !theirs.Lost:
 			refusal = reason.Errorf(reason.RejoinNeedsInvite, "rejoin: the other machines have removed this one; nothing was changed")
-		case theirs.NoLeader:
+		case theirs.NoLeader && !s.isOnlyVoterOf(peer): // If its only voter asks, a peer recovers by itself.
 			refusal = reason.Errorf(reason.RejoinNoQuorum, "rejoin: too few of the other machines are online to admit this one; nothing was changed")
 		default:
 			willing = append(willing, peer)
@@ -457,4 +457,10 @@ func (s *Standings) Contacts(ctx context.Context) (contacts []join.Member, names
 		return nil, nil, refusal.WithNodes(s.names(nodes)...)
 	}
 	return contacts, s.names(willing), nil
+}
+
+// isOnlyVoterOf reports whether this node is the only voter in a peer's history.
+func (s *Standings) isOnlyVoterOf(peer id.Node) bool {
+	beat, _ := s.opts.Peers.Last(peer)
+	return beat.Lineage != nil && beat.Lineage.OnlyVoter == s.opts.Members.Self()
 }

@@ -361,7 +361,8 @@ func (n *node) releaseEngines(ctx context.Context) error {
 		return nil // shutting down
 	}
 	restrictor := rejoin.Restrictor{
-		Local: n.local, Machine: n.machine, Proposer: n.proposer, WaitReplayed: n.folders.WaitReplayed, Raise: n.alerts.Raise,
+		Local: n.local, Machine: n.machine, Proposer: n.proposer, WaitReplayed: n.folders.WaitReplayed,
+		OnlyVoter: n.raft.OnlyVoter, Raise: n.alerts.Raise,
 	}
 	if err := restrictor.Restrict(ctx); err != nil { // first, so that a revoked share never sees this node's files
 		return err

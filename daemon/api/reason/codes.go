@@ -556,6 +556,7 @@ const (
 	SavesLeftOut     Code = "saves_left_out"     // Count
 	AccessNarrowed   Code = "access_narrowed"    // Nodes (the names of machines and shares)
 	AccessNotKept    Code = "access_not_kept"    // as AccessNarrowed
+	AccessInDoubt    Code = "access_in_doubt"    // Nodes
 	PurgeNotRepeated Code = "purge_not_repeated" // Folder, Path, Time
 )
 

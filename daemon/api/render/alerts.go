@@ -130,6 +130,10 @@ var alertMessages = table{
 		text: "the access that {nodes} got while this machine was back in time could not be kept",
 		hint: "add or share again what you still want",
 	},
+	reason.AccessInDoubt: {
+		text: "since two histories met, {nodes} can sync, although in one of them you had removed that machine or the one that invited it",
+		hint: "if someone else may have it, run `lockstep node rm NAME --force`",
+	},
 	reason.PurgeNotRepeated: {
 		text: "you had purged {path} from {folder} at {time:date}, but the history that this machine has taken may still have it",
 		hint: "to erase it, purge it again",

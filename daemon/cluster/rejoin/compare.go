@@ -40,9 +40,11 @@ type facts struct {
 	foldersDiffer bool
 	// toldForked is true if the peer has found a fork between its history and that of this run.
 	toldForked bool
+	// followsRemoved is true if this history has removed the peer's only voter.
+	followsRemoved bool
 }
 
-// relation draws the conclusion from f.
+// relation draws the conclusion from f. The first case that applies decides, and with it who gives way.
 func (f facts) relation() relation {
 	differs := f.log == raftnode.Contradicted || f.inGap || f.foldersDiffer || f.toldForked
 	peerHasMore := differs || f.log == raftnode.Beyond
@@ -82,6 +84,9 @@ func (f facts) isStale(startedBehind bool) bool {
 // mayGiveWay reports whether this node may act on a fork. It waits for the only voter to say that there is one,
 // because that voter may have yet to find out that it is the one which forgot.
 func (f facts) mayGiveWay() bool {
+	if f.followsRemoved { // A thief may have taken the vote from a voter that had forgotten the removal.
+		return false
+	}
 	awaitsVoter := f.peer == f.ownVoter && f.level >= level.Witness
 	return f.toldForked || !awaitsVoter
 }
@@ -101,6 +106,8 @@ func (d *Detector) gather(from id.Node, beat peers.Heartbeat) facts {
 	}
 	v := d.opts.Machine.View()
 	defer v.Close()
+	_, wasRemoved, _ := v.Members().Removal(f.peersVoter)
+	f.followsRemoved = wasRemoved && !d.opts.Members.IsMember(f.peersVoter)
 	if f.log != raftnode.Contained {
 		f.abandoned, _ = v.IsAbandoned(h.Entry.Hash)
 		f.inGap, _ = v.InGap(cmp.Or(h.Entry.Index, beat.AppliedIndex))

@@ -5,8 +5,11 @@
 // heartbeats, keeps such a node out of Raft, and stops it with a
 // [cluster.FatalError].
 //
-// [Run] then applies one of three remedies:
+// [Run] then applies one of these remedies:
 //
+//   - GiveWay is for an only voter that went back in time, which keeps its key. [Witnesses]
+//     fetches the history that it has forgotten, and its own branch is merged into that.
+//     meta/absorb.go has a diagram, and explains the terms.
 //   - Rejoin gives the node a new key, archives its metadata as a branch and drops
 //     its Raft state. Files, folders, chunks and queued changes are preserved.
 //   - Recover makes the node the only member. It keeps its key, so that former

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -23,6 +24,8 @@ type carriedRestrictions struct {
 	meta.Restrictions
 	// Key is the one that the node had in that history.
 	Key id.Node `json:"key"`
+	// RemovedOthers is true if it had removed all other machines at once, and not each for a reason of its own.
+	RemovedOthers bool `json:"removed_others,omitempty"`
 }
 
 // noteRestrictions stores the restrictions of the history that the node is about to leave, for Restrict.
@@ -45,20 +48,14 @@ func (n *stoppedNode) noteRestrictions(db *local.DB, admitter id.Node) error {
 		if err != nil {
 			return err
 		}
-		_, removedAdmitter, err := v.Members().Removal(admitter)
-		if err != nil {
-			return err
-		}
-		// This node had shut the others out, and now takes that back by joining them.
-		if last.RemovedOthers || removedAdmitter {
-			r.Removals = nil
-		}
+		// The user has chosen to trust that member again.
+		r.Removals = slices.DeleteFunc(r.Removals, func(removal meta.MemberRemoval) bool { return removal.Node == admitter })
 		// A node that rejoins by itself is normally just behind, and would lower rights that were raised since.
 		// Revocations and removals are final, so they cannot be out of date.
 		if _, err := os.Lstat(contactsFile(n.home)); err != nil {
 			r.Rights = nil
 		}
-		note, err := json.Marshal(carriedRestrictions{Restrictions: r, Key: n.self})
+		note, err := json.Marshal(carriedRestrictions{Restrictions: r, Key: n.self, RemovedOthers: last.RemovedOthers})
 		if err != nil {
 			return err
 		}
@@ -74,6 +71,8 @@ type Restrictor struct {
 	Proposer *propose.Proposer
 	// WaitReplayed waits until the node has the history up to its admission.
 	WaitReplayed func(context.Context) error
+	// OnlyVoter returns the only voter, or zero if there are several.
+	OnlyVoter func() id.Node
 	// Raise raises alerts.
 	Raise func(...*reason.Reason)
 }
@@ -116,7 +115,9 @@ func (r Restrictor) findMissing(carried carriedRestrictions) (none meta.Narrowin
 	if _, wasRemoved, err := v.Members().Removal(carried.Key); err != nil || wasRemoved {
 		return none, nil, err
 	}
-	missing, err := carried.Missing(v)
+	// Joining the others takes back their wholesale removal. Without its only voter, the cluster would stand still.
+	spare := func(member id.Node) bool { return carried.RemovedOthers || member == r.OnlyVoter() }
+	missing, err := carried.Missing(v, spare)
 	return missing, state.folderNames, err
 }
 
@@ -124,6 +125,9 @@ func (r Restrictor) findMissing(carried carriedRestrictions) (none meta.Narrowin
 func describeNarrowing(n meta.Narrowing, folderNames map[id.Folder]string) (alerts []*reason.Reason) {
 	if len(n.Names) > 0 {
 		alerts = append(alerts, &reason.Reason{Code: reason.AccessNarrowed, Nodes: n.Names})
+	}
+	if len(n.Doubtful) > 0 {
+		alerts = append(alerts, &reason.Reason{Code: reason.AccessInDoubt, Nodes: n.Doubtful})
 	}
 	for _, p := range n.Purges {
 		if name, exists := folderNames[p.Folder]; exists {

@@ -154,13 +154,15 @@ func (w *Witnesses) fetch(ctx context.Context, node id.Node, db *kv.DB) error {
 }
 
 // GiveWayToBackup stops the node so that it continues the history of the remote called name. load must write that
-// history's rows to an empty database, and must fail unless this node is proven to have written them. The error
-// says why the node keeps running.
-func (w *Witnesses) GiveWayToBackup(name string, load func(*kv.DB) error) error {
+// history's rows to an empty database, and must fail unless this node is proven to have written them. check must
+// fail unless they have something that this node lacks. The error says why the node keeps running.
+func (w *Witnesses) GiveWayToBackup(name string, load func(*kv.DB) error, check func(*meta.View) error) error {
 	if w.opts.Level() < level.Witness || !w.opts.Detector.onlyVoter() {
 		return errors.New("only the only voter can take its history from a backup")
 	}
-	return w.giveWay(name, load, w.checkStillOnlyVoter)
+	return w.giveWay(name, load, func(v *meta.View) error {
+		return errors.Join(check(v), w.checkStillOnlyVoter(v))
+	})
 }
 
 // checkStillOnlyVoter fails if other members may vote according to a state. A backup has no Raft configuration.

@@ -63,7 +63,7 @@ func (a alert) repeats(earlier alert) bool {
 	switch a.Cause.Code {
 	case reason.CopyJoined, reason.KeyReplaced: // The second may be a thief's.
 		return false
-	case reason.SavesLeftOut, reason.AccessNotKept, reason.PurgeNotRepeated: // Each needs the user.
+	case reason.SavesLeftOut, reason.AccessNotKept, reason.AccessInDoubt, reason.PurgeNotRepeated: // Each needs the user.
 		return false
 	case reason.ServerMarked, reason.ServerUnmarked: // The last alert must tell how it ended.
 		return false

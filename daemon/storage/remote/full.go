@@ -179,8 +179,8 @@ func (t *target) uploadSample(ctx context.Context) (hasBacklog bool, err error) 
 // files. It therefore records no progress: an ordinary collection finishes the work once there is room.
 func (t *target) collectWithoutSnapshot(ctx context.Context) error {
 	p, _ := t.remote.state()
-	earliest, _ := t.opts.Clock.Bounds()
-	o := bucket.CollectOptions{Full: true, Cutoff: earliest.Add(-t.opts.EraseDelay)}
+	o := t.expireByAge()
+	o.Full = true
 	if _, err := t.opts.Local.ReadNote(epochNote, &o.Epoch); err != nil { // It must not be newer than the view.
 		return fmt.Errorf("collect garbage: %w", err)
 	}

@@ -59,7 +59,7 @@ type Options struct {
 	Keepers  *keeper.Service
 	// Identity signs the snapshots, and GiveWay is rejoin.Witnesses.GiveWayToBackup.
 	Identity *transport.Identity
-	GiveWay  func(remote string, load func(*kv.DB) error) error
+	GiveWay  func(remote string, load func(*kv.DB) error, check func(*meta.View) error) error
 	// EraseDelay is how long a bucket keeps a snapshot that has been replaced.
 	EraseDelay time.Duration
 	// Clock says when snapshots have expired. Now dates them, so no other member may influence it.

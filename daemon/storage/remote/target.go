@@ -224,7 +224,11 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 		return 0, err
 	}
 	now.Generation = t.repo.Generation()
-	info := bucket.Info{Node: t.opts.Members.Name(r.self), Paths: map[string]string{}, Heads: bucket.Heads{}}
+	heads, err := headsOf(v)
+	if err != nil {
+		return 0, err
+	}
+	info := bucket.Info{Node: t.opts.Members.Name(r.self), Paths: map[string]string{}, Heads: heads}
 	info.Level = t.opts.Proposer.Level() // It is read after v was taken, so v has nothing of a higher one.
 	saved := map[id.Folder]id.Revision{}
 	for _, f := range all {
@@ -240,11 +244,6 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 			return 0, err
 		}
 		missing += failed
-		head, err := folder.Head()
-		if err != nil {
-			return 0, err
-		}
-		info.Heads[f.ID] = bucket.Head{Revision: head.Revision, Hash: head.Hash, Purges: f.Purges}
 		if e := t.opts.Folders.Engine(f.ID); e != nil {
 			info.Paths[f.Name] = e.Root()
 		}
@@ -331,18 +330,24 @@ func (t *target) renewSnapshot(ctx context.Context, v *meta.View) error {
 	return err
 }
 
-// planCollection decides what the collection after a snapshot may delete. dropAt is as in progress.
-func (t *target) planCollection(dropAt id.Digest) bucket.CollectOptions {
-	r := t.remote
-	p, _ := r.state()
+// expireByAge returns the options of a collection that keeps each snapshot for the erase delay.
+func (t *target) expireByAge() bucket.CollectOptions {
 	earliest, _ := t.opts.Clock.Bounds()
-	o := bucket.CollectOptions{Cutoff: earliest.Add(-t.opts.EraseDelay), ExpireAll: dropAt == p.Snapshot.Records}
-	o.FirstSeen = func(names []string) (times []time.Time) {
-		for _, age := range t.opts.Clock.Ages(r.note(), names) {
+	firstSeen := func(names []string) (times []time.Time) {
+		for _, age := range t.opts.Clock.Ages(t.remote.note(), names) {
 			times = append(times, earliest.Add(-age))
 		}
 		return times
 	}
+	return bucket.CollectOptions{Cutoff: earliest.Add(-t.opts.EraseDelay), FirstSeen: firstSeen}
+}
+
+// planCollection decides what the collection after a snapshot may delete. dropAt is as in progress.
+func (t *target) planCollection(dropAt id.Digest) bucket.CollectOptions {
+	r := t.remote
+	p, _ := r.state()
+	o := t.expireByAge()
+	o.ExpireAll = dropAt == p.Snapshot.Records
 	o.Exhaustive = o.ExpireAll || p.hasNewPurges() || r.erasureDue()
 	if !dropAt.IsZero() && !o.ExpireAll {
 		t.opts.Log.Warn("keeping a remote's old snapshots, because history has changed since the request to drop them", "remote", r.Name)

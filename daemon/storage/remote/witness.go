@@ -1,8 +1,10 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"github.com/lockstep-sync/lockstep/meta"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
@@ -19,7 +21,10 @@ import (
 // witnessPause is how long a bucket that turned out not to be a witness is left alone. Checking downloads its metadata.
 const witnessPause = 24 * time.Hour
 
-var errNotOwnSnapshot = errors.New("this machine has not signed the remote's newest snapshot")
+var (
+	errNotOwnSnapshot = errors.New("this machine has not signed the remote's newest snapshot")
+	errNothingNewer   = errors.New("the remote's newest snapshot does not have the history that it claims")
+)
 
 // signSnapshot implements bucket.Options.Sign.
 func (s *Service) signSnapshot(rows id.Digest) []byte {
@@ -36,7 +41,7 @@ func (r *remote) testify(ctx context.Context) {
 		return
 	}
 	var readErr error
-	err := r.opts.GiveWay(r.Name, func(db *kv.DB) error {
+	load := func(db *kv.DB) error {
 		var snapshot bucket.Snapshot
 		if snapshot, readErr = r.loadNewest(ctx, db); readErr != nil {
 			return readErr
@@ -46,7 +51,8 @@ func (r *remote) testify(ctx context.Context) {
 			return errNotOwnSnapshot
 		}
 		return nil
-	})
+	}
+	err := r.opts.GiveWay(r.Name, load, r.checkIsAhead)
 	if err == nil || ctx.Err() != nil {
 		return
 	}
@@ -54,6 +60,39 @@ func (r *remote) testify(ctx context.Context) {
 	if readErr == nil {
 		r.refusedAt = time.Now()
 	}
+}
+
+// checkIsAhead fails unless the signed rows in theirs have history that this node lacks. The heads that a snapshot
+// lists are not signed, so they could make an old snapshot look new.
+func (r *remote) checkIsAhead(theirs *meta.View) error {
+	heads, err := headsOf(theirs)
+	if err != nil {
+		return err
+	}
+	ours := r.opts.Machine.View()
+	defer ours.Close()
+	err = heads.Check(ours)
+	if errors.Is(err, bucket.ErrAhead) {
+		return nil
+	}
+	return cmp.Or(err, errNothingNewer)
+}
+
+// headsOf identifies the history in v.
+func headsOf(v *meta.View) (bucket.Heads, error) {
+	folders, err := foldersOf(v)
+	if err != nil {
+		return nil, err
+	}
+	heads := make(bucket.Heads)
+	for _, f := range folders {
+		head, err := v.In(f.ID).Head()
+		if err != nil {
+			return nil, err
+		}
+		heads[f.ID] = bucket.Head{Revision: head.Revision, Hash: head.Hash, Purges: f.Purges}
+	}
+	return heads, nil
 }
 
 // loadNewest writes the rows of the bucket's newest snapshot to the empty database db. No session may be open.

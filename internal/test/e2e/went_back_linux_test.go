@@ -2,7 +2,13 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -452,4 +458,108 @@ func TestRejoinKeepsRevocations(t *testing.T) {
 	if got := waitAlert(t, h.ctx, laptop, reason.AccessNarrowed).Nodes; !slices.Equal(got, []string{thief.Name, "lowered", "stolen"}) {
 		t.Errorf("the alert names %v", got)
 	}
+}
+
+// The owner has also removed the server, which seemed dead, and returns to it with an invite.
+func TestJoinKeepsRemovals(t *testing.T) {
+	h := newTimeTravel(t, 2)
+	laptop, thief := h.Nodes[1], h.Nodes[2]
+	h.run(h.server, "wait", "--all")
+	h.stop(thief, h.server)
+	untilStatus(t, h.ctx, laptop, "the loss of the quorum", func(st api.Status) bool { return !st.Cluster.HasQuorum })
+	h.run(laptop, "recover", "--i-know-the-others-are-gone")
+	h.run(laptop, "node", "rm", thief.Name, "--force", "--yes")
+	h.run(laptop, "node", "rm", h.server.Name, "--force", "--yes")
+	h.start(h.server)
+	h.run(laptop, "join", strings.TrimSpace(h.run(h.server, "invite")))
+
+	if got := waitAlert(t, h.ctx, laptop, reason.AccessNarrowed).Nodes; !slices.Equal(got, []string{thief.Name}) {
+		t.Errorf("the alert names %v", got)
+	}
+	waitRoles(t, h.ctx, h.server, map[string]string{"nas": "voter", laptop.Name: "learner"})
+}
+
+// A machine whose removal the server has forgotten takes the vote before the witness returns.
+func TestWitnessDoesNotFollowARemovedMachine(t *testing.T) {
+	h := newTimeTravel(t, 2)
+	witness, thief := h.Nodes[1], h.Nodes[2]
+	h.stop(thief)
+	restore := h.snapshot()
+	h.run(witness, "node", "rm", thief.Name, "--force", "--yes")
+	h.save(witness, "notes", "today")
+	h.stop(witness)
+	restore()
+	h.start(h.server, thief)
+	writeFile(t, thief, "forged", []byte("forged"))
+	h.run(thief, "wait")
+	h.run(thief, "node", "set", thief.Name, "server=true")
+	h.run(thief, "node", "set", h.server.Name, "server=false")
+	waitRoles(t, h.ctx, h.server, map[string]string{"nas": "learner", witness.Name: "learner", thief.Name: "voter"})
+
+	h.start(witness)
+	for _, n := range []*harness.Node{witness, h.server} {
+		untilStatus(t, h.ctx, n, "the report of two histories", func(st api.Status) bool {
+			return st.Cluster.Split.Is(reason.HistoriesDiffer)
+		})
+	}
+	h.run(h.server, "rejoin", "--yes") // as the status advises
+	waitRoles(t, h.ctx, witness, map[string]string{"nas": "learner", witness.Name: "voter"})
+	h.save(h.server, "later", "later")
+}
+
+// Whoever has the keys of a backup can publish the server's own signed snapshot again, and claim that it is newer.
+func TestServerIgnoresAReplayedBackup(t *testing.T) {
+	h := newTimeTravel(t, 0)
+	h.run(h.server, "remote", "add", "usb", t.TempDir())
+	untilStatus(t, h.ctx, h.server, "a current backup", func(st api.Status) bool {
+		return len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+	})
+	h.stop(h.server)
+	replaySnapshot(t, h.ctx, h.server)
+	h.start(h.server)
+
+	must(t, harness.Until(h.ctx, "the server to refuse the snapshot", func() error {
+		log, err := os.ReadFile(h.server.LogPath())
+		if strings.Contains(string(log), "node cannot continue") {
+			t.Fatal("the server has given way to a snapshot that has nothing new")
+		}
+		if err == nil && !strings.Contains(string(log), "does not have the history that it claims") {
+			err = errors.New("it has not logged a refusal")
+		}
+		return err
+	}))
+	h.upload(h.phone, "photo", "photo")
+}
+
+// replaySnapshot publishes the newest snapshot of n's only remote again, with its signature and with invented heads.
+func replaySnapshot(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	stored, err := os.ReadFile(home.Dir(n.Home).Path(home.RemotesFile))
+	must(t, err)
+	configs := decode[[]remote.Config](t, string(stored))
+	var loaded bucket.Loaded
+	access := configs[0].Access()
+	access.Dir = t.TempDir()
+	access.Sign = func(id.Digest) []byte { return loaded.Signature }
+	repo, err := bucket.Open(ctx, access)
+	must(t, err)
+	defer repo.Close()
+	rows, err := store.Open(t.TempDir(), store.Options{})
+	must(t, err)
+	defer rows.Close()
+	db, release := rows.Acquire()
+	loaded, err = repo.LoadSnapshot(ctx, db, time.Time{})
+	release()
+	must(t, err)
+
+	for folder, head := range loaded.Heads {
+		head.Revision += 1000
+		head.Hash[0]++
+		loaded.Heads[folder] = head
+	}
+	machine, err := meta.NewMachine(rows, nil)
+	must(t, err)
+	v := machine.View()
+	defer v.Close()
+	must(t, repo.Snapshot(ctx, v, loaded.Info))
 }
