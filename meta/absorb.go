@@ -34,9 +34,11 @@ type Branch struct {
 
 // Absorbed says what Absorb has done with a Branch.
 type Absorbed struct {
-	// Saves counts the revisions that were committed again. LeftOut counts those that were not, because the other
-	// history has removed their author or their folder.
-	Saves, LeftOut int
+	// Saves counts the revisions that were committed again.
+	Saves int
+	// LeftOut has the sorted names of the authors of those that were not, because the other history has shut them
+	// out or removed their folder.
+	LeftOut []string
 	// Narrowed has the branch's restrictions that the other history lacked. They hold now.
 	Narrowed Narrowing
 	// Dropped has the sorted names of the machines and shares that were added on the branch, and are not kept.
@@ -73,6 +75,8 @@ func (m *Machine) Absorb(b Branch, now time.Time) (Absorbed, error) {
 			return Absorbed{}, fmt.Errorf("absorb an abandoned history: %w", err)
 		}
 	}
+	slices.Sort(a.result.LeftOut)
+	a.result.LeftOut = slices.Compact(a.result.LeftOut)
 	slices.Sort(a.result.Dropped)
 	a.result.Dropped = slices.Compact(a.result.Dropped)
 	return a.result, nil

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"fmt"
+	"github.com/lockstep-sync/lockstep/meta/rules"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -104,6 +105,10 @@ func (a *absorber) keepRevisionsOf(f Folder, names map[id.Node]string) error {
 	if err != nil {
 		return err
 	}
+	open, err := openConflictsOf(onBranch)
+	if err != nil {
+		return err
+	}
 	numbers := renumbering{shared: shared, heads: []id.Revision{head}}
 	tree := onBranch.Entries()
 	for r := shared + 1; r <= last; r++ {
@@ -117,7 +122,7 @@ func (a *absorber) keepRevisionsOf(f Folder, names map[id.Node]string) error {
 			commands = Redo(tree, c)
 		}
 		for _, cmd := range commands {
-			created, err := a.merge(c, cmd, names[c.Node])
+			created, err := a.merge(c, cmd, names[c.Node], open[r])
 			if err != nil {
 				return err
 			}
@@ -127,6 +132,35 @@ func (a *absorber) keepRevisionsOf(f Folder, names map[id.Node]string) error {
 	}
 	a.revisions[f.ID] = numbers
 	return tree.Err()
+}
+
+// openConflictsOf returns a folder's open conflicts, by the revision that made their copies.
+func openConflictsOf(f *FolderView) (map[id.Revision][]Conflict, error) {
+	open := make(map[id.Revision][]Conflict)
+	err := f.Conflicts(func(x Conflict) error {
+		if x.State == ConflictOpen {
+			open[x.Loser] = append(open[x.Loser], x)
+		}
+		return nil
+	})
+	return open, err
+}
+
+// reportAgain opens the branch's conflicts whose copies c creates. To the rules, such a copy is just a new file, and
+// nothing would tell the user that an edit was set aside.
+func reportAgain(c *commit, open []Conflict) {
+	for _, x := range open {
+		isReported := slices.ContainsFunc(c.conflicts.reported, func(found rules.Conflict) bool { return found.Copy == x.CopyID })
+		createsCopy := c.record(x.CopyID) != nil && c.after(x.CopyID).IsLive()
+		if isReported || !createsCopy || !c.after(x.ID).IsLive() {
+			continue
+		}
+		kind := rules.NameConflict
+		if x.Kind == command.ConflictEditEdit {
+			kind = rules.ContentConflict
+		}
+		c.conflicts.reported = append(c.conflicts.reported, rules.Conflict{Kind: kind, ID: x.ID, Copy: x.CopyID})
+	}
 }
 
 // lastSharedRevision returns the newest revision up to newest that has the same hash in both folders, or 0.
@@ -147,15 +181,19 @@ func lastSharedRevision(a, b *FolderView, newest id.Revision) (id.Revision, erro
 	return 0, nil
 }
 
-// merge commits cmd, which repeats the branch's commit original. It returns the new revision, or 0 if there is none.
-func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName string) (id.Revision, error) {
+// merge commits cmd, which repeats the branch's commit original. open has the conflicts that original caused, and that
+// are still open. It returns the new revision, or 0 if there is none.
+func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName string, open []Conflict) (id.Revision, error) {
 	t := a.applier.txn
+	if id.CheckName(authorName) != nil { // The author has left since.
+		authorName = original.Node.Short()
+	}
 	changes, err := a.newChanges(cmd)
 	if err != nil || len(changes) == 0 {
 		return 0, err
 	}
 	if a.shutOut[original.Node] {
-		a.result.LeftOut++
+		a.result.LeftOut = append(a.result.LeftOut, authorName)
 		return 0, nil
 	}
 	cmd.Changes = changes
@@ -168,16 +206,17 @@ func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName stri
 	}
 	out, err := a.applier.revisions.runCommit(e, header, func(c *commit) error {
 		c.authorName = authorName
-		if id.CheckName(authorName) != nil { // The author has left since.
-			c.authorName = original.Node.Short()
+		if err := c.merge(cmd); err != nil {
+			return err
 		}
-		return c.merge(cmd)
+		reportAgain(c, open)
+		return nil
 	})
 	if err != nil {
 		return 0, err
 	}
 	if out.Kind == Refused {
-		a.result.LeftOut++
+		a.result.LeftOut = append(a.result.LeftOut, authorName)
 		return 0, nil
 	}
 	if !original.ID.IsZero() { // The author or a carrier may still have it queued.

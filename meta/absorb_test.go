@@ -155,6 +155,23 @@ func TestAbsorbTwice(t *testing.T) {
 	w.equal("first branch is abandoned", second.isAbandoned(branch.headCommit().Hash), true)
 }
 
+// A backup is the first witness, and a laptop that is slightly further ahead the second.
+func TestAbsorbKeepsConflictsOpen(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.each(put("f", command.Base{}, file("one")))
+	branch := w.restored()
+	branch.each(put("f", branch.head(), file("mine")), put("new", command.Base{}, file("mine")))
+	w.each(put("f", w.head(), file("theirs")), put("new", command.Base{}, file("theirs")))
+	first, _ := w.absorb(branch)
+	open := []string{"edit/edit open f f (conflict a r4)", "create/create open new new (conflict a r5)"}
+	first.wantConflicts(open...)
+	w.each(put("later", command.Base{}, file("x")))
+
+	second, _ := w.absorb(first)
+	second.wantConflicts(open...)
+}
+
 func TestAbsorbKeepsNewFolders(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -209,7 +226,7 @@ func TestAbsorbOnlyNarrowsAccess(t *testing.T) {
 
 	merged, result := w.absorb(branch)
 	merged.wantTree("f: one", "forgotten: x")
-	w.equal("left out", result.LeftOut, 1)
+	w.equal("left out", fmt.Sprint(result.LeftOut), "[there]")
 	merged.wantStates(ShareRevoked, endedHere.ID, endedThere.ID)
 	merged.wantStates(ShareActive, lowered.ID, raised.ID, added.ID)
 	w.equal("lowered may write", merged.share(lowered.ID).Write, false)

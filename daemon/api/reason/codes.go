@@ -553,7 +553,7 @@ const (
 const (
 	WentBackInTime   Code = "went_back_in_time"  // Detail (the machine or remote that had the forgotten history), Time
 	LogLost          Code = "log_lost"           // Time
-	SavesLeftOut     Code = "saves_left_out"     // Count
+	SavesLeftOut     Code = "saves_left_out"     // Nodes (the names of their authors)
 	AccessNarrowed   Code = "access_narrowed"    // Nodes (the names of machines and shares)
 	AccessNotKept    Code = "access_not_kept"    // as AccessNarrowed
 	AccessInDoubt    Code = "access_in_doubt"    // Nodes

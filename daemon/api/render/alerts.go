@@ -110,24 +110,23 @@ var alertMessages = table{
 			"only if that machine or a backup of it was stolen, run `lockstep node rm {detail:plain} --force`",
 	},
 	reason.WentBackInTime: {
-		text: "this machine had gone back in time, and at {time:date} it took the history that it had forgotten from {detail:quoted}",
-		hint: "there is nothing to do if you have restored it from a snapshot or a copy; what was saved on it since then is kept",
+		text: "this machine was restored from an older copy, and got the newer changes back from {detail:quoted} at {time:date}",
+		hint: "what was saved on it after the restore is kept too; if a folder no longer syncs on this machine, add it again",
 	},
 	reason.LogLost: {
 		text: "at {time:date} this machine found that the end of its history was missing or damaged, and carried on without it",
 		hint: "it takes the rest from your other machines or a backup as soon as it reaches one that has it",
 	},
 	reason.SavesLeftOut: {
-		text: "{count} changes were left out of history, because you had removed their author or their folder before this machine went back in time",
-		one:  "a change was left out of history, because you had removed its author or its folder before this machine went back in time",
-		hint: "to see what was changed, run `lockstep checkpoints`",
+		text: "after this machine was restored, {nodes} changed files although you had ended that access or removed the folder",
+		hint: "nothing was deleted or overwritten; what was written remains as new files or conflict copies, which you can delete",
 	},
 	reason.AccessNarrowed: {
 		text: "when two histories met, the access of {nodes} was ended or lowered as you had chosen in one of them",
 		hint: "there is nothing to do unless you want to give that access again",
 	},
 	reason.AccessNotKept: {
-		text: "the access that {nodes} got while this machine was back in time could not be kept",
+		text: "the access that {nodes} got after this machine was restored could not be kept",
 		hint: "add or share again what you still want",
 	},
 	reason.AccessInDoubt: {

@@ -122,7 +122,7 @@ func (r *resumption) withWitness(name string) (err error) {
 		}
 		r.log.Info("merged this machine's history into the one that it had forgotten",
 			"witness", name, "saves", absorbed.Saves, "left_out", absorbed.LeftOut)
-		if absorbed.LeftOut > 0 {
+		if len(absorbed.LeftOut) > 0 {
 			if err := r.keepBranch(end); err != nil {
 				return nil, err
 			}
@@ -310,8 +310,8 @@ func namesRevisions(cmd command.Command) bool {
 // describe returns the alerts for having given way to a witness.
 func (r *resumption) describe(witness string, absorbed meta.Absorbed) []*reason.Reason {
 	news := []*reason.Reason{{Code: reason.WentBackInTime, Detail: witness, Time: time.Now()}}
-	if absorbed.LeftOut > 0 {
-		news = append(news, &reason.Reason{Code: reason.SavesLeftOut, Count: absorbed.LeftOut})
+	if len(absorbed.LeftOut) > 0 {
+		news = append(news, &reason.Reason{Code: reason.SavesLeftOut, Nodes: absorbed.LeftOut})
 	}
 	if len(absorbed.Dropped) > 0 {
 		news = append(news, &reason.Reason{Code: reason.AccessNotKept, Nodes: absorbed.Dropped})
