@@ -216,7 +216,7 @@ func (d *Detector) Observe(from id.Node, beat peers.Heartbeat) {
 		return
 	}
 	facts := d.gather(from, beat)
-	found := finding{relation: facts.relation(), session: h.Session, at: time.Now()}
+	found := finding{relation: facts.relation(), mayGiveWay: facts.mayGiveWay(), session: h.Session, at: time.Now()}
 	d.mu.Lock()
 	run := d.recordRun(from, h)
 	if stale := facts.isStale(run.Old); stale != run.Old {
@@ -237,7 +237,7 @@ func (d *Detector) Observe(from id.Node, beat peers.Heartbeat) {
 	case h.Old:
 		d.opts.Fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: reasonOldCopy})
 	case found.relation == forked:
-		if facts.mayGiveWay() && d.outvoted() {
+		if d.outvoted() {
 			d.opts.Fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: "its history diverged from that of most voters"})
 		}
 	default:
@@ -250,8 +250,10 @@ const reasonOldCopy = "its home directory was restored from an old copy"
 // finding is the result of comparing this node's history with that of one run of a member.
 type finding struct {
 	relation relation
-	session  id.Session
-	at       time.Time
+	// mayGiveWay is that of the facts.
+	mayGiveWay bool
+	session    id.Session
+	at         time.Time
 }
 
 // record replaces the finding about a member.
@@ -303,14 +305,14 @@ func (d *Detector) online(match func(relation) bool) []id.Node {
 	return slices.DeleteFunc(nodes, func(n id.Node) bool { return !d.opts.Peers.Online(n) })
 }
 
-// outvoted reports whether this node's log has diverged from a majority of the voters.
+// outvoted reports whether this node's log has diverged from a majority of the voters, to whom it may give way.
 func (d *Detector) outvoted() bool {
 	voters := d.quorum.Voters()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	others := 0
 	for _, v := range voters {
-		if d.findings[v].relation == forked {
+		if f := d.findings[v]; f.relation == forked && f.mayGiveWay {
 			others++
 		}
 	}

@@ -255,6 +255,39 @@ func TestRestoredServerGivesWay(t *testing.T) {
 	}
 }
 
+// The laptops can reach each other, so the witness hears of the fork from one that has followed the restored server.
+func TestWitnessOutlastsAFollowerOfTheServer(t *testing.T) {
+	h := newTimeTravel(t, 2)
+	witness, follower := h.Nodes[1], h.Nodes[2]
+	h.stop(follower)
+	restore := h.snapshot()
+	for i := range 10 { // With the longer log, the witness can see for itself that the server contradicts it.
+		h.save(witness, "notes", fmt.Sprint("draft ", i))
+	}
+	h.save(witness, "notes", "today")
+	h.run(witness, "tag", "submitted", folderName)
+	h.stop(witness)
+	restore()
+	h.start(h.server, follower)
+	h.upload(h.phone, "night.jpg", "night")
+	h.save(follower, "letter", "letter")
+
+	// The server cannot fetch the witness's history yet, which leaves the witness time to make a mistake.
+	scratch := home.Dir(h.server.Home).ScratchDir()
+	must(t, os.RemoveAll(scratch))
+	must(t, os.WriteFile(scratch, nil, 0o600))
+	h.start(witness)
+	untilStatus(t, h.ctx, witness, "both other machines to differ", func(st api.Status) bool {
+		return st.Cluster.Split.Is(reason.HistoriesDiffer) && len(st.Cluster.Split.Nodes) == 2
+	})
+	must(t, os.Remove(scratch))
+
+	h.checkHealed()
+	if got := h.run(h.server, "cat", folderName+":notes@submitted"); got != "today" {
+		t.Errorf("the tag shows %q", got)
+	}
+}
+
 // The laptop that returns first has seen only a part of what the server forgets.
 func TestRestoredServerMeetsAFurtherWitness(t *testing.T) {
 	h := newTimeTravel(t, 2)
