@@ -8,7 +8,7 @@ import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { Loaded, Notice, Warning } from "./basic.js";
 import { Deletions, wordsFor } from "./deletions.js";
-import { plannedChange } from "./undo.js";
+import { firstShown, plannedChange } from "./undo.js";
 
 /** @typedef {keyof typeof operations} Operation */
 
@@ -79,7 +79,7 @@ async function plan(operation, requestFor, paths, signal) {
 
 /** @param {Awaited<ReturnType<typeof plan>>} plan */
 function describe({ steps, result, items, problems }) {
-  const shown = items.slice(0, MAX_SHOWN);
+  const shown = firstShown(items, MAX_SHOWN);
   const skipped = items.filter((item) => !isChange(item));
   const hidden = result.changes + skipped.length - shown.length;
   return html`${steps.length > 0 && html`<p>This changes the files on every machine. Each item gets its own revision, which you can undo in the timeline.</p>`}

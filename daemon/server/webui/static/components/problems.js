@@ -169,6 +169,13 @@ function remedy(problem, status) {
   const offer = cause.code === "no_quorum" && recoveryOffer(status);
   if (offer) return offer;
   const detail = cause.cause?.code ?? "";
+  const spaceLinks = status.folders.map(({ name }) => link(folderURL(name, "space"), `Space used by ${titleOf(name)}`));
+  if (detail === "remote_full") {
+    return {
+      hint: "The backup goes on by itself once there is room. Free some space on it, or delete large files and purge them from history, which by default frees their space after a week",
+      actions: spaceLinks,
+    };
+  }
   switch (cause.code) {
     case "paused":
       return { hint: "", actions: html`<${PauseButton} folder=${folder} />` };
@@ -204,7 +211,7 @@ function remedy(problem, status) {
     case "history_crowds_disk":
       return {
         hint: "Free some space, or keep less history",
-        actions: status.folders.map(({ name }) => link(folderURL(name, "space"), `Space used by ${titleOf(name)}`)),
+        actions: spaceLinks,
       };
     case "split_recovered_here":
     case "split_recovered_there": {

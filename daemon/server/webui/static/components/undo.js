@@ -44,6 +44,16 @@ export const plannedChange = (change) =>
     </span>
   </li>`;
 
+/**
+ * firstShown returns the items of a dry run that fit in a list. Deletions come first, and what is left alone comes last.
+ * @param {Api.RollbackChange[]} items @param {number} limit
+ */
+export function firstShown(items, limit) {
+  /** @param {Api.RollbackChange} item */
+  const rank = ({ action }) => Number(action !== "delete") + Number(action === "skip");
+  return items.toSorted((a, b) => rank(a) - rank(b)).slice(0, limit);
+}
+
 /** @param {Api.UndoResult} result @param {Api.RollbackChange[]} items */
 function summary({ changes, skipped }, items) {
   if (changes > 0) return `This changes ${count(changes, "item")} on every machine. Later changes are kept.`;
@@ -55,7 +65,7 @@ function summary({ changes, skipped }, items) {
 
 /** @param {Api.ChangesWithUndoResult} plan */
 function describe({ result, items }) {
-  const shown = items.slice(0, MAX_SHOWN);
+  const shown = firstShown(items, MAX_SHOWN);
   const hidden = result.changes + result.skipped - shown.length;
   return html`<p>${summary(result, items)}</p>
     <${Warning} text=${result.warning} />
