@@ -2,13 +2,13 @@ package meta
 
 import (
 	"fmt"
-	"github.com/lockstep-sync/lockstep/meta/rules"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/rules"
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 

@@ -118,7 +118,7 @@ var alertMessages = table{
 		hint: "it takes the rest from your other machines or a backup as soon as it reaches one that has it",
 	},
 	reason.SavesLeftOut: {
-		text: "after this machine was restored, {nodes} changed files although you had ended that access or removed the folder",
+		text: "after this machine was restored, {nodes} changed files although that access had ended or the folder had been removed",
 		hint: "nothing was deleted or overwritten; what was written remains as new files or conflict copies, which you can delete",
 	},
 	reason.AccessNarrowed: {

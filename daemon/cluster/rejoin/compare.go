@@ -40,8 +40,8 @@ type facts struct {
 	foldersDiffer bool
 	// toldForked is true if the peer has found a fork between its history and that of this run.
 	toldForked bool
-	// followsRemoved is true if this history has removed the peer's only voter.
-	followsRemoved bool
+	// mayFollowThief is true if this history has removed a machine, and its only voter has another role in the peer's.
+	mayFollowThief bool
 }
 
 // relation draws the conclusion from f. The first case that applies decides, and with it who gives way.
@@ -84,7 +84,7 @@ func (f facts) isStale(startedBehind bool) bool {
 // mayGiveWay reports whether this node may act on a fork. It waits for the only voter to say that there is one,
 // because that voter may have yet to find out that it is the one which forgot.
 func (f facts) mayGiveWay() bool {
-	if f.followsRemoved { // A thief may have taken the vote from a voter that had forgotten the removal.
+	if f.mayFollowThief { // A removed machine can take the vote, under any key, from a voter that has forgotten it.
 		return false
 	}
 	awaitsVoter := f.peer == f.ownVoter && f.level >= level.Witness
@@ -106,8 +106,10 @@ func (d *Detector) gather(from id.Node, beat peers.Heartbeat) facts {
 	}
 	v := d.opts.Machine.View()
 	defer v.Close()
-	_, wasRemoved, _ := v.Members().Removal(f.peersVoter)
-	f.followsRemoved = wasRemoved && !d.opts.Members.IsMember(f.peersVoter)
+	if f.ownVoter == from && f.peersVoter != from {
+		restrictions, _ := v.Restrictions()
+		f.mayFollowThief = len(restrictions.Removals) > 0
+	}
 	if f.log != raftnode.Contained {
 		f.abandoned, _ = v.IsAbandoned(h.Entry.Hash)
 		f.inGap, _ = v.InGap(cmp.Or(h.Entry.Index, beat.AppliedIndex))

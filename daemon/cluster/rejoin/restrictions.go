@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -24,6 +23,8 @@ type carriedRestrictions struct {
 	meta.Restrictions
 	// Key is the one that the node had in that history.
 	Key id.Node `json:"key"`
+	// Admitter is the member that has admitted its new key.
+	Admitter id.Node `json:"admitter"`
 	// RemovedOthers is true if it had removed all other machines at once, and not each for a reason of its own.
 	RemovedOthers bool `json:"removed_others,omitempty"`
 }
@@ -48,14 +49,12 @@ func (n *stoppedNode) noteRestrictions(db *local.DB, admitter id.Node) error {
 		if err != nil {
 			return err
 		}
-		// The user has chosen to trust that member again.
-		r.Removals = slices.DeleteFunc(r.Removals, func(removal meta.MemberRemoval) bool { return removal.Node == admitter })
 		// A node that rejoins by itself is normally just behind, and would lower rights that were raised since.
 		// Revocations and removals are final, so they cannot be out of date.
 		if _, err := os.Lstat(contactsFile(n.home)); err != nil {
 			r.Rights = nil
 		}
-		note, err := json.Marshal(carriedRestrictions{Restrictions: r, Key: n.self, RemovedOthers: last.RemovedOthers})
+		note, err := json.Marshal(carriedRestrictions{Restrictions: r, Key: n.self, Admitter: admitter, RemovedOthers: last.RemovedOthers})
 		if err != nil {
 			return err
 		}
@@ -115,8 +114,11 @@ func (r Restrictor) findMissing(carried carriedRestrictions) (none meta.Narrowin
 	if _, wasRemoved, err := v.Members().Removal(carried.Key); err != nil || wasRemoved {
 		return none, nil, err
 	}
-	// Joining the others takes back their wholesale removal. Without its only voter, the cluster would stand still.
-	spare := func(member id.Node) bool { return carried.RemovedOthers || member == r.OnlyVoter() }
+	// The user has probably chosen to trust the admitter again, and all those that were only removed wholesale.
+	// Without its only voter, the cluster would stand still.
+	spare := func(member id.Node) bool {
+		return member == carried.Admitter || carried.RemovedOthers || member == r.OnlyVoter()
+	}
 	missing, err := carried.Missing(v, spare)
 	return missing, state.folderNames, err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"github.com/lockstep-sync/lockstep/meta"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
@@ -12,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // A bucket that has history which its own writer lacks is a witness that the writer went back in time. The writer then

@@ -4,11 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
-	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
-	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/store"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -20,9 +15,14 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // timeTravel is a household whose server is restored from a snapshot. The server is the first node.
@@ -524,6 +524,11 @@ func TestWitnessDoesNotFollowARemovedMachine(t *testing.T) {
 	restore()
 	h.start(h.server, thief)
 	writeFile(t, thief, "forged", []byte("forged"))
+	h.run(thief, "wait")
+	h.stop(thief) // It takes a new key, which the witness has never heard of.
+	must(t, os.RemoveAll(home.Dir(thief.Home).RaftDir()))
+	h.start(thief)
+	waitNotice(t, h.ctx, thief, "rejoined as a new member")
 	h.run(thief, "wait")
 	h.run(thief, "node", "set", thief.Name, "server=true")
 	h.run(thief, "node", "set", h.server.Name, "server=false")
