@@ -117,10 +117,17 @@ func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs
 // sectorSize is the smallest unit that a disk writes, in bytes. An unwritten sector reads as zeros.
 const sectorSize = 512
 
-// looksDamaged reports whether a file is empty or ends in zeros, unlike its recorded version.
+// pageSize is the unit in which a system writes a file back to the disk, in bytes, or a divisor of it. A file whose
+// last pages were not written ends at a multiple of it.
+const pageSize = 4096
+
+// looksDamaged reports whether a file is empty, ends with a whole page or ends in zeros, unlike its recorded version.
 func looksDamaged(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sighting, r local.Row) bool {
 	if r.Kind != entry.File || s.stat.Size == 0 {
 		return r.Size > 0
+	}
+	if s.stat.Size%pageSize == 0 && r.Size%pageSize != 0 {
+		return true
 	}
 	h, err := f.Open(s.path)
 	if err != nil {

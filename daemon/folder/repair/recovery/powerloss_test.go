@@ -271,6 +271,20 @@ func TestInterruptedCheckIsRepeated(t *testing.T) {
 	})
 }
 
+// The disk has got only the first pages of a save that the daemon never saw.
+func TestFileThatWasCutShortWaitsForUser(t *testing.T) {
+	page := strings.Repeat("x", 4096)
+	withFolder(t, "text=old paged="+page, func(t *testing.T, f *folder) {
+		f.Edit("write text=" + page + page + " paged=" + page + page + "; fsync text; fsync paged")
+		f.crash(memfs.PowerLoss, 0)
+		f.start("second boot")
+		f.Expect("edit paged=<8192:1e75444c>") // It has always consisted of whole pages.
+		if got := f.Ingester.Status().LocalOnly["text"]; !got.Is(reason.ZerosAfterPowerLoss) {
+			t.Errorf("the file is held for the reason %v", got)
+		}
+	})
+}
+
 // A save that the daemon never saw is left empty or full of zeros. Only the user knows whether that
 // was intended.
 func TestSuspiciousFileWaitsForUser(t *testing.T) {
