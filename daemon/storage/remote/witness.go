@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -72,10 +71,13 @@ func (r *remote) checkIsAhead(theirs *meta.View) error {
 	ours := r.opts.Machine.View()
 	defer ours.Close()
 	err = heads.Check(ours)
-	if errors.Is(err, bucket.ErrAhead) {
+	switch {
+	case errors.Is(err, bucket.ErrAhead):
 		return nil
+	case err != nil:
+		return err
 	}
-	return cmp.Or(err, errNothingNewer)
+	return errNothingNewer
 }
 
 // headsOf identifies the history in v.
