@@ -344,12 +344,32 @@ func writeUnsubscribed(w *strings.Builder, st api.Status) {
 		strings.Join(titles, ", "), which, st.Unsubscribed[0])
 }
 
-// writeFolderDetails lists a folder's blocked, held and local-only changes.
+// lostFileAdvice returns the command that gives up the lost version of a file, and says what it does.
+func lostFileAdvice(folder string, file api.LostFile) string {
+	command, revision := "rollback", file.Previous
+	if file.Previous == 0 {
+		command, revision = "undo", file.Revision
+	}
+	effect := "to go back to the previous version"
+	if file.Deletes {
+		effect = "no earlier version is left; to delete the file"
+	}
+	target := fmt.Sprintf("%s:%s@%d", folder, file.Path, revision)
+	return fmt.Sprintf("%s: lockstep %s %s", effect, command, printable(shellQuote(target)))
+}
+
+// writeFolderDetails lists a folder's blocked, lost, held and local-only changes.
 func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 	title := cmp.Or(f.Title, f.Name) // Commands keep the name, which needs no quotes.
 	if len(f.Blocked) > 0 {
 		fmt.Fprintf(w, "\nblocked in %s (see `lockstep why PATH` for details):\n", title)
 		printPaths(w, f.Blocked)
+	}
+	if len(f.Lost) > 0 {
+		fmt.Fprintf(w, "\nfiles in %s whose newest version no machine has:\n", title)
+	}
+	for _, file := range f.Lost {
+		fmt.Fprintf(w, "  %s\n    %s\n", printable(file.Path), lostFileAdvice(f.Name, file))
 	}
 	if t := f.Tentative; t != nil && len(t.Waiting) > 0 {
 		fmt.Fprintf(w, "\nwaiting in %s:\n", title)

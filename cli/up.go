@@ -721,7 +721,7 @@ func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", title, plural(uint64(len(f.Blocked)), "path", "paths"))
 			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted), verdict.Is(reason.UpgradeThisNode), verdict.Is(reason.UpgradeOtherNodes):
 				return u.printLine("%s: %s", title, printable(f.Summary))
-			case f.State == api.StatePaused:
+			case f.State == api.StatePaused, verdict.Is(reason.NewestLost):
 				return u.printLine("%s: %s", title, printable(f.Summary))
 			case !summary.IsInSync(verdict):
 			case f.HeadRevision == 0:

@@ -255,6 +255,9 @@ type FolderStatus struct {
 	Transactions []string `json:"transactions,omitempty"`
 	// AwaitingClose lists for display up to 100 of the pending paths that wait for a file or database to be closed.
 	AwaitingClose []string `json:"awaiting_close,omitempty"`
+	// Lost lists up to 100 of the pending files whose newest version no machine has. It is empty unless
+	// all machines are online.
+	Lost []LostFile `json:"lost,omitempty"`
 	// Unwatched counts the directory trees that cannot be watched and are scanned periodically
 	// instead.
 	Unwatched int `json:"unwatched,omitempty"`
@@ -296,6 +299,20 @@ type FolderStatus struct {
 	Replication *Replication `json:"replication,omitempty"`
 	// Reasons describes the state. See summary.Folder.
 	Reasons []*reason.Reason `json:"reasons"`
+}
+
+// LostFile is a file whose newest version is in history, although no machine has its content.
+type LostFile struct {
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	// Revision is when that version was committed, and Content is its hash.
+	Revision uint64 `json:"revision"`
+	Content  string `json:"content"`
+	// Previous is the newest revision to which a rollback of Path can go. It is 0 if history has no such
+	// revision. The way out is then an undo of Revision within Path.
+	Previous uint64 `json:"previous"`
+	// Deletes is true if that deletes the file, because no earlier version is left.
+	Deletes bool `json:"deletes"`
 }
 
 // Transfer is a file that is being sent or received.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -266,6 +267,17 @@ func (in *Inspector) Lacking() (blocked, needSpace int) {
 	}
 	counts := in.board.get().pulls.Counts
 	return counts[schedule.Blocked] + counts[schedule.LocalOnly], counts[schedule.NoSpace]
+}
+
+// Unobtainable returns a sorted sample of the paths that have waited for content for at least d. It does no I/O.
+func (in *Inspector) Unobtainable(d time.Duration) (paths []id.Path) {
+	for _, p := range in.board.get().pulls.Waiting {
+		if p.Class == schedule.Missing && time.Since(p.Since) >= d {
+			paths = append(paths, p.Path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
 }
 
 // Part reports whether the disk deliberately holds only part of the applied revision.

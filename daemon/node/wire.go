@@ -420,6 +420,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Exchange: n.exchange, Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 		Home: string(n.home), CheckNetwork: n.discovery.Check, CountConflicts: n.conflicts.CountOpen,
 		LostRemotes: n.recovery().LostRemotes,
+		Lost:        status.NewLostFinder(n.keepers, n.peers.Presence.Last, n.members.IsMember),
 	}
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)

@@ -76,6 +76,7 @@ type Reporter struct {
 	Folders  Folders
 	Exchange *exchange.Service
 	Changes  *Notifier
+	Lost     *LostFinder
 	Scrub    func() api.ScrubStatus
 	Remotes  func() ([]api.Remote, error)
 	// LostRemotes is admin.Recovery.LostRemotes.
@@ -134,6 +135,9 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	for f, e := range engines {
 		fst, err := r.folderStatus(v, f, e, st.Cluster.HasQuorum)
 		if err != nil {
+			return st, err
+		}
+		if fst.Lost, err = r.Lost.find(ctx, v.In(f), e, fst, st.Cluster); err != nil {
 			return st, err
 		}
 		if fst.ConflictsOpen > 0 && !st.Cluster.HasQuorum { // Queued saves may resolve some.
@@ -336,6 +340,9 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	c := r.Cluster.snapshot()
 	st, err := r.folderStatus(v, rec.ID, e, c.HasQuorum)
 	if err != nil {
+		return res, err
+	}
+	if st.Lost, err = r.Lost.find(ctx, v.In(rec.ID), e, st, c); err != nil {
 		return res, err
 	}
 	res.Folder = rec.Name

@@ -1856,6 +1856,13 @@ components:
           type:
             - array
             - "null"
+        lost:
+          items:
+            $ref: "#/components/schemas/LostFile"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         mode:
           type: string
         name:
@@ -2862,6 +2869,27 @@ components:
           type: integer
         versions_bytes:
           format: int64
+          type: integer
+      type: object
+    LostFile:
+      additionalProperties: false
+      properties:
+        content:
+          type: string
+        deletes:
+          type: boolean
+        path:
+          type: string
+        path_b64:
+          type: string
+          x-omitempty: true
+        previous:
+          format: int64
+          minimum: 0
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
           type: integer
       type: object
     LostRemote:

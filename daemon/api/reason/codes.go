@@ -12,6 +12,7 @@ const (
 	TransactionOpen Code = "transaction_open" // Path
 	Ingesting       Code = "ingesting"        // Count
 	Receiving       Code = "receiving"        // Count
+	NewestLost      Code = "newest_lost"      // Folder, Path (the first), Count
 	Applying        Code = "applying"         // Revision
 	ChangesQueued   Code = "changes_queued"   // Cause, Count
 	CannotCommit    Code = "cannot_commit"    // Cause

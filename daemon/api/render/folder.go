@@ -21,6 +21,11 @@ var folderMessages = table{
 		text: "receiving {count} paths",
 		one:  "receiving 1 path",
 	},
+	reason.NewestLost: {
+		text: "no machine has the newest version of {count} files, such as {path}",
+		one:  "no machine has the newest version of {path}",
+		hint: "`lockstep status` shows how to go back",
+	},
 	reason.Applying: {text: "applying revision {revision}"},
 	reason.ChangesQueued: {
 		text: "{count} local changes are queued because {cause}",

@@ -54,7 +54,7 @@ func BestState(f api.FolderStatus, c api.ClusterStatus) api.FileState {
 func RootState(f api.FolderStatus, c api.ClusterStatus) api.FileState {
 	hasObstacles := func(n api.FolderNode) bool { return n.Active() && len(Obstacles(n)) > 0 }
 	switch {
-	case f.ConflictsOpen > 0, len(f.Blocked) > 0, slices.ContainsFunc(f.Nodes, hasObstacles):
+	case f.ConflictsOpen > 0, len(f.Blocked) > 0, len(f.Lost) > 0, slices.ContainsFunc(f.Nodes, hasObstacles):
 		return api.FileAttention
 	case f.InSync:
 		return BestState(f, c)

@@ -141,6 +141,12 @@ func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reaso
 }
 
 func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
+	if len(f.Lost) > 0 {
+		// The bytes that are left include lost ones, so there is no progress to report.
+		out.add(lostReason(f))
+		out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked)-len(f.Lost))
+		return out
+	}
 	out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked))
 	if len(f.AwaitingClose) > 0 {
 		out.add(reason.Reason{Code: reason.AwaitingClose, Path: f.AwaitingClose[0]})
@@ -166,6 +172,10 @@ func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 		out.addNodes(reason.NoSources, offline)
 	}
 	return out
+}
+
+func lostReason(f api.FolderStatus) reason.Reason {
+	return reason.Reason{Code: reason.NewestLost, Folder: f.Name, Path: f.Lost[0].Path, Count: len(f.Lost)}
 }
 
 // PausedSources names the paused machines that the downloads of f may wait for. It returns nil if there are
@@ -396,6 +406,9 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 		if b.Cause.Is(reason.TransactionFailed) { // The user's edits are at risk, so a count is not enough.
 			out = append(out, b.Cause)
 		}
+	}
+	if len(f.Lost) > 0 {
+		out.add(lostReason(f))
 	}
 	if unsentStranded(f) > 0 {
 		out.add(strandedReason(f))

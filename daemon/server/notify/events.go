@@ -94,7 +94,8 @@ func conditions(st api.Status) (out []event) {
 			out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: p})
 		case reason.FolderProblem:
 			c := p.Cause
-			needsUser := c.Is(reason.Halted) || c.Is(reason.DeletionsHeld) || c.Is(reason.SuspectFiles) || c.Is(reason.FilesStranded)
+			needsUser := c.Is(reason.Halted) || c.Is(reason.DeletionsHeld) || c.Is(reason.SuspectFiles) || c.Is(reason.FilesStranded) ||
+				c.Is(reason.NewestLost)
 			if needsUser && !st.Cluster.Halted {
 				out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: c})
 			}

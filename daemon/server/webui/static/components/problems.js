@@ -10,6 +10,8 @@ import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Badge, Field, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
 import { recoveryOffer } from "./recover.js";
+import { RollbackDialog } from "./restore.js";
+import { UndoDialog } from "./undo.js";
 
 /** @import { Status } from "../lib/status.js" */
 /** @typedef {Partial<Api.Text> & {actions?: Children, paths?: Api.BlockedPath[] | null, tone?: string}} Remedy */
@@ -141,6 +143,26 @@ function ResumeDialog() {
 }
 
 /**
+ * lostRemedy offers to give up the first of a folder's lost versions, which is the one that the problem names.
+ * @param {string} folder @param {Api.LostFile} file
+ * @returns {Remedy}
+ */
+function lostRemedy(folder, file) {
+  const path = pathOf(file);
+  function open() {
+    if (file.previous) openDialog(RollbackDialog, { folder, path, to: file.previous });
+    else openDialog(UndoDialog, { folder, path, rev: file.revision });
+  }
+  const cause = "The machine that saved it lost it, or was removed, before another one had received it";
+  return {
+    hint: file.deletes ? `${cause}. No earlier version is left` : cause,
+    actions: html`<button onClick=${open}>
+      ${file.deletes ? "Delete the file" : "Go back to the previous version"}
+    </button>`,
+  };
+}
+
+/**
  * remedy returns {actions, hint, paths, tone} for a problem. A hint replaces the daemon's, which is
  * written for the command line.
  * @param {Api.Reason} problem
@@ -197,6 +219,8 @@ function remedy(problem, status) {
         actions: link(folderURL(folder.name, "settings", "", { focus: "rules" }), "Edit ignore rules"),
         paths: folder?.blocked,
       };
+    case "newest_lost":
+      return folder?.lost ? lostRemedy(folder.name, folder.lost[0]) : {};
     case "peer_held":
       return { hint: "Open Lockstep on that machine to approve or revert them" };
     case "peer_blocked":

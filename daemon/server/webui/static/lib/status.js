@@ -82,6 +82,7 @@ export function folderState(folder) {
   if (folder.share?.cause?.code === "owner_out_of_space") return { label: "Owner's disk full", tone: "warn" };
   if (["folder_superseded", "folder_split"].includes(reason)) return { label: "Out of sync", tone: "bad" };
   if (["upgrade_this_node", "upgrade_other_nodes"].includes(reason)) return { label: "Upgrade needed", tone: "bad" };
+  if (folder.lost?.length) return { label: "Needs attention", tone: "warn" };
   if (reason === "synced_with") return { label: "Synced", tone: "good" };
   if (reason === "some_files_differ") return { label: "Some files wait", tone: "warn" };
   if (folder.tentative?.peers?.length) return { label: "Syncing", tone: "info" };

@@ -1,0 +1,112 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+func docsStatus(t *testing.T, ctx context.Context, n *node) api.FolderStatus {
+	t.Helper()
+	st, err := api.OpStatus.Call(ctx, n.api(), api.StatusRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return st.Folders[0]
+}
+
+func TestStatusOffersAWayBackFromLostVersions(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t)
+	laptop, desktop, root := sharedByTwo(t, ctx)
+	save := func(name, text string) (revision uint64) {
+		putFile(t, root, name, strings.Repeat(text, 10000))
+		return mustWaitDocs(t, ctx, laptop.api())
+	}
+	save("edited", "received")
+	save("renamed", "also received")
+	if _, err := laptop.waiter.Wait(ctx, api.WaitRequest{All: true, Copies: 2}); err != nil {
+		t.Fatal(api.ErrorText(err))
+	}
+
+	// The laptop commits saves whose content never leaves it.
+	setPaused(t, desktop.api(), true)
+	save("edited", "first lost")
+	save("edited", "second lost")
+	save("renamed", "lost before its move")
+	if err := os.Rename(filepath.Join(root, "renamed"), filepath.Join(root, "moved")); err != nil {
+		t.Fatal(err)
+	}
+	save("new", "lost")
+	setPaused(t, laptop.api(), true)
+	setPaused(t, desktop.api(), false)
+	waitUntil(t, "the desktop waits for the files", func() bool { return docsStatus(t, ctx, desktop).PendingFiles == 3 })
+	for end := time.Now().Add(7 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		if st := docsStatus(t, ctx, desktop); len(st.Lost) > 0 {
+			t.Fatalf("while the laptop has the content, the status is %q", st.Summary)
+		}
+	}
+
+	if _, err := api.OpNodeRemove.Call(ctx, desktop.api(), api.NodeRemoveRequest{Name: "n0", Force: true}); err != nil {
+		t.Fatal(api.ErrorText(err))
+	}
+	var st api.FolderStatus
+	waitUntil(t, "the status reports the loss", func() bool {
+		st = docsStatus(t, ctx, desktop)
+		return len(st.Lost) == 3
+	})
+	if st.InSync || !st.Reasons[0].Is(reason.NewestLost) || strings.Contains(st.Summary, "receiving") {
+		t.Errorf("the status is %q", st.Summary)
+	}
+	for _, lost := range st.Lost {
+		if want := lost.Path == "new"; lost.Deletes != want {
+			t.Errorf("%+v: want Deletes to be %v", lost, want)
+		}
+		request := api.RollbackRequest{Target: docs(lost.Path), Rev: number(lost.Previous)}
+		if _, err := api.OpRollback.Call(ctx, desktop.api(), request, nil); err != nil {
+			t.Fatalf("%+v: %s", lost, api.ErrorText(err))
+		}
+	}
+	waitUntil(t, "the desktop is in sync", func() bool { return docsStatus(t, ctx, desktop).InSync })
+	wantFile(t, st.Path, "edited", strings.Repeat("received", 10000))
+	wantFile(t, st.Path, "moved", strings.Repeat("also received", 10000))
+	if _, err := os.Stat(filepath.Join(st.Path, "new")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the file without an earlier version: %v", err)
+	}
+}
+
+// A rollback cannot go back to before the first revision, so that takes an undo.
+func TestLostVersionInTheFirstRevisionCanBeUndone(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t)
+	laptop, desktop, root := sharedByTwo(t, ctx)
+	setPaused(t, desktop.api(), true)
+	putFile(t, root, "new", strings.Repeat("lost", 10000))
+	mustWaitDocs(t, ctx, laptop.api())
+	setPaused(t, laptop.api(), true)
+	setPaused(t, desktop.api(), false)
+	if _, err := api.OpNodeRemove.Call(ctx, desktop.api(), api.NodeRemoveRequest{Name: "n0", Force: true}); err != nil {
+		t.Fatal(api.ErrorText(err))
+	}
+	var st api.FolderStatus
+	waitUntil(t, "the status reports the loss", func() bool {
+		st = docsStatus(t, ctx, desktop)
+		return len(st.Lost) == 1
+	})
+	lost := st.Lost[0]
+	if lost.Previous != 0 || !lost.Deletes {
+		t.Fatalf("got %+v, want a deletion without a previous revision", lost)
+	}
+	request := api.UndoRequest{Target: docs(lost.Path), Rev: new(number(lost.Revision))}
+	if _, err := api.OpUndo.Call(ctx, desktop.api(), request, func(api.RollbackChange) error { return nil }); err != nil {
+		t.Fatal(api.ErrorText(err))
+	}
+	waitUntil(t, "the desktop is in sync", func() bool { return docsStatus(t, ctx, desktop).InSync })
+}

@@ -1,0 +1,204 @@
+package status
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+const (
+	// lostAfter is how long downloads of a file must have failed before it can count as lost. A version
+	// that is overwritten before anyone has fetched it is also nowhere, but the next one soon replaces it.
+	lostAfter = 5 * time.Second
+	// lostSearchTime limits how long a request asks the other members about one folder.
+	lostSearchTime = 2 * time.Second
+	// lostAnswerTime is how long their answers are reused. Otherwise an open web page would repeat the
+	// questions every second.
+	lostAnswerTime = 30 * time.Second
+)
+
+// ContentSearch asks the members for content. It is implemented by *keeper.Service.
+type ContentSearch interface {
+	CanAskAll(f id.Folder) bool
+	IsNowhere(ctx context.Context, f id.Folder, c meta.Content) (bool, error)
+}
+
+// A LostFinder finds the files whose newest version no machine has. It is safe for concurrent use.
+type LostFinder struct {
+	search        ContentSearch
+	lastHeartbeat func(id.Node) (peers.Heartbeat, bool)
+	isMember      func(id.Node) bool
+
+	mu      sync.Mutex
+	answers map[id.Digest]lostAnswer // by the hash of the content
+}
+
+type lostAnswer struct {
+	isNowhere bool
+	expires   time.Time
+}
+
+// NewLostFinder returns a LostFinder.
+func NewLostFinder(
+	search ContentSearch, lastHeartbeat func(id.Node) (peers.Heartbeat, bool), isMember func(id.Node) bool,
+) *LostFinder {
+	return &LostFinder{search: search, lastHeartbeat: lastHeartbeat, isMember: isMember, answers: map[id.Digest]lostAnswer{}}
+}
+
+// find returns the lost files among those that e fails to download, sorted by path. It returns none unless
+// this node knows the newest revision, and can ask every member.
+func (l *LostFinder) find(
+	ctx context.Context, v *meta.FolderView, e *folder.Engine, st api.FolderStatus, c api.ClusterStatus,
+) (lost []api.LostFile, err error) {
+	isRunning := st.State == api.StateSyncing || st.State == api.StateScanning
+	knowsHead := c.HasQuorum && !c.Stale && st.Share == nil
+	if !isRunning || !knowsHead || !l.search.CanAskAll(v.ID()) {
+		return nil, nil
+	}
+	paths := e.Inspect().Unobtainable(lostAfter)
+	if len(paths) == 0 {
+		return nil, nil
+	}
+	head, err := v.Head()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lostSearchTime)
+	defer cancel()
+	for _, p := range paths {
+		file, isLost, err := l.examine(ctx, v, p, head.Revision)
+		if err != nil {
+			return nil, err
+		}
+		if isLost {
+			lost = append(lost, file)
+		}
+	}
+	return lost, nil
+}
+
+// examine reports whether the version of p at head is lost, and finds the newest one that is not. If a member
+// does not answer, p does not count as lost. A guess could lead the user to give up a version that exists.
+func (l *LostFinder) examine(
+	ctx context.Context, v *meta.FolderView, p id.Path, head id.Revision,
+) (file api.LostFile, isLost bool, err error) {
+	newest, _, err := v.At(p, head)
+	if err != nil {
+		return file, false, err
+	}
+	if newest.Entry.Kind != entry.File {
+		return file, false, nil // It only waits for another path.
+	}
+	saved, err := savedContent(v, newest)
+	if err != nil {
+		return file, false, err
+	}
+	commit, _, err := v.Commit(saved.Revision)
+	if err != nil {
+		return file, false, err
+	}
+	if l.authorHasOnDisk(commit) {
+		return file, false, nil
+	}
+	if isNowhere, isKnown := l.ask(ctx, v.ID(), saved); !isNowhere || !isKnown {
+		return file, false, nil
+	}
+	file = api.LostFile{Revision: uint64(saved.Revision), Content: newest.Entry.Hash.String(), Deletes: true}
+	file.Path, file.PathB64 = api.EncodePath(string(p))
+
+	for later := newest.Revision; later > 1; {
+		_, target, _, err := v.Retained(later - 1)
+		if err != nil {
+			return file, false, err
+		}
+		if target == 0 {
+			break
+		}
+		earlier, err := rollbackResult(v, p, target, head)
+		if err != nil {
+			return file, false, err
+		}
+		isGone := earlier.Purged
+		if earlier.Entry.Kind == entry.File && !isGone {
+			content, err := savedContent(v, earlier)
+			if err != nil {
+				return file, false, err
+			}
+			isNowhere, isKnown := l.ask(ctx, v.ID(), content)
+			if !isKnown {
+				return file, false, nil
+			}
+			isGone = isNowhere
+		}
+		if !isGone {
+			file.Previous = uint64(target)
+			file.Deletes = earlier.Entry.Kind == entry.Absent
+			break
+		}
+		later = earlier.Revision
+	}
+	return file, true, nil
+}
+
+// authorHasOnDisk reports whether the machine that made c has applied it. That machine has the content, or
+// is about to commit a newer version, as happens while a program keeps writing to a large file.
+func (l *LostFinder) authorHasOnDisk(c meta.Commit) bool {
+	if !l.isMember(c.Node) {
+		return false
+	}
+	heartbeat, _ := l.lastHeartbeat(c.Node)
+	st, _ := folderState(heartbeat, c.Folder)
+	return st.Applied >= c.Revision && st.Problems.Skipped == 0 // A send-only machine counts what it skips as applied.
+}
+
+// ask is ContentSearch.IsNowhere with a cache. isKnown is false if a member has not answered.
+func (l *LostFinder) ask(ctx context.Context, f id.Folder, c meta.Content) (isNowhere, isKnown bool) {
+	now := time.Now()
+	l.mu.Lock()
+	maps.DeleteFunc(l.answers, func(_ id.Digest, a lostAnswer) bool { return now.After(a.expires) })
+	answer, isCached := l.answers[c.Hash]
+	l.mu.Unlock()
+	if isCached {
+		return answer.isNowhere, true
+	}
+	isNowhere, err := l.search.IsNowhere(ctx, f, c)
+	if err != nil {
+		return false, false // The next request asks again.
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.answers[c.Hash] = lostAnswer{isNowhere: isNowhere, expires: now.Add(lostAnswerTime)}
+	return isNowhere, true
+}
+
+// savedContent returns the content of the file x, and the position at which it was saved. That precedes
+// x.Revision if a parent directory has been moved since.
+func savedContent(v *meta.FolderView, x meta.Version) (meta.Content, error) {
+	entries := v.Entries()
+	record := entries.At(x.ID, x.Revision)
+	position := meta.Position{Revision: record.Revision, ID: x.ID}
+	return meta.Content{Position: position, Content: x.Entry.Content}, entries.Err()
+}
+
+// rollbackResult returns the version that a rollback of p to target brings back. If nothing was at p then,
+// that is the version which the file had under its former name.
+func rollbackResult(v *meta.FolderView, p id.Path, target, head id.Revision) (meta.Version, error) {
+	then, _, err := v.At(p, target)
+	if err != nil || then.Entry.Kind != entry.Absent {
+		return then, err
+	}
+	former, err := v.PathAt(p, target, head)
+	if err != nil || former == "" {
+		return then, err
+	}
+	then, _, err = v.At(former, target)
+	return then, err
+}

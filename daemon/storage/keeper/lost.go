@@ -1,0 +1,77 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// CanAskAll reports whether every other member is online, and none has paused f.
+func (s *Service) CanAskAll(f id.Folder) bool {
+	return !slices.ContainsFunc(s.opts.Members.Nodes(), func(m id.Node) bool { return !s.opts.Peers.CanAsk(m, f) })
+}
+
+// IsNowhere reports whether no bucket holds c, and every member confirms that it lacks the same part of it.
+// It fails if a member does not answer.
+//
+// Unlike isLost, it does not rely on the records of machines, because one that went back to a snapshot may
+// claim what it no longer has. It also examines every part, because the others may have received the first ones.
+func (s *Service) IsNowhere(ctx context.Context, f id.Folder, c meta.Content) (bool, error) {
+	v := s.opts.Machine.View()
+	r, err := v.Keepers(f).Replication()
+	if err := errors.Join(err, v.Close()); err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(r.Records(), func(k command.Keeper) bool { return k.IsBucket() && k.Holds(c.Position) }) {
+		return false, nil
+	}
+	var batch []peers.Want
+	for piece, err := range s.opts.Chunks.Assemble(ctx, workspace.FileOf(c.Content), nil) {
+		want := peers.Want{Kind: chunks.Chunk, ID: piece.ID}
+		if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
+			want = peers.Want{Kind: missing.Kind, ID: missing.ID}
+		} else if err != nil {
+			return false, err
+		}
+		if piece.Local || s.opts.Chunks.Detached(want.Kind, want.ID) {
+			continue
+		}
+		batch = append(batch, want)
+		if len(batch) < peers.MaxBatch {
+			continue
+		}
+		if lacking, err := s.othersLackOneOf(ctx, batch); err != nil || lacking {
+			return lacking, err
+		}
+		batch = nil
+	}
+	return s.othersLackOneOf(ctx, batch)
+}
+
+// othersLackOneOf reports whether one of the objects is on none of the other members.
+func (s *Service) othersLackOneOf(ctx context.Context, objects []peers.Want) (bool, error) {
+	for _, m := range s.opts.Members.Nodes() {
+		if len(objects) == 0 {
+			break
+		}
+		has, err := s.opts.Requests.Has(ctx, m, objects)
+		if err != nil {
+			return false, err
+		}
+		var lacking []peers.Want
+		for i, object := range objects {
+			if !has[i] {
+				lacking = append(lacking, object)
+			}
+		}
+		objects = lacking
+	}
+	return len(objects) > 0, nil
+}
