@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"sync"
@@ -39,6 +40,7 @@ type ledger struct {
 	versions    map[[32]byte]*savedVersion
 	revocations map[*api.ShareInvitation]holders
 	started     map[string]ledgerTime // when each machine's daemon last started
+	rolledBack  map[string]ledgerTime // when each machine last went back to a snapshot
 	// untraceable has the files that a disk which is in sync need not show.
 	untraceable map[string]bool
 	// doubtfulUntil has the time of the last save of a file that a fault may have torn. Lockstep may take
@@ -50,6 +52,7 @@ func newLedger() *ledger {
 	return &ledger{
 		versions: map[[32]byte]*savedVersion{}, revocations: map[*api.ShareInvitation]holders{},
 		started: map[string]ledgerTime{}, untraceable: map[string]bool{}, doubtfulUntil: map[string]ledgerTime{},
+		rolledBack: map[string]ledgerTime{},
 	}
 }
 
@@ -136,6 +139,7 @@ func (l *ledger) restart(machine string, interrupted map[string]*savedVersion) {
 func (l *ledger) rollBack(machine string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.rolledBack[machine] = l.tick()
 	for _, v := range l.versions {
 		delete(v.holders, machine)
 	}
@@ -157,6 +161,27 @@ func (l *ledger) required() (versions []*savedVersion, excused int) {
 	}
 	slices.SortFunc(versions, func(a, b *savedVersion) int { return int(a.saved - b.saved) })
 	return versions, excused
+}
+
+// checkExcused returns an error unless a rollback explains the loss of the content with the given hash: the version
+// has no holder, and the machine on which it was saved has gone back since. The phone saves on server.
+func (l *ledger) checkExcused(hash, server string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for sum, v := range l.versions {
+		if hex.EncodeToString(sum[:]) != hash {
+			continue
+		}
+		savedOn := v.author
+		if savedOn == phoneAuthor {
+			savedOn = server
+		}
+		if len(v.holders) > 0 || l.rolledBack[savedOn] < v.saved {
+			return fmt.Errorf("no rollback excuses the loss of %v", v)
+		}
+		return nil
+	}
+	return fmt.Errorf("nobody has saved the content %s", hash)
 }
 
 // revoked returns the logins that must be refused.

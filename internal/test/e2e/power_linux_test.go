@@ -323,12 +323,16 @@ func (p *powerTest) countFaults() (total int) {
 }
 
 // settle waits until all machines say that they are in sync with each other, and have the same history and
-// files. It checks their claims meanwhile. The users must have stopped.
+// files. It checks their claims meanwhile, and gives up the versions that a rollback has taken. The users must
+// have stopped.
 func (p *powerTest) settle(ctx context.Context) error {
-	var falseClaim error
+	var falseClaim, loss error
 	err := harness.Until(ctx, "the machines to be in sync", func() error {
 		for _, m := range p.machines {
 			if falseClaim = p.checkClaim(ctx, m); falseClaim != nil {
+				return nil
+			}
+			if loss = p.giveUpLostVersions(ctx, m); loss != nil {
 				return nil
 			}
 		}
@@ -340,7 +344,26 @@ func (p *powerTest) settle(ctx context.Context) error {
 			p.t.Logf("status of %s:\n%s%s", m.Name, status.Stdout, status.Stderr)
 		}
 	}
-	return errors.Join(err, falseClaim)
+	return errors.Join(err, falseClaim, loss)
+}
+
+// giveUpLostVersions follows the advice of m for the files whose newest version no machine has. It returns an
+// error if the ledger does not excuse such a loss. If the advice fails, the machines do not settle.
+func (p *powerTest) giveUpLostVersions(ctx context.Context, m *poweredMachine) error {
+	status, err := m.Folder(ctx, folderName)
+	if err != nil {
+		return nil // checkSettled reports that.
+	}
+	for _, file := range status.Lost {
+		if err := p.ledger.checkExcused(file.Content, p.server().Name); err != nil {
+			return fmt.Errorf("%s says that no machine has %s@%d: %w", m.Name, file.Path, file.Revision, err)
+		}
+		// The folder's first revision has none of the users' files, so there is always one to go back to.
+		target := fmt.Sprintf("%s:%s@%d", folderName, file.Path, file.Previous)
+		result, err := m.Run(ctx, "rollback", target)
+		p.t.Logf("  %s gives up %+v: exit %d %v %s", m.Name, file, result.Code, err, result.Stderr)
+	}
+	return nil
 }
 
 func (p *powerTest) checkSettled(ctx context.Context) error {

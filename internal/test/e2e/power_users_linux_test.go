@@ -28,6 +28,9 @@ const (
 
 const phoneLogin = "phone"
 
+// phoneAuthor is the author of uploads in the ledger.
+const phoneAuthor = "the phone"
+
 // startUsers saves, uploads, revokes logins and checks claims until the returned function is called.
 func (p *powerTest) startUsers(ctx context.Context) (stop func()) {
 	stopped := make(chan struct{})
@@ -188,7 +191,7 @@ func (p *powerTest) noteReceivedBy(m *poweredMachine) error {
 func (p *powerTest) upload(ctx context.Context, rnd *rand.Rand) error {
 	name := fmt.Sprintf("%d.jpg", rnd.IntN(6))
 	content := uniqueContent(rnd)
-	v := p.ledger.save(name, "the phone", content)
+	v := p.ledger.save(name, phoneAuthor, content)
 	server := p.server()
 	server.mu.Lock()
 	rollbacks := server.rollbacks
