@@ -96,18 +96,24 @@ func (p *Pruner) Retention(ctx context.Context, r api.RetentionRequest, emit fun
 	return x.res, nil
 }
 
+// presentFolders returns the folders that have not been removed.
+func presentFolders(m *meta.Machine) ([]meta.Folder, error) {
+	v := m.View()
+	all, err := v.Folders()
+	if err = errors.Join(err, v.Close()); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(all, func(f meta.Folder) bool { return f.Removed }), nil
+}
+
 // applyPolicies applies every folder's policy and records the outcome in res. A failure only
 // retains more history, so it does not stop the collection.
 func (p *Pruner) applyPolicies(ctx context.Context, res *api.GCResult, waive waiver) error {
-	v := p.machine.View()
-	all, err := v.Folders()
-	if err = errors.Join(err, v.Close()); err != nil {
+	folders, err := presentFolders(p.machine)
+	if err != nil {
 		return err
 	}
-	for _, f := range all {
-		if f.Removed {
-			continue
-		}
+	for _, f := range folders {
 		got, err := p.applyPolicy(ctx, f.ID, res.DryRun, waive)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

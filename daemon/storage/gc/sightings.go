@@ -2,7 +2,6 @@ package gc
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"time"
 
@@ -103,15 +102,11 @@ func (c *Clock) revisionAges(f id.Folder) (func(id.Revision) time.Duration, erro
 
 // noteHeads starts the ages of the revisions that have arrived since it was last called.
 func (c *Clock) noteHeads() error {
-	v := c.machine.View()
-	all, err := v.Folders()
-	if err = errors.Join(err, v.Close()); err != nil {
+	folders, err := presentFolders(c.machine)
+	if err != nil {
 		return err
 	}
-	for _, f := range all {
-		if f.Removed {
-			continue
-		}
+	for _, f := range folders {
 		if _, err := c.revisionAges(f.ID); err != nil {
 			return err
 		}
