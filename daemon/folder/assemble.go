@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/watcher"
 )
 
@@ -38,7 +39,7 @@ func (e *Engine) assemble() {
 	})
 	e.scope = newScope(ws, e.watch, o)
 	e.census = newCensus(ws, e.watch, e.scope, e.board)
-	e.recovery = recovery.NewGuard(ws)
+	e.recovery = recovery.NewGuard(ws, vfs.BootTime())
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Includes: e.scope.includes, ReceiveOnly: receiveOnly,
 		Prefer:         func() []id.Node { return e.board.get().authors },

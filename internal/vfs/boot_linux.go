@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -22,4 +23,13 @@ func BootID(dir string) string {
 		return ""
 	}
 	return fmt.Sprintf("%s/%d", strings.TrimSpace(string(run)), x.Mnt_id)
+}
+
+// BootTime returns when the system started, by the present clock, or zero if that is unknown.
+func BootTime() time.Time {
+	var uptime unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &uptime); err != nil {
+		return time.Time{}
+	}
+	return time.Now().Add(-time.Duration(uptime.Nano()))
 }

@@ -29,7 +29,7 @@ type DiskState struct {
 	SyncFailed bool `json:"sync_failed,omitempty"`
 	// Checked is when the disk was last checked for damage, in Unix nanoseconds by its own clock.
 	Checked int64 `json:"checked,omitempty"`
-	// Held has the ctime, by inode number, of each file that may be damaged and awaits the user's decision.
+	// Held has the mtime, by inode number, of each file that may be damaged and awaits the user's decision.
 	Held map[uint64]int64 `json:"held,omitempty"`
 }
 

@@ -198,10 +198,24 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		p.patience = eventPatience
 	}
 	if anyMissing {
-		// The planner recognizes a move only if it sees both ends. A file that is unread or still open can
-		// be the target, and a move does not need its content.
-		paths = slices.Concat(paths, unfinished, open)
+		// The planner recognizes a move only if it sees both ends. A file that is unread, still open or held
+		// can be the target, and a move does not need its content.
+		paths = slices.Concat(paths, unfinished, open, p.in.suspectedOfDamage())
 		slices.Sort(paths)
+		paths = slices.Compact(paths)
+	}
+	return paths
+}
+
+// suspectedOfDamage returns the files that Options.Hold has parked.
+func (in *Ingester) suspectedOfDamage() (paths []id.Path) {
+	if len(in.items) == len(in.active) {
+		return nil
+	}
+	for path, it := range in.items {
+		if it.cause.Is(reason.EmptyAfterPowerLoss) || it.cause.Is(reason.ZerosAfterPowerLoss) {
+			paths = append(paths, path)
+		}
 	}
 	return paths
 }

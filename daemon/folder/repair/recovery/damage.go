@@ -129,26 +129,42 @@ func looksDamaged(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sigh
 	if s.stat.Size%pageSize == 0 && r.Size%pageSize != 0 {
 		return true
 	}
+	if !fileEndsInZeros(f, s) {
+		return false
+	}
+	var last chunks.Row
+	for row, err := range ws.Chunks.Rows(ctx, workspace.FileOf(r.Content), nil) {
+		if err != nil {
+			return true
+		}
+		last = row
+	}
+	tail, err := ws.Chunks.Get(ctx, last.ID, chunks.Chunk, nil)
+	return err != nil || !endsInZeros(tail, r.Size)
+}
+
+// looksIncomplete is like looksDamaged for a file that has no recorded version.
+func looksIncomplete(f vfs.FS, s sighting) bool {
+	return s.stat.Size%pageSize == 0 || fileEndsInZeros(f, s)
+}
+
+// fileEndsInZeros is false if the file cannot be read.
+func fileEndsInZeros(f vfs.FS, s sighting) bool {
 	h, err := f.Open(s.path)
 	if err != nil {
 		return false
 	}
 	defer h.Close()
-	endsInZeros := func(tail []byte, size int64) bool {
-		return len(tail)-len(bytes.TrimRight(tail, "\x00")) >= min(len(tail), int((size-1)%sectorSize+1))
-	}
 	tail := make([]byte, min(s.stat.Size, sectorSize))
-	if n, _ := h.ReadAt(tail, s.stat.Size-int64(len(tail))); n < len(tail) || !endsInZeros(tail, s.stat.Size) {
-		return false
-	}
-	var last chunks.Row
-	for last, err = range ws.Chunks.Rows(ctx, workspace.FileOf(r.Content), nil) {
-		if err != nil {
-			return true
-		}
-	}
-	tail, err = ws.Chunks.Get(ctx, last.ID, chunks.Chunk, nil)
-	return err != nil || !endsInZeros(tail, r.Size)
+	n, _ := h.ReadAt(tail, s.stat.Size-int64(len(tail)))
+	return n == len(tail) && endsInZeros(tail, s.stat.Size)
+}
+
+// endsInZeros reports whether the last sector of a file with the given tail and size has only zeros.
+func endsInZeros(tail []byte, size int64) bool {
+	zeros := len(tail) - len(bytes.TrimRight(tail, "\x00"))
+	inLastSector := int((size-1)%sectorSize + 1)
+	return zeros >= min(len(tail), inLastSector)
 }
 
 // readContent returns the content of a file or symlink, without its manifest.

@@ -21,8 +21,9 @@ import (
 // folder is a folder with a Guard. Its stores lose nothing in a crash.
 type folder struct {
 	*foldertest.Folder
-	t     *testing.T
-	guard *recovery.Guard
+	t      *testing.T
+	guard  *recovery.Guard
+	booted time.Time // after the last crash
 }
 
 // withFolder runs a test on a running folder that has committed and fsynced the given tree.
@@ -48,7 +49,7 @@ func withFolderOn(t *testing.T, disk memfs.Options, tree string, test func(*test
 func (f *folder) start(boot string) {
 	f.t.Helper()
 	f.Stop()
-	f.guard = recovery.NewGuard(f.Workspace)
+	f.guard = recovery.NewGuard(f.Workspace, f.booted)
 	f.Must(f.guard.Start(f.t.Context(), boot))
 	f.Start(ingest.Options{Hold: f.guard.Hold})
 	f.Sync()
@@ -66,6 +67,8 @@ func (f *folder) flush() {
 func (f *folder) crash(mode memfs.CrashMode, seed uint64) {
 	f.Stop()
 	f.Disk = f.Disk.Crash(mode, seed)
+	time.Sleep(time.Second)
+	f.booted = time.Now()
 }
 
 // setMapping stores the flags with which the daemon asks for a repair.

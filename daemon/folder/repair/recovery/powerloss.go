@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
@@ -28,6 +29,8 @@ type check struct {
 	ws   *workspace.Workspace
 	fs   vfs.FS
 	rows *local.Tree
+	// powerReturned is when the system started, or zero. What was written since then is not damaged.
+	powerReturned time.Time
 	// states has the recorded states of each entry at risk, newest first. byInode and byLocation index them.
 	states     map[entry.ID][]local.Row
 	byInode    map[uint64][]local.Row
@@ -67,15 +70,18 @@ const (
 	matchLevels
 )
 
-// checkDisk adds the corrected rows to b, and sets state.Checked and state.Held.
-func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskState, b *local.Batch) error {
+// checkDisk adds the corrected rows to b, and sets state.Checked and state.Held. powerReturned is zero
+// if it is unknown.
+func checkDisk(
+	ctx context.Context, ws *workspace.Workspace, state *local.DiskState, b *local.Batch, powerReturned time.Time,
+) error {
 	f, err := ws.Open()
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	c := &check{
-		ws: ws, fs: f, rows: ws.Local.Tree(ws.ID), states: map[entry.ID][]local.Row{},
+		ws: ws, fs: f, powerReturned: powerReturned, rows: ws.Local.Tree(ws.ID), states: map[entry.ID][]local.Row{},
 		byInode: map[uint64][]local.Row{}, byLocation: map[entry.Location][]local.Row{},
 		found: map[entry.ID]local.Row{}, replaced: map[entry.Location]bool{}, held: map[uint64]int64{},
 		renamed: map[entry.ID]bool{}, undeleted: map[entry.ID]bool{}, damaged: map[uint64]bool{},
@@ -147,11 +153,8 @@ func (c *check) walk(ctx context.Context) error {
 			err = c.visitFile(ctx, s, r)
 		case level < byLocation:
 			c.pending[level+1] = append(c.pending[level+1], s)
-		case changeTime(s.stat) > c.latest:
-			c.replaced[s.Location] = true
-			c.noteRenamed(ctx, s)
-		case s.stat.Kind == vfs.File && s.stat.Nlink > 1:
-			c.unknownLinks = append(c.unknownLinks, s)
+		default:
+			c.visitUnknown(ctx, s)
 		}
 		if err != nil {
 			return err
@@ -159,6 +162,39 @@ func (c *check) walk(ctx context.Context) error {
 	}
 	return ctx.Err()
 }
+
+// visitUnknown examines a name that belongs to no entry.
+func (c *check) visitUnknown(ctx context.Context, s sighting) {
+	if changeTime(s.stat) > c.latest {
+		c.replaced[s.Location] = true
+		c.noteRenamed(ctx, s)
+	} else if s.stat.Kind == vfs.File && s.stat.Nlink > 1 {
+		c.unknownLinks = append(c.unknownLinks, s)
+	}
+	if c.mayBeUnwritten(s) && looksIncomplete(c.fs, s) {
+		c.hold(s)
+	}
+}
+
+// writebackDelay is how long a system may keep written data only in memory.
+const writebackDelay = time.Minute
+
+// mayBeUnwritten reports whether s is a file that the daemon never read, and that is so recent that the
+// power loss may have taken some of its content.
+func (c *check) mayBeUnwritten(s sighting) bool {
+	written := s.stat.MTime.UnixNano()
+	longBefore := written < c.latest-int64(writebackDelay)
+	afterwards := !c.powerReturned.IsZero() && written >= c.powerReturned.UnixNano()
+	if s.stat.Kind != vfs.File || longBefore || afterwards {
+		return false
+	}
+	known := c.rows.ByInode(s.stat.Ino)
+	onlyRenamed := known.Exists() && known.Stat.SameIgnoringCTime(s.stat)
+	return !onlyRenamed && !sqlite.HasLog(c.fs, s.path, s.stat)
+}
+
+// hold makes a file wait for the user. It records the mtime, because renaming a file repairs nothing.
+func (c *check) hold(s sighting) { c.held[heldKey(s.stat)] = s.stat.MTime.UnixNano() }
 
 // isDamaged reports whether s is a further name of a file that was found to be damaged.
 func (c *check) isDamaged(s sighting) bool {
@@ -307,7 +343,7 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 	hasLog := sqlite.HasLog(c.fs, s.path, s.stat)
 	if c.isNewer(s, r.ID) || hasLog {
 		if !hasLog && !s.stat.Same(r.Stat) && looksDamaged(ctx, c.ws, c.fs, s, r) {
-			c.held[heldKey(s.stat)] = changeTime(s.stat)
+			c.hold(s)
 		}
 		if c.states[r.ID] != nil {
 			c.place(s, r, !c.isNewer(s, r.ID))
@@ -342,7 +378,7 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 func (c *check) moveAside(s sighting) error {
 	moved, err := moveToTorn(c.ws, c.fs, s.path, s.path, s.stat)
 	if !moved {
-		c.held[heldKey(s.stat)] = changeTime(s.stat)
+		c.hold(s)
 	}
 	return err
 }

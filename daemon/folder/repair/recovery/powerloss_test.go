@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -119,7 +120,7 @@ func TestTornFileIsNotCommittedAfterSecondPowerLoss(t *testing.T) {
 			f.Given("write d/f=half-and-half")
 			f.crash(memfs.PowerLoss, 0)
 			f.Disk.Fail(memfs.OpSyncDir, "", syncs+1, syscall.EIO)
-			if recovery.NewGuard(f.Workspace).Start(t.Context(), "second boot") == nil {
+			if recovery.NewGuard(f.Workspace, f.booted).Start(t.Context(), "second boot") == nil {
 				t.Fatal("the check was not interrupted")
 			}
 			f.crash(memfs.PowerLoss, 0)
@@ -262,7 +263,7 @@ func TestInterruptedCheckIsRepeated(t *testing.T) {
 		f.crash(memfs.PowerLoss, 0)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := recovery.NewGuard(f.Workspace).Start(ctx, "second boot"); err == nil {
+		if err := recovery.NewGuard(f.Workspace, f.booted).Start(ctx, "second boot"); err == nil {
 			t.Fatal("the check was not interrupted")
 		}
 		f.start("second boot")
@@ -280,6 +281,39 @@ func TestFileThatWasCutShortWaitsForUser(t *testing.T) {
 		f.start("second boot")
 		f.Expect("edit paged=<8192:1e75444c>") // It has always consisted of whole pages.
 		if got := f.Ingester.Status().LocalOnly["text"]; !got.Is(reason.ZerosAfterPowerLoss) {
+			t.Errorf("the file is held for the reason %v", got)
+		}
+	})
+}
+
+// A file that was being created is not synced as the disk happens to have it.
+func TestIncompleteNewFileWaitsForUser(t *testing.T) {
+	withFolder(t, "moved=", func(t *testing.T, f *folder) {
+		f.Edit("write empty= paged=" + strings.Repeat("x", 4096) + " zeros=\x00\x00 whole=1; mv moved there")
+		f.Edit("fsync empty; fsync paged; fsync zeros; fsync whole; fsync .")
+		f.crash(memfs.PowerLoss, 0)
+		f.start("second boot")
+		if got, want := f.Head(), "there= whole=1"; got != want {
+			t.Errorf("the head has %q, want %q", got, want)
+		}
+		if held := f.Ingester.Status().LocalOnly; len(held) != 3 {
+			t.Errorf("held: %v, want the three incomplete files", held)
+		}
+	})
+}
+
+// Renaming a held file does not make its damage an edit.
+func TestRenamedFileStaysHeld(t *testing.T) {
+	withFolder(t, "f=old", func(t *testing.T, f *folder) {
+		f.Edit("write f=; fsync f")
+		f.crash(memfs.PowerLoss, 0)
+		f.start("second boot")
+		f.Edit("mv f g")
+		f.Sync()
+		if slices.Contains(strings.Fields(f.Head()), "g=") {
+			t.Errorf("the head has the empty file: %q", f.Head())
+		}
+		if got := f.Ingester.Status().LocalOnly["g"]; !got.Is(reason.EmptyAfterPowerLoss) {
 			t.Errorf("the file is held for the reason %v", got)
 		}
 	})

@@ -36,6 +36,7 @@ const tmpDir = id.Path(id.ReservedName + "/tmp")
 // methods are safe for concurrent use.
 type Guard struct {
 	ws      *workspace.Workspace
+	booted  time.Time
 	flushed uint64 // the last epoch that this run has ended
 	// retired is the mark of ws.Installs from before tmpDir was last synced.
 	retired uint64
@@ -44,8 +45,10 @@ type Guard struct {
 	state local.DiskState
 }
 
-// NewGuard returns a Guard for a folder.
-func NewGuard(ws *workspace.Workspace) *Guard { return &Guard{ws: ws} }
+// NewGuard returns a Guard for a folder. booted is vfs.BootTime.
+func NewGuard(ws *workspace.Workspace, booted time.Time) *Guard {
+	return &Guard{ws: ws, booted: booted}
+}
 
 // Start corrects the rows if the disk may have lost writes since the last run. boot is the root's
 // vfs.BootID. Nothing else may write rows meanwhile. An interrupted call can be repeated.
@@ -57,14 +60,19 @@ func (g *Guard) Start(ctx context.Context, boot string) error {
 	b := g.ws.Local.NewBatch()
 	sameBoot := boot != "" && boot == state.Boot
 	if known && !state.Clean && !sameBoot {
-		if err := checkDisk(ctx, g.ws, &state, b); err != nil {
+		before, _, _ := strings.Cut(state.Boot, "/")
+		now, _, _ := strings.Cut(boot, "/")
+		onlyRemounted := before == now && now != ""
+		powerReturned := g.booted
+		if onlyRemounted {
+			powerReturned = time.Time{}
+		}
+		if err := checkDisk(ctx, g.ws, &state, b, powerReturned); err != nil {
 			b.Discard()
 			return fmt.Errorf("check %q for damage from a power loss: %w", g.ws.Root, err)
 		}
 		// Unwritten data can stay in the page cache across a remount, but not across a reboot.
-		before, _, _ := strings.Cut(state.Boot, "/")
-		now, _, _ := strings.Cut(boot, "/")
-		state.SyncFailed = state.SyncFailed && before == now && now != ""
+		state.SyncFailed = state.SyncFailed && onlyRemounted
 	}
 	state.Boot = boot
 	state.Clean = false
@@ -244,8 +252,8 @@ func (g *Guard) syncRetired(f vfs.FS) error {
 func (g *Guard) Hold(_ id.Path, st vfs.Stat) *reason.Reason {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch changed, held := g.state.Held[heldKey(st)]; {
-	case !held || changed != changeTime(st):
+	switch modified, held := g.state.Held[heldKey(st)]; {
+	case !held || modified != st.MTime.UnixNano():
 		return nil
 	case st.Size == 0:
 		return reason.New(reason.EmptyAfterPowerLoss)
