@@ -86,9 +86,9 @@ func writeAlerts(w *strings.Builder, alerts []api.Alert) {
 		if alert.Urgent {
 			label += " (urgent)"
 		}
-		wrapPhrase(w, "", 2, label+": "+oneLine(alert.Message))
+		wrap(w, "", 2, label+": "+oneLine(alert.Message))
 		if alert.Hint != "" {
-			wrapPhrase(w, "  ", 2, oneLine(alert.Hint))
+			wrap(w, "  ", 2, oneLine(alert.Hint))
 		}
 	}
 	fmt.Fprintln(w, "dismiss alerts on this machine with `lockstep alerts dismiss`")

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/tray"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 	desktopfiles "github.com/lockstep-sync/lockstep/packaging/desktop"
 )
 
@@ -119,23 +120,23 @@ func (s *autostarter) inspect(ctx context.Context) api.Autostart {
 	res.State, res.CanChange = facts.decide()
 	switch {
 	case res.State == api.AutostartNeedsLogin:
-		res.Command = lingerCommand()
+		res.Command = lingerCommand().String()
 	case res.State != api.AutostartOff:
 	case res.CanChange:
-		res.Command = "lockstep service install" + s.homeOption()
+		res.Command = shell.Commandf("lockstep service install").With(s.homeOption()...).String()
 	case service != nil:
-		res.Command = "sudo " + shellQuote(s.app.node.Program) + " service install --home " + shellQuote(s.home)
+		res.Command = shell.Commandf("sudo %s service install --home %s", s.app.node.Program, s.home).String()
 	}
 	return res
 }
 
 // homeOption returns what a command needs to select the machine in a new shell.
-func (s *autostarter) homeOption() string {
+func (s *autostarter) homeOption() []string {
 	data, err := s.app.env.dataDir()
 	if err == nil && s.home == filepath.Join(data, "lockstep") {
-		return ""
+		return nil
 	}
-	return " --home " + shellQuote(s.home)
+	return []string{"--home", s.home}
 }
 
 // service returns the machine's service, or nil if it cannot have one, and whether this user can change it.
@@ -322,7 +323,9 @@ func lingers() bool {
 	return err == nil && !st.IsDir()
 }
 
-func lingerCommand() string { return "sudo loginctl enable-linger " + shellQuote(loginName()) }
+func lingerCommand() shell.Command {
+	return shell.Commandf("sudo loginctl enable-linger %s", loginName())
+}
 
 func loginName() string {
 	me, err := user.Current()

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/restore"
 	"github.com/lockstep-sync/lockstep/internal/procgroup"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 type bisectOptions struct {
@@ -87,7 +88,8 @@ type bisectResult struct {
 
 func runBisect(ctx context.Context, a *app, o bisectOptions) (err error) {
 	if o.good == "" {
-		return badUsage("bisect: --good is required; use `lockstep log %s` to find a revision at which the command succeeded", o.folder)
+		return badUsage("bisect: --good is required; use `%s` to find a revision at which the command succeeded",
+			shell.Commandf("lockstep log %s", o.folder))
 	}
 	if !strings.ContainsAny(o.command[0], `/\`) {
 		if _, err := exec.LookPath(o.command[0]); err != nil {
@@ -183,7 +185,8 @@ func (b *bisector) retainedRevisions(good, bad uint64) (revs []uint64, err error
 	}
 	slices.Reverse(revs)
 	if len(revs) < 2 || revs[0] != good || revs[len(revs)-1] != bad {
-		return nil, fmt.Errorf("bisect: revision %d or %d has just been pruned; see `lockstep log %s`", good, bad, b.res.Folder)
+		return nil, fmt.Errorf("bisect: revision %d or %d has just been pruned; see `%s`",
+			good, bad, shell.Commandf("lockstep log %s", b.res.Folder))
 	}
 	return revs, nil
 }
@@ -328,7 +331,7 @@ func (b *bisector) print() error {
 	}
 	if err == nil && len(r.Suspects) > 1 {
 		err = api.Errorf(api.CodeFailed, "bisect: the first bad revision is one of %s; only the last could be tested", joinNumbers(r.Suspects)).
-			WithHint("see `lockstep diff %s@%d @%d`", r.Folder, r.Good, r.Bad)
+			WithHint("see `%s`", shell.Commandf("lockstep diff %s@%d @%d", r.Folder, r.Good, r.Bad))
 	}
 	return err
 }
@@ -344,8 +347,8 @@ func (b *bisector) printCulprit() error {
 		return err
 	}
 	if r.Pruned > 0 {
-		_, err := fmt.Fprintf(b.a.out.stdout, "\nthe cause may also be in %s pruned just before it; `lockstep diff %s@%d @%d` shows the combined changes\n",
-			plural(r.Pruned, "revision", "revisions"), r.Folder, r.Good, r.Bad)
+		_, err := fmt.Fprintf(b.a.out.stdout, "\nthe cause may also be in %s pruned just before it; `%s` shows the combined changes\n",
+			plural(r.Pruned, "revision", "revisions"), shell.Commandf("lockstep diff %s@%d @%d", r.Folder, r.Good, r.Bad))
 		return err
 	}
 	return nil

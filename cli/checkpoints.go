@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newCheckpointsCommand(a *app) *cobra.Command {
@@ -112,14 +113,16 @@ func writeRestoreSteps(w *strings.Builder, list []api.Checkpoint) {
 	folder := "FOLDER"
 	if len(folders) == 1 {
 		for only := range folders {
-			folder = printable(only)
+			folder = only
 		}
 	}
 	fmt.Fprintf(w, `To get files back, choose a revision from before the damage and restore it:
-  lockstep log %[1]s --checkpoint %[2]s
-  lockstep restore %[1]s@REV --checkpoint %[2]s --to DIR
+  %s
+  %s
 To put them back in the synced folder, give its directory as DIR and add --force.
-`, folder, name)
+`,
+		shell.Commandf("lockstep log %s --checkpoint %s", folder, name),
+		shell.Commandf("lockstep restore %s@REV --checkpoint %s --to DIR", folder, name))
 }
 
 // defaultFolder is like onlyFolder, but chooses among the folders of a checkpoint if one is named.

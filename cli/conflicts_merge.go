@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/merge"
 	"github.com/lockstep-sync/lockstep/internal/diff3"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // autoTool is the value of --tool without a command.
@@ -51,7 +52,7 @@ func runConflictsMerge(ctx context.Context, a *app, svc api.Service, r api.Resol
 	switch {
 	case draft.State == merge.Unavailable:
 		return api.Errorf(api.CodeFailed, "cannot merge %s: %s", d.ID, draft.Note).
-			WithHint("see `lockstep conflicts show %s`", d.ID)
+			WithHint("see `%s`", shell.Commandf("lockstep conflicts show %s", d.ID))
 	case tool != "":
 		return mergeWithTool(ctx, a, tool, d, draft, save)
 	case draft.State == merge.Clean:
@@ -62,7 +63,7 @@ func runConflictsMerge(ctx context.Context, a *app, svc api.Service, r api.Resol
 		why = draft.Note
 	}
 	return api.Errorf(api.CodeFailed, "cannot merge %s: %s", d.ID, why).
-		WithHint("combine the versions with `lockstep conflicts resolve %s --tool`", d.ID)
+		WithHint("combine the versions with `%s`", shell.Commandf("lockstep conflicts resolve %s --tool", d.ID))
 }
 
 // mergeWithTool lets the user edit the draft, and calls save if that succeeds. After a failure, it

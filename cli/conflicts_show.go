@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/merge"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/textdiff"
 )
 
@@ -277,7 +278,7 @@ func writeSideChanges(sb *strings.Builder, d api.ConflictDetail, diffs []conflic
 // writeChoices lists the ways to resolve an open conflict.
 func writeChoices(sb *strings.Builder, d api.ConflictDetail, state merge.State) error {
 	current, other := merge.Authors(d)
-	fmt.Fprintf(sb, "\nTo resolve it, run `lockstep conflicts resolve %s` with one of:\n", d.ID)
+	fmt.Fprintf(sb, "\nTo resolve it, run `%s` with one of:\n", shell.Commandf("lockstep conflicts resolve %s", d.ID))
 	t := &table{}
 	switch state {
 	case merge.Clean:

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newDeviceCommand(a *app) *cobra.Command {
@@ -130,12 +131,12 @@ func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.Devic
 
 func explainPairing(p api.Pairing, titles folderTitles) string {
 	var sb strings.Builder
-	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) { wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say(`scan this with %s, or open %s there, tap "I have a pairing code" and type it`,
 		shareLabel(p.Name, p.Label), p.ServedBy.URL)
 	say("it works once, until %s; whoever uses it gets %s, with all history",
 		formatMinute(p.PairBy), deviceFoldersLabel(p.Device, titles))
-	say("to revoke it, run `lockstep device rm %s`", p.Name)
+	say("to revoke it, run `%s`", shell.Commandf("lockstep device rm %s", p.Name))
 	return sb.String() + explainServing("your files", p.Serving)
 }
 
@@ -180,8 +181,8 @@ func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error 
 		name := shareLabel(d.Name, d.Label)
 		t.add(name, string(d.State), fmt.Sprint(d.Links), formatMinute(d.LastContact), deviceFoldersLabel(d, titles))
 		if d.State == api.GuestSuspended {
-			const format = "%s is suspended; if it is yours, `lockstep share set %s %[1]s --resume` resumes all of it"
-			wrapPhrase(&advice, "", 2, fmt.Sprintf(format, d.Name, d.Folders[0].Name))
+			resume := shell.Commandf("lockstep share set %s %s --resume", d.Folders[0].Name, d.Name)
+			wrap(&advice, "", 2, fmt.Sprintf("%s is suspended; if it is yours, `%s` resumes all of it", d.Name, resume))
 		}
 	}
 	if err := t.print(w); err != nil {

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -92,12 +93,12 @@ func doctorText(rep api.DoctorReport, all, colour bool) string {
 		if f.Subject != "" {
 			label += " " + printable(f.Subject)
 		}
-		wrap(&sb, paintLevel(f.Level, colour)+"  ", 9, label+": "+printable(oneLine(f.Message)))
+		wrap(&sb, paintLevel(f.Level, colour)+"  ", 9, label+": "+oneLine(f.Message))
 		if f.Fix != "" {
-			wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, printable(oneLine(f.Fix)))
+			wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, oneLine(f.Fix))
 		}
 		if f.Command != "" { // not wrapped, so that it can be copied
-			fmt.Fprintf(&sb, "            %s\n", printable(oneLine(f.Command)))
+			fmt.Fprintf(&sb, "            %s\n", oneLine(f.Command))
 		}
 	}
 	return sb.String()
@@ -122,12 +123,13 @@ func paintLevel(l api.Level, colour bool) string {
 // columns is the width at which text is wrapped.
 const columns = 80
 
-// wrap writes head followed by text, breaking lines between words. Continuation lines are
-// indented by indent, which is also taken as the width of head.
+// wrap writes head followed by text, breaking lines between words but not within `commands`. It escapes control
+// characters in text. Continuation lines are indented by indent, which is also taken as the width of head.
 func wrap(sb *strings.Builder, head string, indent int, text string) {
 	sb.WriteString(head)
 	at := indent
-	for i, word := range strings.Fields(text) {
+	for i, word := range unbreakable(text) {
+		word = printable(word)
 		n := len([]rune(word))
 		switch {
 		case i == 0:
@@ -142,4 +144,26 @@ func wrap(sb *strings.Builder, head string, indent int, text string) {
 		at += n
 	}
 	sb.WriteByte('\n')
+}
+
+// unbreakable splits text into words, except that it keeps each `command` whole, so that it can be copied.
+func unbreakable(text string) []string {
+	if strings.Count(text, "`")%2 == 1 { // One of them is part of a name.
+		return strings.Fields(text)
+	}
+	inCommand := false
+	var words []string
+	var word strings.Builder
+	for _, r := range text + " " {
+		if r == '`' {
+			inCommand = !inCommand
+		}
+		if inCommand || !unicode.IsSpace(r) {
+			word.WriteRune(r)
+		} else if word.Len() > 0 {
+			words = append(words, word.String())
+			word.Reset()
+		}
+	}
+	return words
 }

@@ -98,16 +98,16 @@ func (e *environment) belowUserHome(dir string) (rel string, in bool) {
 	return rel, true
 }
 
-// suggestPath returns an example local path for a directory of that name, quoted for a shell.
+// suggestPath returns an example local path for a directory of that name, as an argument of a shell.Command.
 func (e *environment) suggestPath(name string) string {
 	if e.getenv("HOME") != "" {
-		return "~/" + shellQuote(name)
+		return "~/" + name
 	}
-	return shellQuote(name)
+	return name
 }
 
-// portablePath quotes path for a shell on another machine. It abbreviates $HOME to ~, which may be
-// a different directory there.
+// portablePath returns path as an argument of a shell.Command for another machine. It abbreviates $HOME to ~,
+// which may be a different directory there.
 func (e *environment) portablePath(path string) string {
 	rel, in := e.belowUserHome(path)
 	if resolved, err := filepath.EvalSymlinks(e.getenv("HOME")); !in && err == nil {
@@ -117,11 +117,11 @@ func (e *environment) portablePath(path string) string {
 	}
 	switch {
 	case !in:
-		return shellQuote(path)
+		return path
 	case rel == "" || rel == ".":
 		return "~"
 	}
-	return "~/" + shellQuote(filepath.ToSlash(rel))
+	return "~/" + filepath.ToSlash(rel)
 }
 
 func (e *environment) parseTimeFlag(flag, s string) (time.Time, error) {

@@ -92,7 +92,7 @@ func printPaths(w io.Writer, paths []api.BlockedPath) {
 		case p.Folder != "":
 			name = p.Folder + ":" + name
 		}
-		fmt.Fprintf(w, "  %s: %s\n", name, printable(oneLine(p.Reason)))
+		fmt.Fprintf(w, "  %s: %s\n", name, oneLine(p.Reason))
 	}
 }
 
@@ -110,6 +110,8 @@ func stoppedFolderAdvice(p api.BlockedPath) string {
 	return ""
 }
 
+// oneLine joins the lines of a message, and makes it safe to print.
 func oneLine(s string) string {
-	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+	lines := strings.FieldsFunc(s, func(r rune) bool { return r == '\n' || r == '\r' })
+	return printable(strings.Join(lines, "; "))
 }

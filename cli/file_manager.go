@@ -94,7 +94,7 @@ func (m *menuAction) perform(ctx context.Context, item menuItem, location string
 	kind := filemanager.Done
 	if err != nil && !errors.Is(err, errDeclined) {
 		kind = filemanager.Failed
-		fmt.Fprintln(&m.printed, printable(oneLine(api.ErrorText(err))))
+		fmt.Fprintln(&m.printed, oneLine(api.ErrorText(err)))
 		printPaths(&m.printed, api.AsError(err).Paths)
 	}
 	return m.dialogs.Show(ctx, filemanager.Message{Kind: kind, Text: m.takeText(), Link: m.link})

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newFindCommand(a *app) *cobra.Command {
@@ -71,8 +72,9 @@ func runFind(ctx context.Context, a *app, r api.FindRequest) error {
 		a.out.notice("more names match; add a word, or list all in a folder with `lockstep ls FOLDER --search WORDS`")
 	}
 	if i := slices.IndexFunc(res.Items, func(x api.Found) bool { return x.Deleted != nil }); i >= 0 {
-		target := shellQuote(foundPath(res.Items[i]))
-		a.out.notice(fmt.Sprintf("to bring back a deleted file, run for example `lockstep undelete %s`", target))
+		target := foundPath(res.Items[i])
+		a.out.notice(fmt.Sprintf("to bring back a deleted file, run for example `%s`",
+			shell.Commandf("lockstep undelete %s", target)))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
@@ -168,10 +169,12 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	case res.DryRun:
 		format = "would stop syncing %s on this machine; no files would be deleted\n"
 	case res.Everywhere:
-		format = "stopped syncing %s on all machines; no files were deleted\n" +
-			"to get the folder back within 30 days, run `lockstep folder restore " + res.Name + "`\n"
+		format = "stopped syncing %s on all machines; no files were deleted\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, titles.of(res.Name))
+	if res.Everywhere && !res.DryRun {
+		fmt.Fprintf(a.out.stdout, "to get the folder back within 30 days, run `%s`\n", shell.Commandf("lockstep folder restore %s", res.Name))
+	}
 	printGuestsOfRemoved(a.out.stdout, res)
 	if res.Unsent > 0 {
 		fmt.Fprintf(a.out.stdout, "the owner does not have %s that you made in %s\n", plural(uint64(res.Unsent), "change", "changes"), printable(res.Path))
@@ -466,7 +469,8 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 		a.out.notice("if an entry already has different extended attributes on two machines, one set may replace the other; see `lockstep conflicts --all`")
 	}
 	if p := r.Set[api.SettingRetention]; p != "" && p != "all" {
-		a.out.notice(fmt.Sprintf("revisions outside this policy will be pruned on all machines after a day; preview them with `lockstep folder retention %s`, and add --apply to prune now", name))
+		a.out.notice(fmt.Sprintf("revisions outside this policy will be pruned on all machines after a day; preview them with `%s`, and add --apply to prune now",
+			shell.Commandf("lockstep folder retention %s", name)))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
@@ -199,8 +200,9 @@ func printJoined(w io.Writer, res api.FolderAddResult) error {
 		}
 	}
 	if k := res.Saved; k != nil {
-		at := fmt.Sprintf("%s:%s@%d", res.Name, printable(k.Path), k.Revision)
-		_, err := fmt.Fprintf(w, "saved your version of %s in history; to recover, run:\n  lockstep rollback %s\n", plural(uint64(k.Files), "file", "files"), at)
+		at := fmt.Sprintf("%s:%s@%d", res.Name, k.Path, k.Revision)
+		_, err := fmt.Fprintf(w, "saved your version of %s in history; to recover, run:\n  %s\n",
+			plural(uint64(k.Files), "file", "files"), shell.Commandf("lockstep rollback %s", at))
 		return err
 	}
 	return nil

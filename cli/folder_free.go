@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newFolderFreeCommand(a *app) *cobra.Command {
@@ -107,7 +108,7 @@ func printFreed(w io.Writer, res api.FolderFreeResult, titles folderTitles) {
 		fmt.Fprintf(w, "warning: that leaves %d of %d copies; if you lose %s, you lose these files and old versions\n", len(res.Holders), res.Copies, holders)
 	}
 	if !res.DryRun {
-		fmt.Fprintf(w, "to bring it back, run `lockstep folder keep %s`\n", shellQuote(what))
+		fmt.Fprintf(w, "to bring it back, run `%s`\n", shell.Commandf("lockstep folder keep %s", what))
 	}
 }
 
@@ -147,8 +148,11 @@ func runFolderKeep(ctx context.Context, a *app, path string) error {
 		_, err = fmt.Fprintf(a.out.stdout, "%s syncs on this machine, and no files were left out\n", what)
 		return err
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "bringing back %s (%s) of %s; `lockstep wait %s` waits for that\n",
-		plural(uint64(res.Files), "file", "files"), size(res.Bytes), what, res.Folder)
+	_, err = fmt.Fprintf(a.out.stdout, "bringing back %s (%s) of %s; `%s` waits for that\n",
+		plural(uint64(res.Files), "file", "files"),
+		size(res.Bytes),
+		what,
+		shell.Commandf("lockstep wait %s", res.Folder))
 	return err
 }
 

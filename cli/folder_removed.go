@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
@@ -75,8 +76,8 @@ func runFolderRestore(ctx context.Context, a *app, r api.RemovedFolderRequest) e
 		fmt.Fprintf(a.out.stdout, "it syncs again at %s\n", printable(res.Path))
 	} else {
 		// Unlike "folder add", this also works if the directory has been deleted.
-		path := shellQuote(cmp.Or(res.Path, "PATH"))
-		fmt.Fprintf(a.out.stdout, "to sync it here, run `lockstep up --name %s %s`\n", res.Name, path)
+		path := cmp.Or(res.Path, "PATH")
+		fmt.Fprintf(a.out.stdout, "to sync it here, run `%s`\n", shell.Commandf("lockstep up --name %s %s", res.Name, path))
 	}
 	fmt.Fprintln(a.out.stdout, "on other machines, `lockstep status` shows the command that resumes it")
 	fmt.Fprintln(a.out.stdout, "if it had guests, links or devices, add them again")

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // stallTimeout is how long followRevision waits without seeing progress. It allows a slow disk
@@ -22,7 +23,7 @@ const stallTimeout = time.Minute
 // followRevision shows progress until a committed revision is applied on this node, and then
 // returns "". If it stops waiting earlier, it returns a message that explains why.
 func followRevision(ctx context.Context, a *app, svc api.Service, label, folder string, rev uint64) (message string) {
-	hint := fmt.Sprintf("syncing continues in the background (see `lockstep wait %s`)", folder)
+	hint := fmt.Sprintf("syncing continues in the background (see `%s`)", shell.Commandf("lockstep wait %s", folder))
 	defer a.out.syncProgress(ctx, svc, label, folder)()
 	var last [3]int64
 	lastProgress := a.env.now()
@@ -68,7 +69,8 @@ func revisionApplied(f api.FolderStatus, rev uint64) (applied bool, obstacle str
 	case f.Mode == "send" && f.Skipped > 0:
 		return false, fmt.Sprintf("the local files were not updated because this machine is send-only (%s)", plural(uint64(f.Skipped), "path differs", "paths differ"))
 	case f.State == api.StatePaused:
-		return false, fmt.Sprintf("the folder is paused; the local files will be updated after `lockstep folder resume %s`", f.Name)
+		return false, fmt.Sprintf("the folder is paused; the local files will be updated after `%s`",
+			shell.Commandf("lockstep folder resume %s", f.Name))
 	case f.State == api.StateHalted:
 		return false, "the local files cannot be updated while the folder is halted: " + oneLine(printable(f.Error))
 	case f.AppliedRevision < rev:

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 type logCmdOptions struct {
@@ -368,10 +369,11 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		}
 		return printJSON(a.out.stdout, doc)
 	}
-	source := res.Folder
+	place := res.Folder
 	if res.Path != "" {
-		source += ":" + printable(res.Path)
+		place += ":" + res.Path
 	}
+	source := printable(place)
 	n, target := plural(res.Changes, "path", "paths"), api.FormatRevision(res.Target)
 	unchanged := res.Revision == 0
 	if res.DryRun {
@@ -379,8 +381,8 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	}
 	switch {
 	case res.Local:
-		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %s: %s changed on this machine and queued to sync\nundo: lockstep rollback %s@%s\n",
-			source, target, n, source, api.FormatRevision(res.Previous))
+		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %s: %s changed on this machine and queued to sync\nundo: %s\n",
+			source, target, n, shell.Commandf("lockstep rollback %s@%s", place, api.FormatRevision(res.Previous)))
 	case unchanged && res.Skipped > 0:
 		_, err = fmt.Fprintf(a.out.stdout, "nothing in %s can be rolled back to revision %s by a guest\n", source, target)
 	case unchanged && res.Purged > 0:
@@ -388,7 +390,8 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	case unchanged:
 		_, err = fmt.Fprintf(a.out.stdout, "%s already matches revision %s; nothing to do\n", source, target)
 		if r.Rev.Kind == api.RevHead && res.Path != "" {
-			a.out.notice("head~N counts the revisions of the whole folder; to take back the last change to this path, run `lockstep undo " + source + "`")
+			a.out.notice(fmt.Sprintf("head~N counts the revisions of the whole folder; to take back the last change to this path, run `%s`",
+				shell.Commandf("lockstep undo %s", place)))
 		}
 	case res.DryRun:
 		if err := preview.table.print(a.out.stdout); err != nil {
@@ -396,8 +399,8 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		}
 		_, err = fmt.Fprintf(a.out.stdout, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summarizeChanges(res.Counts, 0))
 	default:
-		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %d: %s changed in revision %d\nundo: lockstep rollback %s@%d\n",
-			source, res.Target, n, res.Revision, source, res.Previous)
+		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %d: %s changed in revision %d\nundo: %s\n",
+			source, res.Target, n, res.Revision, shell.Commandf("lockstep rollback %s@%d", place, res.Previous))
 		if err == nil && !res.OnDisk {
 			err = reportLocalUpdate(ctx, a, svc, "rollback", res.Folder, res.Revision)
 		}

@@ -81,6 +81,6 @@ func printInviteNotice(w io.Writer, inv api.Invite) {
 		return
 	}
 	var sb strings.Builder
-	wrapPhrase(&sb, "note: ", 6, oneLine(inv.Notice))
+	wrap(&sb, "note: ", 6, oneLine(inv.Notice))
 	fmt.Fprint(w, sb.String())
 }

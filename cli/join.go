@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // runJoinExisting implements `lockstep join` for a home directory that has a node.
@@ -90,7 +91,8 @@ func (j *joiner) join(ctx context.Context, r api.JoinRequest) (res api.JoinResul
 		if len(res.LeftBehind) > 0 {
 			fmt.Fprintf(j.out.stderr, "changes made through mounts are not merged, and may exist only in its earlier history: %s\n", strings.Join(res.LeftBehind, ", "))
 		}
-		fmt.Fprintf(j.out.stderr, "its earlier history is kept in a separate home directory; to read it, run:\n  lockstep --home %s daemon\n", printable(shellQuote(res.PreviousHome)))
+		fmt.Fprintf(j.out.stderr, "its earlier history is kept in a separate home directory; to read it, run:\n  %s\n",
+			shell.Commandf("lockstep --home %s daemon", res.PreviousHome))
 	}
 	return res, err
 }

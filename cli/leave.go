@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newLeaveCommand(a *app) *cobra.Command {
@@ -146,8 +147,8 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 	warn("files that no other online machine has", res.FilesAtRisk)
 	warn("the only copy of old versions", res.HistoryAtRisk)
 	if res.CutOff {
-		fmt.Fprintf(&sb, "warning: the other machines cannot be told; run `lockstep node rm %s --force` on one of them,\n"+
-			"or `lockstep recover` if they cannot sync without this one\n", res.Name)
+		fmt.Fprintf(&sb, "warning: the other machines cannot be told; run `%s` on one of them,\n"+
+			"or `lockstep recover` if they cannot sync without this one\n", shell.Commandf("lockstep node rm %s --force", res.Name))
 	}
 	if res.Removed {
 		sb.WriteString("warning: this machine was removed earlier, so it cannot check that the others have its files and history\n")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newLsCommand(a *app) *cobra.Command {
@@ -242,10 +243,11 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 			List []api.RollbackChange `json:"list"`
 		}{res, preview.changes})
 	}
-	source := res.Folder
+	place := res.Folder
 	if res.Path != "" {
-		source += ":" + printable(res.Path)
+		place += ":" + res.Path
 	}
+	source := printable(place)
 	n := plural(res.Changes, "path", "paths")
 	switch {
 	case res.Changes == 0:
@@ -264,14 +266,16 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 		a.out.notice(fmt.Sprintf("skipped %s deleted earlier; use --all to recover everything", plural(res.Older, "path", "paths")))
 	}
 	if res.Occupied > 0 {
-		a.out.notice(fmt.Sprintf("skipped %s because other files are in the way; see `lockstep ls --deleted %s`", plural(res.Occupied, "path", "paths"), source))
+		a.out.notice(fmt.Sprintf("skipped %s because other files are in the way; see `%s`",
+			plural(res.Occupied, "path", "paths"), shell.Commandf("lockstep ls --deleted %s", place)))
 	}
 	if res.Purged > 0 {
 		a.out.notice(fmt.Sprintf("skipped %s", plural(res.Purged, "purged file", "purged files")))
 	}
 	a.out.notice(res.Notice)
 	if res.Held > 0 {
-		a.out.notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `lockstep folder revert %s`", count(res.Held), res.Folder))
+		a.out.notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `%s`",
+			count(res.Held), shell.Commandf("lockstep folder revert %s", res.Folder)))
 	}
 	if err == nil && pending {
 		err = reportLocalUpdate(ctx, a, svc, "undelete", res.Folder, res.Revision)

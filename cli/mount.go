@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // mountLogName is the file, beside the daemon's log, that receives the messages of detached mounts.
@@ -51,8 +52,8 @@ It needs FUSE and a running daemon, and continues when the daemon restarts.
 			spec.Folder = args[0]
 			spec.History = history
 			if name, _, hasRevision := strings.Cut(spec.Folder, "@"); hasRevision && isName(name) {
-				return badUsage("mount: %q has a revision; run `lockstep mount --history %s %s`, and open revisions/N, tags/NAME or times/TIME in it",
-					args[0], name, shellQuote(args[1]))
+				return badUsage("mount: %q has a revision; run `%s`, and open revisions/N, tags/NAME or times/TIME in it",
+					args[0], shell.Commandf("lockstep mount --history %s %s", name, args[1]))
 			}
 			if !isName(spec.Folder) {
 				return badUsage("mount: %q is not the name or the directory of a folder; see `lockstep folder ls`",
@@ -160,7 +161,7 @@ func runMountDetached(ctx context.Context, a *app, spec mount.Spec) error {
 		cause := strings.TrimPrefix(strings.TrimSpace(string(out)), "lockstep: ")
 		return fmt.Errorf("the mount failed to start: %s", cmp.Or(cause, cmd.ProcessState.String()))
 	}
-	return printMounted(a.out, m, "unmount it with `lockstep unmount "+shellQuote(spec.Dir)+"`")
+	return printMounted(a.out, m, fmt.Sprintf("unmount it with `%s`", shell.Commandf("lockstep unmount %s", spec.Dir)))
 }
 
 func printMounted(out *printer, m api.Mount, howToEnd string) error {
@@ -197,10 +198,10 @@ func writeMounts(w *strings.Builder, mounts []api.Mount) {
 	for _, m := range mounts {
 		fmt.Fprintln(w, describeMount(m))
 		if m.Error != "" {
-			wrapPhrase(w, "  ", 2, printable(m.Error))
+			wrap(w, "  ", 2, printable(m.Error))
 		}
 		for _, kept := range summary.Kept(m) {
-			wrapPhrase(w, "  ", 2, printable(render.Text(kept)))
+			wrap(w, "  ", 2, printable(render.Text(kept)))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newNodeCommand(a *app) *cobra.Command {
@@ -64,10 +65,10 @@ func runNodeLs(ctx context.Context, a *app) error {
 	// The voters also appear offline to a removed node, and the notice tells the two apart.
 	votersOffline := summary.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil
 	if votersOffline && st.Cluster.Notice != "" {
-		wrapPhrase(&sb, "\n", 0, oneLine(st.Cluster.Notice))
+		wrap(&sb, "\n", 0, oneLine(st.Cluster.Notice))
 	}
 	if st.Cluster.Upgrade != nil {
-		wrapPhrase(&sb, "\n", 0, oneLine(render.Text(st.Cluster.Upgrade)))
+		wrap(&sb, "\n", 0, oneLine(render.Text(st.Cluster.Upgrade)))
 	}
 	_, err = fmt.Fprint(a.out.stdout, sb.String())
 	return err
@@ -174,7 +175,8 @@ func printRemainingAccess(w io.Writer, res api.NodeRemoveResult) error {
 		fmt.Fprintf(w, "\nthese machines joined through %s and keep their access; remove any that you do not know:\n", res.Name)
 		t := newTable("MACHINE", "INVITED BY", "INVITED", "TO REMOVE IT")
 		for _, n := range res.Admitted {
-			t.add(n.Name, n.InvitedBy, formatTime(n.Invited), fmt.Sprintf("lockstep node rm %s --force", n.Name))
+			t.add(n.Name, n.InvitedBy, formatTime(n.Invited), fmt.Sprintf("%s",
+				shell.Commandf("lockstep node rm %s --force", n.Name)))
 		}
 		if err := t.print(w); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // nodeSetting declares one key of `node set`.
@@ -99,7 +100,7 @@ func newNodeSetCommand(a *app) *cobra.Command {
 func nodeSetRequest(name string, settings []string) (api.NodeSetRequest, error) {
 	r := api.NodeSetRequest{Name: name}
 	if strings.Contains(name, "=") {
-		return r, badUsage("the machine's name is missing: use `lockstep node set NAME %s`", name)
+		return r, badUsage("the machine's name is missing: use `%s`", shell.Commandf("lockstep node set NAME %s", name))
 	}
 	for i, setting := range settings {
 		if key, _, _ := strings.Cut(setting, "="); hasSetting(settings[:i], key) {
@@ -154,7 +155,7 @@ func newNodeVoteCommand(a *app, name, vote, summary string) *cobra.Command {
 	return &cobra.Command{
 		Use:   name + " NAME",
 		Short: summary,
-		Long:  fmt.Sprintf("%s.\nThis is the same as `lockstep node set NAME vote=%s`.", summary, vote),
+		Long:  fmt.Sprintf("%s.\nThis is the same as `%s`.", summary, shell.Commandf("lockstep node set NAME vote=%s", vote)),
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runNodeSet(cmd.Context(), a, api.NodeSetRequest{Name: args[0], Vote: vote})

@@ -18,10 +18,24 @@ import (
 
 // printJSON prints one document on one line.
 func printJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
+	var doc bytes.Buffer
+	enc := json.NewEncoder(&doc)
 	enc.SetEscapeHTML(false)
-	return enc.Encode(v)
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, upperControls.Replace(doc.String()))
+	return err
 }
+
+// upperControls escapes the control characters that JSON allows as they are, and that terminals obey.
+var upperControls = func() *strings.Replacer {
+	var pairs []string
+	for r := '\u007f'; r <= '\u009f'; r++ {
+		pairs = append(pairs, string(r), fmt.Sprintf(`\u%04x`, r))
+	}
+	return strings.NewReplacer(pairs...)
+}()
 
 // jsonObject is a JSON object whose members keep their order.
 type jsonObject []jsonMember
@@ -90,7 +104,7 @@ func printArray[T any](w io.Writer, list []T) error {
 	return j.close()
 }
 
-// table prints aligned columns. Cells must not contain escape sequences; paint adds colour
+// table prints aligned columns. It escapes control characters in cells; paint adds colour
 // after the widths are measured.
 type table struct {
 	rows  [][]string
@@ -101,7 +115,13 @@ type table struct {
 
 func newTable(head ...string) *table { return &table{rows: [][]string{head}} }
 
-func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
+func (t *table) add(cells ...string) {
+	row := make([]string, len(cells))
+	for i, cell := range cells {
+		row[i] = printable(cell)
+	}
+	t.rows = append(t.rows, row)
+}
 
 // blockRows is how many rows are aligned together: a longer table is printed in
 // blocks, so that memory stays bounded.

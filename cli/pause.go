@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newPauseCommand(a *app) *cobra.Command {
@@ -106,9 +107,9 @@ func explainResumeError(ctx context.Context, svc api.Service, name string, err e
 }
 
 func describePause(res api.FolderPauseResult, titles folderTitles) string {
-	what, resume := "all folders", "lockstep resume"
+	what, resume := "all folders", shell.Commandf("lockstep resume")
 	if res.Name != "" {
-		what, resume = titles.of(res.Name), "lockstep folder resume "+res.Name
+		what, resume = titles.of(res.Name), shell.Commandf("lockstep folder resume %s", res.Name)
 	}
 	if !res.Paused {
 		return "resumed " + what

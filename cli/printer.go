@@ -42,7 +42,7 @@ func (p *printer) paragraph(text string) {
 		return
 	}
 	var sb strings.Builder
-	wrapPhrase(&sb, "", 2, printable(text))
+	wrap(&sb, "", 2, printable(text))
 	fmt.Fprint(p.messages(), sb.String())
 }
 

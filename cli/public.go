@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 const addressWarning = `Most home connections get another address from time to time. Whoever gets yours
@@ -200,7 +201,7 @@ func (c *publicOnCommand) agree(ctx context.Context, plan api.PublicPlan) error 
 	}
 	if plan.NeedsRelayWeb {
 		fmt.Fprintf(w, "Unless you have done so, run this on the relay (%s):\n", plan.Relay)
-		fmt.Fprintf(w, "  lockstep relay web %s\n", plan.Key)
+		fmt.Fprintf(w, "  %s\n", shell.Commandf("lockstep relay web %s", plan.Key))
 		if err := confirm("Is that done?"); err != nil {
 			return err
 		}
@@ -244,7 +245,8 @@ func (c *publicOnCommand) askForServer(ctx context.Context, st api.Status) (bool
 		return c.app.prompt.askYesNo(ctx, "Make this machine your server?")
 	}
 	if !c.app.out.json {
-		fmt.Fprintf(c.app.out.stdout, "If this machine stays on: lockstep node set %s server=true\n", st.Node.Name)
+		fmt.Fprintf(c.app.out.stdout, "If this machine stays on: %s\n",
+			shell.Commandf("lockstep node set %s server=true", st.Node.Name))
 	}
 	return false, nil
 }
@@ -279,7 +281,7 @@ func printPublic(a *app, site api.PublicStatus) error {
 		return printJSON(a.out.stdout, site)
 	}
 	w := new(strings.Builder)
-	wrapPhrase(w, "", 0, oneLine(site.Message))
+	wrap(w, "", 0, oneLine(site.Message))
 	switch site.Mode {
 	case api.PublicLAN:
 		fmt.Fprintf(w, "fingerprint  %s\n%s", site.Fingerprint, selfSignedWarning)
@@ -289,11 +291,11 @@ func printPublic(a *app, site api.PublicStatus) error {
 		fmt.Fprintf(w, "renews       %s\n", formatTime(site.Renews))
 	}
 	if site.Problem.Is(reason.SiteNotRenewed) || site.Problem.Is(reason.SiteExpired) {
-		fmt.Fprintf(w, "To try again now: lockstep public on %s\n", site.Host)
+		fmt.Fprintf(w, "To try again now: %s\n", shell.Commandf("lockstep public on %s", site.Host))
 	}
 	if site.Notice != "" {
 		fmt.Fprintln(w)
-		wrapPhrase(w, "", 0, "warning: "+oneLine(site.Notice))
+		wrap(w, "", 0, "warning: "+oneLine(site.Notice))
 	}
 	usesRelay := site.Relayed && !site.Problem.Is(reason.SiteCutOff)
 	if usesRelay {

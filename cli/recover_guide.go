@@ -13,7 +13,7 @@ import (
 // writeParagraph prints wrapped text.
 func writeParagraph(w io.Writer, format string, args ...any) {
 	var sb strings.Builder
-	wrapPhrase(&sb, "", 0, printable(fmt.Sprintf(format, args...)))
+	wrap(&sb, "", 0, printable(fmt.Sprintf(format, args...)))
 	fmt.Fprint(w, sb.String())
 }
 

@@ -136,7 +136,7 @@ func runRelayStatus(ctx context.Context, a *app) error {
 		return printJSON(a.out.stdout, map[string]*api.RelayStatus{"relay": relay})
 	}
 	var text strings.Builder
-	say := func(line string) { wrapPhrase(&text, "", 2, oneLine(line)) }
+	say := func(line string) { wrap(&text, "", 2, oneLine(line)) }
 	switch {
 	case relay == nil:
 		say("no relay is in use; to set one up, run `lockstep relay serve` on a machine that has a public address")

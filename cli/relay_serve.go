@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // packagedRelayHome is the home directory in lockstep-relay.service.
@@ -100,7 +101,7 @@ func printRelayAccess(out *printer, access node.RelayAccess) error {
 	if out.terminal(out.stdout) {
 		fmt.Fprintf(out.stdout, "to use the relay at %s, run this on one of your machines:\n", access.Address)
 	}
-	_, err := fmt.Fprintf(out.stdout, "lockstep relay use %s\n", access.Token)
+	_, err := fmt.Fprintf(out.stdout, "%s\n", shell.Commandf("lockstep relay use %s", access.Token))
 	return err
 }
 
@@ -155,7 +156,7 @@ func findRelayHome(env *environment) (node.RelayHome, error) {
 	// Rotating the secret of a forgotten trial would leave the user feeling safe.
 	if own.Exists() {
 		return "", badUsage("this machine has two relays: use --home %s for the service, or --home %s",
-			packagedRelayHome, shellQuote(dir))
+			packagedRelayHome, shell.Quote(dir))
 	}
 	return packagedRelayHome, nil
 }

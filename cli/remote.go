@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newRemoteCommand(a *app) *cobra.Command {
@@ -148,8 +149,8 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 			"a lifecycle rule expires noncurrent versions")
 	}
 	if res.SameDisk {
-		a.out.paragraph("this directory is on the same disk as your files or their history, and would be lost with " +
-			"it; if you meant another disk, run `lockstep remote rm " + res.Name + "`, mount the disk and add it again")
+		a.out.paragraph(fmt.Sprintf("this directory is on the same disk as your files or their history, and would be lost with "+
+			"it; if you meant another disk, run `%s`, mount the disk and add it again", shell.Commandf("lockstep remote rm %s", res.Name)))
 	}
 	if res.Removable {
 		a.out.paragraph("this disk may be unplugged, so it is an extra copy; to count it towards a folder's copies, " +
@@ -264,10 +265,10 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 	err := t.print(w)
 	for _, r := range remotes {
 		if r.State == api.RemoteUnplugged {
-			wrapPhrase(w, "", 2, printable("remote "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
+			wrap(w, "", 2, printable("remote "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
 		}
 		if p := summary.RemoteProblem(r); p != nil {
-			wrapPhrase(w, "", 2, printable(oneLine(render.Text(p))))
+			wrap(w, "", 2, oneLine(render.Text(p)))
 		}
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newServiceCommand(a *app) *cobra.Command {
@@ -151,24 +152,24 @@ func renderUnit(home string, system bool, runAs string) (string, error) {
 
 // installHint returns the shell commands that install a unit with the same options.
 func installHint(o serviceOptions, home string) string {
-	args := ""
+	printUnit := shell.Commandf("lockstep service print")
 	if o.system {
-		args += " --system"
+		printUnit = printUnit.With("--system")
 	}
 	if o.runAs != "" {
-		args += " --run-as " + shellQuote(o.runAs)
+		printUnit = printUnit.With("--run-as", o.runAs)
 	}
 	if home != "" {
-		args += " --home " + shellQuote(home)
+		printUnit = printUnit.With("--home", home)
 	}
 	if o.system {
 		return "to install it:\n" +
-			"  lockstep service print" + args + " | sudo tee /etc/systemd/system/lockstep.service\n" +
+			"  " + printUnit.String() + " | sudo tee /etc/systemd/system/lockstep.service\n" +
 			"  sudo systemctl daemon-reload && sudo systemctl enable --now lockstep\n"
 	}
 	return "to install it:\n" +
 		"  mkdir -p ~/.config/systemd/user\n" +
-		"  lockstep service print" + args + " > ~/.config/systemd/user/lockstep.service\n" +
+		"  " + printUnit.String() + " > ~/.config/systemd/user/lockstep.service\n" +
 		"  systemctl --user daemon-reload && systemctl --user enable --now lockstep\n" +
 		"to keep it running after you log out:\n  loginctl enable-linger\n"
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // serviceStartTimeout limits the wait for a daemon that the service manager has started.
@@ -173,7 +174,7 @@ func findService(ctx context.Context, env *environment, o serviceOptions) (*node
 func (s *nodeService) checkManager(ctx context.Context) error {
 	if s.systemd() {
 		if out, err := systemdCommand(ctx, "systemctl", "--"+s.scope(), "show", "--property=Version").CombinedOutput(); err != nil {
-			return fmt.Errorf("cannot reach the systemd %s manager (%s); log in directly as this user, or run the command with sudo and --home %s", s.scope(), strings.TrimSpace(string(out)), shellQuote(s.home))
+			return fmt.Errorf("cannot reach the systemd %s manager (%s); log in directly as this user, or run the command with sudo and --home %s", s.scope(), strings.TrimSpace(string(out)), shell.Quote(s.home))
 		}
 	}
 	return nil
@@ -243,7 +244,7 @@ func (s *nodeService) installConfig() (*service.Config, error) {
 // checkPrivileges fails if the user may not change the service.
 func (s *nodeService) checkPrivileges() error {
 	if s.system && os.Geteuid() != 0 {
-		return fmt.Errorf("only root can change a system service; run the command with sudo and --home %s", shellQuote(s.home))
+		return fmt.Errorf("only root can change a system service; run the command with sudo and --home %s", shell.Quote(s.home))
 	}
 	return nil
 }

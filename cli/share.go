@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newShareCommand(a *app) *cobra.Command {
@@ -152,7 +153,7 @@ func runShareAdd(ctx context.Context, a *app, r api.ShareAddRequest, limits shar
 func explainInvitation(inv api.ShareInvitation, titles folderTitles) string {
 	folder := titles.of(inv.Folder)
 	var sb strings.Builder
-	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) { wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("invited %s to %s: %s", shareLabel(inv.Name, inv.Label), folder, shareTerms(inv.Guest))
 	if inv.Replaced {
 		say("the earlier invitation for %s no longer works", inv.Name)
@@ -165,7 +166,7 @@ func explainInvitation(inv api.ShareInvitation, titles folderTitles) string {
 		accept += " --trust"
 	}
 	if inv.Notice != "" {
-		wrapPhrase(&sb, "warning: ", 2, oneLine(inv.Notice))
+		wrap(&sb, "warning: ", 2, oneLine(inv.Notice))
 	}
 	say("send this invitation privately; it works once, until %s", formatTime(inv.AcceptBy))
 	say("on the guest's machine, run: %s", accept)
@@ -265,11 +266,18 @@ func (o shareSetOptions) request(folder, name string, now time.Time) (api.ShareS
 	return r, err
 }
 
-// resumeAdvice takes the folder and the guest's name.
-const resumeAdvice = "%[2]s carries on within a minute of being online, if one of your machines is at an address " +
-	"that it knows; if `lockstep share ls` shows no contact by then, run `lockstep share rm %[1]s %[2]s` and " +
-	"`lockstep share add %[1]s %[2]s` with the same rights, and have it accept in the same directory, " +
-	"which keeps its files"
+// resumeAdvice says what to expect of a guest whose share has been resumed.
+func resumeAdvice(g api.Guest) string {
+	return fmt.Sprintf("%s carries on within a minute of being online, if one of your machines is at an address "+
+		"that it knows; if `lockstep share ls` shows no contact by then, run `%s` and `%s` with the same rights, "+
+		"and have it accept in the same directory, which keeps its files",
+		g.Name, commandForShare("rm", g), commandForShare("add", g))
+}
+
+// commandForShare returns the subcommand of "share" with that name, applied to g.
+func commandForShare(name string, g api.Guest, flags ...string) shell.Command {
+	return shell.Commandf("lockstep share %s %s %s", name, g.Folder, g.Name).With(flags...)
+}
 
 func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	svc, err := a.daemon.service()
@@ -297,15 +305,15 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 		fmt.Fprintln(a.out.stdout, "its URL stays the same, and works again if it had expired")
 	}
 	if r.AllowHooks != nil && g.AllowHooks && g.Accepted && !usesSite(g) {
-		fmt.Fprintf(a.out.stdout, "hooks sync only if %s accepted with --trust; if not, run `lockstep share rm %s %s` and invite %[1]s again with --write --allow-hooks\n",
-			g.Name, g.Folder, g.Name)
+		fmt.Fprintf(a.out.stdout, "hooks sync only if %s accepted with --trust; if not, run `%s` and invite %[1]s again with --write --allow-hooks\n",
+			g.Name, commandForShare("rm", g))
 	}
 	if r.Write != nil && g.Write && g.Accepted && !usesSite(g) {
 		fmt.Fprintf(a.out.stdout, "any changes that %s made while the share was read-only will now be sent\n", g.Name)
 	}
 	if r.Resume && g.State == api.GuestActive && !g.Online && !usesSite(g) {
 		var sb strings.Builder
-		wrapPhrase(&sb, "", 2, fmt.Sprintf(resumeAdvice, g.Folder, g.Name))
+		wrap(&sb, "", 2, resumeAdvice(g))
 		fmt.Fprint(a.out.stdout, sb.String())
 	}
 	return printShareAdvice(a.out.stdout, []api.Guest{g})
@@ -317,29 +325,36 @@ func printShareAdvice(w io.Writer, guests []api.Guest) error {
 	advised := make(map[api.GuestState]bool)
 	for _, g := range guests {
 		var format string
+		var remedy shell.Command
 		switch {
 		case g.Left:
-			format = "%[2]s has left %[1]s; to end its access, run `lockstep share rm %[1]s %[2]s`"
+			format = "%[2]s has left %[1]s; to end its access, run `%[3]s`"
+			remedy = commandForShare("rm", g)
 		case g.NeedsQuota:
-			format = "%[2]s has files waiting for quota; to allow more, run `lockstep share set %[1]s %[2]s --quota SIZE`"
+			format = "%[2]s has files waiting for quota; to allow more, run `%[3]s`"
+			remedy = commandForShare("set", g, "--quota", "SIZE")
 		case g.State == api.GuestSuspended && g.Device != "" && !advised[g.State]:
 			format = "the link %[2]s is suspended; resume its device (see `lockstep device ls`), " +
-				"and if that is not enough, run `lockstep share set %[1]s %[2]s --resume`"
+				"and if that is not enough, run `%[3]s`"
+			remedy = commandForShare("set", g, "--resume")
 		case advised[g.State]:
 			continue
 		case g.State == api.GuestSuspended:
-			format = "the share with %[2]s is suspended; to resume it, run `lockstep share set %[1]s %[2]s --resume`"
+			format = "the share with %[2]s is suspended; to resume it, run `%[3]s`"
+			remedy = commandForShare("set", g, "--resume")
 		case g.State == api.GuestExpired && g.Accepted:
-			format = "the share with %[2]s has expired; to extend it, run `lockstep share set %[1]s %[2]s --expires TIME`"
+			format = "the share with %[2]s has expired; to extend it, run `%[3]s`"
+			remedy = commandForShare("set", g, "--expires", "TIME")
 		case g.State == api.GuestExpired:
-			format = "the invitation for %[2]s has expired; for a new one, run `lockstep share add %[1]s %[2]s`"
+			format = "the invitation for %[2]s has expired; for a new one, run `%[3]s`"
+			remedy = commandForShare("add", g)
 		default:
 			continue
 		}
 		if !g.Left {
 			advised[g.State] = true
 		}
-		wrapPhrase(&sb, "", 2, fmt.Sprintf(format, g.Folder, g.Name))
+		wrap(&sb, "", 2, fmt.Sprintf(format, g.Folder, g.Name, remedy))
 	}
 	_, err := io.WriteString(w, sb.String())
 	return err
@@ -373,16 +388,16 @@ func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, g)
 	}
-	format := "revoked the invitation to %s for %s\n"
+	format := "revoked the invitation to %[1]s for %[2]s\n"
 	switch {
 	case g.Kind == api.ShareKindDevice:
-		format = "took %s away from the device %s; to revoke any other folders too, run `lockstep device rm %[2]s`\n"
+		format = "took %s away from the device %s; to revoke any other folders too, run `%[3]s`\n"
 	case usesSite(g):
 		format = "revoked the " + string(g.Kind) + " %[2]s for %[1]s\n"
 	case g.Accepted:
-		format = "stopped sharing %s with %s, who keeps the files received so far\n"
+		format = "stopped sharing %[1]s with %[2]s, who keeps the files received so far\n"
 	}
-	_, err = fmt.Fprintf(a.out.stdout, format, titlesOf(ctx, svc).of(g.Folder), g.Name)
+	_, err = fmt.Fprintf(a.out.stdout, format, titlesOf(ctx, svc).of(g.Folder), g.Name, shell.Commandf("lockstep device rm %s", g.Name))
 	return err
 }
 
@@ -507,14 +522,14 @@ func formatMinute(t time.Time) string {
 // writeSharing says who shares a folder with this machine, or with whom it is shared.
 func writeSharing(w *strings.Builder, indent string, f api.FolderStatus) {
 	if len(f.Guests) > 0 {
-		wrapPhrase(w, indent, len(indent), "shared with "+listNames(f.Guests))
+		wrap(w, indent, len(indent), "shared with "+listNames(f.Guests))
 	}
 	s := f.Share
 	if s == nil {
 		return
 	}
 	if isRevoked(f) {
-		wrapPhrase(w, indent, len(indent), fmt.Sprintf("was shared by %q", s.Owner))
+		wrap(w, indent, len(indent), fmt.Sprintf("was shared by %q", s.Owner))
 		return
 	}
 	text := fmt.Sprintf("shared by %q, %s", s.Owner, accessLabel(s.Write))
@@ -524,7 +539,7 @@ func writeSharing(w *strings.Builder, indent string, f api.FolderStatus) {
 	if !s.Expires.IsZero() {
 		text += ", until " + formatMinute(s.Expires)
 	}
-	wrapPhrase(w, indent, len(indent), text)
+	wrap(w, indent, len(indent), text)
 }
 
 // isRevoked reports whether f is a share that its owner has ended for good.
@@ -555,7 +570,7 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 		format = "the shares with these guests would be suspended until you resume them: %s"
 	}
 	var sb strings.Builder
-	wrapPhrase(&sb, "", 2, fmt.Sprintf(format, listNames(names)))
+	wrap(&sb, "", 2, fmt.Sprintf(format, listNames(names)))
 	fmt.Fprint(w, sb.String())
 }
 
@@ -564,15 +579,15 @@ func printGuestsOfRemoved(w io.Writer, res api.FolderRemoveResult) {
 	if len(res.Guests) == 0 {
 		return
 	}
-	format := "it is still shared with %s; to end that, run `lockstep share rm " + res.Name + " NAME`"
+	format := "it is still shared with %[1]s; to end that, run `%[2]s`"
 	switch {
 	case res.Everywhere && res.DryRun:
-		format = "it would no longer be shared with %s, even if you restored it"
+		format = "it would no longer be shared with %[1]s, even if you restored it"
 	case res.Everywhere:
-		format = "it is no longer shared with %s, even if you restore it; guests keep their files"
+		format = "it is no longer shared with %[1]s, even if you restore it; guests keep their files"
 	}
 	var sb strings.Builder
-	wrapPhrase(&sb, "", 2, fmt.Sprintf(format, listNames(res.Guests)))
+	wrap(&sb, "", 2, fmt.Sprintf(format, listNames(res.Guests), shell.Commandf("lockstep share rm %s NAME", res.Name)))
 	fmt.Fprint(w, sb.String())
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // acceptSyncWait is how long `share accept` waits to report the outcome of the first sync.
@@ -145,7 +146,7 @@ func (c *shareAcceptor) accept(ctx context.Context) error {
 		fmt.Fprintln(w, "changes that you make to it stay on this machine")
 	}
 	var sb strings.Builder
-	wrapPhrase(&sb, "", 2, res.Name+": "+c.firstSync(ctx, res.Name))
+	wrap(&sb, "", 2, res.Name+": "+c.firstSync(ctx, res.Name))
 	if c.started {
 		sb.WriteString("running in the background; see `lockstep status`, and stop with `lockstep stop`\n")
 		sb.WriteString(printable(newAutostarter(c.app, c.home).finishSetUp(ctx, c.autostart)) + "\n")
@@ -196,7 +197,8 @@ func (c *shareAcceptor) firstSync(ctx context.Context, name string) string {
 			return fmt.Sprintf("%s (%s)", printable(f.Summary), folderTotals(f))
 		}
 		if ctxutil.Sleep(ctx, upPollInterval) != nil {
-			return fmt.Sprintf("syncing continues in the background; follow it with `lockstep wait %s`", name)
+			return fmt.Sprintf("syncing continues in the background; follow it with `%s`",
+				shell.Commandf("lockstep wait %s", name))
 		}
 	}
 }

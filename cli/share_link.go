@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newShareLinkCommand(a *app) *cobra.Command {
@@ -105,7 +106,7 @@ func linkTarget(link api.Guest, titles folderTitles) string {
 // explainLink says what a link allows, and how to revoke it.
 func explainLink(link api.ShareLink, titles folderTitles) string {
 	var sb strings.Builder
-	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) { wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	what := linkTarget(link.Guest, titles)
 	until := "until you revoke it"
 	if !link.Expires.IsZero() {
@@ -124,7 +125,7 @@ func explainLink(link api.ShareLink, titles folderTitles) string {
 	if !link.UploadOnly && !link.File {
 		say("inside a directory, names that start with a dot stay hidden")
 	}
-	fmt.Fprintf(&sb, "to revoke it, run: lockstep share rm %s %s\n", link.Folder, link.Name)
+	fmt.Fprintf(&sb, "to revoke it, run: %s\n", shell.Commandf("lockstep share rm %s %s", link.Folder, link.Name))
 	sb.WriteString(explainServing("it", link.Serving))
 	return sb.String()
 }

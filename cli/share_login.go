@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // checkLoginFlags refuses flags of `share add` that do not go together.
@@ -24,10 +25,11 @@ func checkLoginFlags(r api.ShareAddRequest) error {
 // printLogin shows a new WebDAV login. Only what a client needs goes to stdout.
 func printLogin(out *printer, login api.ShareInvitation, titles folderTitles) error {
 	var sb strings.Builder
-	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) { wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("created the WebDAV login %s for %s: %s",
 		shareLabel(login.Name, login.Label), sharedPlace(login.Guest, titles), shareTerms(login.Guest))
-	say("the password is not shown again; to revoke it, run `lockstep share rm %s %s`", login.Folder, login.Name)
+	say("the password is not shown again; to revoke it, run `%s`",
+		shell.Commandf("lockstep share rm %s %s", login.Folder, login.Name))
 	fmt.Fprint(out.stderr, sb.String(), explainServing("it", login.Serving))
 	_, err := fmt.Fprintf(out.stdout, "url       %s\nuser      %s\npassword  %s\nbrowser   %s\n",
 		login.URL, login.User, login.Password, login.BrowserURL)

@@ -22,10 +22,10 @@ func explainSite(s api.Serving) string {
 func explainServing(what string, s api.Serving) string {
 	var sb strings.Builder
 	if site := s.ServedBy; site != nil {
-		wrapPhrase(&sb, "", 2, fmt.Sprintf("%s serves %s", site.Machine, what))
+		wrap(&sb, "", 2, fmt.Sprintf("%s serves %s", site.Machine, what))
 	}
 	for _, warning := range s.Warnings {
-		wrapPhrase(&sb, "warning: ", 2, oneLine(render.Text(warning.Cause)))
+		wrap(&sb, "warning: ", 2, oneLine(render.Text(warning.Cause)))
 	}
 	return sb.String()
 }
@@ -45,9 +45,9 @@ func explainLostSite(machine, url string) string {
 	}
 	var sb strings.Builder
 	text := fmt.Sprintf("without %s, the links and WebDAV logins at %s do not work; %s", machine, url, advice)
-	wrapPhrase(&sb, "warning: ", 2, text)
+	wrap(&sb, "warning: ", 2, text)
 	theft := fmt.Sprintf("if %s was stolen, it can still pose as that site with its certificate, and collect links "+
 		"and passwords; %s, and revoke and replace the links and logins, and any paired devices", machine, remedy)
-	wrapPhrase(&sb, "warning: ", 2, theft)
+	wrap(&sb, "warning: ", 2, theft)
 	return sb.String()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
@@ -221,35 +222,35 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	fmt.Fprintf(w, "machine  %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
 		seconds(st.Node.UptimeS), st.Node.Version)
 	if pause := summary.PauseWithoutFolders(st); pause != nil {
-		wrapPhrase(w, "         ", 9, oneLine(render.Text(pause)))
+		wrap(w, "         ", 9, oneLine(render.Text(pause)))
 	}
 	if relay := st.Node.Relay; relay != nil {
-		wrapPhrase(w, "         ", 9, oneLine(render.Text(relay.Cause)))
+		wrap(w, "         ", 9, oneLine(render.Text(relay.Cause)))
 	}
 	if mapping := st.Node.PortMapping; mapping != nil {
-		wrapPhrase(w, "         ", 9, oneLine(mapping.Message))
+		wrap(w, "         ", 9, oneLine(mapping.Message))
 	}
 	if site := st.Node.Public; site != nil {
-		wrapPhrase(w, "         ", 9, oneLine(site.Message))
+		wrap(w, "         ", 9, oneLine(site.Message))
 	}
 	if dav := st.Node.WebDAV; dav != nil {
-		wrapPhrase(w, "         ", 9, oneLine(dav.Message))
+		wrap(w, "         ", 9, oneLine(dav.Message))
 	}
 	if st.Node.Notice != "" {
-		wrapPhrase(w, "         ", 9, oneLine(st.Node.Notice))
+		wrap(w, "         ", 9, oneLine(st.Node.Notice))
 	}
 	fmt.Fprintf(w, "cluster  %s  %s\n", short(st.Cluster.ID), render.Message(summary.Tolerance(st.Cluster)))
 	if st.Cluster.Notice != "" && !isExchanging(st) {
-		wrapPhrase(w, "         ", 9, oneLine(st.Cluster.Notice))
+		wrap(w, "         ", 9, oneLine(st.Cluster.Notice))
 	}
 	if st.Cluster.Upgrade != nil {
-		wrapPhrase(w, "         ", 9, oneLine(render.Text(st.Cluster.Upgrade)))
+		wrap(w, "         ", 9, oneLine(render.Text(st.Cluster.Upgrade)))
 	}
 	for _, n := range st.Notices {
-		wrapPhrase(w, "         ", 9, oneLine(n))
+		wrap(w, "         ", 9, oneLine(n))
 	}
 	for _, remote := range st.LostRemotes {
-		wrapPhrase(w, "         ", 9, oneLine(render.Text(summary.LostRemote(remote))))
+		wrap(w, "         ", 9, oneLine(render.Text(summary.LostRemote(remote))))
 	}
 	writeScrub(w, st.Scrub)
 	if !isExchanging(st) {
@@ -275,7 +276,7 @@ func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 		title := cmp.Or(f.Title, f.Name)
 		indent := strings.Repeat(" ", displayWidth(title)+2)
 		var phrase strings.Builder
-		wrapPhrase(&phrase, "", len(indent), printable(f.Summary))
+		wrap(&phrase, "", len(indent), printable(f.Summary))
 		text := strings.TrimSuffix(phrase.String(), "\n")
 		if colour {
 			text = paintSummary(f, text)
@@ -295,7 +296,7 @@ func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 		}
 		writeSharing(w, indent, f)
 		if f.Replication != nil && !copiesAwaitMachines(f) {
-			wrapPhrase(w, indent, len(indent), f.Replication.Summary)
+			wrap(w, indent, len(indent), f.Replication.Summary)
 		}
 		writeFolderDetails(w, f)
 		writePeerDetails(w, f)
@@ -340,8 +341,8 @@ func writeUnsubscribed(w *strings.Builder, st api.Status) {
 	if !spelling.Same(titles[0], st.Unsubscribed[0]) { // The name alone would not tell which folder is meant.
 		which = titles[0]
 	}
-	fmt.Fprintf(w, "\nfolders not on this machine: %s; add %s with: lockstep up --name %s PATH\n",
-		strings.Join(titles, ", "), which, st.Unsubscribed[0])
+	fmt.Fprintf(w, "\nfolders not on this machine: %s; add %s with: %s\n",
+		strings.Join(titles, ", "), which, shell.Commandf("lockstep up --name %s PATH", st.Unsubscribed[0]))
 }
 
 // lostFileAdvice returns the command that gives up the lost version of a file, and says what it does.
@@ -355,7 +356,7 @@ func lostFileAdvice(folder string, file api.LostFile) string {
 		effect = "no earlier version is left; to delete the file"
 	}
 	target := fmt.Sprintf("%s:%s@%d", folder, file.Path, revision)
-	return fmt.Sprintf("%s: lockstep %s %s", effect, command, printable(shellQuote(target)))
+	return fmt.Sprintf("%s: %s", effect, shell.Commandf("lockstep %s %s", command, target))
 }
 
 // writeFolderDetails lists a folder's blocked, lost, held and local-only changes.
@@ -379,19 +380,22 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		}
 	}
 	for _, h := range f.Held {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", title, formatTime(h.Since), oneLine(h.Reason)))
+		wrap(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", title, formatTime(h.Since), oneLine(h.Reason)))
 	}
 	if len(f.Held) > 0 {
-		wrapPhrase(w, "  ", 2, fmt.Sprintf("commit the deletions with `lockstep folder allow %s`, or restore the files with `lockstep folder revert %s`", f.Name, f.Name))
+		wrap(w, "  ", 2, fmt.Sprintf("commit the deletions with `%s`, or restore the files with `%s`",
+			shell.Commandf("lockstep folder allow %s", f.Name), shell.Commandf("lockstep folder revert %s", f.Name)))
 	}
 	if len(f.LocalOnly) > 0 && isRevoked(f) {
 		fmt.Fprintf(w, "\nchanges in %s that the owner does not have, and that stay on this machine:\n", title)
 		printPaths(w, f.LocalOnly)
 	} else if len(f.LocalOnly) > 0 && f.Mode != "receive" {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `lockstep folder allow %s`, or restore them with `lockstep folder revert %s`):", title, f.Name, f.Name))
+		wrap(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `%s`, or restore them with `%s`):",
+			title, shell.Commandf("lockstep folder allow %s", f.Name), shell.Commandf("lockstep folder revert %s", f.Name)))
 		printPaths(w, f.LocalOnly)
 	} else if len(f.LocalOnly) > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `lockstep folder revert %s`):", title, f.Name))
+		wrap(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `%s`):",
+			title, shell.Commandf("lockstep folder revert %s", f.Name)))
 		printPaths(w, f.LocalOnly)
 	}
 	if len(f.UnsentPaths) > 0 {
@@ -414,7 +418,7 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		writeSkipped(w, f)
 	}
 	if f.UnprotectedBytes > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this machine's files and has not been copied into history or to another machine yet", title, size(f.UnprotectedBytes)))
+		wrap(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this machine's files and has not been copied into history or to another machine yet", title, size(f.UnprotectedBytes)))
 	}
 }
 
@@ -426,7 +430,7 @@ func writePeerDetails(w *strings.Builder, f api.FolderStatus) {
 			continue
 		}
 		if n.Error != "" {
-			wrapPhrase(w, "\n", 2, fmt.Sprintf("%s is halted on %q: %s", title, n.Name, printable(n.Error)))
+			wrap(w, "\n", 2, fmt.Sprintf("%s is halted on %q: %s", title, n.Name, printable(n.Error)))
 		}
 		if len(n.Paths) == 0 {
 			continue
@@ -437,18 +441,6 @@ func writePeerDetails(w *strings.Builder, f api.FolderStatus) {
 			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
 		}
 	}
-}
-
-// wrapPhrase is like wrap but does not break `commands`, so that they can be copied.
-func wrapPhrase(w *strings.Builder, head string, indent int, text string) {
-	const space = "\x1f" // placeholder that cannot occur in printable text
-	parts := strings.Split(text, "`")
-	for i := 1; i < len(parts)-1; i += 2 {
-		parts[i] = strings.ReplaceAll(parts[i], " ", space)
-	}
-	var sb strings.Builder
-	wrap(&sb, head, indent, strings.Join(parts, "`"))
-	w.WriteString(strings.ReplaceAll(sb.String(), space, " "))
 }
 
 func writeFreshness(w io.Writer, indent string, f api.Freshness) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // writeSkipped says which remote changes a send-only folder has not applied, and how to get them.
@@ -18,7 +19,8 @@ func writeSkipped(w *strings.Builder, f api.FolderStatus) {
 			fmt.Fprintf(w, "  and %s more\n", count(uint64(f.Skipped-1)))
 		}
 	}
-	wrapPhrase(w, "  ", 2, fmt.Sprintf("see the changes with `lockstep log %s`; unless the directory is read-only, `lockstep folder set %s mode=both` receives them", f.Name, f.Name))
+	wrap(w, "  ", 2, fmt.Sprintf("see the changes with `%s`; unless the directory is read-only, `%s` receives them",
+		shell.Commandf("lockstep log %s", f.Name), shell.Commandf("lockstep folder set %s mode=both", f.Name)))
 }
 
 // writeLeftOut says what a folder's "only" setting keeps off this machine, and how to get it.
@@ -29,7 +31,8 @@ func writeLeftOut(w *strings.Builder, indent string, f api.FolderStatus) {
 		fmt.Fprintf(w, "%sthis machine syncs only=%s\n", indent, printable(f.Only))
 		fmt.Fprintf(w, "%sthe other files are not on this machine\n", indent)
 	}
-	wrapPhrase(w, indent, len(indent), fmt.Sprintf("to bring a directory here, run `lockstep folder keep %s:PATH`", f.Name))
+	wrap(w, indent, len(indent), fmt.Sprintf("to bring a directory here, run `%s`",
+		shell.Commandf("lockstep folder keep %s:PATH", f.Name)))
 }
 
 // freedPaths returns the paths that an "only" setting leaves out, if it is a plain list of them

@@ -35,7 +35,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	}
 	for _, advice := range s.Advice {
 		text.WriteString("\n")
-		wrapPhrase(&text, "", 0, advice.Summary)
+		wrap(&text, "", 0, advice.Summary)
 	}
 	writeLosses(&text, s)
 	if err := printLargest(&text, s.Largest); err != nil {
@@ -89,7 +89,7 @@ func writeLosses(w *strings.Builder, s api.Space) {
 		fmt.Fprintf(w, "losing %s would lose %s\n", name, loss.Summary)
 	}
 	if s.LossNotice != "" {
-		wrapPhrase(w, "", 0, s.LossNotice)
+		wrap(w, "", 0, s.LossNotice)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // ParseTarget parses a PATH argument: a local path, absolute or relative to cwd, or
@@ -53,7 +54,8 @@ func ParseTarget(arg, cwd string) (api.Target, error) {
 func ParseTargetRev(arg, cwd string, now time.Time) (api.Target, api.Rev, error) {
 	i := strings.LastIndexByte(arg, '@')
 	if i < 0 {
-		return api.Target{}, api.Rev{}, badUsage("%q has no revision: use PATH@REV, with a revision that `lockstep log %s` lists", arg, printable(arg))
+		return api.Target{}, api.Rev{}, badUsage("%q has no revision: use PATH@REV, with a revision that `%s` lists",
+			arg, shell.Commandf("lockstep log %s", arg))
 	}
 	t, err := ParseTarget(arg[:i], cwd)
 	if err != nil {

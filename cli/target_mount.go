@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/mount"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // Paths in mounts are turned into FOLDER:path here, because the daemon must never look at a mount point.
@@ -21,7 +22,7 @@ func (e *environment) target(arg string) (api.Target, error) {
 	}
 	if place.Tree != "" {
 		return api.Target{}, badUsage("%s is one version in a history mount, but this command takes no revision; use %s",
-			printable(arg), shellQuote(place.Target().String()))
+			printable(arg), shell.Quote(place.Target().String()))
 	}
 	return place.Target(), nil
 }
@@ -55,7 +56,7 @@ func (e *environment) targetRev(arg string) (api.Target, api.Rev, error) {
 	}
 	if place.Tree != "" {
 		return api.Target{}, api.Rev{}, badUsage("%s has two revisions, because it is in %s of a history mount; remove the @REV, or use %s",
-			printable(arg), printable(place.Tree), shellQuote(place.Target().String()+"@"+rev.Text))
+			printable(arg), printable(place.Tree), shell.Quote(place.Target().String()+"@"+rev.Text))
 	}
 	return place.Target(), rev, nil
 }
@@ -124,7 +125,8 @@ func (e *environment) mayBeFolder(name string) bool {
 func (c *connector) serviceAndSyncedTarget(arg string) (api.Service, api.Target, error) {
 	if place, isMounted := c.env.mountedPlace(arg); isMounted {
 		return nil, api.Target{}, api.Errorf(api.CodeFailed, "%s is in a mount of %q, but this command is only for synced directories", printable(arg), place.Folder).
-			WithHint("`lockstep status` describes the mount, and `lockstep log %s` lists the saved versions", shellQuote(place.Target().String()))
+			WithHint("`lockstep status` describes the mount, and `%s` lists the saved versions",
+				shell.Commandf("lockstep log %s", place.Target().String()))
 	}
 	return c.serviceAndTarget(arg)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newUndoCommand(a *app) *cobra.Command {
@@ -189,7 +190,7 @@ func (r undoReport) arrivalAdvice() string {
 		return advice + "to remove all of it, delete the directory\n"
 	}
 	before := dir + "@" + api.FormatRevision(r.Arrival.Before)
-	return advice + "to remove all of it: lockstep rollback " + printable(shellQuote(before)) + "\n"
+	return advice + fmt.Sprintf("to remove all of it: %s\n", shell.Commandf("lockstep rollback %s", before))
 }
 
 func (r undoReport) print(w io.Writer) error {
@@ -217,7 +218,8 @@ func (r undoReport) print(w io.Writer) error {
 	case r.Local:
 		_, err = fmt.Fprintf(w, "undid %s on this machine, and queued that to sync: %s\n", what, summary)
 	default:
-		_, err = fmt.Fprintf(w, "undid %s: %s\nto reverse this: lockstep undo %s@%d\n", what, summary, r.Folder, r.Revision)
+		_, err = fmt.Fprintf(w, "undid %s: %s\nto reverse this: %s\n",
+			what, summary, shell.Commandf("lockstep undo %s@%d", r.Folder, r.Revision))
 	}
 	if err != nil {
 		return err

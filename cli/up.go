@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func newUpCommand(a *app) *cobra.Command {
@@ -345,10 +346,12 @@ func (u *upCommand) ready(ctx context.Context) error {
 		}
 		createdFolder = !res.Joined && !res.Pending
 		if known && r.Only != "" && u.state.join.Outcome != api.JoinNewMember {
-			fmt.Fprintf(u.app.out.stderr, "warning: --only applies when a folder is added; to change it, run `lockstep folder set %s only=PATTERNS`\n", res.Name)
+			fmt.Fprintf(u.app.out.stderr, "warning: --only applies when a folder is added; to change it, run `%s`\n",
+				shell.Commandf("lockstep folder set %s only=PATTERNS", res.Name))
 		}
 		if known && r.Mode != "" && u.state.join.Outcome != api.JoinNewMember {
-			fmt.Fprintf(u.app.out.stderr, "warning: --mode applies when a folder is added; to change it, run `lockstep folder set %s mode=%s`\n", res.Name, r.Mode)
+			fmt.Fprintf(u.app.out.stderr, "warning: --mode applies when a folder is added; to change it, run `%s`\n",
+				shell.Commandf("lockstep folder set %s mode=%s", res.Name, r.Mode))
 		}
 		if err := rep.printFolder(res, known); err != nil {
 			return err
@@ -578,7 +581,7 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 	fmt.Fprintf(&sb, "folders not on this machine: %s; to sync one, run:", strings.Join(names, ", "))
 	for _, f := range others {
 		dir := cmp.Or(f.SuggestedDirectory, f.Name)
-		fmt.Fprintf(&sb, "\n  lockstep up --name %s %s", f.Name, a.env.suggestPath(dir))
+		fmt.Fprintf(&sb, "\n  %s", shell.Commandf("lockstep up --name %s %s", f.Name, a.env.suggestPath(dir)))
 		if hasUserFiles(filepath.Join(a.env.getenv("HOME"), dir)) {
 			sb.WriteString("\n    (that directory has files, which would be merged with the folder's)")
 		}
@@ -597,29 +600,13 @@ func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
 	if !inv.Cause.Is(reason.NoPublicAddress) { // a first run is no time for suggestions
 		printInviteNotice(a.out.stderr, inv)
 	}
-	u.JoinCommand = "lockstep up --join " + inv.Token
-	u.Expires = inv.Expires
+	join := shell.Commandf("lockstep up --join %s", inv.Token)
 	if u.Name != "" {
 		// Without --name, changing the path would create a separate folder.
-		u.JoinCommand += " --name " + u.Name + " " + a.env.portablePath(u.Path)
+		join = join.With("--name", u.Name, a.env.portablePath(u.Path))
 	}
-}
-
-// shellQuote quotes s for a POSIX shell, if necessary.
-func shellQuote(s string) string {
-	if s != "" && s[0] != '-' && !strings.ContainsFunc(s, needsQuoting) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// needsQuoting reports whether a shell might give r a special meaning.
-func needsQuoting(r rune) bool {
-	switch {
-	case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9':
-		return false
-	}
-	return !strings.ContainsRune("/._-+:,@%", r)
+	u.JoinCommand = join.String()
+	u.Expires = inv.Expires
 }
 
 func (u *upReport) printNextSteps() error {
@@ -745,14 +732,14 @@ func warnAddress(w io.Writer, n api.NodeStatus) {
 		return
 	}
 	cause := fmt.Sprintf("this machine advertises a loopback address (%s)", n.Address)
-	set := "advertise HOST:PORT"
+	set := "lockstep config set advertise HOST:PORT"
 	if listen, _, err := net.SplitHostPort(n.Listen); err == nil && loopback(listen) {
 		cause = fmt.Sprintf("this machine listens on loopback only (%s)", n.Listen)
-		set = "listen 0.0.0.0:7417"
+		set = "lockstep config set listen 0.0.0.0:7417"
 	}
 	var sb strings.Builder
 	wrap(&sb, "", 0, fmt.Sprintf("warning: %s. Other machines cannot connect to it. If they need to, run:", cause))
-	fmt.Fprintf(w, "%s  lockstep config set %s\n  lockstep restart\n", sb.String(), set)
+	fmt.Fprintf(w, "%s  %s\n  lockstep restart\n", sb.String(), set)
 }
 
 func loopback(host string) bool {

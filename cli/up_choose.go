@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
@@ -83,9 +83,9 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root string) ([]api.Fold
 
 // commandFor returns the command that finishes this run by syncing root as the named folder.
 func (u *upCommand) commandFor(name, root string) string {
-	words := []string{"lockstep"}
+	words := shell.Command{"lockstep"}
 	if u.app.env.homeFlag != "" {
-		words = append(words, "--home", shellQuote(u.state.home))
+		words = append(words, "--home", u.state.home)
 	}
 	words = append(words, "up")
 	if u.opts.detach {
@@ -98,10 +98,10 @@ func (u *upCommand) commandFor(name, root string) string {
 		words = append(words, "--prefer", u.opts.prefer)
 	}
 	if u.opts.only != "" {
-		words = append(words, "--only", shellQuote(u.opts.only))
+		words = append(words, "--only", u.opts.only)
 	}
 	words = append(words, "--name", name, u.app.env.portablePath(root))
-	return strings.Join(words, " ")
+	return words.String()
 }
 
 // askFolder asks which of the folders the directory root is, or whether it is a new one called

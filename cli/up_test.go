@@ -282,14 +282,3 @@ func TestUpWithEarlierDaemon(t *testing.T) {
 		t.Errorf("stderr %s", w.err.String())
 	}
 }
-
-func TestShellQuote(t *testing.T) {
-	t.Parallel()
-	for in, want := range map[string]string{
-		"a/b-c_d.e": "a/b-c_d.e", "a b": "'a b'", "it's": `'it'\''s'`, "$HOME": "'$HOME'", "": "''", "-x": "'-x'", "é": "'é'", "a;rm": "'a;rm'",
-	} {
-		if got := shellQuote(in); got != want {
-			t.Errorf("%q: got %s, want %s", in, got, want)
-		}
-	}
-}

@@ -132,9 +132,9 @@ func verifyText(p api.VerifyProblem, colour bool) string {
 		word = paint + word + resetColour
 	}
 	var sb strings.Builder
-	wrap(&sb, word, 9, problemSubject(p)+": "+printable(oneLine(p.Message)))
+	wrap(&sb, word, 9, problemSubject(p)+": "+oneLine(p.Message))
 	if p.Note != "" {
-		wrapPhrase(&sb, strings.Repeat(" ", 9)+"-> ", 12, printable(oneLine(p.Note)))
+		wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, oneLine(p.Note))
 	}
 	return sb.String()
 }
@@ -219,8 +219,8 @@ func writeScrub(w *strings.Builder, s api.ScrubStatus) {
 	if text == "" {
 		return
 	}
-	wrapPhrase(w, "         ", 9, strings.TrimPrefix(text, "; "))
+	wrap(w, "         ", 9, strings.TrimPrefix(text, "; "))
 	for _, p := range s.Found {
-		wrapPhrase(w, "           ", 13, problemSubject(p)+": "+printable(oneLine(p.Message)))
+		wrap(w, "           ", 13, problemSubject(p)+": "+oneLine(p.Message))
 	}
 }

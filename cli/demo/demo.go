@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
@@ -102,7 +103,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if o.Keep {
 		r.printf("\nAll checks passed. The machines keep running until you press Ctrl-C. Try:\n")
 		for _, n := range r.cluster.Nodes {
-			r.printf("  lockstep --home %s status   # files are in %s\n", n.Home, n.Tree)
+			r.printf("  %s   # files are in %s\n", shell.Commandf("lockstep --home %s status", n.Home), n.Tree)
 		}
 		login, err := api.OpUILogin.Call(ctx, r.cluster.Nodes[0].Client(), api.UILoginRequest{})
 		if err != nil {
@@ -180,10 +181,10 @@ func (r *run) paint(colour, s string) string {
 
 // command echoes a lockstep command and runs it on n.
 func (r *run) command(ctx context.Context, n *harness.Node, args ...string) (harness.Result, error) {
-	r.note("%s$ lockstep %s", n.Name, strings.Join(args, " "))
+	r.note("%s$ %s", n.Name, shell.Command{"lockstep"}.With(args...))
 	res, err := n.Run(ctx, args...)
 	if err == nil && res.Code != 0 {
-		err = fmt.Errorf("lockstep %s: exit %d: %s", args[0], res.Code, strings.TrimSpace(res.Stderr))
+		err = fmt.Errorf("%s: exit %d: %s", shell.Commandf("lockstep %s", args[0]), res.Code, strings.TrimSpace(res.Stderr))
 	}
 	return res, err
 }

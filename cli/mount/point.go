@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/mounts"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // maxSymlinks limits how many symlinks in a row can lead to a mount point.
@@ -127,7 +128,8 @@ func checkApart(ctx context.Context, s Spec) error {
 }
 
 func alreadyMountedError(dir string) error {
-	return fmt.Errorf("%s is already mounted; choose another directory, or run `lockstep unmount %s` first", dir, dir)
+	return fmt.Errorf("%s is already mounted; choose another directory, or run `%s` first",
+		dir, shell.Commandf("lockstep unmount %s", dir))
 }
 
 // ensureEmpty creates dir, or checks that a mount would hide nothing in it.

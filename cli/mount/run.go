@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/mounts"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 const (
@@ -174,7 +175,8 @@ func Unmount(ctx context.Context, s Spec) (api.Mount, error) {
 	}
 	if errors.Is(err, syscall.EBUSY) {
 		return api.Mount{}, api.Errorf(api.CodeFailed, "%s is in use", s.Dir).
-			WithHint("close its files, leave it in every terminal and file manager, and try again; `lsof %s` lists the programs", s.Dir)
+			WithHint("close its files, leave it in every terminal and file manager, and try again; `%s` lists the programs",
+				shell.Commandf("lsof %s", s.Dir))
 	}
 	if err != nil {
 		return api.Mount{}, fmt.Errorf("unmount %s: %w", s.Dir, err)

@@ -2,7 +2,7 @@
 //
 // A command often includes a name that someone else has chosen, such as that of an uploaded file. So no
 // message builds a command from text. It builds a [Command], which is a list of arguments, and only
-// [Command.String] turns that into text. A test of this package enforces that for the whole program.
+// [Quote] turns an argument into text. A test of this package enforces that for the whole program.
 //
 // The text has no control characters and no backticks. A message can therefore put it between backticks,
 // and print it on a terminal as it is.
@@ -43,21 +43,22 @@ func (c Command) With(args ...string) Command {
 	return append(c[:len(c):len(c)], args...)
 }
 
-// String returns c as it must be typed into the usual shell of this system. An argument that starts with
-// "~/" names a path in the user's home directory.
+// String returns c as it must be typed into the usual shell of this system.
 func (c Command) String() string {
-	if runtime.GOOS == "windows" {
-		return c.join(quoteForWindows)
-	}
-	return c.join(quoteForPOSIX)
-}
-
-func (c Command) join(quote func(string) string) string {
 	words := make([]string, len(c))
 	for i, arg := range c {
-		words[i] = quote(arg)
+		words[i] = Quote(arg)
 	}
 	return strings.Join(words, " ")
+}
+
+// Quote returns one argument as it must be typed into the usual shell of this system. It leaves a leading ~
+// for the shell to replace with the user's home directory.
+func Quote(arg string) string {
+	if runtime.GOOS == "windows" {
+		return quoteForWindows(arg)
+	}
+	return quoteForPOSIX(arg)
 }
 
 // plainPOSIX matches the arguments that sh, bash, zsh and fish take literally.
@@ -66,11 +67,11 @@ var plainPOSIX = regexp.MustCompile(`^[\w/.:,@+-][\w/.:,@+%=#~-]*$`)
 // quoteForPOSIX uses single quotes. It writes the bytes that are unsafe even there as $'\xNN'. A shell that
 // lacks that form, such as fish, reports an error or passes a wrong name, but runs nothing.
 func quoteForPOSIX(arg string) string {
-	if rest, inHome := strings.CutPrefix(arg, "~/"); inHome && rest != "" {
-		return "~/" + quoteForPOSIX(rest)
-	}
-	if plainPOSIX.MatchString(arg) {
+	if arg == "~" || plainPOSIX.MatchString(arg) {
 		return arg
+	}
+	if rest, inHome := strings.CutPrefix(arg, "~/"); inHome {
+		return "~/" + quoteForPOSIX(rest)
 	}
 	var sb strings.Builder
 	for arg != "" {

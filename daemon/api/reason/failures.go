@@ -64,7 +64,7 @@ var (
 	RollbackNotSent = failure("rollback_not_sent", ClassFailed,
 		"roll it back on a machine that sends changes to this folder")
 	RollbackParentChanged = failure("rollback_parent_changed", ClassFailed,
-		"roll back {path:plain} instead")
+		"roll back `{path}` instead")
 	RollbackIncomplete = failure("rollback_incomplete", ClassFailed,
 		"roll back the other paths individually, or use `lockstep restore` to recover what is available")
 	TagOnPath = failure("tag_on_path", ClassUsage,
@@ -85,13 +85,13 @@ var (
 		"undo one subdirectory at a time, or run `lockstep rollback {detail:plain}`, "+
 			"which also takes back later changes")
 	PathWasDeleted = failure("path_was_deleted", ClassFailed,
-		"the previous version is {detail:plain}")
+		"the previous version is `{detail}`")
 	PathIsGone = failure("path_is_gone", ClassFailed,
 		"see `lockstep log {detail:plain}`")
 	PathHadOtherName = failure("path_had_other_name", ClassFailed,
-		"use its earlier name, {detail:plain}")
+		"use its earlier name, `{detail}`")
 	RollbackRenamed = failure("rollback_renamed", ClassFailed,
-		"roll back {detail:plain} to restore it under that name")
+		"roll back `{detail}` to restore it under that name")
 	RollbackPreviewStale = failure("rollback_preview_stale", ClassFailed,
 		"nothing was rolled back; preview the rollback again")
 	ContentOnOfflineKeeper = failure("content_on_offline_keeper", ClassFailed,
@@ -295,7 +295,7 @@ var (
 	InvalidSetting = failure("invalid_setting", ClassUsage,
 		"{detail:plain}")
 	FolderOrFileName = failure("folder_or_file_name", ClassFailed,
-		"see `lockstep folder ls`; for a file of that name, write ./{folder}:{path:plain}")
+		"see `lockstep folder ls`; for a file of that name, write `./{folder}:{path}`")
 	PendingFilesDiffer = failure("pending_files_differ", ClassFailed,
 		"if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; "+
 			"otherwise give it another --name")

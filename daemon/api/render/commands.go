@@ -1,5 +1,11 @@
 package render
 
+import (
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/internal/shell"
+)
+
 // This file has the sentences that name commands but do not describe a reason. Those with a verb
 // such as %s are formats.
 
@@ -13,7 +19,6 @@ const (
 		"`lockstep config --sample` shows every key"
 	FixScanOften      = "run `lockstep config set scan_interval 1m` and `lockstep restart`"
 	FixListen         = "run `lockstep config set listen 0.0.0.0:7417` and `lockstep restart`"
-	FixAdvertise      = "run `lockstep config set advertise HOST:%s` and `lockstep restart`"
 	FixHomeUnreadable = "run the command as the user who owns %s, or select another home directory with --home"
 	FixHomeOnNetwork  = "stop the daemon, move the home directory to a local disk, and pass the new path with --home"
 	FixLowSpace       = "free some space; `lockstep status` lists any blocked paths"
@@ -27,9 +32,22 @@ const (
 	CommandCreateNode = "lockstep up PATH"
 	CommandStart      = "lockstep up"
 	CommandInvite     = "lockstep invite"
-	CommandSetServer  = "lockstep node set %s server=true"
-	CommandSetAddress = "lockstep node set %s address=HOST:PORT"
 )
+
+// FixAdvertise says how to advertise another host with the same port.
+func FixAdvertise(port string) string {
+	return fmt.Sprintf("run `%s` and `lockstep restart`", shell.Commandf("lockstep config set advertise HOST:%s", port))
+}
+
+// CommandSetServer makes a machine the server.
+func CommandSetServer(machine string) string {
+	return shell.Commandf("lockstep node set %s server=true", machine).String()
+}
+
+// CommandSetAddress corrects the address of a machine.
+func CommandSetAddress(machine string) string {
+	return shell.Commandf("lockstep node set %s address=HOST:PORT", machine).String()
+}
 
 // Why "restore" left a path alone.
 const (

@@ -118,8 +118,9 @@ var reachMessages = table{
 	reason.RedirectPort: {
 		text: "because this machine listens on port {count:plain}",
 		hint: "redirect TCP port 443 to port {count:plain} in this machine's firewall, and allow both (on Linux, " +
-			"until it restarts: `for c in PREROUTING OUTPUT; do sudo iptables -t nat -A $c -d {detail} -p tcp " +
-			"--dport 443 -j DNAT --to {detail}:{count:plain}; done`)",
+			"until it restarts: " +
+			"`sudo iptables -t nat -A PREROUTING -d {detail} -p tcp --dport 443 -j DNAT --to {detail}:{count:plain}` and " +
+			"`sudo iptables -t nat -A OUTPUT -d {detail} -p tcp --dport 443 -j DNAT --to {detail}:{count:plain}`)",
 	},
 	reason.OpenFirewall: {
 		text: "although this machine listens there",

@@ -18,6 +18,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 // Text returns the message and hint of each reason, separated by semicolons. It
@@ -127,19 +128,33 @@ func joinClauses(clauses ...string) string {
 
 var placeholder = regexp.MustCompile(`\{[\w:]+\}`)
 
-// expand fills in a template. Sentences call a folder by its title. Commands, which are between backticks, use its
-// name, because that needs no quotes.
+// expand fills in a template. The text between backticks is a command. Sentences call a folder by its title, and
+// commands by its name.
 func expand(template string, r *reason.Reason) string {
 	parts := strings.Split(template, "`")
 	for i, part := range parts {
-		folder := cmp.Or(r.Title, r.Folder)
 		if isCommand := i%2 == 1; isCommand {
-			folder = r.Folder
+			parts[i] = command(part, r).String()
+		} else {
+			parts[i] = fill(part, r, cmp.Or(r.Title, r.Folder))
 		}
-		parts[i] = fill(part, r, folder)
 	}
 	return strings.Join(parts, "`")
 }
+
+// command makes one argument of each word of a template, whatever the values in it contain.
+func command(template string, r *reason.Reason) (c shell.Command) {
+	for word := range strings.FieldsSeq(template) {
+		c = append(c, fill(asArgument.Replace(word), r, r.Folder))
+	}
+	return c
+}
+
+// asArgument replaces the placeholders that format a value for a sentence.
+var asArgument = strings.NewReplacer("{path}", "{path:plain}", "{detail}", "{detail:plain}")
+
+// quoted puts a name in quotes. It also escapes backticks, so that no part of a name looks like a suggested command.
+func quoted(name string) string { return strings.ReplaceAll(strconv.Quote(name), "`", `\x60`) }
 
 func fill(template string, r *reason.Reason, folder string) string {
 	return placeholder.ReplaceAllStringFunc(template, func(name string) string {
@@ -149,7 +164,7 @@ func fill(template string, r *reason.Reason, folder string) string {
 		case "{folder:quoted}":
 			return strconv.Quote(folder)
 		case "{path}":
-			return strconv.Quote(r.Path)
+			return quoted(r.Path)
 		case "{path:plain}":
 			return r.Path
 		case "{nodes}":
@@ -193,7 +208,7 @@ func fill(template string, r *reason.Reason, folder string) string {
 		case "{time:day}":
 			return r.Time.Local().Format(time.DateOnly)
 		case "{detail:quoted}":
-			return strconv.Quote(r.Detail)
+			return quoted(r.Detail)
 		case "{detail}":
 			return strings.ReplaceAll(r.Detail, "\n", "; ")
 		case "{detail:plain}":

@@ -4,11 +4,13 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/test/shelltest"
 )
 
 // codesIn reads the codes from a file of package reason, so that a new one cannot be overlooked.
@@ -52,6 +54,27 @@ func TestEveryCodeRenders(t *testing.T) {
 		t.Errorf("found %d codes but %d messages", n, len(messages))
 	}
 }
+
+func TestEveryCommandIsSafeWithHostileNames(t *testing.T) {
+	for _, name := range shelltest.HostileNames {
+		r := &reason.Reason{Folder: name, Title: name, Path: name, Detail: name, Nodes: []string{name}}
+		var lines []string
+		var placeholders []int
+		for _, m := range messages {
+			for _, template := range shelltest.Commands(m.text + m.one + m.hint) {
+				lines = append(lines, strings.Trim(expand("`"+template+"`", r), "`"))
+				placeholders = append(placeholders, len(namePlaceholder.FindAllString(template, -1)))
+			}
+		}
+		for i, args := range shelltest.Run(t, lines) {
+			if got := strings.Count(strings.Join(args, "\x00"), name); got != placeholders[i] {
+				t.Errorf("%s runs %q, which has the name %d times instead of %d", lines[i], args, got, placeholders[i])
+			}
+		}
+	}
+}
+
+var namePlaceholder = regexp.MustCompile(`\{(folder|path|detail|nodes)\b`)
 
 func TestTablesDoNotOverlap(t *testing.T) {
 	entries := 0

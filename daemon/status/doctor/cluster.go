@@ -64,7 +64,7 @@ func unreachable(m Member) api.Finding {
 	}
 	x = withFix(x, "switch it on and start Lockstep; if it is running, open Lockstep's TCP port in the firewall and "+
 		"router of either machine, or use a relay on both; if its address has changed, run:")
-	return withCommand(x, render.CommandSetAddress, m.Name)
+	return withCommand(x, render.CommandSetAddress(m.Name))
 }
 
 // Thresholds for clock skew. Syncing does not depend on clocks, but history timestamps,
@@ -148,7 +148,7 @@ func checkQuorum(f Facts) []api.Finding {
 	if f.Node.OftenAlone && len(f.Node.Servers) == 0 {
 		x := note("this machine is nearly always on, but often without a quorum, and then refuses uploads")
 		x = withFix(x, "as a server it works alone, but history waits while it is off; while the others are on, run:")
-		findings = append(findings, withCommand(x, render.CommandSetServer, f.Node.Name))
+		findings = append(findings, withCommand(x, render.CommandSetServer(f.Node.Name)))
 	}
 	return findings
 }

@@ -33,8 +33,8 @@ func withFix(f api.Finding, format string, args ...any) api.Finding {
 }
 
 // withCommand returns f with a shell command that carries out its fix.
-func withCommand(f api.Finding, format string, args ...any) api.Finding {
-	f.Command = fmt.Sprintf(format, args...)
+func withCommand(f api.Finding, command string) api.Finding {
+	f.Command = command
 	return f
 }
 
@@ -57,11 +57,6 @@ func orDefault(found []api.Finding, f api.Finding) []api.Finding {
 }
 
 func join(names []string) string { return strings.Join(names, ", ") }
-
-// shellQuote quotes s for a POSIX shell.
-func shellQuote(s string) string {
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
 
 // formatSkew rounds a clock difference for display.
 func formatSkew(d time.Duration) string {

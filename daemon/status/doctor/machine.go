@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
 func checkSettings(f Facts) []api.Finding {
@@ -36,7 +38,7 @@ func checkHome(f Facts) []api.Finding {
 	}
 	var out []api.Finding
 	if h.Exposed {
-		out = append(out, withCommand(withFix(problem("other users can access %s, which contains the machine's private key", h.Path), "restrict its permissions"), "chmod 700 %s", shellQuote(h.Path)))
+		out = append(out, withCommand(withFix(problem("other users can access %s, which contains the machine's private key", h.Path), "restrict its permissions"), shell.Commandf("chmod 700 %s", h.Path).String()))
 	}
 	if h.Disk.Network {
 		out = append(out, withFix(note("%s is on a network filesystem (%s), where locking and fsync may be unreliable", h.Path, h.Disk.Type),
@@ -157,8 +159,9 @@ func suggestedWatches(need int) int {
 
 // withSysctlFix returns f with a command that raises an inotify limit permanently.
 func withSysctlFix(f api.Finding, key string, n int) api.Finding {
-	return withCommand(withFix(f, "raise the limit to %s", count(n)),
-		"echo fs.inotify.%s=%d | sudo tee /etc/sysctl.d/90-lockstep-%s.conf && sudo sysctl --system", key, n, key)
+	setting := shell.Commandf("echo fs.inotify.%s=%d", key, n)
+	save := shell.Commandf("sudo tee /etc/sysctl.d/90-lockstep-%s.conf", key)
+	return withCommand(withFix(f, "raise the limit to %s", count(n)), fmt.Sprintf("%s | %s && sudo sysctl --system", setting, save))
 }
 
 func checkWatching(f Facts) []api.Finding {
@@ -204,7 +207,7 @@ func checkAddress(f Facts) []api.Finding {
 		if loopback(listen) {
 			return []api.Finding{withFix(x, "to accept connections, "+render.FixListen)}
 		}
-		return []api.Finding{withFix(x, "to accept connections, join a network, or "+render.FixAdvertise, listenPort)}
+		return []api.Finding{withFix(x, "to accept connections, join a network, or %s", render.FixAdvertise(listenPort))}
 	case loopback(listen), port != listenPort:
 		return []api.Finding{note("this machine announces %s but listens on %s, so incoming connections need port forwarding", n.Advertise, n.Listen)}
 	case ip != nil && len(n.LocalIPs) > 0 && !slices.Contains(n.LocalIPs, ip.String()):
