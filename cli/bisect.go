@@ -304,7 +304,7 @@ func (b *bisector) run() (int, error) {
 		if b.ctx.Err() != nil {
 			return 0, context.Cause(b.ctx)
 		}
-		fmt.Fprintf(b.a.out.stderr, "bisect: %v\n", err)
+		fmt.Fprintf(b.a.out.stderr, "bisect: %s\n", oneLine(err.Error()))
 		return 127, nil // the shell's "not found"; the program may exist in other revisions
 	}
 	defer procgroup.Kill(cmd)

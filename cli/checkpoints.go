@@ -92,7 +92,7 @@ func writeCheckpoint(w *strings.Builder, c api.Checkpoint) {
 		line("folder", fmt.Sprintf("%s, up to revision %d of %s", f.Name, f.HeadRevision, formatTime(f.HeadTime)))
 	}
 	if c.Error != "" {
-		line("error", c.Error)
+		line("error", oneLine(c.Error))
 	}
 	fmt.Fprintln(w)
 }

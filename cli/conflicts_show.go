@@ -266,7 +266,7 @@ func writeSideChanges(sb *strings.Builder, d api.ConflictDetail, diffs []conflic
 			fmt.Fprintf(sb, "\nHow the versions of %s (-) and %s (+) differ:", current, other)
 		}
 		if x.Note != "" {
-			sb.WriteString(" " + x.Note + "\n")
+			sb.WriteString(" " + printable(x.Note) + "\n")
 			continue
 		}
 		sb.WriteByte('\n')

@@ -183,7 +183,7 @@ func printPlainName(w io.Writer, name, root string) {
 func printJoined(w io.Writer, res api.FolderAddResult) error {
 	printPlainName(w, res.Name, res.Path)
 	if res.Cause.Is(reason.Paused) {
-		fmt.Fprintln(w, render.Text(res.Cause))
+		fmt.Fprintln(w, printable(render.Text(res.Cause)))
 	} else if res.Notice != "" {
 		fmt.Fprintln(w, printable(res.Notice))
 	}

@@ -174,7 +174,7 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 		}
 	}
 	for _, x := range res.NotApplied {
-		if _, err := fmt.Fprintf(a.out.stderr, "lockstep: the retention policy of %s was not applied: %s\n", x.Folder, x.Reason); err != nil {
+		if _, err := fmt.Fprintf(a.out.stderr, "lockstep: the retention policy of %s was not applied: %s\n", x.Folder, oneLine(x.Reason)); err != nil {
 			return err
 		}
 	}

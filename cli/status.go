@@ -361,7 +361,7 @@ func lostFileAdvice(folder string, file api.LostFile) string {
 
 // writeFolderDetails lists a folder's blocked, lost, held and local-only changes.
 func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
-	title := cmp.Or(f.Title, f.Name) // Commands keep the name, which needs no quotes.
+	title := cmp.Or(f.Title, f.Name)
 	if len(f.Blocked) > 0 {
 		fmt.Fprintf(w, "\nblocked in %s (see `lockstep why PATH` for details):\n", title)
 		printPaths(w, f.Blocked)

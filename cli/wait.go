@@ -112,7 +112,7 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 			return err
 		}
 		if f.Replication != nil {
-			fmt.Fprintf(a.out.stdout, "%s: %s\n", title, f.Replication.Summary)
+			fmt.Fprintf(a.out.stdout, "%s: %s\n", title, printable(f.Replication.Summary))
 		}
 	}
 	return nil
