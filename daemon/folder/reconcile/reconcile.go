@@ -35,7 +35,7 @@ type Record struct {
 	// Stat is the file's stat when it matched Entry. Without a ctime, the file is read again. A zero
 	// Stat means that the entry is off disk; see OffDisk.
 	Stat vfs.Stat
-	// RealName is set while the entry has a temporary name that breaks a cycle of moves.
+	// RealName is set while the entry has a temporary name; see TemporaryPrefix.
 	RealName string
 	// Unapplied has the attributes of Entry that the disk lacks, so they must not be compared with it.
 	Unapplied attrs.Scope

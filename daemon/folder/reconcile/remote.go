@@ -64,7 +64,8 @@ type RemotePlan struct {
 	DirTimes []entry.ID
 }
 
-// TemporaryPrefix starts the name of an entry that has made way in a cycle of moves.
+// TemporaryPrefix starts the name of an entry that has made way in a cycle of moves, or that is
+// about to be removed and was nested too deeply for that.
 const TemporaryPrefix = ".lockstep-moving-"
 
 // PlanRemote compares the given entries, and those that are in their way, with the head. It leaves
@@ -276,6 +277,9 @@ func (p *remotePlanner) rebind(from, to entry.ID) outcome {
 }
 
 func (p *remotePlanner) remove(kind OpKind, have Record) outcome {
+	if kind == Remove && p.hasUnreachableChild(have) {
+		return p.moveUp(have)
+	}
 	if have.Kind == entry.Dir {
 		for child := range p.Synced.Children(have.ID) {
 			if o := p.visit(child.ID); o != planned {
@@ -285,6 +289,34 @@ func (p *remotePlanner) remove(kind OpKind, have Record) outcome {
 	}
 	mayReturn := have.OffDisk() || p.isWithheldCopy(have)
 	return p.add(Op{Kind: kind, Update: Update{Path: p.syncedPaths.Of(have.Location), Old: have}, Partial: mayReturn})
+}
+
+// hasUnreachableChild reports whether dir is a directory with a valid path, and has a child whose path is too long
+// for any operation. That is the result of moving a directory above it.
+func (p *remotePlanner) hasUnreachableChild(dir Record) bool {
+	if dir.Kind != entry.Dir {
+		return false
+	}
+	room := id.MaxPath - len(p.syncedPaths.Of(dir.Location))
+	if room < 0 || room > id.MaxComponent {
+		return false
+	}
+	for child := range p.Synced.Children(dir.ID) {
+		if len("/")+len(child.Name) > room {
+			return true
+		}
+	}
+	return false
+}
+
+// moveUp shortens the paths in a directory that is to be removed, so that a later plan can empty it. The directory
+// stays below as many of its ancestors as it can, because they decide whether it is synced or ignored.
+func (p *remotePlanner) moveUp(have Record) outcome {
+	beside := have
+	for len(p.syncedPaths.Of(beside.Location)) > id.MaxPath/2 {
+		beside.Parent = p.dir(beside.Parent).Parent
+	}
+	return p.rename(have, p.temporaryLocation(beside), have.shared().Name)
 }
 
 func (p *remotePlanner) install(have Record, want entry.Version) outcome {

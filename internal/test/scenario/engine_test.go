@@ -322,3 +322,19 @@ func TestWaitRetriesWhatItsRevisionUnblocks(t *testing.T) {
 		c.run("sync; tree F=2")
 	})
 }
+
+// Moving a directory can give its descendants paths that no operation accepts.
+func TestPathsThatAreTooLongCanBeRemoved(t *testing.T) {
+	chain := strings.Repeat("/"+strings.Repeat("d", 250), 9)
+	for _, repair := range []string{"a: rm top/1", "a: rollback before", "a: mount rm top/1"} {
+		t.Run(repair, func(t *testing.T) {
+			withCluster(t, func(c *cluster) {
+				c.run("requires linux", "given top/kept=0", "mark before", "b: only /top")
+				c.run(fmt.Sprintf("given top/1%[1]s/ top/2%[1]s/f=0 top/3%[1]s/g=0", chain))
+				c.run(fmt.Sprintf("a: mount mv top/3 top/2%[1]s/3; mount mv top/2 top/1%[1]s/2", chain))
+				c.run("a: await lacks top/2", "b: await lacks top/2")
+				c.run(repair, "sync", "tree top/kept=0; conflicts 0")
+			})
+		})
+	}
+}

@@ -45,6 +45,9 @@ func (x *Executor) Move(moves []Move, record func([]Result) error) error {
 func (c *commit) move(m Move) (Result, error) {
 	if m.Expect.Kind == vfs.Dir {
 		c.restoreModes() // Recover would not find overridden directories below the new path.
+		if err := c.syncUnreachable(m); err != nil {
+			return Result{}, err
+		}
 	}
 	st, err := c.fs.Lstat(m.From)
 	if err != nil {
@@ -82,6 +85,23 @@ func (c *commit) move(m Move) (Result, error) {
 		return Result{Stat: st}, nil
 	}
 	return Result{Stat: m.Expect, Rescan: true}, nil
+}
+
+// syncUnreachable syncs the changed directories that m gives a path which is too long to sync them later.
+func (c *commit) syncUnreachable(m Move) error {
+	if useSyncAll(c.fs, len(c.dirtyDirs), syncfsMinDirs) {
+		return nil
+	}
+	for d := range c.dirtyDirs {
+		if !d.Within(m.From) || len(d.Rebase(m.From, m.To)) <= id.MaxPath {
+			continue
+		}
+		if err := c.fs.SyncDir(d); err != nil && classify(err) != Raced { // Raced means that d no longer exists.
+			return err
+		}
+		delete(c.dirtyDirs, d)
+	}
+	return nil
 }
 
 // movedDir updates the paths of the directories that are yet to be synced.
