@@ -78,6 +78,7 @@ func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcom
 	e.env = Envelope{Node: s.Guest, Lane: s.Folder}
 	paths := s.Paths()
 	paths.beforeNameChecks = !cmd.CheckNames
+	paths.beforePathChecks = !cmd.CheckPaths
 	var save guestSave
 	out, err := w.revisions.runCommit(e, header, func(c *commit) error {
 		lookback := maxGuestLookback / max(len(cmd.Changes), 256)
@@ -320,7 +321,7 @@ func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, erro
 			return nil, g.forbid(before.path(v.ID))
 		case to.closed, g.makesSidecar(old, v, taken):
 			return nil, g.forbid(after.path(v.ID))
-		case takesEntriesAlong && !moves.allows(v.ID, to.depth, old.Parent == v.Parent):
+		case takesEntriesAlong && !moves.allows(v.ID, to, old.Parent == v.Parent):
 			return nil, g.forbid(after.path(v.ID))
 		}
 		allowed = append(allowed, v)

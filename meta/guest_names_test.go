@@ -86,6 +86,7 @@ func TestOldGuestSavesKeepTheirEffect(t *testing.T) {
 	saveOld := func(o op) {
 		cmd := w.saveCmd(s, w.guestChanges(o))
 		cmd.CheckNames = false
+		cmd.CheckPaths = false
 		w.must(w.do(nodeB, cmd))
 	}
 	saveOld(put("d/a-wal", w.head(), file("x")))

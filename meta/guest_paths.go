@@ -13,6 +13,10 @@ import (
 // MaxGuestDepth is the largest number of components in a path that a guest may change or cause.
 const MaxGuestDepth = 128
 
+// MaxGuestPath is the length in bytes of the longest path that a guest may change or cause. No machine can sync a
+// path beyond id.MaxPath. The difference leaves room for conflict names, and for the owner to move the directories above.
+const MaxGuestPath = 3072
+
 // maxMoveCheck limits the entries below moved directories that are checked for one save.
 const maxMoveCheck = 250_000
 
@@ -25,6 +29,16 @@ type GuestPaths struct {
 	AllowHooks bool
 	// beforeNameChecks is true for a save without GuestCommitCmd.CheckNames.
 	beforeNameChecks bool
+	// beforePathChecks is true for a save without GuestCommitCmd.CheckPaths.
+	beforePathChecks bool
+}
+
+// fits reports whether a path is neither too deep nor too long for a guest.
+func (g GuestPaths) fits(depth, length int) bool {
+	if g.beforePathChecks {
+		return depth <= MaxGuestDepth && length <= id.MaxPath
+	}
+	return depth <= MaxGuestDepth && length <= MaxGuestPath
 }
 
 // Paths returns the rules for the paths that the share may change.
@@ -36,7 +50,7 @@ func (s Share) Paths() GuestPaths { return GuestPaths{AllowHooks: s.AllowHooks} 
 // or, without AllowHooks, the hookNames. That includes each spelling that some file system takes for
 // such a name.
 func (g GuestPaths) MayChange(p id.Path, kind entry.Kind) bool {
-	if p.Check() != nil || p.Depth() > MaxGuestDepth || !g.mayName(p.Base(), kind) {
+	if p.Check() != nil || !g.fits(p.Depth(), len(p)) || !g.mayName(p.Base(), kind) {
 		return false
 	}
 	for name := range strings.SplitSeq(string(p.Dir()), "/") {
@@ -67,12 +81,13 @@ func (g GuestPaths) MayChangeIn(t *history.Tree, p id.Path, kind entry.Kind) boo
 }
 
 // MayMove reports whether a guest may move or rename the directory dir of t to the path to, as far as
-// its descendants are concerned. None may end up too deep, and no symlink among them may get another meaning.
+// its descendants are concerned. None may get a path that is too deep or too long, and no symlink among
+// them may get another meaning.
 // None may be an ignore file, because another directory could then take the path without its rules.
-// None may be a sidecar or a hook, which would then act on another directory.
+// None may be a sidecar, a hook or part of a repository, which would then act on another directory.
 func (g GuestPaths) MayMove(t *history.Tree, dir entry.ID, to id.Path) bool {
 	check := moveCheck{paths: g, tree: t, after: t.Head, left: maxMoveCheck}
-	return check.allows(dir, to.Depth(), t.Path(dir).Dir() == to.Dir())
+	return check.allows(dir, place{depth: to.Depth(), length: len(to)}, t.Path(dir).Dir() == to.Dir())
 }
 
 // shortName matches the 8.3 names that Windows may give to the protected names that start with a dot.
@@ -250,6 +265,11 @@ type place struct {
 	role   gitRole
 }
 
+// child returns the depth and the length of the path of an entry in p.
+func (p place) child(name string) place {
+	return place{depth: p.depth + 1, length: p.length + 1 + len(name)}
+}
+
 // layout is GuestPaths.MayChangeIn by entry ID, for the folder before or after a commit.
 type layout struct {
 	paths   GuestPaths
@@ -269,11 +289,11 @@ func (l layout) place(i entry.ID) place {
 	}
 	v := l.version(i)
 	parent := l.place(v.Parent)
-	p := place{depth: parent.depth + 1, length: parent.length + 1 + len(v.Name)}
+	p := parent.child(v.Name)
 	if v.Kind == entry.Dir {
 		p.role = gitRoleOf(l.before, i)
 	}
-	tooLong := p.depth > MaxGuestDepth || p.length > id.MaxPath
+	tooLong := !l.paths.fits(p.depth, p.length)
 	protected := p.role == gitRepository || !parent.role.admits(v.Name) || !l.paths.mayName(v.Name, v.Kind)
 	p.closed = parent.closed || tooLong || protected
 	if v.Kind == entry.Dir {
@@ -299,33 +319,38 @@ type moveCheck struct {
 	left  int // entries that may still be read
 }
 
-// allows checks the descendants of dir, which gets the given depth. inPlace is true if it keeps its parent.
-func (m *moveCheck) allows(dir entry.ID, depth int, inPlace bool) bool {
-	return m.walk(dir, 1, func(v entry.Version, level int) bool {
+// allows checks the descendants of dir, which gets the place to. inPlace is true if it keeps its parent.
+func (m *moveCheck) allows(dir entry.ID, to place, inPlace bool) bool {
+	return m.walk(dir, to, func(v entry.Version, at place) bool {
 		switch {
 		case foldName(v.Name) == ignoreFileName, standsFor(v.Name, v.Kind, m.paths.isActiveName):
 			return false
+		case !m.paths.beforePathChecks && standsFor(v.Name, v.Kind, isProtectedName):
+			return false
+		case !m.paths.beforePathChecks && at.length > MaxGuestPath:
+			return false
 		case inPlace:
 			return true
-		case v.Kind == entry.Symlink && mayClimb(v.Target, level):
+		case v.Kind == entry.Symlink && mayClimb(v.Target, at.depth-to.depth):
 			return false
 		}
-		return depth+level <= MaxGuestDepth
+		return at.depth <= MaxGuestDepth
 	})
 }
 
-// walk reports whether all entries that move with dir are acceptable. Its children have the given level.
-func (m *moveCheck) walk(dir entry.ID, level int, accepts func(v entry.Version, level int) bool) bool {
+// walk reports whether all entries that move with dir are acceptable. dir gets the place to.
+func (m *moveCheck) walk(dir entry.ID, to place, accepts func(v entry.Version, at place) bool) bool {
 	for i := range m.tree.Children(dir) {
 		m.left--
 		v := m.after(i)
+		at := to.child(v.Name)
 		switch {
 		case m.left < 0:
 			return false
 		case !v.IsLive() || v.Parent != dir: // It stays behind.
-		case !accepts(v, level):
+		case !accepts(v, at):
 			return false
-		case v.Kind == entry.Dir && !m.walk(i, level+1, accepts):
+		case v.Kind == entry.Dir && !m.walk(i, at, accepts):
 			return false
 		}
 	}

@@ -32,7 +32,7 @@ func (w *world) guestChanges(ops ...op) []entry.Change {
 func (w *world) saveCmd(s Share, changes []entry.Change) command.GuestCommitCmd {
 	save := id.Sum(fmt.Append(nil, w.index))
 	return command.GuestCommitCmd{
-		Share: s.ID, Guest: s.Guest, Save: [16]byte(save[:]), Changes: changes, CheckNames: true,
+		Share: s.ID, Guest: s.Guest, Save: [16]byte(save[:]), Changes: changes, CheckNames: true, CheckPaths: true,
 	}
 }
 
@@ -354,7 +354,7 @@ func TestGuestForbiddenChanges(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	var ops []op
-	for _, p := range []id.Path{"f", "d/f", "p/.git/config", "p/.lockstepignore", "bare/HEAD", "bare/objects/o", "bare/refs/r", "bare/config", "half/HEAD", "q/.git/config", "app/sub/.lockstepignore"} {
+	for _, p := range []id.Path{"f", "d/f", "p/.git/config", "p/.lockstepignore", "bare/HEAD", "bare/objects/o", "bare/refs/r", "bare/config", "half/HEAD", "q/.git/config", "app/sub/.lockstepignore", "srv/bare/HEAD"} {
 		ops = append(ops, put(p, command.Base{}, file("one")))
 	}
 	deep := id.Path(strings.Repeat("n/", MaxGuestDepth-1) + "n")
@@ -368,6 +368,7 @@ func TestGuestForbiddenChanges(t *testing.T) {
 		mv("p/.git", "x", b), del("p", b), put("bare/config", b, file("x")), mv("bare", "x", b),
 		put("d/HEAD", b, file("x")), put("half/Objects", b, dir()), mv("up", "d/up", b), mv("n", "d/n", b),
 		put(deep+"/f", b, file("x")), mv("p", "d/p", b), mv("p", "p.old", b), mv("app", "app.old", b),
+		mv("q", "d/q", b), mv("q", "q.old", b), mv("half", "d/half", b), mv("srv", "srv.old", b),
 	} {
 		w.equal(fmt.Sprintf("%.20q from %q", o.Path, o.From), w.reason(w.save(s, o)), ReasonForbidden)
 	}
@@ -383,7 +384,7 @@ func TestGuestForbiddenChanges(t *testing.T) {
 	for p, want := range map[id.Path]bool{"bare": false, "bare/x/y": false, "half/refs": false, "half/x": true, "new/x": true} {
 		w.equal("may change "+string(p), s.Paths().MayChangeIn(tree, p, entry.Dir), want)
 	}
-	for p, want := range map[id.Path]bool{"up": false, "n": false, "in": true, "q": true, "p": false} {
+	for p, want := range map[id.Path]bool{"up": false, "n": false, "in": true, "q": false, "p": false} {
 		w.equal("may move "+string(p), s.Paths().MayMove(tree, w.current(p).ID, "d/x"), want)
 	}
 
@@ -393,8 +394,31 @@ func TestGuestForbiddenChanges(t *testing.T) {
 
 	touched := dir()
 	touched.ModTime.Seconds = 9
-	w.must(w.save(s, mv("in", "d/in", b), mv("up", "renamed", b), put("q/.git", b, touched), mv("q", "d/q", b), put("half/x", b, file("x"))))
-	w.equal("time of a Git directory", w.current("d/q/.git").ModTime, entry.Time{})
+	w.must(w.save(s, mv("in", "d/in", b), mv("up", "renamed", b), put("q/.git", b, touched), put("half/x", b, file("x"))))
+	w.equal("time of a Git directory", w.current("q/.git").ModTime, entry.Time{})
+}
+
+func TestGuestCannotMoveEntriesToPathsThatAreTooLong(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const name = 200 // bytes, with its slash
+	chain := id.Path(strings.Repeat("/"+strings.Repeat("d", name-1), MaxGuestPath/name))
+	w.commit(nodeA, put("a"+chain, command.Base{}, file("x")), put("b", command.Base{}, dir()))
+	s := w.addGuest(nodeA, "bob")
+	longest := id.Path(strings.Repeat("a", MaxGuestPath-len(chain)))
+	for _, to := range []id.Path{longest + "a", "b/" + longest[1:]} {
+		w.equal("move to "+string(to), w.reason(w.save(s, mv("a", to, w.head()))), ReasonForbidden)
+	}
+	w.must(w.save(s, mv("a", longest, w.head())))
+	w.equal("new file", w.reason(w.save(s, put(longest+chain+"d", w.head(), file("x")))), ReasonForbidden)
+
+	// The owner can make such paths, and the guest can shorten them again.
+	w.commit(nodeA, mv(longest, "b/"+longest, w.head()))
+	w.must(w.save(s, mv("b/"+longest, "a", w.head())))
+
+	old := w.saveCmd(s, w.guestChanges(mv("a", "b/"+longest, w.head())))
+	old.CheckPaths = false
+	w.must(w.do(nodeB, old))
 }
 
 // The rules would drop these directories one at a time, and follow the whole chain for each.

@@ -23,6 +23,7 @@ var additions = []addition{
 	{level.Devices, narrowsLogin},
 	{level.Devices, labelsShare},
 	{level.Desktop, namesDirectory},
+	{level.Witness, checksPaths},
 }
 
 func setsServer(c Command) bool {
@@ -93,6 +94,11 @@ func labelsShare(c Command) bool {
 func namesDirectory(c Command) bool {
 	folder, ok := c.(FolderCmd)
 	return ok && folder.Options[OptionDirectory] != ""
+}
+
+func checksPaths(c Command) bool {
+	save, ok := c.(GuestCommitCmd)
+	return ok && save.CheckPaths
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

@@ -187,6 +187,9 @@ type GuestCommitCmd struct {
 	// CheckNames also refuses sidecars of databases and, unless the share allows them, hooks. Every proposer
 	// sets it. It is false only in entries from before those rules, which must keep their effect.
 	CheckNames bool
+	// CheckPaths also refuses paths that are longer than meta.MaxGuestPath, including those below a moved
+	// directory, and the move of a directory with a repository in it. Every proposer sets it from level.Witness on.
+	CheckPaths bool
 }
 
 func (GuestCommitCmd) isCommand() {}
@@ -198,17 +201,18 @@ type wireGuestCommit struct {
 	Changes    []byte `codec:"c"` // see history.AppendChange
 	Charge     int64  `codec:"q,omitempty"`
 	CheckNames bool   `codec:"n,omitempty"`
+	CheckPaths bool   `codec:"p,omitempty"`
 }
 
 func toWireGuestCommit(c GuestCommitCmd) *wireGuestCommit {
 	return &wireGuestCommit{
 		Share: wire.PutFixed(c.Share), Guest: wire.PutFixed(c.Guest), Save: wire.PutFixed(c.Save),
-		Changes: encodeChanges(c.Changes), Charge: c.Charge, CheckNames: c.CheckNames,
+		Changes: encodeChanges(c.Changes), Charge: c.Charge, CheckNames: c.CheckNames, CheckPaths: c.CheckPaths,
 	}
 }
 
 func fromWireGuestCommit(w *wireGuestCommit) (GuestCommitCmd, error) {
-	c := GuestCommitCmd{Charge: w.Charge, CheckNames: w.CheckNames}
+	c := GuestCommitCmd{Charge: w.Charge, CheckNames: w.CheckNames, CheckPaths: w.CheckPaths}
 	var errs [4]error
 	c.Share, errs[0] = wire.GetFixed[ShareID](w.Share)
 	c.Guest, errs[1] = wire.GetFixed[id.Node](w.Guest)

@@ -96,6 +96,7 @@ func (g *guest) propose(env meta.Envelope, body command.Body) meta.Outcome {
 			Share: command.ShareID{1}, Guest: env.Node, Save: save.ID(), Changes: save.Changes,
 		}
 		cmd.CheckNames = true
+		cmd.CheckPaths = true
 		for _, c := range save.Changes {
 			cmd.Charge += meta.GuestChangeOverhead
 			if c.New.Content != c.Old.Content {
