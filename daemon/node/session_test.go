@@ -358,6 +358,44 @@ func TestSessionOfLoginStaysInItsDirectory(t *testing.T) {
 	f.wantText(phone.files(), "taken", "edit")
 }
 
+// The rules drop a save whose content the file has had since the save's base. That must not cover the time
+// for which the file was outside the login's directory.
+func TestSessionOfLoginCannotTestWhatAFileHadOutside(t *testing.T) {
+	f := newAccessFixture(t)
+	anna := f.browser(api.ShareAddRequest{Name: "anna", Path: "pub", Write: true})
+	phone := f.device("phone", true)
+	for _, c := range []struct {
+		name, moved, outside string
+		duringUpload         bool
+	}{
+		{name: "one", moved: "pub/one/f", outside: "away"},
+		{name: "tree", moved: "pub/tree", outside: "away/f"},
+		{name: "upload", moved: "pub/upload/f", outside: "away", duringUpload: true},
+	} {
+		anna.does(changeOf(api.DriveMakeDirectory, "", c.name), "")
+		base := anna.does(saveOf(c.name+"/f", "form"), "form")
+		editOutside := func() {
+			phone.does(changeOf(api.DriveRename, c.moved, "away"), "")
+			phone.does(saveOf(c.outside, "1234"), "1234")
+			phone.does(saveOf(c.outside, "****"), "****")
+			phone.does(changeOf(api.DriveRename, "away", c.moved), "")
+		}
+		if c.duringUpload {
+			_, err := anna.try(editOf(base, c.name+"/f", "1234"), io.MultiReader(meanwhile(editOutside), strings.NewReader("1234")))
+			f.wantStatus("a right guess during the move", err, http.StatusForbidden)
+			continue
+		}
+		editOutside()
+		for _, guess := range []string{"0000", "1234"} {
+			if saved := anna.does(editOf(base, c.name+"/f", guess), guess); !strings.Contains(string(saved.Name), "conflict") {
+				t.Errorf("%s: the guess %s was saved as %q", c.name, guess, saved.Name)
+			}
+		}
+		anna.does(editOf(anna.stat(id.Path(c.name+"/f")), c.name+"/f", "edit"), "edit")
+		f.wantText(anna.files(), id.Path(c.name+"/f"), "edit")
+	}
+}
+
 // meanwhile is a reader without data and a writer, which calls a function when it is used.
 type meanwhile func()
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,8 @@ const (
 	// numberedNames is how many numbers Add tries, before it uses randomSuffix characters.
 	numberedNames = 100
 	randomSuffix  = 8
+	// maxSuffix is the most that a name grows by if it is taken.
+	maxSuffix = len(" ()") + randomSuffix
 )
 
 // Addition is a file that is sent to an upload-only link.
@@ -40,6 +43,9 @@ type Addition struct {
 // picks another and does not say so.
 func (a *Access) Add(ctx context.Context, file Addition, data io.Reader) error {
 	if err := a.checkAddedName(file.Name, entry.File); err != nil {
+		return err
+	}
+	if err := a.checkAddedLength(slices.Concat(file.Directories, []string{file.Name})); err != nil {
 		return err
 	}
 	if err := a.AddDirectories(ctx, file.Directories); err != nil {
@@ -74,6 +80,9 @@ func (a *Access) AddDirectories(ctx context.Context, names []string) error {
 		if err := a.checkAddedName(name, entry.Dir); err != nil {
 			return err
 		}
+	}
+	if err := a.checkAddedLength(names); err != nil {
+		return err
 	}
 	for range names {
 		var next id.Path
@@ -131,6 +140,18 @@ func (a *Access) checkAddedName(name string, kind entry.Kind) error {
 		return errProtected
 	}
 	return nil
+}
+
+// checkAddedLength judges a path as if each of its names were taken. A path that is too long only with the
+// suffix of a taken name would show that the name exists.
+func (a *Access) checkAddedLength(names []string) error {
+	return a.look(func(s *sight) error {
+		p := s.tree.Path(s.root.ID).Join(strings.Join(names, "/"))
+		if len(p)+len(names)*maxSuffix > meta.MaxGuestPath {
+			return errTooLong
+		}
+		return nil
+	})
 }
 
 // addedDirectory follows names through the directories that the link has made. It never enters the owner's, and

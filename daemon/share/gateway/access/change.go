@@ -295,11 +295,11 @@ func (c *committer) checkInPlace(s *sight) error {
 	if c.base == nil {
 		return nil
 	}
-	base, _, err := drive.ParseIDs(*c.base)
-	if err != nil {
+	base, version, err := drive.ParseIDs(*c.base)
+	if err != nil || base == entry.Root {
 		return err
 	}
-	if base != entry.Root && !s.contains(base) {
+	if !s.contains(base) || !s.hasStayed(base, version) {
 		return errMoved
 	}
 	return nil
@@ -319,8 +319,23 @@ func (c *committer) Allow(v *meta.View, changes []entry.Change) error {
 		if err := c.checkInPlace(s); err != nil {
 			return err
 		}
-		return s.checkPlan(changes)
+		if err := s.checkPlan(changes); err != nil {
+			return err
+		}
+		return s.checkMoves(changes)
 	})
+}
+
+// checkMoves refuses to move a directory that GuestPaths.MayMove refuses. Below level.Witness, the state machine
+// checks only a part of that.
+func (s *sight) checkMoves(changes []entry.Change) error {
+	for _, c := range changes {
+		movesDir := c.Old.Kind == entry.Dir && c.New.Exists() && c.Old.Location != c.New.Location
+		if movesDir && !s.share.Paths().MayMove(s.tree, c.ID, s.tree.Path(c.New.Parent).Join(c.New.Name)) {
+			return errImmovable
+		}
+	}
+	return nil
 }
 
 // checkPlan refuses a commit that is beyond the share's rights or quota.
@@ -359,6 +374,9 @@ func (s *sight) checkPlanned(change entry.Change) error {
 			return errForbidden
 		}
 		p := s.tree.Path(value.Parent).Join(value.Name)
+		if len(p) > meta.MaxGuestPath {
+			return errTooLong
+		}
 		if !s.share.Paths().MayChangeIn(s.tree, p, value.Kind) {
 			return errProtected
 		}

@@ -47,6 +47,8 @@ var (
 		"Nor can files named like part of a database (ending in -wal, -shm or -journal) or, unless the owner " +
 		"allows it, hooks and settings that run code (such as .vscode). " +
 		"That can also keep the directory around them from being moved, copied or deleted.")
+	errImmovable = forbidden("This directory cannot be moved there. Either a path in it would become too long, or it " +
+		"contains something that cannot be changed from here, such as a Git repository, an ignore file or a hook.")
 	errSymlink     = forbidden("Symbolic links cannot be created or replaced from here.")
 	errNoDownload  = forbidden("This login can only upload, so it cannot download files.")
 	errOnlyAdds    = forbidden("This login can only upload, so it cannot delete or copy files.")
@@ -64,6 +66,7 @@ var (
 	errLinksTooFast = &publicError{http.StatusTooManyRequests, "This device has made many links. Try again later."}
 	errNoFolder     = &publicError{http.StatusNotFound, "There is no such folder."}
 	errInvalid      = &publicError{http.StatusBadRequest, "The request is not valid."}
+	errTooLong      = &publicError{http.StatusBadRequest, "This path is too long."}
 	errNotInHistory = &publicError{http.StatusNotFound, "History does not have this version, or no longer does."}
 	errPathGone     = &publicError{http.StatusNotFound, "This file or directory has been deleted or moved."}
 	errPurged       = &publicError{http.StatusNotFound, "The content of this version has been erased."}

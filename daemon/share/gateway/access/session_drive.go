@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -152,10 +153,42 @@ func (s *sight) findVersion(named api.DriveEntry) (history.Record, bool) {
 	}
 	x, ok, err := s.share.VisibleVersions(s.tree).Find(entryID, version)
 	s.tree.Fail(err)
-	if !ok || !s.contains(x.ID) {
+	if !ok || !s.contains(x.ID) || !s.hasStayed(x.ID, x.Version.Version) {
 		return history.Record{}, false
 	}
 	return x, !s.share.UploadOnly || s.owns(s.current(x.ID))
+}
+
+// hasStayed reports whether the given version of an entry, and each later one, was below the share's root when
+// it was replaced. Only such a version may be the base of a save. The rules drop a save whose content the entry has
+// had since the base, so a client could otherwise test a guess at what the file contained while it was outside.
+func (s *sight) hasStayed(i entry.ID, since entry.VersionID) bool {
+	if s.share.Root == entry.Root {
+		return true
+	}
+	last := ^id.Revision(0) // the last revision in which x was current
+	for x := range s.share.VisibleRecords(s.tree, i) {
+		if !s.containedAt(x.Parent, last) {
+			return false
+		}
+		if x.Version.Version == since {
+			break
+		}
+		last = cmp.Or(x.Gap, x.Revision) - 1
+	}
+	return true
+}
+
+// containedAt reports whether the directory dir was the share's root in revision r, or was below it.
+func (s *sight) containedAt(dir entry.ID, r id.Revision) bool {
+	// What pruning leaves of a revision can have a cycle.
+	for range id.MaxPath / 2 {
+		if dir == s.share.Root || dir == entry.Root {
+			break
+		}
+		dir = s.tree.At(dir, r).Parent
+	}
+	return dir == s.share.Root
 }
 
 // describeVersion is like findVersion, but returns a zero entry if there is none.
