@@ -73,6 +73,9 @@ func writeUsage(w *strings.Builder, s api.Space, titles folderTitles) error {
 	if s.ReadCache > 0 {
 		fmt.Fprintf(w, "cached for thumbnails, mounts, WebDAV and links: %s more, which `lockstep gc` frees\n", size(s.ReadCache))
 	}
+	if s.UnfinishedUploads > 0 {
+		fmt.Fprintf(w, "unfinished uploads: %s more; one that nobody continues is deleted after a day\n", size(s.UnfinishedUploads))
+	}
 	return nil
 }
 

@@ -49,6 +49,8 @@ type Space struct {
 	Packs int64 `json:"packs_bytes"`
 	// ReadCache is the size of what was fetched only to be read, as through a mount. It is not in Packs.
 	ReadCache int64 `json:"read_cache_bytes,omitempty"`
+	// UnfinishedUploads is the size of what has arrived of uploads to any folder. It is not in Packs.
+	UnfinishedUploads int64 `json:"unfinished_uploads_bytes,omitempty"`
 	// Checkpoints counts this node's checkpoints. What only they hold is in Packs, but not in Folders.
 	Checkpoints int `json:"checkpoints"`
 	// HeldBack is set if they keep packs or reflinks from being freed. It covers all folders.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
@@ -33,6 +34,7 @@ func (n *node) api() api.Handlers {
 	figures := &space.Reporter{
 		Usage: n.usage, Machine: n.machine, Members: n.members, Folders: n.folders, Peers: n.peers.Presence,
 		Chunks: n.chunks, Level: n.proposer.Level,
+		UploadDirs: []string{n.home.Path(home.OwnUploadsDir), n.home.Path(home.SharedUploadsDir), n.spoolDir()},
 	}
 	estimator := &space.Estimator{
 		Home: n.home, Machine: n.machine, Members: n.members, Quorum: n.quorum, Folders: n.folders,

@@ -25,10 +25,13 @@ func (n *node) wireDrive() {
 	})
 	n.writer = drive.NewWriter(drive.WriterOptions{
 		Trees: n.trees, Machine: n.machine, Local: n.local, Chunks: n.chunks, Proposer: n.proposer, ReadTo: n.reader.ReadTo,
-		SpoolDir: filepath.Join(n.home.ScratchDir(), "uploads"), Reserve: n.settings.Reserve,
+		SpoolDir: n.spoolDir(), Reserve: n.settings.Reserve,
 	})
 }
 
 func (n *node) mergeRepositories(ctx context.Context) error {
 	return n.writer.MergeRepositories(ctx, n.log)
 }
+
+// spoolDir returns the directory for the uploads that do not outlast a restart.
+func (n *node) spoolDir() string { return filepath.Join(n.home.ScratchDir(), "uploads") }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -25,7 +24,7 @@ func (n *node) wireHost() {
 	}
 	n.receiver = transfer.NewReceiver(transfer.ReceiverOptions{
 		Machine: n.machine, Chunks: n.chunks, Peers: puller, Proposer: n.proposer, WaitLeader: waitLeader, Collect: n.collector.Collect,
-		Dir: filepath.Join(n.home.ScratchDir(), "uploads"), Reserve: n.settings.Reserve, Now: n.quorum.LeaderTime,
+		Dir: n.spoolDir(), Reserve: n.settings.Reserve, Now: n.quorum.LeaderTime,
 	})
 	up, down := n.peers.Objects.Limits()
 	n.host = host.New(host.Options{

@@ -77,20 +77,64 @@ func (x *exchange) WriteChunk(_ context.Context, offset int64, body io.Reader) (
 	if offset == r.Size {
 		return 0, nil
 	}
-	data, err := x.store.dir.Resume(x.upload.id, offset)
+	written, err := x.receive(r, body)
 	if errors.Is(err, spool.ErrLost) {
 		x.store.remove(x.upload)
 		return 0, tusd.ErrNotFound
 	}
-	if err != nil {
-		return 0, x.answer(err)
+	if err == nil {
+		return written, nil
 	}
-	defer data.Close()
-	written, err := io.Copy(data, body)
-	if err == nil && data.Size() < r.Size { // Otherwise FinishUpload follows.
-		err = x.keep(data, data.Size())
+	if errors.Is(err, errOverQuota) || x.explain(err).Status < http.StatusInternalServerError {
+		x.store.remove(x.upload)
 	}
 	return written, x.answer(err)
+}
+
+// receive appends body to the upload's data, for as long as the client has the right to.
+func (x *exchange) receive(r record, body io.Reader) (written int64, _ error) {
+	data, err := x.store.dir.Resume(x.upload.id, r.Offset)
+	if err != nil {
+		return 0, err
+	}
+	defer data.Close()
+	for data.Size() < r.Size {
+		if err := x.checkRights(r); err != nil {
+			return written, err
+		}
+		copied, err := io.CopyN(data, body, checkBytes)
+		written += copied
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return written, err
+		}
+	}
+	if data.Size() == r.Size { // FinishUpload follows.
+		return written, nil
+	}
+	return written, x.keep(data, data.Size())
+}
+
+// checkRights fails if the client may no longer write, or if its unfinished uploads no longer fit into its quota.
+func (x *exchange) checkRights(r record) error {
+	// All of this upload has arrived before, and the quota may have been charged for it. Its save decides.
+	if r.Attempted {
+		return nil
+	}
+	file, err := parseFile(r.Metadata, r.Size)
+	if err != nil {
+		return err
+	}
+	quota, err := x.to.Quota(file)
+	if err != nil {
+		return err
+	}
+	if quota.IsLimited && x.store.Unfinished(r.Share) > quota.Room {
+		return errOverQuota
+	}
+	return nil
 }
 
 // keep lets the upload continue at offset. The data comes first, or a power cut could leave a hole in the file.

@@ -27,6 +27,8 @@ const (
 	maxSize = 1 << 50
 	// maxDepth limits the directories that one upload can create.
 	maxDepth = 64
+	// checkBytes is how much of an upload is taken between two checks of the client's rights.
+	checkBytes = 1 << 20
 )
 
 // File is what a client has announced.
@@ -47,7 +49,8 @@ type File struct {
 type Destination interface {
 	// Owner identifies the credential.
 	Owner() string
-	// Quota returns what a file counts against.
+	// Quota returns what a file counts against. It fails if the credential may not write. It is called
+	// throughout an upload.
 	Quota(File) (Quota, error)
 	// Save must refuse what it can before it reads data. It is called when an upload is announced, with data
 	// that fails, and again with a *Data.

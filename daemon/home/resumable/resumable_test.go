@@ -34,6 +34,8 @@ type client struct {
 	saved []string
 	// failBefore and failAfter are the errors of a save that has not worked, and of one that has.
 	failBefore, failAfter error
+	// quota, if set, replaces the usual one.
+	quota func() (Quota, error)
 }
 
 func newClient(t *testing.T) *client {
@@ -44,6 +46,9 @@ func (c *client) Owner() string          { return c.name }
 func (c *client) Explain(error) *Refusal { return refuse(http.StatusServiceUnavailable, "Later.") }
 
 func (c *client) Quota(File) (Quota, error) {
+	if c.quota != nil {
+		return c.quota()
+	}
 	return Quota{Share: c.name, IsLimited: true, Room: 100}, nil
 }
 
@@ -249,4 +254,20 @@ func FuzzRecord(f *testing.F) {
 			t.Errorf("the path is %q", file.Path)
 		}
 	})
+}
+
+func TestRightsAreCheckedWithinOneRequest(t *testing.T) {
+	c := newClient(t)
+	c.quota = func() (Quota, error) { return Quota{Share: c.name}, nil }
+	u := c.announce(201, 16<<20, "")
+	c.quota = func() (Quota, error) {
+		if info, err := os.Stat(filepath.Join(c.store.dir.Path, u)); err == nil && info.Size() > 0 {
+			return Quota{}, refuse(http.StatusForbidden, "Read-only.")
+		}
+		return Quota{Share: c.name}, nil
+	}
+	c.send(403, u, 0, strings.Repeat("x", 8<<20))
+	if left, err := os.ReadDir(c.store.dir.Path); err != nil || len(left) > 0 {
+		t.Errorf("the refused upload has left %v, %v", left, err)
+	}
 }

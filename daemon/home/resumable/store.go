@@ -97,6 +97,21 @@ func Open(dir spool.Dir) *Store {
 	return s
 }
 
+// DataSize returns how many bytes have arrived of the uploads in dir, which need not belong to a Store.
+// It leaves out what it cannot read.
+func DataSize(dir string) (bytes int64) {
+	entries, _ := os.ReadDir(dir) // It is created on demand.
+	for _, entry := range entries {
+		if strings.HasSuffix(entry.Name(), recordSuffix) || atomicfile.IsTemp(entry.Name()) {
+			continue
+		}
+		if info, err := entry.Info(); err == nil {
+			bytes += info.Size()
+		}
+	}
+	return bytes
+}
+
 func (s *Store) load(uploadID string) {
 	data, err := atomicfile.ReadSmall(filepath.Join(s.dir.Path, uploadID+recordSuffix))
 	if err != nil {
@@ -117,8 +132,8 @@ func decodeRecord(data []byte) (r record, ok bool) {
 	return r, r.Offset < r.Size
 }
 
-// Run deletes the uploads that expire, and those of shares that have ended. Once ctx is done, it cancels the saves
-// in progress and returns. hasEnded is not asked about the administrator.
+// Run deletes the uploads that expire, and those of shares whose right to write has ended. Once ctx is done, it
+// cancels the saves in progress and returns. hasEnded is not asked about the administrator.
 func (s *Store) Run(ctx context.Context, hasEnded func(share string) bool) {
 	defer s.stop()
 	for {

@@ -177,6 +177,7 @@ func (r *router) space(ctx context.Context, req api.SpaceRequest) (api.Space, er
 		res.Largest = append(res.Largest, part.Largest...)
 		res.Packs += part.Packs
 		res.ReadCache += part.ReadCache
+		res.UnfinishedUploads += part.UnfinishedUploads
 		return nil
 	}
 	err = listShares(ctx, r.answering(ctx), add, func(ctx context.Context, s *share, emit func(api.Space) error) error {

@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -125,5 +126,56 @@ func TestResumableUploadsToLink(t *testing.T) {
 		}
 		must(t, m.ctx.Err())
 		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// unfinished returns what `status --space` says of unfinished uploads.
+func (m *machine) unfinished() int64 {
+	m.t.Helper()
+	space, err := api.OpSpace.Call(m.ctx, m.api, api.SpaceRequest{})
+	must(m.t, err)
+	return space.UnfinishedUploads
+}
+
+// trickle sends a little data at a time, until w is closed.
+func trickle(w io.Writer) {
+	for {
+		if _, err := io.WriteString(w, "more"); err != nil {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func TestUploadsEndWhenRightsAreLowered(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t).start("")
+	for _, c := range []struct {
+		change api.ShareSetRequest
+		status int
+	}{
+		{api.ShareSetRequest{Name: "reader", Write: new(false)}, 403},
+		{api.ShareSetRequest{Name: "limited", Quota: new(int64(1))}, 507},
+	} {
+		dav := m.login(api.ShareAddRequest{Name: c.change.Name, Write: true})
+		browser := dav.sender()
+		upload := browser.announce(201, "film", 100_000)
+		browser.send(204, upload, 0, "start")
+		if got := m.unfinished(); got != 5 {
+			t.Errorf("%s: unfinished uploads take %d bytes, want 5", c.change.Name, got)
+		}
+		slow, putStatus := dav.beginPut("put", "Content-Length: 10000000")
+
+		c.change.Folder = "docs"
+		_, err := api.OpShareSet.Call(m.ctx, m.api, c.change)
+		must(t, err)
+		browser.send(c.status, upload, 5, "more")
+		go trickle(slow)
+		if got := putStatus(); got != c.status {
+			t.Errorf("%s: PUT got %d, want %d", c.change.Name, got, c.status)
+		}
+		if got := m.unfinished(); got != 0 {
+			t.Errorf("%s: refused uploads still take %d bytes", c.change.Name, got)
+		}
 	}
 }

@@ -62,14 +62,11 @@ func makePlan(ctx context.Context, folder *meta.FolderView, share meta.Share, sa
 		return nil, refuse(protocol.Invalid)
 	}
 	p := planner{
-		plan:  &plan{copies: make(map[chunks.File]bool), room: 2 * maxSaveBytes},
+		plan:  &plan{copies: make(map[chunks.File]bool), room: roomOf(share)},
 		paths: share.Paths(), versions: share.VisibleVersions(folder.Entries()), entries: folder.Entries(),
 		dirs: make(map[entry.ID]entry.Location), bases: make(map[entry.ID]bool),
 	}
 	p.cmd = command.GuestCommitCmd{Share: share.ID, Guest: share.Guest, Save: save.ID}
-	if share.Quota > 0 {
-		p.room = share.Quota - share.Used
-	}
 	for _, c := range save.Changes {
 		if c.New.Kind == entry.Dir {
 			p.dirs[c.Entry] = entry.Location{Parent: c.New.Parent, Name: c.New.Name}
@@ -84,6 +81,14 @@ func makePlan(ctx context.Context, folder *meta.FolderView, share meta.Share, sa
 		}
 	}
 	return p.plan, p.entries.Err()
+}
+
+// roomOf returns the largest charge that the quota of a share allows.
+func roomOf(share meta.Share) int64 {
+	if share.Quota > 0 {
+		return share.Quota - share.Used
+	}
+	return 2 * maxSaveBytes
 }
 
 // charge adds to the cost of the save, and fails if that exceeds the quota.

@@ -157,6 +157,9 @@ func (r *Receiver) commit(ctx context.Context, g *guest, share meta.Share, save 
 	o := openObjects(r.opts.Chunks.For(share.Folder), r.opts.Peers, share.Folder)
 	defer o.close()
 	defer g.reuse.spend(p.reused)
+	if content != nil {
+		content = &checkedContent{content: content, receiver: r, plan: p, share: share}
+	}
 	fresh, err := verify(ctx, o, p, g.spool, content)
 	if err != nil {
 		g.endUpload(err)
@@ -214,11 +217,8 @@ func (r *Receiver) plan(ctx context.Context, shareID command.ShareID, save proto
 	if known, err := v.Shares().HasGuestSave(share, save.ID); known || err != nil {
 		return share, nil, err
 	}
-	if state := share.State(r.opts.Now()); state != meta.ShareActive {
-		return share, nil, refuse(codeOf(state))
-	}
-	if !share.Write {
-		return share, nil, refuse(protocol.ReadOnly)
+	if err := r.checkWriter(share); err != nil {
+		return share, nil, err
 	}
 	p, err := makePlan(ctx, v.In(share.Folder), share, save)
 	return share, p, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"os"
@@ -333,5 +334,32 @@ func TestFailedSavesAreCollectedAtTheQuota(t *testing.T) {
 			t.Fatalf("%d collections after %d failed saves, want %d", w.collections, i, want)
 		}
 		save.Abandon(quota, 1)
+	}
+}
+
+func TestUploadEndsWhenRightsAreLowered(t *testing.T) {
+	for want, lower := range map[protocol.Code]command.ShareCmd{
+		protocol.ReadOnly:  {Op: command.ShareSet, ID: shareID, Set: command.SetWrite},
+		protocol.OverQuota: {Op: command.ShareSet, ID: shareID, Set: command.SetQuota, Quota: 1 << 20},
+		protocol.Revoked:   {Op: command.ShareRevoke, ID: shareID},
+	} {
+		t.Run(fmt.Sprint(want), func(t *testing.T) {
+			w := newWorld(t)
+			w.grant(0)
+			w.wrap = func(r io.Reader) io.Reader {
+				change := readerFunc(func([]byte) (int, error) {
+					w.member.do(id.Folder{}, lower)
+					return 0, io.EOF
+				})
+				return io.MultiReader(io.LimitReader(r, 1<<20), change, r)
+			}
+			uploaded, _, err := w.send(w.planWrite("film", random(1, 8<<20)))
+			if refusal, ok := errors.AsType[*protocol.Refusal](err); !ok || refusal.Code != want {
+				t.Errorf("got %v", err)
+			}
+			if uploaded > 4<<20 || w.spools() != 0 {
+				t.Errorf("the member has taken %d bytes, and keeps %d spools", uploaded, w.spools())
+			}
+		})
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
@@ -36,6 +37,8 @@ type Reporter struct {
 	Peers   *peers.Presence
 	Chunks  *chunks.Store
 	Level   func() level.Level
+	// UploadDirs has the directories in which uploads wait until they are complete.
+	UploadDirs []string
 }
 
 // Space handles api.OpSpace.
@@ -43,6 +46,9 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 	out, err := r.Usage.Space(ctx, req)
 	if err != nil {
 		return out, err
+	}
+	for _, dir := range r.UploadDirs {
+		out.UnfinishedUploads += resumable.DataSize(dir)
 	}
 	v := r.Machine.View()
 	defer v.Close()

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -13,7 +14,7 @@ import (
 // Uploads returns the store of all shares' resumable uploads.
 func (s *Shares) Uploads() *resumable.Store { return s.opts.Uploads }
 
-// Run deletes the uploads that expire or whose share ends, until ctx is done. It always returns nil.
+// Run deletes the uploads that expire or whose share may no longer write, until ctx is done. It always returns nil.
 func (s *Shares) Run(ctx context.Context) error {
 	s.opts.Uploads.Run(ctx, func(account string) bool {
 		var share command.ShareID
@@ -21,8 +22,11 @@ func (s *Shares) Run(ctx context.Context) error {
 		copy(share[:], decoded)
 		v := s.opts.Machine.View()
 		defer v.Close()
-		_, err := s.active(v, share)
-		return errors.Is(err, ErrEnded)
+		record, err := s.active(v, share)
+		if err != nil {
+			return errors.Is(err, ErrEnded)
+		}
+		return !record.Write
 	})
 	return nil
 }
@@ -30,9 +34,12 @@ func (s *Shares) Run(ctx context.Context) error {
 // accountOf returns the name of a share in a resumable.Store.
 func accountOf(share meta.Share) string { return hex.EncodeToString(share.ID[:]) }
 
-// Quota returns the room that the share has for resumable uploads.
+// Quota returns the room that the share has for resumable uploads. It fails if the share may not write.
 func (a *Access) Quota() (quota resumable.Quota, err error) {
 	err = a.look(func(s *sight) error {
+		if !s.share.Write {
+			return pathError(reason.DriveReadOnly, "")
+		}
 		room := s.share.Quota - s.share.Used - a.memory.arriving.Load() - meta.GuestChangeOverhead
 		quota = resumable.Quota{Share: accountOf(s.share), IsLimited: s.share.Quota != 0, Room: room}
 		return nil

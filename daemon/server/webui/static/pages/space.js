@@ -24,7 +24,7 @@ export function Space({ folder }) {
 }
 
 /** @param {Api.Space} props */
-function Usage({ folders, advice, held_back }) {
+function Usage({ folders, advice, held_back, unfinished_uploads_bytes: unfinished }) {
   const [used] = folders ?? [];
   const total = used.local_bytes + used.stored_current_bytes + used.stored_older_bytes;
   /** @param {string} label @param {number} size */
@@ -41,9 +41,10 @@ function Usage({ folders, advice, held_back }) {
       </tbody>
     </table>
     ${
-      (advice?.length || held_back) &&
+      Boolean(advice?.length || held_back || unfinished) &&
       html`<div class="stack padded">
         ${advice?.map((item) => html`<${Advice} ...${item} />`)} ${held_back && html`<${HeldBack} held=${held_back} />`}
+        ${unfinished && html`<${UnfinishedUploads} size=${unfinished} />`}
       </div>`
     }
   <//>`;
@@ -62,6 +63,13 @@ function Advice({ cause, summary }) {
   return html`<p>
     <${Sentence} text=${summary} />
     ${inSettings && html`You can also change this in the <a href=${settings}>folder's settings</a>.`}
+  </p>`;
+}
+
+/** @param {{size: number}} props */
+function UnfinishedUploads({ size }) {
+  return html`<p>
+    For all folders, unfinished uploads take ${bytes(size)} more. One that nobody continues is deleted after a day.
   </p>`;
 }
 
