@@ -197,8 +197,8 @@ func newDeviceRmCommand(a *app) *cobra.Command {
 		Use:   "rm NAME",
 		Short: "Revoke a device and its links",
 		Long: `Sign the device NAME out for good, and end the links that it has made. Its
-changes stay in your history. A machine of yours that is cut off from the others
-lets the device read until it hears of this.
+changes stay in your history. A warning names each machine of yours that has not
+heard of this, and would still let the device read.
 
 To take away only one folder, use "lockstep share rm FOLDER NAME".`,
 		Args: cobra.ExactArgs(1),
@@ -214,6 +214,7 @@ To take away only one folder, use "lockstep share rm FOLDER NAME".`,
 			if a.out.json {
 				return printJSON(a.out.stdout, d)
 			}
+			defer fmt.Fprint(a.out.stderr, explainWarnings(d.Warnings))
 			text := "revoked the device " + d.Name
 			if d.Links > 0 {
 				text += " and its " + plural(uint64(d.Links), "link", "links")

@@ -284,13 +284,15 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	if err != nil {
 		return err
 	}
-	g, err := api.OpShareSet.Call(ctx, svc, r)
+	changed, err := api.OpShareSet.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
 	if a.out.json {
-		return printJSON(a.out.stdout, g)
+		return printJSON(a.out.stdout, changed)
 	}
+	defer fmt.Fprint(a.out.stderr, explainWarnings(changed.Warnings))
+	g := changed.Guest
 	if r.Resume && g.State == api.GuestActive {
 		fmt.Fprintf(a.out.stdout, "resumed %s\n", g.Name)
 	}
@@ -365,8 +367,8 @@ func newShareRmCommand(a *app) *cobra.Command {
 		Use:   "rm FOLDER NAME",
 		Short: "Revoke a guest's access or invitation",
 		Long: `Stop sharing FOLDER with the guest NAME. The guest keeps the files that it has,
-and its changes stay in your history. A machine of yours that is cut off from
-the others lets the guest read until it hears of this.
+and its changes stay in your history. A warning names each machine of yours that
+has not heard of this, and would still let the guest read.
 
 To give up a folder that someone shares with you, use "lockstep folder rm".`,
 		Args: cobra.ExactArgs(2),
@@ -381,13 +383,15 @@ func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	g, err := api.OpShareRemove.Call(ctx, svc, r)
+	revoked, err := api.OpShareRemove.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
 	if a.out.json {
-		return printJSON(a.out.stdout, g)
+		return printJSON(a.out.stdout, revoked)
 	}
+	defer fmt.Fprint(a.out.stderr, explainWarnings(revoked.Warnings))
+	g := revoked.Guest
 	format := "revoked the invitation to %[1]s for %[2]s\n"
 	switch {
 	case g.Kind == api.ShareKindDevice:

@@ -24,7 +24,13 @@ func explainServing(what string, s api.Serving) string {
 	if site := s.ServedBy; site != nil {
 		wrap(&sb, "", 2, fmt.Sprintf("%s serves %s", site.Machine, what))
 	}
-	for _, warning := range s.Warnings {
+	return sb.String() + explainWarnings(s.Warnings)
+}
+
+// explainWarnings returns a paragraph for each warning.
+func explainWarnings(warnings []api.SiteWarning) string {
+	var sb strings.Builder
+	for _, warning := range warnings {
 		wrap(&sb, "warning: ", 2, oneLine(render.Text(warning.Cause)))
 	}
 	return sb.String()

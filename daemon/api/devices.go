@@ -11,7 +11,7 @@ var (
 		Summary: "Create a code that pairs a phone or another browser",
 		Web:     true,
 	})
-	OpDeviceRemove = unary[DeviceRemoveRequest, Device](Operation{
+	OpDeviceRemove = unary[DeviceRemoveRequest, RemovedDevice](Operation{
 		Name: "device/rm", Timeout: quickTimeout,
 		Summary: "Revoke a device and its links",
 		Web:     true,
@@ -65,6 +65,13 @@ type Pairing struct {
 // DeviceRemoveRequest revokes a device for good.
 type DeviceRemoveRequest struct {
 	Name string `json:"name"`
+}
+
+// RemovedDevice is a device that has just been revoked.
+type RemovedDevice struct {
+	Device
+	// Warnings is as in ChangedShare.
+	Warnings []SiteWarning `json:"warnings,omitempty"`
 }
 
 // DevicesRequest asks for all devices.

@@ -20,12 +20,12 @@ var (
 		Summary: "Create a link to one file or directory",
 		Web:     true, Route: ByFolder, OwnerOnly: "make links to it",
 	})
-	OpShareSet = unary[ShareSetRequest, Guest](Operation{
+	OpShareSet = unary[ShareSetRequest, ChangedShare](Operation{
 		Name: "share/set", Timeout: quickTimeout,
 		Summary: "Change the rights, quota or expiry of a guest, login or link, or resume it",
 		Web:     true, Route: ByFolder, OwnerOnly: "change who it is shared with",
 	})
-	OpShareRemove = unary[ShareRemoveRequest, Guest](Operation{
+	OpShareRemove = unary[ShareRemoveRequest, ChangedShare](Operation{
 		Name: "share/rm", Timeout: quickTimeout,
 		Summary: "Revoke a guest's access or invitation, a login or a link",
 		Web:     true, Route: ByFolder, OwnerOnly: "change who it is shared with",
@@ -208,6 +208,13 @@ type ShareSetRequest struct {
 	Resume bool `json:"resume,omitempty"`
 }
 
+// ChangedShare is a share that has just been changed or revoked.
+type ChangedShare struct {
+	Guest
+	// Warnings names each machine that has not heard that access was taken away, and may go on granting it.
+	Warnings []SiteWarning `json:"warnings,omitempty"`
+}
+
 // ShareRemoveRequest revokes a share for good.
 type ShareRemoveRequest struct {
 	Folder string `json:"folder"`
@@ -223,6 +230,8 @@ type ShareRevokeRequest struct {
 type ShareRevokeResult struct {
 	Kind ShareKind `json:"kind"`
 	Name string    `json:"name"`
+	// Warnings is as in ChangedShare.
+	Warnings []SiteWarning `json:"warnings,omitempty"`
 }
 
 // SharesRequest asks for the shares of one folder, or of all folders if Folder is empty.

@@ -25,7 +25,8 @@ type Serving struct {
 	Warnings []SiteWarning `json:"warnings,omitempty"`
 }
 
-// SiteWarning is something that may keep a link or login from working. Message and Hint put Cause into words.
+// SiteWarning is something that may keep a link or login from working, or from ending. Message and Hint put Cause
+// into words.
 type SiteWarning struct {
 	Cause   *reason.Reason `json:"cause"`
 	Message string         `json:"message"`

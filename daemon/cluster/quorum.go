@@ -173,6 +173,30 @@ func (q *Quorum) Unreachable(ctx context.Context) bool {
 	return len(voters) > 0 && !q.Removed()
 }
 
+// IsCurrent reports whether this node reaches a quorum now, and has applied all that its leader has. Knowing a
+// leader is not enough, because a node that wakes from sleep believes in the old one for a moment.
+func (q *Quorum) IsCurrent(ctx context.Context) bool {
+	leader := q.Leader()
+	if leader.IsZero() {
+		return false
+	}
+	if leader == q.opts.Members.Self() {
+		return !q.Unreachable(ctx)
+	}
+	if len(q.Poll(ctx, []id.Node{leader})) == 0 {
+		return false
+	}
+	ctx, cancel := q.CommitContext(ctx)
+	defer cancel()
+	return q.opts.Raft.WaitApplied(ctx, q.AppliedIndex(leader)) == nil
+}
+
+// IsReliedOn reports whether this node is meant to work alone: it is a server, or the only voter.
+func (q *Quorum) IsReliedOn() bool {
+	self := q.opts.Members.Self()
+	return q.opts.Members.IsServer(self) || slices.Equal(q.Voters(), []id.Node{self})
+}
+
 // knownOffline reports whether m is offline, rather than not yet contacted.
 func (q *Quorum) knownOffline(m id.Node) bool {
 	p := q.opts.Peers

@@ -29,7 +29,7 @@ func (n *node) wireHost() {
 	up, down := n.peers.Objects.Limits()
 	n.host = host.New(host.Options{
 		Listener: n.transport.GuestListener(), Machine: n.machine, Local: n.local, Raft: n.raft, Members: n.members, Quorum: n.quorum,
-		Peers: n.peers.Presence, Pauses: n.peers.Pauses, Limits: protocol.Limits{Up: up, Down: down},
+		Contact: n.contact, Peers: n.peers.Presence, Pauses: n.peers.Pauses, Limits: protocol.Limits{Up: up, Down: down},
 		Proposer: n.proposer, Addresses: n.addresses, Changed: n.changes.Notify, Log: n.log,
 		Source: &transfer.Source{Machine: n.machine, Chunks: n.chunks, Peers: puller}, Receiver: n.receiver,
 		Keepers: n.keepers, Superseded: n.remotes.Superseded, StatusChanged: n.changes.Changed,
@@ -42,7 +42,7 @@ func (n *node) newAccess() *access.Shares { return access.New(accessOptions(n)) 
 func accessOptions(n *node) access.Options {
 	return access.Options{
 		Machine: n.machine, Reader: n.reader, Writer: n.writer, Receiver: n.receiver,
-		Now: n.quorum.LeaderTime, CheckMember: n.host.CheckMember, Touch: n.host.Touch,
+		Now: n.quorum.LeaderTime, CheckInformed: n.host.CheckInformed, Touch: n.host.Touch,
 		History: n.history.CommittedOnly(), Rewind: n.rewind, Log: n.log,
 		HasLeader: func() bool { return !n.quorum.Leader().IsZero() },
 		// What these need is wired later, because it needs the gateway.

@@ -111,6 +111,7 @@ type node struct {
 	witnesses  *rejoin.Witnesses
 	uptime     *cluster.UptimeMeter
 	absence    *cluster.Absence
+	contact    *cluster.Contact
 	raft       *raftnode.Node
 	proposer   *propose.Proposer
 	quorum     *cluster.Quorum
@@ -288,6 +289,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.scrubber.Run,
 		n.uptime.Run,
 		n.absence.Run,
+		n.contact.Run,
 		n.collector.Run,
 		n.forecast.Run,
 		n.purger.Run,

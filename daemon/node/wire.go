@@ -246,6 +246,10 @@ func (n *node) wireCluster() error {
 	n.absence = cluster.NewAbsence(cluster.AbsenceOptions{
 		Members: n.members, Quorum: n.quorum, Raft: n.raft, Peers: n.peers.Presence, Local: n.local, Log: n.log,
 	})
+	n.contact = cluster.NewContact(cluster.ContactOptions{
+		Local: n.local, IsCurrent: n.quorum.IsCurrent, IsReliedOn: n.quorum.IsReliedOn, WatchLeader: n.raft.WatchLeader,
+		Log: n.log,
+	})
 	n.standings, err = cluster.NewStandings(cluster.StandingsOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Admission: n.admission, Members: n.members, Quorum: n.quorum, Machine: n.machine,
 		Local: n.local, Peers: n.peers.Presence, Transport: n.transport, Proposer: n.proposer,
@@ -405,7 +409,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
 		Checkpoints: n.checkpoints, Chunks: n.chunks, DiskErrors: disk, Forecast: n.forecast.Warnings, Repair: n.repairer.Notice, Purge: n.purger.Notice,
-		Refusals: n.proposer.Refusals,
+		Refusals: n.proposer.Refusals, Visitors: n.host.Notice,
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Quorum: n.quorum,

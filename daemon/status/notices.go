@@ -47,13 +47,16 @@ type Notices struct {
 	Purge func() *reason.Reason
 	// Refusals is propose.Proposer.Refusals.
 	Refusals func() []propose.Refusal
+	// Visitors says why this node has stopped serving its shares, or returns nil.
+	Visitors func() *reason.Reason
 }
 
-// Storage describes damage to this node's data and how it is being repaired, and folders that were removed.
+// Storage describes damage to this node's data and how it is being repaired, folders that were removed, and
+// shares that it has stopped serving.
 func (n *Notices) Storage() []*reason.Reason {
 	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.refusedSaves(), n.refusedMountSaves(), n.space(), n.Forecast())
 	out = slices.Concat(out, n.historyInTheWay(), n.removedFolders())
-	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.DiskErrors.notice(time.Now())} {
+	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.Visitors(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)
 		}

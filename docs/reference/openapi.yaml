@@ -318,6 +318,92 @@ components:
           type: string
           x-omitempty: true
       type: object
+    ChangedShare:
+      additionalProperties: false
+      properties:
+        accept_by:
+          format: date-time
+          type: string
+          x-omitempty: true
+        accepted:
+          type: boolean
+        allow_hooks:
+          type: boolean
+          x-omitempty: true
+        created:
+          format: date-time
+          type: string
+        created_by:
+          type: string
+        device:
+          type: string
+          x-omitempty: true
+        expires:
+          format: date-time
+          type: string
+          x-omitempty: true
+        folder:
+          type: string
+        gone:
+          type: boolean
+          x-omitempty: true
+        kind:
+          type: string
+        label:
+          type: string
+          x-omitempty: true
+        last_contact:
+          format: date-time
+          type: string
+          x-omitempty: true
+        left:
+          type: boolean
+          x-omitempty: true
+        name:
+          type: string
+        needs_quota:
+          type: boolean
+          x-omitempty: true
+        online:
+          type: boolean
+        path:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+          x-omitempty: true
+        quota:
+          format: int64
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+          x-omitempty: true
+        state:
+          type: string
+        upload_only:
+          type: boolean
+          x-omitempty: true
+        used:
+          format: int64
+          type: integer
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        write:
+          type: boolean
+      type: object
     ChangesWithRollbackResult:
       additionalProperties: false
       properties:
@@ -4033,6 +4119,46 @@ components:
           type: boolean
           x-omitempty: true
       type: object
+    RemovedDevice:
+      additionalProperties: false
+      properties:
+        created:
+          format: date-time
+          type: string
+        created_by:
+          type: string
+        folders:
+          items:
+            $ref: "#/components/schemas/DeviceFolder"
+          type:
+            - array
+            - "null"
+        label:
+          type: string
+          x-omitempty: true
+        last_contact:
+          format: date-time
+          type: string
+          x-omitempty: true
+        links:
+          format: int64
+          type: integer
+        name:
+          type: string
+        pair_by:
+          format: date-time
+          type: string
+          x-omitempty: true
+        state:
+          type: string
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+      type: object
     RemovedFolder:
       additionalProperties: false
       properties:
@@ -5060,6 +5186,13 @@ components:
           type: string
         name:
           type: string
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
       type: object
     ShareSetRequest:
       additionalProperties: false
@@ -5294,6 +5427,10 @@ components:
           format: int64
           type: integer
         read_cache_bytes:
+          format: int64
+          type: integer
+          x-omitempty: true
+        unfinished_uploads_bytes:
           format: int64
           type: integer
           x-omitempty: true
@@ -6361,7 +6498,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/Device"
+                $ref: "#/components/schemas/RemovedDevice"
           description: OK
         default:
           content:
@@ -7692,7 +7829,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/Guest"
+                $ref: "#/components/schemas/ChangedShare"
           description: OK
         default:
           content:
@@ -7715,7 +7852,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/Guest"
+                $ref: "#/components/schemas/ChangedShare"
           description: OK
         default:
           content:

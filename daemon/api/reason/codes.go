@@ -654,6 +654,12 @@ const (
 	WebDAVCertificateExpired Code = "webdav_certificate_expired" // Time
 )
 
+// Machines that may not know of a revocation.
+const (
+	SiteUnaware Code = "site_unaware" // Nodes
+	SiteLapsed  Code = "site_lapsed"
+)
+
 // What may keep a link or a login from working. Nodes is the machine that serves it.
 const (
 	SiteOnlyMachine  Code = "site_only_machine"  // Detail (the URL)

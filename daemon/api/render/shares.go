@@ -34,6 +34,16 @@ var ownerMessages = table{
 		hint: "for the remedy, run `lockstep public status` on that machine",
 	},
 	reason.SiteBehind: {text: "{nodes} has not heard of it yet, so it works only once that machine has caught up"},
+	reason.SiteUnaware: {
+		text: "{nodes} has not heard of this yet, and can still allow the old access whenever it runs",
+		hint: "leave your other machines on, and connect {nodes} to them; if you cannot, keep it switched off",
+	},
+	reason.SiteLapsed: {
+		text: "this machine turns away phones, links, logins and guests, because it has been without your other " +
+			"machines for about a day and may have missed a revocation",
+		hint: "switch on or reconnect your other machines; " +
+			"once they are back, you can let this one work alone with `lockstep node set NAME server=true`",
+	},
 	reason.SiteStillCopying: {
 		text: "{nodes} does not have all of these files yet, and gets them from your other machines",
 		hint: "leave this machine on until `lockstep status` shows that they are copied",

@@ -171,14 +171,14 @@ func onlyLoopback(members []protocol.Contact) bool {
 }
 
 // Set handles api.OpShareSet.
-func (s *Service) Set(ctx context.Context, r api.ShareSetRequest) (api.Guest, error) {
+func (s *Service) Set(ctx context.Context, r api.ShareSetRequest) (api.ChangedShare, error) {
 	const action = "change share"
 	if r.NeverExpires && !r.Expires.IsZero() {
-		return api.Guest{}, reason.Errorf(reason.InvalidRequest, "%s: a share cannot both expire and never expire", action)
+		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest, "%s: a share cannot both expire and never expire", action)
 	}
 	cmd := setCommand(r)
 	if err := s.checkLimits(action, cmd.Quota, cmd.Expires); err != nil {
-		return api.Guest{}, err
+		return api.ChangedShare{}, err
 	}
 	return s.change(ctx, action, r.Folder, r.Name, cmd)
 }
@@ -205,7 +205,7 @@ func setCommand(r api.ShareSetRequest) command.ShareCmd {
 }
 
 // Remove handles api.OpShareRemove.
-func (s *Service) Remove(ctx context.Context, r api.ShareRemoveRequest) (api.Guest, error) {
+func (s *Service) Remove(ctx context.Context, r api.ShareRemoveRequest) (api.ChangedShare, error) {
 	return s.change(ctx, "revoke share", r.Folder, r.Name, command.ShareCmd{Op: command.ShareRevoke})
 }
 
@@ -227,7 +227,8 @@ func (s *Service) Revoke(ctx context.Context, r api.ShareRevokeRequest) (none ap
 	if _, err := s.commit(ctx, action, cmd); err != nil {
 		return none, err
 	}
-	return api.ShareRevokeResult{Kind: kinds[share.Kind], Name: share.Name}, nil
+	warnings := s.awaitRevocation(ctx, share)
+	return api.ShareRevokeResult{Kind: kinds[share.Kind], Name: share.Name, Warnings: warnings}, nil
 }
 
 // List handles api.OpShares, except for the shares that this machine has accepted. It needs no quorum.
@@ -295,27 +296,52 @@ func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Fold
 // change commits cmd for the share of the named folder and guest.
 func (s *Service) change(
 	ctx context.Context, action, folderName, guest string, cmd command.ShareCmd,
-) (api.Guest, error) {
+) (api.ChangedShare, error) {
 	folder, share, exists, err := s.find(ctx, folderName, guest)
 	if err != nil {
-		return api.Guest{}, err
+		return api.ChangedShare{}, err
 	}
 	if !exists {
-		return api.Guest{}, reason.Errorf(reason.NoSuchGuest, "%s: %s is not shared with %q", action, folder.Name, guest)
+		return api.ChangedShare{}, reason.Errorf(reason.NoSuchGuest, "%s: %s is not shared with %q", action, folder.Name, guest)
 	}
 	if cmd.Write && share.Kind == command.ShareLink && !share.UploadOnly {
-		return api.Guest{}, reason.Errorf(reason.InvalidRequest, "%s: a link that shows files cannot change them; make an upload-only link or a login", action)
+		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest, "%s: a link that shows files cannot change them; make an upload-only link or a login", action)
 	}
 	neverChangesFiles := share.Kind == command.ShareLink || share.UploadOnly
 	if cmd.AllowHooks && neverChangesFiles {
-		return api.Guest{}, hooksNeedWriter(action)
+		return api.ChangedShare{}, hooksNeedWriter(action)
 	}
 	cmd.ID = share.ID
-	share, err = s.commit(ctx, action, cmd)
+	changed, err := s.commit(ctx, action, cmd)
 	if err != nil {
-		return api.Guest{}, err
+		return api.ChangedShare{}, err
 	}
-	return s.describe(folder.Name, share), nil
+	out := api.ChangedShare{Guest: s.describe(folder.Name, changed)}
+	if cmd.Op == command.ShareRevoke || isLowered(share, changed) {
+		out.Warnings = s.awaitRevocation(ctx, changed)
+	}
+	return out, nil
+}
+
+// isLowered reports whether a change of terms has taken anything away from a share.
+func isLowered(before, after meta.Share) bool {
+	switch {
+	case before.Write && !after.Write, before.AllowHooks && !after.AllowHooks:
+		return true
+	case after.Quota != 0 && before.Quota == 0, after.Quota != 0 && after.Quota < before.Quota:
+		return true
+	case after.Expires.IsZero():
+		return false
+	}
+	return before.Expires.IsZero() || after.Expires.Before(before.Expires)
+}
+
+// awaitRevocation warns of the machines that still grant what a share has just lost.
+func (s *Service) awaitRevocation(ctx context.Context, share meta.Share) []api.SiteWarning {
+	if share.Guest.IsZero() { // An unused invitation or code cannot be redeemed without a quorum.
+		return nil
+	}
+	return s.opts.Sites.AwaitRevocation(ctx, share.Kind)
 }
 
 // commit commits cmd and returns its share.

@@ -163,20 +163,20 @@ func (s *Service) DeviceLink(ctx context.Context, maker meta.Share, r api.ShareL
 }
 
 // RemoveDevice handles api.OpDeviceRemove.
-func (s *Service) RemoveDevice(ctx context.Context, r api.DeviceRemoveRequest) (api.Device, error) {
+func (s *Service) RemoveDevice(ctx context.Context, r api.DeviceRemoveRequest) (api.RemovedDevice, error) {
 	const action = "remove device"
 	found, exists, err := s.findDevice(ctx, r.Name)
 	if err != nil {
-		return api.Device{}, err
+		return api.RemovedDevice{}, err
 	}
 	if !exists {
-		return api.Device{}, reason.Errorf(reason.NoSuchDevice, "%s: no device is called %q", action, r.Name)
+		return api.RemovedDevice{}, reason.Errorf(reason.NoSuchDevice, "%s: no device is called %q", action, r.Name)
 	}
 	if _, err := s.commit(ctx, action, command.ShareCmd{Op: command.DeviceRevoke, ID: found.id}); err != nil {
-		return api.Device{}, err
+		return api.RemovedDevice{}, err
 	}
 	found.State = api.GuestRevoked
-	return found.Device, nil
+	return api.RemovedDevice{Device: found.Device, Warnings: s.awaitRevocation(ctx, found.share)}, nil
 }
 
 // Devices handles api.OpDevices. It needs no quorum.
@@ -193,6 +193,8 @@ func (s *Service) Devices(context.Context, api.DevicesRequest) (api.Devices, err
 type device struct {
 	api.Device
 	id command.ShareID
+	// share is one of the device's shares.
+	share meta.Share
 }
 
 // findDevice catches up first, because another machine may just have added or paired the device.
@@ -238,7 +240,7 @@ func (s *Service) devices() ([]device, error) {
 				d.LastContact = last
 			}
 		}
-		out = append(out, device{Device: d, id: deviceID})
+		out = append(out, device{Device: d, id: deviceID, share: own[0].Share})
 	}
 	return out, err
 }

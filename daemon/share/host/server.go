@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
@@ -39,6 +41,7 @@ type Options struct {
 	Raft      *raftnode.Node
 	Members   *cluster.Members
 	Quorum    *cluster.Quorum
+	Contact   *cluster.Contact
 	Peers     *peers.Presence
 	Pauses    *peers.Pauses
 	Limits    protocol.Limits
@@ -124,10 +127,14 @@ func (s *Server) IsGuest(key id.Node) bool {
 	return err == nil
 }
 
-var errRemoved = errors.New("this machine is not a member of the cluster")
+var (
+	errRemoved = errors.New("this machine is not a member of the cluster")
+	errLapsed  = errors.New("this machine has not heard from the others for too long")
+)
 
-// CheckMember fails if this machine has been removed, because it would never learn of a revocation.
-func (s *Server) CheckMember(v *meta.View) error {
+// CheckInformed fails if this machine cannot be expected to know of a revocation: it has been removed, or has been
+// cut off for too long.
+func (s *Server) CheckInformed(v *meta.View) error {
 	_, isMember, err := v.Members().Get(s.opts.Members.Self())
 	if err != nil {
 		return err
@@ -135,12 +142,28 @@ func (s *Server) CheckMember(v *meta.View) error {
 	if !isMember || s.opts.Quorum.Removed() {
 		return errRemoved
 	}
+	if s.opts.Contact.HasLapsed() {
+		return errLapsed
+	}
 	return nil
+}
+
+// Notice says that this machine turns visitors away because it has been cut off for too long, or returns nil.
+func (s *Server) Notice() *reason.Reason {
+	if !s.opts.Contact.HasLapsed() {
+		return nil
+	}
+	shares, _ := cluster.Shares(s.opts.Machine) // Failures of the store are reported elsewhere.
+	isActive := func(share cluster.Share) bool { return share.State(s.now()) == meta.ShareActive }
+	if !slices.ContainsFunc(shares, isActive) {
+		return nil
+	}
+	return reason.New(reason.SiteLapsed)
 }
 
 // checkServing fails if this machine serves no guests at all.
 func (s *Server) checkServing(v *meta.View) error {
-	if err := s.CheckMember(v); err != nil {
+	if err := s.CheckInformed(v); err != nil {
 		return err
 	}
 	if s.opts.Superseded() != "" {

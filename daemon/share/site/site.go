@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -89,9 +90,11 @@ func (s Site) Describe() api.Serving {
 type Finder struct {
 	Self     id.Node
 	Machine  *meta.Machine
+	Members  *cluster.Members
 	Quorum   *cluster.Quorum
 	Presence *peers.Presence
 	Requests *peers.Requests
+	Level    func() level.Level
 	// OwnURL returns the origin at which this machine serves, or "".
 	OwnURL func() string
 	// OwnCutOff is public.Service.CutOff.

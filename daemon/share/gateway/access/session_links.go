@@ -81,10 +81,10 @@ func (o linkOperations) list(ctx context.Context, r api.SharesRequest) (api.Shar
 	return own, nil
 }
 
-func (o linkOperations) remove(ctx context.Context, r api.ShareRemoveRequest) (api.Guest, error) {
+func (o linkOperations) remove(ctx context.Context, r api.ShareRemoveRequest) (api.ChangedShare, error) {
 	a, err := o.session.Access(r.Folder)
 	if err != nil {
-		return api.Guest{}, err
+		return api.ChangedShare{}, err
 	}
 	var all []meta.Share
 	err = a.look(func(s *sight) (err error) {
@@ -92,16 +92,18 @@ func (o linkOperations) remove(ctx context.Context, r api.ShareRemoveRequest) (a
 		return err
 	})
 	if err != nil {
-		return api.Guest{}, err
+		return api.ChangedShare{}, err
 	}
 	i := slices.IndexFunc(all, func(link meta.Share) bool {
 		return link.Maker == a.share.ID && link.Name == r.Name && !link.Revoked
 	})
 	if i < 0 {
-		return api.Guest{}, errNoLink
+		return api.ChangedShare{}, errNoLink
 	}
-	if _, err := o.admin().Revoke(ctx, api.ShareRevokeRequest{ID: hex.EncodeToString(all[i].ID[:])}); err != nil {
-		return api.Guest{}, err
+	revoked, err := o.admin().Revoke(ctx, api.ShareRevokeRequest{ID: hex.EncodeToString(all[i].ID[:])})
+	if err != nil {
+		return api.ChangedShare{}, err
 	}
-	return api.Guest{Folder: a.folder, Name: r.Name, Kind: api.ShareKindLink, State: api.GuestRevoked}, nil
+	link := api.Guest{Folder: a.folder, Name: r.Name, Kind: api.ShareKindLink, State: api.GuestRevoked}
+	return api.ChangedShare{Guest: link, Warnings: revoked.Warnings}, nil
 }

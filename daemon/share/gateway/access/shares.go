@@ -34,6 +34,8 @@ const (
 	maxChanges = 8
 	// contactInterval is the precision of a share's last contact.
 	contactInterval = time.Minute
+	// guardInterval is how soon a transfer notices that this machine has stopped serving, which changes no state.
+	guardInterval = time.Minute
 	// linkInterval is how often a device can make a link, after meta.MaxDeviceLinks at once. The records of revoked
 	// links stay for ever, so the limit on active ones is not enough.
 	linkInterval = 10 * time.Minute
@@ -60,8 +62,8 @@ type Options struct {
 	Uploads  *resumable.Store
 	// Now estimates the leader's clock.
 	Now func() time.Time
-	// CheckMember fails if this machine has been removed, because it would never learn of a revocation.
-	CheckMember func(*meta.View) error
+	// CheckInformed fails if this machine cannot be expected to know of a revocation.
+	CheckInformed func(*meta.View) error
 	// Touch records that a share is in use.
 	Touch func(command.ShareID)
 	// History must have neither queued saves nor checkpoints.
@@ -166,7 +168,7 @@ func (s *Shares) active(v *meta.View, i command.ShareID) (meta.Share, error) {
 	if !ok || share.State(now) != meta.ShareActive {
 		return share, ErrEnded
 	}
-	if s.opts.CheckMember(v) != nil {
+	if s.opts.CheckInformed(v) != nil {
 		return share, ErrUnavailable
 	}
 	return share, nil
@@ -202,11 +204,13 @@ func (m *memory) dueForTouch(now time.Time) bool {
 	return true
 }
 
-// guard checks a share during a transfer. It reads the record only when the state has changed.
+// guard checks a share during a transfer. It reads the record only when the state has changed, or after
+// guardInterval.
 type guard struct {
 	shares *Shares
 	share  meta.Share
 	index  uint64 // the applied index before share was read, or 0
+	read   time.Time
 }
 
 func (a *Access) newGuard() *guard { return &guard{shares: a.shares, share: a.share} }
@@ -214,7 +218,9 @@ func (a *Access) newGuard() *guard { return &guard{shares: a.shares, share: a.sh
 func (g *guard) check() error {
 	machine := g.shares.opts.Machine
 	index := machine.AppliedIndex()
-	if index == g.index && g.share.State(g.shares.opts.Now()) == meta.ShareActive {
+	now := g.shares.opts.Now()
+	isFresh := index == g.index && now.Sub(g.read) < guardInterval
+	if isFresh && g.share.State(now) == meta.ShareActive {
 		return nil
 	}
 	v := machine.View()
@@ -225,5 +231,6 @@ func (g *guard) check() error {
 	}
 	g.share = share
 	g.index = index
+	g.read = now
 	return nil
 }

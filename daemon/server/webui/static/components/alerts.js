@@ -3,9 +3,10 @@ import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
-import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { Button, Dialog, openDialog } from "./actions.js";
 import { Notice, Sentence } from "./basic.js";
 import { RollbackDialog } from "./restore.js";
+import { reportRevoked } from "./revoked.js";
 
 /** @typedef {import("../lib/status.js").Status} Status */
 
@@ -44,8 +45,8 @@ const revokeButton = (share) =>
 /** @param {Api.AlertShare} share */
 function RevokeDialog({ id, name }) {
   async function revoke() {
-    const { kind } = await call("share/revoke", { id });
-    notify(`Revoked the ${kind} ${name}`);
+    const result = await call("share/revoke", { id });
+    return reportRevoked(`Revoked the ${result.kind} ${name}`, result);
   }
   return html`<${Dialog} title="Revoke ${name}?" submit="Revoke" danger action=${revoke}>
     <p>Its access ends for good. Files that were added with it stay.</p>

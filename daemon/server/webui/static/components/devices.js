@@ -10,6 +10,7 @@ import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice } from "./basic.j
 import { Command } from "./command.js";
 import { QRCode } from "./links.js";
 import { PublicDialog, Serving } from "./public.js";
+import { reportRevoked } from "./revoked.js";
 import { readOrWrite, ShareName } from "./terms.js";
 import { FinishDialog } from "./upgrade.js";
 
@@ -78,9 +79,9 @@ function DeviceRow({ device, changed }) {
 /** @param {DeviceProps} props */
 function RevokeDialog({ device: { name, links }, changed }) {
   async function revoke() {
-    await call("device/rm", { name });
-    notify(`Revoked the device ${name}`);
+    const result = await call("device/rm", { name });
     changed();
+    return reportRevoked(`Revoked the device ${name}`, result);
   }
   return html`<${Dialog} title="Revoke the device ${name}?" submit="Revoke" danger action=${revoke}>
     <p>It is signed out for good. Files that were added with it stay.</p>

@@ -1,6 +1,7 @@
 // The links that a device has made.
-import { Dialog, notify, openDialog } from "../components/actions.js";
+import { Dialog, openDialog } from "../components/actions.js";
 import { Card, Empty, Icon, Loaded } from "../components/basic.js";
+import { reportRevoked } from "../components/revoked.js";
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
@@ -26,9 +27,9 @@ function LinkRow({ link, changed }) {
   const place = display(pathOf(typeof path === "string" ? { path } : { path_b64: path.b64 }));
   const facts = [place || folder, upload_only && "upload only", expires && `until ${dateTime(expires)}`];
   async function revoke() {
-    await call("share/rm", { folder, name });
-    notify(`Revoked the link ${label}`);
+    const result = await call("share/rm", { folder, name });
     changed();
+    return reportRevoked(`Revoked the link ${label}`, result);
   }
   const Confirmation = () =>
     html`<${Dialog} title="Revoke the link ${label}?" submit="Revoke" danger action=${revoke} />`;

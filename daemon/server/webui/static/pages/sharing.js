@@ -4,6 +4,7 @@ import { Badge, Card, Empty, Field, Icon, Loaded, Notice, Sentence } from "../co
 import { Command } from "../components/command.js";
 import { LinkDialog, LoginDialog } from "../components/links.js";
 import { PublicDialog, Serving } from "../components/public.js";
+import { reportRevoked } from "../components/revoked.js";
 import { readOrWrite, requestOf, ShareName, TermsFields, termsOf, usage } from "../components/terms.js";
 import { call } from "../lib/api.js";
 import { dateTime, revisionName } from "../lib/format.js";
@@ -242,7 +243,7 @@ function ChangeDialog({ folder, guest, changed }) {
   async function save() {
     // The fields round their values, so send only those that were edited.
     const { write, allow_hooks, quota, expires } = requestOf(terms);
-    await call("share/set", {
+    const result = await call("share/set", {
       folder,
       name: guest.name,
       ...(edited("access") && { write }),
@@ -250,8 +251,8 @@ function ChangeDialog({ folder, guest, changed }) {
       ...(edited("quota") && { quota }),
       ...(edited("expires") && { expires, never_expires: !expires }),
     });
-    notify(`Changed the share with ${guest.name}`);
     changed();
+    return reportRevoked(`Changed the share with ${guest.name}`, result);
   }
   return html`<${Dialog}
     title="Share with ${guest.name}"
@@ -271,9 +272,10 @@ function ChangeDialog({ folder, guest, changed }) {
 function RevokeDialog({ folder, guest: { name, kind, accepted }, changed }) {
   const isGuest = kind === "guest";
   async function revoke() {
-    await call("share/rm", { folder, name });
-    notify(isGuest ? `Stopped sharing ${titleOf(folder)} with ${name}` : `Revoked the ${kind} ${name}`);
+    const result = await call("share/rm", { folder, name });
     changed();
+    const text = isGuest ? `Stopped sharing ${titleOf(folder)} with ${name}` : `Revoked the ${kind} ${name}`;
+    return reportRevoked(text, result);
   }
   if (!isGuest)
     return html`<${Dialog} title="Revoke the ${kind} ${name}?" submit="Revoke" danger action=${revoke}>
