@@ -74,6 +74,30 @@ func TestDeviceOfAnotherMachine(t *testing.T) {
 	desktop.expectWords(0, "device ls", "you have no devices")
 }
 
+func TestBrowserNamesMachineThatMissesARevocation(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	const site = "https://files.example"
+	desktop := linkOwner{t, u.ctx, u.desktop}
+	origin := linkOwner{t, u.ctx, u.laptop}.serveBehindProxy(site)
+	desktop.awaitSite(site, true)
+	added := lockstep(t, u.ctx, u.desktop, 0, "device", "add", "phone", "--read", folderName, "--json")
+	if !redeemCode(t, origin, decode[api.Pairing](t, added.Stdout).Code) {
+		t.Fatal("the code does not work")
+	}
+	desktop.expectWords(0, "share link --name receipts "+folderName+":")
+	must(t, u.laptop.Stop(u.ctx))
+
+	const warning = "has not heard of this yet"
+	desktop.expectWords(0, "share set "+folderName+" receipts --expires 1h", warning)
+	desktop.expectWords(0, "share rm "+folderName+" receipts", warning)
+	u.click("Machines", "Revoke phone", "Revoke")
+	u.see(warning)
+	u.audit("device-unaware")
+	u.click("Close")
+	u.seeNo(warning)
+}
+
 func TestBrowserAdministersDevices(t *testing.T) {
 	u := newUITest(t)
 	u.share()
