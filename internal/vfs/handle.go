@@ -1,21 +1,47 @@
 package vfs
 
 import (
+	"errors"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// birthTimer is implemented by handles that can report a file's creation time.
+// birthTimer is implemented by handles and inodes that can report a file's creation time.
 type birthTimer interface{ birthTime() int64 }
 
-// BirthTime returns when the inode of the regular file p was created, in Unix nanoseconds, or 0 if
+// BirthTime returns when the inode of the regular file or directory p was created, in Unix nanoseconds, or 0 if
 // that is unknown. It is comparable with the ctime and is unaffected by renames and writes.
 func BirthTime(f FS, p id.Path) int64 {
+	if CapabilitiesOf(f).NoCTime {
+		return 0
+	}
 	h, err := f.Open(p)
+	if errors.Is(err, ErrNotSupported) {
+		return directoryBirthTime(f, p)
+	}
 	if err != nil {
 		return 0
 	}
 	defer h.Close()
-	if b, ok := unadapted(h).(birthTimer); ok && !CapabilitiesOf(f).NoCTime {
+	if b, ok := unadapted(h).(birthTimer); ok {
+		return b.birthTime()
+	}
+	return 0
+}
+
+func directoryBirthTime(f FS, p id.Path) int64 {
+	n, err := f.OpenInode(p)
+	if err != nil {
+		return 0
+	}
+	defer n.Close()
+	if st, err := n.Stat(); err != nil || st.Kind != Dir {
+		return 0
+	}
+	if adapted, ok := n.(adaptedInode); ok {
+		n = adapted.Inode
+	}
+	if b, ok := n.(birthTimer); ok {
 		return b.birthTime()
 	}
 	return 0
@@ -51,7 +77,7 @@ func Clone(to, from Handle) error {
 func IsSameInode(f FS, p id.Path, was Stat) (same, known bool) {
 	st, err := f.Lstat(p)
 	born := BirthTime(f, p)
-	if err != nil || born == 0 || was.CTime == 0 {
+	if err != nil || born == 0 || was.CTime == 0 || st.Kind != File {
 		return false, false
 	}
 	return st.Ino == was.Ino && born <= was.CTime, true // The times are equal within one clock tick.

@@ -230,9 +230,18 @@ func fcntl(fd, cmd, arg int) error {
 }
 
 // birthTime implements birthTimer.
-func (h *realHandle) birthTime() int64 {
+func (h *realHandle) birthTime() (born int64) {
+	_ = h.withFD("statx", func(fd int) error { // After an error, the time is unknown.
+		born = pathInode(fd).birthTime()
+		return nil
+	})
+	return born
+}
+
+// birthTime implements birthTimer.
+func (n pathInode) birthTime() int64 {
 	var st unix.Statx_t
-	err := h.withFD("statx", func(fd int) error { return unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st) })
+	err := unix.Statx(int(n), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st)
 	if err != nil || st.Mask&unix.STATX_BTIME == 0 || st.Btime.Sec <= 0 { // Disk image tools leave it zero.
 		return 0
 	}
