@@ -75,7 +75,10 @@ func (w revisionWriter) commitCmd(e logEntry, cmd command.CommitCmd) (result com
 		err = c.applyChanges(cmd)
 		result.records = c.records
 		result.conflicts = c.conflicts.reported
-		return err
+		if err != nil {
+			return err
+		}
+		return c.suspendDoubted(cmd.Changes)
 	})
 	if err != nil || result.Kind == Refused {
 		return result, err

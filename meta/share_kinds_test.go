@@ -180,3 +180,33 @@ func TestGoldenLinks(t *testing.T) {
 	}
 	golden.Lines(t, "links.txt", lines)
 }
+
+func TestDoubtfulChangesSuspendShares(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for _, p := range []id.Path{"replaced", "merged", "other"} {
+		w.commit(nodeA, put(p, command.Base{}, dir()), put(p+"/f", command.Base{}, file("one")))
+	}
+	linkTo := func(name string, p id.Path, r id.Revision) Share {
+		return w.addWithSecret(name, command.ShareCmd{Kind: command.ShareLink, Root: w.current(p).ID, Revision: r})
+	}
+	suspended := []Share{linkTo("l1", "replaced", 0), linkTo("l2", "replaced/f", 0), linkTo("l3", "merged", 0)}
+	spared := []Share{linkTo("l4", "other", 0), linkTo("l5", "other/f", 0), linkTo("l6", "replaced", 1)}
+
+	old := w.current("replaced")
+	unchanged := entry.Change{ID: old.ID, Version: entry.VersionID{1}, Old: dir().At(entry.Location{Name: "replaced"}), Doubtful: true}
+	unchanged.New = unchanged.Old
+	created := entry.Change{ID: entry.ID{2}, Version: entry.VersionID{2}, New: dir().At(entry.Location{Name: "merged"}), Doubtful: true}
+	w.must(w.do(nodeB, command.CommitCmd{
+		Folder: suspended[0].Folder, Origin: command.OriginEdit, Changes: []entry.Change{unchanged, created},
+	}))
+	for _, s := range suspended {
+		w.equal(s.Name, w.share(s.ID).State(w.now), ShareSuspended)
+		w.equal("replaced", w.share(s.ID).Replaced, true)
+		w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Resume: true}))
+		w.equal("replaced after resuming", w.share(s.ID).Replaced, false)
+	}
+	for _, s := range spared {
+		w.equal(s.Name, w.share(s.ID).State(w.now), ShareActive)
+	}
+}

@@ -50,8 +50,10 @@ type Share struct {
 	CreatedBy, ChangedBy id.Node
 	// Revoked is final. Removing a folder revokes its shares. Suspended lasts until ShareCmd.Resume.
 	Revoked, Suspended bool
-	// SuspendedFor is the name of the member whose removal suspended the share, or empty if a recovery did.
+	// SuspendedFor is the name of the member whose removal suspended the share, or else empty.
 	SuspendedFor string
+	// Replaced is true if the share is suspended because something else may have taken the place of Root.
+	Replaced bool
 	// Salt is the part of Recognition that is replaced after a member has left. StaleSalt is true until then.
 	// A share that 0.3.0 accepted has no salt at first.
 	Salt      id.Digest
@@ -140,6 +142,7 @@ type rowShare struct {
 	Label        string `codec:"l,omitempty"`
 	Device       []byte `codec:"a,omitempty"`
 	Maker        []byte `codec:"m,omitempty"`
+	Replaced     bool   `codec:"z,omitempty"`
 }
 
 // rowUsage is apart from rowShare so that a guest's save does not wake the watchers of records.
@@ -156,7 +159,7 @@ func (w shareWriter) putShare(s Share) {
 		ChangedBy: wire.PutFixed(s.ChangedBy), Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
 		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: wire.PutFixed(s.Root), Revision: uint64(s.Revision),
 		AllowHooks: s.AllowHooks, Salt: wire.PutFixed(s.Salt), StaleSalt: s.StaleSalt,
-		Label: s.Label, Device: wire.PutFixed(s.Device), Maker: wire.PutFixed(s.Maker),
+		Label: s.Label, Device: wire.PutFixed(s.Device), Maker: wire.PutFixed(s.Maker), Replaced: s.Replaced,
 	}))
 }
 
@@ -170,6 +173,7 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 		Expires: wire.FromNanos(w.Expires), Created: wire.FromNanos(w.Created), Revoked: w.Revoked,
 		Suspended: w.Suspended, SuspendedFor: w.SuspendedFor, Kind: command.ShareKind(w.Kind), UploadOnly: w.UploadOnly,
 		Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks, StaleSalt: w.StaleSalt, Label: w.Label,
+		Replaced: w.Replaced,
 	}
 	var errs [9]error
 	s.Folder, errs[0] = wire.GetFixed[id.Folder](w.Folder)

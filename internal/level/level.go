@@ -23,7 +23,7 @@ const (
 	// Raft log, and more saves of mounts under way at once.
 	Desktop Level = 22
 	// Witness lets an only voter that went back in time take its history from another machine or from a backup,
-	// and remain the only voter.
+	// and remain the only voter. It also adds changes that suspend the shares of a replaced directory.
 	Witness Level = 23
 
 	// Latest is the highest level that has been defined.

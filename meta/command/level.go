@@ -1,6 +1,8 @@
 package command
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -24,6 +26,7 @@ var additions = []addition{
 	{level.Devices, labelsShare},
 	{level.Desktop, namesDirectory},
 	{level.Witness, checksPaths},
+	{level.Witness, doubtsIdentity},
 }
 
 func setsServer(c Command) bool {
@@ -99,6 +102,17 @@ func namesDirectory(c Command) bool {
 func checksPaths(c Command) bool {
 	save, ok := c.(GuestCommitCmd)
 	return ok && save.CheckPaths
+}
+
+func doubtsIdentity(c Command) bool {
+	var changes []entry.Change
+	switch c := c.(type) {
+	case CommitCmd:
+		changes = c.Changes
+	case GuestCommitCmd:
+		changes = c.Changes
+	}
+	return slices.ContainsFunc(changes, func(x entry.Change) bool { return x.Doubtful })
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

@@ -177,9 +177,9 @@ type GuestCommitCmd struct {
 	Share ShareID
 	Guest id.Node
 	Save  [16]byte
-	// Changes is as in a CommitCmd. Modes, owners, extended attributes, Saved, HideCopy and the manifests
-	// of old and of unchanged content are ignored. An entry keeps its attributes, but a file that gets
-	// other content stops being executable.
+	// Changes is as in a CommitCmd. Modes, owners, extended attributes, Saved, HideCopy, Doubtful and the
+	// manifests of old and of unchanged content are ignored. An entry keeps its attributes, but a file that
+	// gets other content stops being executable.
 	Changes []entry.Change
 	// Charge is added to Share.Used. It is in bytes, and includes GuestChangeOverhead for each change. It is
 	// raised if the folder's files grow by more, as they do through a conflict copy.

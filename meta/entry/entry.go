@@ -204,6 +204,9 @@ type Change struct {
 	// HideCopy keeps New only in history if it loses a conflict, which then needs no resolution. It
 	// has no effect on a directory or on a move to a name that is taken.
 	HideCopy bool
+	// Doubtful means that the author cannot tell whether New is the directory or file that others know under this
+	// ID or, if it is new, under this name. That suspends the logins and links for it. Old and New may be equal.
+	Doubtful bool
 }
 
 // Moves reports whether c gives an existing entry a new location.

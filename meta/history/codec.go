@@ -98,8 +98,11 @@ func readUint32(r *fields.Reader) uint32 {
 	return uint32(n)
 }
 
-// hidesCopy is set in the kind byte of the new value of a change that has HideCopy.
-const hidesCopy = 0x80
+// Flags in the kind byte of the new value of a change.
+const (
+	hidesCopy  = 0x80
+	isDoubtful = 0x40
+)
 
 // AppendChange appends the encoding of c to b.
 func AppendChange(b []byte, c *entry.Change) []byte {
@@ -107,9 +110,12 @@ func AppendChange(b []byte, c *entry.Change) []byte {
 	b = appendEntry(fields.AppendTime(b, c.Saved), &c.Old)
 	kind := len(b)
 	b = appendEntry(b, &c.New)
-	b[kind] = min(b[kind], hidesCopy-1) // An invalid kind stays invalid, and is not read as the flag.
+	b[kind] = min(b[kind], isDoubtful-1) // An invalid kind stays invalid, and is not read as a flag.
 	if c.HideCopy {
 		b[kind] |= hidesCopy
+	}
+	if c.Doubtful {
+		b[kind] |= isDoubtful
 	}
 	return b
 }
@@ -123,8 +129,9 @@ func ReadChange(r *fields.Reader) (c entry.Change) {
 	c.Saved = r.Time()
 	c.Old = readEntry(r)
 	kind := r.Byte()
-	c.New = readEntryOf(r, kind&^hidesCopy)
+	c.New = readEntryOf(r, kind&^(hidesCopy|isDoubtful))
 	c.HideCopy = kind&hidesCopy != 0
+	c.Doubtful = kind&isDoubtful != 0
 	return c
 }
 
