@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/vacate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -24,6 +25,8 @@ type scope struct {
 	only       *ignore.Only
 	readOnly   bool
 	guest      *guestgate.Policy
+	// level returns the level at which the node works.
+	level func() level.Level
 
 	// selection is only without what the local ignore rules match, once loadLocalRules has read them.
 	selection atomic.Pointer[ignore.Only]
@@ -32,7 +35,7 @@ type scope struct {
 }
 
 func newScope(ws *workspace.Workspace, watch *watcher.Watcher, o Options) *scope {
-	s := &scope{ws: ws, watch: watch, configured: o.Mode, only: o.Only, readOnly: o.ReadOnly, guest: o.Guest}
+	s := &scope{ws: ws, watch: watch, configured: o.Mode, only: o.Only, readOnly: o.ReadOnly, guest: o.Guest, level: o.Lane.Level}
 	s.selection.Store(o.Only)
 	return s
 }
@@ -40,6 +43,9 @@ func newScope(ws *workspace.Workspace, watch *watcher.Watcher, o Options) *scope
 // policy returns the planner's policy. Call loadLocalRules first.
 func (s *scope) policy() reconcile.Policy {
 	p := reconcile.Policy{ReceiveOnly: s.configured == ModeReceive, Guest: s.guest != nil, Private: s.isPrivate}
+	if s.guest == nil { // A guest cannot suspend the owner's shares.
+		p.Doubts = func() bool { return s.level() >= level.Witness }
+	}
 	if s.configured == ModeSend { // It must not send what others ignore.
 		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name }
 	}

@@ -339,3 +339,5 @@ func (n *node) checkStored(text string) {
 		n.t.Fatalf("content %q: %v", text, err)
 	}
 }
+
+func (n *node) List(id.Path) (map[string]vfs.Stat, bool) { return nil, false }

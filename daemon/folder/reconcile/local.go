@@ -17,6 +17,8 @@ type Local interface {
 	Content(id.Path) (entry.Content, Storage, bool)
 	// Born returns when a path's inode was created, in Unix nanoseconds, or 0 if that is unknown.
 	Born(id.Path) int64
+	// List returns the stats of a directory's entries by name, and false if it cannot. Its answer may change.
+	List(id.Path) (map[string]vfs.Stat, bool)
 	// Ignored reports whether ignore rules would exclude a path if it were new.
 	Ignored(id.Path) bool
 }
@@ -120,6 +122,8 @@ type site struct {
 	silent bool
 	// wait, if set, keeps new from being recorded.
 	wait Reason
+	// doubtful is true if a Doubtful change is proposed, even if the site is silent.
+	doubtful bool
 	// removal is set if the occupant was not found anywhere.
 	removal *removal
 }
@@ -176,6 +180,7 @@ func (p *localPlanner) examine(path id.Path) *site {
 	p.read(at, location, st)
 	p.observe(at, st)
 	p.applyPolicy(at)
+	p.doubt(at, st)
 	return at
 }
 
@@ -532,6 +537,9 @@ func (p *localPlanner) emit(at *site) {
 	}
 	if at.wait == 0 && at.new != at.old {
 		p.add(Update{at.path, at.old, at.new}, at.silent)
+		if at.doubtful {
+			p.addDoubt(at)
+		}
 	}
 	if at.removal == nil || len(at.removal.records) == 0 {
 		return

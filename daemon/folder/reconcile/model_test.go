@@ -126,6 +126,16 @@ func (l localTree) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	return entry.Content{Size: int64(l.files[p].content)}, reconcile.Storage{}, !l.unread[p]
 }
 
+func (l localTree) List(dir id.Path) (map[string]vfs.Stat, bool) {
+	stats := map[string]vfs.Stat{}
+	for p, f := range l.files {
+		if p.Dir() == dir {
+			stats[p.Base()] = f.Stat
+		}
+	}
+	return stats, true
+}
+
 func (l localTree) Born(p id.Path) int64 {
 	if l.noBirthTimes {
 		return 0

@@ -157,6 +157,11 @@ func (s *Setter) set(f vfs.FS, u reconcile.Update) vfs.Stat {
 	if err != nil || st.Kind != vfs.Dir || st.Ino != recorded.Ino {
 		return recorded
 	}
+	if recorded.CTime != 0 && vfs.BirthTime(f, u.Path) > recorded.CTime {
+		// A new directory has reused the inode number. With a newer ctime, the planner could not tell.
+		s.recheck(u.Path)
+		return recorded
+	}
 	if st.MTime != want && !want.IsZero() { // History from the previous format has no times.
 		if s.due[u.Old.ID] != itselfChanged && recorded.TimeWasSet(st) && !st.TimesAreClose() {
 			s.recheck(u.Path)

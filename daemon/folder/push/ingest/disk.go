@@ -153,6 +153,21 @@ func (d *disk) failure(p id.Path, wait reconcile.Reason) error {
 // Born implements reconcile.Local.
 func (d *disk) Born(p id.Path) int64 { return vfs.BirthTime(d.fs, p) }
 
+// List implements reconcile.Local. It remembers nothing, because a plan may list a large tree.
+func (d *disk) List(dir id.Path) (map[string]vfs.Stat, bool) {
+	names, err := d.fs.ReadDir(dir)
+	if err != nil {
+		return nil, false
+	}
+	stats := make(map[string]vfs.Stat, len(names))
+	for _, name := range names {
+		if stats[name], err = workspace.Lstat(d.dirs, dir.Join(name)); err != nil {
+			return nil, false
+		}
+	}
+	return stats, true
+}
+
 // Ignored implements reconcile.Local.
 func (d *disk) Ignored(p id.Path) bool { return d.in.watch.Ignores(d.fs, p, d.Stat(p)) }
 

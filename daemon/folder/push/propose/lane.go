@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/retry"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -470,3 +471,6 @@ func (l *Lane) isOwnersCommit(body command.Body) bool {
 	cmd, _ := body.Command() // What cannot be decoded is not a commit.
 	return len(command.Edits(cmd)) > 0
 }
+
+// Level is Proposer.Level.
+func (l *Lane) Level() level.Level { return l.proposer.Level() }
