@@ -96,7 +96,17 @@ func (s *Service) rollback(
 	// local edit, which only a machine that sends its edits can make.
 	diverted := target.Path != p
 	copiesLocally := diverted && engine != nil && engine.Editor().SendsEdits() && !r.DryRun
+	suspendShares := func(byPath bool) error {
+		entries, err := rollbackStandIns(folderView, p, target.Revision, head.Revision, changes, byPath)
+		if err != nil {
+			return err
+		}
+		return s.suspendSharesOf(ctx, v, f, entries, offline)
+	}
 	if offline || copiesLocally {
+		if err := suspendShares(true); err != nil {
+			return res, err
+		}
 		err := s.rollBackLocally(ctx, engine, f, changes, &res)
 		return res, err
 	}
@@ -109,6 +119,9 @@ func (s *Service) rollback(
 	}
 	if r.DryRun {
 		err := previewRollback(ctx, changes, &res, emit)
+		return res, err
+	}
+	if err := suspendShares(s.delegate != nil); err != nil {
 		return res, err
 	}
 	if s.delegate != nil {

@@ -41,9 +41,10 @@ func (s *Service) OnBehalfOf(share meta.Share, commit CommitFunc) *Service {
 		}
 		return f, nil, p, nil
 	}
-	// It has no authors, so nothing can be committed in the name of this machine.
+	// Its authors only suspend shares. See authorOf.
 	return &Service{
 		views: s.views, resolver: s.resolver, resolveTarget: resolve, quorum: s.quorum, checker: s.checker,
+		authors:        s.authors,
 		hasCheckpoints: func() bool { return false },
 		delegate:       &delegate{share: share, commit: commit},
 	}

@@ -110,7 +110,17 @@ func (s *Service) Undelete(
 	if err := plan.checkTarget(self); err != nil {
 		return plan.res, err
 	}
+	suspendShares := func() error {
+		entries, err := undeleteStandIns(folderView, head.Revision, plan.paths)
+		if err != nil {
+			return err
+		}
+		return s.suspendSharesOf(ctx, v, f, entries, offline)
+	}
 	if offline {
+		if err := suspendShares(); err != nil {
+			return plan.res, err
+		}
 		edits := slices.DeleteFunc(plan.edits, func(x folder.Edit) bool { return !e.Editor().Includes(x) })
 		plan.res.Changes = uint64(len(edits))
 		if len(edits) > 0 {
@@ -130,6 +140,9 @@ func (s *Service) Undelete(
 	}
 	if r.DryRun || len(plan.paths) == 0 {
 		return plan.res, nil
+	}
+	if err := suspendShares(); err != nil {
+		return plan.res, err
 	}
 	if s.delegate != nil {
 		plan.res.Revision, _, err = s.delegate.saveEdits(ctx, folderView, head.Revision, listOf(plan.edits))

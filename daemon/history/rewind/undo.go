@@ -126,7 +126,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		err = s.appendUndo(f, plan, &res)
 		return res, list, err
 	case offline:
-		err = s.undoLocally(ctx, e, f, plan, &res)
+		err = s.undoLocally(ctx, v, e, f, plan, &res)
 		return res, list, err
 	}
 	if err := s.checkUndoContent(ctx, selector, plan); err != nil {
@@ -265,9 +265,9 @@ func fitsOneCommit(changes []entry.Change) bool {
 }
 
 func (s *Service) undoLocally(
-	ctx context.Context, e *folder.Engine, f meta.Folder, plan *undoPlan, res *api.UndoResult,
+	ctx context.Context, v *meta.View, e *folder.Engine, f meta.Folder, plan *undoPlan, res *api.UndoResult,
 ) error {
-	edits := plan.edits()
+	edits, replaced := plan.edits()
 	if err := plan.tree.Err(); err != nil {
 		return err
 	}
@@ -275,6 +275,9 @@ func (s *Service) undoLocally(
 		if !e.Editor().Includes(x) {
 			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", api.DisplayPath(x.Path))
 		}
+	}
+	if err := s.suspendSharesOf(ctx, v, f, replaced, true); err != nil {
+		return err
 	}
 	revision, err := s.editLocally(ctx, e, f.ID, edits)
 	if err != nil {

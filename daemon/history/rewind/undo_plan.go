@@ -283,16 +283,20 @@ func (p *undoPlan) changes(saved entry.Time) []entry.Change {
 }
 
 // edits returns the plan as edits of the disk, parents first. A move becomes a deletion and a creation.
-func (p *undoPlan) edits() []folder.Edit {
+func (p *undoPlan) edits() ([]folder.Edit, standIns) {
 	before := map[id.Path]entry.Entry{}
 	after := map[id.Path]entry.Entry{}
+	occupants := map[id.Path]entry.ID{}
+	arrivals := map[id.Path]entry.ID{}
 	var add func(i entry.ID, withChildren bool)
 	add = func(i entry.ID, withChildren bool) {
 		if now := p.tree.Head(i); now.IsLive() {
 			before[p.tree.Path(i)] = now.WithoutLocation()
+			occupants[p.tree.Path(i)] = i
 		}
 		if value := p.after(i); value.Exists() {
 			after[p.pathAfter(i)] = value.WithoutLocation()
+			arrivals[p.pathAfter(i)] = i
 		}
 		if !withChildren {
 			return
@@ -307,10 +311,14 @@ func (p *undoPlan) edits() []folder.Edit {
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(paths)
 	var list []folder.Edit
+	replaced := standIns{}
 	for _, path := range slices.Compact(paths) {
+		if before[path].Kind == after[path].Kind && occupants[path] != arrivals[path] {
+			replaced[occupants[path]] = true
+		}
 		if !before[path].Equivalent(after[path]) {
 			list = append(list, folder.Edit{Path: path, Old: before[path], New: after[path]})
 		}
 	}
-	return list
+	return list, replaced
 }

@@ -113,7 +113,8 @@ func TestUndo(t *testing.T) {
 				t.Errorf("skipped %q, want %q", got, c.skipped)
 			}
 			disk := fx.files()
-			for _, x := range plan.edits() {
+			edits, _ := plan.edits()
+			for _, x := range edits {
 				if !disk[x.Path].Equivalent(x.Old) {
 					t.Errorf("the edit of %s does not fit the disk", x.Path)
 				}
