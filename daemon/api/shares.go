@@ -93,6 +93,8 @@ type Guest struct {
 	Revision uint64 `json:"revision,omitempty"`
 	// Gone is true if a link or login shows nothing, because its file or directory has been deleted.
 	Gone bool `json:"gone,omitempty"`
+	// Replaced is true if a link or login is suspended because its file or directory may have been replaced by another.
+	Replaced bool `json:"replaced,omitempty"`
 	// Accepted is true once the invitation has been used, and always for a login or link.
 	Accepted bool `json:"accepted"`
 	Write    bool `json:"write"`

@@ -35,7 +35,7 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 	}
 }
 
-// suspensionNotices says how to resume each suspended device, and then the other suspended shares.
+// suspensionNotices says how to resume each suspended device and each replaced share, and then the other suspended shares.
 func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason.Reason) {
 	var others *reason.Reason
 	countedDevices := make(map[command.ShareID]bool)
@@ -52,6 +52,10 @@ func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason
 			notices = append(notices, &reason.Reason{
 				Code: reason.DeviceSuspended, Folder: share.FolderName, Detail: share.Name, Count: 1,
 			})
+			continue
+		}
+		if share.Replaced { // The owner has to look at each one's files.
+			notices = append(notices, &reason.Reason{Code: reason.ShareReplaced, Folder: share.FolderName, Detail: share.Name})
 			continue
 		}
 		if others == nil {

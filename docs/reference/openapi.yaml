@@ -2268,6 +2268,9 @@ components:
         quota:
           format: int64
           type: integer
+        replaced:
+          type: boolean
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -5100,6 +5103,9 @@ components:
         quota:
           format: int64
           type: integer
+        replaced:
+          type: boolean
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0

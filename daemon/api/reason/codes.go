@@ -696,6 +696,7 @@ const (
 const (
 	DeviceSuspended   Code = "device_suspended"    // Detail, and one Folder of the device; Count is 1
 	SharesSuspended   Code = "shares_suspended"    // Count, and the first one's Folder and Detail
+	ShareReplaced     Code = "share_replaced"      // Folder, Detail
 	GuestNearQuota    Code = "guest_near_quota"    // Folder, Detail, Bytes, TotalBytes
 	GuestNeedsAddress Code = "guest_needs_address" // Cause
 	GuestCannotReach  Code = "guest_cannot_reach"  // Cause

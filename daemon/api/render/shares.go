@@ -13,6 +13,10 @@ var ownerMessages = table{
 		one:  "the share of {folder} with {detail:quoted} is suspended because of a recovery or a machine's removal",
 		hint: "check `lockstep share ls`, and resume what you still want with `lockstep share set {folder} {detail:plain} --resume`",
 	},
+	reason.ShareReplaced: {
+		text: "the share of {folder} with {detail:quoted} is suspended, because what it showed may have been replaced by something else",
+		hint: "find its path in `lockstep share ls`, and if all that is there now may be shared, run `lockstep share set {folder} {detail:plain} --resume`",
+	},
 	reason.GuestNearQuota: {
 		text: "the guest {detail:quoted} has used {bytes} of its quota of {total_bytes} in {folder}",
 		hint: "to allow more, run `lockstep share set {folder} {detail:plain} --quota SIZE`",

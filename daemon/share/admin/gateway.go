@@ -285,4 +285,5 @@ func (s *Service) describeRoot(out *api.Guest, link meta.Share) {
 	out.Path = api.RawPath(tree.Path(root.ID))
 	out.Revision = uint64(link.Revision)
 	out.Gone = !ok
+	out.Replaced = link.Replaced
 }

@@ -86,7 +86,10 @@ function Notices({ status }) {
   const autostart = useAutostart();
   /** @param {Api.Reason | undefined} reason */
   const isProblem = (reason) => status.problems?.some(({ code }) => code === reason?.code);
-  const storageNotices = (status.notices ?? []).filter((_, i) => !isProblem(status.notice_reasons?.[i]));
+  const storageNotices = (status.notices ?? []).filter((_, i) => {
+    const reason = status.notice_reasons?.[i];
+    return !isProblem(reason) && reason?.code !== "share_replaced";
+  });
   const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...storageNotices].filter(
     Boolean,
   );
@@ -98,11 +101,24 @@ function Notices({ status }) {
     <${Waiting} status=${status} />
     <${Stranded} status=${status} />
     <${StillSynced} status=${status} />
+    <${ReplacedShares} status=${status} />
     ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
     <${AutostartWarning} autostart=${autostart.data} />
     <${Upgrade} status=${status} />
     <${Alerts} status=${status} news />
   <//>`;
+}
+
+/** @param {{status: Status}} props */
+function ReplacedShares({ status }) {
+  const replaced = (status.notice_reasons ?? []).filter((reason) => reason?.code === "share_replaced");
+  return replaced.map(({ folder = "", detail }) => {
+    const review = html`<a class="button" href=${folderURL(folder, "sharing")}>Review and resume</a>`;
+    return html`<${Notice} tone="warn" actions=${review}>
+      The share of ${titleOf(folder)} with ${detail} is suspended, because what it showed may have been replaced by
+      something else.
+    <//>`;
+  });
 }
 
 /** @param {{status: Status}} props */

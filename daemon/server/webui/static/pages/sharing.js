@@ -155,6 +155,9 @@ function GuestRow({ guest, changed }) {
     state === "invited" && guest.accept_by && `Can accept until ${dateTime(guest.accept_by)}`,
     !online && guest.last_contact && `Last contact ${dateTime(guest.last_contact)}`,
   ];
+  const whySuspended = guest.replaced
+    ? "What it showed may have been replaced by something else. Resume it only if all that is there now may be shared."
+    : `A recovery or a machine's removal suspended it. Resume it only if you know this ${kind}.`;
   async function resume() {
     const after = await call("share/set", { folder, name, resume: true });
     if (after.state === "suspended") throw new Error(`first resume the device ${after.device}, under Machines`);
@@ -168,7 +171,7 @@ function GuestRow({ guest, changed }) {
     <div class="grow">
       <div class="inline"><${ShareName} ...${guest} />${badge && html`<${Badge} ...${badge} />`}</div>
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
-      ${state === "suspended" && html`<p class="muted">A recovery or a machine's removal suspended it. Resume it only if you know this ${kind}.</p>`}
+      ${state === "suspended" && html`<p class="muted">${whySuspended}</p>`}
       ${
         state === "suspended" &&
         kind === "guest" &&

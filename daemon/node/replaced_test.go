@@ -1,0 +1,106 @@
+package node
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
+)
+
+func (f *accessFixture) wantSuspended(shares ...*access.Access) {
+	f.t.Helper()
+	for _, a := range shares {
+		_, err := a.Stat(f.ctx, "")
+		f.wantStatus(a.Share().Name, err, http.StatusGone)
+	}
+}
+
+func TestDirectoryReplacedOnDiskSuspendsItsShares(t *testing.T) {
+	for _, how := range []string{"swapped", "recreated"} {
+		t.Run(how, func(t *testing.T) {
+			f := newAccessFixture(t)
+			anna := f.login(api.ShareAddRequest{Name: "anna", Path: "pub/sub"})
+			above := f.login(api.ShareAddRequest{Name: "above", Path: "pub"})
+			file := f.link("pub/sub/b", api.ShareLinkRequest{})
+			shared := filepath.Join(f.root, "pub", "sub")
+
+			_, err := api.OpFolderPause.Call(f.ctx, f.n.api(), api.FolderPauseRequest{Name: "docs", Paused: true})
+			f.must(err)
+			if how == "swapped" {
+				f.must(os.Rename(shared, filepath.Join(t.TempDir(), "archive")))
+			} else { // Many filesystems reuse the inode number.
+				f.must(os.RemoveAll(shared))
+			}
+			f.must(os.Mkdir(shared, 0o755))
+			f.must(os.WriteFile(filepath.Join(shared, "b"), []byte("pay"), 0o644))
+			_, err = api.OpFolderPause.Call(f.ctx, f.n.api(), api.FolderPauseRequest{Name: "docs"})
+			f.must(err)
+			f.settle()
+			f.wantSuspended(anna, file)
+			f.wantText(above, "sub/b", "pay")
+			status, err := api.OpStatus.Call(f.ctx, f.n.api(), api.StatusRequest{})
+			f.must(err)
+			if !slices.ContainsFunc(status.NoticeReasons, func(r *reason.Reason) bool { return r.Is(reason.ShareReplaced) }) {
+				t.Errorf("the notices are %q", status.Notices)
+			}
+
+			_, err = f.admin.Set(f.ctx, api.ShareSetRequest{Folder: "docs", Name: "anna", Resume: true})
+			f.must(err)
+			f.must(os.WriteFile(filepath.Join(shared, "later"), nil, 0o644))
+			f.settle()
+			f.wantPaths(anna, "b, later")
+		})
+	}
+}
+
+func TestRestoringAnotherDirectorySuspendsShares(t *testing.T) {
+	type restore func(f *accessFixture, by api.Service, before uint64) error
+	rollback := func(p string) restore {
+		return func(f *accessFixture, by api.Service, before uint64) error {
+			_, err := api.OpRollback.Call(f.ctx, by, api.RollbackRequest{Target: docs(p), Rev: number(before)}, dropItem)
+			return err
+		}
+	}
+	undelete := func(f *accessFixture, by api.Service, _ uint64) error {
+		_, err := api.OpUndelete.Call(f.ctx, by, api.UndeleteRequest{Target: docs("pub-private/c")}, dropItem)
+		return err
+	}
+	for name, c := range map[string]struct {
+		restore        restore
+		byPhone, moved bool
+	}{
+		"a phone rolls the folder back":          {restore: rollback(""), byPhone: true},
+		"a phone undeletes":                      {restore: undelete, byPhone: true},
+		"the owner rolls a file back":            {restore: rollback("pub-private/c")},
+		"the owner rolls a moved directory back": {restore: rollback("pub-private"), moved: true},
+		"the owner undeletes":                    {restore: undelete},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newAccessFixture(t)
+			before := uint64(f.lastCommit().Revision)
+			if c.moved {
+				f.commits(changeOf(api.DriveRename, "pub-private", "archive"), "")
+			} else {
+				f.commits(changeOf(api.DriveRemove, "", "pub-private"), "")
+			}
+			f.commits(changeOf(api.DriveMakeDirectory, "", "pub-private"), "")
+			f.commits(saveOf("pub/new", "new"), "new")
+			anna := f.login(api.ShareAddRequest{Name: "anna", Path: "pub-private"})
+			other := f.login(api.ShareAddRequest{Name: "other", Path: "pub"})
+
+			var by api.Service = f.n.api()
+			if c.byPhone {
+				by = f.device("phone", true)
+			}
+			f.must(c.restore(f, by, before))
+			f.settle()
+			f.wantSuspended(anna)
+			f.wantText(other, "a", "pub/a")
+		})
+	}
+}
