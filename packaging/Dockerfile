@@ -1,7 +1,9 @@
 # This file is untested. See docs/reference/platforms.md. Build it from the top of the source tree:
 #
 #   docker build -f packaging/Dockerfile -t lockstep .
-FROM golang:1.26 AS build
+#
+# packaging/build also takes its version of Go from the next line. Keep it at the latest patch release.
+FROM golang:1.27.3 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

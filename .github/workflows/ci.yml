@@ -19,6 +19,7 @@ jobs:
     timeout-minutes: 180
     container:
       # The scripts install Debian packages, and the tests mount disks and create network namespaces.
+      # The tests use the oldest Go that is supported. packaging/build downloads the one for releases.
       image: golang:1.26-bookworm
       options: --privileged --init
       volumes:
@@ -28,7 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # .ci/soak builds an earlier release from the history.
+          # .ci/soak builds earlier releases from the history.
           fetch-depth: ${{ env.SCRIPT == 'soak' && '0' || '1' }}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
