@@ -16,12 +16,16 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// releaseTest runs the real release 0.3.1 together with this build. `.ci/soak upgrade` builds that release and
+// oldLevels has the highest level of each earlier release.
+var oldLevels = map[string]level.Level{"0.3.1": level.Floor, "0.4.0": level.Desktop}
+
+// releaseTest runs a real earlier release together with this build. `.ci/soak upgrade` builds each such release, and
 // runs the tests whose names start with TestOldRelease.
 type releaseTest struct {
-	t   *testing.T
-	ctx context.Context
-	old string // the program of release 0.3.1
+	t        *testing.T
+	ctx      context.Context
+	old      string      // the program of the earlier release
+	oldLevel level.Level // the level of a cluster that it has set up
 }
 
 func oldBinary(t *testing.T) string {
@@ -29,7 +33,7 @@ func oldBinary(t *testing.T) string {
 	testutil.SkipUnlessExtended(t)
 	path := os.Getenv("LOCKSTEP_OLD_BINARY")
 	if path == "" {
-		t.Skip("needs release 0.3.1; run `.ci/soak upgrade`, or set LOCKSTEP_OLD_BINARY")
+		t.Skip("needs an earlier release; run `.ci/soak upgrade`, or set LOCKSTEP_OLD_BINARY")
 	}
 	return path
 }
@@ -40,8 +44,14 @@ func newReleaseTest(t *testing.T, timeout time.Duration) releaseTest {
 	t.Parallel()
 	r := releaseTest{t: t, ctx: testContext(t, timeout), old: old}
 	out, err := runProgram(r.ctx, "", old, "version")
-	if err != nil || !strings.Contains(out, "0.3.1") {
-		t.Fatalf("%s is not release 0.3.1: %q, %v", old, out, err)
+	must(t, err)
+	for _, word := range strings.Fields(out) {
+		if known, ok := oldLevels[word]; ok {
+			r.oldLevel = known
+		}
+	}
+	if r.oldLevel == 0 {
+		t.Fatalf("%s is not a known release: %q", old, out)
 	}
 	return r
 }
@@ -143,7 +153,7 @@ func (r releaseTest) lead(c *harness.Cluster, n *harness.Node) {
 // finish raises the level on n, as soon as it has heard of enough upgraded voters.
 func (r releaseTest) finish(n *harness.Node) {
 	r.t.Helper()
-	r.checkLevel(level.Floor, n)
+	r.checkLevel(r.oldLevel, n)
 	waitOutput(r.t, r.ctx, n, 0, "finishing would", "upgrade", "finish", "--dry-run")
 	r.run(n, "upgrade", "finish", "--yes")
 	r.checkLevel(level.Latest, n)
@@ -187,7 +197,7 @@ func TestOldReleaseJoin(t *testing.T) {
 		c := r.start(program)
 		addFolder(r.t, r.ctx, r.join(c, "b", other))
 		r.checkSyncs("joined", c.Nodes...)
-		r.checkLevel(level.Floor, c.Nodes...)
+		r.checkLevel(r.oldLevel, c.Nodes...)
 		for _, n := range c.Nodes {
 			r.run(n, "wait", "--copies", "2")
 			r.run(n, "status", "--check")

@@ -21,17 +21,23 @@ func TestOldReleaseRefusesHome(t *testing.T) {
 	guest := r.addGuest(owner, "guest", r.old)
 	r.install(guest, binary)
 	r.checkSyncs("before", owner, guest)
+	tooNew := "needs a newer version of Lockstep"
+	cannotInit := tooNew
+	if r.oldLevel == level.Floor { // Release 0.3.1 has other words.
+		tooNew = "upgrade Lockstep"
+		cannotInit = "is already set up"
+	}
 	for _, n := range []*harness.Node{guest, owner} {
 		r.finish(n)
 		must(t, n.Stop(r.ctx))
 		writeFile(t, n, "unsent by "+n.Name, []byte("kept"))
 		n.Binary = r.old
-		r.checkRefusesHome(n, "upgrade Lockstep", "doctor")
-		r.checkRefusesHome(n, "is already set up", "init")
+		r.checkRefusesHome(n, tooNew, "doctor")
+		r.checkRefusesHome(n, cannotInit, "init")
 		r.checkRefusesHome(n, "is not running", "status")
 		r.checkRefusesHome(n, "is not running", "leave", "--yes")
-		r.checkRefusesHome(n, "upgrade Lockstep", "daemon")
-		r.checkRefusesHome(n, "upgrade Lockstep", "up", n.Tree)
+		r.checkRefusesHome(n, tooNew, "daemon")
+		r.checkRefusesHome(n, tooNew, "up", n.Tree)
 		n.Binary = binary
 		must(t, n.Start(r.ctx))
 	}
@@ -70,8 +76,12 @@ func (r releaseTest) checkRefusesHome(n *harness.Node, message string, args ...s
 
 // touchedByOldDaemon lists the directories that release 0.3.1 changes before it looks at the level. It removes
 // temporary files, and starts the nodes of accepted shares. That is harmless only while those are at its level.
+// Later releases must change nothing.
 func (r releaseTest) touchedByOldDaemon(n *harness.Node) []string {
 	r.t.Helper()
+	if r.oldLevel > level.Floor {
+		return nil
+	}
 	dirs := []string{home.Dir(n.Home).ScratchDir()}
 	shares, err := filepath.Glob(filepath.Join(n.Home, home.SharesDir, "*"))
 	must(r.t, err)
@@ -115,9 +125,9 @@ func TestOldReleaseBackup(t *testing.T) {
 		must(t, n.Stop(r.ctx))
 		r.checkLevel(want, n)
 	}
-	restore(byOld, binary, level.Floor)
-	restore(unfinished, r.old, level.Floor)
-	restore(unfinished, binary, level.Floor)
+	restore(byOld, binary, r.oldLevel)
+	restore(unfinished, r.old, r.oldLevel)
+	restore(unfinished, binary, r.oldLevel)
 	restore(finished, binary, level.Latest)
 	tooOld := r.newNode(newCluster(t), "old", r.old)
 	checkRestoreFails(t, r.ctx, tooOld, "upgrade Lockstep", "restore-backup", finished, alone)
@@ -169,11 +179,11 @@ func TestOldReleaseBucket(t *testing.T) {
 	}
 
 	upload("by the new release")
-	checkRecovers(r.old, level.Floor, "--read-only")
-	checkRecovers(binary, level.Floor, "--read-only")
+	checkRecovers(r.old, r.oldLevel, "--read-only")
+	checkRecovers(binary, r.oldLevel, "--read-only")
 	r.install(a, r.old)
 	upload("by the old release")
-	checkRecovers(binary, level.Floor, "--read-only")
+	checkRecovers(binary, r.oldLevel, "--read-only")
 
 	r.install(a, binary)
 	r.finish(a)

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
 	"github.com/lockstep-sync/lockstep/internal/test/sshtest"
@@ -259,9 +260,11 @@ func TestOldReleaseDelaysNewRemotes(t *testing.T) {
 	r := newReleaseTest(t, 3*time.Minute)
 	a := r.start(binary).Nodes[0]
 	dir := t.TempDir()
-	for _, location := range []string{dir, "sftp://me@127.0.0.1:1/backup"} {
-		checkFails(t, r.ctx, a, 1, []string{"upgrade finish"}, "remote", "add", "spare", location)
+	if r.oldLevel < level.Household { // Later releases know these kinds of remotes, so nothing has to wait.
+		for _, location := range []string{dir, "sftp://me@127.0.0.1:1/backup"} {
+			checkFails(t, r.ctx, a, 1, []string{"upgrade finish"}, "remote", "add", "spare", location)
+		}
+		r.finish(a)
 	}
-	r.finish(a)
 	lockstep(t, r.ctx, a, 0, "remote", "add", "spare", dir)
 }
