@@ -176,6 +176,7 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 		fmt.Fprintf(a.out.stdout, "to get the folder back within 30 days, run `%s`\n", shell.Commandf("lockstep folder restore %s", res.Name))
 	}
 	printGuestsOfRemoved(a.out.stdout, res)
+	fmt.Fprint(a.out.stderr, explainWarnings(res.Warnings))
 	if res.Unsent > 0 {
 		fmt.Fprintf(a.out.stdout, "the owner does not have %s that you made in %s\n", plural(uint64(res.Unsent), "change", "changes"), printable(res.Path))
 	}

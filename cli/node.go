@@ -175,8 +175,7 @@ func printRemainingAccess(w io.Writer, res api.NodeRemoveResult) error {
 		fmt.Fprintf(w, "\nthese machines joined through %s and keep their access; remove any that you do not know:\n", res.Name)
 		t := newTable("MACHINE", "INVITED BY", "INVITED", "TO REMOVE IT")
 		for _, n := range res.Admitted {
-			t.add(n.Name, n.InvitedBy, formatTime(n.Invited), fmt.Sprintf("%s",
-				shell.Commandf("lockstep node rm %s --force", n.Name)))
+			t.add(n.Name, n.InvitedBy, formatTime(n.Invited), shell.Commandf("lockstep node rm %s --force", n.Name).String())
 		}
 		if err := t.print(w); err != nil {
 			return err

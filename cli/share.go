@@ -293,7 +293,7 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	}
 	defer fmt.Fprint(a.out.stderr, explainWarnings(changed.Warnings))
 	g := changed.Guest
-	if r.Resume && g.State == api.GuestActive {
+	if r.Resume && g.State == api.GuestActive && !g.Gone {
 		fmt.Fprintf(a.out.stdout, "resumed %s\n", g.Name)
 	}
 	titles := titlesOf(ctx, svc)
@@ -335,6 +335,12 @@ func printShareAdvice(w io.Writer, guests []api.Guest) error {
 		case g.NeedsQuota:
 			format = "%[2]s has files waiting for quota; to allow more, run `%[3]s`"
 			remedy = commandForShare("set", g, "--quota", "SIZE")
+		case g.Gone && g.State != api.GuestExpired:
+			format = "%[2]s shows nothing until what it showed is brought back; to end it, run `%[3]s`"
+			remedy = commandForShare("rm", g)
+		case g.Replaced:
+			format = "%[2]s is suspended, because what it showed may have been replaced; if all that is there now may be shared, run `%[3]s`"
+			remedy = commandForShare("set", g, "--resume")
 		case g.State == api.GuestSuspended && g.Device != "" && !advised[g.State]:
 			format = "the link %[2]s is suspended; resume its device (see `lockstep device ls`), " +
 				"and if that is not enough, run `%[3]s`"
@@ -353,7 +359,7 @@ func printShareAdvice(w io.Writer, guests []api.Guest) error {
 		default:
 			continue
 		}
-		if !g.Left {
+		if !g.Left && !g.Gone && !g.Replaced {
 			advised[g.State] = true
 		}
 		wrap(&sb, "", 2, fmt.Sprintf(format, g.Folder, g.Name, remedy))

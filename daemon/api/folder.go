@@ -166,6 +166,8 @@ type FolderRemoveResult struct {
 	Unsent int `json:"unsent,omitempty"`
 	// Guests names those with whom the folder is shared. Their shares end only if Everywhere is true.
 	Guests []string `json:"guests,omitempty"`
+	// Warnings is as in ChangedShare.
+	Warnings []SiteWarning `json:"warnings,omitempty"`
 }
 
 // FolderPlan compares a local directory with the existing folder that it is about to join. It

@@ -56,7 +56,7 @@ func (n *node) api() api.Handlers {
 	api.OpTrace.Handle(h, folders.Trace)
 	api.OpFolders.Handle(h, folders.Folders)
 	api.OpFolderAdd.Handle(h, folders.FolderAdd)
-	api.OpFolderRemove.Handle(h, folders.FolderRemove)
+	api.OpFolderRemove.Handle(h, shares.WarnOfRemoval(folders.FolderRemove))
 	api.OpFolderForget.Handle(h, folders.FolderForget)
 	api.OpFolderSet.Handle(h, folders.FolderSet)
 	api.OpFolderFree.Handle(h, offloader.Free)

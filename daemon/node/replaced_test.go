@@ -58,6 +58,29 @@ func TestDirectoryReplacedOnDiskSuspendsItsShares(t *testing.T) {
 	}
 }
 
+// The path still exists, so nothing else would tell the owner that the login has stopped working.
+func TestOwnerHearsOfDirectoryThatWasMadeAgain(t *testing.T) {
+	f := newAccessFixture(t)
+	f.login(api.ShareAddRequest{Name: "anna", Path: "pub/sub"})
+	isReported := func() bool {
+		f.settle()
+		status, err := api.OpStatus.Call(f.ctx, f.n.api(), api.StatusRequest{})
+		f.must(err)
+		return slices.ContainsFunc(status.NoticeReasons, func(r *reason.Reason) bool {
+			return r.Is(reason.ShareDirectoryGone) && r.Path == "pub/sub" && r.Detail == "anna"
+		})
+	}
+	f.commits(changeOf(api.DriveRemove, "", "pub"), "")
+	if isReported() {
+		t.Error("a directory that was only deleted is reported")
+	}
+	f.commits(changeOf(api.DriveMakeDirectory, "", "pub"), "")
+	f.commits(changeOf(api.DriveMakeDirectory, "", "pub/sub"), "")
+	if !isReported() {
+		t.Error("the new directory is not reported")
+	}
+}
+
 func TestRestoringAnotherDirectorySuspendsShares(t *testing.T) {
 	type restore func(f *accessFixture, by api.Service, before uint64) error
 	rollback := func(p string) restore {

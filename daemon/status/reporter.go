@@ -188,6 +188,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		return st, err
 	}
 	addGuests(&st, shares, time.Now())
+	st.NoticeReasons = append(st.NoticeReasons, replacementNotices(v, shares, time.Now())...)
 	all, err := v.Folders()
 	st.UnsubscribedTitles = map[string]string{}
 	for _, rec := range all {

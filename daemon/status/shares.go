@@ -8,8 +8,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/history/linkroot"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // addGuests names each folder's guests and logins in st, and adds notices about the shares that need the owner.
@@ -35,7 +37,7 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 	}
 }
 
-// suspensionNotices says how to resume each suspended device and each replaced share, and then the other suspended shares.
+// suspensionNotices says how to resume each suspended device, and then the other suspended shares.
 func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason.Reason) {
 	var others *reason.Reason
 	countedDevices := make(map[command.ShareID]bool)
@@ -54,8 +56,7 @@ func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason
 			})
 			continue
 		}
-		if share.Replaced { // The owner has to look at each one's files.
-			notices = append(notices, &reason.Reason{Code: reason.ShareReplaced, Folder: share.FolderName, Detail: share.Name})
+		if share.Replaced { // See replacementNotices.
 			continue
 		}
 		if others == nil {
@@ -65,6 +66,32 @@ func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason
 	}
 	if others != nil { // It follows the devices, because their links work only once they do.
 		notices = append(notices, others)
+	}
+	return notices
+}
+
+// replacementNotices names the logins and links that have stopped working because something else has taken the
+// place of what they showed. The owner would not notice that otherwise, because the path still exists.
+func replacementNotices(v *meta.View, shares []cluster.Share, now time.Time) (notices []*reason.Reason) {
+	for _, share := range shares {
+		followsEntry := share.Root != entry.Root && share.Revision == 0
+		if !followsEntry || share.State(now) == meta.ShareExpired {
+			continue
+		}
+		notice := &reason.Reason{Folder: share.FolderName, Detail: share.Name}
+		tree := linkroot.Open(v, share.Share)
+		if path, ok := linkroot.Successor(tree, share.Share); ok {
+			notice.Code = reason.ShareDirectoryGone
+			notice.Path = api.DisplayPath(path)
+		} else if share.Replaced {
+			root, _ := linkroot.Find(v, tree, share.Share, share.Root)
+			notice.Code = reason.ShareReplaced
+			notice.Path = api.DisplayPath(tree.Path(root.ID))
+		}
+		_ = tree.Close() // Failures of the store are reported elsewhere.
+		if notice.Code != "" {
+			notices = append(notices, notice)
+		}
 	}
 	return notices
 }

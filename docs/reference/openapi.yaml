@@ -381,6 +381,9 @@ components:
         quota:
           format: int64
           type: integer
+        replaced:
+          type: boolean
+          x-omitempty: true
         revision:
           format: int64
           minimum: 0
@@ -1733,6 +1736,13 @@ components:
         unsent:
           format: int64
           type: integer
+          x-omitempty: true
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
           x-omitempty: true
       type: object
     FolderRevertRequest:

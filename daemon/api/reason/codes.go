@@ -694,11 +694,12 @@ const (
 
 // Notices for the owner of a shared folder. Detail is the guest's name.
 const (
-	DeviceSuspended   Code = "device_suspended"    // Detail, and one Folder of the device; Count is 1
-	SharesSuspended   Code = "shares_suspended"    // Count, and the first one's Folder and Detail
-	ShareReplaced     Code = "share_replaced"      // Folder, Detail
-	GuestNearQuota    Code = "guest_near_quota"    // Folder, Detail, Bytes, TotalBytes
-	GuestNeedsAddress Code = "guest_needs_address" // Cause
-	GuestCannotReach  Code = "guest_cannot_reach"  // Cause
-	GuestOnlyLoopback Code = "guest_only_loopback"
+	DeviceSuspended    Code = "device_suspended"     // Detail, and one Folder of the device; Count is 1
+	SharesSuspended    Code = "shares_suspended"     // Count, and the first one's Folder and Detail
+	ShareReplaced      Code = "share_replaced"       // Folder, Detail, Path
+	ShareDirectoryGone Code = "share_directory_gone" // Folder, Detail, Path
+	GuestNearQuota     Code = "guest_near_quota"     // Folder, Detail, Bytes, TotalBytes
+	GuestNeedsAddress  Code = "guest_needs_address"  // Cause
+	GuestCannotReach   Code = "guest_cannot_reach"   // Cause
+	GuestOnlyLoopback  Code = "guest_only_loopback"
 )

@@ -14,8 +14,12 @@ var ownerMessages = table{
 		hint: "check `lockstep share ls`, and resume what you still want with `lockstep share set {folder} {detail:plain} --resume`",
 	},
 	reason.ShareReplaced: {
-		text: "the share of {folder} with {detail:quoted} is suspended, because what it showed may have been replaced by something else",
-		hint: "find its path in `lockstep share ls`, and if all that is there now may be shared, run `lockstep share set {folder} {detail:plain} --resume`",
+		text: "{path} in {folder} may have been replaced, so its share {detail:quoted} is suspended",
+		hint: "if all that is there now may be shared, run `lockstep share set {folder} {detail:plain} --resume`",
+	},
+	reason.ShareDirectoryGone: {
+		text: "{path} in {folder} was deleted and made again, so its share {detail:quoted} shows nothing",
+		hint: "end it with `lockstep share rm {folder} {detail:plain}`, and share the new directory if you want to",
 	},
 	reason.GuestNearQuota: {
 		text: "the guest {detail:quoted} has used {bytes} of its quota of {total_bytes} in {folder}",
@@ -30,7 +34,7 @@ var ownerMessages = table{
 		hint: "for links that open anywhere, run `lockstep public on HOST` on a machine that stays on",
 	},
 	reason.SiteOffline: {
-		text: "{nodes} is offline, so its links and logins may not work until it is back",
+		text: "{nodes} is offline, so its links and logins may not work until it is back, and it hears of no revocation until then",
 		hint: "if it is gone for good, remove it, and run `lockstep public on` on another machine",
 	},
 	reason.SiteLostRelay: {

@@ -227,7 +227,7 @@ func (s *Service) Revoke(ctx context.Context, r api.ShareRevokeRequest) (none ap
 	if _, err := s.commit(ctx, action, cmd); err != nil {
 		return none, err
 	}
-	warnings := s.awaitRevocation(ctx, share)
+	warnings := s.opts.Sites.AwaitRevocation(ctx, share)
 	return api.ShareRevokeResult{Kind: kinds[share.Kind], Name: share.Name, Warnings: warnings}, nil
 }
 
@@ -318,7 +318,7 @@ func (s *Service) change(
 	}
 	out := api.ChangedShare{Guest: s.describe(folder.Name, changed)}
 	if cmd.Op == command.ShareRevoke || isLowered(share, changed) {
-		out.Warnings = s.awaitRevocation(ctx, changed)
+		out.Warnings = s.opts.Sites.AwaitRevocation(ctx, changed)
 	}
 	return out, nil
 }
@@ -336,12 +336,29 @@ func isLowered(before, after meta.Share) bool {
 	return before.Expires.IsZero() || after.Expires.Before(before.Expires)
 }
 
-// awaitRevocation warns of the machines that still grant what a share has just lost.
-func (s *Service) awaitRevocation(ctx context.Context, share meta.Share) []api.SiteWarning {
-	if share.Guest.IsZero() { // An unused invitation or code cannot be redeemed without a quorum.
-		return nil
+// WarnOfRemoval adds the warnings of a revocation to a handler of api.OpFolderRemove, because removing a folder
+// from all machines revokes its shares.
+func (s *Service) WarnOfRemoval(
+	remove func(context.Context, api.FolderRemoveRequest) (api.FolderRemoveResult, error),
+) func(context.Context, api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+	return func(ctx context.Context, r api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+		before, err := cluster.Shares(s.opts.Machine)
+		if err != nil {
+			return api.FolderRemoveResult{}, err
+		}
+		res, err := remove(ctx, r)
+		if err != nil || r.DryRun || !r.Everywhere {
+			return res, err
+		}
+		var revoked []meta.Share
+		for _, share := range before {
+			if share.FolderName == res.Name {
+				revoked = append(revoked, share.Share)
+			}
+		}
+		res.Warnings = s.opts.Sites.AwaitRevocation(ctx, revoked...)
+		return res, nil
 	}
-	return s.opts.Sites.AwaitRevocation(ctx, share.Kind)
 }
 
 // commit commits cmd and returns its share.

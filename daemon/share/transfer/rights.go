@@ -36,7 +36,7 @@ func (c *checkedContent) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	c.plan.room = roomOf(c.share)
-	if err := c.plan.charge(0); err != nil {
+	if err := c.plan.charge(0); err != nil { // What has arrived so far must fit the new quota.
 		return 0, err
 	}
 	return c.content.Read(p)

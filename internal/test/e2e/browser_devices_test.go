@@ -98,6 +98,25 @@ func TestBrowserNamesMachineThatMissesARevocation(t *testing.T) {
 	u.seeNo(warning)
 }
 
+// A site on a loopback address, as for an SSH tunnel, is unknown to the other machines.
+func TestRevokingNamesMachineWithUnpublishedSite(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	owner := linkOwner{t, ctx, c.Nodes[0]}
+	serving := linkOwner{t, ctx, c.Nodes[1]}
+	serving.expectWords(0, "config set webdav_listen "+freeAddress(t))
+	restartAll(t, ctx, c)
+	serving.expectWords(0, "share add "+folderName+" anna --webdav")
+	serving.expectWords(0, "share add "+folderName+" ben --webdav")
+	must(t, c.Nodes[1].Stop(ctx))
+
+	const warning = "has not heard of this yet"
+	owner.expectWords(0, "share rm "+folderName+" anna", warning)
+	owner.expectWords(0, "folder rm "+folderName+" --everywhere --yes", warning)
+}
+
 func TestBrowserAdministersDevices(t *testing.T) {
 	u := newUITest(t)
 	u.share()

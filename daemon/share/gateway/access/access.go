@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
-	"github.com/lockstep-sync/lockstep/daemon/share/linkroot"
+	"github.com/lockstep-sync/lockstep/daemon/history/linkroot"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"

@@ -11,6 +11,7 @@ import { MachinePause, PauseAll } from "../components/pause.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { LostRemotes } from "../components/recover.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
+import { isReplacement, ReplacedShares } from "../components/replaced.js";
 import { Stranded } from "../components/selection.js";
 import { StillSynced } from "../components/stillsynced.js";
 import { Upgrade } from "../components/upgrade.js";
@@ -88,7 +89,7 @@ function Notices({ status }) {
   const isProblem = (reason) => status.problems?.some(({ code }) => code === reason?.code);
   const storageNotices = (status.notices ?? []).filter((_, i) => {
     const reason = status.notice_reasons?.[i];
-    return !isProblem(reason) && reason?.code !== "share_replaced";
+    return !isProblem(reason) && !isReplacement(reason);
   });
   const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...storageNotices].filter(
     Boolean,
@@ -107,18 +108,6 @@ function Notices({ status }) {
     <${Upgrade} status=${status} />
     <${Alerts} status=${status} news />
   <//>`;
-}
-
-/** @param {{status: Status}} props */
-function ReplacedShares({ status }) {
-  const replaced = (status.notice_reasons ?? []).filter((reason) => reason?.code === "share_replaced");
-  return replaced.map(({ folder = "", detail }) => {
-    const review = html`<a class="button" href=${folderURL(folder, "sharing")}>Review and resume</a>`;
-    return html`<${Notice} tone="warn" actions=${review}>
-      The share of ${titleOf(folder)} with ${detail} is suspended, because what it showed may have been replaced by
-      something else.
-    <//>`;
-  });
 }
 
 /** @param {{status: Status}} props */

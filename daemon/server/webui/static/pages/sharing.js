@@ -4,6 +4,7 @@ import { Badge, Card, Empty, Field, Icon, Loaded, Notice, Sentence } from "../co
 import { Command } from "../components/command.js";
 import { LinkDialog, LoginDialog } from "../components/links.js";
 import { PublicDialog, Serving } from "../components/public.js";
+import { ResumeReplacedDialog } from "../components/replaced.js";
 import { reportRevoked } from "../components/revoked.js";
 import { readOrWrite, requestOf, ShareName, TermsFields, termsOf, usage } from "../components/terms.js";
 import { call } from "../lib/api.js";
@@ -159,6 +160,7 @@ function GuestRow({ guest, changed }) {
     ? "What it showed may have been replaced by something else. Resume it only if all that is there now may be shared."
     : `A recovery or a machine's removal suspended it. Resume it only if you know this ${kind}.`;
   async function resume() {
+    if (guest.replaced) return openDialog(ResumeReplacedDialog, { folder, name, changed });
     const after = await call("share/set", { folder, name, resume: true });
     if (after.state === "suspended") throw new Error(`first resume the device ${after.device}, under Machines`);
     notify(`Resumed the share with ${name}`);

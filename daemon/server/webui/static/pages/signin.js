@@ -93,7 +93,7 @@ function Refused({ bearer, forget }) {
 function Paused() {
   return html`<h1>Your access is paused</h1>
     <p>It works again once the owner of the files resumes it.</p>
-    <p>If that is you, run <code>lockstep status</code> on a computer. It shows how to resume it.</p>`;
+    <p>If that is you, open Lockstep on one of your computers. It shows how to resume it.</p>`;
 }
 
 function Ended() {

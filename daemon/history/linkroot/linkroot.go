@@ -6,6 +6,8 @@
 package linkroot
 
 import (
+	"strings"
+
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -25,6 +27,30 @@ func Open(v *meta.View, s meta.Share) *history.Tree {
 	t := history.Open(v.Rows(), s.Folder, head.Revision)
 	t.Fail(err)
 	return t
+}
+
+// Successor returns the path that the deleted directory of a share had last, if something else has that path now.
+// t is from Open, and gets any error.
+func Successor(t *history.Tree, s meta.Share) (path id.Path, ok bool) {
+	if s.Root == entry.Root || t.Head(s.Root).IsLive() {
+		return "", false
+	}
+	deleted := t.Revision(s.Root)
+	if deleted == 0 {
+		return "", false
+	}
+	last := t.At(s.Root, deleted-1)
+	if !last.IsLive() || last.Kind != entry.Dir {
+		return "", false
+	}
+	path = t.PathOf(last.Location, deleted-1)
+	at := entry.Root
+	for name := range strings.SplitSeq(string(path), "/") {
+		if at, ok = t.Child(entry.Location{Parent: at, Name: name}); !ok {
+			return "", false
+		}
+	}
+	return path, true
 }
 
 // Find returns the root of a share in t, which is from Open and gets any error. It reports false if the root
