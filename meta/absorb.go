@@ -65,7 +65,8 @@ func (m *Machine) Absorb(b Branch, now time.Time) (Absorbed, error) {
 		revisions: make(map[id.Folder]renumbering),
 	}
 	steps := []func() error{
-		a.markAbandoned, a.findShutOut, a.keepMembers, a.keepFolders, a.keepRevisions, a.keepTags, a.keepShares, a.narrow,
+		a.markAbandoned, a.findShutOut, a.keepMembers, a.keepFolders, a.keepRevisions, a.keepTags, a.keepShares,
+		a.keepDoubts, a.narrow,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

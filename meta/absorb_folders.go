@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -119,7 +120,7 @@ func (a *absorber) keepRevisionsOf(f Folder, names map[id.Node]string) error {
 		a.abandon(c.Hash)
 		var commands []command.CommitCmd
 		if !f.Destroyed() { // Otherwise the content is gone.
-			commands = Redo(tree, c)
+			commands = Redo(tree, c, level.Witness)
 		}
 		for _, cmd := range commands {
 			created, err := a.merge(c, cmd, names[c.Node], open[r])
@@ -210,7 +211,7 @@ func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName stri
 			return err
 		}
 		reportAgain(c, open)
-		return nil
+		return c.suspendDoubted(cmd.Changes)
 	})
 	if err != nil {
 		return 0, err

@@ -35,6 +35,7 @@ const (
 	keyRemoval   = 'g' // node -> rowRemoval
 	keyCommitID  = 'I' // folder CommitID -> nothing
 	keyLate      = 'R' // folder revision -> nothing (the index of revisions by removed authors)
+	keyDoubt     = 'D' // folder entry -> revision, 8 bytes; see Doubts
 	keyShare     = 'S' // share -> rowShare
 	keyUsage     = 'H' // share -> rowUsage
 	keyGuests    = 'G' // 'k' guest -> share; 'i' invitation -> share; 'r' folder time revision -> nothing
@@ -86,6 +87,8 @@ func conflictKey(f id.Folder, n uint64) []byte { return appendUint64(folderKey(k
 func openKey(f id.Folder, i entry.ID, n uint64) []byte {
 	return appendUint64(append(folderKey(keyOpen, f), i[:]...), n)
 }
+
+func doubtKey(f id.Folder, i entry.ID) []byte { return append(folderKey(keyDoubt, f), i[:]...) }
 
 func shareKey(kind byte, s command.ShareID) []byte { return append([]byte{kind}, s[:]...) }
 

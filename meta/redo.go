@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -8,13 +9,13 @@ import (
 
 // Redo returns commands that repeat the effect of commit c on another history, as edits. tree must have c. There
 // are several commands if one would be too large. Versions that were pruned or purged are left out. The caller must
-// check tree.Err.
-func Redo(tree *history.Tree, c Commit) (out []command.CommitCmd) {
+// check tree.Err. The commands are valid at the level l.
+func Redo(tree *history.Tree, c Commit, l level.Level) []command.CommitCmd {
 	origin := command.OriginEdit
 	if c.Origin == command.OriginForget {
 		origin = command.OriginForget
 	}
-	size := 0
+	var changes []entry.Change
 	for p := range tree.Between(c.Revision, c.Revision) {
 		after := tree.Get(p)
 		before := tree.At(p.ID, p.Revision-1)
@@ -28,9 +29,20 @@ func Redo(tree *history.Tree, c Commit) (out []command.CommitCmd) {
 		if after.Purged || change.Old == change.New || change.Check() != nil {
 			continue
 		}
+		// The other history may have a directory of this name too, and the rules would merge the two.
+		change.Doubtful = l >= level.Witness && before.State == 0 && change.New.Kind == entry.Dir
+		changes = append(changes, change)
+	}
+	return splitCommit(command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message}, changes)
+}
+
+// splitCommit spreads changes over as many copies of empty as they need.
+func splitCommit(empty command.CommitCmd, changes []entry.Change) (out []command.CommitCmd) {
+	size := 0
+	for _, change := range changes {
 		size += command.ChangeSize(change)
 		if len(out) == 0 || size > command.MaxChangeBytes || len(out[len(out)-1].Changes) == command.MaxChanges {
-			out = append(out, command.CommitCmd{Folder: c.Folder, Origin: origin, Message: c.Message})
+			out = append(out, empty)
 			size = command.ChangeSize(change)
 		}
 		last := &out[len(out)-1]

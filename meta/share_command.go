@@ -5,7 +5,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
-	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
@@ -280,39 +279,6 @@ func (w shareWriter) suspendSharesOf(r command.NodeRecord) error {
 // suspendAllShares is for a recovery, whose history may lack a revocation.
 func (w shareWriter) suspendAllShares() error {
 	return w.updateSharesOnDeparture(func(s *Share) { s.Suspended = true })
-}
-
-// suspendDoubted suspends the logins and links for the entries that the commit has applied Doubtful changes to.
-// Both happen in one log entry, so no machine ever serves the new files under the old rights.
-func (c *commit) suspendDoubted(changes []entry.Change) error {
-	doubted := map[entry.ID]bool{}
-	for _, change := range changes {
-		if !change.Doubtful {
-			continue
-		}
-		target := change.ID
-		if after := c.after(target); after.State == entry.Redirected {
-			target = after.Redirect
-		}
-		if c.base.Head(target).Exists() { // Most new directories are merged with nothing.
-			doubted[target] = true
-		}
-	}
-	if len(doubted) == 0 {
-		return nil
-	}
-	return shareWriter{txn: c.t}.updateShares(func(s *Share) {
-		if s.Folder != c.folder.ID || s.Root == entry.Root || s.Revision != 0 {
-			return
-		}
-		// A file is known only by its name, so it is as doubtful as its directory.
-		root := c.base.Head(s.Root)
-		isFileInDoubted := root.Kind == entry.File && doubted[root.Parent]
-		if doubted[s.Root] || isFileInDoubted {
-			s.Suspended = true
-			s.Replaced = true
-		}
-	})
 }
 
 func (w shareWriter) revokeSharesOf(f id.Folder) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -123,7 +124,11 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 		return plan, err
 	}
 	for _, f := range folders {
-		forked, err := forkedCommits(v.In(f), n.self, remote)
+		shared, err := lastShared(v.In(f), remote)
+		if err != nil {
+			return plan, err
+		}
+		forked, err := forkedCommits(v.In(f), n.self, shared, n.cfg.Level)
 		if err != nil {
 			return plan, err
 		}
@@ -140,9 +145,13 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 		if err != nil {
 			return plan, err
 		}
+		guarded, err := withDoubts(v.In(f), shared, unsent)
+		if err != nil {
+			return plan, err
+		}
 		plan.applied = append(plan.applied, applied...)
-		plan.unsent = append(plan.unsent, unsent...)
-		if len(applied) != len(forked) {
+		plan.unsent = append(plan.unsent, guarded...)
+		if len(applied) != len(forked) || len(guarded) != len(unsent) {
 			plan.differs = true
 		}
 	}
@@ -266,14 +275,32 @@ func enqueue(db *local.DB, b *local.Batch, commits []proposal, restart bool) err
 	return err
 }
 
-// forkedCommits returns the commits of author in a folder after the last revision that the cluster
-// shares, in order.
-func forkedCommits(folder *meta.FolderView, author id.Node, remote remoteHistory) (out []proposal, err error) {
-	head, err := folder.Head()
+// withDoubts adds the doubts that a folder has had since the revision shared to its unsent commits. They come first, so
+// that no login or link ever shows the files of a directory that was replaced on the fork. They also come last, so
+// that going back to one of these commits counts as going back across the replacement.
+func withDoubts(folder *meta.FolderView, shared id.Revision, unsent []proposal) ([]proposal, error) {
+	if len(unsent) == 0 {
+		return nil, nil
+	}
+	doubts, err := folder.Doubts(shared)
 	if err != nil {
 		return nil, err
 	}
-	shared, err := lastShared(folder, head, remote)
+	tree := folder.Entries()
+	savedAt := func(t time.Time) (out []proposal) {
+		for _, cmd := range doubts.Redo(tree, folder.ID(), entry.TimeOf(t)) {
+			out = append(out, proposal{CommitCmd: cmd})
+		}
+		return out
+	}
+	now := time.Now()
+	later := now.Add(time.Millisecond) // The cluster would skip an exact repeat.
+	return slices.Concat(savedAt(now), unsent, savedAt(later)), tree.Err()
+}
+
+// forkedCommits returns the commits of author in a folder after the revision shared, in order. They are valid at the level l.
+func forkedCommits(folder *meta.FolderView, author id.Node, shared id.Revision, l level.Level) (out []proposal, err error) {
+	head, err := folder.Head()
 	if err != nil {
 		return nil, err
 	}
@@ -290,15 +317,19 @@ func forkedCommits(folder *meta.FolderView, author id.Node, remote remoteHistory
 		if !c.Carrier.IsZero() {
 			sequence = 0 // It is the carrier's.
 		}
-		for _, cmd := range meta.Redo(tree, c) {
+		for _, cmd := range meta.Redo(tree, c, l) {
 			out = append(out, proposal{CommitCmd: cmd, sequence: sequence, saved: c.Saved})
 		}
 	}
 	return out, tree.Err()
 }
 
-// lastShared returns the newest revision up to head that the cluster has too, by bisection.
-func lastShared(folder *meta.FolderView, head meta.Commit, remote remoteHistory) (id.Revision, error) {
+// lastShared returns the newest revision of a folder that the cluster has too, by bisection.
+func lastShared(folder *meta.FolderView, remote remoteHistory) (id.Revision, error) {
+	head, err := folder.Head()
+	if err != nil {
+		return 0, err
+	}
 	shared := id.Revision(0)
 	missing := head.Revision + 1
 	for r := head.Revision; r > shared; r = shared + (missing-shared)/2 {

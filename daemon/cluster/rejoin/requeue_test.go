@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -102,5 +103,62 @@ func TestAppendedSavesAreRequeuedAsSuch(t *testing.T) {
 		if unsent != 2 {
 			t.Errorf("restart=%v: %d saves count as appended, want 2", restart, unsent)
 		}
+	}
+}
+
+// The cluster has logins that the fork's saves must not reach: for a directory that the fork has replaced, and for one
+// that both have made.
+func TestRequeuedSavesSuspendSharesFirst(t *testing.T) {
+	fork, joined := historytest.New(t), historytest.New(t)
+	common := fork.PlanLines("dir wedding", "dir kept")
+	fork.Do(common)
+	joined.Do(common)
+	swapped := fork.Position("wedding", 1).ID
+	value := entry.Entry{Kind: entry.Dir}.At(entry.Location{Name: "wedding"})
+	doubt := entry.Change{ID: swapped, Version: entry.VersionID{1}, Old: value, New: value, Doubtful: true}
+	fork.Do(command.CommitCmd{Folder: fork.Folder, Origin: command.OriginEdit, Changes: []entry.Change{doubt}})
+	fork.Commit("put wedding/pay secret", "dir scans", "put scans/pay secret", "put kept/photo public")
+	value.Name = "scans"
+	scans := entry.Change{ID: entry.ID{9}, Version: entry.VersionID{9}, New: value}
+	joined.Do(command.CommitCmd{Folder: joined.Folder, Origin: command.OriginEdit, Changes: []entry.Change{scans}})
+	logins := map[string]command.ShareID{"wedding": {1}, "scans": {2}, "kept": {3}}
+	roots := map[string]entry.ID{"wedding": swapped, "scans": scans.ID, "kept": fork.Position("kept", 1).ID}
+	for name, login := range logins {
+		joined.DoInCluster(command.ShareCmd{
+			Op: command.ShareAdd, Kind: command.ShareLogin, ID: login, Folder: joined.Folder, Name: name,
+			Invitation: id.Sum([]byte(name)), Guest: id.Node(id.Sum(login[:])), Root: roots[name],
+		})
+	}
+
+	v := fork.Machine.View()
+	defer v.Close()
+	forked, err := forkedCommits(v.In(fork.Folder), fork.Self, 1, level.Witness)
+	if err != nil {
+		t.Fatal(err)
+	}
+	queue, err := withDoubts(v.In(fork.Folder), 1, forked)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range queue {
+		if joined.Do(p.CommitCmd).Revision == 0 {
+			continue
+		}
+		after := joined.Machine.View()
+		for name, login := range logins {
+			share, _, err := after.Shares().Get(login)
+			if err != nil || share.Replaced != (name != "kept") {
+				t.Errorf("%s: replaced = %v, %v", name, share.Replaced, err)
+			}
+		}
+		after.Close()
+	}
+	if joined.Position("wedding/pay", 0).ID == entry.Root {
+		t.Error("the saves were not merged")
+	}
+
+	forked, err = forkedCommits(v.In(fork.Folder), fork.Self, 1, level.Floor)
+	if err != nil || command.Requires(forked[0].CommitCmd) > level.Floor {
+		t.Errorf("the saves are not valid before the upgrade is finished: %v", err)
 	}
 }
