@@ -127,3 +127,64 @@ func TestRestoringAnotherDirectorySuspendsShares(t *testing.T) {
 		})
 	}
 }
+
+// A swapped directory keeps its ID, so a login that is made afterwards is for the same entry as the old files were in.
+func TestGoingBackAcrossASwapSuspendsShares(t *testing.T) {
+	type restore func(f *accessFixture, by api.Service, before uint64) error
+	rollback := func(p string) restore {
+		return func(f *accessFixture, by api.Service, before uint64) error {
+			_, err := api.OpRollback.Call(f.ctx, by, api.RollbackRequest{Target: docs(p), Rev: number(before)}, dropItem)
+			return err
+		}
+	}
+	undelete := func(f *accessFixture, by api.Service, _ uint64) error {
+		_, err := api.OpUndelete.Call(f.ctx, by, api.UndeleteRequest{Target: docs("pub-private/c")}, dropItem)
+		return err
+	}
+	undo := func(f *accessFixture, by api.Service, _ uint64) error {
+		_, err := api.OpUndo.Call(f.ctx, by, api.UndoRequest{Target: docs("pub-private/c")}, dropItem)
+		return err
+	}
+	for name, c := range map[string]struct {
+		restore restore
+		byPhone bool
+	}{
+		"a phone rolls back":              {restore: rollback("pub-private"), byPhone: true},
+		"a phone undeletes":               {restore: undelete, byPhone: true},
+		"a phone undoes":                  {restore: undo, byPhone: true},
+		"the owner rolls the folder back": {restore: rollback("")},
+		"the owner undeletes":             {restore: undelete},
+		"the owner undoes":                {restore: undo},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newAccessFixture(t)
+			before := uint64(f.lastCommit().Revision)
+			swapped := filepath.Join(f.root, "pub-private")
+			_, err := api.OpFolderPause.Call(f.ctx, f.n.api(), api.FolderPauseRequest{Name: "docs", Paused: true})
+			f.must(err)
+			f.must(os.Rename(swapped, filepath.Join(t.TempDir(), "archive")))
+			f.must(os.Mkdir(swapped, 0o755))
+			f.must(os.WriteFile(filepath.Join(swapped, "photo"), []byte("public"), 0o644))
+			_, err = api.OpFolderPause.Call(f.ctx, f.n.api(), api.FolderPauseRequest{Name: "docs"})
+			f.must(err)
+			f.settle()
+			anna := f.login(api.ShareAddRequest{Name: "anna", Path: "pub-private"})
+			other := f.login(api.ShareAddRequest{Name: "other", Path: "pub"})
+			var by api.Service = f.n.api()
+			if c.byPhone {
+				by = f.device("phone", true)
+			}
+
+			f.commits(changeOf(api.DriveRemove, "", "pub-private/photo"), "")
+			_, err = api.OpUndelete.Call(f.ctx, by, api.UndeleteRequest{Target: docs("pub-private/photo")}, dropItem)
+			f.must(err)
+			f.settle()
+			f.wantText(anna, "photo", "public") // What the new directory had comes back without a doubt.
+
+			f.must(c.restore(f, by, before))
+			f.settle()
+			f.wantSuspended(anna)
+			f.wantText(other, "a", "pub/a")
+		})
+	}
+}

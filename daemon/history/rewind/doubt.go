@@ -16,17 +16,31 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// standIns has the entries that are about to get the contents of other entries, which had their paths earlier.
+// standIns has the entries that are about to get the contents of other entries, which had their paths or IDs earlier.
 // A login or link for one of them would then show what was never shared.
 type standIns map[entry.ID]bool
 
 // maxDoubts is the number of stand-ins in one commit. It is low enough for entries with the largest attributes.
 const maxDoubts = 32
 
-// suspendSharesOf suspends the logins and links for stand-ins. It must precede the change itself. If the machine
-// is offline, it only queues that, ahead of the change.
-func (s *Service) suspendSharesOf(ctx context.Context, v *meta.View, f meta.Folder, entries standIns, offline bool) error {
+// suspendSharesOf suspends the logins and links for stand-ins. It must precede the change itself.
+func (s *Service) suspendSharesOf(ctx context.Context, v *meta.View, f meta.Folder, entries standIns) error {
 	if len(entries) == 0 || f.IsMirror() {
+		return nil
+	}
+	if err := s.queueSuspension(v, f, entries); err != nil {
+		return err
+	}
+	lane, err := s.authors.Of(f, nil)
+	if err != nil {
+		return err
+	}
+	return author.Flush(ctx, lane) // The save of a share is in another lane, and could overtake the suspension.
+}
+
+// queueSuspension is suspendSharesOf for a change that this machine queues too. It does not wait, so it works offline.
+func (s *Service) queueSuspension(v *meta.View, f meta.Folder, entries standIns) error {
+	if f.IsMirror() {
 		return nil
 	}
 	tree := v.In(f.ID).Entries()
@@ -47,14 +61,74 @@ func (s *Service) suspendSharesOf(ctx context.Context, v *meta.View, f meta.Fold
 			return fmt.Errorf("suspend the shares of replaced directories: %w", err)
 		}
 	}
-	if offline {
+	return nil
+}
+
+// swapFinder finds the directories that are about to get back what they held before another directory took their IDs.
+type swapFinder struct {
+	tree   *history.Tree
+	doubts meta.Doubts
+	// lastShared has the revision at which each directory, or a file in it, last got a login or link.
+	lastShared map[entry.ID]id.Revision
+	found      standIns
+}
+
+func newSwapFinder(v *meta.View, f id.Folder) (swapFinder, error) {
+	finder := swapFinder{tree: v.In(f).Entries(), lastShared: map[entry.ID]id.Revision{}, found: standIns{}}
+	var err error
+	finder.doubts, err = v.In(f).Doubts(0)
+	if err != nil || len(finder.doubts) == 0 {
+		return finder, err
+	}
+	shares, err := v.Shares().All()
+	if err != nil {
+		return finder, err
+	}
+	for _, share := range shares {
+		if share.Folder != f || share.Revoked {
+			continue
+		}
+		dir := share.Root
+		if root := finder.tree.Head(dir); root.Kind == entry.File {
+			dir = root.Parent
+		}
+		finder.lastShared[dir] = max(finder.lastShared[dir], share.First)
+	}
+	return finder, finder.tree.Err()
+}
+
+// restores notes that the entry i gets the value that it had at the revision from.
+func (f swapFinder) restores(i entry.ID, from id.Revision) {
+	if len(f.doubts) == 0 {
+		return
+	}
+	restored := f.tree.At(i, from)
+	seen := map[entry.ID]bool{} // The parents at a pruned revision can form a cycle.
+	for i != entry.Root && !seen[i] {
+		seen[i] = true
+		doubt, isDoubted := f.doubts[i]
+		// A large swap takes several revisions, so the old files can outlast the doubt. Such a file is
+		// taken for a part of the new directory only if all logins and links are old enough to have shown it.
+		isLeftOver := restored.Revision <= doubt && f.lastShared[i] > from
+		isFromBefore := from <= doubt || isLeftOver
+		if isDoubted && isFromBefore {
+			f.found[i] = true
+		}
+		i = f.tree.At(i, from).Parent
+	}
+}
+
+// restoresPath is like restores, for whatever was at p.
+func (f swapFinder) restoresPath(v *meta.FolderView, p id.Path, from id.Revision) error {
+	if len(f.doubts) == 0 {
 		return nil
 	}
-	lane, err := s.authors.Of(f, nil)
+	then, _, err := v.At(p, from)
 	if err != nil {
 		return err
 	}
-	return author.Flush(ctx, lane) // The save of a share is in another lane, and could overtake them.
+	f.restores(then.ID, from)
+	return f.tree.Err()
 }
 
 // standInFinder compares the entries that paths had in the past with those that they have at the head.
@@ -95,15 +169,22 @@ func (f standInFinder) compare(p id.Path, from id.Revision) error {
 	return f.tree.Err()
 }
 
-// rollbackStandIns returns the stand-ins of a rollback of root. byPath is true if changes is carried out as it is.
-// Otherwise the state machine does the work, which brings entries back under their own IDs where it can.
+// rollbackStandIns returns the stand-ins of a rollback that gives root the state that source had at target. byPath is
+// true if changes is carried out as it is. Otherwise the state machine does the work, which brings entries back under
+// their own IDs where it can.
 func rollbackStandIns(
-	v *meta.FolderView, root id.Path, target, head id.Revision, changes editList, byPath bool,
+	view *meta.View, f id.Folder, root, source id.Path, target, head id.Revision, changes editList, byPath bool,
 ) (standIns, error) {
-	if root == "" && !byPath {
+	swaps, err := newSwapFinder(view, f)
+	if err != nil {
+		return nil, err
+	}
+	keepsAllIDs := root == "" && !byPath
+	if keepsAllIDs && len(swaps.doubts) == 0 {
 		return nil, nil
 	}
-	found := standIns{}
+	v := view.In(f)
+	found := swaps.found
 	finder := standInFinder{folder: v, tree: v.Entries(), head: head, compared: map[id.Path]id.Revision{}}
 	finder.judge = func(p id.Path, then, now entry.Version) {
 		hasLeftRoot := then.IsLive() && !finder.tree.Path(then.ID).Within(root)
@@ -113,13 +194,50 @@ func rollbackStandIns(
 			found[now.ID] = true
 		}
 	}
-	err := changes(func(x folder.Edit) error { return finder.compare(x.Path, target) })
+	err = changes(func(x folder.Edit) error {
+		origin := x.Path
+		if origin == root {
+			origin = source
+		}
+		if revealsSomething(x.Old, x.New) {
+			if err := swaps.restoresPath(v, origin, target); err != nil {
+				return err
+			}
+		}
+		return finder.compare(x.Path, target)
+	})
 	return found, err
 }
 
+// revealsSomething is false for a deletion, and for a change to a directory that exists already.
+func revealsSomething(now, restored entry.Entry) bool {
+	staysDir := now.Kind == entry.Dir && restored.Kind == entry.Dir
+	return restored.Exists() && !staysDir
+}
+
+// undoStandIns returns the stand-ins of an undo that is carried out by ID. See also undoPlan.edits.
+func undoStandIns(v *meta.View, f id.Folder, plan *undoPlan) (standIns, error) {
+	swaps, err := newSwapFinder(v, f)
+	if err != nil {
+		return nil, err
+	}
+	for _, step := range plan.steps {
+		moves := step.value.Exists() && step.relocates()
+		if moves || revealsSomething(step.now, step.value) {
+			swaps.restores(step.source.before.ID, step.source.base)
+		}
+	}
+	return swaps.found, swaps.tree.Err()
+}
+
 // undeleteStandIns returns the stand-ins of an undelete.
-func undeleteStandIns(v *meta.FolderView, head id.Revision, paths []revisions.Deletion) (standIns, error) {
-	found := standIns{}
+func undeleteStandIns(view *meta.View, f id.Folder, head id.Revision, paths []revisions.Deletion) (standIns, error) {
+	swaps, err := newSwapFinder(view, f)
+	if err != nil {
+		return nil, err
+	}
+	v := view.In(f)
+	found := swaps.found
 	finder := standInFinder{folder: v, tree: v.Entries(), head: head, compared: map[id.Path]id.Revision{}}
 	finder.judge = func(_ id.Path, then, now entry.Version) {
 		found[now.ID] = true
@@ -128,9 +246,10 @@ func undeleteStandIns(v *meta.FolderView, head id.Revision, paths []revisions.De
 		}
 	}
 	for _, d := range paths {
+		swaps.restores(d.Last.ID, d.Until)
 		if err := finder.compare(d.Last.Path, d.Until); err != nil {
 			return nil, err
 		}
 	}
-	return found, nil
+	return found, swaps.tree.Err()
 }

@@ -97,11 +97,14 @@ func (s *Service) rollback(
 	diverted := target.Path != p
 	copiesLocally := diverted && engine != nil && engine.Editor().SendsEdits() && !r.DryRun
 	suspendShares := func(byPath bool) error {
-		entries, err := rollbackStandIns(folderView, p, target.Revision, head.Revision, changes, byPath)
+		entries, err := rollbackStandIns(v, f.ID, p, source, target.Revision, head.Revision, changes, byPath)
 		if err != nil {
 			return err
 		}
-		return s.suspendSharesOf(ctx, v, f, entries, offline)
+		if offline {
+			return s.queueSuspension(v, f, entries)
+		}
+		return s.suspendSharesOf(ctx, v, f, entries)
 	}
 	if offline || copiesLocally {
 		if err := suspendShares(true); err != nil {

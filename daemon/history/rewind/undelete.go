@@ -111,11 +111,14 @@ func (s *Service) Undelete(
 		return plan.res, err
 	}
 	suspendShares := func() error {
-		entries, err := undeleteStandIns(folderView, head.Revision, plan.paths)
+		entries, err := undeleteStandIns(v, f.ID, head.Revision, plan.paths)
 		if err != nil {
 			return err
 		}
-		return s.suspendSharesOf(ctx, v, f, entries, offline)
+		if offline {
+			return s.queueSuspension(v, f, entries)
+		}
+		return s.suspendSharesOf(ctx, v, f, entries)
 	}
 	if offline {
 		if err := suspendShares(); err != nil {

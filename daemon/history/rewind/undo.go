@@ -119,14 +119,22 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		res.Counts[c.Action]++
 	}
 	list = slices.Concat(plan.skipped, list)
-	switch {
-	case res.Changes == 0:
+	if res.Changes == 0 {
 		return res, list, erasedError(f, plan.skipped, res.Undone)
-	case inQueue:
-		err = s.appendUndo(f, plan, &res)
-		return res, list, err
-	case offline:
-		err = s.undoLocally(ctx, v, e, f, plan, &res)
+	}
+	swapped, err := undoStandIns(v, f.ID, plan)
+	if err != nil {
+		return res, nil, err
+	}
+	if offline {
+		if err := s.queueSuspension(v, f, swapped); err != nil {
+			return res, nil, err
+		}
+		if inQueue {
+			err = s.appendUndo(f, plan, &res)
+		} else {
+			err = s.undoLocally(ctx, v, e, f, plan, &res)
+		}
 		return res, list, err
 	}
 	if err := s.checkUndoContent(ctx, selector, plan); err != nil {
@@ -142,12 +150,16 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if !fitsOneCommit(cmd.Changes) {
 		return res, nil, errUndoTooLarge(selector.name(p), changes[len(changes)-1].base)
 	}
-	switch {
-	case r.DryRun:
-	case s.delegate != nil:
+	if r.DryRun {
+		return res, list, nil
+	}
+	if err := s.suspendSharesOf(ctx, v, f, swapped); err != nil {
+		return res, nil, err
+	}
+	if s.delegate != nil {
 		res.Revision, err = s.delegate.save(ctx, plan.tree, cmd.Changes)
 		res.OnDisk = true // A share sees history itself.
-	default:
+	} else {
 		err = s.commitUndo(ctx, by, cmd, &res)
 	}
 	return res, list, err
@@ -276,7 +288,7 @@ func (s *Service) undoLocally(
 			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", api.DisplayPath(x.Path))
 		}
 	}
-	if err := s.suspendSharesOf(ctx, v, f, replaced, true); err != nil {
+	if err := s.queueSuspension(v, f, replaced); err != nil {
 		return err
 	}
 	revision, err := s.editLocally(ctx, e, f.ID, edits)
