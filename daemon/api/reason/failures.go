@@ -64,7 +64,7 @@ var (
 	RollbackNotSent = failure("rollback_not_sent", ClassFailed,
 		"roll it back on a machine that sends changes to this folder")
 	RollbackParentChanged = failure("rollback_parent_changed", ClassFailed,
-		"roll back `{path}` instead")
+		"roll back {path:argument} instead")
 	RollbackIncomplete = failure("rollback_incomplete", ClassFailed,
 		"roll back the other paths individually, or use `lockstep restore` to recover what is available")
 	TagOnPath = failure("tag_on_path", ClassUsage,
@@ -85,13 +85,13 @@ var (
 		"undo one subdirectory at a time, or run `lockstep rollback {detail:plain}`, "+
 			"which also takes back later changes")
 	PathWasDeleted = failure("path_was_deleted", ClassFailed,
-		"the previous version is `{detail}`")
+		"the previous version is {detail:argument}")
 	PathIsGone = failure("path_is_gone", ClassFailed,
 		"see `lockstep log {detail:plain}`")
 	PathHadOtherName = failure("path_had_other_name", ClassFailed,
-		"use its earlier name, `{detail}`")
+		"use its earlier name, {detail:argument}")
 	RollbackRenamed = failure("rollback_renamed", ClassFailed,
-		"roll back `{detail}` to restore it under that name")
+		"roll back {detail:argument} to restore it under that name")
 	RollbackPreviewStale = failure("rollback_preview_stale", ClassFailed,
 		"nothing was rolled back; preview the rollback again")
 	ContentOnOfflineKeeper = failure("content_on_offline_keeper", ClassFailed,

@@ -167,6 +167,8 @@ func fill(template string, r *reason.Reason, folder string) string {
 			return quoted(r.Path)
 		case "{path:plain}":
 			return r.Path
+		case "{path:argument}": // for the user to paste into a command
+			return shell.Quote(r.Path)
 		case "{nodes}":
 			return Nodes(r.Nodes)
 		case "{author}":
@@ -213,6 +215,8 @@ func fill(template string, r *reason.Reason, folder string) string {
 			return strings.ReplaceAll(r.Detail, "\n", "; ")
 		case "{detail:plain}":
 			return r.Detail
+		case "{detail:argument}":
+			return shell.Quote(r.Detail)
 		case "{cause}":
 			return Message(r.Cause)
 		case "{cause:it}": // for a message that has named the folder already
