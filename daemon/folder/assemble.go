@@ -29,7 +29,7 @@ func (e *Engine) assemble() {
 	receiveOnly := o.Mode == ModeReceive
 
 	// The watcher and its users need each other, so it gets functions that find them once they exist.
-	index := watcherIndex{ws: ws, only: e.Selection, board: e.board}
+	index := watcherIndex{ws: ws, only: e.Selection, board: e.board, receiveOnly: receiveOnly}
 	e.watch = watcher.New(watcher.Options{
 		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Databases: index, Only: o.Only,
 		ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,

@@ -18,6 +18,8 @@ type watcherIndex struct {
 	ws    *workspace.Workspace
 	only  func() *ignore.Only // Engine.Selection
 	board *board
+	// receiveOnly is true if the planner leaves directories unchecked.
+	receiveOnly bool
 }
 
 func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string]vfs.Stat, error) {
@@ -50,7 +52,11 @@ func (x watcherIndex) Lookup(p id.Path) (vfs.Stat, bool, error) {
 }
 
 // stat returns a row's stat. It is invalidated if p has become a sidecar or its log has changed.
+// It matches no directory if the planner has yet to check p.
 func (x watcherIndex) stat(p id.Path, r reconcile.Record) vfs.Stat {
+	if r.Unchecked && !x.receiveOnly {
+		r.Stat.Mode = ^r.Stat.Mode // The times of directories are not compared.
+	}
 	if r.Stat.Kind != vfs.File {
 		return r.Stat
 	}

@@ -25,6 +25,7 @@ const (
 	rowManifest
 	rowOverlay
 	rowAside
+	rowUnchecked
 )
 
 var errRow = errors.New("corrupt row in the local index")
@@ -32,7 +33,7 @@ var errRow = errors.New("corrupt row in the local index")
 // AppendRow appends the encoding of r, without its location, to b.
 func AppendRow(b []byte, r Row) []byte {
 	var flags byte
-	for i, set := range []bool{r.Fsynced, r.Unpacked, !r.Manifest.IsZero(), r.HasOverlay(), r.Aside.Path != ""} {
+	for i, set := range []bool{r.Fsynced, r.Unpacked, !r.Manifest.IsZero(), r.HasOverlay(), r.Aside.Path != "", r.Unchecked} {
 		if set {
 			flags |= 1 << i
 		}
@@ -76,6 +77,7 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 	r.Location = l
 	r.Fsynced = flags&rowFsynced != 0
 	r.Unpacked = flags&rowUnpacked != 0
+	r.Unchecked = flags&rowUnchecked != 0
 	r.Kind = entry.Kind(d.Byte())
 	r.Stat.Kind = vfs.Kind(d.Byte())
 	d.Copy(r.ID[:])

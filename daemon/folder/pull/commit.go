@@ -193,6 +193,7 @@ func (p *Puller) record(tasks []*task) error {
 	if err := p.indexChunks(tasks); err != nil {
 		return fmt.Errorf("index the chunks of pulled files: %w", err)
 	}
+	p.markUnchecked(tasks)
 	b := p.ws.Local.NewBatch()
 	var dropped []uint64
 	for _, t := range tasks {
@@ -231,6 +232,25 @@ func (p *Puller) record(tasks []*task) error {
 	}
 	p.trace(tasks, trace.Recorded)
 	return failpoint.Hit("pull/recorded")
+}
+
+// markUnchecked keeps the new stat of a directory that was moved or given a mode from hiding that it may be
+// another directory than the recorded one.
+func (p *Puller) markUnchecked(tasks []*task) {
+	dirs := slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool {
+		return t.State != materialize.Done || t.Old.Stat.Kind != vfs.Dir || t.New.Stat.Kind != vfs.Dir
+	})
+	if len(dirs) == 0 {
+		return
+	}
+	f, err := p.ws.Open()
+	if err == nil {
+		defer f.Close()
+	}
+	for _, t := range dirs {
+		t.New.Unchecked = err != nil || workspace.IsUnchecked(f, t.Path, t.Old, t.New.Stat)
+		t.Rescan = t.Rescan || t.New.Unchecked
+	}
 }
 
 // indexChunks makes the chunks of packed files durable, and makes other new files the locations of

@@ -10,25 +10,37 @@ import (
 // the old directory would show the new one. The planner therefore marks such a change as Doubtful. It does so for
 // every directory, because a machine that is offline does not know which ones are shared.
 
-// doubt sets at.doubtful. st is the stat of the site's path.
+// doubt sets at.doubtful and at.new.Unchecked. st is the stat of the site's path.
 func (p *localPlanner) doubt(at *site, st vfs.Stat) {
-	if st.Kind != vfs.Dir || at.wait != 0 || p.ReceiveOnly || p.Doubts == nil || !p.Doubts() {
+	if st.Kind != vfs.Dir || at.wait != 0 {
+		return
+	}
+	if p.ReceiveOnly { // Nothing is proposed, so the question must last until the mode changes.
+		if !at.old.Exists() || p.mayBeAnother(at, st) {
+			at.new.Unchecked = true
+		}
+		return
+	}
+	at.new.Unchecked = false
+	if p.Doubts == nil || !p.Doubts() {
 		return
 	}
 	switch {
 	case !at.old.Exists() && !at.silent:
 		// Another machine may commit a directory of this name first, and the rules would merge the two.
 		at.doubtful = true
-	case !at.old.Exists(): // It has adopted the ID of the head's directory.
-		_, hasNews := p.compareContents(at.path, at.new.ID, p.committedChild)
-		at.doubtful = hasNews
-	case p.mayBeAnother(at, st):
+	case at.old.Exists() && p.mayBeAnother(at, st):
 		// A copy, as on a new disk, is as good as the original. Without files, only its time shows that it is one.
-		hasFiles, hasNews := p.compareContents(at.path, at.old.ID, p.syncedChild)
-		hasSameTime := isCopiedTime(st.MTime, at.old.Stat.MTime)
-		isCopy := hasFiles || hasSameTime
-		at.doubtful = hasNews || !isCopy
+		switch p.compareContents(at.path, at.new.ID) {
+		case hasNews:
+			at.doubtful = true
+		case hasNoFiles:
+			at.doubtful = !isCopiedTime(st.MTime, at.old.Stat.MTime)
+		case hasKnownFiles:
+		}
 		at.new.Stat.CTime = st.CTime // This settles the question for later plans.
+	case !at.old.Exists(), at.old.Unchecked: // It has adopted the ID, now or earlier.
+		at.doubtful = p.compareContents(at.path, at.new.ID) == hasNews
 	}
 	if !at.doubtful || !at.silent {
 		return
@@ -71,53 +83,71 @@ func (p *localPlanner) hasLostAllChildren(at *site) bool {
 	return count > 0
 }
 
-// childFinder returns the entry at a location with the stat that it should have, or zero values.
-type childFinder func(entry.Location) (entry.ID, vfs.Stat)
+// contents says how all that is below a path compares with what is known of a directory. The greatest value of
+// its parts is that of the whole.
+type contents uint8
 
-func (p *localPlanner) syncedChild(l entry.Location) (entry.ID, vfs.Stat) {
-	r := p.Synced.At(l)
-	return r.ID, r.Stat
+const (
+	hasNoFiles    contents = iota // there are at most known directories
+	hasKnownFiles                 // there are files, and all of them are known
+	hasNews                       // syncing it would add or change something
+)
+
+type comparedDir struct {
+	path id.Path
+	dir  entry.ID
 }
 
-func (p *localPlanner) committedChild(l entry.Location) (entry.ID, vfs.Stat) {
-	e, ok := p.Remote.Child(l)
-	if !ok {
-		return entry.ID{}, vfs.Stat{}
+// compareContents compares all that is below path with what is known of the directory dir.
+func (p *localPlanner) compareContents(path id.Path, dir entry.ID) contents {
+	key := comparedDir{path, dir}
+	if result, ok := p.compared[key]; ok {
+		return result
 	}
-	v := p.Remote.Head(e)
-	kinds := map[entry.Kind]vfs.Kind{entry.File: vfs.File, entry.Dir: vfs.Dir, entry.Symlink: vfs.Symlink}
-	return e, vfs.Stat{Kind: kinds[v.Kind], Size: v.Size, MTime: v.ModTime}
-}
-
-// compareContents compares all that is below path with what is known of the directory dir. hasNews is true if
-// syncing it would add or change something. Otherwise hasFiles says whether it has any known file.
-func (p *localPlanner) compareContents(path id.Path, dir entry.ID, find childFinder) (hasFiles, hasNews bool) {
 	stats, ok := p.local.List(path)
 	if !ok {
-		return false, true
+		return hasNews
 	}
+	result := hasNoFiles
 	for name, st := range stats {
-		child := path.Join(name)
-		childID, known := find(entry.Location{Parent: dir, Name: name})
-		switch {
-		case st.Kind != vfs.File && st.Kind != vfs.Dir: // No share shows it.
-		case known.Kind != st.Kind:
-			if p.wouldSync(child) {
-				return false, true
-			}
-		case st.Kind == vfs.Dir:
-			filesBelow, newsBelow := p.compareContents(child, childID, find)
-			if newsBelow {
-				return false, true
-			}
-			hasFiles = hasFiles || filesBelow
-		case st.Size != known.Size || !isCopiedTime(st.MTime, known.MTime):
-			return false, true
-		default:
-			hasFiles = true
+		result = max(result, p.compareChild(path.Join(name), entry.Location{Parent: dir, Name: name}, st))
+		if result == hasNews {
+			break
 		}
 	}
-	return hasFiles, false
+	p.compared[key] = result
+	return result
+}
+
+// compareChild compares one entry of a directory with its record and with the head. The head counts because
+// a file is installed before it is recorded.
+func (p *localPlanner) compareChild(path id.Path, l entry.Location, st vfs.Stat) contents {
+	if st.Kind != vfs.File && st.Kind != vfs.Dir { // No share shows it.
+		return hasNoFiles
+	}
+	r := p.Synced.At(l)
+	switch {
+	case r.Stat.Kind != st.Kind:
+		if !p.wouldSync(path) {
+			return hasNoFiles
+		}
+	case st.Kind == vfs.Dir:
+		return p.compareContents(path, r.ID)
+	case st.Size == r.Stat.Size && isCopiedTime(st.MTime, r.Stat.MTime):
+		return hasKnownFiles
+	}
+	e, ok := p.Remote.Child(l)
+	if !ok {
+		return hasNews
+	}
+	switch v := p.Remote.Head(e); {
+	case v.Kind != KindOf(st):
+	case st.Kind == vfs.Dir:
+		return p.compareContents(path, e)
+	case st.Size == v.Size && isCopiedTime(st.MTime, v.ModTime):
+		return hasKnownFiles
+	}
+	return hasNews
 }
 
 // isCopiedTime reports whether t is the original time, perhaps cut to microseconds or seconds, as many copies are.

@@ -50,7 +50,7 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 	p := &localPlanner{
 		State: s, local: local, matcher: newMatcher(s.Synced, local, paths),
 		byPath: make(map[id.Path]*site, len(paths)), byID: make(map[entry.ID]*site),
-		plan: LocalPlan{Waiting: map[id.Path]Reason{}},
+		plan: LocalPlan{Waiting: map[id.Path]Reason{}}, compared: map[comparedDir]contents{},
 	}
 	if s.NewGate != nil {
 		p.gate = s.NewGate()
@@ -109,6 +109,8 @@ type localPlanner struct {
 	// gate may be nil. syncedPaths is set if it is not.
 	gate        Gate
 	syncedPaths Paths
+	// compared caches compareContents, so that a tree is not listed again for each of its levels.
+	compared map[comparedDir]contents
 }
 
 // site is a path under examination.

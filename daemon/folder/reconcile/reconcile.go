@@ -39,6 +39,9 @@ type Record struct {
 	RealName string
 	// Unapplied has the attributes of Entry that the disk lacks, so they must not be compared with it.
 	Unapplied attrs.Scope
+	// Unchecked means that Stat may be that of another directory than the one which others know under this ID.
+	// Whatever records such a stat must set it. PlanLocal clears it once it can propose a Doubtful change.
+	Unchecked bool
 	Storage
 }
 

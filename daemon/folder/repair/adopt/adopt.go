@@ -461,6 +461,8 @@ func (a *Adopter) adopt(it *item, e entry.ID, version entry.VersionID) bool {
 	it.row.Version = version
 	it.row.Parent = it.parent.row.ID
 	it.row.Attributes = it.row.With(entry.Owner|entry.Xattrs, a.remote.Head(e).Attributes) // See Attributes.
+	// Only the path of a directory has matched, so the planner must still look at what it brings.
+	it.row.Unchecked = it.row.Kind == entry.Dir
 	it.adopted = true
 	a.claimed[e] = true
 	a.unwritten = append(a.unwritten, reconcile.Update{Path: it.path, New: it.row})

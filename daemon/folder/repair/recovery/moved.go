@@ -47,7 +47,7 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 			update(ws, b, r, asLost(r))
 		default:
 			copied++
-			update(ws, b, r, asCopied(ctx, f, head, p, withStat(r, st)))
+			update(ws, b, r, asMoved(ctx, f, head, p, r, st))
 		}
 		if err := ctx.Err(); err != nil {
 			return err
@@ -74,6 +74,23 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 
 func isSameInode(a, b vfs.Stat) bool {
 	return a.Kind == b.Kind && a.Ino != 0 && a.Ino == b.Ino && a.Dev == b.Dev
+}
+
+// asMoved returns the row for what has st in the new root. It does not hide from the planner that a directory
+// has other files than before.
+func asMoved(ctx context.Context, f vfs.FS, head rules.Tree, p id.Path, old local.Row, st vfs.Stat) local.Row {
+	r := asCopied(ctx, f, head, p, withStat(old, st))
+	r.Unchecked = r.Kind == entry.Dir
+	looksUnchanged := st.Size == old.Stat.Size && st.MTime == old.Stat.MTime
+	if r.Kind != entry.File || looksUnchanged {
+		return r
+	}
+	content, _ := readContent(ctx, f, p, st) // The scanner reports an unreadable file.
+	if !sameContent(r.Content, content) {
+		r.Stat.Size = old.Stat.Size
+		r.Stat.MTime = old.Stat.MTime
+	}
+	return r
 }
 
 // asCopied returns a row that makes the scanner read the file. If the copy is out of date, the row

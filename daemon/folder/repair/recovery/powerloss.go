@@ -333,7 +333,7 @@ func (c *check) visitDir(s sighting, r local.Row) {
 		wasHere = wasHere || state.Location == s.Location
 	}
 	if hadMode {
-		r = withStat(r, s.stat)
+		r = withDirStat(c.fs, s.path, r, s.stat)
 	}
 	c.place(s, r, wasHere)
 	c.list(r.ID, s.path)
@@ -389,6 +389,12 @@ func withStat(r local.Row, st vfs.Stat) local.Row {
 	r.Attributes = r.With(attributes.Diff(reconcile.AttributesOf(r.Stat)), attributes)
 	r.Stat = st
 	return r
+}
+
+// withDirStat is like withStat for the directory at p, which may have taken the place of the recorded one.
+func withDirStat(f vfs.FS, p id.Path, r local.Row, st vfs.Stat) local.Row {
+	r.Unchecked = workspace.IsUnchecked(f, p, r, st)
+	return withStat(r, st)
 }
 
 // place notes that an entry is at s. If wasHere is false, the user may have moved it there.

@@ -248,7 +248,7 @@ func (c *comparison) isIgnored(p place) bool {
 
 func (c *comparison) visitDir(ctx context.Context, p place) (stays bool, err error) {
 	if p.row.Exists() {
-		if err := c.setRow(p.row, withStat(p.row, p.stat)); err != nil {
+		if err := c.setRow(p.row, withDirStat(c.fs, p.path, p.row, p.stat)); err != nil {
 			return true, err
 		}
 	}
