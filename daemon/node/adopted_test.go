@@ -52,6 +52,15 @@ var unwatched = map[string]func(f *accessFixture, change func()){
 		change()
 		f.setFolder("only", "")
 	},
+	"joined with the directory but not its files, then widened": func(f *accessFixture, change func()) {
+		_, err := api.OpFolderRemove.Call(f.ctx, f.n.api(), api.FolderRemoveRequest{Name: "docs"})
+		f.must(err)
+		change()
+		_, err = api.OpFolderAdd.Call(f.ctx, f.n.api(), api.FolderAddRequest{Path: api.RawPath(f.root), Name: "docs", Only: "secret"})
+		f.must(err)
+		_, _ = f.n.waiter.Wait(f.ctx, api.WaitRequest{}) // It may report the excluded files.
+		f.setFolder("only", "")
+	},
 	"receive only": func(f *accessFixture, change func()) {
 		f.setFolder("mode", "receive")
 		change()

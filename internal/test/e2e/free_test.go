@@ -232,7 +232,7 @@ func TestWorkInFreedDirectoryIsNotInSync(t *testing.T) {
 	lockstep(t, ctx, b, 0, "status", "--check")
 
 	writeFile(t, b, "videos/script", []byte("work"))
-	advice := "lockstep folder keep " + folderName + `:"videos"`
+	advice := "lockstep folder keep " + folderName + ":videos`"
 	checkFails(t, ctx, b, 1, []string{advice}, "wait")
 	checkFails(t, ctx, b, 1, []string{advice}, "wait", "--peers")
 	awaitInSync(false)

@@ -288,6 +288,9 @@ func (a *Adopter) examine(dir *item, name string) *item {
 	case row.Kind == entry.Dir && kind == entry.Dir:
 		it.row = row
 		it.adopted = true
+		// The planner may have judged the directory while its files were excluded, so it must look again.
+		it.row.Unchecked = true
+		a.unwritten = append(a.unwritten, reconcile.Update{Path: p, Old: row, New: it.row})
 	case row.Exists():
 		return nil
 	case kind == entry.Dir && it.head.Kind == entry.Dir:
@@ -306,7 +309,9 @@ func (a *Adopter) unread(p id.Path) {
 // compare adopts an item if it can, and reports it.
 func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 	if it.adopted {
-		return nil
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		return a.flushIfFull()
 	}
 	versions, err := a.candidates(it)
 	if err != nil {
@@ -343,10 +348,14 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 	if it.row.Kind != entry.Dir || isTopDifference {
 		class.add(it.path)
 	}
-	if len(a.unwritten) >= batchRows {
-		return a.flush()
+	return a.flushIfFull()
+}
+
+func (a *Adopter) flushIfFull() error {
+	if len(a.unwritten) < batchRows {
+		return nil
 	}
-	return nil
+	return a.flush()
 }
 
 // reportMode reports an item if the version that it gives way to has other permissions. History may have no record
