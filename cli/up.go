@@ -32,8 +32,8 @@ func newUpCommand(a *app) *cobra.Command {
 		Short: "Set up this machine and start syncing a directory",
 		Long: `Set up this machine if necessary, add PATH as a synced folder, and keep syncing
 until you press Ctrl-C. If the daemon is already running, only add the folder.
-For a new cluster or folder, print the command to run on the next machine.
-It is safe to run this again.
+For a new cluster, print the command to run on the next machine. Later,
+"lockstep invite" invites one. It is safe to run this again.
 
 With --detach, the daemon runs in the background until "lockstep stop". On a
 terminal, a new machine offers to run it there, and to start it automatically
@@ -329,7 +329,6 @@ func (u *upCommand) ready(ctx context.Context) error {
 		fmt.Fprintf(u.app.out.stderr, "warning: %s\n", printable(st.Cluster.Notice))
 		return rep.printNextSteps()
 	}
-	createdFolder := false
 	if u.opts.path != "" {
 		r, err := addRequest(u.app.env, u.opts.path, u.opts.folder, u.opts.prefer)
 		if err != nil {
@@ -344,7 +343,6 @@ func (u *upCommand) ready(ctx context.Context) error {
 		if err != nil {
 			return u.explainAddError(err)
 		}
-		createdFolder = !res.Joined && !res.Pending
 		if known && r.Only != "" && u.state.join.Outcome != api.JoinNewMember {
 			fmt.Fprintf(u.app.out.stderr, "warning: --only applies when a folder is added; to change it, run `%s`\n",
 				shell.Commandf("lockstep folder set %s only=PATTERNS", res.Name))
@@ -368,8 +366,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 		return err
 	}
 	warnAddress(u.app.out.stderr, st.Node)
-	somethingNew := u.state.created || createdFolder
-	if somethingNew && u.opts.token == "" {
+	if u.state.created { // An invite gives full access, so later ones are made only when the user asks.
 		rep.invite(ctx, u.app, u.svc)
 	}
 	if err := rep.printNextSteps(); err != nil {

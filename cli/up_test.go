@@ -236,14 +236,14 @@ func TestUpWithRunningDaemon(t *testing.T) {
 	node := api.NodeStatus{Name: "desk", Address: "127.0.0.1:7417", Listen: "127.0.0.1:7417"}
 	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) { return api.Status{Node: node}, nil })
 	w.up(t, 0, "more", "--listen", ":1")
-	w.checkSteps(t, "add /more ", "invite auto 1h0m0s")
+	w.checkSteps(t, "add /more ") // Another folder makes no invite.
 	for _, want := range []string{"loopback only (127.0.0.1:7417)", "--listen and --advertise are ignored", "lockstep config set listen"} {
 		if !strings.Contains(w.err.String(), want) {
 			t.Errorf("stderr does not contain %q: %s", want, w.err.String())
 		}
 	}
 	// --json prints one document that includes the folder's fields.
-	for _, want := range []string{"lockstep up --join lockstep1-T --name other ~/other", ""} {
+	for range 2 {
 		w.up(t, 0, "other", "--json")
 		var res struct {
 			api.FolderAddResult
@@ -251,11 +251,15 @@ func TestUpWithRunningDaemon(t *testing.T) {
 			JoinCommand string `json:"join_command"`
 		}
 		if err := json.Unmarshal(w.out.Bytes(), &res); err != nil || res.Path != filepath.Join(w.wd, "other") || res.Home != w.home ||
-			res.JoinCommand != want {
+			res.JoinCommand != "" {
 			t.Errorf("up --json: %+v, %v", res, err)
 		}
 	}
-	// Failing to create a token is only a warning.
+}
+
+func TestUpOnlyWarnsIfItCannotInvite(t *testing.T) {
+	t.Parallel()
+	w := newUpFixture(t)
 	api.OpInvite.Handle(w.fake, func(context.Context, api.InviteRequest) (api.Invite, error) {
 		return api.Invite{}, api.Errorf(api.CodeNoQuorum, "too few machines are online")
 	})
