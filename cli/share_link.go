@@ -30,8 +30,8 @@ Inside a directory, names that start with a dot, such as .git and .env, stay
 hidden. To send such a file, make a link to the file itself.
 
 With --upload-only, the page shows nothing, and adds the files that it receives
-to the directory PATH. It never replaces a file, and accepts 10 GiB in all
-unless you give --quota.
+to the directory PATH, which is created if necessary. It never replaces a file,
+and accepts 10 GiB in all unless you give --quota.
 
 "lockstep share ls" lists links, and "lockstep share rm" revokes one.`,
 		Example: `  lockstep share link ~/photos/wedding

@@ -107,3 +107,25 @@ func TestStrangersAtTheGatewayAddNothingToTheLog(t *testing.T) {
 		t.Errorf("a valid request got %d, or left no trace in the log", status)
 	}
 }
+
+func TestFileRequestCreatesItsDirectory(t *testing.T) {
+	f := newAccessFixture(t)
+	request := func(p api.RawPath, uploadOnly bool) (api.ShareLink, error) {
+		return f.admin.Link(f.ctx, api.ShareLinkRequest{Target: api.Target{Folder: "docs", Rel: p}, UploadOnly: uploadOnly})
+	}
+	if _, err := request("pub/2027/receipts", false); err == nil {
+		t.Error("made a link that shows a missing directory")
+	}
+	if link, err := request("pub/2027/receipts", true); err != nil || link.Path != "pub/2027/receipts" {
+		t.Errorf("got a link to %q, %v", link.Path, err)
+	}
+	for _, p := range []api.RawPath{"secret", "secret/inbox", "pub/up/inbox", ".lockstep/inbox"} {
+		if _, err := request(p, true); err == nil {
+			t.Errorf("made a file request for %s", p)
+		}
+	}
+	login := api.ShareAddRequest{Folder: "docs", Path: "scans", Name: "scanner", WebDAV: true, UploadOnly: true}
+	if added, err := f.admin.Add(f.ctx, login); err != nil || added.Path != "scans" {
+		t.Errorf("got a login for %q, %v", added.Path, err)
+	}
+}

@@ -23,13 +23,20 @@ func newShareAdmin(n *node, ownURL func() string) *admin.Service {
 		}
 		return author.Flush(ctx, by)
 	}
+	makeDirectory := func(ctx context.Context, target api.Target) error {
+		folder, _, path, err := n.folders.Resolve(target)
+		if err != nil {
+			return err
+		}
+		return n.writer.MakeDirectories(ctx, folder.Name, path)
+	}
 	sites := &site.Finder{
 		Self: n.self, Machine: n.machine, Quorum: n.quorum, Presence: n.peers.Presence, Requests: n.peers.Requests,
 		Members: n.members, Level: n.proposer.Level, OwnURL: ownURL, OwnCutOff: n.public.CutOff,
 	}
 	return admin.New(admin.Options{
 		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders,
-		Host: n.host, Resolve: n.history.Committed, Flush: flush, Sites: sites,
+		Host: n.host, Resolve: n.history.Committed, Flush: flush, MakeDirectory: makeDirectory, Sites: sites,
 	})
 }
 

@@ -52,7 +52,9 @@ type Options struct {
 	Resolve func(api.Target, api.Rev) (meta.Folder, meta.Version, id.Revision, error)
 	// Flush commits this machine's changes to the folder of a target, or gives up after a while.
 	Flush func(context.Context, api.Target) error
-	Sites *site.Finder
+	// MakeDirectory creates a directory and its parents as a change by this machine, which Flush then commits.
+	MakeDirectory func(context.Context, api.Target) error
+	Sites         *site.Finder
 }
 
 // Service handles the owner's operations on shares. It is safe for concurrent use.

@@ -87,7 +87,13 @@ func (s *Service) addLogin(ctx context.Context, r api.ShareAddRequest) (api.Shar
 	if err != nil {
 		return none, err
 	}
-	root, err := s.loginRoot(ctx, action, api.Target{Folder: r.Folder, Rel: r.Path})
+	target := api.Target{Folder: r.Folder, Rel: r.Path}
+	if r.UploadOnly {
+		if err := s.ensureInbox(ctx, target); err != nil {
+			return none, err
+		}
+	}
+	root, err := s.loginRoot(ctx, action, target)
 	if err != nil {
 		return none, err
 	}
@@ -134,6 +140,20 @@ func (s *Service) loginRoot(ctx context.Context, action string, target api.Targe
 	return root, nil
 }
 
+// ensureInbox creates the directory that is to receive uploads, if history has nothing at target.
+func (s *Service) ensureInbox(ctx context.Context, target api.Target) error {
+	lacksTarget := func() bool {
+		_, _, _, err := s.opts.Resolve(target, api.Rev{})
+		return isMissing(err)
+	}
+	// The disk may have something there that history has yet to get. If the flush fails, the caller reports that
+	// the directory is missing, and nothing is left in the queue.
+	if lacksTarget() && s.opts.Flush(ctx, target) == nil && lacksTarget() {
+		return s.opts.MakeDirectory(ctx, target)
+	}
+	return nil
+}
+
 // Link handles api.OpShareLink.
 func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLink, error) {
 	return s.link(ctx, r, command.ShareID{})
@@ -150,9 +170,15 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker comman
 	if err != nil {
 		return none, err
 	}
+	isOwner := maker == command.ShareID{}
+	if r.UploadOnly && isOwner { // A device makes directories itself, under the rules for its own changes.
+		if err := s.ensureInbox(ctx, r.Target); err != nil {
+			return none, err
+		}
+	}
 	// The file may have been saved a moment ago. A paused or busy folder still gets links to what history has.
 	// A device sees only history, and must not be able to keep this machine scanning.
-	flushed := maker != command.ShareID{} || s.opts.Flush(ctx, r.Target) == nil
+	flushed := !isOwner || s.opts.Flush(ctx, r.Target) == nil
 	folder, root, revision, err := s.opts.Resolve(r.Target, r.Rev)
 	switch {
 	case isMissing(err) && r.UploadOnly:

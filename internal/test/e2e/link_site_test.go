@@ -80,7 +80,7 @@ func TestLinksOfAnotherMachine(t *testing.T) {
 		}
 	}
 	laptop.expectWords(0, "share add "+folderName+" phone --webdav", "b serves it", origin+"/dav/")
-	laptop.expectWords(1, linkTo+"inbox --upload-only", "create that directory")
+	laptop.expectWords(0, linkTo+"inbox --upload-only", "anyone with this link can add")
 
 	t.Log("a folder that the site does not have")
 	lockstep(t, ctx, site, 0, "folder", "rm", folderName)
