@@ -84,7 +84,7 @@ func warnIfSynced(ctx context.Context, out *printer, svc api.Service, path strin
 			out.notice(
 				fmt.Sprintf("warning: the backup is inside the synced folder %q", f.Name),
 				"unless it is ignored, this machine's secret key will sync and stay in history",
-				"move the file out of the folder, and erase its copies with `lockstep purge`")
+				"move the file out of the folder, and erase its copies with `lockstep history purge`")
 		}
 	}
 }

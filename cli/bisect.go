@@ -45,8 +45,8 @@ and processes that it leaves behind are removed after each run. As with
 
 The exit code is 1 if untestable revisions leave more than one candidate. See
 "lockstep help revisions" for the syntax of REV.`,
-		Example: `  lockstep bisect site --good 12 -- make test
-  lockstep bisect site --good monday -- sh -c '! grep -q draft index.html'`,
+		Example: `  lockstep history bisect site --good 12 -- make test
+  lockstep history bisect site --good monday -- sh -c '! grep -q draft index.html'`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
 				return errors.New("expected a folder, then -- and a command")
@@ -331,7 +331,7 @@ func (b *bisector) print() error {
 	}
 	if err == nil && len(r.Suspects) > 1 {
 		err = api.Errorf(api.CodeFailed, "bisect: the first bad revision is one of %s; only the last could be tested", joinNumbers(r.Suspects)).
-			WithHint("see `%s`", shell.Commandf("lockstep diff %s@%d @%d", r.Folder, r.Good, r.Bad))
+			WithHint("see `%s`", shell.Commandf("lockstep history diff %s@%d @%d", r.Folder, r.Good, r.Bad))
 	}
 	return err
 }
@@ -348,7 +348,7 @@ func (b *bisector) printCulprit() error {
 	}
 	if r.Pruned > 0 {
 		_, err := fmt.Fprintf(b.a.out.stdout, "\nthe cause may also be in %s pruned just before it; `%s` shows the combined changes\n",
-			plural(r.Pruned, "revision", "revisions"), shell.Commandf("lockstep diff %s@%d @%d", r.Folder, r.Good, r.Bad))
+			plural(r.Pruned, "revision", "revisions"), shell.Commandf("lockstep history diff %s@%d @%d", r.Folder, r.Good, r.Bad))
 		return err
 	}
 	return nil

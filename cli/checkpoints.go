@@ -25,8 +25,8 @@ offline or was removed. To put files back, restore them into the synced folder
 with --force.
 
 A size leaves out what the current history or a newer checkpoint also needs, so
-the sizes add up to what "lockstep gc --now" would free.`,
-		Example: `  lockstep checkpoints
+the sizes add up to what "lockstep history gc --now" would free.`,
+		Example: `  lockstep history checkpoints
   lockstep log docs --checkpoint NAME
   lockstep restore docs@12 --checkpoint NAME --to ~/docs --force`,
 		Args: cobra.NoArgs,
@@ -136,7 +136,7 @@ func defaultFolder(ctx context.Context, env *environment, svc api.Service, verb,
 	}
 	folders := list[0].Folders
 	if len(folders) != 1 {
-		return api.Target{}, badUsage("%s: checkpoint %s has %d folders, so you must specify one; see `lockstep checkpoints`", verb, checkpoint, len(folders))
+		return api.Target{}, badUsage("%s: checkpoint %s has %d folders, so you must specify one; see `lockstep history checkpoints`", verb, checkpoint, len(folders))
 	}
 	return api.Target{Folder: folders[0].Name}, nil
 }

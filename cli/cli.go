@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -133,28 +134,21 @@ change becomes a numbered revision that you can look at or take back.
 			root.AddCommand(cmd)
 		}
 	}
-	addGroup("start", "Getting started:", newUpCommand(a), newUICommand(a), newTrayCommand(a), newStopCommand(a),
-		newRestartCommand(a), newDemoCommand(a))
+	addGroup("start", "Getting started:",
+		newUpCommand(a), newUICommand(a), newInviteCommand(a), newStopCommand(a), newRestartCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
-		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newShareCommand(a), newConflictsCommand(a), newWaitCommand(a),
-		newPauseCommand(a), newResumeCommand(a),
-		newDeviceCommand(a), newPublicCommand(a), newMountCommand(a), newUnmountCommand(a))
-	addGroup("history", "Reading history:",
-		newFindCommand(a),
-		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newBisectCommand(a),
-		newCheckpointsCommand(a))
-	addGroup("marking", "Marking history:", newCommitCommand(a), newTagCommand(a), newTagsCommand(a))
-	addGroup("back", "Getting files back:", newUndoCommand(a), newUndeleteCommand(a), newRollbackCommand(a), newRestoreCommand(a))
-	addGroup("cluster", "Machines:",
-		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newLeaveCommand(a), newDaemonCommand(a),
-		newServiceCommand(a), newLaunchCommand(a), newNodeCommand(a), newRelayCommand(a),
-		newConfigCommand(a), newUpgradeCommand(a))
-	addGroup("maintenance", "Storage and backups:",
-		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRemoteCommand(a))
-	addGroup("recovery", "Recovering a machine:", newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))
-	addGroup("troubleshooting", "Troubleshooting:",
-		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
-	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newShareProcessCommand(a), newManCommand(a), newRevisionsTopic())
+		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a),
+		newPauseCommand(a), newResumeCommand(a), newMountCommand(a), newUnmountCommand(a))
+	addGroup("access", "Phones, links and guests:", newDeviceCommand(a), newShareCommand(a), newPublicCommand(a))
+	addGroup("back", "Looking back, and getting files back:",
+		newFindCommand(a), newLsCommand(a), newLogCommand(a), newUndoCommand(a), newRollbackCommand(a), newRestoreCommand(a),
+		newHistoryCommand(a))
+	addGroup("machines", "Machines:", newMachineCommand(a), newServiceCommand(a), newConfigCommand(a), newRelayCommand(a))
+	addGroup("accidents", "Backups and accidents:",
+		newBackupCommand(a), newRemoteCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a), newDoctorCommand(a), newWhyCommand(a))
+	root.CompletionOptions.HiddenDefaultCmd = true // "help all" mentions it.
+	root.AddCommand(formerCommands(a)...)
+	root.AddCommand(newDebugCommand(a), newShareProcessCommand(a), newManCommand(a), newRevisionsTopic())
 	root.AddCommand(newFileManagerCommand(a))
 
 	a.complete.addTo(root)
@@ -163,6 +157,38 @@ change becomes a numbered revision that you can look at or take back.
 	root.SetFlagErrorFunc(explainRenamedFlag)
 	addHelp(root)
 	return requireSubcommand(root)
+}
+
+// historyCommands returns the subcommands of "history". Like those below, they are also among formerCommands.
+func historyCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		newShowCommand(a), newDiffCommand(a), newCatCommand(a), newBisectCommand(a), newCheckpointsCommand(a),
+		newCommitCommand(a), newTagCommand(a), newTagsCommand(a), newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a),
+	}
+}
+
+func membershipCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{newJoinCommand(a), newLeaveCommand(a), newRejoinCommand(a), newUpgradeCommand(a)}
+}
+
+func processCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{newDaemonCommand(a), newLaunchCommand(a), newTrayCommand(a), newEventsCommand(a), newPathsCommand(a)}
+}
+
+// formerCommands returns hidden commands with the names of release 0.4, which scripts and service files still use.
+func formerCommands(a *app) []*cobra.Command {
+	former := slices.Concat(historyCommands(a), membershipCommands(a), processCommands(a))
+	former = append(former, newInitCommand(a), newUndeleteCommand(a), newVersionCommand(a))
+	for _, cmd := range former {
+		cmd.Hidden = true
+	}
+	return former
+}
+
+func newHistoryCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{Use: "history", Short: "Compare, mark, check and clean up old versions"}
+	cmd.AddCommand(historyCommands(a)...)
+	return requireSubcommand(cmd)
 }
 
 // requireSubcommand makes it a usage error to run cmd without a valid subcommand.

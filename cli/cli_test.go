@@ -211,7 +211,7 @@ func TestDaemon(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.run(t, 1, "daemon")
-	if !strings.Contains(w.err.String(), "lockstep init") {
+	if !strings.Contains(w.err.String(), "lockstep up") {
 		t.Errorf("stderr %q", w.err.String())
 	}
 	home := w.env["LOCKSTEP_HOME"]

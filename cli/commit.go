@@ -28,7 +28,7 @@ revision, and the discarded files move to .lockstep/reverted in the folder.
 While too few machines are online, COMMAND is not run and the exit code is 4. It
 is also 4 if the cluster or the daemon is lost during the commit, whose outcome
 is then unknown.`,
-		Example: `  lockstep commit ~/site -m "Rebuild the site" -- make -C ~/site`,
+		Example: `  lockstep history commit ~/site -m "Rebuild the site" -- make -C ~/site`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case cmd.ArgsLenAtDash() != 1 || len(args) < 2:

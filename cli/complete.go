@@ -61,7 +61,7 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 	}
 	addsFolder := cmd.Name() == "up" || cmd.Name() == "add" || cmd.Name() == "accept"
 	switch {
-	case word == "KEY=VALUE" && parent == "node":
+	case word == "KEY=VALUE" && parent == "machine":
 		return completeNodeSetting(args[1:], toComplete)
 	case word == "KEY=VALUE":
 		return c.setting(args, toComplete)
@@ -74,7 +74,7 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 		return c.version(word, toComplete)
 	case word == "FOLDER", strings.HasPrefix(word, "FOLDER[:"), word == "NAME" && parent == "folder":
 		return c.fromDaemon(toComplete, folderNames)
-	case word == "NAME" && parent == "node":
+	case word == "NAME" && parent == "machine":
 		return c.fromDaemon(toComplete, nodeNames)
 	case word == "NAME" && parent == "share" && cmd.Name() != "add":
 		return c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) ([]string, error) {

@@ -46,9 +46,9 @@ Renames come from history and are never guessed from content. Two different
 directories are compared by file name.
 
 See "lockstep help revisions" for the syntax of PATH@REV.`,
-		Example: `  lockstep diff docs@12
-  lockstep diff "docs@yesterday 14:00" @head
-  lockstep diff docs:notes.txt@yesterday`,
+		Example: `  lockstep history diff docs@12
+  lockstep history diff "docs@yesterday 14:00" @head
+  lockstep history diff docs:notes.txt@yesterday`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.formats() > 1 {

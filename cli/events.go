@@ -22,8 +22,8 @@ report commits, folder states, conflicts, blocked paths and changes to the clust
 To resume a stream, pass the epoch and seq of the last event you received to
 --since. Only recent events are stored, and they do not survive a restart of the
 daemon. An event of kind "gap" tells you that some were missed.`,
-		Example: `  lockstep events
-  lockstep events --since 0 --no-follow`,
+		Example: `  lockstep service events
+  lockstep service events --since 0 --no-follow`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runEvents(cmd.Context(), a, since, noFollow) },
 	}

@@ -74,7 +74,7 @@ func runFind(ctx context.Context, a *app, r api.FindRequest) error {
 	if i := slices.IndexFunc(res.Items, func(x api.Found) bool { return x.Deleted != nil }); i >= 0 {
 		target := foundPath(res.Items[i])
 		a.out.notice(fmt.Sprintf("to bring back a deleted file, run for example `%s`",
-			shell.Commandf("lockstep undelete %s", target)))
+			shell.Commandf("lockstep undo --deleted %s", target)))
 	}
 	return nil
 }

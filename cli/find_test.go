@@ -22,7 +22,7 @@ func TestFindSaysHowToRecover(t *testing.T) {
 	if out := w.run(t, 0, "find", "tax", "2025"); !strings.Contains(out, "docs:tax 2025 (was scan) (deleted ") {
 		t.Errorf("stdout %q", out)
 	}
-	if got := w.err.String(); !strings.Contains(got, "lockstep undelete "+shell.Quote("docs:tax 2025")) {
+	if got := w.err.String(); !strings.Contains(got, "lockstep undo --deleted "+shell.Quote("docs:tax 2025")) {
 		t.Errorf("stderr %q", got)
 	}
 }

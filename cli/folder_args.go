@@ -152,7 +152,7 @@ func (r folderResolver) resolvePath(arg string) (string, error) {
 	case hasColon:
 		return named + ":" + rest, nil
 	case isSynced && !r.onlyReads():
-		// It may be a deleted file, as in "rm -r Photos; lockstep purge Photos".
+		// It may be a deleted file, as in "rm -r Photos; lockstep history purge Photos".
 		return "", ambiguousFolder(arg, named, path)
 	}
 	return named, nil

@@ -120,7 +120,7 @@ func newFolderDestroyCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "destroy NAME",
 		Short: "Erase the history of a removed folder now",
-		Long: `Erase the stored content of a folder as "lockstep purge" does, without waiting
+		Long: `Erase the stored content of a folder as "lockstep history purge" does, without waiting
 for 30 days after "lockstep folder rm --everywhere". The command says which
 machines and remotes still hold the content, and until when. The files in the
 folder's former directories are not deleted. NAME may also be an ID from

@@ -97,7 +97,7 @@ func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (
 	return preview.Plan, a.prompt.confirmDestruction(ctx, "gc --now", question)
 }
 
-const hintHeldBack = "see `lockstep checkpoints`, and if you need nothing from there, free it with `lockstep gc --now`"
+const hintHeldBack = "see `lockstep history checkpoints`, and if you need nothing from there, free it with `lockstep history gc --now`"
 
 // printHeldBack says what checkpoints hold back, and how to free it.
 func printHeldBack(w io.Writer, held *api.HeldBack) error {
@@ -185,7 +185,7 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	switch {
 	case err != nil:
 	case res.Erasing:
-		_, err = fmt.Fprintln(a.out.stdout, "this machine is still erasing purged content; `lockstep purge --list` shows when it is gone")
+		_, err = fmt.Fprintln(a.out.stdout, "this machine is still erasing purged content; `lockstep history purge --list` shows when it is gone")
 	case res.Kept > 0:
 		_, err = fmt.Fprintf(a.out.stdout, "%s of unused data remains in pack files that are not yet worth rewriting\n", size(res.Kept))
 	}

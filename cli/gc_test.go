@@ -44,7 +44,7 @@ func TestGC(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	res.Abandoned, res.HeldBack = nil, &api.HeldBack{Checkpoints: 1, Bytes: 2 << 20}
-	if got := w.run(t, 0, "gc"); !strings.Contains(got, "hold back 2.0 MiB") || !strings.Contains(got, "lockstep gc --now") {
+	if got := w.run(t, 0, "gc"); !strings.Contains(got, "hold back 2.0 MiB") || !strings.Contains(got, "lockstep history gc --now") {
 		t.Errorf("gc does not explain the space that is held back: %q", got)
 	}
 	if w.run(t, 2, "gc", "--now"); req.Now {
@@ -58,7 +58,7 @@ func TestGC(t *testing.T) {
 		t.Errorf("gc --now --yes: %q", got)
 	}
 	res.Erasing = true
-	if got := w.run(t, 0, "gc", "--now", "--yes"); !strings.Contains(got, "lockstep purge --list") {
+	if got := w.run(t, 0, "gc", "--now", "--yes"); !strings.Contains(got, "lockstep history purge --list") {
 		t.Errorf("gc --now does not say that erasing continues: %q", got)
 	}
 	api.OpGC.Handle(w.fake, func(context.Context, api.GCRequest) (api.GCResult, error) {

@@ -14,25 +14,10 @@ var everydayCommands = []struct {
 	title string
 	names []string
 }{
-	{"Sync:", []string{"up", "ui", "status", "folder", "invite", "share", "stop"}},
-	{"See what changed:", []string{"log", "diff", "ls"}},
-	{"Get something back:", []string{"undo", "rollback", "restore"}},
-	{"Solve a problem:", []string{"conflicts", "why", "doctor"}},
-}
-
-// waysBack tells apart the commands that get something back, from the smallest accident to the largest.
-var waysBack = []struct{ situation, command string }{
-	{"One change was a mistake, and you want to keep the others", "undo"},
-	{"Files were deleted, and you want to keep all other changes", "undelete"},
-	{"Everything should be as it was at an earlier time", "rollback"},
-	{"You want a copy of an old version, next to the current one", "restore"},
-	{"This machine has changes that the others must not get", "folder revert"},
-	{"A folder was removed from every machine", "folder restore"},
-	{"History was erased in the last few days", "checkpoints"},
-	{"This machine was split from the others, or is a clone", "rejoin"},
-	{"The other machines are gone for good", "recover"},
-	{"A machine is gone, and you have its backup file", "restore-backup"},
-	{"Every machine is gone, and you have a remote", "remote recover"},
+	{"Sync:", []string{"up", "ui", "status", "folder", "invite", "stop"}},
+	{"Reach your files from anywhere:", []string{"public", "device", "share"}},
+	{"Get something back:", []string{"log", "undo", "rollback"}},
+	{"Be ready for accidents, and solve problems:", []string{"backup", "recover", "conflicts", "doctor"}},
 }
 
 // addHelp makes root's help list only the everyday commands, and adds "help all".
@@ -104,7 +89,7 @@ More help:
 // printAllCommands lists every command and subcommand by group.
 func printAllCommands(w io.Writer, root *cobra.Command) {
 	fmt.Fprint(w, "Usage:\n  lockstep COMMAND [flags]\n")
-	for _, group := range slices.Concat(root.Groups(), []*cobra.Group{{Title: "Other:"}}) {
+	for _, group := range root.Groups() {
 		fmt.Fprintf(w, "\n%s\n", group.Title)
 		for _, cmd := range root.Commands() {
 			if cmd.GroupID == group.ID {
@@ -112,10 +97,12 @@ func printAllCommands(w io.Writer, root *cobra.Command) {
 			}
 		}
 	}
-	fmt.Fprint(w, "\nWhich command gets it back?\n")
-	for _, way := range waysBack {
-		fmt.Fprintf(w, "  %-60s %s\n", way.situation, way.command)
-	}
+	fmt.Fprint(w, `
+Other:
+  lockstep help COMMAND      Explain one command
+  lockstep help revisions    How to specify paths and revisions
+  lockstep completion SHELL  Print a completion script, such as for bash
+`)
 	root.InitDefaultHelpFlag()
 	root.InitDefaultVersionFlag()
 	fmt.Fprintf(w, "\nFlags:\n%s", root.LocalFlags().FlagUsages())

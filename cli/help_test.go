@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -188,8 +189,9 @@ func TestCommandLists(t *testing.T) {
 	if len(named) > 16 {
 		t.Errorf("--help lists %d commands", len(named))
 	}
-	for _, way := range waysBack {
-		named = append(named, way.command)
+	listed := slices.DeleteFunc(slices.Clone(root.Commands()), func(cmd *cobra.Command) bool { return cmd.GroupID == "" })
+	if len(listed) > 35 {
+		t.Errorf("help all lists %d top-level commands", len(listed))
 	}
 	for _, name := range named {
 		if cmd, _, err := root.Find(strings.Fields(name)); err != nil || cmd.CommandPath() != "lockstep "+name {

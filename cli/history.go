@@ -30,7 +30,7 @@ func newLogCommand(a *app) *cobra.Command {
 		Use:   "log [PATH]",
 		Short: "List the changes to a file, directory or folder",
 		Long: `List a folder's revisions or a path's versions, newest first. Each revision
-names its first five changes; "lockstep show" lists them all. Renames are
+names its first five changes; "lockstep history show" lists them all. Renames are
 followed, and deleted paths still have a log. For a directory, the log covers
 everything in it. Without PATH, it covers the only folder that this machine
 syncs, or else all folders.
@@ -147,7 +147,7 @@ func printLog(a *app, read logReader, withHashes bool, titles folderTitles) erro
 		}
 	}
 	if shortened {
-		a.out.notice("to list all changes of a revision, run `lockstep show FOLDER@REV`")
+		a.out.notice("to list all changes of a revision, run `lockstep history show FOLDER@REV`")
 	}
 	writeFreshness(a.out.stderr, "", fresh)
 	return nil
@@ -234,7 +234,7 @@ func newCatCommand(a *app) *cobra.Command {
 		Long: `Write the contents of a file at revision REV to stdout. A nonzero exit code
 means that the output is incomplete. See "lockstep help revisions" for the
 syntax of PATH@REV.`,
-		Example: `  lockstep cat docs:letters/tax.txt@12 > tax-then.txt`,
+		Example: `  lockstep history cat docs:letters/tax.txt@12 > tax-then.txt`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runCat(cmd.Context(), a, args[0], checkpoint, linearizable)

@@ -28,13 +28,13 @@ func newInviteCommand(a *app) *cobra.Command {
 		Use:   "invite",
 		Short: "Create an invite that lets another machine join",
 		Long: `Print a single-use token. On the new machine, pass it to "lockstep up --join" or
-"lockstep join". Anyone who has the token can join, and gets full access to
+"lockstep machine join". Anyone who has the token can join, and gets full access to
 every folder. The new machine must be able to connect to this one or to another
 member that the token lists. To give someone just one folder, use
 "lockstep share add" instead.
 
 With --role auto, the cluster decides whether the new machine votes. See
-"lockstep node --help" for the roles.`,
+"lockstep machine --help" for the roles.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, ok := timespec.ParseAge(ttl)

@@ -17,7 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
-// runJoinExisting implements `lockstep join` for a home directory that has a node.
+// runJoinExisting implements `lockstep machine join` for a home directory that has a node.
 func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOptions) error {
 	running := a.daemon.responds(ctx, home)
 	res, err := newJoiner(a, home, running).join(ctx, api.JoinRequest{Token: token, Name: o.name})
@@ -39,7 +39,7 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 			Join api.JoinResult `json:"join"`
 		}{home, res})
 	}
-	next := "lockstep daemon"
+	next := "lockstep service daemon"
 	if running {
 		next = "lockstep status"
 	}

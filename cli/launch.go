@@ -94,7 +94,7 @@ func tryService(ctx context.Context, a *app, home string) bool {
 	return service.systemctl(ctx, "start") == nil && waitForDaemon(ctx, a, home) == nil
 }
 
-// startTray starts `lockstep tray`, which exits if the machine has one already.
+// startTray starts `lockstep service tray`, which exits if the machine has one already.
 func startTray(a *app, home string) error {
 	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
 		return nil

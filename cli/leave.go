@@ -104,7 +104,7 @@ func checkPreview(preview api.LeaveResult, force bool) error {
 	case len(preview.HistoryAtRisk) > 0:
 		// A dry run does not ask the others to take over, and waits only briefly.
 		return api.Errorf(api.CodeFailed, "leave: some old versions of %s may exist only on %s", strings.Join(preview.HistoryAtRisk, ", "), preview.Name).
-			WithHint("`lockstep leave --yes` has the others copy them first, and refuses if they cannot; or use --force to leave anyway")
+			WithHint("`lockstep machine leave --yes` has the others copy them first, and refuses if they cannot; or use --force to leave anyway")
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 	warn("the only copy of old versions", res.HistoryAtRisk)
 	if res.CutOff {
 		fmt.Fprintf(&sb, "warning: the other machines cannot be told; run `%s` on one of them,\n"+
-			"or `lockstep recover` if they cannot sync without this one\n", shell.Commandf("lockstep node rm %s --force", res.Name))
+			"or `lockstep recover` if they cannot sync without this one\n", shell.Commandf("lockstep machine rm %s --force", res.Name))
 	}
 	if res.Removed {
 		sb.WriteString("warning: this machine was removed earlier, so it cannot check that the others have its files and history\n")

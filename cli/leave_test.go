@@ -30,7 +30,7 @@ func TestLeaveRefusesBeforeAsking(t *testing.T) {
 	t.Parallel()
 	for hint, preview := range map[string]api.LeaveResult{
 		"lockstep folder keep": {FilesAtRisk: []string{"docs"}},
-		"lockstep leave --yes": {HistoryAtRisk: []string{"docs"}},
+		"lockstep machine leave --yes": {HistoryAtRisk: []string{"docs"}},
 	} {
 		if err := checkPreview(preview, false); err == nil || !strings.Contains(api.ErrorText(err), hint) {
 			t.Errorf("%+v: got %v, want a hint with %q", preview, err, hint)

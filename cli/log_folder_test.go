@@ -64,7 +64,7 @@ revision 1  TIME  on laptop (import)
 	if out := w.run(t, 0, "log", "docs"); out != want {
 		t.Errorf("got\n%swant\n%s", out, want)
 	}
-	if !strings.Contains(w.err.String(), "lockstep show") {
+	if !strings.Contains(w.err.String(), "lockstep history show") {
 		t.Errorf("stderr does not say how to see the rest: %q", w.err.String())
 	}
 	if out := w.run(t, 0, "log", "docs", "--hashes"); !strings.Contains(out, "  hash      "+hash+"\n") {

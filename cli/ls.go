@@ -21,7 +21,7 @@ func newLsCommand(a *app) *cobra.Command {
 		Long: `List a directory as it was at revision REV, by default the latest. That includes
 queued saves. You can omit PATH if this machine syncs only one folder.
 
-With --deleted, list the paths that "lockstep undelete" can recover. Both
+With --deleted, list the paths that "lockstep undo --deleted" can recover. Both
 --deleted and --search include subdirectories. A deleted file is listed under
 the path that it had then, even if its directory has been renamed since.
 Temporary files, such as swap files, are listed only if you name or search them.
@@ -170,52 +170,50 @@ func (c *completer) pathInHistory(toComplete string, deleted bool) ([]string, co
 	return words, directive | cobra.ShellCompDirectiveNoSpace
 }
 
+// undeleteOptions has the flags of "undo --deleted".
+type undeleteOptions struct {
+	all, dryRun bool
+	since       string
+}
+
+// newUndeleteCommand returns the former name of "undo --deleted".
 func newUndeleteCommand(a *app) *cobra.Command {
-	var r api.UndeleteRequest
-	var since string
+	var o undeleteOptions
 	cmd := &cobra.Command{
 		Use:   "undelete PATH",
-		Short: "Bring back deleted files, on all machines",
-		Long: `Recover the last version of a deleted file or directory, on all machines. If
-PATH is an existing directory, recover the deleted paths anywhere in it.
-Existing files are never overwritten or rolled back, even if they are not
-committed.
-
-A deleted directory returns without the files that were deleted more than a
-minute before it was, unless you use --all or --since. Conflict copies that
-"lockstep conflicts resolve" removed return only if you name them or use --all.
-So do temporary files, such as swap files and the backups made during a save.
-
-Local changes are committed first, except with --dry-run. While too few machines
-are online, the files return on this machine and sync later. To see what can be
-recovered, run "lockstep ls --deleted PATH".`,
-		Example: `  lockstep undelete docs:letters/tax.txt
-  lockstep undelete docs --since 2h --dry-run`,
-		Args: cobra.ExactArgs(1),
+		Short: `Bring back deleted files, like "lockstep undo --deleted"`,
+		Args:  cobra.ExactArgs(1),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
 			return a.complete.pathInHistory(toComplete, true)
 		},
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.All && since != "" {
-				return badUsage("undelete: use either --all or --since")
-			}
-			if r.Since, err = a.env.parseTimeFlag("since", since); err != nil {
-				return err
-			}
-			if r.Target, err = a.env.target(args[0]); err != nil {
-				return err
-			}
-			return runUndelete(cmd.Context(), a, r)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), a, args[0]) },
 	}
-	f := cmd.Flags()
-	f.BoolVar(&r.All, "all", false, "include files deleted long before their directory")
-	f.StringVar(&since, "since", "", "recover what was deleted from `TIME` on, such as 2h")
-	f.BoolVar(&r.DryRun, "dry-run", false, "list the paths without recovering them")
+	o.addFlags(cmd)
 	return cmd
+}
+
+func (o *undeleteOptions) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.BoolVar(&o.all, "all", false, "also bring back files deleted long before their directory")
+	f.StringVar(&o.since, "since", "", "bring back what was deleted from `TIME` on, such as 2h")
+	f.BoolVar(&o.dryRun, "dry-run", false, "list the changes without making them")
+}
+
+func (o *undeleteOptions) run(ctx context.Context, a *app, path string) (err error) {
+	if o.all && o.since != "" {
+		return badUsage("undelete: use either --all or --since")
+	}
+	r := api.UndeleteRequest{All: o.all, DryRun: o.dryRun}
+	if r.Since, err = a.env.parseTimeFlag("since", o.since); err != nil {
+		return err
+	}
+	if r.Target, err = a.env.target(path); err != nil {
+		return err
+	}
+	return runUndelete(ctx, a, r)
 }
 
 func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {

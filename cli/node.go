@@ -16,11 +16,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
-func newNodeCommand(a *app) *cobra.Command {
+func newMachineCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "node",
-		Aliases: []string{"machine"},
-		Short:   "List and manage the machines in the cluster",
+		Use:     "machine",
+		Aliases: []string{"node"},
+		Short:   "List and manage your machines",
 		Long: `Every machine syncs files. One, three or five of them are also voters: a change
 is committed once a majority of the voters, called a quorum, has recorded it.
 The voters elect a leader to order the commits. The remaining machines are
@@ -39,6 +39,7 @@ is a server, it is the only voter.`,
 		newNodeVoteCommand(a, "promote", "always", "Make a machine a voter"),
 		newNodeVoteCommand(a, "demote", "never", "Make a machine a learner (non-voter)"),
 	)
+	cmd.AddCommand(membershipCommands(a)...)
 	return requireSubcommand(cmd)
 }
 
@@ -116,7 +117,7 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 			return err
 		}
 	}
-	bar := a.out.progress("node rm")
+	bar := a.out.progress("machine rm")
 	bar.set(position{detail: "the other machines may need to copy its data first"})
 	res, err := api.OpNodeRemove.Call(ctx, svc, r)
 	bar.stop()
@@ -140,7 +141,7 @@ func confirmNodeRm(ctx context.Context, a *app, svc api.Service, r api.NodeRemov
 		return err
 	}
 	question := fmt.Sprintf("Remove %s? It keeps its files, but stops syncing and needs a new invite to come back.", preview.Name)
-	return a.prompt.confirm(ctx, question, errors.New("node rm: nothing was changed"))
+	return a.prompt.confirm(ctx, question, errors.New("machine rm: nothing was changed"))
 }
 
 func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
@@ -175,7 +176,7 @@ func printRemainingAccess(w io.Writer, res api.NodeRemoveResult) error {
 		fmt.Fprintf(w, "\nthese machines joined through %s and keep their access; remove any that you do not know:\n", res.Name)
 		t := newTable("MACHINE", "INVITED BY", "INVITED", "TO REMOVE IT")
 		for _, n := range res.Admitted {
-			t.add(n.Name, n.InvitedBy, formatTime(n.Invited), shell.Commandf("lockstep node rm %s --force", n.Name).String())
+			t.add(n.Name, n.InvitedBy, formatTime(n.Invited), shell.Commandf("lockstep machine rm %s --force", n.Name).String())
 		}
 		if err := t.print(w); err != nil {
 			return err

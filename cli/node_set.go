@@ -84,8 +84,8 @@ func newNodeSetCommand(a *app) *cobra.Command {
 		Use:   "set NAME [KEY=VALUE...]",
 		Short: "Show or change a machine's settings",
 		Long:  "Change the settings of machine NAME, or show them if you give none." + nodeSettingsHelp(),
-		Example: `  lockstep node set nas server=true
-  lockstep node set nas address=nas.example.com:7417`,
+		Example: `  lockstep machine set nas server=true
+  lockstep machine set nas address=nas.example.com:7417`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := nodeSetRequest(args[0], args[1:])
@@ -100,7 +100,7 @@ func newNodeSetCommand(a *app) *cobra.Command {
 func nodeSetRequest(name string, settings []string) (api.NodeSetRequest, error) {
 	r := api.NodeSetRequest{Name: name}
 	if strings.Contains(name, "=") {
-		return r, badUsage("the machine's name is missing: use `%s`", shell.Commandf("lockstep node set NAME %s", name))
+		return r, badUsage("the machine's name is missing: use `%s`", shell.Commandf("lockstep machine set NAME %s", name))
 	}
 	for i, setting := range settings {
 		if key, _, _ := strings.Cut(setting, "="); hasSetting(settings[:i], key) {
@@ -155,7 +155,7 @@ func newNodeVoteCommand(a *app, name, vote, summary string) *cobra.Command {
 	return &cobra.Command{
 		Use:   name + " NAME",
 		Short: summary,
-		Long:  fmt.Sprintf("%s.\nThis is the same as `%s`.", summary, shell.Commandf("lockstep node set NAME vote=%s", vote)),
+		Long:  fmt.Sprintf("%s.\nThis is the same as `%s`.", summary, shell.Commandf("lockstep machine set NAME vote=%s", vote)),
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runNodeSet(cmd.Context(), a, api.NodeSetRequest{Name: args[0], Vote: vote})

@@ -246,7 +246,7 @@ func (c *publicOnCommand) askForServer(ctx context.Context, st api.Status) (bool
 	}
 	if !c.app.out.json {
 		fmt.Fprintf(c.app.out.stdout, "If this machine stays on: %s\n",
-			shell.Commandf("lockstep node set %s server=true", st.Node.Name))
+			shell.Commandf("lockstep machine set %s server=true", st.Node.Name))
 	}
 	return false, nil
 }

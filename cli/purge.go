@@ -29,10 +29,10 @@ existing backups keep the content.
 
 This machine erases the content in the background. Other machines and remotes
 first keep it for their erase_delay, which is seven days by default. To end that
-wait, run "lockstep gc --now" on each machine. The command says who still holds
-the content and until when, and so does "lockstep purge --list [FOLDER]".`,
-		Example: `  rm secrets.env && lockstep purge secrets.env
-  lockstep purge docs:config.yml --keep-current --dry-run`,
+wait, run "lockstep history gc --now" on each machine. The command says who still holds
+the content and until when, and so does "lockstep history purge --list [FOLDER]".`,
+		Example: `  rm secrets.env && lockstep history purge secrets.env
+  lockstep history purge docs:config.yml --keep-current --dry-run`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if list {
 				return cobra.MaximumNArgs(1)(cmd, args)
@@ -142,7 +142,7 @@ func printPurgePaths(w io.Writer, list []api.PurgePath, total int) error {
 func printCheckpointVersions(w io.Writer, res api.PurgeResult) error {
 	format := "erased %s that only checkpoints still had:\n"
 	if res.DryRun {
-		format = "warning: this would erase %s that only checkpoints still have, possibly the last copy; see `lockstep checkpoints`:\n"
+		format = "warning: this would erase %s that only checkpoints still have, possibly the last copy; see `lockstep history checkpoints`:\n"
 	}
 	if _, err := fmt.Fprintf(w, format, plural(res.CheckpointVersions, "version", "versions")); err != nil {
 		return err
@@ -156,7 +156,7 @@ func printRemaining(w io.Writer, r api.Remaining, dryRun bool) error {
 	if dryRun {
 		b.WriteString("the content would not be erased everywhere at once:\n")
 	} else {
-		b.WriteString("the content is not erased everywhere yet; follow that with `lockstep purge --list`:\n")
+		b.WriteString("the content is not erased everywhere yet; follow that with `lockstep history purge --list`:\n")
 	}
 	for _, h := range r.Holders {
 		fmt.Fprintf(&b, "  %s\n", printable(h.Summary))

@@ -18,15 +18,22 @@ import (
 // recoverTimeout limits how long recover waits for the node to restart.
 const recoverTimeout = 30 * time.Second
 
-type recoverOptions struct{ confirmed, removeOthers, dryRun bool }
+type recoverOptions struct {
+	confirmed, removeOthers, dryRun bool
+	// continueWith is the side of a split that goes on: sideThis, sideOthers, or empty to ask.
+	continueWith string
+}
 
 func newRecoverCommand(a *app) *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Carry on after losing the server, or most of your machines",
-		Long: `Carry on without machines that are gone for good, so that changes are added to
-history again. Switch on all that are left, and run this on any one of them. It
+		Short: "Carry on after losing machines, or after they have split",
+		Long: `Run this after an accident. It finds out what has happened, and asks the rest.
+On a machine that is not set up, it leads to your backup.
+
+If machines are gone for good, it carries on without them, so that changes are
+added to history again. Switch on all that are left, and run this on any one. It
 first takes the newer history of those that it can reach, and they then follow
 by themselves. It is refused while enough machines are online, and on a machine
 that is about to follow. Leave the recovered machine on until all have followed.
@@ -36,8 +43,9 @@ share, and asks for the location and keys of that machine's remotes. With
 --i-know-the-others-are-gone, it asks nothing.
 
 If an excluded machine comes back, it rejoins automatically and keeps its files.
-If it has a quorum or newer history, both sides report a split instead, and you
-run "lockstep rejoin" on the side that should give way.
+If it has a quorum or newer history, both sides report a split instead. This
+command then asks which side continues; without a terminal, use --continue-with.
+The other side keeps its files, and sends its edits.
 
 After a theft, add --remove-others. Every other machine then needs a new invite,
 and the command works even if a majority is online. This is implied on a machine
@@ -51,6 +59,7 @@ Resume those that you still want with "lockstep share set".`,
 	cmd.Flags().BoolVar(&o.confirmed, "i-know-the-others-are-gone", false, "confirm the loss, and ask no questions")
 	cmd.Flags().BoolVar(&o.removeOthers, "remove-others", false, "keep all other machines out until they get new invites")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the machines that would be excluded")
+	cmd.Flags().StringVar(&o.continueWith, "continue-with", "", "in a split, the `SIDE` whose history continues: this or others")
 	return cmd
 }
 
@@ -62,6 +71,13 @@ func unconfirmedRecovery() error {
 func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	guided := !o.confirmed && !o.dryRun
 	canGuide := a.prompt.shouldAsk() && !a.out.json && !o.removeOthers
+	if guided && !o.removeOthers {
+		if isHandled, err := recoverFromOtherAccident(ctx, a, o.continueWith); isHandled {
+			return err
+		}
+	} else if o.continueWith != "" {
+		return badUsage("recover: --continue-with cannot be combined with other flags")
+	}
 	if guided && !canGuide {
 		return unconfirmedRecovery()
 	}
@@ -137,10 +153,10 @@ func printRecoveryAdvice(w io.Writer, res api.RecoverResult) error {
 	for _, remote := range res.LostRemotes {
 		writeParagraph(w, "%s", render.Text(summary.LostRemote(remote)))
 	}
-	advice := "an excluded machine can rejoin if it comes back; use `lockstep node rm NAME` to prevent that\n" +
-		"a server rejoins as an ordinary machine; `lockstep node set NAME server=true` makes it the server again"
+	advice := "an excluded machine can rejoin if it comes back; use `lockstep machine rm NAME` to prevent that\n" +
+		"a server rejoins as an ordinary machine; `lockstep machine set NAME server=true` makes it the server again"
 	if res.OthersRemoved {
-		advice = "to bring back each machine that you trust, run `lockstep invite` here and `lockstep join TOKEN` there"
+		advice = "to bring back each machine that you trust, run `lockstep invite` here and `lockstep machine join TOKEN` there"
 	}
 	_, err := fmt.Fprintln(w, advice)
 	return err

@@ -35,7 +35,7 @@ If anything was lost to damage or an unfinished upload, everything else is
 recovered, the lost versions are listed and the exit code is 5.
 
 If a former member returns, run "lockstep invite" on the new machine and
-"lockstep join TOKEN" on that member. It keeps its files and edits.
+"lockstep machine join TOKEN" on that member. It keeps its files and edits.
 
 The remote keeps earlier snapshots for the writer's erase_delay, which is seven
 days by default. To get back what was purged or destroyed, use --list to see

@@ -103,7 +103,7 @@ func awaitRestart(ctx context.Context, daemon *connector, home string) error {
 	for !daemon.responds(ctx, home) {
 		if time.Now().After(deadline) {
 			return api.Errorf(api.CodeTimeout, "the daemon has not come back after %s", restartTimeout).
-				WithHint("run `lockstep doctor`; `lockstep paths` says where the log is")
+				WithHint("run `lockstep doctor`; `lockstep service paths` says where the log is")
 		}
 		if err := ctxutil.Sleep(ctx, daemonPollInterval); err != nil {
 			return err

@@ -33,7 +33,7 @@ func (u *upCommand) setUpServer(ctx context.Context, rep *upReport) error {
 	// An error would stop the daemon that has just started, although it can sync.
 	fmt.Fprintf(u.app.out.stderr, "warning: this machine is not a server: %s\n", oneLine(api.ErrorText(err)))
 	fmt.Fprintf(u.app.out.stderr, "to make it one later: %s\n",
-		shell.Commandf("lockstep node set %s server=true", rep.Node))
+		shell.Commandf("lockstep machine set %s server=true", rep.Node))
 	return nil
 }
 
@@ -97,14 +97,14 @@ func explainServer(w io.Writer, res api.NodeSetResult) {
 	switch {
 	case res.Vote == "never":
 		fmt.Fprintf(w, "%s is a server, but cannot work alone until you run:\n", res.Name)
-		fmt.Fprintf(w, "  %s\n", shell.Commandf("lockstep node set %s vote=auto", res.Name))
+		fmt.Fprintf(w, "  %s\n", shell.Commandf("lockstep machine set %s vote=auto", res.Name))
 		return
 	case len(res.Servers) > 1:
 		fmt.Fprintf(w, "there are several servers: %s\n", strings.Join(res.Servers, ", "))
 		fmt.Fprintf(w, "if %s should work alone, run:\n", res.Name)
 		for _, other := range res.Servers {
 			if other != res.Name {
-				fmt.Fprintf(w, "  %s\n", shell.Commandf("lockstep node set %s server=false", other))
+				fmt.Fprintf(w, "  %s\n", shell.Commandf("lockstep machine set %s server=false", other))
 			}
 		}
 		return

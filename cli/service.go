@@ -22,9 +22,10 @@ import (
 func newServiceCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "service",
-		Short: "Run the daemon as a service that starts automatically",
+		Short: "Choose how Lockstep runs and starts on this machine",
 	}
 	cmd.AddCommand(newServiceInstallCommand(a), newServiceUninstallCommand(a), newServiceStatusCommand(a), newServicePrintCommand(a))
+	cmd.AddCommand(processCommands(a)...)
 	return requireSubcommand(cmd)
 }
 

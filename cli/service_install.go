@@ -88,7 +88,7 @@ func withNodeService(a *app, run func(context.Context, *app, *nodeService) error
 	return cmd
 }
 
-var errNoServiceManager = errors.New("no supported service manager (systemd or launchd) is running; use `lockstep up --detach`, or have your own supervisor run `lockstep daemon`")
+var errNoServiceManager = errors.New("no supported service manager (systemd or launchd) is running; use `lockstep up --detach`, or have your own supervisor run `lockstep service daemon`")
 
 // serviceManager describes a supported service manager.
 type serviceManager struct {

@@ -22,8 +22,8 @@ func newShowCommand(a *app) *cobra.Command {
 		Short: "Show all changes of one revision",
 		Long: `Show a commit's time, machine, message and changed paths. Use FOLDER:path@REV to
 list only the changes under that path.`,
-		Example: `  lockstep show docs@head
-  lockstep show docs:letters@12 -n 20`,
+		Example: `  lockstep history show docs@head
+  lockstep history show docs:letters@12 -n 20`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if r.Target, r.Rev, err = a.env.targetRev(args[0]); err != nil {

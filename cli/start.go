@@ -119,7 +119,7 @@ func printNodeCreated(out *printer, home, what string) error {
 			Home string `json:"home"`
 		}{home})
 	}
-	_, err := fmt.Fprintf(out.stdout, "%s (home directory: %s)\nnext: run `lockstep daemon`, then `lockstep folder add PATH`\n", what, home)
+	_, err := fmt.Fprintf(out.stdout, "%s (home directory: %s)\nnext: run `lockstep service daemon`, then `lockstep folder add PATH`\n", what, home)
 	return err
 }
 
@@ -194,7 +194,7 @@ background, see "lockstep up --detach" and "lockstep service install".`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runDaemon(cmd.Context(), a, o, nil) },
 	}
 	o.flags(cmd)
-	cmd.Flags().BoolVar(&o.toFile, "log-to-file", false, "log to the file that \"lockstep paths\" lists")
+	cmd.Flags().BoolVar(&o.toFile, "log-to-file", false, "log to the file that \"lockstep service paths\" lists")
 	cmd.Flags().BoolVar(&o.checkpointsOnly, "checkpoints-only", false, "do not sync; serve the checkpoints even if the machine cannot start")
 	cmd.Flags().BoolVar(&o.awaitSetUp, "await-setup", false, "if the machine is not set up, wait for that in the web interface")
 	return cmd
@@ -232,7 +232,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	if err != nil {
 		return err
 	}
-	// After `lockstep leave`, systemd would restart a daemon that fails for ever.
+	// After `lockstep machine leave`, systemd would restart a daemon that fails for ever.
 	if a.env.getenv("NOTIFY_SOCKET") != "" && !hasNode(home) && node.WasUsed(home) {
 		o.awaitSetUp = true
 	}
@@ -241,7 +241,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 			return err
 		}
 	} else if !hasNode(home) {
-		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep init` or `lockstep join TOKEN`", home) //nolint:staticcheck // It starts with a name.
+		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep up PATH`", home) //nolint:staticcheck // It starts with a name.
 	}
 	starter := newAutostarter(a, home)
 	if err := starter.takeOver(parent); err != nil {

@@ -71,7 +71,7 @@ func writeUsage(w *strings.Builder, s api.Space, titles folderTitles) error {
 		fmt.Fprintf(w, "%s is held back by %s %s; %s\n", size(held.Bytes), checkpoints, heldUntil(held), hintHeldBack)
 	}
 	if s.ReadCache > 0 {
-		fmt.Fprintf(w, "cached for thumbnails, mounts, WebDAV and links: %s more, which `lockstep gc` frees\n", size(s.ReadCache))
+		fmt.Fprintf(w, "cached for thumbnails, mounts, WebDAV and links: %s more, which `lockstep history gc` frees\n", size(s.ReadCache))
 	}
 	if s.UnfinishedUploads > 0 {
 		fmt.Fprintf(w, "unfinished uploads: %s more; one that nobody continues is deleted after a day\n", size(s.UnfinishedUploads))

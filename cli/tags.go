@@ -22,9 +22,9 @@ result is tagged. You can omit FOLDER if this machine syncs only one folder.
 
 NAME must not look like a revision number or a time. To move a tag, delete it
 and create it again.`,
-		Example: `  lockstep tag before-the-move docs
-  lockstep tag v1 "docs@yesterday 14:00"
-  lockstep tag --delete v1 docs`,
+		Example: `  lockstep history tag before-the-move docs
+  lockstep history tag v1 "docs@yesterday 14:00"
+  lockstep history tag --delete v1 docs`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runTag(cmd.Context(), a, args, remove)
@@ -118,7 +118,7 @@ func runTags(ctx context.Context, a *app, r api.TagsRequest) error {
 		return printArray(a.out.stdout, list)
 	}
 	if len(list) == 0 {
-		_, err := fmt.Fprintln(a.out.stderr, "no tags; create one with `lockstep tag NAME FOLDER@REV`")
+		_, err := fmt.Fprintln(a.out.stderr, "no tags; create one with `lockstep history tag NAME FOLDER@REV`")
 		return err
 	}
 	t := newTable("TAG", "REVISION", "COMMITTED", "TAGGED BY", "TAGGED")

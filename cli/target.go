@@ -211,7 +211,7 @@ PATH@REV means PATH as it was at a revision:
   notes@head                  the latest revision
   notes@head~3                three revisions of the folder before the latest
   notes@queued~hq3k2m9x1a     a save that "lockstep log" shows as queued
-  notes:plan.txt@before-move  a tag created with "lockstep tag"
+  notes:plan.txt@before-move  a tag created with "lockstep history tag"
   "notes@2h ago"              also "30m ago", "3 days ago", "1 month ago"
   "notes@yesterday 14:00"     also "9:30", "monday", "last friday 9am", "nov 23"
   "notes@2026-11-23 10:00"    local time; RFC 3339 is also accepted

@@ -15,10 +15,11 @@ import (
 )
 
 func newUndoCommand(a *app) *cobra.Command {
-	var dryRun bool
+	var deleted bool
+	var o undeleteOptions
 	cmd := &cobra.Command{
 		Use:   "undo PATH[@REV]",
-		Short: "Take back the last change to a path, or one revision",
+		Short: "Take back a change, or bring back deleted files",
 		Long: `Take back the last change to PATH on every machine, whether that was an edit, a
 deletion, a rename or its creation. For a directory or folder, take back the
 last revision that changed something in it.
@@ -33,15 +34,39 @@ revisions. A file that has changed since is named and left alone.
 
 Your edits are saved in history first. The undo is a new revision, so running
 the command again reverses it. To go back further, find a revision with
-"lockstep log" and use "lockstep rollback".`,
+"lockstep log" and use "lockstep rollback".
+
+With --deleted, bring back the last version of a deleted PATH, or of the deleted
+files anywhere in it, and keep all other changes. Existing files are never
+overwritten. A directory returns without the files that were deleted more than a
+minute before it was, unless you use --all or --since. Temporary files, and
+conflict copies that you have resolved, return only if you name them or use
+--all. To see what can be brought back, run "lockstep ls --deleted PATH".`,
 		Example: `  lockstep undo plan.md
-  lockstep undo docs@12 --dry-run`,
+  lockstep undo docs@12 --dry-run
+  lockstep undo --deleted docs --since 2h`,
 		Args: cobra.ExactArgs(1),
+		ValidArgsFunction: func(_ *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+			switch {
+			case len(args) > 0:
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			case deleted:
+				return a.complete.pathInHistory(toComplete, true)
+			}
+			return a.complete.version("PATH[@REV", toComplete)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runUndo(cmd.Context(), a, args[0], dryRun)
+			switch {
+			case deleted:
+				return o.run(cmd.Context(), a, args[0])
+			case o.all || o.since != "":
+				return badUsage("undo: --all and --since need --deleted")
+			}
+			return runUndo(cmd.Context(), a, args[0], o.dryRun)
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the changes without making them")
+	cmd.Flags().BoolVar(&deleted, "deleted", false, "bring back deleted files, and change nothing else")
+	o.addFlags(cmd)
 	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before deleting files or changing ignore rules")
 	return cmd
 }

@@ -40,14 +40,14 @@ terminal, a new machine offers to run it there, and to start it automatically
 after a reboot. With --yes or in a script, use "lockstep service install".
 
 With --server, this machine becomes the one that stays on, and works while all
-others are off; see "lockstep node set --help". On a terminal, a new machine
+others are off; see "lockstep machine set --help". On a terminal, a new machine
 asks about that if there is no server yet, unless you give --server,
 --server=false or --yes.
 
 With --join, the new machine joins an existing cluster, and --name selects the
 folder to sync. See "lockstep folder add --help" for what happens to files that
 are already in PATH. This also works if you have already run "lockstep up" here;
-see "lockstep join --help".
+see "lockstep machine join --help".
 
 ` + tokenHelp + `
 

@@ -86,8 +86,8 @@ func suggestCommands(cmd *cobra.Command, word string) (out []string) {
 
 // commandSynonyms maps command names from other tools to their Lockstep equivalents.
 var commandSynonyms = map[string]string{
-	"delete": "folder rm", "history": "log", "ignore": "status --ignored", "ignored": "status --ignored", "info": "status",
-	"list": "folder ls", "members": "node ls", "remove": "folder rm",
-	"run": "up", "snapshot": "tag", "start": "up", "stop": "pause", "sync": "wait",
+	"delete": "folder rm", "ignore": "status --ignored", "ignored": "status --ignored", "info": "status",
+	"list": "folder ls", "members": "machine ls", "remove": "folder rm",
+	"run": "up", "snapshot": "history tag", "start": "up", "stop": "pause", "sync": "wait",
 	"unpause": "resume", "unshare": "share rm",
 }

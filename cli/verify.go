@@ -95,7 +95,7 @@ func verifyOutcome(v api.VerifyResult, unrepairedInRemotes int, repair bool) err
 	case v.Unrepaired == 0:
 		return api.Errorf(api.CodeProblems, "verify: %s found and already repaired", plural(uint64(v.Problems), "problem", "problems"))
 	}
-	hint := "run `lockstep verify --repair`"
+	hint := "run `lockstep history verify --repair`"
 	if v.Unrepaired == unrepairedInRemotes { // The daemon repairs remotes without being asked.
 		hint = "verify again when `lockstep remote ls` shows that the remote is current"
 	}
@@ -175,7 +175,7 @@ func verifySummary(v api.VerifyResult) string {
 	}
 	for _, r := range v.OtherRemotes {
 		if r.Online {
-			line("skipped remote %s; to check it, run `lockstep verify` on %s", printable(r.Name), printable(r.Writer))
+			line("skipped remote %s; to check it, run `lockstep history verify` on %s", printable(r.Name), printable(r.Writer))
 		} else {
 			line("skipped remote %s on %s, which is offline", printable(r.Name), printable(r.Writer))
 		}
@@ -214,7 +214,7 @@ func writeScrub(w *strings.Builder, s api.ScrubStatus) {
 		text = "last integrity check: " + formatTime(*s.Last)
 	}
 	if s.Problems > 0 {
-		text += fmt.Sprintf("; %s (run `lockstep verify --repair`):", plural(uint64(s.Problems), "corrupt item", "corrupt items"))
+		text += fmt.Sprintf("; %s (run `lockstep history verify --repair`):", plural(uint64(s.Problems), "corrupt item", "corrupt items"))
 	}
 	if text == "" {
 		return

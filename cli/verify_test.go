@@ -87,7 +87,7 @@ func TestVerifyNamesRemotesOfOtherMachines(t *testing.T) {
 	t.Parallel()
 	others := []api.VerifyRemote{{Name: "usb", Writer: "nas", Online: true}, {Name: "cloud", Writer: "pi"}}
 	got := verifySummary(api.VerifyResult{OtherRemotes: others})
-	for _, want := range []string{"skipped remote usb", "`lockstep verify` on nas", "cloud on pi, which is offline"} {
+	for _, want := range []string{"skipped remote usb", "`lockstep history verify` on nas", "cloud on pi, which is offline"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %s", want, got)
 		}
@@ -101,7 +101,7 @@ func TestWriteScrub(t *testing.T) {
 		"": {},
 		"         last integrity check: 2026-12-01 10:00:00\n":              {Last: &last},
 		"         integrity check running since 2026-12-01 10:00:00: 40%\n": {Running: true, Started: &last, Progress: 0.4},
-		"         1 corrupt item (run `lockstep verify --repair`):\n           file docs:f: bad\n": {
+		"         1 corrupt item (run `lockstep history verify --repair`):\n           file docs:f: bad\n": {
 			Problems: 1, Found: []api.VerifyProblem{{Part: api.PartFile, Folder: "docs", Path: "f", Message: "bad"}}},
 	} {
 		var sb strings.Builder

@@ -44,7 +44,7 @@ func TestAsError(t *testing.T) {
 		"cause": {
 			err:  reason.Because(reason.CommitUnconfirmed, noQuorum).WithDetail("no tag was set"),
 			code: api.CodeNoQuorum, message: "tag: too few machines are online",
-			hint: "no tag was set; see `lockstep node ls`; switch on or reconnect \"b\"; " +
+			hint: "no tag was set; see `lockstep machine ls`; switch on or reconnect \"b\"; " +
 				"if it is gone for good, run `lockstep recover` to carry on without it",
 			cause: noQuorum,
 		},

@@ -90,7 +90,7 @@ func TestReadCheckpoint(t *testing.T) {
 	}
 	byName := api.Target{Folder: "docs", Rel: "dir/f", Checkpoint: c.Name}
 	byPath := api.Target{Local: api.RawPath(file), Checkpoint: c.Name}
-	expectReadError(t, victim, docs("dir/f"), good, "lockstep checkpoints")
+	expectReadError(t, victim, docs("dir/f"), good, "lockstep history checkpoints")
 	expectReadError(t, victim, api.Target{Folder: "docs", Checkpoint: "../meta"}, good, "has no checkpoint")
 	expectReadError(t, victim, api.Target{Folder: "other", Checkpoint: c.Name}, good, `has no folder "other"`)
 	expectVersion(t, victim, byName, good, "original")
@@ -115,7 +115,7 @@ func TestReadCheckpoint(t *testing.T) {
 	check(api.OpFolderRemove.Call(ctx, attacker, api.FolderRemoveRequest{Name: "docs", Everywhere: true}))
 	check(api.OpFolderDestroy.Call(ctx, attacker, api.RemovedFolderRequest{Name: "docs"}))
 	waitUntil(t, "the folder to stop", func() bool { return len(a.folders.Removed()) > 0 && len(a.folders.Engines()) == 0 })
-	expectReadError(t, victim, docs("dir/f"), good, "lockstep checkpoints")
+	expectReadError(t, victim, docs("dir/f"), good, "lockstep history checkpoints")
 	expectVersion(t, victim, byName, good, "original")
 
 	halted := halt(t, a)

@@ -28,7 +28,7 @@ groups:
           severity: critical
         annotations:
           summary: Lockstep on {{ $labels.instance }} has corrupt data that it could not repair.
-          description: Run `lockstep verify` on that machine.
+          description: Run `lockstep history verify` on that machine.
 
       - alert: LockstepDeletionsHeld
         expr: lockstep_folder_held_deletions > 0

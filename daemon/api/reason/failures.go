@@ -37,26 +37,26 @@ var (
 	NotInHistory = failure("not_in_history", ClassFailed,
 		"see `lockstep log {detail:plain}`")
 	ContentPurged = failure("content_purged", ClassFailed,
-		"see `lockstep purge --list {folder}`")
+		"see `lockstep history purge --list {folder}`")
 	UnknownSave = failure("unknown_save", ClassFailed,
 		"it may be queued on another machine, or another machine committed the same change first; "+
 			"see `lockstep log {folder}`")
 	UnknownCheckpoint = failure("unknown_checkpoint", ClassFailed,
-		"see `lockstep checkpoints`; each machine has its own")
+		"see `lockstep history checkpoints`; each machine has its own")
 	NotInCheckpoint = failure("not_in_checkpoint", ClassFailed,
-		"`lockstep checkpoints` shows the folders of each")
+		"`lockstep history checkpoints` shows the folders of each")
 	FailedInCheckpoint = failure("failed_in_checkpoint", ClassFailed,
-		"see `lockstep log FOLDER --checkpoint {detail:plain}`, or try another from `lockstep checkpoints`")
+		"see `lockstep log FOLDER --checkpoint {detail:plain}`, or try another from `lockstep history checkpoints`")
 	MayBeInCheckpoint = failure("may_be_in_checkpoint", ClassFailed,
-		"if it was erased recently, this machine may still have it: see `lockstep checkpoints`")
+		"if it was erased recently, this machine may still have it: see `lockstep history checkpoints`")
 	ContentNotInCheckpoint = failure("content_not_in_checkpoint", ClassFailed,
-		"run `lockstep checkpoints` on your other machines")
+		"run `lockstep history checkpoints` on your other machines")
 	ContentNotLocal = failure("content_not_local", ClassFailed,
 		"this machine has stopped syncing and cannot fetch it; see `lockstep status`")
 	NotAFile = failure("not_a_file", ClassFailed,
 		"specify a file, or use `lockstep restore` for a directory")
 	UnknownRevisionName = failure("unknown_revision_name", ClassFailed,
-		"see `lockstep tags {folder}`; a revision is a number, head, head~N, a tag, or a time such as \"2h ago\"")
+		"see `lockstep history tags {folder}`; a revision is a number, head, head~N, a tag, or a time such as \"2h ago\"")
 	AmbiguousTime = failure("ambiguous_time", ClassFailed,
 		"choose one of these revisions by number")
 	PathNeverTracked = failure("path_never_tracked", ClassFailed,
@@ -70,9 +70,9 @@ var (
 	TagOnPath = failure("tag_on_path", ClassUsage,
 		"omit the path {path}")
 	TagRefused = failure("tag_refused", ClassFailed,
-		"see `lockstep tags {folder}`")
+		"see `lockstep history tags {folder}`")
 	TagExists = failure("tag_exists", ClassFailed,
-		"choose another name, or run `lockstep tag --delete {detail:plain} {folder}` first")
+		"choose another name, or run `lockstep history tag --delete {detail:plain} {folder}` first")
 	DeletionNotCommitted = failure("deletion_not_committed", ClassFailed,
 		"see `lockstep why {path:plain}`; to undo held or local-only deletions, run `lockstep folder revert {folder}`")
 	NotDeleted = failure("not_deleted", ClassFailed,
@@ -102,7 +102,7 @@ var (
 	AuthorRemoved = failure("author_removed", ClassFailed,
 		"{detail:plain} committed this version but is no longer a member")
 	AuthorIsSelf = failure("author_is_self", ClassFailed,
-		"this machine committed this version; run `lockstep verify` to check for corruption")
+		"this machine committed this version; run `lockstep history verify` to check for corruption")
 	AuthorOnline = failure("author_online", ClassFailed,
 		"{detail:plain} committed this version and is online; try again shortly, or run the command on that machine")
 	AuthorOffline = failure("author_offline", ClassFailed,
@@ -135,14 +135,14 @@ var (
 	BackupIncomplete = failure("backup_incomplete", ClassProblems,
 		"nothing was restored; try another copy of the file, or use --partial to restore the intact parts")
 	DataUnreadable = failure("data_unreadable", ClassFailed,
-		"try again, or run `lockstep verify` to find the unreadable data")
+		"try again, or run `lockstep history verify` to find the unreadable data")
 	ChunkListMissing = failure("chunk_list_missing", ClassFailed,
 		"it will be repaired automatically from any member that has it ({detail:plain}); "+
-			"if none does, run `lockstep gc --accept-loss`")
+			"if none does, run `lockstep history gc --accept-loss`")
 	HistoryBeingRead = failure("history_being_read", ClassFailed,
 		"try again when the restore, cat, bisect or backup on that machine has finished")
 	HolderUnresponsive = failure("holder_unresponsive", ClassFailed,
-		"start that machine or, if it is gone for good, run `lockstep node rm {nodes:plain}` first")
+		"start that machine or, if it is gone for good, run `lockstep machine rm {nodes:plain}` first")
 	RepairPossible = failure("repair_possible", ClassFailed,
 		"it will be repaired automatically; try again in a minute")
 	StoreQuarantined = failure("store_quarantined", ClassFailed,
@@ -165,7 +165,7 @@ var (
 	PurgeCopyExists = failure("purge_copy_exists", ClassFailed,
 		"purge that path instead")
 	CheckpointsChanged = failure("checkpoints_changed", ClassFailed,
-		"nothing was dropped; look at `lockstep checkpoints` and try again")
+		"nothing was dropped; look at `lockstep history checkpoints` and try again")
 	PurgePreviewStale = failure("purge_preview_stale", ClassFailed,
 		"nothing was purged; try again")
 	UnknownRemovedFolder = failure("unknown_removed_folder", ClassFailed,
@@ -330,7 +330,7 @@ var (
 	InvalidAddress = failure("invalid_address", ClassUsage,
 		"for example, nas.example.com:7417 or [2001:db8::1]:7417")
 	JoinUnconfirmed = failure("join_unconfirmed", ClassFailed,
-		"to finish, run the same command or `lockstep daemon` before the token expires")
+		"to finish, run the same command or `lockstep service daemon` before the token expires")
 	JoinUnavailable = declare(Failure{
 		Code: "join_unavailable", Class: ClassNoQuorum, Retry: true,
 		Advice: "nothing was changed and the token is still valid",
@@ -349,13 +349,13 @@ var (
 		"this machine must be able to connect to one member; "+
 			"check that it is running and that its firewall allows the port; "+
 			"if it is a cloud server or behind port forwarding, "+
-			"run `lockstep node set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; "+
+			"run `lockstep machine set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; "+
 			"if only this machine accepts connections, "+
 			"run `lockstep up` here and its join command on the other machine")
 	TokenNotValid = failure("token_not_valid", ClassFailed,
 		"a token works once and then expires; run `lockstep invite` on the other machine to get a new one")
 	InviterRemoved = failure("inviter_removed", ClassFailed,
-		"run `lockstep invite` on a machine that is still in the cluster (`lockstep node ls`)")
+		"run `lockstep invite` on a machine that is still in the cluster (`lockstep machine ls`)")
 	JoinTimedOut = failure("join_timed_out", ClassTimeout,
 		"the machine may have been admitted; "+
 			"to finish, run the same command again with the same home directory ({path:plain})")
@@ -363,7 +363,7 @@ var (
 		"see `lockstep status`")
 	InAnotherCluster = failure("in_another_cluster", ClassFailed,
 		"to add the other machine to this cluster, run `lockstep invite` here and join there; "+
-			"to move this machine, first remove the other members with `lockstep node rm`, "+
+			"to move this machine, first remove the other members with `lockstep machine rm`, "+
 			"or with `lockstep recover` if they are gone; to be in both clusters, use a different --home")
 	JoinFolderExists = failure("join_folder_exists", ClassFailed,
 		"to merge it, run the command again with that path; otherwise run `lockstep folder rm {folder}` first")
@@ -372,17 +372,17 @@ var (
 	UnknownMember = failure("unknown_member", ClassFailed,
 		"the other members are {detail:plain}")
 	NodeChangeRefused = failure("node_change_refused", ClassFailed,
-		"see `lockstep node ls`")
+		"see `lockstep machine ls`")
 	AmbiguousNode = failure("ambiguous_node", ClassUsage,
 		"choose one by its ID, or by a longer prefix of it")
 	NotLeader = failure("not_leader", ClassFailed,
 		"run this command on the leader, {nodes:plain}")
 	LeadNotTransferred = failure("lead_not_transferred", ClassFailed,
-		"see `lockstep node ls`, and try again")
+		"see `lockstep machine ls`, and try again")
 	RecoveryNotNeeded = failure("recovery_not_needed", ClassFailed,
-		"to remove a lost machine, run `lockstep node rm NAME`; if a stolen machine prevents that, add --remove-others")
+		"to remove a lost machine, run `lockstep machine rm NAME`; if a stolen machine prevents that, add --remove-others")
 	AlreadyRecovered = failure("already_recovered", ClassFailed,
-		"leave both machines on for a minute; if the lost machine was stolen, run `lockstep node rm NAME` on "+
+		"leave both machines on for a minute; if the lost machine was stolen, run `lockstep machine rm NAME` on "+
 			"{nodes}; only if {nodes} itself was stolen, "+
 			"run `lockstep recover --i-know-the-others-are-gone --remove-others` here")
 	RecoveryBehind = failure("recovery_behind", ClassFailed,
@@ -392,18 +392,18 @@ var (
 	UnknownInvite = failure("unknown_invite", ClassFailed,
 		"`lockstep invite ls` lists the unused ones")
 	InviteAlreadyUsed = failure("invite_already_used", ClassFailed,
-		"to shut that machine out, run `lockstep node rm {nodes:plain}`")
+		"to shut that machine out, run `lockstep machine rm {nodes:plain}`")
 	NothingToRejoin = failure("nothing_to_rejoin", ClassFailed,
 		"see `lockstep status`; if it was removed or has removed the others, "+
-			"run `lockstep join TOKEN` with a new invite")
+			"run `lockstep machine join TOKEN` with a new invite")
 	RejoinUnreachable = failure("rejoin_unreachable", ClassFailed,
 		"try again when this machine can connect to {nodes:or}")
 	RejoinNoQuorum = failure("rejoin_no_quorum", ClassNoQuorum,
-		"switch more of them on; or, to continue with this machine's history, run `lockstep rejoin` on {nodes:all}")
+		"switch more of them on; or, to continue with this machine's history, run `lockstep machine rejoin` on {nodes:all}")
 	RejoinNeedsInvite = failure("rejoin_needs_invite", ClassFailed,
-		"run `lockstep invite` on {nodes:or} and `lockstep join TOKEN` here, which keeps your files and edits")
+		"run `lockstep invite` on {nodes:or} and `lockstep machine join TOKEN` here, which keeps your files and edits")
 	RemoveSelf = failure("remove_self", ClassUsage,
-		"run this command on another machine, or `lockstep leave` here")
+		"run this command on another machine, or `lockstep machine leave` here")
 	LeaveCutOff = failure("leave_cut_off", ClassFailed,
 		"try again when `lockstep status` shows it in sync with them, or use --force to leave without telling them")
 	LeaveUnsent = failure("leave_unsent", ClassFailed,
@@ -420,17 +420,17 @@ var (
 		"try again while {nodes:plain} and the other keepers are online (a keeper needs history=full, "+
 			"or history=auto without only=), or use --force to remove it anyway and lose those versions")
 	StillVoter = failure("still_voter", ClassTimeout,
-		"try again in a few seconds; `lockstep node ls` shows the voters")
+		"try again in a few seconds; `lockstep machine ls` shows the voters")
 	OnlyServerLeads = failure("only_server_leads", ClassFailed,
-		"to let the others add to history while it is off, first run `lockstep node set {nodes:plain} server=false`")
+		"to let the others add to history while it is off, first run `lockstep machine set {nodes:plain} server=false`")
 	StillCommitting = failure("still_committing", ClassFailed,
 		"run `lockstep folder pause` on it and try again, or use --force to remove it anyway")
 	NoReplacementVoter = failure("no_replacement_voter", ClassFailed,
-		"start another machine, or let one vote with `lockstep node set NAME vote=auto`; see `lockstep node ls`")
+		"start another machine, or let one vote with `lockstep machine set NAME vote=auto`; see `lockstep machine ls`")
 	UpgradeTooEarly = failure("upgrade_too_early", ClassFailed,
 		"start the new version on {nodes:any} first; nothing was changed")
 	UpgradeUnfinished = failure("upgrade_unfinished", ClassFailed,
-		"run `lockstep upgrade finish`, which first says what that means for your other machines")
+		"run `lockstep machine upgrade finish`, which first says what that means for your other machines")
 	TokenMalformed = failure("token_malformed", ClassFailed,
 		"copy the whole token that `lockstep invite` printed")
 	TokenIsForShare = failure("token_is_for_share", ClassFailed,
@@ -442,7 +442,7 @@ var (
 		Advice: "nothing was changed",
 	})
 	CommitUnconfirmed = failure("commit_unconfirmed", ClassNoQuorum,
-		"{detail:plain}; see `lockstep node ls`")
+		"{detail:plain}; see `lockstep machine ls`")
 	NodeRepairing = failure("node_repairing", ClassNoQuorum,
 		"see `lockstep status` for progress")
 	NodeStopped = failure("node_stopped", ClassFailed,
@@ -467,7 +467,7 @@ var (
 // Failures to set up a home directory, or to reach its daemon.
 var (
 	HomeHasNoNode = failure("home_has_no_node", ClassFailed,
-		"run `lockstep init` to create a cluster or `lockstep join TOKEN` to join one")
+		"run `lockstep up` to create a cluster or `lockstep up --join TOKEN` to join one")
 	HomeTooOld = failure("home_too_old", ClassFailed,
 		"convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew")
 	HomeTooNew = failure("home_too_new", ClassFailed,
@@ -475,7 +475,7 @@ var (
 	HomeNotCreated = failure("home_not_created", ClassFailed,
 		"choose another one with --home")
 	HomeHasNode = failure("home_has_node", ClassFailed,
-		"run `lockstep daemon`, or choose another directory with --home")
+		"run `lockstep service daemon`, or choose another directory with --home")
 	HomePartlyRestored = failure("home_partly_restored", ClassFailed,
 		"run `lockstep restore-backup` or `lockstep remote recover` again, or remove the directory")
 	HomeNotEmpty = failure("home_not_empty", ClassFailed,
@@ -489,7 +489,7 @@ var (
 	ListenFailed = failure("listen_failed", ClassFailed,
 		"choose another address with --listen")
 	HomeMissing = failure("home_missing", ClassFailed,
-		"set it up with `lockstep up PATH` or `lockstep init`")
+		"set it up with `lockstep up PATH`")
 	DaemonNotRunning = failure("daemon_not_running", ClassFailed,
 		"start it with `lockstep up --detach`, or as a service with `lockstep service install`")
 	DaemonUnresponsive = failure("daemon_unresponsive", ClassTimeout,

@@ -6,7 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
-const hintCheckpoints = "if that was not intended, run `lockstep checkpoints` soon on the machines that store history"
+const hintCheckpoints = "if that was not intended, run `lockstep history checkpoints` soon on the machines that store history"
 
 // hintOutsideRollback covers a mass rewrite during which files arrived, so that no one revision has them all.
 const hintOutsideRollback = "; if a file is still missing, find it with `lockstep log {folder}`"
@@ -14,7 +14,7 @@ const hintOutsideRollback = "; if a file is still missing, find it with `lockste
 const hintTwoMachines = "to always store it on two machines, sync the folder on both, " +
 	"and run `lockstep folder set {folder} copies=2`"
 
-const hintEraseNow = "if it was intended, `lockstep gc --now` on {nodes:all} erases it without the delay"
+const hintEraseNow = "if it was intended, `lockstep history gc --now` on {nodes:all} erases it without the delay"
 
 // alertMessages describes destructive actions and mass rewrites, and the way back from each.
 var alertMessages = table{
@@ -48,11 +48,11 @@ var alertMessages = table{
 	},
 	reason.TagDeleted: {
 		text: "{author} deleted the tag {detail:quoted} of {folder} {when}",
-		hint: "to put it back, run `lockstep tag {detail:plain} {folder}@{revision}`",
+		hint: "to put it back, run `lockstep history tag {detail:plain} {folder}@{revision}`",
 	},
 	reason.RetentionShortened: {
 		text: "{author} shortened the retention of {folder} {when}",
-		hint: "see `lockstep checkpoints` for what was pruned, and restore the policy with `lockstep folder set {folder} retention={detail:plain}`",
+		hint: "see `lockstep history checkpoints` for what was pruned, and restore the policy with `lockstep folder set {folder} retention={detail:plain}`",
 	},
 	reason.KeeperEnded: {
 		text: "{author} stopped this machine from keeping the history of {folder} {when}, although it is set to history=full",
@@ -83,11 +83,11 @@ var alertMessages = table{
 	reason.ServerMarked: {
 		text: "{author} made the machine {detail:quoted} a server {when}",
 		hint: "history may now depend on that machine alone; " +
-			"if that was not intended, run `lockstep node set {detail:plain} server=false`",
+			"if that was not intended, run `lockstep machine set {detail:plain} server=false`",
 	},
 	reason.ServerUnmarked: {
 		text: "{author} stopped the machine {detail:quoted} from being a server {when}",
-		hint: "if that was not intended, run `lockstep node set {detail:plain} server=true`",
+		hint: "if that was not intended, run `lockstep machine set {detail:plain} server=true`",
 	},
 	reason.RelayDropped: {
 		text: "{author} removed or replaced the relay at {detail:quoted} {when}",
@@ -98,16 +98,16 @@ var alertMessages = table{
 	reason.SiteAdded: {
 		text: "the machine {detail:quoted} began to serve links {when}, although another one does",
 		hint: "new links and logins may lead to it; if that was not intended, " +
-			"run `lockstep node rm {detail:plain} --force`, and replace those made since",
+			"run `lockstep machine rm {detail:plain} --force`, and replace those made since",
 	},
 	reason.CopyJoined: {
 		text: "the machine {detail:quoted} joined without an invite, as a copy of {author}, {when}",
-		hint: "if you did not clone {author}, someone else has its key: remove both machines, starting with `lockstep node rm {detail:plain} --force`",
+		hint: "if you did not clone {author}, someone else has its key: remove both machines, starting with `lockstep machine rm {detail:plain} --force`",
 	},
 	reason.KeyReplaced: {
 		text: "the machine {detail:quoted} rejoined with a new key {when}",
 		hint: "there is nothing to do if you have restored a machine or recovered the cluster; " +
-			"only if that machine or a backup of it was stolen, run `lockstep node rm {detail:plain} --force`",
+			"only if that machine or a backup of it was stolen, run `lockstep machine rm {detail:plain} --force`",
 	},
 	reason.WentBackInTime: {
 		text: "this machine was restored from an older copy, and got the newer changes back from {detail:quoted} at {time:date}",
@@ -131,7 +131,7 @@ var alertMessages = table{
 	},
 	reason.AccessInDoubt: {
 		text: "since two histories met, {nodes} can sync, although in one of them you had removed that machine or the one that invited it",
-		hint: "if someone else may have it, run `lockstep node rm NAME --force`",
+		hint: "if someone else may have it, run `lockstep machine rm NAME --force`",
 	},
 	reason.PurgeNotRepeated: {
 		text: "you had purged {path} from {folder} at {time:date}, but the history that this machine has taken may still have it",
@@ -175,11 +175,11 @@ var alertMessages = table{
 	reason.SinceRevoked:        {text: "it has since been revoked, but may have been used"},
 	reason.SincePolicyRestored: {
 		text: "the policy has since been put back",
-		hint: "see `lockstep checkpoints` for anything that was pruned meanwhile",
+		hint: "see `lockstep history checkpoints` for anything that was pruned meanwhile",
 	},
 	reason.SinceTagMoved: {
 		text: "it exists again, so it was moved from revision {revision}",
-		hint: "to move it back, run `lockstep tag --delete {detail:plain} {folder}` and then `lockstep tag {detail:plain} {folder}@{revision}`",
+		hint: "to move it back, run `lockstep history tag --delete {detail:plain} {folder}` and then `lockstep history tag {detail:plain} {folder}@{revision}`",
 	},
 	reason.SinceOthersCommitted: {
 		text: "other machines have also made changes since revision {revision}",
@@ -195,7 +195,7 @@ var alertMessages = table{
 	},
 	reason.SinceNameGone: {
 		text: "no machine has that name any more",
-		hint: "to see which are servers now, run `lockstep node ls`",
+		hint: "to see which are servers now, run `lockstep machine ls`",
 	},
 	reason.SincePruned: {text: "revision {revision} has since been pruned", hint: hintCheckpoints},
 	reason.SinceRemoved: {

@@ -6,23 +6,23 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 var clusterMessages = table{
 	reason.ClusterSuperseded: {
 		text: "the cluster was recovered from remote {detail:plain} on another machine, and this machine is not part of it",
-		hint: "run `lockstep invite` on that machine and `lockstep join TOKEN` here, which keeps your files and edits",
+		hint: "run `lockstep invite` on that machine and `lockstep machine join TOKEN` here, which keeps your files and edits",
 	},
 	reason.FolderSuperseded: {text: "not syncing with the recovered cluster"},
 
 	reason.SplitRecoveredHere: {
 		text: "the cluster has split: it was recovered on this machine, but {nodes} have carried on without it",
 		one:  "the cluster has split: it was recovered on this machine, but {nodes} has carried on without it",
-		hint: "to go back and keep your edits, run `lockstep rejoin` here; to continue with this machine's history instead, run it on {nodes:all}",
+		hint: "to go back and keep your edits, run `lockstep recover --continue-with others` here; to continue with this machine's history instead, run it on {nodes:all}",
 	},
 	reason.SplitRecoveredThere: {
 		text: "the cluster has split: it was recovered on {nodes}, and changes made there no longer reach this machine",
-		hint: "run `lockstep rejoin` on {nodes:all}, or `lockstep node rm NAME --force` here if it was stolen; " +
-			"to continue with its history instead, run `lockstep rejoin` here",
+		hint: "run `lockstep recover --continue-with others` on {nodes:all}, or `lockstep machine rm NAME --force` here if it was stolen; " +
+			"to continue with its history instead, run the first command here",
 	},
 	reason.HistoriesDiffer: {
 		text: "this machine and {nodes} have different histories, as happens when one of them is restored from an old copy",
-		hint: "they normally merge them within a minute; if they do not, run `lockstep rejoin` on the machine that was restored",
+		hint: "they normally merge them within a minute; if they do not, run `lockstep machine rejoin` on the machine that was restored",
 	},
 	reason.FolderSplit: {text: "not syncing with {nodes}, because the cluster has split"},
 
@@ -93,7 +93,7 @@ var clusterMessages = table{
 			"and until then you can go back to the previous version",
 		one: "all machines are upgraded; new features start within a day, " +
 			"and until then you can go back to the previous version",
-		hint: "to start them now, run `lockstep upgrade finish`",
+		hint: "to start them now, run `lockstep machine upgrade finish`",
 	},
 	reason.UpgradeLeftOut: {
 		text: "{nodes:all} last ran a version that is now too old to sync",
@@ -132,7 +132,7 @@ var clusterMessages = table{
 	reason.NodeRemoved: {
 		text: "this machine was removed from the cluster",
 		one:  "this machine was removed from the cluster by {nodes}",
-		hint: "its files remain on disk but are no longer synced; to sync again, run `lockstep join TOKEN` with a new invite",
+		hint: "its files remain on disk but are no longer synced; to sync again, run `lockstep machine join TOKEN` with a new invite",
 	},
 	reason.RemovalUnwanted: {
 		text: "if a stolen machine removed it, you can carry on without that machine",
@@ -145,7 +145,7 @@ var clusterMessages = table{
 	reason.Corruption: {
 		text: "{count} corrupt items have not been repaired",
 		one:  "1 corrupt item has not been repaired",
-		hint: "run `lockstep verify --repair`",
+		hint: "run `lockstep history verify --repair`",
 	},
 
 	reason.DaemonFailed:    {text: "the previous daemon stopped with an error: {detail}"},
@@ -161,7 +161,7 @@ var clusterMessages = table{
 
 	reason.VotersUnreachable: {text: "saves stay queued while this machine cannot reach {nodes}"},
 	reason.Rejoined:          {text: "this machine rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
-	reason.VersionsArchived:  {text: "old versions that only this machine had are kept in a checkpoint; see `lockstep checkpoints`"},
+	reason.VersionsArchived:  {text: "old versions that only this machine had are kept in a checkpoint; see `lockstep history checkpoints`"},
 	reason.RecoveredAlone:    {text: "this machine recovered the cluster as its only member at {time:date} because {detail:plain}"},
 	reason.FollowingRecovery: {
 		text: "the cluster was recovered on {nodes}, and this machine is about to rejoin it",
@@ -170,7 +170,7 @@ var clusterMessages = table{
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these machines: {nodes:plain}",
 		hint: "when one is back, it rejoins by itself, or `lockstep status` says how to bring it back; " +
-			"to keep it out, run `lockstep node rm NAME`; " +
+			"to keep it out, run `lockstep machine rm NAME`; " +
 			"if you ran `lockstep remote recover`, they must join as new machines instead",
 	},
 	reason.ServerAbsent: {
@@ -195,11 +195,11 @@ var clusterMessages = table{
 
 	reason.ContentRemains: {
 		text: "the content is not erased everywhere yet",
-		hint: "if this was not intended, get the content back with `lockstep checkpoints` on {nodes:all}; " + hintEraseNow,
+		hint: "if this was not intended, get the content back with `lockstep history checkpoints` on {nodes:all}; " + hintEraseNow,
 	},
 	reason.ContentRemainsInBucket: {
 		text: "the content is not erased everywhere yet",
-		hint: "if this was not intended, get the content back with `lockstep checkpoints` on {nodes:all}, " +
+		hint: "if this was not intended, get the content back with `lockstep history checkpoints` on {nodes:all}, " +
 			"or from a remote with `lockstep remote recover --before`; " + hintEraseNow,
 	},
 	reason.HolderErasing:          {text: "{detail} erases it in the background"},
@@ -216,29 +216,29 @@ var clusterMessages = table{
 	reason.StoppedRejoining:         {text: "this machine stopped: {detail:plain}. It is rejoining the cluster. Your files and queued changes are safe"},
 	reason.StoppedAwaitingAdmission: {text: "this machine stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
 	reason.StoppedUnreachable: {text: "this machine stopped: {detail:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +
-		"If the others are behind NAT, forward a port to one and run `lockstep node set NAME address=HOST:PORT` here. If they were replaced, run `lockstep join TOKEN` with a new invite"},
+		"If the others are behind NAT, forward a port to one and run `lockstep machine set NAME address=HOST:PORT` here. If they were replaced, run `lockstep machine join TOKEN` with a new invite"},
 	reason.StoppedIncompatible: {text: "this machine stopped: {detail:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine"},
-	reason.StoppedRemoved:      {text: "this machine stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
+	reason.StoppedRemoved:      {text: "this machine stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep machine join TOKEN` with a new invite"},
 	reason.StoppedBadEntry: {text: "this machine stopped: {detail:plain}. Your files are untouched, and its history and checkpoints can still be read. " +
 		"Install the version of Lockstep that the other machines run, and restart it. If they run this one, a machine is faulty or hostile: " +
-		"set up a new cluster, and run `lockstep join TOKEN` here"},
-	reason.StoppedDuplicate: {text: "this machine stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep rejoin --name NAME`. If the other machine is gone for good, run `lockstep rejoin --take-over`. If this machine was never copied, run `lockstep rejoin --resume`"},
+		"set up a new cluster, and run `lockstep machine join TOKEN` here"},
+	reason.StoppedDuplicate: {text: "this machine stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep machine rejoin --name NAME`. If the other machine is gone for good, run `lockstep machine rejoin --take-over`. If this machine was never copied, run `lockstep machine rejoin --resume`"},
 
 	reason.CopyRefused: {
 		text: "a copy of {nodes} at {detail:plain} was refused at {time:date}, and does not sync",
-		hint: "to sync it as a new machine, run `lockstep rejoin --name NAME` on the copy",
+		hint: "to sync it as a new machine, run `lockstep machine rejoin --name NAME` on the copy",
 	},
 	reason.CopyRefusedRelayed: {
 		text: "a copy of {nodes} was refused at {time:date}, and does not sync",
-		hint: "to sync it as a new machine, run `lockstep rejoin --name NAME` on the copy",
+		hint: "to sync it as a new machine, run `lockstep machine rejoin --name NAME` on the copy",
 	},
 	reason.CopyOriginalRunning: {
 		text: "this machine cannot carry on under its name, because the other {nodes} is still running",
-		hint: "switch that machine off first, or keep both with `lockstep rejoin --name NAME`",
+		hint: "switch that machine off first, or keep both with `lockstep machine rejoin --name NAME`",
 	},
 	reason.CopyNotMember: {
 		text: "this machine's key is no longer a member of the cluster",
-		hint: "run `lockstep invite` on another machine, and `lockstep join TOKEN` here; your files are kept",
+		hint: "run `lockstep invite` on another machine, and `lockstep machine join TOKEN` here; your files are kept",
 	},
 
 	reason.CommitNoQuorum: {text: "{detail:plain}: too few machines are online"},

@@ -13,8 +13,8 @@ import (
 const (
 	OnlyNode         = "this is the only machine; run `lockstep invite` to add another"
 	FixNotAtRelay    = "switch it on and start Lockstep; if it is running, see `lockstep relay status` there"
-	FixRemoved       = "to join again, run `lockstep join TOKEN` with a new invite"
-	FixNoChangeTimes = "run `lockstep verify` to find such files"
+	FixRemoved       = "to join again, run `lockstep machine join TOKEN` with a new invite"
+	FixNoChangeTimes = "run `lockstep history verify` to find such files"
 	FixSettings      = "correct that line with `lockstep config set KEY VALUE` or `lockstep config unset KEY`; " +
 		"`lockstep config --sample` shows every key"
 	FixScanOften      = "run `lockstep config set scan_interval 1m` and `lockstep restart`"
@@ -23,7 +23,7 @@ const (
 	FixHomeOnNetwork  = "stop the daemon, move the home directory to a local disk, and pass the new path with --home"
 	FixLowSpace       = "free some space; `lockstep status` lists any blocked paths"
 	FixNotRunning     = "start it with `systemctl --user start lockstep` if you use the service, or with:"
-	FixNoAutostart    = "have your system run `lockstep daemon` when it starts"
+	FixNoAutostart    = "have your system run `lockstep service daemon` when it starts"
 	FixWriterOffline  = "start that machine or, if it is lost, run `lockstep remote add` here with the recovery key"
 )
 
@@ -41,12 +41,12 @@ func FixAdvertise(port string) string {
 
 // CommandSetServer makes a machine the server.
 func CommandSetServer(machine string) string {
-	return shell.Commandf("lockstep node set %s server=true", machine).String()
+	return shell.Commandf("lockstep machine set %s server=true", machine).String()
 }
 
 // CommandSetAddress corrects the address of a machine.
 func CommandSetAddress(machine string) string {
-	return shell.Commandf("lockstep node set %s address=HOST:PORT", machine).String()
+	return shell.Commandf("lockstep machine set %s address=HOST:PORT", machine).String()
 }
 
 // Why "restore" left a path alone.

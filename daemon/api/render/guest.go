@@ -69,7 +69,7 @@ var guestMessages = table{
 	reason.NotRestorable: {
 		text: "{path} is withheld, because symlinks, Git directories, " +
 			"hooks and database journals from the folder's owner could do harm here",
-		hint: "`lockstep cat` shows a file's content or a symlink's target",
+		hint: "`lockstep history cat` shows a file's content or a symlink's target",
 	},
 	reason.SharesLeftOut: {
 		text: "some shared folders are left out: {detail}",

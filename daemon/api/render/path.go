@@ -46,7 +46,7 @@ var pathMessages = table{
 		text: "it was not sent, because a guest cannot change symlinks, ignore files, Git directories or files " +
 			"named HEAD, pair a file with a database's journal, or move a directory that has an ignore file, " +
 			"a hook such as .vscode, or a database's journal",
-		hint: "if you created it, move it out of the folder, or add a rule to .lockstep/ignore and then pause and resume the folder; otherwise put it back as it was (`lockstep cat {folder}:PATH` prints the owner's version)",
+		hint: "if you created it, move it out of the folder, or add a rule to .lockstep/ignore and then pause and resume the folder; otherwise put it back as it was (`lockstep history cat {folder}:PATH` prints the owner's version)",
 	},
 	reason.HookNotAllowed: {
 		text: "it was not sent, because it is a hook or setting that could run programs on the owner's machines",

@@ -50,7 +50,7 @@ var ownerMessages = table{
 		text: "this machine turns away phones, links, logins and guests, because it has been without your other " +
 			"machines for about a day and may have missed a revocation",
 		hint: "switch on or reconnect your other machines; " +
-			"once they are back, you can let this one work alone with `lockstep node set NAME server=true`",
+			"once they are back, you can let this one work alone with `lockstep machine set NAME server=true`",
 	},
 	reason.SiteStillCopying: {
 		text: "{nodes} does not have all of these files yet, and gets them from your other machines",

@@ -6,7 +6,7 @@ const (
 	textStoredCopy  = "{bytes} is a stored copy of the current files of {folder}"
 	afterCheckpoint = "the space is freed when this machine's checkpoint expires, by default after a week"
 	textInTheWay    = "the history of {folder} takes {bytes} of the full disk"
-	afterHandover   = "when `lockstep status` says that it is stored there and no longer here, run `lockstep gc --now`, " +
+	afterHandover   = "when `lockstep status` says that it is stored there and no longer here, run `lockstep history gc --now`, " +
 		"which also gives up this machine's copy of erased history"
 	hintSecondCopy = "for a second copy, add a backup disk or a bucket with `lockstep remote add`"
 )
@@ -20,12 +20,12 @@ var spaceMessages = table{
 	reason.SpaceOlder: {
 		text: "older versions of {folder} take {bytes}",
 		hint: "to keep them for a shorter time, see `lockstep folder retention --help`, " +
-			"and to erase one file's, `lockstep purge --help`; " + afterCheckpoint,
+			"and to erase one file's, `lockstep history purge --help`; " + afterCheckpoint,
 	},
 	reason.SpaceCached: {
 		text: "this machine leaves the history of {folder} to others, but still has {bytes} of it",
-		hint: "once they have it, `lockstep gc` frees what this machine does not need for undo, " +
-			"and `lockstep gc --now` also what checkpoints hold; " +
+		hint: "once they have it, `lockstep history gc` frees what this machine does not need for undo, " +
+			"and `lockstep history gc --now` also what checkpoints hold; " +
 			"to keep less, lower cache_size with `lockstep config set`",
 	},
 	reason.SpaceCopy: {text: textStoredCopy + ", from which they can be restored if they are overwritten"},
@@ -41,17 +41,17 @@ var spaceMessages = table{
 	},
 	reason.SpaceCopyServer: {
 		text: textStoredCopy,
-		hint: "if {nodes} stays on, it can store that instead: run `lockstep node set {nodes:plain} server=true`, " +
+		hint: "if {nodes} stays on, it can store that instead: run `lockstep machine set {nodes:plain} server=true`, " +
 			"then look at `lockstep status --space` again",
 	},
 	reason.SpaceCopyUpgrade: {
 		text: textStoredCopy,
-		hint: "a machine that stays on can store that instead: upgrade all machines, run `lockstep upgrade finish`, " +
+		hint: "a machine that stays on can store that instead: upgrade all machines, run `lockstep machine upgrade finish`, " +
 			"then look at `lockstep status --space` again",
 	},
 	reason.SpaceCopyReflink: {
 		text: textStoredCopy,
-		hint: "to let it share its space with the large files, upgrade all machines and run `lockstep upgrade finish`",
+		hint: "to let it share its space with the large files, upgrade all machines and run `lockstep machine upgrade finish`",
 	},
 	reason.SpaceCopyHandover: {text: textStoredCopy + ", which is being handed over to {nodes}", hint: afterCheckpoint},
 	reason.SpaceAwaited:      {text: "{bytes} of {folder} has yet to arrive, and is not counted"},

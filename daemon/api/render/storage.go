@@ -19,7 +19,7 @@ var storageMessages = table{
 	reason.RemoteFull: {
 		text: "the backup storage is full, and {copy:newest}",
 		hint: "the backup continues by itself once there is room; free some space there, or delete large files, " +
-			"erase them with `lockstep purge PATH`, and run `lockstep gc --now` on {nodes}",
+			"erase them with `lockstep history purge PATH`, and run `lockstep history gc --now` on {nodes}",
 	},
 	reason.RemoteLoginFailed: {
 		text: "the SSH login failed",
@@ -40,7 +40,7 @@ var storageMessages = table{
 	reason.RemoteGone:     {text: "the remote holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
 	reason.RemoteCorrupt: {
 		text: "data in the remote is corrupt or missing",
-		hint: "its writer uploads lost content again; if this persists, run `lockstep verify --repair` there",
+		hint: "its writer uploads lost content again; if this persists, run `lockstep history verify --repair` there",
 	},
 	reason.RemoteAhead: {
 		text: "the remote has history that this cluster lacks",
@@ -112,7 +112,7 @@ var storageMessages = table{
 	},
 	reason.KeepersIncomplete: {
 		text: "{nodes} could not obtain some versions",
-		hint: "list them with `lockstep verify {folder}`",
+		hint: "list them with `lockstep history verify {folder}`",
 	},
 
 	reason.IndexQuarantined:     {text: "{time:date}: the local index was corrupt and is rebuilt from the files on disk; uncommitted edits are committed in their current state (you can delete the corrupt copy at {path:plain})"},
@@ -121,7 +121,7 @@ var storageMessages = table{
 	reason.ChunksRepaired:       {text: "corrupt packs were repaired: all {count:plain} affected chunks were recovered from local files and other members"},
 	reason.ChunksMissing:        {text: "corrupt packs were found: {total:rest} chunks were recovered and {count:plain} are not on any online member; they will be fetched when a member that has them comes online"},
 	reason.VersionsAffected:     {text: "{cause}; affected versions include {detail:plain}"},
-	reason.GCBlocked:            {text: "{cause}; no space can be freed until then unless you run `lockstep gc --accept-loss`"},
+	reason.GCBlocked:            {text: "{cause}; no space can be freed until then unless you run `lockstep history gc --accept-loss`"},
 	reason.DiskError: {
 		text: "{time}: a disk reported an error: {detail:plain}",
 		hint: "failed operations are retried automatically; check the system log for signs of a failing disk",
@@ -191,7 +191,7 @@ var storageMessages = table{
 		text: "it is corrupt, or was edited without changing its size and time; touch it to sync it, or replace it with `lockstep restore --force`",
 	},
 	reason.HistoryRepairable: {
-		text: "run `lockstep verify --repair` to fetch the history from the other members, which need a quorum without this machine",
+		text: "run `lockstep history verify --repair` to fetch the history from the other members, which need a quorum without this machine",
 	},
 	reason.HistoryRefetching: {
 		text: "after this check the machine will rejoin and fetch the history from the other members; " +

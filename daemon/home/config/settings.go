@@ -176,7 +176,7 @@ often, so that scanning takes at most 0.2% of the time.`,
 			effect: `
 The number of days between background checks of all data for corruption, or 0
 to disable them. ` + "`lockstep status`" + ` shows when the last check ran, and
-` + "`lockstep verify`" + ` runs one now.`,
+` + "`lockstep history verify`" + ` runs one now.`,
 		},
 		{
 			key: "scrub_rate", field: bind(&c.ScrubRate, rateType()),

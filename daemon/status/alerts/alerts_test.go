@@ -202,7 +202,7 @@ func TestActions(t *testing.T) {
 		{"purge", nothing, func(w *world) { w.purge("d") }, `"a" purged "d" from the history of docs`, true},
 		{
 			"tag", tag, func(w *world) { w.Do(command.TagCmd{Folder: w.Folder, Name: "safe", Remove: true}) },
-			"`lockstep tag safe docs@1`", false,
+			"`lockstep history tag safe docs@1`", false,
 		},
 		{"first policy", nothing, withPolicy, "`lockstep folder set docs retention=all`", true},
 		{"shorter", withPolicy, func(w *world) { w.set(meta.OptionRetention, "last=1") }, "retention=all=30d`", true},
@@ -229,8 +229,8 @@ func TestActions(t *testing.T) {
 		{"remove machine", nothing, func(w *world) {
 			w.command(command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeC}})
 		}, `removed the machine "c"`, false},
-		{"new server", nothing, server(true), "`lockstep node set c server=false`", false},
-		{"former server", server(true), server(false), "`lockstep node set c server=true`", false},
+		{"new server", nothing, server(true), "`lockstep machine set c server=false`", false},
+		{"former server", server(true), server(false), "`lockstep machine set c server=true`", false},
 		{"same server", server(true), server(true), "", false},
 		{"invited machine", nothing, func(w *world) { w.admit(id.Node{0xd}, "d") }, "", false},
 		{"copy", nothing, admitCopy, `"clone" joined without an invite, as a copy of "c"`, false},

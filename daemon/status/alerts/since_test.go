@@ -43,7 +43,7 @@ func TestHintsFollowTheState(t *testing.T) {
 		change := historytest.Put("new", w.OpenChunks()("text"))
 		w.Apply(c, command.CommitCmd{Folder: w.Folder, Origin: command.OriginEdit, Changes: []entry.Change{change}})
 	}
-	const checkpoints = "`lockstep checkpoints`"
+	const checkpoints = "`lockstep history checkpoints`"
 	for name, tt := range map[string]struct {
 		steps         []step
 		message, hint string // parts of the first alert; an empty hint means none
@@ -98,7 +98,7 @@ func TestServerAlertsFollowTheState(t *testing.T) {
 	w.service.add(alert{Folder: w.Folder, Cause: reason.Reason{Code: reason.LeftToServer, Detail: "b"}})
 	w.service.add(alert{Cause: *serverChanged("c", true)})
 	w.service.add(alert{Cause: *serverChanged("nas", true)})
-	w.expect("undone; this machine keeps its former copy", "node set c server=false", "no machine has that name")
+	w.expect("undone; this machine keeps its former copy", "machine set c server=false", "no machine has that name")
 }
 
 func TestOnlyTheOwnCurrentKeyIsNotReported(t *testing.T) {

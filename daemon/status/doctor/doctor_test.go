@@ -100,7 +100,7 @@ func TestFindings(t *testing.T) {
 		want        string // substring of the message, fix or command
 	}{
 		{"settings", "a bad key", func(f *Facts) { f.Home.Settings = broken }, problem, "", "config set"},
-		{"autostart", "off", func(f *Facts) { f.Autostart.State = api.AutostartOff }, note, "", "lockstep daemon"},
+		{"autostart", "off", func(f *Facts) { f.Autostart.State = api.AutostartOff }, note, "", "lockstep service daemon"},
 		{"autostart", "no lingering", func(f *Facts) {
 			f.Autostart = api.Autostart{State: api.AutostartNeedsLogin, Command: "loginctl enable-linger"}
 		}, note, "", "enable-linger"},
@@ -183,7 +183,7 @@ func TestFindings(t *testing.T) {
 		}, api.LevelOK, "b", "relayed via c (round trip: 80ms)"},
 		{"reachability", "hung", func(f *Facts) { f.Members[0].Answered = false }, note, "b", "did not answer"},
 		{"reachability", "stopped", disconnect(reason.PortClosed), note, "b", "nothing is listening"},
-		{"reachability", "moved", disconnect(reason.NoResponse), note, "b", "lockstep node set b address=HOST:PORT"},
+		{"reachability", "moved", disconnect(reason.NoResponse), note, "b", "lockstep machine set b address=HOST:PORT"},
 		{"reachability", "refused", disconnect(reason.NotRecognized), note, "b", "a member that it knows"},
 		{"clock", "ahead", func(f *Facts) { f.Members[1].Ahead = 5 * time.Second }, note, "c", "5s ahead of this machine's"},
 		{"clock", "behind", func(f *Facts) { f.Members[1].Ahead = -time.Hour }, problem, "c", "1h0m0s behind this machine's"},
@@ -245,7 +245,7 @@ func TestAdviceAboutServers(t *testing.T) {
 		Node:    Node{Name: "nas", Leader: "nas", Voters: 3, VotersOnline: 3, Quorum: true, OftenAlone: true},
 		Members: []Member{{Name: "b"}, {Name: "c"}},
 	}
-	if got := checkQuorum(f); len(got) != 2 || got[1].Command != "lockstep node set nas server=true" {
+	if got := checkQuorum(f); len(got) != 2 || got[1].Command != "lockstep machine set nas server=true" {
 		t.Errorf("a machine that is often alone: %+v", got)
 	}
 	f.Node.Servers = []string{"nas"}

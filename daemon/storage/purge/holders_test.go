@@ -54,7 +54,7 @@ func TestRemaining(t *testing.T) {
 		if strings.Contains(got.Advice, "gc --now") != strings.Contains(got.Advice, "get the content back") {
 			t.Errorf("%s: the advice lacks the way back: %q", name, got.Advice)
 		}
-		if advised := strings.Contains(got.Advice, "`lockstep gc --now` on \"b\""); advised == (c.state == api.HolderErasing) {
+		if advised := strings.Contains(got.Advice, "`lockstep history gc --now` on \"b\""); advised == (c.state == api.HolderErasing) {
 			t.Errorf("%s: the advice is %q", name, got.Advice)
 		}
 	}

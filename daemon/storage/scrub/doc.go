@@ -3,7 +3,7 @@
 // The [Scrubber] checks, in order: synced files, packs and clones, the chunk
 // index and databases, each folder's hash chain, and the availability of every
 // version's content. A scheduled scrub is rate-limited and saves its position, so
-// it survives restarts. `lockstep verify` runs the same checks at full speed and
+// it survives restarts. `lockstep history verify` runs the same checks at full speed and
 // takes priority.
 //
 // The remedy depends on what is corrupt:

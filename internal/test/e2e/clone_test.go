@@ -81,7 +81,7 @@ func TestCloneJoinsAsNewMachine(t *testing.T) {
 				waitQueued(t, clone, "edited", since)
 			}
 			clone.Heal()
-			waitNotice(t, ctx, clone, "lockstep rejoin --name")
+			waitNotice(t, ctx, clone, "lockstep machine rejoin --name")
 			lockstep(t, ctx, clone, 5, "status", "--check")
 			waitNotice(t, ctx, other, fmt.Sprintf("a copy of %q", original.Name))
 
@@ -153,7 +153,7 @@ func TestCloneTakesOver(t *testing.T) {
 
 	must(t, a.Start(ctx))
 	waitNotice(t, ctx, a, "replaced it")
-	checkFails(t, ctx, a, 1, []string{"lockstep join TOKEN"}, "rejoin", "--name", "old")
+	checkFails(t, ctx, a, 1, []string{"lockstep machine join TOKEN"}, "rejoin", "--name", "old")
 	invite, err := api.OpInvite.Call(ctx, b.Client(), api.InviteRequest{})
 	must(t, err)
 	shared, err := transport.LoadIdentity(home.Dir(a.Home).IdentityDir())
@@ -269,7 +269,7 @@ func TestClonedQueue(t *testing.T) {
 	writeFile(t, clone, "queued", []byte("edited since"))
 	lockstep(t, ctx, clone, 0, "wait", "--timeout", "60s")
 	b.Heal()
-	waitNotice(t, ctx, b, "lockstep rejoin --name")
+	waitNotice(t, ctx, b, "lockstep machine rejoin --name")
 	must(t, harness.WaitTree(ctx, snapshot(t, clone), a))
 
 	lockstep(t, ctx, b, 0, "rejoin")

@@ -49,7 +49,7 @@ func (d *testDesktop) waitTrayIcon(state string) (at image.Point) {
 	return at
 }
 
-// testTray is a running `lockstep tray`, whose menu it uses as a panel does.
+// testTray is a running `lockstep service tray`, whose menu it uses as a panel does.
 type testTray struct {
 	*desktopProcess
 	d    *testDesktop
@@ -290,7 +290,7 @@ func TestDesktopTrayUnderWine(t *testing.T) {
 	d.until("the tray to exit", func() error { return w.checkTrays(0) })
 }
 
-// checkTrays compares the number of this installation's processes that run `lockstep tray`.
+// checkTrays compares the number of this installation's processes that run `lockstep service tray`.
 func (w *wine) checkTrays(want int) error {
 	processes, _ := filepath.Glob("/proc/[0-9]*")
 	got := 0

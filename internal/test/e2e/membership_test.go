@@ -48,7 +48,7 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 	waitSynced(t, ctx, c, a)
 	token := strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)
 	checkFails(t, ctx, a, 2, []string{"cannot remove itself"}, "node", "rm", "a")
-	checkFails(t, ctx, a, 1, []string{"no machine", "node ls"}, "node", "rm", "nobody")
+	checkFails(t, ctx, a, 1, []string{"no machine", "machine ls"}, "node", "rm", "nobody")
 
 	// Node a is the only voter.
 	r := lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run")

@@ -87,7 +87,7 @@ func (m separateMachines) checkMerged(t *testing.T, ctx context.Context, notes .
 	m.desk.run(t, ctx, 0, "lockstep up photos")
 	m.desk.waitTexts(t, ctx, "photos", "cat")
 	m.laptop.expect(t, ctx, 0, "lockstep folder set photos", "send")
-	if out, _ := m.desk.run(t, ctx, 0, "lockstep node ls"); strings.Contains(out, "laptop-2") {
+	if out, _ := m.desk.run(t, ctx, 0, "lockstep machine ls"); strings.Contains(out, "laptop-2") {
 		t.Errorf("the laptop joined twice:\n%s", out)
 	}
 	const previous = "lockstep --home .local/share/lockstep/previous-* "
@@ -105,12 +105,12 @@ func TestJoinAfterUp(t *testing.T) {
 	expired, _ := m.desk.run(t, ctx, 0, "lockstep invite --ttl 1ns")
 	m.laptop.expect(t, ctx, 1, "lockstep up --join "+expired, "expired")
 	m.laptop.expect(t, ctx, 1, m.joinLine+"-elsewhere", `already has a folder "notes"`)
-	m.laptop.expect(t, ctx, 0, "lockstep cat notes:both@1", "draft")
+	m.laptop.expect(t, ctx, 0, "lockstep history cat notes:both@1", "draft")
 	m.laptop.run(t, ctx, 1, "test -e .local/share/lockstep/joining")
 
 	m.laptop.expect(t, ctx, 0, m.joinLine, "/previous-")
 	m.laptop.expect(t, ctx, 0, m.joinLine, "already joined")
-	m.desk.expect(t, ctx, 1, "lockstep join "+ownToken, "another cluster, with laptop")
+	m.desk.expect(t, ctx, 1, "lockstep machine join "+ownToken, "another cluster, with laptop")
 	m.checkMerged(t, ctx, "desk's", "laptop's", "only desk", "only laptop")
 }
 
@@ -160,7 +160,7 @@ func TestJoinRetriesThroughAnotherMember(t *testing.T) {
 	c := startCluster(t, ctx, 2)
 	var lines []string
 	for range 3 {
-		lines = append(lines, "lockstep join --name laptop --listen 127.0.0.1:0 "+newToken(t, ctx, c.Nodes[1]))
+		lines = append(lines, "lockstep machine join --name laptop --listen 127.0.0.1:0 "+newToken(t, ctx, c.Nodes[1]))
 	}
 	must(t, c.Nodes[1].Stop(ctx))
 	u := newUser(t, "c")
@@ -258,7 +258,7 @@ func TestRejoinAtManualAddress(t *testing.T) {
 	must(t, os.WriteFile(home.Dir(a.Home).SettingsFile(), fmt.Appendf(nil, "listen = %q\n", moved), 0o600))
 	_, err := rejoin.Begin(home.Dir(b.Home), "its Raft log was corrupt")
 	must(t, errors.Join(err, a.Start(ctx), b.Start(ctx)))
-	waitNotice(t, ctx, b, "lockstep node set NAME address=")
+	waitNotice(t, ctx, b, "lockstep machine set NAME address=")
 	lockstep(t, ctx, b, 0, "node", "set", "a", "address="+moved)
 	writeFile(t, a, "file", []byte("text"))
 	must(t, c.WaitEqual(ctx))
@@ -280,7 +280,7 @@ func TestJoinPendingFolders(t *testing.T) {
 		u.run(t, ctx, 0, "lockstep folder add work")
 		u.run(t, ctx, 0, "lockstep wait")
 	}
-	m.desk.run(t, ctx, 0, "lockstep tag old notes")
+	m.desk.run(t, ctx, 0, "lockstep history tag old notes")
 	m.desk.run(t, ctx, 0, "rm notes/deleted")
 	m.desk.write(t, "notes/edited", "v2")
 	m.desk.run(t, ctx, 0, "lockstep wait")
@@ -303,7 +303,7 @@ func TestJoinPendingFolders(t *testing.T) {
 	m.laptop.run(t, ctx, 0, "lockstep wait --all")
 	m.desk.run(t, ctx, 0, "lockstep wait work --all")
 	m.desk.waitTexts(t, ctx, "notes", "deleted", "desk's", "laptop's", "only desk", "only laptop", "v2")
-	m.laptop.expect(t, ctx, 0, "lockstep cat notes:edited@old", "v1") // an outdated copy is updated, as in any join
+	m.laptop.expect(t, ctx, 0, "lockstep history cat notes:edited@old", "v1") // an outdated copy is updated, as in any join
 	m.laptop.expect(t, ctx, 0, "lockstep folder set photos", "send")
-	m.laptop.expect(t, ctx, 0, "lockstep cat inbox:mail@head", "mail")
+	m.laptop.expect(t, ctx, 0, "lockstep history cat inbox:mail@head", "mail")
 }

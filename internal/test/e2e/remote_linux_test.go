@@ -405,7 +405,7 @@ func TestRemoteSupersedesFormerMembers(t *testing.T) {
 		for _, n := range nodes {
 			must(t, harness.Until(ctx, n.Name+" to report the recovery", func() error {
 				st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
-				if err == nil && (len(st.Folders) != 1 || st.Folders[0].InSync || !strings.Contains(st.Cluster.Notice, "lockstep join TOKEN")) {
+				if err == nil && (len(st.Folders) != 1 || st.Folders[0].InSync || !strings.Contains(st.Cluster.Notice, "lockstep machine join TOKEN")) {
 					err = fmt.Errorf("notice %q, folders %+v", st.Cluster.Notice, st.Folders)
 				}
 				return err
@@ -414,7 +414,7 @@ func TestRemoteSupersedesFormerMembers(t *testing.T) {
 			if out := lockstep(t, ctx, n, 5, "status", "--check"); !strings.Contains(out.Stderr, message) || strings.Contains(out.Stdout, "in sync") {
 				t.Errorf("status --check on %s: %s%s", n.Name, out.Stdout, out.Stderr)
 			}
-			checkFails(t, ctx, n, 1, []string{message, "lockstep join TOKEN"}, "wait")
+			checkFails(t, ctx, n, 1, []string{message, "lockstep machine join TOKEN"}, "wait")
 		}
 	}
 	awaitInSync := func(nodes ...*harness.Node) {

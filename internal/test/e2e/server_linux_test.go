@@ -117,15 +117,15 @@ func TestServerWaitsForTheUpgrade(t *testing.T) {
 
 	checkOffer := func(code int, command string) {
 		t.Helper()
-		if _, stderr := nas.run(t, ctx, code, command); !containsWords(stderr, "lockstep upgrade finish") {
+		if _, stderr := nas.run(t, ctx, code, command); !containsWords(stderr, "lockstep machine upgrade finish") {
 			t.Errorf("%s does not offer to finish the upgrade: %s", command, stderr)
 		}
 	}
 	checkOffer(0, "lockstep up --detach --server") // The daemon starts all the same.
 	checkOffer(1, "lockstep up --server")
-	checkOffer(1, "lockstep node set nas server=true")
-	nas.run(t, ctx, 0, "lockstep upgrade finish --yes")
-	out, _ := nas.run(t, ctx, 0, "lockstep node set nas server=true --json")
+	checkOffer(1, "lockstep machine set nas server=true")
+	nas.run(t, ctx, 0, "lockstep machine upgrade finish --yes")
+	out, _ := nas.run(t, ctx, 0, "lockstep machine set nas server=true --json")
 	if !decode[api.NodeSetResult](t, out).Server {
 		t.Errorf("after the upgrade: %s", out)
 	}

@@ -74,7 +74,9 @@ func TestRecoverWhileAway(t *testing.T) {
 	checkFails(t, ctx, laptop, 1, []string{"nothing was changed"}, "rejoin")
 	laptop.Heal()
 
-	lockstep(t, ctx, laptop, 0, "rejoin")
+	checkFails(t, ctx, laptop, 2, []string{"has split", "--continue-with"}, "recover")
+	checkFails(t, ctx, laptop, 1, []string{"--continue-with others"}, "recover", "--continue-with", "this")
+	lockstep(t, ctx, laptop, 0, "recover", "--continue-with", "others")
 	lockstep(t, ctx, laptop, 0, "wait", "--all", "--timeout", "60s")
 	waitIdle(t, ctx, c)
 	for _, n := range c.Nodes {

@@ -165,7 +165,7 @@ func TestTransactionCrashes(t *testing.T) {
 	ctx, c, a, b := transactionCluster(t)
 	head, want := waitIdle(t, ctx, c).HeadRevision, snapshot(t, a)
 
-	// The command outlives `lockstep commit`.
+	// The command outlives `lockstep history commit`.
 	beginTransaction(t, ctx, b, "p", "echo 1 > p/x", "kill -9 $PPID; sleep 0.5; echo 1 > p/y")(-1)
 	lockstep(t, ctx, b, 0, "wait")
 	must(t, harness.WaitTree(ctx, want, a, b))

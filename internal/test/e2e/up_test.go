@@ -201,7 +201,7 @@ func TestUpAndJoin(t *testing.T) {
 	write(filepath.Join(desk.dir, ".local/share/lockstep/config.toml"), "name = \"table\"\n")
 	desk.start(t, ctx, "lockstep up --log-level warn")
 	eventually(t, ctx, "the new name at the other node", func() bool {
-		text, _ := laptop.run(t, ctx, 0, "lockstep node ls --json")
+		text, _ := laptop.run(t, ctx, 0, "lockstep machine ls --json")
 		return strings.Contains(text, `"table"`)
 	})
 }

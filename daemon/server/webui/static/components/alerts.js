@@ -56,7 +56,7 @@ function RevokeDialog({ id, name }) {
 /** @param {{alert: Api.Alert, status: Status}} props */
 function Alert({ alert, status }) {
   const { folder = "", revision = 0 } = alert.cause ?? {};
-  const inCheckpoints = alert.hint.includes("lockstep checkpoints");
+  const inCheckpoints = alert.hint.includes("lockstep history checkpoints");
   const isAboutRevisions = isRewrite(alert) || ["removed_author", "former_identity"].includes(codeOf(alert));
   const hasTimeline = isAboutRevisions && status.folders.some(({ name }) => name === folder);
   const canRollBack = isRewrite(alert) && hasTimeline && !inCheckpoints;

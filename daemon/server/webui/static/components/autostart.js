@@ -58,7 +58,7 @@ export const AutostartField = ({ value, onValue, disabled, children }) =>
 function Remedy({ state, can_change, command }) {
   if (state === "off" && can_change) return null;
   if (command) return html`To change that, run <code>${command}</code>`;
-  return state === "off" && html`Have your system run <code>lockstep daemon</code> when it starts.`;
+  return state === "off" && html`Have your system run <code>lockstep service daemon</code> when it starts.`;
 }
 
 /**

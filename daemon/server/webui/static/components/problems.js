@@ -256,7 +256,7 @@ function remedy(problem, status) {
     case "node_removed":
       return {
         hint:
-          "Its files remain, but are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite. " +
+          "Its files remain, but are no longer synced. To sync again, run `lockstep machine join TOKEN` with a new invite. " +
           "If a stolen machine removed it, run `lockstep recover --i-know-the-others-are-gone --remove-others` " +
           "on one of your machines, and invite the others from there",
       };

@@ -79,7 +79,7 @@ function HeldBack({ held }) {
   return html`<p>
     For all folders, ${bytes(held.bytes)} is held back by${" "}
     <a href="#/checkpoints">${count(held.checkpoints, "checkpoint")}</a> until ${until}. If you need nothing from there,
-    free it with <code>lockstep gc --now</code>.
+    free it with <code>lockstep history gc --now</code>.
   </p>`;
 }
 
