@@ -575,9 +575,9 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 	for _, s := range shares {
 		names = append(names, fmt.Sprintf("%s (%s)", s.Name, s.Folder))
 	}
-	format := "the shares with these guests are suspended: %s; resume each that you still want with `lockstep share set FOLDER NAME --resume`"
+	format := "these shares are suspended: %s; resume each that you still want with `lockstep share set FOLDER NAME --resume`"
 	if dryRun {
-		format = "the shares with these guests would be suspended until you resume them: %s"
+		format = "these shares would be suspended until you resume them: %s"
 	}
 	var sb strings.Builder
 	wrap(&sb, "", 2, fmt.Sprintf(format, listNames(names)))

@@ -27,7 +27,7 @@ var alertMessages = table{
 	},
 	reason.GuestDeletedFiles: {
 		text: "{author} deleted or changed {count} of the {total} files that were in {folder} at revision {revision}, starting {when}",
-		hint: "if that was not intended, end that guest's share and run `lockstep rollback {folder}@{revision}`" + hintOutsideRollback,
+		hint: "if that was not intended, revoke its access and run `lockstep rollback {folder}@{revision}`" + hintOutsideRollback,
 	},
 	reason.MountDeletedFiles: {
 		text: "{author} deleted or changed {count} of the {total} files that were in {folder} at revision {revision}, through a mount, starting {when}",

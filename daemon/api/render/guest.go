@@ -57,10 +57,10 @@ var guestMessages = table{
 			"hooks and database journals from the folder's owner could do harm here",
 	},
 	reason.LeftToOwner: {
-		text: "{count} paths are left alone, because a guest cannot change symlinks, ignore files, Git directories, " +
-			"hooks or database journals, or remove a directory that has one: {detail}",
-		one: "1 path is left alone, because a guest cannot change symlinks, ignore files, Git directories, " +
-			"hooks or database journals, or remove a directory that has one: {detail}",
+		text: "{count} paths are left alone, because only the owner's computers can change symlinks, ignore files, Git folders, " +
+			"hooks or database journals, or remove a folder that has one: {detail}",
+		one: "1 path is left alone, because only the owner's computers can change symlinks, ignore files, Git folders, " +
+			"hooks or database journals, or remove a folder that has one: {detail}",
 	},
 	reason.NotSentToOwner: {
 		text: "{count} local changes have not been sent (see `lockstep log {folder}`)",

@@ -22,7 +22,7 @@ var ownerMessages = table{
 		hint: "end it with `lockstep share rm {folder} {detail:plain}`, and share the new directory if you want to",
 	},
 	reason.GuestNearQuota: {
-		text: "the guest {detail:quoted} has used {bytes} of its quota of {total_bytes} in {folder}",
+		text: "{detail:quoted} has used {bytes} of its quota of {total_bytes} in {folder}",
 		hint: "to allow more, run `lockstep share set {folder} {detail:plain} --quota SIZE`",
 	},
 	reason.SiteOnlyMachine: {

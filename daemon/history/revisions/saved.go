@@ -59,9 +59,8 @@ func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 			passedTooNew = true
 		case passedTooNew:
 			// This change belongs to the time t, but no revision has it without the newer one.
-			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time "+
-				"but committed after newer ones, from revision %s on; name a single file to get them",
-				Label(folder, c.Revision), Label(folder, r))
+			c.Notice = "this omits changes that were saved by that time but synced after newer ones; " +
+				"choose a single file to get them"
 			return nil
 		default:
 			c.Commit = next
@@ -141,8 +140,8 @@ func (c *Resolved) followSave(v *meta.View) error {
 		c.Path = path
 	}
 	if c.Notice == "" && CommittedUpTo(folder, c.Revision) == c.Revision {
-		c.Notice = fmt.Sprintf("%s is now revision %d, which includes anything that other machines committed first",
-			api.FormatRevision(SaveID(c.Commit)), c.Revision)
+		c.Notice = fmt.Sprintf("that save is now revision %d, which includes anything that other machines committed first",
+			c.Revision)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func withSavedText(op *huma.Operation) { op.MaxBodyBytes = 2*maxEditBytes + 64<<
 // change replaces nothing but the base of a save.
 func (h filesAPI) change(ctx context.Context, r changeRequest) (res changeResponse, err error) {
 	if len(r.Text) > maxEditBytes {
-		return res, newError(http.StatusUnprocessableEntity, "the text is larger than 1 MiB", "upload it as a file")
+		return res, newError(http.StatusUnprocessableEntity, "the text is larger than 1 MB", "upload it as a file")
 	}
 	removes := r.Action == api.DriveRemove
 	change := api.DriveChange{

@@ -42,7 +42,7 @@ const (
 var errRevisionGone = newError(http.StatusGone, "this revision is no longer in history", "choose another revision")
 
 var errZipTooLarge = newError(http.StatusUnprocessableEntity,
-	"there are too many files for one download", "download fewer directories at a time")
+	"there are too many files for one download", "download fewer folders at a time")
 
 // selection is what a link to an archive gives access to.
 type selection struct {

@@ -41,7 +41,7 @@ func TestBrowserCheckpoints(t *testing.T) {
 	u.expect("trips/plan.md", "encrypted plan")
 
 	// The directory goes back in the synced folder.
-	u.click("Restore this directory")
+	u.click("Restore this folder")
 	u.see("It moves 2 replaced files")
 	u.audit("checkpoint-restore")
 	u.click("Restore")

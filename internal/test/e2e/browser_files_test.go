@@ -67,7 +67,7 @@ func TestBrowserFiles(t *testing.T) {
 	u.seeNoViewer()
 	u.fill("Sort by", "-name")
 	u.see("102.png")
-	u.click("Actions for this directory", "Download as zip")
+	u.click("Actions for this folder", "Download as zip")
 	u.expectZip("photos.zip", 102, "1.png", gradient(t, 0))
 
 	// Invalid rules are refused before any confirmation.

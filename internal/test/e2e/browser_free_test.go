@@ -23,7 +23,7 @@ func TestBrowserFreeDirectory(t *testing.T) {
 	checkOnDisk(t, u.desktop, false, "videos/2025", "videos/2026")
 	checkOnDisk(t, u.laptop, true, "videos/2025/lisbon.mp4")
 
-	u.click("Directories in videos", "2026")
+	u.click("Folders in videos", "2026")
 	u.expect("videos/2026/clip.mp4", "clip")
 	u.see("4 B of ")
 	u.audit("free-tree")
@@ -32,11 +32,11 @@ func TestBrowserFreeDirectory(t *testing.T) {
 	u.see("Not on this machine")
 	u.audit("free-files")
 	u.click("2025")
-	u.see("This directory is not on this machine")
+	u.see("This folder is not on this machine")
 	u.audit("free-directory")
 	u.click("Keep on this machine")
 	u.expect("videos/2025/lisbon.mp4", string(randomBytes(1, videoSize)))
-	u.seeNo("This directory is not on this machine")
+	u.seeNo("This folder is not on this machine")
 
 	u.click("Settings")
 	u.fill("Paths to sync", "/Letters")

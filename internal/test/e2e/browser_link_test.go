@@ -110,7 +110,7 @@ func TestBrowserLinkPage(t *testing.T) {
 
 	inbox := owner.link("inbox", "--upload-only", "--quota", "100KiB").URL
 	b.do(chromedp.Navigate(inbox))
-	b.see("Send a directory")
+	b.see("Send a folder")
 	b.chooseFiles(map[string]string{"a.txt": "first", "large.txt": strings.Repeat("x", 150_000), "z.txt": "last"})
 	b.until("two files that arrived, and one that did not", `() => [...document.querySelectorAll(".sent small")].map((e) => e.className).join() === "good,bad,good"`)
 	b.auditLink("link-inbox")

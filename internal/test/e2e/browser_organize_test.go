@@ -95,7 +95,7 @@ func TestBrowserOrganize(t *testing.T) {
 		a.see("Jun 15, 2019")
 		a.inspect("organize")
 
-		a.click("New", "New directory")
+		a.click("New", "New folder")
 		a.fill("Name", "Büro #1")
 		a.click("Create", "Actions for budget.csv")
 		a.inspect("organize-menu")
@@ -134,7 +134,7 @@ func TestBrowserOrganize(t *testing.T) {
 		a.undo("Deleted trip")
 		a.expect("trip/old/list.txt", "socks")
 
-		a.click("New", "New directory")
+		a.click("New", "New folder")
 		a.fill("Name", "mistake")
 		a.click("Create")
 		a.undo("Created mistake")

@@ -66,7 +66,7 @@ func TestBrowserPicture(t *testing.T) {
 	must(t, os.Remove(treePath(u.desktop, "tickets.txt")))
 	lockstep(t, u.ctx, u.desktop, 0, "wait", "--all")
 	u.save(u.laptop, "budget.csv", "train,120\nhotel,340\n")
-	u.click(folderName, "Timeline")
+	u.click(folderName, "History")
 	u.see("In sync")
 	u.see("tickets.txt")
 	u.audit("readme")

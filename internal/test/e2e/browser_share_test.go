@@ -27,7 +27,7 @@ func TestBrowserSharing(t *testing.T) {
 	b.click("Invite a guest")
 	b.fill("Guest's name", "Alice")
 	b.fill("Access", "write")
-	b.fill("Quota in GiB", "0.5")
+	b.fill("Quota in GB", "0.5")
 	b.audit("share-add")
 	b.click("Create invitation")
 	b.see("Send this to alice")
@@ -73,7 +73,7 @@ func TestBrowserSharing(t *testing.T) {
 
 	b.signIn(owner)
 	b.click(folderName, "Sharing")
-	b.see("of 512 MiB used")
+	b.see("of 500 MB used")
 	b.audit("share-guests")
 	b.click("Change alice")
 	b.fill("Access", "read")
@@ -82,7 +82,7 @@ func TestBrowserSharing(t *testing.T) {
 
 	openAsGuest()
 	b.see("read only")
-	b.click(folderName, "Timeline")
+	b.click(folderName, "History")
 	b.see("on alice")
 	b.seeNo("Undo")
 

@@ -55,7 +55,7 @@ func TestBrowserSyncWithoutQuorum(t *testing.T) {
 		}
 	}
 	u.click("Overview", folderName)
-	for _, page := range []string{"Files", "Timeline"} {
+	for _, page := range []string{"Files", "History"} {
 		u.click(page)
 		u.see("Provisional, not on disk")
 		u.audit("tentative-" + strings.ToLower(page))

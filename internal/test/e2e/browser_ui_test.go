@@ -96,7 +96,7 @@ func TestBrowserOffline(t *testing.T) {
 	u.save(u.laptop, "plan.md", "first")
 	must(t, u.desktop.Kill())
 	u.signIn(u.laptop)
-	u.click(folderName, "Timeline")
+	u.click(folderName, "History")
 	for _, text := range []string{"good", "oops"} {
 		writeFile(t, u.laptop, "plan.md", []byte(text))
 		waitSave(t, u.ctx, u.laptop, "plan.md", "modify", text)
@@ -104,7 +104,7 @@ func TestBrowserOffline(t *testing.T) {
 	u.see("Not in history yet")
 	u.click("Files")
 	u.see("(queued)")
-	u.click("Timeline", "Undo the latest change, a queued save")
+	u.click("History", "Undo the latest change, a queued save")
 	u.see("This changes 1 item")
 	u.click("Undo this change")
 	waitContent(t, u.ctx, treePath(u.laptop, "plan.md"), "good")
@@ -200,7 +200,7 @@ func TestBrowserManageFoldersAndMachines(t *testing.T) {
 func TestBrowserHistory(t *testing.T) {
 	u := newUITest(t)
 	u.share()
-	u.click(folderName, "Timeline")
+	u.click(folderName, "History")
 	u.see("No revisions yet")
 	u.save(u.laptop, "plan.md", tripPlan("Monday"))
 	u.see("plan.md") // without reloading
@@ -245,7 +245,7 @@ func TestBrowserHistory(t *testing.T) {
 	u.expect("plan.md", tripPlan("Friday"))
 
 	// A rollback must not remove a file that its preview did not show.
-	u.click("Timeline", fmt.Sprint("Roll back to here, revision ", old))
+	u.click("History", fmt.Sprint("Roll back to here, revision ", old))
 	u.see("This changes 2 items")
 	u.audit("rollback")
 	u.save(u.laptop, "late.txt", "saved after the preview")
@@ -272,7 +272,7 @@ func TestBrowserRecovery(t *testing.T) {
 	u := newUITest(t)
 	u.share()
 	u.save(u.desktop, "plan.md", tripPlan("Monday"))
-	u.click(folderName, "Timeline")
+	u.click(folderName, "History")
 	u.see("1 file")
 
 	// A page that was opened during an outage loads by itself afterwards.

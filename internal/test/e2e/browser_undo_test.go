@@ -21,7 +21,7 @@ func TestBrowserUndoOlderChange(t *testing.T) {
 	mistake := waitIdle(t, u.ctx, u.cluster).HeadRevision
 	u.save(u.laptop, "budget.csv", "later")
 
-	u.click(folderName, "Timeline")
+	u.click(folderName, "History")
 	u.see("Restored from")
 	u.audit("undo-timeline")
 	u.click(fmt.Sprint("Undo revision ", mistake))
@@ -82,7 +82,7 @@ func TestBrowserUndoSaysWhatItDeletes(t *testing.T) {
 
 	u.click("Undo the change to 8 files")
 	u.seeDeletion("Delete 11 files")
-	u.see("deletes 11 files and 2 directories")
+	u.see("deletes 11 files and 2 folders")
 	u.audit("undo-deletes")
 	u.click("Delete 11 files")
 	u.see("Deleted by")
@@ -94,7 +94,7 @@ func TestBrowserUndoSaysWhatItDeletes(t *testing.T) {
 	u.click("Cancel")
 
 	u.save(u.desktop, "notes.txt", "second")
-	u.click("Timeline", fmt.Sprint("Roll back to here, revision ", before))
+	u.click("History", fmt.Sprint("Roll back to here, revision ", before))
 	u.seeDeletion("Roll back and delete 11 files")
 	u.audit("rollback-deletes")
 }
@@ -105,7 +105,7 @@ func TestBrowserUndoOfIgnoreRulesWarns(t *testing.T) {
 	before := u.save(u.desktop, "plan.md", "plan")
 	created := u.save(u.desktop, ignore.Name, "*.log\n")
 	extended := u.save(u.desktop, ignore.Name, "*.log\n.env\n")
-	u.click(folderName, "Timeline", fmt.Sprint("Undo the latest change, revision ", extended))
+	u.click(folderName, "History", fmt.Sprint("Undo the latest change, revision ", extended))
 	u.see("no longer ignored")
 	u.audit("undo-ignore-rules")
 

@@ -24,7 +24,7 @@ func TestBrowserUnsyncedFolder(t *testing.T) {
 	u.click("Recover note")
 	u.see("No deleted files")
 	u.seeNo("may not be updated yet")
-	u.click("Timeline")
+	u.click("History")
 	u.see("(undelete)")
 	u.audit("unsynced-timeline")
 }

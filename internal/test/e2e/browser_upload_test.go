@@ -100,7 +100,7 @@ func TestBrowserUploadsDirectories(t *testing.T) {
 	expectTrip("trip")
 
 	b.do(chromedp.EmulateViewport(375, 800))
-	b.click("Upload", "A directory")
+	b.click("Upload", "A folder")
 	b.pickFromDisk("input[webkitdirectory]", trip)
 	b.see("These 3 names are already in use")
 	b.audit("upload-names")
@@ -114,7 +114,7 @@ func TestBrowserUploadsDirectories(t *testing.T) {
 	b.audit("upload-backup")
 
 	b.do(chromedp.EmulateViewport(375, 800), chromedp.Navigate(owner.link("inbox", "--upload-only").URL))
-	b.see("Send a directory")
+	b.see("Send a folder")
 	b.dropFromDisk(trip, ".dropzone.over")
 	expectTrip("inbox/trip")
 	b.pickFromDisk("input[webkitdirectory]", trip)
@@ -308,7 +308,7 @@ func TestBrowserUploadLinkResumesInNewPage(t *testing.T) {
 	link.Host = proxy.address
 	choose := func() {
 		b.do(chromedp.Navigate(link.String()))
-		b.see("Send a directory")
+		b.see("Send a folder")
 		b.pickFromDisk("input[type=file]", film)
 	}
 	choose()

@@ -58,7 +58,7 @@ function Sender() {
   }, setProblem);
   return html`<div class="dropzone ${isOver ? "over" : ""}">
       <${Picker} label="Send files" />
-      <${Picker} label="Send a directory" directory />
+      <${Picker} label="Send a folder" directory />
       ${matchMedia("(pointer: coarse)").matches || html`<small>Or drop them here.</small>`}
     </div>
     ${problem && html`<p class="note bad" role="alert">${problem}</p>`}

@@ -76,7 +76,7 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 		})
 		if isNotFound(err) {
 			gone := Problem{
-				Message: "The directory that was shared with you has been deleted.",
+				Message: "The folder that was shared with you has been deleted.",
 				Hint:    "Ask whoever shared it.",
 			}
 			d.Problems = append(d.Problems, gone)

@@ -43,11 +43,11 @@ var (
 // Failures for a share that lacks the right to do something.
 var (
 	errForbidden = forbidden("This login or link may not make this change.")
-	errProtected = forbidden("Ignore files, Git directories and symbolic links cannot be changed from here. " +
+	errProtected = forbidden("Ignore files, Git folders and symbolic links cannot be changed from here. " +
 		"Nor can files named like part of a database (ending in -wal, -shm or -journal) or, unless the owner " +
 		"allows it, hooks and settings that run code (such as .vscode). " +
-		"That can also keep the directory around them from being moved, copied or deleted.")
-	errImmovable = forbidden("This directory cannot be moved there. Either a path in it would become too long, or it " +
+		"That can also keep the folder around them from being moved, copied or deleted.")
+	errImmovable = forbidden("This folder cannot be moved there. Either a path in it would become too long, or it " +
 		"contains something that cannot be changed from here, such as a Git repository, an ignore file or a hook.")
 	errSymlink     = forbidden("Symbolic links cannot be created or replaced from here.")
 	errNoDownload  = forbidden("This login can only upload, so it cannot download files.")
@@ -56,7 +56,7 @@ var (
 	errHiddenName  = forbidden("This login can only upload, so it cannot use names that start with a dot.")
 	errNoHistory   = forbidden("This login cannot see earlier versions.")
 	errNotUndoable = forbidden("This login can undo only its own changes, for an hour, while it still has the files.")
-	errMoved       = forbidden("The file or its directory was moved meanwhile, so nothing was changed. Try again.")
+	errMoved       = forbidden("The file or its folder was moved meanwhile, so nothing was changed. Try again.")
 )
 
 func forbidden(text string) error { return &publicError{http.StatusForbidden, text} }
@@ -68,7 +68,7 @@ var (
 	errInvalid      = &publicError{http.StatusBadRequest, "The request is not valid."}
 	errTooLong      = &publicError{http.StatusBadRequest, "This path is too long."}
 	errNotInHistory = &publicError{http.StatusNotFound, "History does not have this version, or no longer does."}
-	errPathGone     = &publicError{http.StatusNotFound, "This file or directory has been deleted or moved."}
+	errPathGone     = &publicError{http.StatusNotFound, "This file or folder has been deleted or moved."}
 	errPurged       = &publicError{http.StatusNotFound, "The content of this version has been erased."}
 	errObstructed   = &publicError{http.StatusConflict, "Another file is in its place. Rename that first."}
 )
@@ -76,15 +76,15 @@ var (
 var errInternal = &publicError{http.StatusInternalServerError, "Something went wrong on the server."}
 
 var driveErrors = map[reason.Code]*publicError{
-	reason.DriveNotFound:     {http.StatusNotFound, "There is no such file or directory."},
+	reason.DriveNotFound:     {http.StatusNotFound, "There is no such file or folder."},
 	reason.DriveExists:       {http.StatusPreconditionFailed, "This name is in use."},
-	reason.DriveNotDirectory: {http.StatusConflict, "This path has a file where a directory is needed."},
-	reason.DriveIsDirectory:  {http.StatusMethodNotAllowed, "This path has a directory where a file is needed."},
-	reason.DriveNotEmpty:     {http.StatusConflict, "The directory is not empty."},
-	reason.DriveTooMany:      {http.StatusForbidden, "One request can delete or copy at most 20,000 files and directories. Do it in parts."},
+	reason.DriveNotDirectory: {http.StatusConflict, "This path has a file where a folder is needed."},
+	reason.DriveIsDirectory:  {http.StatusMethodNotAllowed, "This path has a folder where a file is needed."},
+	reason.DriveNotEmpty:     {http.StatusConflict, "The folder is not empty."},
+	reason.DriveTooMany:      {http.StatusForbidden, "One request can delete or copy at most 20,000 files and folders. Do it in parts."},
 	reason.DriveInvalidPath:  {http.StatusBadRequest, "This name or path cannot be used."},
 	reason.DriveReadOnly:     {http.StatusForbidden, "This login or link may not change files."},
-	reason.DriveIgnored:      {http.StatusForbidden, "The folder ignores this name, or one inside this directory, so nothing was saved."},
+	reason.DriveIgnored:      {http.StatusForbidden, "This name, or one inside this folder, is set to be ignored, so nothing was saved."},
 	reason.DriveNoSpace:      {http.StatusInsufficientStorage, "The server does not have enough free space."},
 	reason.DrivePaused:       {http.StatusServiceUnavailable, "The file cannot be read while syncing is paused."},
 	reason.DriveUnavailable:  {http.StatusServiceUnavailable, "The file is on a machine that cannot be reached. Try again later."},
@@ -108,11 +108,11 @@ var sessionErrors = map[reason.Code]*publicError{
 	reason.PathNeverTracked:      driveErrors[reason.DriveNotFound],
 	reason.PathWasDeleted:        errPathGone,
 	reason.PathIsGone:            errPathGone,
-	reason.PathHadOtherName:      {http.StatusNotFound, "This file or directory had another name at that time."},
+	reason.PathHadOtherName:      {http.StatusNotFound, "This file or folder had another name at that time."},
 	reason.AmbiguousTime:         {http.StatusBadRequest, "Several versions match this time. Choose one of them."},
 	reason.NotDeleted:            {http.StatusConflict, "This file is not deleted."},
 	reason.RollbackPreviewStale:  {http.StatusConflict, "The files have changed since your preview. Try again."},
-	reason.RollbackRenamed:       {http.StatusConflict, "The directory has been renamed since. Undo that first."},
+	reason.RollbackRenamed:       {http.StatusConflict, "The folder has been renamed since. Undo that first."},
 	reason.RollbackNotSent:       {http.StatusConflict, "This version became a conflict copy. Open that instead."},
 	reason.NoUploadDirectory:     driveErrors[reason.DriveNotFound],
 	reason.TooManyLinks:          {http.StatusForbidden, "This device has too many links. Revoke one first."},

@@ -16,7 +16,7 @@ import (
 func (c *call) get() error {
 	content, file, err := c.open()
 	if hasCode(err, reason.DriveIsDirectory) {
-		http.Error(c.w, "This is a WebDAV directory. Open its address in a file manager or a WebDAV app.", http.StatusOK)
+		http.Error(c.w, "This is a WebDAV folder. Open its address in a file manager or a WebDAV app.", http.StatusOK)
 		return nil
 	}
 	if isMissing(err) {

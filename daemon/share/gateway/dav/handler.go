@@ -74,12 +74,12 @@ var (
 	errBadBody      = &refusal{http.StatusBadRequest, "The request's body is incomplete, invalid or too long."}
 	errPartialPut   = &refusal{http.StatusBadRequest, "A part of a file cannot be saved. Send the whole file."}
 	errReadOnly     = &refusal{http.StatusForbidden, "This login can only read."}
-	errRoot         = &refusal{http.StatusForbidden, "The top directory cannot be changed."}
+	errRoot         = &refusal{http.StatusForbidden, "The top folder cannot be changed."}
 	errOverlap      = &refusal{http.StatusForbidden, "The source and the destination overlap."}
-	errNotFound     = &refusal{http.StatusNotFound, "There is no such file or directory."}
+	errNotFound     = &refusal{http.StatusNotFound, "There is no such file or folder."}
 	errMethod       = &refusal{http.StatusMethodNotAllowed, "This method is not supported here."}
 	errExists       = &refusal{http.StatusMethodNotAllowed, "This name is in use."}
-	errNoParent     = &refusal{http.StatusConflict, "The parent directory does not exist."}
+	errNoParent     = &refusal{http.StatusConflict, "The parent folder does not exist."}
 	errPrecondition = &refusal{http.StatusPreconditionFailed, "The file is not in the state that the request expects."}
 	errMkcolBody    = &refusal{http.StatusUnsupportedMediaType, "MKCOL takes no body."}
 	errLocked       = &refusal{http.StatusLocked, "Another program has locked this file."}

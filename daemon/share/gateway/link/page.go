@@ -25,7 +25,7 @@ var (
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"style": func() template.CSS { return template.CSS(style) },
-		"size":  func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
+		"size":  func(n int64) string { return humanize.Bytes(uint64(max(n, 0))) },
 		"date":  func(t time.Time) string { return t.UTC().Format("2 Jan 2006") },
 		"time":  func(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04 UTC") },
 	}).Parse(pageSource))
@@ -104,7 +104,7 @@ var (
 	missingFile = &problem{http.StatusNotFound, "There is no such file", "It may have been moved or deleted."}
 	wrongMethod = &problem{http.StatusMethodNotAllowed, "That is not possible", "This link does not allow it."}
 	tooManyZips = &problem{http.StatusServiceUnavailable, "Too many downloads", "Try again in a few minutes, or download single files."}
-	zipTooLarge = &problem{http.StatusUnprocessableEntity, "Too many files for one zip", "Download the directories inside it one by one."}
+	zipTooLarge = &problem{http.StatusUnprocessableEntity, "Too many files for one zip", "Download the folders inside it one by one."}
 	noFiles     = &problem{http.StatusBadRequest, "Nothing was sent", "Choose at least one file."}
 	tooManySent = &problem{http.StatusRequestEntityTooLarge, "Too many files", "There were too many files. Send the others separately."}
 	interrupted = &problem{http.StatusBadRequest, "The upload was interrupted", "The upload was interrupted. Try again."}

@@ -62,7 +62,7 @@ function Alert({ alert, status }) {
   const canRollBack = isRewrite(alert) && hasTimeline && !inCheckpoints;
   const rollBack = () => openDialog(RollbackDialog, { folder, to: revision });
   const actions = html`${canRollBack && html`<button onClick=${rollBack}>Review rollback</button>`}
-    ${hasTimeline && html`<a class="button" href=${folderURL(folder, "timeline")}>Open timeline</a>`}
+    ${hasTimeline && html`<a class="button" href=${folderURL(folder, "timeline")}>Open history</a>`}
     ${inCheckpoints && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
     ${alert.shares?.map(revokeButton)} <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
   const tone = isNews(alert) ? "info" : "warn";

@@ -82,7 +82,7 @@ function describe({ steps, result, items, problems }) {
   const shown = firstShown(items, MAX_SHOWN);
   const skipped = items.filter((item) => !isChange(item));
   const hidden = result.changes + skipped.length - shown.length;
-  return html`${steps.length > 0 && html`<p>This changes the files on every machine. Each item gets its own revision, which you can undo in the timeline.</p>`}
+  return html`${steps.length > 0 && html`<p>This changes the files on every machine. Each item gets its own revision, which you can undo in History.</p>`}
     <${Warning} text=${steps.find((step) => step.warning)?.warning} />
     ${
       shown.length > 0 &&

@@ -1,5 +1,5 @@
 // What the confirmation of an undo or a rollback says if its plan deletes files.
-import { count, number } from "../lib/format.js";
+import { count } from "../lib/format.js";
 import { html } from "../lib/view.js";
 
 /**
@@ -54,7 +54,6 @@ export function Deletions({ plan, cause }) {
   if (!files) return null;
   const listed = listedDeletions(plan);
   const directories = listed?.filter(isDirectory).length;
-  const noun = directories === 1 ? "directory" : "directories";
-  const what = directories ? `${files} and ${number(directories)} ${noun}` : files;
+  const what = directories ? `${files} and ${count(directories, "folder")}` : files;
   return html`<p>${cause} deletes ${what}. Deleted files stay in history, where you can recover them.</p>`;
 }

@@ -12,7 +12,7 @@ import { PublicDialog, Serving } from "./public.js";
 import { readOrWrite, requestOf, TermsFields, termsOf } from "./terms.js";
 
 const WEEK_MS = 7 * 24 * 3600 * 1000;
-const DEFAULT_QUOTA = 10 * 2 ** 30;
+const DEFAULT_QUOTA = 10e9;
 
 /**
  * Site says who would serve a new link or login. After turning links on, the user returns through reopen.
@@ -44,7 +44,7 @@ export function LinkDialog(props) {
   }
   function effect() {
     if (terms.access === "upload")
-      return "add files to this directory. They see nothing of what is in it, and cannot replace anything";
+      return "add files to this folder. They see nothing of what is in it, and cannot replace anything";
     return rev
       ? `view and download this as it was in ${revisionName(Number(rev))}`
       : "view and download this, including later changes";

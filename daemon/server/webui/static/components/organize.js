@@ -68,7 +68,7 @@ export function creations(folder, directory) {
     navigate(folderURL(folder, "edit", path));
   }
   const kinds = [
-    { title: "New directory", icon: "folder-plus", initial: "", apply: makeDirectory },
+    { title: "New folder", icon: "folder-plus", initial: "", apply: makeDirectory },
     { title: "New text file", icon: "file-plus", initial: "Notes.txt", apply: makeFile },
   ];
   return kinds.map(({ icon, ...kind }) => ({
@@ -221,10 +221,8 @@ export function DirectoryPicker({ folder, value, onValue, except = [] }) {
       </button>
       <strong role="status">${[titleOf(folder), ...display(value).split("/")].filter(Boolean).join(" / ")}</strong>
     </div>
-    <div class="picker destinations scroll" role="group" aria-label="Directories" tabindex="-1" ref=${box}>
-      <${Loaded} from=${pages}
-        >${() => (choices.length ? choices : html`<p class="empty">No directories inside</p>`)}<//
-      >
+    <div class="picker destinations scroll" role="group" aria-label="Folders" tabindex="-1" ref=${box}>
+      <${Loaded} from=${pages}>${() => (choices.length ? choices : html`<p class="empty">No folders inside</p>`)}<//>
     </div>
     <${Pager} pages=${{ ...pages, next }} />`;
 }

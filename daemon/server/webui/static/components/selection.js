@@ -149,7 +149,7 @@ function Directory({ folder, entry }) {
   const toggle = entry.has_directories
     ? html`<button
         class="quiet toggle"
-        aria-label="Directories in ${display(path)}"
+        aria-label="Folders in ${display(path)}"
         aria-expanded=${open}
         onClick=${() => setOpen(!open)}
       />`
@@ -183,7 +183,7 @@ export function SelectionTree({ folder }) {
   /** @param {Api.Selection} selection */
   const tree = (selection) =>
     html`<div class="tree padded">
-      <p class="muted">Clear a box to free the space. The directory stays on your other machines.</p>
+      <p class="muted">Clear a box to free the space. The folder stays on your other machines.</p>
       <${Row} folder=${folder} entry=${selection} />
       <${DirectoryList} folder=${folder} selection=${selection} />
     </div>`;
@@ -240,7 +240,7 @@ export function Stranded({ status, only }) {
 export function NotHereNotice({ folder, path }) {
   const actions = html`<${Button} action=${() => keep(folder, path)}>Keep on this machine<//>`;
   return html`<${Notice} actions=${actions}>
-    This directory is not on this machine. You can still download its files.
+    This folder is not on this machine. You can still download its files.
   <//>`;
 }
 

@@ -5,7 +5,7 @@ import { Field } from "./basic.js";
 
 /** @typedef {{access: string, hooks: boolean, quota: string, expires: string}} Terms */
 
-const GIB = 2 ** 30;
+const GB = 1e9;
 
 /** @param {{used: number, quota?: number}} share */
 export const usage = ({ used, quota }) => (quota ? `${bytes(used)} of ${bytes(quota)} used` : `${bytes(used)} added`);
@@ -17,7 +17,7 @@ export const usage = ({ used, quota }) => (quota ? `${bytes(used)} of ${bytes(qu
 export const termsOf = (share) => ({
   access: share?.upload_only ? "upload" : share?.write ? "write" : "read",
   hooks: Boolean(share?.allow_hooks),
-  quota: share?.quota ? `${Number((share.quota / GIB).toPrecision(4))}` : "",
+  quota: share?.quota ? `${Number((share.quota / GB).toPrecision(4))}` : "",
   expires: share?.expires ? inputTime(share.expires) : "",
 });
 
@@ -29,7 +29,7 @@ export const requestOf = ({ access, hooks, quota, expires }) => ({
   write: access !== "read",
   upload_only: access === "upload",
   allow_hooks: access === "write" && hooks,
-  quota: access === "read" ? 0 : Math.ceil(Number(quota) * GIB),
+  quota: access === "read" ? 0 : Math.round(Number(quota) * GB),
   expires: expires ? new Date(expires).toISOString() : undefined,
 });
 
@@ -52,7 +52,7 @@ export function TermsFields({ terms, onTerms, choices = readOrWrite }) {
   </label>`;
   return html`${choices && html`<${Field} label="Access" options=${choices} ...${control("access")} />`}
     ${terms.access === "write" && hooks}
-    ${terms.access !== "read" && html`<${Field} label="Quota in GiB" type="number" min="0.000000001" max="1000000" step="any" placeholder="No limit" ...${control("quota")} help="It counts all that is ever added, because history keeps it." />`}
+    ${terms.access !== "read" && html`<${Field} label="Quota in GB" type="number" min="0.000000001" max="1000000" step="any" placeholder="No limit" ...${control("quota")} help="It counts all that is ever added, because history keeps it." />`}
     <${Field}
       label="Share ends"
       type="datetime-local"

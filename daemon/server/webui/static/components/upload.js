@@ -104,7 +104,7 @@ export function UploadButton({ class: className, ...place }) {
   const onChange = () => picker.current && upload(place, takePicked(picker.current));
   const items = [
     { label: "Files or photos", icon: "file", action: () => pick({ webkitdirectory: false }) },
-    { label: "A directory", icon: "folder", action: () => pick({ webkitdirectory: true }) },
+    { label: "A folder", icon: "folder", action: () => pick({ webkitdirectory: true }) },
     { label: "About photo backup", icon: "info", action: () => openDialog(PhotoBackup, {}) },
   ];
   return html`<${Menu} class=${className} subject="Upload" items=${items}><${Icon} name="upload" />Upload<//>

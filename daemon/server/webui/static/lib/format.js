@@ -11,9 +11,9 @@ export const capitalize = (text) => text.replace(/^[a-z](?=[a-z]*:?( |$))/, (let
 
 /** @param {number} n */
 export function bytes(n) {
-  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
-  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(n, 1)) / 10));
-  const value = n / 1024 ** power;
+  const units = ["B", "kB", "MB", "GB", "TB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(n, 1)) / 3));
+  const value = n / 1000 ** power;
   return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${units[power]}`;
 }
 

@@ -115,7 +115,7 @@ function Browser({ checkpoint, folder, path, rev }) {
   /** @param {string} path */
   const restore = (path) => () => openDialog(RestoreDialog, { folder, path, version: versionOf(path) });
   const restoreAll = html`<button onClick=${restore(path)}>
-    ${path ? "Restore this directory" : "Restore all files"}
+    ${path ? "Restore this folder" : "Restore all files"}
   </button>`;
   return html`<${Notice} actions=${restoreAll}>
       You are looking at revision ${rev} of ${titleOf(folder.name)}. If these files are already damaged, choose an
@@ -159,7 +159,7 @@ function Listing({ folder, path, versionOf, urlOf, restore }) {
   /** @param {Api.BrowseResponse} page */
   function table(page) {
     if (page.items.length > 0) return html`<${EntryTable} event="Modified">${page.items.map(row)}<//>`;
-    return html`<${Empty} icon="folder" title=${search ? "No names match" : "This directory is empty"} />`;
+    return html`<${Empty} icon="folder" title=${search ? "No names match" : "This folder is empty"} />`;
   }
   return html`<${Card}>
     <header><${Breadcrumbs} folder=${folder.name} path=${path} urlOf=${urlOf} />${searchBox}</header>

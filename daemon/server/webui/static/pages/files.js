@@ -108,7 +108,7 @@ export function Files(props) {
 /** @param {Directory} directory */
 function PastNotice({ folder, path, rev = 0, pages, show }) {
   const restore = () => openDialog(RollbackDialog, { folder: folder.name, path, to: rev });
-  const label = path ? "Restore this directory" : "Roll back to here";
+  const label = path ? "Restore this folder" : "Roll back to here";
   const actions = html`<button onClick=${() => show({ rev: null, time: null })}>Back to now</button>
     ${canRestore(folder.name) && html`<button disabled=${!rev} onClick=${restore}>${label}</button>`}`;
   return html`<${Notice} actions=${actions}>
@@ -148,7 +148,7 @@ function Toolbar(directory) {
     >
       <${Icon} name="search" />
     </button>
-    ${rev !== 0 && html`<${Menu} subject="this directory" items=${actions} />`}
+    ${rev !== 0 && html`<${Menu} subject="this folder" items=${actions} />`}
     <div class="inline options ${expanded ? "" : "wide"}"><${Options} ...${directory} /></div>
   </header>`;
 }
@@ -173,7 +173,7 @@ function Options({ folder, query, searchBox, order, view, show }) {
 function Entries(directory) {
   const { folder, entries, request, order, selection, show } = directory;
   if (entries.length === 0 && request.search) return html`<${Empty} icon="search" title="No names match" />`;
-  if (entries.length === 0) return html`<${Empty} icon="folder" title="This directory is empty" />`;
+  if (entries.length === 0) return html`<${Empty} icon="folder" title="This folder is empty" />`;
   const items = entries.map((entry) => present(directory, entry));
   if (directory.view === "grid")
     return html`<ul class="photos">

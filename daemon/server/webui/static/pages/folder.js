@@ -15,7 +15,7 @@ import { View } from "./view.js";
 
 /** @typedef {{folder: Api.SessionFolder, path: string, query: import("../lib/router.js").Query}} PageProps */
 
-export const fileTabs = { files: "Files", timeline: "Timeline", deleted: "Deleted" };
+export const fileTabs = { files: "Files", timeline: "History", deleted: "Deleted" };
 
 /** @param {Api.SessionFolder} folder */
 export function accessNote({ write, upload_only }) {

@@ -131,7 +131,7 @@ function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
 export function SuspendedShares({ shares }) {
   if (!shares?.length) return null;
   const names = shares.map(({ folder, name }) => `${name} (${titleOf(folder)})`).join(", ");
-  return html`<p>It granted the shares with these guests, which are suspended until you resume them: ${names}.</p>`;
+  return html`<p>It granted these shares, which are suspended until you resume them: ${names}.</p>`;
 }
 
 export function LeaveDialog() {

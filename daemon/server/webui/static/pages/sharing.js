@@ -67,7 +67,7 @@ const sections = {
     add: "Make a link",
     dialog: (props) => html`<${LinkDialog} path="" isDirectory ...${props} />`,
     none: html`<p class="padded muted">
-      A link opens in any browser. To make one for a single file or directory, go to Files.
+      A link opens in any browser. To make one for a single file or subfolder, go to Files.
     </p>`,
   },
   login: {
@@ -75,7 +75,7 @@ const sections = {
     add: "Add a login",
     dialog: LoginDialog,
     none: html`<p class="padded muted">
-      A login lets a browser or a WebDAV app open this folder. To share only one directory, go to Files.
+      A login lets a browser or a WebDAV app open this folder. To share only one subfolder, go to Files.
     </p>`,
   },
 };
@@ -123,7 +123,7 @@ function Shares({ folder }) {
  * @param {Api.Guest} share
  */
 function placeOf({ path, revision, gone }) {
-  if (gone) return "Its file or directory has been deleted";
+  if (gone) return "Its file or folder has been deleted";
   const name = path
     ? display(pathOf(typeof path === "string" ? { path } : { path_b64: path.b64 }))
     : "The whole folder";

@@ -26,8 +26,8 @@ const previous = (commit) => (commit.queued ? (commit.previous ?? 0) : commit.re
 
 /** @param {Api.LogCommit} commit */
 function originOf({ origin = "", target }) {
-  if (origin === "rollback") return target ? `Restored from ${target}` : "Restored";
-  if (origin === "undo") return `Undo of revision ${target}`;
+  if (origin === "rollback") return target ? `Restored from ${revisionName(target)}` : "Restored";
+  if (origin === "undo") return target ? `Undo of ${revisionName(target)}` : "Undo";
   return origins[origin];
 }
 

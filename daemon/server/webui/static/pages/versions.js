@@ -141,7 +141,7 @@ function Version({ access, version, previous, latest, mode, setMode }) {
  */
 function Content({ folder, before, after }) {
   if (!hasContent(after))
-    return html`<${Empty} icon=${iconOf(after)} title=${after.kind === "symlink" ? "Symbolic link" : "Directory"} />`;
+    return html`<${Empty} icon=${iconOf(after)} title=${after.kind === "symlink" ? "Symbolic link" : "Folder"} />`;
   /** @param {Api.LogVersion} v */
   const file = (v) => ({ folder, path: pathOf(v), rev: v.revision, size: v.size });
   if (!before) return html`<${Preview} ...${file(after)} />`;
