@@ -18,8 +18,6 @@ type prompter struct {
 	stdin  *os.File // may be nil
 	stderr io.Writer
 	yes    bool // --yes
-	// dialog, if set, asks yes-or-no questions in place of the terminal.
-	dialog func(ctx context.Context, question string) (bool, error)
 }
 
 // yesFlag adds --yes to a command that may ask for confirmation.
@@ -29,9 +27,6 @@ func (p *prompter) yesFlag(cmd *cobra.Command) {
 
 // shouldAsk reports whether the user can see and answer a question, and has not passed --yes.
 func (p *prompter) shouldAsk() bool {
-	if p.dialog != nil {
-		return true
-	}
 	stderr, isFile := p.stderr.(*os.File)
 	if p.yes || !isFile || p.stdin == nil {
 		return false
@@ -73,9 +68,6 @@ func (p *prompter) askLine(ctx context.Context, question string) (string, error)
 
 // askYesNo reports whether the answer to a question is yes. The default is no.
 func (p *prompter) askYesNo(ctx context.Context, question string) (bool, error) {
-	if p.dialog != nil {
-		return p.dialog(ctx, question)
-	}
 	answer, err := p.ask(ctx, question+" [y/N]")
 	return answer == "y" || answer == "yes", err
 }

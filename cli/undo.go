@@ -117,11 +117,6 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 		return err
 	}
 	r.DryRun = dryRun
-	return undoAndReport(ctx, a, svc, arg, r)
-}
-
-// undoAndReport asks if necessary, sends r and prints the result. arg names the path in messages.
-func undoAndReport(ctx context.Context, a *app, svc api.Service, arg string, r api.UndoRequest) (err error) {
 	var shown []api.RollbackChange
 	if !r.DryRun && a.prompt.shouldAsk() {
 		if r, shown, err = confirmUndo(ctx, a, svc, r); err != nil {
@@ -165,28 +160,29 @@ func undoAndReport(ctx context.Context, a *app, svc api.Service, arg string, r a
 	return nil
 }
 
-// confirmUndo asks first if r would delete anything, as undoing the creation of a file does,
-// or change ignore rules. It returns the request to send, and the changes that it asked about.
+// previewUndo returns what r would do. That needs consent if it deletes anything, as undoing the creation of a file
+// does, or changes ignore rules. A preview that fails needs none, because the undo reports any error that remains.
+func previewUndo(ctx context.Context, svc api.Service, r api.UndoRequest) (preview undoReport, needsConsent bool) {
+	r.DryRun = true
+	r.SaveFirst = true
+	preview, err := callUndo(ctx, svc, r)
+	isHarmless := preview.Counts["delete"] == 0 && preview.Warning == ""
+	return preview, err == nil && !isHarmless
+}
+
+// confirmUndo asks first if r needs consent. It returns the request to send, and the changes that it asked about.
 func confirmUndo(
 	ctx context.Context, a *app, svc api.Service, r api.UndoRequest,
 ) (api.UndoRequest, []api.RollbackChange, error) {
-	dryRun := r
-	dryRun.DryRun = true
-	dryRun.SaveFirst = true
-	preview, err := callUndo(ctx, svc, dryRun)
-	isHarmless := preview.Counts["delete"] == 0 && preview.Warning == ""
-	if err != nil || isHarmless {
-		return r, nil, nil //nolint:nilerr // The undo reports any error that remains.
+	preview, needsConsent := previewUndo(ctx, svc, r)
+	if !needsConsent {
+		return r, nil, nil
 	}
 	writeChanges(a.prompt.stderr, preview.List, maxListedChanges)
 	if preview.Counts["delete"] > 0 {
 		const note = "there is no earlier version of what this change created, so undoing it deletes that; " +
 			"it stays in history"
-		if a.prompt.dialog != nil {
-			fmt.Fprintln(a.prompt.stderr, note)
-		} else {
-			a.out.paragraph(note)
-		}
+		a.out.paragraph(note)
 	}
 	fmt.Fprint(a.prompt.stderr, preview.arrivalAdvice())
 	writeWarning(a.prompt.stderr, preview.Warning)

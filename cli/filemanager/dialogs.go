@@ -33,28 +33,26 @@ type Message struct {
 	Kind Kind   `json:"kind"`
 	Text string `json:"text"`           // plain text; empty to show nothing
 	Link string `json:"link,omitempty"` // for the clipboard
+	// Button, if set, labels a button beside the one that closes the dialog.
+	Button string `json:"button,omitempty"`
 }
 
 // Dialogs is how an action talks to the user.
 type Dialogs interface {
-	Show(context.Context, Message) error
-	// Ask returns true only if the user has agreed.
-	Ask(ctx context.Context, question string) (bool, error)
+	// Show waits for the user if the message has a Button, and reports whether that was pressed.
+	Show(context.Context, Message) (pressed bool, err error)
 }
 
-// Extension has the extension show the dialogs. It writes each Message as a line of JSON, and after a question
-// reads the line "yes" or "no".
+// Extension has the extension show the dialogs. It writes each Message as a line of JSON, and after one with a
+// Button reads the line "yes" or "no".
 type Extension struct {
 	In  *bufio.Reader
 	Out io.Writer
 }
 
 // Show implements Dialogs.
-func (e Extension) Show(_ context.Context, m Message) error { return json.NewEncoder(e.Out).Encode(m) }
-
-// Ask implements Dialogs.
-func (e Extension) Ask(ctx context.Context, question string) (bool, error) {
-	if err := e.Show(ctx, Message{Kind: Question, Text: question}); err != nil {
+func (e Extension) Show(_ context.Context, m Message) (bool, error) {
+	if err := json.NewEncoder(e.Out).Encode(m); err != nil || m.Button == "" {
 		return false, err
 	}
 	answer, _ := e.In.ReadString('\n') // A file manager that has quit has not agreed.
@@ -68,37 +66,38 @@ type KDialog struct {
 }
 
 // Show implements Dialogs.
-func (k KDialog) Show(ctx context.Context, m Message) error {
+func (k KDialog) Show(ctx context.Context, m Message) (bool, error) {
 	if m.Text == "" {
-		return nil
+		return false, nil
 	}
 	if m.Kind == Working {
-		return desktop.Notify(ctx, k.Title, m.Text)
+		return false, desktop.Notify(ctx, k.Title, m.Text)
 	}
-	cmd := k.command(ctx, "--msgbox", richText(m.Text))
-	if m.Kind == Failed {
-		cmd = k.command(ctx, "--error", richText(m.Text))
-	}
-	if m.Link != "" && copyWithKlipper(ctx, m.Link) != nil {
+	var cmd *exec.Cmd
+	switch {
+	case m.Link != "" && copyWithKlipper(ctx, m.Link) != nil:
 		// The link is a secret, so it must not be on a command line.
-		m.Text = "Copy this link:\n" + m.Link + strings.TrimPrefix(m.Text, LinkCopied)
+		m.Text = "Copy this link:\n" + m.Link + "\n\n" + strings.TrimPrefix(m.Text, LinkCopied+" ")
+		m.Button = ""
 		cmd = k.command(ctx, "--textbox", "-", "600", "300")
 		cmd.Stdin = strings.NewReader(m.Text)
+	case m.Button == "": // Only a failure has none.
+		cmd = k.command(ctx, "--error", richText(m.Text))
+	case m.Kind == Question:
+		cmd = k.command(ctx, "--yes-label", m.Button, "--no-label", "Cancel", "--warningyesno", richText(m.Text))
+	case m.Kind == Failed:
+		cmd = k.command(ctx, "--yes-label", m.Button, "--no-label", "Close", "--warningyesno", richText(m.Text))
+	default:
+		cmd = k.command(ctx, "--yes-label", m.Button, "--no-label", "Close", "--yesno", richText(m.Text))
 	}
 	if err := cmd.Start(); err != nil {
-		return desktop.Notify(ctx, k.Title, m.Text)
+		if m.Kind == Question {
+			return false, errors.New("nothing was changed, because this needs your consent; install kdialog, and try again")
+		}
+		return false, desktop.Notify(ctx, k.Title, m.Text)
 	}
-	_ = cmd.Wait() // Its status only says how the dialog was closed.
-	return nil
-}
-
-// Ask implements Dialogs.
-func (k KDialog) Ask(ctx context.Context, question string) (bool, error) {
-	err := k.command(ctx, "--yes-label", k.Title, "--no-label", "Cancel", "--warningyesno", richText(question)).Run()
-	if errors.Is(err, exec.ErrNotFound) {
-		return false, errors.New("nothing was changed, because this needs your consent; install kdialog, and try again")
-	}
-	return err == nil, nil
+	agreed := cmd.Wait() == nil
+	return agreed && m.Button != "", nil
 }
 
 func (k KDialog) command(ctx context.Context, args ...string) *exec.Cmd {

@@ -4,31 +4,35 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
-var (
-	// firstWord matches an ordinary word at the start of a line, and not a path such as "docs:plan" or "plan.txt".
-	firstWord = regexp.MustCompile(`^([a-z]+)[:,;]? `)
-	// closedEnd matches a line that has its punctuation, or ends in a command or URL that a period would spoil.
-	closedEnd = regexp.MustCompile(`([.:?…]|: lockstep .*|://\S*)$`)
-)
+// firstWord matches an ordinary word at the start of a clause, and not a path such as "docs:plan" or "plan.txt".
+var firstWord = regexp.MustCompile(`^[a-z]+[:,]? `)
 
-// Sentences turns the lines that a command has printed into sentences for a dialog. Indented lines list paths, and
-// stay as they are. The given names keep their case.
-func Sentences(printed string, names ...string) string {
-	lines := strings.Split(strings.Trim(printed, "\n"), "\n")
-	for i, line := range lines {
-		if line == "" || strings.HasPrefix(line, " ") {
+// Sentence makes a sentence of each clause in a message of the daemon, which may be empty. It leaves out the advice
+// that needs a terminal.
+func Sentence(message string) string {
+	var sentences []string
+	for i, clause := range strings.Split(message, "; ") {
+		needsTerminal := strings.Contains(clause, "`") || strings.Contains(clause, " --")
+		isCommandAdvice := i > 0 && needsTerminal
+		if clause == "" || isCommandAdvice {
 			continue
 		}
-		if word := firstWord.FindStringSubmatch(line); word != nil && !slices.Contains(names, word[1]) {
-			line = strings.ToUpper(line[:1]) + line[1:]
+		if firstWord.MatchString(clause) {
+			clause = strings.ToUpper(clause[:1]) + clause[1:]
 		}
-		continues := i+1 < len(lines) && strings.HasPrefix(lines[i+1], " ")
-		if !continues && !closedEnd.MatchString(line) {
-			line += "."
-		}
-		lines[i] = line
+		sentences = append(sentences, strings.TrimSuffix(clause, ".")+".")
 	}
-	return strings.Join(lines, "\n")
+	return Paragraph(sentences...)
 }
+
+// Paragraph joins the sentences that are not empty.
+func Paragraph(sentences ...string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(sentences), func(s string) bool { return s == "" }), " ")
+}
+
+// Failure returns the message for an action that has failed.
+func Failure(err error) Message { return Message{Kind: Failed, Text: Sentence(api.ErrorText(err))} }

@@ -2,19 +2,17 @@ package filemanager
 
 import "testing"
 
-func TestSentences(t *testing.T) {
+func TestSentence(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ printed, want string }{
-		{"", ""},
-		{LinkCopied, LinkCopied},
-		{"  revert  plan\nundid revision 2\n", "  revert  plan\nUndid revision 2."},
-		{"to reverse this: lockstep undo docs@3", "To reverse this: lockstep undo docs@3"},
-		{"warning: this is\n  wrapped", "Warning: this is\n  wrapped"},
-		{"docs:trip arrived", "docs:trip arrived."},
-		{"nas serves it at https://example.org/", "nas serves it at https://example.org/"},
+	for message, want := range map[string]string{
+		"":                         "",
+		"docs:trip has not synced": "docs:trip has not synced.",
+		"it is paused; run `lockstep resume`; try again": "It is paused. Try again.",
+		"too few copies; add --yes to go on":             "Too few copies.",
+		"a`b is gone":                                    "a`b is gone.",
 	} {
-		if got := Sentences(tc.printed, "nas"); got != tc.want {
-			t.Errorf("got %q, want %q", got, tc.want)
+		if got := Sentence(message); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

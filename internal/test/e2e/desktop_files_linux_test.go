@@ -198,12 +198,12 @@ func TestDesktopFileMenu(t *testing.T) {
 		m.waitOpened("http://127.0.0.1")
 
 		m.choose("Undo last change")
-		m.answer("undoing it deletes that", "Cancel")
+		m.answer("deletes 1 item", "Cancel")
 		waitContent(t, m.ctx, path, "good")
 		must(t, os.WriteFile(path, []byte("bad"), 0o644))
 		waitSynced(t, m.ctx, c, node)
 		m.choose("Undo last change")
-		m.answer("Undid revision", "Close")
+		m.answer("was undone", "Close")
 		waitContent(t, m.ctx, treePath(other, name), "good")
 
 		m.choose("Copy link")
@@ -221,7 +221,7 @@ func TestDesktopFileMenu(t *testing.T) {
 		m.answer("1 of 2 copies", "Cancel")
 		waitContent(t, m.ctx, treePath(node, "Videos/film"), "film")
 		m.choose("Free up space")
-		m.answer("Free the space anyway", "Free up space")
+		m.answer("1 of 2 copies", "Free up space")
 		m.answer("Removed 1 file", "Close")
 		m.waitEmblems(nil)
 		waitContent(t, m.ctx, treePath(other, "Videos/film"), "film")

@@ -163,13 +163,13 @@ class Action:
             Gdk.Display.get_default().get_clipboard().set_content(Gdk.ContentProvider.new_for_value(link))
         elif link:
             Gtk.Clipboard.get(Gdk.SELECTION_CLIPBOARD).set_text(link, -1)
-        self.show(message["text"], message["kind"])
+        self.show(message["text"], message["kind"], message.get("button"))
 
     def on_end(self):
         if not self.finished:
             self.show("Lockstep ended unexpectedly. Open Lockstep to see whether anything has changed.")
 
-    def show(self, text, kind="failed"):
+    def show(self, text, kind="failed", button=None):
         if self.dialog:
             self.dialog.destroy()
         self.dialog = None
@@ -178,14 +178,14 @@ class Action:
         heading = f"{self.title} did not work" if kind == "failed" else self.title
         self.dialog = Gtk.MessageDialog(transient_for=self.window, title="Lockstep", text=heading, secondary_text=text)
         self.dialog.add_button("_Cancel" if kind == "question" else "_Close", Gtk.ResponseType.CANCEL)
-        if kind == "question":
-            self.dialog.add_button("_" + self.title, Gtk.ResponseType.YES)
+        if button:
+            self.dialog.add_button("_" + button, Gtk.ResponseType.YES)
         self.dialog.set_default_response(Gtk.ResponseType.CANCEL)
-        self.dialog.connect("response", self.on_response, kind)
+        self.dialog.connect("response", self.on_response, button)
         self.dialog.present()
 
-    def on_response(self, _dialog, response, kind):
-        if kind == "question":
+    def on_response(self, _dialog, response, button):
+        if button:
             self.helper.send("yes" if response == Gtk.ResponseType.YES else "no")
         self.show("")
 
