@@ -20,7 +20,7 @@ readonly E2E=./internal/test/e2e
 readonly GATE_TESTS=(
   TestBrowserFiles TestBrowserAttacks TestRemovedNodeLosesAccess
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestLaggingNodePreservesLocalWrites
-  TestQuorumLossAndReturn TestSyncWithoutQuorum TestBackupAndRestore TestUpAfterRestoreBackup
+  TestQuorumLossAndReturn TestSyncWithoutQuorum TestBackupAndRestore TestUpAfterRestoredHome
 )
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.

@@ -428,15 +428,6 @@ func (s *Store) NewTally() *Tally {
 	return &Tally{index: s.index, clones: s.Clones().cloneSet, objects: s.objects}
 }
 
-// Export starts an export. dir must be an empty directory, preferably on the same
-// filesystem as the packs. The caller removes it afterwards.
-func (s *Store) Export(dir string) *Export {
-	return &Export{
-		packs: s.packs, index: s.index, pins: s.pins, writer: s.writer, objects: s.objects,
-		dir: dir, ends: make(map[uint32]int64), gaps: make(map[uint32][]span),
-	}
-}
-
 // Lease protects the existing packs, and the objects that the caller stores or
 // finds, from garbage collection until release is called. Take a lease before
 // Ingest or Put and release it once the objects have a durable reference.

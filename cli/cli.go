@@ -32,7 +32,6 @@ type Node struct {
 	Join         func(context.Context, node.JoinOptions) error
 	JoinExisting func(context.Context, string, api.JoinRequest) (api.JoinResult, error)
 	Run          func(context.Context, node.RunOptions) error
-	Restore      func(context.Context, node.RestoreOptions) (node.RestoreResult, error)
 	Version      string
 	// Program is the executable that runs accepted shares. If it is empty, they run in this process.
 	Program string
@@ -49,7 +48,7 @@ func System() Deps {
 		Getenv: os.Getenv, Getwd: os.Getwd, Now: time.Now,
 		Service: func(home string) api.Service { return api.NewClient(home) },
 		Node: Node{
-			Init: node.Init, Join: node.Join, JoinExisting: node.JoinExisting, Run: node.Run, Restore: node.Restore,
+			Init: node.Init, Join: node.Join, JoinExisting: node.JoinExisting, Run: node.Run,
 			Version: node.Version, Program: program,
 		},
 	}
@@ -145,11 +144,12 @@ change becomes a numbered revision that you can look at or take back.
 		newHistoryCommand(a))
 	addGroup("machines", "Machines:", newMachineCommand(a), newServiceCommand(a), newConfigCommand(a), newRelayCommand(a))
 	addGroup("accidents", "Backups and accidents:",
-		newBackupCommand(a), newRemoteCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a), newDoctorCommand(a), newWhyCommand(a))
+		newBackupCommand(a), newRecoverCommand(a), newDoctorCommand(a), newWhyCommand(a))
 	root.CompletionOptions.HiddenDefaultCmd = true // "help all" mentions it.
 	root.AddCommand(formerCommands(a)...)
 	root.AddCommand(newDebugCommand(a), newShareProcessCommand(a), newManCommand(a), newRevisionsTopic())
 	root.AddCommand(newFileManagerCommand(a))
+	root.AddCommand(newRemoteCommand(a), newRestoreBackupCommand())
 
 	a.complete.addTo(root)
 	patchBashCompletion(root)

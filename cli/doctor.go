@@ -89,7 +89,7 @@ func doctorText(rep api.DoctorReport, all, colour bool) string {
 		if f.Level == api.LevelSkipped && !all {
 			continue
 		}
-		label := f.Check
+		label := strings.Replace(f.Check, "remotes", "backups", 1) // JSON keeps the former name.
 		if f.Subject != "" {
 			label += " " + printable(f.Subject)
 		}

@@ -122,7 +122,7 @@ func newFolderDestroyCommand(a *app) *cobra.Command {
 		Short: "Erase the history of a removed folder now",
 		Long: `Erase the stored content of a folder as "lockstep history purge" does, without waiting
 for 30 days after "lockstep folder rm --everywhere". The command says which
-machines and remotes still hold the content, and until when. The files in the
+machines and backups still hold the content, and until when. The files in the
 folder's former directories are not deleted. NAME may also be an ID from
 "lockstep folder ls --removed".`,
 		Args:              cobra.ExactArgs(1),
@@ -146,7 +146,7 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 	title := cmp.Or(res.Title, res.Name)
 	revisions := plural(res.HeadRevision, "revision", "revisions")
 	if err == nil && ask {
-		question := fmt.Sprintf("Erase %s of %s on every machine and remote (backup disk, SFTP server or bucket), "+
+		question := fmt.Sprintf("Erase %s of %s on every machine and backup, "+
 			"and all that this machine's checkpoints keep of it?", revisions, title)
 		if err = a.prompt.confirmDestruction(ctx, "destroy folder", question); err == nil {
 			res, err = api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: res.ID})

@@ -24,7 +24,7 @@ safe to interrupt the command.
 History that was pruned, or that another machine erased, stays in this machine's
 checkpoints for erase_delay, by default seven days. --now lists the checkpoints,
 asks for confirmation and drops them. It also drops the old snapshots in the
-remotes that this machine writes. It does not affect other machines.
+backups that this machine writes. It does not affect other machines.
 
 If a version's manifest (the list of its chunks) is damaged and no online
 machine has a copy, nothing is freed and the error names the version. Start any
@@ -54,13 +54,13 @@ func confirmDestroyRemoved(ctx context.Context, a *app, svc api.Service) (bool, 
 	for _, f := range removed {
 		names = append(names, f.Name)
 	}
-	question := fmt.Sprintf("Erase the history of all removed folders (%s) on every machine and remote?", strings.Join(names, ", "))
+	question := fmt.Sprintf("Erase the history of all removed folders (%s) on every machine and backup?", strings.Join(names, ", "))
 	return true, a.prompt.confirmDestruction(ctx, "gc --destroy-removed", question)
 }
 
 // confirmNow lists the checkpoints and asks whether to drop them. It returns the value for GCRequest.Plan.
 func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (plan string, err error) {
-	question := "Drop this machine's checkpoints and its remotes' old snapshots, and erase the history that only they hold?"
+	question := "Drop this machine's checkpoints and its backups' old snapshots, and erase the history that only they hold?"
 	if !a.prompt.shouldAsk() {
 		return "", a.prompt.confirmDestruction(ctx, "gc --now", question)
 	}
@@ -88,7 +88,7 @@ func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (
 		fmt.Fprintf(&text, "%s: would prune %s without keeping a checkpoint\n", x.Folder, plural(x.Pruned, "revision", "revisions"))
 	}
 	for _, name := range preview.Remotes {
-		fmt.Fprintf(&text, "remote %s would lose all of its old snapshots\n", name)
+		fmt.Fprintf(&text, "backup %s would lose all of its old snapshots\n", name)
 	}
 	fmt.Fprintf(&text, "would free %s\n", size(preview.Freed))
 	if _, err := io.WriteString(a.out.stderr, text.String()); err != nil {
@@ -144,13 +144,13 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	discarded := "discarded %s because its manifest is lost\n"
 	pruned := "%s: pruned %s (retention=%s)\n"
 	dropped := "dropped checkpoint %s\n"
-	expired := "remote %s drops its old snapshots in the background\n"
+	expired := "backup %s drops its old snapshots in the background\n"
 	freed := "freed %s; %s is still in use\n"
 	if r.DryRun {
 		discarded = "would discard %s because its manifest is lost\n"
 		pruned = "%s: would prune %s (retention=%s)\n"
 		dropped = "would drop checkpoint %s\n"
-		expired = "would drop the old snapshots in remote %s\n"
+		expired = "would drop the old snapshots in backup %s\n"
 		freed = "would free %s; %s is still in use\n"
 	}
 	for _, x := range res.Abandoned {

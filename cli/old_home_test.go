@@ -24,11 +24,17 @@ func TestHomeFromBeforeFirstReleaseIsLeftUntouched(t *testing.T) {
 
 	for _, command := range []string{
 		"daemon", "daemon --log-to-file", "up", "up --detach", "status", "doctor", "config", "join TOKEN", "recover --dry-run",
-		"init", "restore-backup old_home_test.go",
+		"init", "backup recover /backup",
 	} {
 		var out bytes.Buffer
 		deps := cli.System()
 		deps.In = nil
+		deps.Getenv = func(name string) string {
+			if name == "LOCKSTEP_RECOVERY_KEY" {
+				return "AGE-SECRET-KEY-1"
+			}
+			return os.Getenv(name)
+		}
 		deps.Out = &out
 		deps.Err = &out
 		code := cli.Main(t.Context(), deps, append(strings.Fields(command), "--home", home))

@@ -24,7 +24,7 @@ machine. The pause lasts until you run "lockstep resume", or for the time given
 with --for, also across restarts. Other machines keep syncing.
 
 Transfers that are under way stop too, including those of history and those to
-guests and remotes. Files that only this machine has wait until you resume.`,
+guests and backups. Files that only this machine has wait until you resume.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := api.FolderPauseRequest{Paused: true}

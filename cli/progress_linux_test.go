@@ -125,7 +125,6 @@ func TestProgressOfCommands(t *testing.T) {
 	for command, want := range map[string]string{
 		"cat docs:f@7":            `cat 50% .* 512 KiB of 1.0 MiB`,
 		"restore docs@7 --to out": `restore 47% .* 0 of 1 file`,
-		"backup out":              `backup 50%`,
 		"verify":                  `verify 50% .* packs`,
 		"gc":                      `gc . \d+s`,
 		"rollback docs@7":         `rollback . \d+s`,
@@ -150,9 +149,6 @@ func TestProgressOfCommands(t *testing.T) {
 			w.serveTree("", []treeEntry{{"f", "file", "0644", strings.Repeat("x", 1<<20)}})
 			api.OpCat.Handle(w.fake, func(_ context.Context, _ api.CatRequest, start func(api.CatInfo) io.Writer) error {
 				return half(start(api.CatInfo{Size: 1 << 20}))
-			})
-			api.OpBackup.Handle(w.fake, func(_ context.Context, _ api.BackupRequest, start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
-				return api.BackupResult{}, half(start(api.BackupInfo{Bytes: 1 << 20}))
 			})
 			api.OpVerify.Handle(w.fake, func(_ context.Context, _ api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 				emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "packs", Done: 1, Total: 2}})

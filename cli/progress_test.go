@@ -36,7 +36,7 @@ func TestProgressFrame(t *testing.T) {
 
 func TestProgressFitsWidth(t *testing.T) {
 	t.Parallel()
-	p := newProgress("restore-backup")
+	p := newProgress("backup recover")
 	for width := 1; width < 200; width++ {
 		p.set(position{bytes: int64(width) << 20, totalBytes: 150 << 20, detail: strings.Repeat("界", 100)})
 		if got := p.frame(time.Duration(width)*time.Second, width); displayWidth(got) > width {

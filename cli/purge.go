@@ -19,7 +19,7 @@ func newPurgeCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge PATH",
 		Short: "Erase a file's content from all history",
-		Long: `Erase the content of a file or directory from history, on every machine and remote.
+		Long: `Erase the content of a file or directory from history, on every machine and backup.
 It covers every file that has been at or below PATH,
 including versions under other names, conflict copies and tagged revisions.
 
@@ -27,7 +27,7 @@ Purge never deletes a current file. Delete it or move it out of the folder
 first, or use --keep-current. Names, sizes and hashes stay in history, and
 existing backups keep the content.
 
-This machine erases the content in the background. Other machines and remotes
+This machine erases the content in the background. Other machines and backups
 first keep it for their erase_delay, which is seven days by default. To end that
 wait, run "lockstep history gc --now" on each machine. The command says who still holds
 the content and until when, and so does "lockstep history purge --list [FOLDER]".`,
@@ -174,7 +174,7 @@ func holderList(holders []api.Holder) string {
 	for _, h := range holders {
 		name := printable(h.Name)
 		if h.Bucket {
-			name = "remote " + name
+			name = "backup " + name
 		}
 		note := string(h.State)
 		if h.State == api.HolderHolding && !h.Until.IsZero() {

@@ -39,7 +39,7 @@ by themselves. It is refused while enough machines are online, and on a machine
 that is about to follow. Leave the recovered machine on until all have followed.
 
 On a terminal, it has you type the lost machine's name, offers to resume each
-share, and asks for the location and keys of that machine's remotes. With
+share, and asks for the location and keys of that machine's backups. With
 --i-know-the-others-are-gone, it asks nothing.
 
 If an excluded machine comes back, it rejoins automatically and keeps its files.

@@ -20,7 +20,7 @@ func writeParagraph(w io.Writer, format string, args ...any) {
 func writeLostFolders(w io.Writer, names []string) {
 	if len(names) > 0 {
 		writeParagraph(w, "No remaining machine syncs or stores these folders: %s. "+
-			"Their files can come back only from a remote or an excluded machine.", strings.Join(names, ", "))
+			"Their files can come back only from a backup or an excluded machine.", strings.Join(names, ", "))
 	}
 }
 
@@ -54,7 +54,7 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 		writeParagraph(w, "All shares will be suspended, and you can then resume each.")
 	}
 	for _, remote := range plan.LostRemotes {
-		writeParagraph(w, "If %s received files while it was alone, the remote %s may have them. "+
+		writeParagraph(w, "If %s received files while it was alone, the backup %s may have them. "+
 			"You get them back when you reconnect it, in the last step.", remote.Writer, remote.Name)
 	}
 	answer, err := a.prompt.askText(ctx, fmt.Sprintf("If %s is gone for good, type its name:", plan.Lost))
@@ -108,7 +108,7 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostRemote) ([]api.LostRemote, error) {
 	var skipped []api.LostRemote
 	for _, remote := range lost {
-		writeParagraph(a.prompt.stderr, "%s kept a backup in the remote %s. This machine can continue it.",
+		writeParagraph(a.prompt.stderr, "%s kept the backup %s. This machine can continue it.",
 			remote.Writer, remote.Name)
 		for {
 			location, err := a.prompt.askText(ctx, "Its directory or URL (leave empty to skip):")
@@ -143,14 +143,14 @@ func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteA
 	if r.Key, err = recoveryKey(ctx, a, ""); err != nil {
 		return err
 	}
-	progress := a.out.progress("checking the remote, and fetching any newer files")
+	progress := a.out.progress("checking the backup, and fetching any newer files")
 	res, err := api.OpRemoteReconnect.Call(ctx, svc, r)
 	progress.stop()
 	if err != nil {
 		return err
 	}
 	writeRescued(a.out.stdout, res.Rescued)
-	_, err = fmt.Fprintf(a.out.stdout, "this machine now writes remote %s\n", r.Name)
+	_, err = fmt.Fprintf(a.out.stdout, "this machine now makes backup %s\n", r.Name)
 	return err
 }
 
@@ -159,7 +159,7 @@ func writeRescued(w io.Writer, rescued []api.Rescued) {
 	for _, r := range rescued {
 		if r.Files > 0 {
 			files := plural(uint64(r.Files), "file", "files")
-			fmt.Fprintf(w, "rescued %s of %s that only the remote had:\n", files, printable(r.Folder))
+			fmt.Fprintf(w, "rescued %s of %s that only the backup had:\n", files, printable(r.Folder))
 			fmt.Fprintf(w, "  %s\n", printable(r.Path))
 		}
 		if r.Files > 0 && !r.Synced {

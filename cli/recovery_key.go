@@ -8,7 +8,7 @@ import (
 	"regexp"
 )
 
-// recoveryKeyPattern finds the key in a file that also has other text, such as the output of `remote add`.
+// recoveryKeyPattern finds the key in a file that also has other text, such as the output of `backup add`.
 var recoveryKeyPattern = regexp.MustCompile(`(?i)AGE-SECRET-KEY-1\w*`)
 
 // recoveryKey reads a bucket's key from a file, the environment or the terminal. It is never an

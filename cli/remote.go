@@ -18,24 +18,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
-func newRemoteCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "remote",
-		Short: "Store an encrypted copy of all history on a disk or a server",
-		Long: `A remote stores every folder with its history, in a directory such as one on a
-USB disk, on an SFTP server or in an S3-compatible bucket. One machine, the
-writer, encrypts everything before storing it there. Other machines read through
-that machine.`,
-	}
-	cmd.AddCommand(newRemoteAddCommand(a), newRemoteRmCommand(a), newRemoteRecoverCommand(a), &cobra.Command{
-		Use:   "ls",
-		Short: "List the cluster's remotes and their state",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return runRemoteLs(cmd.Context(), a) },
-	})
-	return requireSubcommand(cmd)
-}
-
 func newRemoteAddCommand(a *app) *cobra.Command {
 	var r api.RemoteAddRequest
 	var keyFile string
@@ -43,7 +25,7 @@ func newRemoteAddCommand(a *app) *cobra.Command {
 		Use:   "add NAME LOCATION",
 		Short: "Add a disk, an SFTP server or a bucket, or change its settings",
 		Long: `Check access to LOCATION and start copying to it from this machine. The command
-prints a recovery key once. Without that key, nobody can read the remote. To
+prints a recovery key once. Without that key, nobody can read the backup. To
 change its credentials or the path of a disk, run the command again.
 
 A directory, such as /media/usb/backup or ./backup, may be unplugged, and
@@ -58,12 +40,12 @@ For s3://BUCKET/PREFIX, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are saved in
 the machine's home directory if they are set. Otherwise the daemon uses its own
 environment, its user's ~/.aws files or the machine's IAM role.
 
-If the remote already holds this cluster's history, this machine takes over as
-its writer. That needs the recovery key, which is read from --key-file,
+If the backup already holds this cluster's history, this machine continues
+the backup. That needs the recovery key, which is read from --key-file,
 $LOCKSTEP_RECOVERY_KEY or the terminal.`,
-		Example: `  lockstep remote add usb /media/usb/backup
-  lockstep remote add sam sftp://me@sam.example.org/~/backup
-  lockstep remote add cloud s3://my-bucket/lockstep`,
+		Example: `  lockstep backup add usb /media/usb/backup
+  lockstep backup add sam sftp://me@sam.example.org/~/backup
+  lockstep backup add cloud s3://my-bucket/lockstep`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name = args[0]
@@ -77,7 +59,7 @@ $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 	f := cmd.Flags()
 	f.StringVar(&r.Endpoint, "endpoint", "", "`URL` of the S3 server (default: $AWS_ENDPOINT_URL or AWS)")
 	f.StringVar(&r.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
-	f.StringVar(&keyFile, "key-file", "", "read the remote's existing recovery key from `FILE`")
+	f.StringVar(&keyFile, "key-file", "", "read the backup's existing recovery key from `FILE`")
 	addLocationFlags(cmd, &r)
 	return cmd
 }
@@ -133,7 +115,7 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 				return res, err
 			}
 		}
-		defer a.out.progress("checking the remote").stop()
+		defer a.out.progress("checking the backup").stop()
 		return api.OpRemoteAdd.Call(ctx, svc, r)
 	}
 	res, err := add(keyFile != "" || a.env.getenv("LOCKSTEP_RECOVERY_KEY") != "")
@@ -150,7 +132,7 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 	}
 	if res.SameDisk {
 		a.out.paragraph(fmt.Sprintf("this directory is on the same disk as your files or their history, and would be lost with "+
-			"it; if you meant another disk, run `%s`, mount the disk and add it again", shell.Commandf("lockstep remote rm %s", res.Name)))
+			"it; if you meant another disk, run `%s`, mount the disk and add it again", shell.Commandf("lockstep backup rm %s", res.Name)))
 	}
 	if res.Removable {
 		a.out.paragraph("this disk may be unplugged, so it is an extra copy; to count it towards a folder's copies, " +
@@ -163,9 +145,9 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 		return printJSON(a.out.stdout, res)
 	}
 	writeRescued(a.out.stdout, res.Rescued)
-	format := "added remote %s (%s); follow the upload with `lockstep remote ls`\n"
+	format := "added backup %s (%s); follow the upload with `lockstep backup ls`\n"
 	if res.Action == "updated" {
-		format = "updated remote %s (%s)\n"
+		format = "updated backup %s (%s)\n"
 	}
 	if _, err := fmt.Fprintf(a.out.stdout, format, res.Name, res.URL); err != nil {
 		return err
@@ -179,7 +161,7 @@ Recovery key:
   %s
 
 It is not shown again. Store it away from this machine, for example in a
-password manager. Without it, nobody can recover anything from the remote.
+password manager. Without it, nobody can recover anything from the backup.
 `, res.Key)
 	return err
 }
@@ -188,12 +170,12 @@ func newRemoteRmCommand(a *app) *cobra.Command {
 	var r api.RemoteRemoveRequest
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
-		Short: "Stop using a remote, without deleting its objects",
-		Long: `Stop using a remote, and delete its credentials and recovery key from this
-machine. Run this on the remote's writer. The objects stay in the remote. The
-command fails if the remote has the only copy of some versions.
+		Short: "Stop using a backup, without deleting its objects",
+		Long: `Stop using a backup, and delete its credentials and recovery key from this
+machine. Run this on the machine that makes it. Its data stays where it is.
+The command fails if the backup has the only copy of some versions.
 
-If another cluster was recovered from the remote, --force makes this cluster
+If another cluster was recovered from the backup, --force makes this cluster
 continue separately and stop reporting that. This works on any member.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -210,14 +192,14 @@ continue separately and stop reporting that. This works on any member.`,
 				return printJSON(a.out.stdout, res)
 			}
 			if res.Lost {
-				_, err = fmt.Fprintf(a.out.stdout, "forgot remote %s; its objects were not deleted\n", res.Name)
+				_, err = fmt.Fprintf(a.out.stdout, "forgot backup %s; its objects were not deleted\n", res.Name)
 				return err
 			}
 			if res.URL == "" {
-				_, err = fmt.Fprintf(a.out.stdout, "this cluster continues separately from the one that was recovered from remote %s\n", res.Name)
+				_, err = fmt.Fprintf(a.out.stdout, "this cluster continues separately from the one that was recovered from backup %s\n", res.Name)
 				return err
 			}
-			_, err = fmt.Fprintf(a.out.stdout, "removed remote %s; the objects in %s were not deleted\n", res.Name, res.URL)
+			_, err = fmt.Fprintf(a.out.stdout, "removed backup %s; the objects in %s were not deleted\n", res.Name, res.URL)
 			return err
 		},
 	}
@@ -235,7 +217,7 @@ func runRemoteLs(ctx context.Context, a *app) error {
 	}
 	var sb strings.Builder
 	if len(st.Remotes) == 0 {
-		sb.WriteString("no remotes: add one with `lockstep remote add NAME LOCATION`\n")
+		sb.WriteString("no backups: add one with `lockstep backup add NAME LOCATION`\n")
 	} else if err := writeRemotes(&sb, st.Remotes); err != nil {
 		return err
 	}
@@ -245,7 +227,7 @@ func runRemoteLs(ctx context.Context, a *app) error {
 
 // writeRemotes prints a table of remotes, followed by their problems.
 func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
-	t := newTable("REMOTE", "WRITER", "STATE", "STORED", "LAST SAVED", "URL")
+	t := newTable("BACKUP", "MACHINE", "STATE", "STORED", "LAST SAVED", "URL")
 	for _, r := range remotes {
 		state, stored, saved := string(r.State), "-", "-"
 		if r.State == api.RemoteBehind && r.Behind > 0 {
@@ -265,7 +247,7 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 	err := t.print(w)
 	for _, r := range remotes {
 		if r.State == api.RemoteUnplugged {
-			wrap(w, "", 2, printable("remote "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
+			wrap(w, "", 2, printable("backup "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
 		}
 		if p := summary.RemoteProblem(r); p != nil {
 			wrap(w, "", 2, oneLine(render.Text(p)))

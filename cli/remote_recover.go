@@ -22,14 +22,14 @@ func newRemoteRecoverCommand(a *app) *cobra.Command {
 	var list bool
 	cmd := &cobra.Command{
 		Use:   "recover LOCATION",
-		Short: "Get all folders and their history back from a remote",
-		Long: `Set up this machine in an empty home directory from a remote, after every
+		Short: "Get all folders and their history back from a backup",
+		Long: `Set up this machine in an empty home directory from a backup, after every
 machine has been lost. The command brings back all folders with their files,
-history and tags. The machine becomes its cluster's only member and the remote's
-writer. If the command is interrupted, run it again.
+history and tags. The machine becomes its cluster's only member and continues the
+backup. If the command is interrupted, run it again.
 
 The recovery key is read from --key-file, $LOCKSTEP_RECOVERY_KEY or the
-terminal. LOCATION and its credentials are as for "lockstep remote add".
+terminal. LOCATION and its credentials are as for "lockstep backup add".
 
 If anything was lost to damage or an unfinished upload, everything else is
 recovered, the lost versions are listed and the exit code is 5.
@@ -37,14 +37,14 @@ recovered, the lost versions are listed and the exit code is 5.
 If a former member returns, run "lockstep invite" on the new machine and
 "lockstep machine join TOKEN" on that member. It keeps its files and edits.
 
-The remote keeps earlier snapshots for the writer's erase_delay, which is seven
+The backup keeps earlier snapshots for its machine's erase_delay, which is seven
 days by default. To get back what was purged or destroyed, use --list to see
 their times and --before to choose one.
 
 To test a recovery while the cluster still exists, use --read-only.`,
-		Example: `  lockstep remote recover /media/usb/backup --to ~/Sync
-  lockstep remote recover s3://backups/lockstep --list
-  lockstep remote recover s3://backups/lockstep --to ~/Sync --before 2d`,
+		Example: `  lockstep backup recover /media/usb/backup --to ~/Sync
+  lockstep backup recover s3://backups/lockstep --list
+  lockstep backup recover s3://backups/lockstep --to ~/Sync --before 2d`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Remote.URL = args[0]
@@ -55,7 +55,7 @@ To test a recovery while the cluster still exists, use --read-only.`,
 				return err
 			}
 			if list && before != "" {
-				return badUsage("remote recover: use either --list or --before")
+				return badUsage("backup recover: use either --list or --before")
 			}
 			if list {
 				return runSnapshotList(cmd.Context(), a, o.Remote, keyFile)
@@ -68,14 +68,14 @@ To test a recovery while the cluster still exists, use --read-only.`,
 	}
 	n.flags(cmd, "name")
 	f := cmd.Flags()
-	f.Lookup("name").Usage = "`NAME` of this machine (default: the former writer's)"
+	f.Lookup("name").Usage = "`NAME` of this machine (default: that of the machine that made the backup)"
 	f.StringVar(&o.Remote.Endpoint, "endpoint", "", "`URL` of the S3 server\n(default: $AWS_ENDPOINT_URL or AWS)")
 	f.StringVar(&o.Remote.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
 	f.StringVar(&keyFile, "key-file", "", "read the recovery key from `FILE`")
 	f.StringVar(&o.To, "to", "", "put each folder in `DIR`/NAME (default: its former path)")
-	f.BoolVar(&o.ReadOnly, "read-only", false, "do not change the remote or become its writer")
+	f.BoolVar(&o.ReadOnly, "read-only", false, "do not change the backup or continue it")
 	f.StringVar(&before, "before", "", "use the newest snapshot that is older than `TIME`")
-	f.BoolVar(&list, "list", false, "only list the times of the remote's snapshots")
+	f.BoolVar(&list, "list", false, "only list the times of the backup's snapshots")
 	addLocationFlags(cmd, &o.Remote)
 	return cmd
 }
@@ -116,7 +116,7 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 		}
 	}
 	if o.To != "" && isBelow(o.To, o.Home) {
-		return badUsage("remote recover: --to must be outside Lockstep's home directory %s", o.Home)
+		return badUsage("backup recover: --to must be outside Lockstep's home directory %s", o.Home)
 	}
 	readAWSEnvironment(a.env, &o.Remote)
 	if o.Remote.Key, err = recoveryKey(ctx, a, keyFile); err != nil {
@@ -139,10 +139,10 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 	}
 	switch {
 	case res.Incomplete > 0:
-		return api.Errorf(api.CodeProblems, "remote recover: the remote is missing %s", plural(res.Incomplete, "version", "versions")).
+		return api.Errorf(api.CodeProblems, "backup recover: the backup is missing %s", plural(res.Incomplete, "version", "versions")).
 			WithHint("everything else was recovered; if a file's newest version is lost, go back to an older one with `lockstep rollback`")
 	case res.Outdated:
-		return api.Errorf(api.CodeProblems, "remote recover: a newer snapshot in the remote is corrupt").
+		return api.Errorf(api.CodeProblems, "backup recover: a newer snapshot in the backup is corrupt").
 			WithHint("everything up to %s was recovered", formatTime(res.Created))
 	}
 	return nil
@@ -167,7 +167,7 @@ func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) er
 	}
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	result := errors.New("remote recover: stopped before all files were written; run the command again")
+	result := errors.New("backup recover: stopped before all files were written; run the command again")
 	err := runDaemon(running, a, daemonOptions{toFile: true, temporary: true}, func(ctx context.Context) error {
 		result = wait(ctx)
 		stop()
@@ -206,7 +206,7 @@ func printRecovered(out *printer, res node.RestoreResult, readOnly bool) error {
 	}
 	next := "next: run `lockstep up` to start syncing and to add other machines"
 	if readOnly {
-		next = "the remote is unchanged; if this was a test, delete the folders and " + printable(res.Home)
+		next = "the backup is unchanged; if this was a test, delete the folders and " + printable(res.Home)
 	}
 	_, err := fmt.Fprintln(out.stdout, b.String()+next)
 	return err

@@ -87,7 +87,7 @@ func writeLosses(w *strings.Builder, s api.Space) {
 	for _, loss := range s.Losses {
 		name := printable(loss.Machine)
 		if loss.Remote {
-			name = "the remote " + name
+			name = "the backup " + name
 		}
 		fmt.Fprintf(w, "losing %s would lose %s\n", name, loss.Summary)
 	}

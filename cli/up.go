@@ -379,7 +379,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 }
 
 // waitForRejoin waits while the node, whose status is st, is on its way back into the cluster, as after
-// restore-backup, and returns its new status. It says what the node waits for. That may be a machine that
+// its home was restored, and returns its new status. It says what the node waits for. That may be a machine that
 // the user has yet to switch on, so there is no time limit.
 func (u *upCommand) waitForRejoin(ctx context.Context, st api.Status) (api.Status, error) {
 	shown := ""

@@ -20,11 +20,11 @@ and check that every version is available on some machine. With FOLDER, check
 only that folder. Files that are being modified are skipped. It is safe to
 interrupt the command.
 
-Without FOLDER, the remotes that this machine writes are downloaded and checked.
+Without FOLDER, the backups that this machine writes are downloaded and checked.
 
 With --repair, corrupt data is replaced from an intact copy on this or another
 machine. Corrupt files are saved in .lockstep/damaged in their folder.
-Corrupt chunks are replaced without --repair too (remotes in the background).
+Corrupt chunks are replaced without --repair too (backups in the background).
 
 The exit code is 5 if problems are found or, with --repair, if any remain.`,
 		Args: cobra.MaximumNArgs(1),
@@ -97,13 +97,17 @@ func verifyOutcome(v api.VerifyResult, unrepairedInRemotes int, repair bool) err
 	}
 	hint := "run `lockstep history verify --repair`"
 	if v.Unrepaired == unrepairedInRemotes { // The daemon repairs remotes without being asked.
-		hint = "verify again when `lockstep remote ls` shows that the remote is current"
+		hint = "verify again when `lockstep backup ls` shows that the backup is current"
 	}
 	return api.Errorf(api.CodeProblems, "verify: %s found", plural(uint64(v.Problems), "problem", "problems")).WithHint("%s", hint)
 }
 
 // problemSubject names the object of a problem, as PATH@REV if possible.
 func problemSubject(p api.VerifyProblem) string {
+	part := p.Part
+	if part == api.PartRemote {
+		part = "backup"
+	}
 	s := p.Pack
 	if p.Folder != "" {
 		s = p.Folder
@@ -115,9 +119,9 @@ func problemSubject(p api.VerifyProblem) string {
 		s += fmt.Sprintf("@%d", p.Revision)
 	}
 	if s == "" {
-		return p.Part
+		return part
 	}
-	return p.Part + " " + s
+	return part + " " + s
 }
 
 // verifyText formats one problem.
@@ -149,11 +153,11 @@ func verifySummary(v api.VerifyResult) string {
 	}
 	checked = append(checked, plural(uint64(v.Revisions), "revision", "revisions"), plural(uint64(v.Versions), "version", "versions"))
 	if v.Remotes > 0 {
-		checked = append(checked, plural(uint64(v.Remotes), "remote", "remotes"))
+		checked = append(checked, plural(uint64(v.Remotes), "backup", "backups"))
 	}
 	line("checked %s", strings.Join(checked, ", "))
 	if v.Restarting {
-		line("stopped early to rebuild this machine's metadata, without checking any remotes or accepted shares")
+		line("stopped early to rebuild this machine's metadata, without checking any backups or accepted shares")
 	}
 	if v.Changed > 0 {
 		line("skipped %s being modified", plural(uint64(v.Changed), "file", "files"))
@@ -171,17 +175,17 @@ func verifySummary(v api.VerifyResult) string {
 		}
 	}
 	for _, name := range v.Unplugged {
-		line("skipped remote %s, whose disk is not plugged in", name)
+		line("skipped backup %s, whose disk is not plugged in", name)
 	}
 	for _, r := range v.OtherRemotes {
 		if r.Online {
-			line("skipped remote %s; to check it, run `lockstep history verify` on %s", printable(r.Name), printable(r.Writer))
+			line("skipped backup %s; to check it, run `lockstep history verify` on %s", printable(r.Name), printable(r.Writer))
 		} else {
-			line("skipped remote %s on %s, which is offline", printable(r.Name), printable(r.Writer))
+			line("skipped backup %s on %s, which is offline", printable(r.Name), printable(r.Writer))
 		}
 	}
 	if v.InRemotes > 0 {
-		line("skipped the content of %s that a remote keeps", plural(uint64(v.InRemotes), "version", "versions"))
+		line("skipped the content of %s that a backup keeps", plural(uint64(v.InRemotes), "version", "versions"))
 	}
 	if v.Abandoned > 0 {
 		line("no machine has the contents of %s, as permitted by history=thin --accept-loss",

@@ -70,7 +70,7 @@ func TestVerifyRecommendsNoRepairForRemote(t *testing.T) {
 		return api.VerifyResult{Problems: 1, Unrepaired: 1}, emit(api.VerifyItem{Problem: &problem})
 	})
 	w.run(t, 5, "verify")
-	if got := w.err.String(); strings.Contains(got, "--repair") || !strings.Contains(got, "remote ls") {
+	if got := w.err.String(); strings.Contains(got, "--repair") || !strings.Contains(got, "backup ls") {
 		t.Errorf("stderr %q", got)
 	}
 }
@@ -87,7 +87,7 @@ func TestVerifyNamesRemotesOfOtherMachines(t *testing.T) {
 	t.Parallel()
 	others := []api.VerifyRemote{{Name: "usb", Writer: "nas", Online: true}, {Name: "cloud", Writer: "pi"}}
 	got := verifySummary(api.VerifyResult{OtherRemotes: others})
-	for _, want := range []string{"skipped remote usb", "`lockstep history verify` on nas", "cloud on pi, which is offline"} {
+	for _, want := range []string{"skipped backup usb", "`lockstep history verify` on nas", "cloud on pi, which is offline"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %s", want, got)
 		}

@@ -29,7 +29,7 @@ databases are waited for if they are between transactions or in WAL mode.
 Even with --all, this covers only this machine's changes and what the others
 have already committed, so run it on the machine where you edited.
 
-With --copies N, also wait until N machines or remotes have durably stored all
+With --copies N, also wait until N machines or backups have durably stored all
 history up to that revision. That fails at once if fewer are planned.
 
 With --peers, wait instead until the reachable machines that sync the folder have

@@ -91,8 +91,6 @@ func (c *Client) exchange(ctx context.Context, call *Call) error {
 		return receiveStream(resp, call)
 	case FormCat:
 		return receiveCat(resp, call)
-	case FormBackup:
-		return receiveBackup(resp, call)
 	}
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxLine+1))
 	if err != nil {

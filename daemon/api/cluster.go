@@ -43,7 +43,7 @@ var (
 	// reveals no secret, and cannot redirect a remote that is in use.
 	OpRemoteReconnect = unary[RemoteAddRequest, RemoteAddResult](Operation{
 		Name: "remote/reconnect", Timeout: storeTimeout,
-		Summary: "Take over a remote whose writer was lost",
+		Summary: "Take over a backup whose writer was lost",
 		Web:     true,
 	})
 )

@@ -17,7 +17,6 @@ const (
 	FormStream             // see Stream and List
 	FormUpload             // see Upload
 	FormCat                // see Download
-	FormBackup             // see BackupOperation
 )
 
 // Operation describes one thing that clients can ask of the daemon.
@@ -243,30 +242,5 @@ func (op Download[Req]) Call(ctx context.Context, s Service, req Req, start func
 func (op Download[Req]) Handle(h Handlers, f func(context.Context, Req, func(CatInfo) io.Writer) error) {
 	h[op.Operation] = func(ctx context.Context, c *Call) error {
 		return f(ctx, *c.Request.(*Req), func(info CatInfo) io.Writer { return c.Start(&info) })
-	}
-}
-
-// BackupOperation downloads data whose size is known only from the result.
-type BackupOperation struct{ *Operation }
-
-func backup(op Operation) BackupOperation {
-	return BackupOperation{declare[BackupRequest, none, BackupResult](FormBackup, op)}
-}
-
-// Call calls start once and writes the data to the returned writer. If it fails after that, the
-// data is unusable.
-func (op BackupOperation) Call(ctx context.Context, s Service, req BackupRequest, start func(BackupInfo) io.Writer) (BackupResult, error) {
-	var res BackupResult
-	startAny := func(info any) io.Writer { return start(*info.(*BackupInfo)) }
-	err := s.Do(ctx, &Call{Op: op.Operation, Request: &req, Result: &res, Start: startAny})
-	return res, err
-}
-
-// Handle makes f the operation's handler in h.
-func (op BackupOperation) Handle(h Handlers, f func(context.Context, BackupRequest, func(BackupInfo) io.Writer) (BackupResult, error)) {
-	h[op.Operation] = func(ctx context.Context, c *Call) error {
-		res, err := f(ctx, *c.Request.(*BackupRequest), func(info BackupInfo) io.Writer { return c.Start(&info) })
-		*c.Result.(*BackupResult) = res
-		return err
 	}
 }

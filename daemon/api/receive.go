@@ -91,32 +91,3 @@ func receiveCat(resp *http.Response, call *Call) error {
 		return failure
 	}
 }
-
-func receiveBackup(resp *http.Response, call *Call) error {
-	var info BackupInfo
-	if err := unmarshal([]byte(resp.Header.Get(wire.BackupInfoHeader)), &info); err != nil {
-		return err
-	}
-	n, err := io.Copy(call.Start(&info), resp.Body)
-	truncated := fmt.Errorf("%w after %d bytes", errTruncated, n)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return truncated
-	}
-	if err != nil {
-		return err
-	}
-	var end wire.BackupTrailer[BackupResult, Error]
-	if json.Unmarshal([]byte(resp.Trailer.Get(wire.BackupResultTrailer)), &end) != nil {
-		return truncated
-	}
-	switch {
-	case end.Error != nil:
-		return end.Error
-	case end.Result == nil:
-		return truncated
-	case end.Result.Bytes != n:
-		return fmt.Errorf("%w: received %d of %d bytes", errTruncated, n, end.Result.Bytes)
-	}
-	*call.Result.(*BackupResult) = *end.Result
-	return nil
-}

@@ -12,12 +12,18 @@ var (
 	// OpRemoteAdd replaces the credentials if the node already has this remote.
 	OpRemoteAdd = unary[RemoteAddRequest, RemoteAddResult](Operation{
 		Name: "remote/add", Timeout: storeTimeout,
-		Summary: "Check access to a remote and make this node its writer",
+		Summary: "Check access to a backup and make this node its writer",
+	})
+	// OpRemoteTest changes nothing and reveals no secret.
+	OpRemoteTest = unary[RemoteTestRequest, RemoteTestResult](Operation{
+		Name: "remote/test", Timeout: storeTimeout,
+		Summary: "Check a recovery key, and restore a sample of files from a backup of this machine",
+		Web:     true,
 	})
 	// OpRemoteRemove leaves the bucket's objects in place.
 	OpRemoteRemove = unary[RemoteRemoveRequest, RemoteRemoveResult](Operation{
 		Name: "remote/rm", Timeout: scanTimeout,
-		Summary: "Stop using a remote that this node writes",
+		Summary: "Stop using a backup that this node writes",
 	})
 )
 
@@ -68,6 +74,26 @@ type Rescued struct {
 	Files  int    `json:"files"`
 	// Incomplete names further files, which the remote does not hold completely.
 	Incomplete []string `json:"incomplete,omitempty"`
+}
+
+// RemoteTestRequest names a remote that this node writes, and has the user's copy of its recovery key.
+type RemoteTestRequest struct {
+	Name string `json:"name"`
+	Key  string `json:"recovery_key"`
+}
+
+// RemoteTestResult describes a test in which the key has opened the remote.
+type RemoteTestResult struct {
+	Name string `json:"name"`
+	// Saved is the time of the state that was tested.
+	Saved time.Time `json:"saved"`
+	// Files and Bytes count what was restored intact.
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"`
+	// Failed names the files of the sample that are missing or damaged, as FOLDER:PATH.
+	Failed []string `json:"failed,omitempty"`
+	// Outdated is true if a newer state is damaged.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // RemoteRemoveRequest names the remote to remove.

@@ -53,7 +53,7 @@ all=30d,daily=1y,monthly=all. See "lockstep folder retention --help".`,
 		Key: "copies", Scope: ScopeCluster, MayBeEmpty: true,
 		Values: "auto or a number from 1 to 256", Placeholder: "auto|N", // The default depends on the cluster.
 		Effect: `
-Store every retained version on at least N machines or remotes. A new
+Store every retained version on at least N machines or backups. A new
 folder has auto: two, or only the server if the folder is large for the
 other machines' disks. An empty value means 2, or 1 on a single machine.`,
 	})
@@ -93,7 +93,7 @@ machines. An empty value syncs everything.`,
 		Effect: `
 With auto (the default), store the folder's whole history here if that is
 needed for "copies". With full, always store it. With thin, leave it to
-other machines and remotes.`,
+other machines and backups.`,
 	})
 	SettingPrivileged = folderSetting(FolderSettingSpec{
 		Key: "privileged", Scope: ScopeNode,

@@ -36,10 +36,10 @@ func NewLeases(m *meta.Machine, c *chunks.Store, r *raftnode.Node) *Leases {
 }
 
 // localLeases returns leases that hold up only this node's garbage collection. They serve histories that
-// peers know nothing about, so ReadsPruned and AcquireAll must not be called.
+// peers know nothing about, so ReadsPruned must not be called.
 func localLeases(c *chunks.Store) *Leases { return NewLeases(nil, c, nil) }
 
-// A Lease covers one cat, restore, bisect step or backup.
+// A Lease covers one cat, restore or bisect step.
 type Lease struct {
 	scopes   []readScope   // valid once declared is closed
 	declared chan struct{} // closed by declare
@@ -47,12 +47,8 @@ type Lease struct {
 	release  func()
 }
 
-// readScope is one revision of a folder or, if Revision is 0, its whole history as of the given
-// prune state.
-type readScope struct {
-	peers.Read
-	state PruneState
-}
+// readScope is one revision of a folder.
+type readScope struct{ peers.Read }
 
 // Acquire starts a lease. The caller must open its view afterwards, promptly declare what it
 // reads, and eventually call Release.
@@ -75,19 +71,6 @@ func (ls *Leases) Acquire() *Lease {
 // Release ends the lease. It must be called exactly once.
 func (lease *Lease) Release() { lease.release() }
 
-// AcquireAll leases the current history of every folder. The caller must open its
-// view afterwards.
-func (ls *Leases) AcquireAll() (*Lease, error) {
-	lease := ls.Acquire()
-	scopes, err := ls.allHistory()
-	if err != nil {
-		lease.Release()
-		return nil, err
-	}
-	lease.declare(scopes...)
-	return lease, nil
-}
-
 // declare records what the lease covers. It may be called only once.
 func (lease *Lease) declare(scopes ...readScope) {
 	lease.scopes = scopes
@@ -96,27 +79,6 @@ func (lease *Lease) declare(scopes ...readScope) {
 
 func revisionScope(f id.Folder, rev id.Revision) readScope {
 	return readScope{Read: peers.Read{Folder: f, Revision: rev}}
-}
-
-// allHistory returns scopes that cover the current history of every folder.
-func (ls *Leases) allHistory() (scopes []readScope, err error) {
-	v := ls.machine.View()
-	defer func() { err = errors.Join(err, v.Close()) }()
-	all, err := v.Folders()
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range all {
-		if f.Removed {
-			continue
-		}
-		state, err := PruneStateOf(v.In(f.ID))
-		if err != nil {
-			return nil, err
-		}
-		scopes = append(scopes, readScope{peers.Read{Folder: f.ID}, state})
-	}
-	return scopes, nil
 }
 
 // pruned reports whether any part of x is no longer in history.
@@ -128,13 +90,8 @@ func (x readScope) pruned(v *meta.View) (bool, error) {
 	if !ok || f.Removed {
 		return true, nil
 	}
-	folder := v.In(x.Folder)
-	if x.Revision != 0 {
-		retained, _, _, err := folder.Retained(x.Revision)
-		return !retained, err
-	}
-	now, err := PruneStateOf(folder)
-	return now != x.state, err
+	retained, _, _, err := v.In(x.Folder).Retained(x.Revision)
+	return !retained, err
 }
 
 // ReadsPruned reports a read in progress whose history has been pruned, if there is one. It

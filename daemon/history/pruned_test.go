@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,8 +9,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // Every command rejects a pruned revision and names the nearest retained ones.
@@ -142,26 +139,5 @@ func TestLogFollowsPrunedRename(t *testing.T) {
 	_, got, err := fx.diff(api.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
 	if want := []string{"rename g <- f edited", "create other"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, want %q: %v", got, want, err)
-	}
-}
-
-// A backup that starts between a prune and its sweep still needs the unswept versions.
-func TestLeaseCoversUnsweptVersions(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t)
-	fx.Commit("put f one", "put g one")
-	fx.Commit("put f two", "put g two")
-	fx.Do(command.PruneCmd{Folder: fx.Folder, Drop: []command.RevisionRange{{First: 1, Last: 1}}, DeferSweep: true})
-	scopes, err := NewLeases(fx.Machine, nil, nil).allHistory()
-	if err != nil || len(scopes) != 1 {
-		t.Fatal(scopes, err)
-	}
-	for i, until := range []meta.Position{{}, fx.Position("g", 2), {Revision: 3}} {
-		fx.Do(command.PruneCmd{Folder: fx.Folder, SweepUntil: until})
-		v := fx.Machine.View()
-		pruned, err := scopes[0].pruned(v)
-		if err := errors.Join(err, v.Close()); err != nil || pruned != (i > 0) {
-			t.Errorf("swept until %v: pruned = %v, %v", until, pruned, err)
-		}
 	}
 }

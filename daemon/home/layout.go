@@ -71,7 +71,7 @@ func (h Dir) QuarantineDir() string { return h.Path("damaged") }
 // SettingsFile is config.toml, which the user edits.
 func (h Dir) SettingsFile() string { return config.Path(string(h)) }
 
-// ScratchDir holds backups in progress and stores being deleted. It is emptied at startup.
+// ScratchDir holds unfinished uploads and stores being deleted. It is emptied at startup.
 func (h Dir) ScratchDir() string { return h.Path("backing-up") }
 
 // RestoreDir holds a backup while it is being restored.

@@ -153,7 +153,7 @@ func checkNoRemoteIn(h home.Dir, root string) error {
 	}
 	for _, r := range remotes {
 		if filepath.IsAbs(r.URL) && inside(resolveExisting(r.URL), root) {
-			return fmt.Errorf("%s contains the remote %s (%s); choose a separate directory", root, r.Name, r.URL)
+			return fmt.Errorf("%s contains the backup %s (%s); choose a separate directory", root, r.Name, r.URL)
 		}
 	}
 	return nil

@@ -102,8 +102,9 @@ func (n *node) api() api.Handlers {
 	api.OpRetention.Handle(h, n.pruner.Retention)
 	api.OpGC.Handle(h, storage.GC)
 	api.OpVerify.Handle(h, storage.Verify)
-	api.OpBackup.Handle(h, n.backup.Backup)
+	api.OpArchiveMissed.Handle(h, n.alerts.ArchiveMissed)
 	api.OpRemoteAdd.Handle(h, n.recovery().AddRemote)
+	api.OpRemoteTest.Handle(h, n.remotes.Test)
 	api.OpRemoteRemove.Handle(h, n.recovery().RemoveRemote)
 
 	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -13,35 +12,44 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/share/guest"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// backUp returns a function that replaces the member and its folder with what they are now.
-// The directories in lose are missing afterwards.
+// backUp returns a function that replaces the member with a copy of its home as it is now, and recovers the
+// cluster from that. The folder is then synced anew. The directories in lose are missing afterwards.
 func (f *hostFixture) backUp(lose ...string) (restore func()) {
-	var archive bytes.Buffer
-	toArchive := func(api.BackupInfo) io.Writer { return &archive }
-	_, err := api.OpBackup.Call(f.ctx, f.n.api(), api.BackupRequest{}, toArchive)
-	f.must(err)
+	h := f.n.home
+	saved := filepath.Join(f.t.TempDir(), "home")
+	f.whileStopped(func() { f.must(os.CopyFS(saved, os.DirFS(string(h)))) })
+	f.must(f.n.quorum.Barrier(f.ctx))
 	return func() {
-		h := string(f.n.home)
-		address := f.n.transport.ListenAddr().String()
 		f.whileStopped(func() {
-			f.must(os.RemoveAll(h))
+			f.must(os.RemoveAll(string(h)))
 			f.must(os.RemoveAll(f.root))
-			_, err := Restore(f.ctx, RestoreOptions{Home: h, In: &archive, Listen: address, Alone: true})
-			f.must(err)
+			f.must(os.Chmod(saved, 0o700))
+			f.must(os.Chmod(filepath.Join(home.Dir(saved).IdentityDir(), transport.KeyFile), 0o600))
+			f.must(os.Rename(saved, string(h)))
+			f.must(rejoin.BeginRecover(h, &cluster.FatalError{Remedy: cluster.Recover, Reason: "restored", RemoveOthers: true}))
+			f.must(rejoin.Resume(f.ctx, h))
 			for _, dir := range lose {
 				f.must(os.RemoveAll(dir))
 			}
+			f.must(os.RemoveAll(h.Path("folders.json")))
 		})
 		f.must(f.n.quorum.Barrier(f.ctx))
+		if len(lose) == 0 {
+			_, err := api.OpFolderRemove.Call(f.ctx, f.n.api(), api.FolderRemoveRequest{Name: "docs"})
+			f.must(err)
+		}
 		f.addFolder("docs")
 		if len(lose) == 0 {
 			f.settle()

@@ -47,7 +47,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
@@ -148,7 +147,6 @@ type node struct {
 	forecast  *gc.Forecast
 	scrubber  *scrub.Scrubber
 	repairer  *scrub.Repairer
-	backup    *backup.Service
 	readCache *readcache.Cache
 
 	// The virtual filesystem.

@@ -11,18 +11,11 @@ import (
 )
 
 type (
-	// RestoreOptions configures Restore.
-	RestoreOptions = backup.RestoreOptions
-	// RestoreResult describes what Restore did.
+	// RestoreResult describes what Recover did.
 	RestoreResult = backup.RestoreResult
 	// RecoverOptions configures Recover.
 	RecoverOptions = backup.RecoverOptions
 )
-
-// Restore creates a node from a backup. See [backup.Restore].
-func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
-	return backup.Restore(ctx, o)
-}
 
 // SnapshotTimes lists the snapshots in a bucket. See [backup.SnapshotTimes].
 func SnapshotTimes(ctx context.Context, r api.RemoteAddRequest) ([]time.Time, error) {

@@ -29,7 +29,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
@@ -336,11 +335,6 @@ func (n *node) wireStorage() (err error) {
 		Peers: n.peers.Presence, Buckets: n.remotes.States, ReadCache: n.readCache,
 	})
 	n.wireHistory(puller)
-	n.backup = backup.New(backup.Options{
-		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.metaStore, Chunks: n.chunks, Members: n.members,
-		Quorum: n.quorum, Folders: n.folders, Leases: n.leases, Puller: puller, Fatal: n.fatal, Log: n.log,
-		Level: n.transport.Levels.Present,
-	})
 	return nil
 }
 

@@ -63,24 +63,6 @@ func (s *Server) serveCat(ctx context.Context, w http.ResponseWriter, call *api.
 	w.Header().Set(out.trailer, outcome)
 }
 
-func (s *Server) serveBackup(ctx context.Context, w http.ResponseWriter, call *api.Call) {
-	out := &download{w: w, header: wire.BackupInfoHeader, trailer: wire.BackupResultTrailer}
-	call.Start = out.start
-	err := s.do(ctx, call)
-	if out.info == nil {
-		failBeforeData(w, call, err)
-		return
-	}
-	var outcome wire.BackupTrailer[api.BackupResult, api.Error]
-	if err != nil {
-		outcome.Error = api.AsError(err)
-	} else {
-		outcome.Result = call.Result.(*api.BackupResult)
-		outcome.Result.Bytes = out.sent
-	}
-	w.Header().Set(out.trailer, headerJSON(outcome))
-}
-
 func headerJSON(v any) string {
 	raw, _ := json.Marshal(v) // cannot fail for the types that headers carry
 	return wire.ASCIIJSON(raw)

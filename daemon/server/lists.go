@@ -58,10 +58,6 @@ func fillNilLists(result any) {
 		fill(&r.OnPeers)
 		fill(&r.Behind)
 		fill(&r.UnderReplicated)
-	case *api.BackupResult:
-		fill(&r.Folders)
-		fill(&r.Uncommitted)
-		fill(&r.IncompleteNames)
 	}
 }
 

@@ -105,8 +105,6 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, op *api.Operation
 		s.serveStream(r.Context(), w, call)
 	case api.FormCat:
 		s.serveCat(r.Context(), w, call)
-	case api.FormBackup:
-		s.serveBackup(r.Context(), w, call)
 	default:
 		s.serveValue(r.Context(), w, call)
 	}

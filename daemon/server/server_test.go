@@ -489,24 +489,3 @@ func TestHeldStream(t *testing.T) {
 	}
 	<-released
 }
-
-func TestBackup(t *testing.T) {
-	t.Parallel()
-	for _, failure := range []error{nil, errors.New("pack é is missing")} {
-		h := home(t)
-		handlers := api.Handlers{}
-		api.OpBackup.Handle(handlers, func(_ context.Context, _ api.BackupRequest, start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
-			_, err := io.WriteString(start(api.BackupInfo{Bytes: 9}), "data")
-			return api.BackupResult{}, errors.Join(err, failure)
-		})
-		serve(t, h, handlers)
-		var data bytes.Buffer
-		res, err := api.OpBackup.Call(t.Context(), api.NewClient(h), api.BackupRequest{}, func(api.BackupInfo) io.Writer { return &data })
-		if fmt.Sprint(err) != fmt.Sprint(failure) || data.String() != "data" {
-			t.Errorf("got %q, %v; want error %v", data.String(), err, failure)
-		}
-		if err == nil && (res.Bytes != 4 || res.Folders == nil) {
-			t.Errorf("result %+v", res)
-		}
-	}
-}

@@ -4132,6 +4132,39 @@ components:
           type: boolean
           x-omitempty: true
       type: object
+    RemoteTestRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        recovery_key:
+          type: string
+      type: object
+    RemoteTestResult:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        failed:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        files:
+          format: int64
+          type: integer
+        name:
+          type: string
+        outdated:
+          type: boolean
+          x-omitempty: true
+        saved:
+          format: date-time
+          type: string
+      type: object
     RemovedDevice:
       additionalProperties: false
       properties:
@@ -7623,7 +7656,30 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Take over a remote whose writer was lost
+      summary: Take over a backup whose writer was lost
+  /api/v1/remote/test:
+    post:
+      operationId: remote-test
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteTestRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteTestResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Check a recovery key, and restore a sample of files from a backup of this machine
   /api/v1/restore:
     post:
       operationId: restore

@@ -453,6 +453,7 @@ const (
 	RemoteAhead       Code = "remote_ahead"
 	RemoteWriterLost  Code = "remote_writer_lost"
 	RemoteTakenOver   Code = "remote_taken_over"
+	ArchivesEnded     Code = "archives_ended" // an alert: something still runs "backup FILE"
 	RemoteInUse       Code = "remote_in_use"
 	RemoteUnplugged   Code = "remote_unplugged"
 	RemoteFull        Code = "remote_full" // Nodes (its writer), Time (of its newest complete copy, or zero)

@@ -98,7 +98,7 @@ var (
 		"{detail:plain} committed this version, but it may now be stored only on a keeper; "+
 			"start {nodes:or} and try again")
 	ContentInBucket = failure("content_in_bucket", ClassFailed,
-		"{detail:plain} committed this version, but it may now be stored only in a remote; see `lockstep remote ls`")
+		"{detail:plain} committed this version, but it may now be stored only in a backup; see `lockstep backup ls`")
 	AuthorRemoved = failure("author_removed", ClassFailed,
 		"{detail:plain} committed this version but is no longer a member")
 	AuthorIsSelf = failure("author_is_self", ClassFailed,
@@ -126,14 +126,6 @@ var (
 
 // Failures of commands that prune, purge, verify, back up or use a bucket.
 var (
-	OriginalStillRunning = failure("original_still_running", ClassFailed,
-		"stop it first, or to run both, create a token there with `lockstep invite` and pass it with --join")
-	ClusterStillExists = failure("cluster_still_exists", ClassFailed,
-		"omit --i-know-the-others-are-gone to rejoin the cluster and receive its newer changes")
-	BackupNotMember = failure("backup_not_member", ClassFailed,
-		"run `lockstep invite` on {nodes:plain} and pass the token with --join")
-	BackupIncomplete = failure("backup_incomplete", ClassProblems,
-		"nothing was restored; try another copy of the file, or use --partial to restore the intact parts")
 	DataUnreadable = failure("data_unreadable", ClassFailed,
 		"try again, or run `lockstep history verify` to find the unreadable data")
 	ChunkListMissing = failure("chunk_list_missing", ClassFailed,
@@ -177,19 +169,18 @@ var (
 	RemotesNotReady = failure("remotes_not_ready", ClassTimeout,
 		"see `lockstep status`")
 	RemoteExists = failure("remote_exists", ClassFailed,
-		"choose another, or run `lockstep remote rm {detail:plain}` first")
+		"choose another, or run `lockstep backup rm {detail:plain}` first")
 	TooManyRemotes = failure("too_many_remotes", ClassFailed,
 		"add this one on another machine")
 	UnknownRemote = failure("unknown_remote", ClassFailed,
-		"run the command on the writer that `lockstep remote ls` shows")
+		"run the command on the machine that `lockstep backup ls` shows")
 	RemoteHasOnlyCopy = failure("remote_has_only_copy", ClassFailed,
 		"run `lockstep folder set {folder} history=full` and `lockstep wait {folder} --copies 2` on a machine with "+
 			"enough space, or use --force")
-	BackupTooOld = failure("backup_too_old", ClassFailed,
-		"restore this file with the version of Lockstep that wrote it, then run `lockstep migrate` of version 0.2.0")
-	BackupCorrupt   = failure("backup_corrupt", ClassProblems, "")
+	BackupTestFailed = failure("backup_test_failed", ClassFailed,
+		"try again when `lockstep backup ls` shows that the backup is current")
 	RecoverWrongKey = failure("recover_wrong_key", ClassFailed,
-		"use the key that `lockstep remote add` printed for this remote")
+		"use the key that `lockstep backup add` printed for this backup")
 	RecoverUnreachable = failure("recover_unreachable", ClassFailed,
 		"check the network and the address or --endpoint, then run the command again")
 	RecoverDenied = failure("recover_denied", ClassFailed,
@@ -207,7 +198,7 @@ var (
 	RecoverClusterExists = failure("recover_cluster_exists", ClassFailed,
 		"join it with a token from `lockstep invite`, or add --read-only to test the recovery")
 	BucketOfOtherCluster = failure("bucket_of_other_cluster", ClassFailed,
-		"choose another location, or recover that cluster with `lockstep remote recover`")
+		"choose another location, or recover that cluster with `lockstep backup recover`")
 	BucketProfileInvalid = failure("bucket_profile_invalid", ClassFailed,
 		"check AWS_PROFILE and the ~/.aws files of the daemon's user")
 	BucketEmpty = failure("bucket_empty", ClassFailed,
@@ -221,7 +212,7 @@ var (
 	BucketUnusable = failure("bucket_unusable", ClassFailed,
 		"check the URL, --endpoint and --region")
 	RescueFailed = failure("rescue_failed", ClassFailed,
-		"the remote is unchanged; try again, or keep it and back up elsewhere with `lockstep remote add NAME LOCATION`")
+		"the backup is unchanged; try again, or keep it and back up elsewhere with `lockstep backup add NAME LOCATION`")
 )
 
 // Failures of commands that add, configure or change a folder.
@@ -255,7 +246,7 @@ var (
 	RemoveNotLocal = failure("remove_not_local", ClassFailed,
 		"use --everywhere to remove it from all machines")
 	HistoryNotMoved = failure("history_not_moved", ClassFailed,
-		"free space there, wait until another machine or a remote has the history, "+
+		"free space there, wait until another machine or a backup has the history, "+
 			"or use --everywhere if no machine needs the folder")
 	DirectoryNotMoved = failure("directory_not_moved", ClassFailed,
 		"move the directory first; this command only records its new location")
@@ -287,7 +278,7 @@ var (
 	HolderBehind = failure("holder_behind", ClassFailed,
 		"try again when `lockstep status` shows that the history of {folder} is stored there")
 	FewerCopies = failure("fewer_copies", ClassFailed,
-		"add a machine or a remote first, or accept that with --yes")
+		"add a machine or a backup first, or accept that with --yes")
 	SendOnlySelection = failure("send_only_selection", ClassFailed,
 		"run `lockstep folder set {folder} mode=both` first")
 	FreeUnfinished = failure("free_unfinished", ClassFailed,
@@ -477,7 +468,7 @@ var (
 	HomeHasNode = failure("home_has_node", ClassFailed,
 		"run `lockstep service daemon`, or choose another directory with --home")
 	HomePartlyRestored = failure("home_partly_restored", ClassFailed,
-		"run `lockstep restore-backup` or `lockstep remote recover` again, or remove the directory")
+		"run `lockstep backup recover` again, or remove the directory")
 	HomeNotEmpty = failure("home_not_empty", ClassFailed,
 		"choose an empty or new directory with --home")
 	HomeLocked = failure("home_locked", ClassFailed,

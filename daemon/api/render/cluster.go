@@ -5,7 +5,7 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 // clusterMessages describes the state of this node, the other nodes and the quorum.
 var clusterMessages = table{
 	reason.ClusterSuperseded: {
-		text: "the cluster was recovered from remote {detail:plain} on another machine, and this machine is not part of it",
+		text: "the cluster was recovered from backup {detail:plain} on another machine, and this machine is not part of it",
 		hint: "run `lockstep invite` on that machine and `lockstep machine join TOKEN` here, which keeps your files and edits",
 	},
 	reason.FolderSuperseded: {text: "not syncing with the recovered cluster"},
@@ -171,7 +171,7 @@ var clusterMessages = table{
 		text: "the cluster was recovered without these machines: {nodes:plain}",
 		hint: "when one is back, it rejoins by itself, or `lockstep status` says how to bring it back; " +
 			"to keep it out, run `lockstep machine rm NAME`; " +
-			"if you ran `lockstep remote recover`, they must join as new machines instead",
+			"if you ran `lockstep backup recover`, they must join as new machines instead",
 	},
 	reason.ServerAbsent: {
 		text: "the server {detail:quoted} has been out of reach since {time:date}, " +
@@ -200,7 +200,7 @@ var clusterMessages = table{
 	reason.ContentRemainsInBucket: {
 		text: "the content is not erased everywhere yet",
 		hint: "if this was not intended, get the content back with `lockstep history checkpoints` on {nodes:all}, " +
-			"or from a remote with `lockstep remote recover --before`; " + hintEraseNow,
+			"or from a backup with `lockstep backup recover --before`; " + hintEraseNow,
 	},
 	reason.HolderErasing:          {text: "{detail} erases it in the background"},
 	reason.HolderHolds:            {text: "{detail} keeps it until {time:date}"},

@@ -24,7 +24,7 @@ const (
 	FixLowSpace       = "free some space; `lockstep status` lists any blocked paths"
 	FixNotRunning     = "start it with `systemctl --user start lockstep` if you use the service, or with:"
 	FixNoAutostart    = "have your system run `lockstep service daemon` when it starts"
-	FixWriterOffline  = "start that machine or, if it is lost, run `lockstep remote add` here with the recovery key"
+	FixWriterOffline  = "start that machine or, if it is lost, run `lockstep backup add` here with the recovery key"
 )
 
 // Commands that carry out a fix of "doctor".

@@ -8,7 +8,7 @@ const (
 	textInTheWay    = "the history of {folder} takes {bytes} of the full disk"
 	afterHandover   = "when `lockstep status` says that it is stored there and no longer here, run `lockstep history gc --now`, " +
 		"which also gives up this machine's copy of erased history"
-	hintSecondCopy = "for a second copy, add a backup disk or a bucket with `lockstep remote add`"
+	hintSecondCopy = "for a second copy, add a backup disk or a bucket with `lockstep backup add`"
 )
 
 // spaceMessages describes what takes space, what a folder will need, and what would be lost with a machine.
@@ -92,8 +92,8 @@ var spaceMessages = table{
 	},
 	reason.LosesUnsent: {text: "any changes that it has not sent yet"},
 	reason.LossNeedsRemote: {
-		text: "as long as you have the remotes {nodes} and their recovery keys",
-		one:  "as long as you have the remote {nodes} and its recovery key",
+		text: "as long as you have the backups {nodes} and their recovery keys",
+		one:  "as long as you have the backup {nodes} and its recovery key",
 	},
 	reason.LossIsBound: {
 		text: "less may be lost, because only confirmed copies count here, " +
@@ -127,7 +127,7 @@ var spaceMessages = table{
 	},
 	reason.CopyDoesNotFit: {
 		text: "the files will sync, but their history needs up to {bytes} more, which this machine cannot spare; " +
-			"a file that you overwrite can then be restored only if another machine or a remote has stored it",
+			"a file that you overwrite can then be restored only if another machine or a backup has stored it",
 		hint: "`lockstep status` will say whether one has",
 	},
 }

@@ -6,15 +6,15 @@ const hintShrinkHistory = "free some space, or see what takes it and what would 
 
 // storageMessages describes the copies of history, buckets and damaged data.
 var storageMessages = table{
-	reason.RemoteProblem:     {text: "remote {detail:plain} on {nodes}: {cause}"},
-	reason.RemoteUnreachable: {text: "the remote's server is not responding", hint: "check the network and the server"},
+	reason.RemoteProblem:     {text: "backup {detail:plain} on {nodes}: {cause}"},
+	reason.RemoteUnreachable: {text: "the backup's server is not responding", hint: "check the network and the server"},
 	reason.RemoteDenied: {
-		text: "access to the remote was denied",
-		hint: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run `lockstep remote add` again",
+		text: "access to the backup was denied",
+		hint: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run `lockstep backup add` again",
 	},
 	reason.RemoteUnplugged: {
 		text: "its disk is not there",
-		hint: "plug it in and mount it; if it was erased or replaced, run `lockstep remote rm NAME` and add it again",
+		hint: "plug it in and mount it; if it was erased or replaced, run `lockstep backup rm NAME` and add it again",
 	},
 	reason.RemoteFull: {
 		text: "the backup storage is full, and {copy:newest}",
@@ -24,7 +24,7 @@ var storageMessages = table{
 	reason.RemoteLoginFailed: {
 		text: "the SSH login failed",
 		hint: "have your public key added on the server; then load the key with ssh-add and repeat " +
-			"`lockstep remote add` or `recover`, or name a key that has no passphrase with --ssh-key",
+			"`lockstep backup add` or `recover`, or name a key that has no passphrase with --ssh-key",
 	},
 	reason.RemoteHostUnknown: {
 		text: "the server's host key is not known",
@@ -36,25 +36,29 @@ var storageMessages = table{
 		hint: "someone may be posing as the server; if its owner confirms the new key, " +
 			"run `sftp USER@HOST`, which says how to replace the old one",
 	},
-	reason.RemoteWrongKey: {text: "the recovery key does not match the remote", hint: "use the key that `lockstep remote add` printed"},
-	reason.RemoteGone:     {text: "the remote holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
+	reason.RemoteWrongKey: {text: "the recovery key does not match the backup", hint: "use the key that `lockstep backup add` printed"},
+	reason.RemoteGone:     {text: "the backup holds no Lockstep data", hint: "to upload everything again, run `lockstep backup add` again"},
 	reason.RemoteCorrupt: {
-		text: "data in the remote is corrupt or missing",
-		hint: "its writer uploads lost content again; if this persists, run `lockstep history verify --repair` there",
+		text: "data in the backup is corrupt or missing",
+		hint: "the machine that makes the backup uploads lost content again; if this persists, run `lockstep history verify --repair` there",
 	},
 	reason.RemoteAhead: {
-		text: "the remote has history that this cluster lacks",
-		hint: "to get its files, run `lockstep --home ~/rescue-home remote recover LOCATION --read-only --to ~/Rescued` " +
-			"and copy what you miss from ~/Rescued; to have a backup again, run `lockstep remote add NAME NEW-LOCATION`",
+		text: "the backup has history that this cluster lacks",
+		hint: "to get its files, run `lockstep --home ~/rescue-home backup recover LOCATION --read-only --to ~/Rescued` " +
+			"and copy what you miss from ~/Rescued; to have a backup again, run `lockstep backup add NAME NEW-LOCATION`",
+	},
+	reason.ArchivesEnded: {
+		text: "nothing is being backed up: a command on this machine asked for a backup file, which Lockstep no longer writes",
+		hint: "add a backup with `lockstep backup add NAME LOCATION`, and remove the old command from any scheduled job",
 	},
 	reason.RemoteWriterLost: {
-		text: "the backup to remote {detail:plain} has stopped, because its settings were lost with {nodes}",
-		hint: "continue it here with `lockstep remote add {detail:plain} LOCATION`, " +
-			"or give it up with `lockstep remote rm {detail:plain}`",
+		text: "the backup {detail:plain} has stopped, because its settings were lost with {nodes}",
+		hint: "continue it here with `lockstep backup add {detail:plain} LOCATION`, " +
+			"or give it up with `lockstep backup rm {detail:plain}`",
 	},
-	reason.RemoteTakenOver: {text: "another machine has taken over the remote", hint: "run `lockstep remote rm` on the former writer, or `lockstep remote add` to take it back"},
+	reason.RemoteTakenOver: {text: "another machine has taken over the backup", hint: "run `lockstep backup rm` on the machine that had it, or `lockstep backup add` to take it back"},
 	reason.RemoteInUse:     {text: "the location is already in use", hint: "give its recovery key with --key-file, or choose another location"},
-	reason.RemoteFailed:    {text: "the remote cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
+	reason.RemoteFailed:    {text: "the backup cannot be updated", hint: "run `lockstep doctor` on the machine that makes it for details"},
 
 	reason.Replicated: {
 		text: "history is stored on {nodes}",
@@ -65,22 +69,22 @@ var storageMessages = table{
 	reason.NoKeepers: {
 		text: "no machine is set to store it",
 		hint: "run `lockstep folder set {folder} history=full` on a machine with room, " +
-			"or add a remote with `lockstep remote add`",
+			"or add a backup with `lockstep backup add`",
 	},
 	reason.TooFewKeepers: {
 		text: "too few machines can store it",
-		hint: "to add a copy, sync the whole folder on another machine or add a remote with `lockstep remote add`; " +
+		hint: "to add a copy, sync the whole folder on another machine or add a backup with `lockstep backup add`; " +
 			"to accept fewer, run `lockstep folder set {folder} copies={count:plain}`",
 	},
 	reason.CandidatesAway: {
 		text: "{nodes} are not connected",
 		one:  "{nodes} is not connected",
 		hint: "if {nodes:any} is coming back and has the whole folder, wait for it; " +
-			"otherwise sync the whole folder on another machine, or add a remote with `lockstep remote add`",
+			"otherwise sync the whole folder on another machine, or add a backup with `lockstep backup add`",
 	},
 	reason.CopiesImpossible: {
 		text: "too few machines can store {total} copies of the history of {folder}",
-		hint: "to add a copy, sync the whole folder on another machine or run `lockstep remote add`; " +
+		hint: "to add a copy, sync the whole folder on another machine or run `lockstep backup add`; " +
 			"then run `lockstep folder set {folder} copies={total}`",
 	},
 	reason.CopiesTooLow: {
@@ -98,7 +102,7 @@ var storageMessages = table{
 	reason.KeepersGone: {
 		text: "{nodes} have been unavailable for three days, so their copies of history do not count",
 		one:  "{nodes} has been unavailable for three days, so its copy of history does not count",
-		hint: "reconnect or resume what is unavailable, or add a machine or a remote",
+		hint: "reconnect or resume what is unavailable, or add a machine or a backup",
 	},
 	reason.KeeperFailed: {text: "this machine cannot store history: {detail}"},
 	reason.VersionsUnstored: {
@@ -108,7 +112,7 @@ var storageMessages = table{
 	reason.KeepersFull: {
 		text: "{nodes} have no room for history",
 		one:  "{nodes} has no room for history",
-		hint: "free some space, or add a machine or a remote",
+		hint: "free some space, or add a machine or a backup",
 	},
 	reason.KeepersIncomplete: {
 		text: "{nodes} could not obtain some versions",
@@ -201,5 +205,5 @@ var storageMessages = table{
 	reason.DatabaseRebuilding: {
 		text: "the machine is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
 	},
-	reason.RemoteUnchecked: {text: "see `lockstep remote ls`"},
+	reason.RemoteUnchecked: {text: "see `lockstep backup ls`"},
 }

@@ -32,11 +32,9 @@ const (
 
 // Headers and trailers that carry JSON when the body is raw data.
 const (
-	RequestHeader       = "Lockstep-Request"       // the request of an upload
-	CatInfoHeader       = "Lockstep-Info"          // an api.CatInfo
-	CatResultTrailer    = "Lockstep-Result"        // CatOK, or an api.Error
-	BackupInfoHeader    = "Lockstep-Backup"        // an api.BackupInfo
-	BackupResultTrailer = "Lockstep-Backup-Result" // a BackupTrailer
+	RequestHeader    = "Lockstep-Request" // the request of an upload
+	CatInfoHeader    = "Lockstep-Info"    // an api.CatInfo
+	CatResultTrailer = "Lockstep-Result"  // CatOK, or an api.Error
 )
 
 // CatOK is the value of CatResultTrailer after success.
@@ -48,12 +46,6 @@ type Line[Error any] struct {
 	Item  json.RawMessage `json:"item,omitempty"`
 	End   json.RawMessage `json:"end,omitempty"`
 	Error *Error          `json:"error,omitempty"`
-}
-
-// BackupTrailer follows the data of a backup. Exactly one field is set.
-type BackupTrailer[Result, Error any] struct {
-	Result *Result `json:"result,omitempty"`
-	Error  *Error  `json:"error,omitempty"`
 }
 
 // ASCIIJSON escapes the non-ASCII characters in a JSON document for use in an HTTP header.

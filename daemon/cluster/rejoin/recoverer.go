@@ -20,7 +20,7 @@ var errTurnNotRecorded = errors.New("cannot record which machine is asked for ad
 // that member recover the cluster. Any other member that is asked meanwhile would do the same, which splits
 // the cluster. Every rejoin takes turns, because a node that has lost its state cannot know who the voters are.
 //
-// It is stored with the pending rejoin, because restore-backup begins a rejoin that the daemon may have to finish.
+// It is stored with the pending rejoin, because the daemon may restart before it has finished.
 // The zero value means that no member has had a turn.
 type recoverer struct {
 	Member id.Node   `json:"member"`

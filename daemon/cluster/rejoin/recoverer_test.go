@@ -118,7 +118,7 @@ func leaderless(applied uint64) join.MemberStatus {
 
 func noQuorum() error { return join.ErrUnavailable }
 
-// restore-backup gives up after a while, perhaps during a request, and the daemon continues the rejoin. The member
+// A first attempt is interrupted, perhaps during a request, and the daemon continues the rejoin. The member
 // that was asked does not answer while it recovers the cluster.
 func TestNextProcessWaitsForRecoverer(t *testing.T) {
 	t.Parallel()

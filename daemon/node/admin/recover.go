@@ -200,7 +200,7 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 	}
 	remotes, err := r.Remotes.List()
 	if err != nil {
-		return res, fmt.Errorf("list the remotes: %w", err)
+		return res, fmt.Errorf("list the backups: %w", err)
 	}
 	res.LostRemotes = r.LostRemotes(remotes) // from an earlier recovery
 	for _, x := range remotes {
@@ -264,7 +264,7 @@ func (r *Recovery) LostRemotes(current []api.Remote) (lost []api.LostRemote) {
 func (r *Recovery) RemoveRemote(ctx context.Context, req api.RemoteRemoveRequest) (api.RemoteRemoveResult, error) {
 	current, err := r.Remotes.List()
 	if err != nil {
-		return api.RemoteRemoveResult{}, fmt.Errorf("list the remotes: %w", err)
+		return api.RemoteRemoveResult{}, fmt.Errorf("list the backups: %w", err)
 	}
 	lost := r.LostRemotes(current)
 	isNamed := func(l api.LostRemote) bool { return l.Name == req.Name }
@@ -277,14 +277,14 @@ func (r *Recovery) RemoveRemote(ctx context.Context, req api.RemoteRemoveRequest
 // Reconnect handles api.OpRemoteReconnect.
 func (r *Recovery) Reconnect(ctx context.Context, req api.RemoteAddRequest) (none api.RemoteAddResult, _ error) {
 	if req.Key == "" {
-		return none, reason.Errorf(reason.InvalidRequest, "reconnect remote: the recovery key is required")
+		return none, reason.Errorf(reason.InvalidRequest, "reconnect backup: the recovery key is required")
 	}
 	lost, err := r.isLost(req.Name)
 	if err != nil {
 		return none, err
 	}
 	if !lost {
-		return none, reason.Errorf(reason.InvalidRequest, "reconnect remote: no lost machine wrote %q", req.Name)
+		return none, reason.Errorf(reason.InvalidRequest, "reconnect backup: no lost machine made %q", req.Name)
 	}
 	return r.continueLost(ctx, req)
 }
@@ -314,7 +314,7 @@ func (r *Recovery) continueLost(ctx context.Context, req api.RemoteAddRequest) (
 func (r *Recovery) isLost(name string) (bool, error) {
 	current, err := r.Remotes.List()
 	if err != nil {
-		return false, fmt.Errorf("list the remotes: %w", err)
+		return false, fmt.Errorf("list the backups: %w", err)
 	}
 	return slices.ContainsFunc(r.LostRemotes(current), func(l api.LostRemote) bool { return l.Name == name }), nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // errSuperseded keeps guests from being in sync with a cluster that a recovery has left behind.
-var errSuperseded = errors.New("a newer cluster was recovered from this one's remote")
+var errSuperseded = errors.New("a newer cluster was recovered from this one's backup")
 
 // watchSupersession has the hub send the guests away when the cluster is superseded, until ctx is done.
 func (s *Server) watchSupersession(ctx context.Context) {

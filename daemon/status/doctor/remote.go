@@ -19,7 +19,7 @@ func checkRemotes(f Facts) (out []api.Finding) {
 		out = append(out, about(name, withFix(problem("%s", render.Message(r)), "%s", render.Hint(r))))
 	}
 	for _, r := range f.Remotes {
-		x := ok("its writer, %s, reports no failure", r.Writer)
+		x := ok("%s, which makes it, reports no failure", r.Writer)
 		switch {
 		case r.Cause.Is(reason.RemoteFull): // The system's error would not say how old the copy is.
 			x = withFix(problem("%s", render.Message(r.Cause)), "%s", render.Hint(r.Cause))
@@ -34,7 +34,7 @@ func checkRemotes(f Facts) (out []api.Finding) {
 				x = withFix(x, "it has none of the changes of the last 30 days; plug it into %s", r.Writer)
 			}
 		case r.State == api.RemoteOffline:
-			x = withFix(note("its writer, %s, is offline", r.Writer), render.FixWriterOffline)
+			x = withFix(note("%s, which makes it, is offline", r.Writer), render.FixWriterOffline)
 		}
 		out = append(out, about(r.Name, x))
 	}

@@ -16,13 +16,11 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
@@ -104,8 +102,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	h := home.Dir(o.Home)
 	note, interrupted := interruptedRecovery(h, remote.NewConfig(o.Remote).URL)
 	if !interrupted {
-		r := newRestoreJob(RestoreOptions{Home: o.Home, Name: o.Name, Listen: o.Listen, Advertise: o.Advertise})
-		r.maxNamed = maxLostNamed
+		r := newRestoreJob(o)
 		if err := r.build(ctx, (&bucketSource{job: r, opts: o}).stage); err != nil {
 			return r.result, recoverError(o.Remote.URL, err)
 		}
@@ -250,8 +247,8 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 	if err != nil {
 		return nil, err
 	}
-	r.info = archive.Info{Created: snapshot.Created, Cluster: repo.Owner().Cluster, Node: archive.Member{Name: snapshot.Node}}
-	r.info.Level = snapshot.Level
+	r.cluster = repo.Owner().Cluster
+	r.level = snapshot.Level
 	r.result.Created = snapshot.Created
 	r.result.Node = snapshot.Node
 	r.result.SoleMember = true
@@ -262,12 +259,11 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 	if err != nil {
 		return nil, err
 	}
-	self := command.NodeRecord{
+	r.self = command.NodeRecord{
 		ID: ident.ID(), Name: c.Name, Address: c.Advertise, Added: time.Now(),
-		AdmittedBy: ident.ID(), Signature: join.SignAdmission(ident, r.info.Cluster, ident.ID()),
+		AdmittedBy: ident.ID(), Signature: join.SignAdmission(ident, r.cluster, ident.ID()),
 	}
-	r.membership = &membership{remedy: cluster.Recover, nodes: []command.NodeRecord{self}}
-	return snapshot.Paths, meta.AddSuccessor(db, self)
+	return snapshot.Paths, meta.AddSuccessor(db, r.self)
 }
 
 // planFolders chooses and creates an empty directory for each folder.
@@ -299,7 +295,7 @@ func (b *bucketSource) createRoot(f meta.Folder, former string) (string, error) 
 		root, mkdir = filepath.Join(b.opts.To, offer.Free(name, b.hasRootNamed)), os.MkdirAll
 	}
 	if !filepath.IsAbs(root) {
-		return "", errors.New("the remote has no usable path for it")
+		return "", errors.New("the backup has no usable path for it")
 	}
 	if err := mkdir(root, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", err
@@ -325,17 +321,36 @@ func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access b
 	if err != nil {
 		return err
 	}
-	var members []archive.Member
-	for _, n := range nodes {
-		if n.ID != ident.ID() {
-			members = append(members, archive.Member{ID: n.ID, Name: n.Name, Address: n.Address})
-		}
-	}
-	if a, _ := b.job.probeOnce(ctx, ident, members); len(a.answered) > 0 {
-		return reason.Errorf(reason.RecoverClusterExists, "the cluster still exists (reachable: %s)", strings.Join(a.answered, ", "))
+	others := slices.DeleteFunc(nodes, func(n command.NodeRecord) bool { return n.ID == ident.ID() })
+	if names := reachable(ctx, ident, owner.Cluster, others); len(names) > 0 {
+		return reason.Errorf(reason.RecoverClusterExists, "the cluster still exists (reachable: %s)", strings.Join(names, ", "))
 	}
 	_, err = bucket.Claim(ctx, access, owner) // The owner stays the same.
 	return err
+}
+
+// probeTimeout is how long a recovery waits for former members to answer.
+const probeTimeout = 5 * time.Second
+
+// reachable returns the sorted names of the members that answer.
+func reachable(ctx context.Context, ident *transport.Identity, cluster id.Cluster, members []command.NodeRecord) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var mu sync.Mutex // guards names
+	var wg sync.WaitGroup
+	for _, m := range members {
+		wg.Go(func() {
+			if _, err := join.QueryStatus(ctx, ident, cluster, join.Member{ID: m.ID, Addresses: []string{m.Address}}); err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			names = append(names, m.Name)
+		})
+	}
+	wg.Wait()
+	slices.Sort(names)
+	return names
 }
 
 // takeOver makes the new node the bucket's writer, unless a snapshot that was written during the
@@ -360,7 +375,7 @@ func (b *bucketSource) download(ctx context.Context, repo *bucket.Repository, s 
 	res, total := &b.job.result, repo.Bytes()
 	var mu sync.Mutex // guards res
 	corrupt, err := repo.Export(ctx, func(records []byte) error {
-		n, err := s.objects(ctx, records)
+		n, err := s.chunks.Import(ctx, records)
 		mu.Lock()
 		defer mu.Unlock()
 		res.Objects += uint64(n)

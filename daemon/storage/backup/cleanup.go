@@ -10,10 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
-// ClearScratch removes the leftovers of interrupted backups and restores.
+// ClearScratch removes the leftovers of interrupted operations and recoveries.
 func ClearScratch(h home.Dir) error {
 	if err := os.RemoveAll(h.ScratchDir()); err != nil {
-		return fmt.Errorf("remove temporary backup files: %w", err)
+		return fmt.Errorf("remove temporary files: %w", err)
 	}
 	return clearRestore(h)
 }

@@ -2,32 +2,12 @@ package backup
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 )
-
-// File names in an archive must not be able to escape the restore directory.
-func TestRestoreRejectsUnsafeNames(t *testing.T) {
-	t.Parallel()
-	b := &staging{job: &restoreJob{home: "/home"}}
-	for name, want := range map[string]string{
-		"identity/key.pem":    "/home/restoring/identity/key.pem",
-		"meta/000012.sst":     "/home/restoring/state/000012.sst",
-		"meta/MANIFEST-00001": "/home/restoring/state/MANIFEST-00001",
-		"meta/../x":           "", "meta/..": "", "meta/.": "", "meta/": "", "meta/a/b": "", "meta/a\\b": "", "meta/c:x": "", "meta/a\x00": "",
-		"identity/../key.pem": "", "/etc/passwd": "", "config.toml": "", "node.json": "",
-	} {
-		got, ok := b.destination(name)
-		if ok != (want != "") || ok && got != filepath.FromSlash(want) {
-			t.Errorf("destination(%q) = %q, %v", name, got, ok)
-		}
-	}
-}
 
 // Cleanup removes an interrupted restore, but never a finished node or unrelated files.
 func TestClearRestore(t *testing.T) {
@@ -92,15 +72,4 @@ func TestRestoreRefusesOccupiedHome(t *testing.T) {
 		}
 		release()
 	}
-}
-
-// Malformed JSON frames must not cause a panic.
-func FuzzRestoreFrames(f *testing.F) {
-	f.Add([]byte(`null`))
-	f.Add([]byte(`{"made":"2026-11-25T13:00:00Z","folders":[{"name":"docs"}]}`))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, kind := range []archive.Kind{archive.KindInfo, archive.KindTrailer} {
-			_ = new(restoreJob).handleFrame(t.Context(), archive.Part{Kind: kind, Payload: b})
-		}
-	})
 }

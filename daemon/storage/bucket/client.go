@@ -21,9 +21,9 @@ var (
 	ErrWrongKey     = errors.New("wrong recovery key")
 	ErrCorrupt      = backend.ErrCorrupt
 	ErrNotFound     = errors.New("there is no Lockstep data at this location")
-	ErrNotOwner     = errors.New("another machine has taken over this remote")
-	ErrOtherCluster = errors.New("the remote belongs to another cluster")
-	ErrAhead        = errors.New("the remote has history that this cluster lacks")
+	ErrNotOwner     = errors.New("another machine has taken over this backup")
+	ErrOtherCluster = errors.New("the backup belongs to another cluster")
+	ErrAhead        = errors.New("the backup has history that this cluster lacks")
 )
 
 const (

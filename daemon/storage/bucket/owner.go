@@ -49,7 +49,7 @@ func decodeDocument(name string, b []byte) (d document, err error) {
 	err = json.Unmarshal(b, &d)
 	_, supported := level.OfFormat(d.Format, floorFormat)
 	if d.Format > floorFormat && !supported {
-		return d, fmt.Errorf("the remote has format %d, which needs a newer version of Lockstep", d.Format)
+		return d, fmt.Errorf("the backup has format %d, which needs a newer version of Lockstep", d.Format)
 	}
 	lacksSnapshot := name != ownerName && d.Snapshot == nil
 	if err != nil || d.Object != name || lacksSnapshot {

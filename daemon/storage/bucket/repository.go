@@ -210,7 +210,7 @@ func (r *Repository) write(ctx context.Context, fn func() error) error {
 // maxAbsent is how many listed packs may turn out not to exist. A few can be deleted just after the listing.
 const maxAbsent = 100
 
-var errFalseListing = errors.New("the remote lists many packs that it does not have")
+var errFalseListing = errors.New("the backup lists many packs that it does not have")
 
 // refresh makes the index match the bucket's listing, and returns the names of the packs and
 // snapshot objects that have disappeared or changed size. The caller must hold r.writing.

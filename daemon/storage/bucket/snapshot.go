@@ -217,7 +217,7 @@ type TooEarlyError struct {
 	Times []time.Time
 }
 
-func (e *TooEarlyError) Error() string { return "the remote has no snapshot from before that time" }
+func (e *TooEarlyError) Error() string { return "the backup has no snapshot from before that time" }
 
 // LoadSnapshot writes the rows of the newest readable snapshot to the empty database db. Unless before
 // is zero, it considers only older snapshots, and returns a *TooEarlyError if there are none. If none is

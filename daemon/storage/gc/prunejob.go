@@ -187,7 +187,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	}
 	for _, k := range keepers { // A recovery needs this revision until the bucket has a later one.
 		if rev := k.Complete(); k.IsBucket() && rev > 0 && rev < head {
-			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "newest in remote " + k.Name})
+			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "newest in backup " + k.Name})
 		}
 	}
 	pinned, err := folder.ProtectedRevisions()

@@ -64,7 +64,7 @@ func (s store) describe(progress peers.FolderErasure, number uint64, now time.Ti
 	}
 	name := h.Name
 	if h.Bucket {
-		name = "remote " + name
+		name = "backup " + name
 	}
 	h.Cause = &reason.Reason{Code: code, Detail: name, Time: h.Until, Seconds: int64(s.report.Delay.Seconds())}
 	return h

@@ -40,7 +40,7 @@ func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Conte
 		defer func() { s.admin <- run }()
 		return fn(ctx, run)
 	case <-ctx.Done():
-		return reason.Errorf(reason.RemotesNotReady, "the machine is not ready to change its remotes")
+		return reason.Errorf(reason.RemotesNotReady, "the machine is not ready to change its backups")
 	}
 }
 
@@ -92,13 +92,13 @@ func (s *Service) add(
 ) (res api.RemoteAddResult, err error) {
 	c := NewConfig(req)
 	if err := id.CheckName(c.Name); err != nil {
-		return res, reason.Errorf(reason.InvalidRequest, "add remote: %w", err)
+		return res, reason.Errorf(reason.InvalidRequest, "add backup: %w", err)
 	}
 	if err := s.bucketOptions(c).Location.Validate(); err != nil {
-		return res, reason.Errorf(reason.InvalidRequest, "add remote: %w", err)
+		return res, reason.Errorf(reason.InvalidRequest, "add backup: %w", err)
 	}
 	if (c.AccessKey == "") != (c.SecretKey == "") {
-		return res, reason.Errorf(reason.InvalidRequest, "add remote: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
+		return res, reason.Errorf(reason.InvalidRequest, "add backup: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
 	}
 	if err := s.checkLocation(c); err != nil {
 		return res, err
@@ -131,7 +131,7 @@ func (s *Service) add(
 func (s *Service) checkLocation(c Config) error {
 	if backend.KindOf(c.URL) != backend.S3 && s.opts.Proposer.Level() < level.Household {
 		return reason.Errorf(reason.UpgradeUnfinished,
-			"this kind of remote is new, and starts when the upgrade of your machines is finished")
+			"this kind of backup is new, and starts when the upgrade of your machines is finished")
 	}
 	if !c.isDirectory() {
 		return nil
@@ -141,7 +141,7 @@ func (s *Service) checkLocation(c Config) error {
 		return err
 	}
 	if err := manager.CheckOutside(s.opts.Home, c.URL, folders); err != nil {
-		return reason.Errorf(reason.RemoteMisplaced, "add remote: %w", err)
+		return reason.Errorf(reason.RemoteMisplaced, "add backup: %w", err)
 	}
 	return nil
 }
@@ -165,12 +165,12 @@ func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 	case replacesCredentials, movesDisk:
 		return nil // That needs no quorum.
 	case old != nil:
-		return reason.Errorf(reason.RemoteExists, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
+		return reason.Errorf(reason.RemoteExists, "backup %s (%s) already has this name or recovery key", old.Name, old.URL).
 			WithDetail(old.Name)
 	case len(s.all()) >= peers.MaxRemotes:
-		return reason.Errorf(reason.TooManyRemotes, "a machine can write at most %d remotes", peers.MaxRemotes)
+		return reason.Errorf(reason.TooManyRemotes, "a machine can make at most %d backups", peers.MaxRemotes)
 	}
-	return s.awaitMetadata(ctx, "add the remote") // Outdated metadata must not replace the bucket's.
+	return s.awaitMetadata(ctx, "add the backup") // Outdated metadata must not replace the bucket's.
 }
 
 // connect makes this node the bucket's writer, which also checks that it can read and write there.
@@ -232,7 +232,7 @@ func connectError(c Config, err error) error {
 
 // RemoteRemove handles api.OpRemoteRemove.
 func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest) (res api.RemoteRemoveResult, err error) {
-	const action = "remove the remote"
+	const action = "remove the backup"
 	err = s.administer(ctx, func(ctx, run context.Context) error {
 		r := s.find(func(r *remote) bool { return r.Name == req.Name })
 		if record := s.Supersession(); req.Force && record.Name != "" && record.Name == req.Name {
@@ -243,7 +243,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 			}
 		}
 		if r == nil {
-			return reason.Errorf(reason.UnknownRemote, "this machine has no remote %q", req.Name)
+			return reason.Errorf(reason.UnknownRemote, "this machine has no backup %q", req.Name)
 		}
 		res.Name = r.Name
 		res.URL = r.URL
@@ -291,7 +291,7 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
 			r.opts.Keepers.Flush(ctx, f.ID)
 			if !successor || ctxutil.Sleep(ctx, time.Second) != nil {
-				return reason.Errorf(reason.RemoteHasOnlyCopy, "remote %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
+				return reason.Errorf(reason.RemoteHasOnlyCopy, "backup %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
 					WithFolder(f.Name)
 			}
 		}

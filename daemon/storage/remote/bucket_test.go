@@ -173,9 +173,7 @@ func testTakeover(t *testing.T, p *prefix) {
 	p.create(a)
 
 	p.add(b, p.key, "attached")
-	if got := a.awaitFailure(reason.RemoteTakenOver); got.Writer != "a" {
-		t.Errorf("the former writer reports %+v", got)
-	}
+	a.awaitOnlyWriter("b")
 	if notice := a.status().Cluster.Notice; strings.Contains(notice, remoteName) {
 		t.Errorf("a takeover by a member causes the notice %q", notice)
 	}
@@ -226,7 +224,7 @@ func testSuperseded(t *testing.T, p *prefix) {
 	p.create(a)
 	a.stop()
 	p.restore(false).stop()
-	superseded := func() bool { return strings.Contains(a.status().Cluster.Notice, "recovered from remote "+remoteName) }
+	superseded := func() bool { return strings.Contains(a.status().Cluster.Notice, "recovered from backup "+remoteName) }
 
 	a.start()
 	a.awaitFailure(reason.RemoteTakenOver)

@@ -3,12 +3,10 @@ package remote
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // lostNote is the local note that lists the remotes whose writer was left out of a recovery, or restored from a
@@ -19,7 +17,7 @@ const lostNote = "lost remotes"
 type Lost struct {
 	api.LostRemote
 	WriterID id.Node `json:"writer_id"`
-	// Restored is true if this node was restored from the writer's backup, and false if it recovered the cluster.
+	// Restored is true if version 0.4 restored this node from the writer's archive, and false if it recovered the cluster.
 	Restored bool `json:"restored,omitempty"`
 }
 
@@ -39,29 +37,7 @@ func SaveLost(db *local.DB, lost []Lost) error {
 		}
 	}
 	if err := db.SetNote(lostNote, note, true); err != nil {
-		return fmt.Errorf("save the names of the lost remotes: %w", err)
+		return fmt.Errorf("save the names of the lost backups: %w", err)
 	}
 	return nil
-}
-
-// LostByRestore returns the remotes that a member writes according to v, which is from its backup. name is the
-// member's name. A backup is untrusted, and the names end up in commands to copy, so invalid ones are left out.
-func LostByRestore(v *meta.View, writer id.Node, name string) (lost []Lost, _ error) {
-	folders, err := foldersOf(v)
-	if err != nil {
-		return nil, fmt.Errorf("list the remotes: %w", err)
-	}
-	for _, f := range folders {
-		for _, k := range f.Records() {
-			if !k.IsBucket() || k.Writer != writer {
-				continue
-			}
-			l := Lost{LostRemote: api.LostRemote{Name: k.Name, Writer: name}, WriterID: writer, Restored: true}
-			hasValidNames := id.CheckName(l.Name) == nil && id.CheckName(l.Writer) == nil
-			if hasValidNames && !slices.Contains(lost, l) {
-				lost = append(lost, l)
-			}
-		}
-	}
-	return lost, nil
 }

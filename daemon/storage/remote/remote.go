@@ -38,7 +38,7 @@ const (
 )
 
 // errClaimed ends a session so that the next one finds out who the writer is.
-var errClaimed = errors.New("another machine has claimed the remote")
+var errClaimed = errors.New("another machine has claimed the backup")
 
 // progress is what a remote remembers in the local store. Losing it only repeats work.
 type progress struct {
@@ -157,11 +157,11 @@ func (r *remote) setFailure(err error) {
 	case codeOf(old) == codeOf(err):
 		return
 	case err == nil:
-		r.opts.Log.Info("the remote works again", "remote", r.Name)
+		r.opts.Log.Info("the backup works again", "remote", r.Name)
 	case r.isAway(err):
-		r.opts.Log.Info("the remote's disk is unplugged", "remote", r.Name)
+		r.opts.Log.Info("the backup's disk is unplugged", "remote", r.Name)
 	default:
-		r.opts.Log.Warn("the remote has failed", "remote", r.Name, "error", err)
+		r.opts.Log.Warn("the backup has failed", "remote", r.Name, "error", err)
 	}
 	r.service.changed()
 }
@@ -342,7 +342,7 @@ func (r *remote) use(ctx context.Context, fn func(context.Context, *session) err
 		if failure != nil {
 			return failure
 		}
-		return errors.New("the remote is still being opened")
+		return errors.New("the backup is still being opened")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

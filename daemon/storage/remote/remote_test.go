@@ -61,7 +61,7 @@ func TestRefusedRequestsLeaveNoRemote(t *testing.T) {
 	_, err = try(a, api.OpRemoteAdd, req)
 	mustFail(t, err, bucket.ErrWrongKey)
 	_, err = try(a, api.OpRemoteRemove, api.RemoteRemoveRequest{Name: remoteName})
-	mustFail(t, err, errors.New("no remote"))
+	mustFail(t, err, errors.New("no backup"))
 	a.checkNoRemotes()
 }
 

@@ -112,7 +112,7 @@ func (s *Service) Run(ctx context.Context) error {
 		return k.Writer == s.self && s.find(func(r *remote) bool { return r.ID == k.ID }) == nil
 	})
 	if err != nil && ctx.Err() == nil {
-		s.opts.Log.Warn("cannot drop the records of a removed remote", "error", err)
+		s.opts.Log.Warn("cannot drop the records of a removed backup", "error", err)
 	}
 	s.admin <- ctx
 	<-ctx.Done()

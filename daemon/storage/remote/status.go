@@ -138,6 +138,12 @@ func (s *Service) lastKnown(k command.Keeper, all []folder) (bytes int64, saved 
 	return bytes, saved
 }
 
+// hasOtherWriter reports whether a member other than m has claimed the bucket with the given ID.
+func hasOtherWriter(all []folder, bucketID, m id.Node) bool {
+	isClaimed := func(k command.Keeper) bool { return k.ID == bucketID && k.Writer != m }
+	return slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Records(), isClaimed) })
+}
+
 // List describes the remotes of all members, sorted by name. It sends no request.
 func (s *Service) List() (out []api.Remote, err error) {
 	all, err := view(s.opts.Machine, foldersOf)
@@ -155,6 +161,9 @@ func (s *Service) List() (out []api.Remote, err error) {
 	}
 	for _, m := range s.opts.Members.Records() {
 		for _, st := range s.statesOf(m.ID) {
+			if st.Problem != "" && hasOtherWriter(all, st.ID, m.ID) {
+				continue // The remote has moved, so its former writer is not meant to reach it.
+			}
 			k := command.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID, Removable: st.Removable}
 			r := describe(k)
 			r.State = api.RemoteCurrent

@@ -14,7 +14,7 @@ import (
 )
 
 // A cluster is superseded if one of its buckets is written by a node that has never been a member,
-// as happens after "remote recover". The former writer finds this out from the bucket. Members pass
+// as happens after "backup recover". The former writer finds this out from the bucket. Members pass
 // the record on in heartbeats, which need no quorum, and store it, so that it outlasts the writer.
 //
 // Nodes do not rejoin automatically. The recovery may have been a mistake, and access to a bucket

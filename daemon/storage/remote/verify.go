@@ -71,7 +71,7 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 		return res, err
 	}
 	for _, r := range s.Remotes.all() {
-		if err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "remote " + r.Name}}); err != nil {
+		if err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "backup " + r.Name}}); err != nil {
 			return res, err
 		}
 		var found []api.VerifyProblem

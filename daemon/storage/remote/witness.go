@@ -21,8 +21,8 @@ import (
 const witnessPause = 24 * time.Hour
 
 var (
-	errNotOwnSnapshot = errors.New("this machine has not signed the remote's newest snapshot")
-	errNothingNewer   = errors.New("the remote's newest snapshot does not have the history that it claims")
+	errNotOwnSnapshot = errors.New("this machine has not signed the backup's newest snapshot")
+	errNothingNewer   = errors.New("the backup's newest snapshot does not have the history that it claims")
 )
 
 // signSnapshot implements bucket.Options.Sign.
@@ -55,7 +55,7 @@ func (r *remote) testify(ctx context.Context) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	r.opts.Log.Warn("cannot take the newer history from the remote", "remote", r.Name, "error", err)
+	r.opts.Log.Warn("cannot take the newer history from the backup", "remote", r.Name, "error", err)
 	if readErr == nil {
 		r.refusedAt = time.Now()
 	}

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +18,10 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -83,9 +85,75 @@ func startWriteLoad(t *testing.T, n *harness.Node) (stop func()) {
 	return sync.OnceFunc(func() { close(done); wg.Wait() })
 }
 
-// A backup taken while another node is writing can replace a lost node. The replacement joins
-// as a new member, pulls newer changes and commits nothing stale. The same backup is also
-// enough to recover from the loss of the whole cluster.
+// diskBackup is a backup in a directory.
+type diskBackup struct{ dir, keyFile string }
+
+// addBackup adds a backup named usb on n. It does not wait for the upload.
+func addBackup(t *testing.T, ctx context.Context, n *harness.Node) diskBackup {
+	t.Helper()
+	b := diskBackup{dir: t.TempDir(), keyFile: filepath.Join(t.TempDir(), "key")}
+	added := lockstep(t, ctx, n, 0, "backup", "add", "usb", b.dir)
+	must(t, os.WriteFile(b.keyFile, []byte(added.Stdout), 0o600))
+	return b
+}
+
+// recoverArgs returns the command that recovers n from b. It sets n.Tree to where the folder will be.
+func (b diskBackup) recoverArgs(n *harness.Node, flags ...string) []string {
+	if filepath.Base(n.Tree) != folderName {
+		n.Tree = filepath.Join(n.Tree, folderName)
+	}
+	args := []string{"backup", "recover", b.dir, "--key-file", b.keyFile, "--to", filepath.Dir(n.Tree), "--listen", "127.0.0.1:0"}
+	return append(args, flags...)
+}
+
+// checkBackupIsComplete checks that a new backup on n gets every version.
+func checkBackupIsComplete(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	b := addBackup(t, ctx, n)
+	backUpNow(t, ctx, n)
+	trial := []string{"--home", t.TempDir(), "backup", "recover", b.dir, "--key-file", b.keyFile, "--to", t.TempDir()}
+	lockstep(t, ctx, n, 0, append(trial, "--read-only", "--listen", "127.0.0.1:0")...)
+}
+
+// saveHome copies the home of n, which is stopped meanwhile. The result replaces the stopped node with that copy,
+// without its Raft log and local state, so that it has to rejoin and to add them again.
+func saveHome(t *testing.T, ctx context.Context, n *harness.Node) (restore func()) {
+	t.Helper()
+	saved := filepath.Join(t.TempDir(), "home")
+	must(t, n.Stop(ctx))
+	copyDir(t, n.Home, saved)
+	must(t, n.Start(ctx))
+	lockstep(t, ctx, n, 0, "wait")
+	return func() {
+		t.Helper()
+		h := home.Dir(n.Home)
+		must(t, os.RemoveAll(n.Home))
+		copyDir(t, saved, n.Home)
+		keepMembers(t, h)
+		must(t, os.RemoveAll(h.RaftDir()))
+		must(t, os.RemoveAll(h.LocalDir()))
+		must(t, os.Remove(h.Path("folders.json")))
+		_, err := rejoin.Begin(h, "this machine was restored from the backup of its home")
+		must(t, err)
+	}
+}
+
+// keepMembers copies the list of members from the local store to node.json, so that a rejoin knows whom to ask.
+func keepMembers(t *testing.T, h home.Dir) {
+	t.Helper()
+	db, err := local.Open(h.LocalDir(), local.Options{Fatal: func(err error) { t.Error(err) }})
+	must(t, err)
+	note, err := db.Members()
+	must(t, errors.Join(err, db.Close()))
+	var members cluster.SavedMembers
+	must(t, local.DecodeNote(note, &members))
+	cfg, err := h.LoadConfig()
+	must(t, err)
+	cfg.Members = members.Nodes
+	must(t, h.SaveConfig(cfg))
+}
+
+// A backup that is added while another node is writing is enough to recover from the loss of the whole cluster.
 func TestBackupAndRestore(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
@@ -94,51 +162,21 @@ func TestBackupAndRestore(t *testing.T) {
 	a, b := c.Nodes[0], c.Nodes[1]
 	saved := make(versionSet)
 	saved.fill(t, ctx, a)
-	file := filepath.Join(filepath.Dir(b.Home), "b.backup")
 
 	stop := startWriteLoad(t, a)
 	defer stop()
-	lockstep(t, ctx, b, 0, "backup", file)
-	if st, err := os.Stat(file); err != nil || st.Mode().Perm() != 0o600 {
-		t.Errorf("stat backup = %v, %v; want mode 0600", st, err)
-	}
-	lockstep(t, ctx, b, 1, "backup", file) // The file already exists.
+	disk := addBackup(t, ctx, b)
 	stop()
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
-	newer := make(versionSet)
-	newer.write(t, ctx, a, "f", "newer than the backup")
-	must(t, os.Remove(treePath(a, "dir/h")))
-	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
-
-	r, err := c.NewNode("r")
-	must(t, err)
-	checkRestoreFails(t, ctx, r, "is still running", "restore-backup", file) // The restored node would replace b.
-	must(t, b.Stop(ctx))
-	checkRestoreFails(t, ctx, r, "the cluster still exists", "restore-backup", file, "--i-know-the-others-are-gone")
-	must(t, r.Init(ctx, "restore-backup", file))
-	must(t, r.Start(ctx))
-	waitNotice(t, ctx, r, "restored from the backup")
-	want := snapshot(t, a)
-	lockstep(t, ctx, r, 0, "folder", "add", r.Tree, "--name", folderName)
-	must(t, harness.WaitTree(ctx, want, a, r))
-	lockstep(t, ctx, r, 0, "wait", folderName, "--all")
-	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
-		t.Errorf("unexpected conflicts: %+v", got)
-	}
-	if d := harness.Diff(want, snapshot(t, a)); len(d) > 0 {
-		t.Errorf("the restored node committed stale data: %s", harness.Summary(d))
-	}
-
-	must(t, a.Stop(ctx)) // Force r to read from its own store.
-	saved.check(t, ctx, r)
-	newer.check(t, ctx, r)
-	must(t, r.Stop(ctx))
+	backUpNow(t, ctx, b)
 
 	s, err := c.NewNode("s")
 	must(t, err)
-	must(t, s.Init(ctx, "restore-backup", file, "--i-know-the-others-are-gone"))
+	must(t, b.Stop(ctx))
+	checkRestoreFails(t, ctx, s, "the cluster still exists", disk.recoverArgs(s)...)
+	must(t, a.Stop(ctx))
+	must(t, s.Init(ctx, disk.recoverArgs(s)...))
 	must(t, s.Start(ctx))
-	addFolder(t, ctx, s)
 	saved.check(t, ctx, s)
 	for name, origin := range map[string]string{"f": "f", "dir/h": "dir/g"} {
 		got, err := os.ReadFile(treePath(s, name))
@@ -167,7 +205,7 @@ func TestBackupAndRestore(t *testing.T) {
 
 // A restored machine has to rejoin before it can add a folder, and the guide runs up at once. If it was
 // the server, one laptop has to recover the cluster first, and the other must follow that one.
-func TestUpAfterRestoreBackup(t *testing.T) {
+func TestUpAfterRestoredHome(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, tt := range []struct {
@@ -185,13 +223,12 @@ func TestUpAfterRestoreBackup(t *testing.T) {
 			survivors := slices.Delete(slices.Clone(c.Nodes), tt.lost, tt.lost+1)
 			writeFile(t, lost, "plan.md", []byte("plan"))
 			waitSynced(t, ctx, c, lost)
-			file := filepath.Join(t.TempDir(), "lost.backup")
-			lockstep(t, ctx, lost, 0, "backup", file)
+			restore := saveHome(t, ctx, lost)
 			must(t, lost.Stop(ctx))
 
-			r, err := c.NewNode("r")
-			must(t, err)
-			must(t, r.Init(ctx, "restore-backup", file))
+			restore()
+			r := lost
+			must(t, os.RemoveAll(r.Tree))
 			up := []string{"up", "--detach", "--json", "--name", folderName, r.Tree}
 			if tt.server {
 				up = append(up, "--server")
@@ -219,18 +256,16 @@ func TestAdviceWhileServerIsRestored(t *testing.T) {
 	server, first, second := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	lockstep(t, ctx, server, 0, "node", "set", "a", "server=true")
 	must(t, c.WaitVoters(ctx, 1))
-	// Without a number, one copy would do until the server has rejoined, which restore-backup need not wait for.
+	// Without a number, one copy would do until the server has rejoined, which its first attempt need not achieve.
 	lockstep(t, ctx, server, 0, "folder", "set", folderName, "copies=2")
 	must(t, second.Stop(ctx)) // That makes the first laptop the one that recovers.
 	writeFile(t, server, "plan.md", []byte("plan"))
 	waitContent(t, ctx, treePath(first, "plan.md"), "plan")
-	file := filepath.Join(t.TempDir(), "server.backup")
-	lockstep(t, ctx, server, 0, "backup", file)
+	restore := saveHome(t, ctx, server)
 	must(t, server.Stop(ctx))
 	waitNotice(t, ctx, first, "switch on")
-	r, err := c.NewNode("r")
-	must(t, err)
-	must(t, r.Init(ctx, "restore-backup", file))
+	restore()
+	must(t, rejoin.Resume(ctx, home.Dir(server.Home)))
 
 	checkStatus := func(n *harness.Node, awaited string) {
 		t.Helper()
@@ -276,19 +311,17 @@ func TestAdviceWhileServerIsRestored(t *testing.T) {
 }
 
 // A server without folders is restored while the only other machine is off.
-func TestUpAfterRestoreBackupWaitsForOthers(t *testing.T) {
+func TestUpAfterRestoredHomeWaitsForOthers(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 4*time.Minute)
 	c := startCluster(t, ctx, 2)
 	lost, laptop := c.Nodes[0], c.Nodes[1]
-	file := filepath.Join(t.TempDir(), "lost.backup")
-	lockstep(t, ctx, lost, 0, "backup", file)
+	restore := saveHome(t, ctx, lost)
 	must(t, laptop.Stop(ctx))
 	must(t, lost.Stop(ctx))
-	r, err := c.NewNode("r")
-	must(t, err)
-	must(t, r.Init(ctx, "restore-backup", file))
+	restore()
+	r := lost
 
 	up := exec.CommandContext(ctx, binary, "--home", r.Home, "up", "--detach", "--server")
 	stderr, err := up.StderrPipe()
@@ -329,51 +362,9 @@ func checkRestoreFails(t *testing.T, ctx context.Context, n *harness.Node, wantT
 	}
 }
 
-// A corrupt backup is rejected wherever the corruption is, and --partial restores the intact
-// parts.
-func TestRestoreCorruptBackup(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, 2*time.Minute)
-	c := startCluster(t, ctx, 1)
-	a := c.Nodes[0]
-	saved := make(versionSet)
-	saved.fill(t, ctx, a)
-	file := filepath.Join(filepath.Dir(a.Home), "backup")
-	lockstep(t, ctx, a, 0, "backup", file)
-	must(t, a.Stop(ctx))
-	lockstep(t, ctx, a, 0, "restore-backup", "--dry-run", file)
-	data, err := os.ReadFile(file)
-	must(t, err)
-	r, err := c.NewNode("r")
-	must(t, err)
-	for name, b := range map[string][]byte{
-		"flipped at the beginning": withFlippedBit(data, 100), "flipped in the middle": withFlippedBit(data, len(data)/2),
-		"flipped near the end": withFlippedBit(data, len(data)-50), "truncated": data[:len(data)*2/3],
-	} {
-		bad := file + ".bad"
-		must(t, os.WriteFile(bad, b, 0o600))
-		t.Log(name)
-		checkRestoreFails(t, ctx, r, "corrupt", "restore-backup", "--dry-run", bad)
-		checkRestoreFails(t, ctx, r, "--partial", "restore-backup", bad)
-	}
-	must(t, os.WriteFile(file+".bad", withFlippedBit(data, 100), 0o600)) // Corrupt the first of the two metadata copies.
-	must(t, r.Init(ctx, "restore-backup", file+".bad", "--partial"))
-	must(t, r.Start(ctx))
-	addFolder(t, ctx, r)
-	saved.check(t, ctx, r)
-	must(t, c.WaitEqual(ctx))
-}
-
-func withFlippedBit(b []byte, at int) []byte {
-	out := append([]byte(nil), b...)
-	out[at] ^= 1
-	return out
-}
-
-// Killing a backup or restore at any failpoint loses nothing and leaves no partial result that
+// Killing a recovery at any failpoint loses nothing and leaves no partial result that
 // looks complete. Running the command again succeeds.
-func TestKillDuringBackupAndRestore(t *testing.T) {
+func TestKillDuringBackupRecovery(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 4*time.Minute)
@@ -381,23 +372,8 @@ func TestKillDuringBackupAndRestore(t *testing.T) {
 	a := c.Nodes[0]
 	saved := make(versionSet)
 	saved.fill(t, ctx, a)
-	file := filepath.Join(filepath.Dir(a.Home), "backup")
-	for _, point := range []string{"backup/state", "backup/packs"} {
-		must(t, a.Stop(ctx))
-		must(t, a.Start(ctx, failpoint.Env+"="+point+"=kill"))
-		if r, err := a.Run(ctx, "backup", file); err != nil || r.Code == 0 {
-			t.Errorf("%s: %+v, %v", point, r, err)
-		}
-		if left, _ := filepath.Glob(filepath.Join(filepath.Dir(file), "*backup*")); len(left) > 0 {
-			t.Errorf("%s: leftover files %q", point, left)
-		}
-		must(t, a.Kill())
-		must(t, a.Start(ctx))
-		if _, err := os.Lstat(filepath.Join(a.Home, "backing-up")); err == nil {
-			t.Errorf("%s: the backup's temporary directory was not removed", point)
-		}
-	}
-	lockstep(t, ctx, a, 0, "backup", file)
+	disk := addBackup(t, ctx, a)
+	backUpNow(t, ctx, a)
 	must(t, a.Stop(ctx))
 
 	r, err := c.NewNode("r")
@@ -410,26 +386,26 @@ func TestKillDuringBackupAndRestore(t *testing.T) {
 		if !strings.Contains(point, "=") {
 			point += "=kill"
 		}
-		killRestore(t, ctx, r, point, file)
+		killRestore(t, ctx, r, point, disk.recoverArgs(r, "--read-only")...)
 		if strings.HasPrefix(point, "restore/made") { // The restore is complete at this failpoint.
 			must(t, r.Start(ctx))
 			waitNotice(t, ctx, r, "recovered the cluster as its only member")
 			saved.check(t, ctx, r)
 			must(t, r.Stop(ctx))
 			must(t, os.RemoveAll(r.Home))
+			must(t, os.RemoveAll(r.Tree))
 		}
 	}
-	must(t, r.Init(ctx, "restore-backup", file))
+	must(t, r.Init(ctx, disk.recoverArgs(r)...))
 	must(t, r.Start(ctx))
-	addFolder(t, ctx, r)
 	saved.check(t, ctx, r)
 	must(t, c.WaitEqual(ctx))
 }
 
-// killRestore runs restore-backup and checks that the given failpoint kills it.
+// killRestore runs a command and checks that the given failpoint kills it.
 func killRestore(t *testing.T, ctx context.Context, n *harness.Node, point string, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(ctx, binary, append([]string{"--home", n.Home, "restore-backup"}, args...)...)
+	cmd := exec.CommandContext(ctx, binary, append([]string{"--home", n.Home}, args...)...)
 	cmd.Env = append(os.Environ(), failpoint.Env+"="+point)
 	out, err := cmd.CombinedOutput()
 	if st, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); err == nil || !ok || !st.Signaled() {
@@ -437,9 +413,7 @@ func killRestore(t *testing.T, ctx context.Context, n *harness.Node, point strin
 	}
 }
 
-// A node that joined late may lack old versions. Its backup fetches them from peers and lists
-// those that no online peer has. With a token, the backup can be restored while the original
-// node is still running.
+// A node that joined late may lack old versions. Its backup fetches them from peers.
 func TestBackupOfLateJoiner(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
@@ -453,75 +427,15 @@ func TestBackupOfLateJoiner(t *testing.T) {
 	must(t, b.Stop(ctx))
 	must(t, b.Start(ctx, failingKeeper))
 	addFolder(t, ctx, b)
-	file := filepath.Join(filepath.Dir(b.Home), "b.backup")
-	lockstep(t, ctx, b, 0, "backup", file)
-	token := strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)
+	disk := addBackup(t, ctx, b)
+	backUpNow(t, ctx, b)
+	must(t, a.Stop(ctx))
+	must(t, b.Stop(ctx))
 
 	r, err := c.NewNode("r")
 	must(t, err)
-	killRestore(t, ctx, r, "restore/moved=kill@4", file, "--join", token, "--name", r.Name, "--listen", "127.0.0.1:0")
-	must(t, r.Init(ctx, "restore-backup", file, "--join", token)) // The killed attempt used the token, but a retry may reuse it.
+	must(t, r.Init(ctx, disk.recoverArgs(r)...))
 	must(t, r.Start(ctx))
-	addFolder(t, ctx, r, "--all")
-	must(t, c.WaitEqual(ctx))
-	if nodes, err := api.OpNodes.Call(ctx, a.Client(), api.NodesRequest{}); err != nil || len(nodes) != 3 {
-		t.Errorf("unexpected members: %+v, %v", nodes, err)
-	}
-	must(t, harness.Until(ctx, "the backup's redundant metadata to get an expiry", func() error {
-		list, err := api.OpCheckpoints.Call(ctx, r.Client(), api.CheckpointsRequest{})
-		if err == nil && (len(list) == 0 || list[0].Expires == nil) {
-			err = fmt.Errorf("checkpoints: %+v", list)
-		}
-		return err
-	}))
-	must(t, a.Stop(ctx))
-	must(t, b.Stop(ctx))
-	saved.check(t, ctx, r)
-	must(t, r.Stop(ctx))
-
-	must(t, b.Start(ctx))
-	result := lockstep(t, ctx, b, 5, "backup", file, "--force")
-	old := fmt.Sprintf("%s:f@%d", folderName, versions(t, ctx, b, "f")[1].Revision)
-	if !strings.Contains(result.Stderr, "7 versions") || !strings.Contains(result.Stderr, old) {
-		t.Errorf("backup does not list the missing versions: %s", result.Stderr)
-	}
-	s, err := c.NewNode("s")
-	must(t, err)
-	must(t, b.Stop(ctx))
-	if err := s.Init(ctx, "restore-backup", file, "--i-know-the-others-are-gone"); err == nil || !strings.Contains(err.Error(), "exit 5") {
-		t.Errorf("restore of an incomplete backup returned %v, want exit 5", err)
-	}
-	must(t, s.Start(ctx)) // Everything else was restored.
-	addFolder(t, ctx, s)
-	must(t, c.WaitEqual(ctx))
-}
-
-// If both metadata copies in a backup are corrupt, its file contents are still usable with
-// another member's metadata.
-func TestRestoreBackupWithCorruptMetadata(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, 3*time.Minute)
-	c := startCluster(t, ctx, 2)
-	a, b := c.Nodes[0], c.Nodes[1]
-	saved := make(versionSet)
-	saved.fill(t, ctx, b)
-	file := filepath.Join(filepath.Dir(b.Home), "b.backup")
-	lockstep(t, ctx, b, 0, "backup", file)
-	data, err := os.ReadFile(file)
-	must(t, err)
-	second := bytes.LastIndex(data, []byte(`{"program"`)) // Truncate at the second copy.
-	must(t, os.WriteFile(file, withFlippedBit(data, 4000)[:second], 0o600))
-	must(t, b.Stop(ctx))
-	r, err := c.NewNode("r")
-	must(t, err)
-	checkRestoreFails(t, ctx, r, "the metadata is incomplete", "restore-backup", file)
-	must(t, r.Init(ctx, "restore-backup", file, "--partial"))
-	must(t, r.Start(ctx))
-	lockstep(t, ctx, r, 0, "folder", "add", r.Tree, "--name", folderName)
-	must(t, harness.WaitTree(ctx, snapshot(t, a), r))
-	lockstep(t, ctx, r, 0, "wait", folderName, "--all")
-	must(t, a.Stop(ctx))
 	saved.check(t, ctx, r)
 }
 
@@ -529,7 +443,7 @@ func TestRestoreBackupWithCorruptMetadata(t *testing.T) {
 // files that match a version in history are updated or deleted without a commit, even if that
 // version is newer than the backup. Offline edits and pruned versions are preserved. Pruned
 // versions look like new work, so `folder add` shows a plan and requires --prefer.
-func TestRestoreBackupWithStaleFiles(t *testing.T) {
+func TestRestoredHomeWithStaleFiles(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	const offline = "without a daemon"
@@ -550,12 +464,13 @@ func TestRestoreBackupWithStaleFiles(t *testing.T) {
 			c := startCluster(t, ctx, 2)
 			a, b := c.Nodes[0], c.Nodes[1]
 			lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention="+tt.policy)
-			file := loseHome(t, ctx, c, a, b, offline)
+			restore := loseHome(t, ctx, c, a, b, offline)
 			lockstep(t, ctx, a, 0, "folder", "retention", folderName, "--apply")
 			head, err := a.Folder(ctx, folderName)
 			must(t, err)
 
-			must(t, b.Init(ctx, "restore-backup", file))
+			restore()
+			must(t, rejoin.Resume(ctx, home.Dir(b.Home)))
 			must(t, b.Start(ctx))
 			waitNotice(t, ctx, b, "restored from the backup")
 			add := []string{"folder", "add", b.Tree, "--name", folderName}
@@ -602,15 +517,14 @@ func TestRestoreBackupWithStaleFiles(t *testing.T) {
 }
 
 // loseHome backs up b, commits more versions and deletes b's home directory. It then edits both
-// trees independently and returns the path of the backup.
-func loseHome(t *testing.T, ctx context.Context, c *harness.Cluster, a, b *harness.Node, offline string) (backup string) {
+// trees independently and returns what restores the home.
+func loseHome(t *testing.T, ctx context.Context, c *harness.Cluster, a, b *harness.Node, offline string) (restore func()) {
 	t.Helper()
 	for _, name := range []string{"same", "old", "since", "gone", "edited", "both"} {
 		writeFile(t, a, name, []byte("1"))
 	}
 	waitSynced(t, ctx, c, a)
-	backup = filepath.Join(filepath.Dir(b.Home), "b.backup")
-	lockstep(t, ctx, b, 0, "backup", backup)
+	restore = saveHome(t, ctx, b)
 	for _, name := range []string{"since", "short-lived"} { // These versions are newer than the backup.
 		writeFile(t, a, name, []byte("2"))
 	}
@@ -629,5 +543,14 @@ func loseHome(t *testing.T, ctx context.Context, c *harness.Cluster, a, b *harne
 		must(t, os.Remove(treePath(a, name)))
 	}
 	lockstep(t, ctx, a, 0, "wait", folderName)
-	return backup
+	return restore
+}
+
+func backUpNow(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	lockstep(t, ctx, n, 0, "wait")
+	lockstep(t, ctx, n, 0, "gc") // This updates the remotes at once.
+	untilStatus(t, ctx, n, "the backups", func(st api.Status) bool {
+		return !slices.ContainsFunc(st.Remotes, func(r api.Remote) bool { return r.State != api.RemoteCurrent })
+	})
 }

@@ -295,13 +295,6 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 				return cat(ctx, c, api.CatRequest{Target: file, Rev: rev, Lease: hold}, func() {})
 			})
 		},
-		"backup": func(ctx context.Context, c *api.Client, _ api.Rev, hook func()) error {
-			res, err := api.OpBackup.Call(ctx, c, api.BackupRequest{}, func(api.BackupInfo) io.Writer { return hookWriter{io.Discard, hook} })
-			if err == nil && res.Incomplete > 0 {
-				err = fmt.Errorf("the backup is missing %q", res.IncompleteNames)
-			}
-			return err
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -156,7 +156,7 @@ func TestLosingEachMachineLosesWhatWasPredicted(t *testing.T) {
 				}
 			}
 			status := strings.Join(strings.Fields(h.run(ann, "status", "--check")), " ")
-			if suggests := strings.Contains(status, "lockstep remote add"); suggests != (c.copies == "1") {
+			if suggests := strings.Contains(status, "lockstep backup add"); suggests != (c.copies == "1") {
 				t.Errorf("status should suggest a remote just if there is one copy: %s", status)
 			}
 			lost := h.destroy(victim)

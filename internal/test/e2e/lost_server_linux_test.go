@@ -270,28 +270,16 @@ func loseServerAtNight(
 	return remotes
 }
 
-func backUpNow(t *testing.T, ctx context.Context, n *harness.Node) {
-	t.Helper()
-	lockstep(t, ctx, n, 0, "wait")
-	lockstep(t, ctx, n, 0, "gc") // This updates the remotes at once.
-	untilStatus(t, ctx, n, "the backups", func(st api.Status) bool {
-		return !slices.ContainsFunc(st.Remotes, func(r api.Remote) bool { return r.State != api.RemoteCurrent })
-	})
-}
-
-// A backup omits the settings of remotes, so the restored machine must say that nobody writes them.
-func TestRestoredMachineAsksForItsRemotes(t *testing.T) {
+// A machine whose home was restored continues its backups.
+func TestRestoredMachineContinuesItsBackup(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name        string
 		nodes, lost int // lost is an index; 0 is the server
-		newerDisk   bool
 	}{
 		{name: "server", nodes: 2},
 		{name: "laptop", nodes: 2, lost: 1},
-		{name: "only machine", nodes: 1},
-		{name: "only machine with a newer disk", nodes: 1, newerDisk: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -303,36 +291,17 @@ func TestRestoredMachineAsksForItsRemotes(t *testing.T) {
 			writeFile(t, lost, "plan.md", []byte("plan"))
 			waitSynced(t, ctx, c, lost)
 
-			disk := t.TempDir()
-			added, err := api.OpRemoteAdd.Call(ctx, lost.Client(), api.RemoteAddRequest{Name: "usb", URL: disk})
-			must(t, err)
-			keyFile := filepath.Join(t.TempDir(), "key")
-			must(t, os.WriteFile(keyFile, []byte(added.Key), 0o600))
+			addBackup(t, ctx, lost)
 			backUpNow(t, ctx, lost)
-			file := filepath.Join(t.TempDir(), "lost.backup")
-			lockstep(t, ctx, lost, 0, "backup", file)
-			if tt.newerDisk {
-				writeFile(t, lost, "later.md", []byte("later"))
-				backUpNow(t, ctx, lost)
-			}
+			restore := saveHome(t, ctx, lost)
 			must(t, lost.Stop(ctx))
 
-			r, err := c.NewNode("r")
-			must(t, err)
-			must(t, r.Init(ctx, "restore-backup", file))
+			restore()
+			r := lost
+			must(t, os.RemoveAll(r.Tree))
 			lockstep(t, ctx, r, 0, "up", "--detach", "--name", folderName, r.Tree)
 			defer lockstep(t, context.WithoutCancel(ctx), r, 0, "stop")
 			waitContent(t, ctx, treePath(r, "plan.md"), "plan")
-			untilStatus(t, ctx, r, "the reminder", func(st api.Status) bool {
-				return slices.Equal(st.LostRemotes, []api.LostRemote{{Name: "usb", Writer: lost.Name}})
-			})
-
-			add := []string{"remote", "add", "usb", disk, "--key-file", keyFile}
-			if tt.newerDisk { // The disk has the better history, which must not be replaced.
-				checkFails(t, ctx, r, 1, []string{"remote recover"}, add...)
-				return
-			}
-			lockstep(t, ctx, r, 0, add...)
 			untilStatus(t, ctx, r, "the backup to continue", func(st api.Status) bool {
 				return len(st.LostRemotes) == 0 && len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
 			})
@@ -376,7 +345,7 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 	must(t, laptop.Start(ctx, "HOME="+userHome))
 	waitNotice(t, ctx, laptop, "to add to history again")
 	shown := recoverOnTerminal(t, ctx, laptop, 0, "y", "a", remotes[0].URL, remotes[0].Key)
-	for _, text := range []string{"lockstep invite", "rescued 3 files", "not synced", "now writes remote backup"} {
+	for _, text := range []string{"lockstep invite", "rescued 3 files", "not synced", "now makes backup backup"} {
 		if !strings.Contains(shown, text) {
 			t.Errorf("recover does not mention %q", text)
 		}
@@ -384,7 +353,7 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 	expect(userHome, "Rescued from backup/scans/bill", "bill")
 	lockstep(t, ctx, laptop, 5, "status", "--check")
 
-	t.Log("a skipped remote can be added later, or given up")
+	t.Log("a skipped backup can be added later, or given up")
 	lockstep(t, ctx, laptop, 0, "wait")
 	lockstep(t, ctx, laptop, 0, "remote", "add", "later", remotes[1].URL, "--key-file", keyFile(remotes[1]))
 	lockstep(t, ctx, laptop, 0, "remote", "rm", "spare")

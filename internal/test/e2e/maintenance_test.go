@@ -77,8 +77,7 @@ var maintenanceTasks = []maintenanceTask{
 	{name: "prune", estimate: 4 * time.Millisecond, prepare: preparePrune, prunes: true, points: []string{"prune/flush=error,prune/written"}},
 	{name: "repair", estimate: 70 * time.Millisecond, prepare: prepareRepair, points: []string{"chunks.pack.written", "chunks.pack.synced", "chunks.index.written"}},
 	{name: "restore", estimate: 30 * time.Millisecond, prepare: prepareRestore},
-	{name: "backup", estimate: 80 * time.Millisecond, prepare: prepareBackup, points: []string{"backup/state", "backup/packs"}},
-	{name: "restore-backup", estimate: 300 * time.Millisecond, prepare: prepareRestoreBackup},
+	{name: "backup recover", estimate: 300 * time.Millisecond, prepare: prepareRestoreBackup, prunes: true},
 }
 
 func prepareGC(ctx context.Context, m *maintenanceTest, _ *rand.Rand, n *harness.Node) taskRun {
@@ -179,37 +178,27 @@ func prepareRestore(ctx context.Context, m *maintenanceTest, r *rand.Rand, n *ha
 	}}
 }
 
-func prepareBackup(ctx context.Context, m *maintenanceTest, _ *rand.Rand, n *harness.Node) taskRun {
-	file := filepath.Join(m.dir, "backup")
-	return taskRun{commandOn(n, "backup", file, "--force"), filepath.Join(n.Home, "backing-up"), func() error {
-		return commandOn(m.spare, "restore-backup", "--dry-run", file)(ctx)
-	}}
-}
-
-// prepareRestoreBackup backs up n and partitions both nodes, so that the spare node may restore
-// as a new cluster.
+// prepareRestoreBackup backs up n, so that the spare node may be recovered as a new cluster.
 func prepareRestoreBackup(ctx context.Context, m *maintenanceTest, _ *rand.Rand, n *harness.Node) taskRun {
-	file := m.dir + ".backup"
-	lockstep(m.t, ctx, n, 0, "backup", file)
+	disk := addBackup(m.t, ctx, n)
+	backUpNow(m.t, ctx, n)
+	lockstep(m.t, ctx, n, 0, "backup", "rm", "usb", "--force")
 	all := m.revisions(ctx, n, false)
-	for _, n := range m.c.Nodes {
-		must(m.t, n.Partition(harness.Reset))
-	}
 	s := m.spare
+	args := disk.recoverArgs(s, "--read-only")
 	return taskRun{func(ctx context.Context) error {
 		if _, err := os.Lstat(filepath.Join(s.Home, "node.json")); err == nil {
-			return nil // The killed attempt had already finished.
+			return nil // The killed attempt had created the node, whose daemon does the rest.
 		}
-		return commandOn(s, "restore-backup", file, "--i-know-the-others-are-gone", "--listen", "127.0.0.1:0")(ctx)
+		return commandOn(s, args...)(ctx)
 	}, filepath.Join(s.Home, "restoring"), func() error {
-		defer m.c.Heal()
 		must(m.t, s.Start(ctx))
 		must(m.t, harness.Until(ctx, "the restored node to form its own cluster", func() error {
 			_, err := api.OpGC.Call(ctx, s.Client(), api.GCRequest{DryRun: true})
 			return err
 		}))
-		addFolder(m.t, ctx, s)
-		return errors.Join(m.check(ctx, s, all), s.Stop(ctx), os.Remove(file), os.RemoveAll(s.Home), os.RemoveAll(s.Tree), os.Mkdir(s.Tree, 0o755))
+		lockstep(m.t, ctx, s, 0, "wait")
+		return errors.Join(m.check(ctx, s, all), s.Stop(ctx), os.RemoveAll(s.Home), os.RemoveAll(s.Tree), os.Mkdir(s.Tree, 0o755))
 	}}
 }
 
@@ -298,7 +287,7 @@ func (m *maintenanceTest) checkIsolated(ctx context.Context, n *harness.Node, re
 // empty if the daemon died before w started.
 func (m *maintenanceTest) interrupt(ctx context.Context, r *rand.Rand, task maintenanceTask, n *harness.Node, w taskRun, point string) (done bool, killed string) {
 	delay := time.Duration((0.1 + 0.9*r.Float64()) * float64(cmp.Or(m.took[task.name], task.estimate)))
-	killCLI := w.progressDir != "" && r.IntN(2) == 0 || task.name == "restore-backup" // restore-backup does not use a daemon.
+	killCLI := w.progressDir != "" && r.IntN(2) == 0 || task.name == "backup recover" // It does not use a daemon.
 	if point != "" {
 		delay, killCLI = time.Hour, false
 	}
@@ -407,7 +396,7 @@ func (m *maintenanceTest) round(ctx context.Context, r *rand.Rand, task maintena
 	return ""
 }
 
-// The daemon or CLI is killed during gc, prune, repair, restore, backup and restore-backup.
+// The daemon or CLI is killed during gc, prune, repair, restore and backup recover.
 // Every retained version must stay readable without the peer, and the command must succeed when
 // it is run again.
 //

@@ -95,45 +95,6 @@ func (r releaseTest) touchedByOldDaemon(n *harness.Node) []string {
 	return dirs
 }
 
-func TestOldReleaseBackup(t *testing.T) {
-	r := newReleaseTest(t, 3*time.Minute)
-	a := r.start(r.old).Nodes[0]
-	saved := make(versionSet)
-	saved.fill(t, r.ctx, a)
-	backUp := func() string {
-		file := filepath.Join(t.TempDir(), "backup")
-		r.run(a, "backup", file)
-		return file
-	}
-	byOld := backUp()
-	r.install(a, binary)
-	r.checkSyncs("upgraded", a)
-	r.run(a, "wait")
-	unfinished := backUp()
-	r.finish(a)
-	finished := backUp()
-	must(t, a.Stop(r.ctx))
-
-	const alone = "--i-know-the-others-are-gone"
-	restore := func(file, program string, want level.Level) {
-		t.Helper()
-		n := r.newNode(newCluster(t), "restored", program)
-		must(t, n.Init(r.ctx, "restore-backup", file, alone))
-		must(t, n.Start(r.ctx))
-		addFolder(t, r.ctx, n)
-		saved.check(t, r.ctx, n)
-		must(t, n.Stop(r.ctx))
-		r.checkLevel(want, n)
-	}
-	restore(byOld, binary, r.oldLevel)
-	restore(unfinished, r.old, r.oldLevel)
-	restore(unfinished, binary, r.oldLevel)
-	restore(finished, binary, level.Latest)
-	tooOld := r.newNode(newCluster(t), "old", r.old)
-	checkRestoreFails(t, r.ctx, tooOld, "upgrade Lockstep", "restore-backup", finished, alone)
-	checkRestoreFails(t, r.ctx, tooOld, "upgrade Lockstep", "restore-backup", finished, alone, "--partial")
-}
-
 func TestOldReleaseBucket(t *testing.T) {
 	r := newReleaseTest(t, 5*time.Minute)
 	remote := &remoteTest{Cluster: r.start(binary), t: t, ctx: r.ctx, s3: s3test.New(t)}

@@ -60,16 +60,13 @@ func testOverwriteEverywhere(t *testing.T, reflinks bool) {
 	for _, n := range c.Nodes {
 		must(t, n.Start(ctx))
 		checkRestore(t, ctx, n, "before", before)
-		backup := lockstep(t, ctx, n, 0, "backup", filepath.Join(t.TempDir(), "backup"), "--json")
-		if r := decode[api.BackupResult](t, lastLine(backup.Stdout)); r.Incomplete != 0 {
-			t.Errorf("the backup of %s lacks versions: %+v", n.Name, r)
-		}
 		must(t, n.Stop(ctx))
 	}
 	must(t, a.Start(ctx))
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	runGC(t, ctx, a) // It moves the originals from the clones to the packs.
 	checkRestore(t, ctx, a, "before", before)
+	checkBackupIsComplete(t, ctx, a)
 }
 
 // A purge erases a clone at once on the machine that asks for it. Elsewhere, a checkpoint holds its content.

@@ -195,7 +195,7 @@ func (k *kindTest) checkUnplugging(t *testing.T, unplug, plug func() error) {
 		}))
 		k.run(a, "wait", folderName, "--copies", "1")
 		k.run(a, "status", "--check")
-		if out := k.run(a, "verify"); !strings.Contains(out, "skipped remote spare") {
+		if out := k.run(a, "verify"); !strings.Contains(out, "skipped backup spare") {
 			t.Errorf("verify printed: %s", out)
 		}
 	}
@@ -243,7 +243,7 @@ func TestRemoteDirectoryPlace(t *testing.T) {
 	} {
 		checkFails(t, k.ctx, a, 1, []string{message}, "remote", "add", "other", dir)
 	}
-	checkFails(t, k.ctx, a, 1, []string{"contains the remote spare"}, "folder", "add", parent, "--name", "other")
+	checkFails(t, k.ctx, a, 1, []string{"contains the backup spare"}, "folder", "add", parent, "--name", "other")
 
 	t.Log("the disk comes back under another path")
 	must(t, os.Rename(k.dir, k.dir+"2"))

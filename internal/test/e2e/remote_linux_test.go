@@ -48,14 +48,14 @@ func (r *remoteTest) run(n *harness.Node, args ...string) string {
 	return lockstep(r.t, r.ctx, n, 0, args...).Stdout
 }
 
-// add runs `remote add` with additional environment variables, and checks that it prints want.
+// add runs `backup add` with additional environment variables, and checks that it prints want.
 func (r *remoteTest) add(n *harness.Node, want string, env ...string) (key string) {
 	r.t.Helper()
 	cmd := exec.CommandContext(r.ctx, binary, "--home", n.Home, "--json", "remote", "add", "offsite", r.s3.URL("p"), "--endpoint", r.s3.Endpoint)
 	cmd.Env = append(r.s3.Env(), env...)
 	out, err := cmd.CombinedOutput()
 	if !strings.Contains(string(out), want) {
-		r.t.Fatalf("remote add: %v, want %q in: %s", err, want, out)
+		r.t.Fatalf("backup add: %v, want %q in: %s", err, want, out)
 	}
 	if err != nil {
 		return ""
@@ -179,7 +179,7 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 		page := newBrowser(t, r.ctx)
 		page.signIn(a)
 		page.click("Machines")
-		page.see("Written by a · s3://lockstep/p")
+		page.see("Made by a · s3://lockstep/p")
 	})
 
 	wrong, err := bucket.NewKey()
@@ -187,7 +187,9 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 	r.add(b, "--key-file")
 	r.add(b, "wrong recovery key", "LOCKSTEP_RECOVERY_KEY="+wrong)
 	r.add(b, "attached", "LOCKSTEP_RECOVERY_KEY="+key)
-	r.await(a, reason.RemoteTakenOver)
+	untilStatus(t, r.ctx, a, "one row for the backup", func(st api.Status) bool {
+		return len(st.Remotes) == 1 && st.Remotes[0].Writer == b.Name
+	})
 	r.run(a, "remote", "rm", "offsite")
 	r.commit(b, "later", 2, 1000)
 	r.run(b, "wait", folderName, "--copies", "2")
@@ -231,7 +233,7 @@ func TestRemoteHoldsOnlyCopy(t *testing.T) {
 	// A server that hangs delays only the reads that need it.
 	must(t, r.s3.Process.Signal(syscall.SIGSTOP))
 	r.run(b, "tag", "hanging", folderName)
-	checkFails(t, r.ctx, b, 1, []string{"remote ls"}, "cat", folderName+":file@"+first)
+	checkFails(t, r.ctx, b, 1, []string{"backup ls"}, "cat", folderName+":file@"+first)
 	r.await(b, reason.RemoteUnreachable)
 	lockstep(t, r.ctx, b, 5, "status", "--check")
 	must(t, a.Stop(r.ctx))
@@ -289,7 +291,7 @@ func TestRemoteInterruptedUpload(t *testing.T) {
 	checkVersions(t, r.ctx, a, "file", current, second, first)
 }
 
-// recoverNode runs `remote recover` on a new machine, and checks its exit code.
+// recoverNode runs `backup recover` on a new machine, and checks its exit code.
 func (r *remoteTest) recoverNode(key string, code int, env []string, flags ...string) *harness.Node {
 	r.t.Helper()
 	n, err := newCluster(r.t, func(o *harness.Options) { o.Direct = true }).NewNode("a")
@@ -298,7 +300,7 @@ func (r *remoteTest) recoverNode(key string, code int, env []string, flags ...st
 	cmd := exec.CommandContext(r.ctx, binary, append(args, flags...)...)
 	cmd.Env = slices.Concat(r.s3.Env(), env, []string{"LOCKSTEP_RECOVERY_KEY=" + key})
 	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code {
-		r.t.Fatalf("remote recover: %v, want exit code %d: %s", err, code, out)
+		r.t.Fatalf("backup recover: %v, want exit code %d: %s", err, code, out)
 	}
 	n.Tree = filepath.Join(n.Tree, folderName)
 	return n
@@ -410,7 +412,7 @@ func TestRemoteSupersedesFormerMembers(t *testing.T) {
 				}
 				return err
 			}))
-			const message = "recovered from remote offsite"
+			const message = "recovered from backup offsite"
 			if out := lockstep(t, ctx, n, 5, "status", "--check"); !strings.Contains(out.Stderr, message) || strings.Contains(out.Stdout, "in sync") {
 				t.Errorf("status --check on %s: %s%s", n.Name, out.Stdout, out.Stderr)
 			}

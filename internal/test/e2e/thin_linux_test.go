@@ -241,11 +241,7 @@ func TestThinCorruptClone(t *testing.T) {
 	must(t, c.Nodes[1].Stop(ctx)) // Without a keeper, gc must retain the old version.
 	lockstep(t, ctx, a, 0, "gc")
 
-	file := filepath.Join(filepath.Dir(a.Home), "backup")
-	res := decode[api.BackupResult](t, lastLine(lockstep(t, ctx, a, 0, "backup", file, "--json").Stdout))
-	if res.Incomplete != 0 {
-		t.Errorf("the backup is missing versions: %+v", res)
-	}
+	checkBackupIsComplete(t, ctx, a)
 	for i, want := range [][]byte{second, first} {
 		x := versions(t, ctx, a, "file")[i]
 		if got := lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, x.Revision)).Stdout; got != string(want) {

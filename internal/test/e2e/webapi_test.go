@@ -250,12 +250,10 @@ func TestWebAPIToken(t *testing.T) {
 		t.Error("a restart changed the token")
 	}
 	link := old.link("file")
-	backup, restored := filepath.Join(t.TempDir(), "backup"), t.TempDir()
-	lockstep(t, ctx, a, 0, "backup", backup)
-	for _, file := range []string{a.LogPath(), backup} {
-		if data, err := os.ReadFile(file); err != nil || strings.Contains(string(data), w.Token) {
-			t.Errorf("%s contains the token or is unreadable: %v", file, err)
-		}
+	disk := addBackup(t, ctx, a)
+	backUpNow(t, ctx, a)
+	if data, err := os.ReadFile(a.LogPath()); err != nil || strings.Contains(string(data), w.Token) {
+		t.Errorf("the log contains the token or is unreadable: %v", err)
 	}
 
 	loginWebAPI(t, ctx, a, "--reset-token").call(200, "status", "{}")
@@ -264,9 +262,11 @@ func TestWebAPIToken(t *testing.T) {
 	old.do(403, "GET", link, "")
 
 	must(t, a.Stop(ctx))
-	lockstep(t, ctx, a, 0, "--home", restored, "restore-backup", backup)
-	if _, err := os.Stat(home.Dir(restored).Path(home.UITokenFile)); err == nil {
-		t.Error("the backup has the token file")
+	restored, err := c.NewNode("restored")
+	must(t, err)
+	must(t, restored.Init(ctx, disk.recoverArgs(restored)...))
+	if token, _ := os.ReadFile(home.Dir(restored.Home).Path(home.UITokenFile)); strings.Contains(string(token), w.Token) {
+		t.Error("the backup has the token")
 	}
 }
 

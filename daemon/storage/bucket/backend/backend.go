@@ -43,7 +43,7 @@ var (
 	ErrUnreadable = fmt.Errorf("%w: the disk cannot read it", ErrCorrupt)
 	ErrExists     = errors.New("the location is in use")
 	// ErrFull means that space or a quota has run out.
-	ErrFull = errors.New("the remote is full")
+	ErrFull = errors.New("the backup is full")
 
 	ErrDenied   = errors.New("the S3 server denied access")
 	ErrProfile  = errors.New("cannot load the AWS profile")
@@ -51,8 +51,8 @@ var (
 
 	// ErrUnplugged means that a directory lacks the store, and ErrNoDirectory that an SFTP server does.
 	// ErrOtherStore accompanies them if there is a store with another Options.ID instead.
-	ErrUnplugged   = errors.New("the remote's disk is not there")
-	ErrNoDirectory = errors.New("the remote's directory is not on the server")
+	ErrUnplugged   = errors.New("the backup's disk is not there")
+	ErrNoDirectory = errors.New("the backup's directory is not on the server")
 	ErrOtherStore  = errors.New("the data in its place has another recovery key")
 
 	ErrLogin       = errors.New("the SSH login failed")
@@ -61,7 +61,7 @@ var (
 	// ErrStalled accompanies ErrUnreachable if an SFTP operation got stuck. Others may still work.
 	ErrStalled = errors.New("it has stopped making progress")
 
-	errNotStored = errors.New("the remote did not keep what was written")
+	errNotStored = errors.New("the backup did not keep what was written")
 	errTruncated = fmt.Errorf("%w: it is truncated", ErrCorrupt)
 )
 

@@ -26,7 +26,7 @@ type disk struct {
 	root string
 }
 
-var errRootReplaced = errors.New("a link or a file has taken the place of the remote's directory")
+var errRootReplaced = errors.New("a link or a file has taken the place of the backup's directory")
 
 func newDisk(dir, storeID string) *fileStore {
 	s := newFileStore(nil, dir, storeID, ErrUnplugged)

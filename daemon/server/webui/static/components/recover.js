@@ -52,7 +52,7 @@ function RecoverDialog() {
   /** @param {Api.LostRemote} remote */
   const mayBeNewer = ({ name, writer }) =>
     html`<p>
-      If ${writer} received files while it was alone, the remote ${name} may have them. You get them back when you
+      If ${writer} received files while it was alone, the backup ${name} may have them. You get them back when you
       reconnect it, in the last step.
     </p>`;
   /** @param {Api.RecoverResult} plan */
@@ -126,7 +126,7 @@ export function LostRemotes({ status, next }) {
     return html`<${Notice} key=${name} tone="warn" actions=${button}>
       <strong>The backup to ${name} has stopped, because its settings were lost with ${writer}.</strong>
       <p>This machine can continue it, if you have its recovery key.</p>
-      <p>To give it up, run <code>lockstep remote rm ${name}</code>.</p>
+      <p>To give it up, run <code>lockstep backup rm ${name}</code>.</p>
     <//>`;
   });
 }

@@ -66,7 +66,7 @@ export function Machines({ status }) {
     <${RelayCard} status=${status} />
     ${
       status.remotes &&
-      html`<${Card} title="Remotes"
+      html`<${Card} title="Backups"
         ><ul class="rows">
           ${status.remotes.map(remoteRow)}
         </ul><//
@@ -90,7 +90,7 @@ function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revis
   const age = days > 0 ? `, ${count(days, "day")} ago` : "";
   const isFull = cause?.code === "remote_full";
   const facts = [
-    `Written by ${writer}`,
+    `Made by ${writer}`,
     url,
     stored_bytes && bytes(stored_bytes),
     saved && `Last saved ${dateTime(saved)}${age}`,

@@ -30,7 +30,7 @@ const fields = {
   },
   copies: {
     label: "Copies of history",
-    help: "How many machines or remotes store every version. Automatic means two, or only your server if the folder is large for the other machines.",
+    help: "How many machines or backups store every version. Automatic means two, or only your server if the folder is large for the other machines.",
   },
   conflicts: {
     label: "On a conflict",

@@ -1,0 +1,33 @@
+package alerts
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// ArchiveMissed handles api.OpArchiveMissed. The alert does not expire, but ends when the cluster has a backup.
+func (s *Service) ArchiveMissed(_ context.Context, none struct{}) (struct{}, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !hasBackup(v) && !slices.ContainsFunc(s.state.Alerts, alert.awaitsBackup) {
+		s.add(alert{Cause: reason.Reason{Code: reason.ArchivesEnded}, Urgent: true})
+	}
+	return none, nil
+}
+
+func (a alert) awaitsBackup() bool { return a.Cause.Code == reason.ArchivesEnded }
+
+// hasBackup reports whether any folder is stored in a backup. Failures of the store are reported elsewhere.
+func hasBackup(v *meta.View) bool {
+	folders, _ := v.Folders()
+	return slices.ContainsFunc(folders, func(f meta.Folder) bool {
+		r, err := v.Keepers(f.ID).Replication()
+		return err == nil && slices.ContainsFunc(r.Records(), command.Keeper.IsBucket)
+	})
+}

@@ -1,0 +1,77 @@
+package remote_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+)
+
+// awaitOnlyWriter waits until m lists one remote, which works and has the given writer.
+func (m *machine) awaitOnlyWriter(name string) {
+	m.t.Helper()
+	eventually(m.t, func() error {
+		list := m.status().Remotes
+		if len(list) != 1 || list[0].Writer != name || list[0].Cause != nil {
+			return fmt.Errorf("the remotes are %+v, want one on %s", list, name)
+		}
+		return nil
+	})
+}
+
+func TestMovedDiskIsListedOnce(t *testing.T) {
+	t.Parallel()
+	a := newCluster(t)
+	b := a.invite()
+	a.save("file", kib)
+	onA := api.RemoteAddRequest{Name: remoteName, URL: t.TempDir(), StaysAttached: true}
+	onB := api.RemoteAddRequest{Name: remoteName, URL: filepath.Join(t.TempDir(), "disk"), StaysAttached: true}
+	onB.Key = call(a, api.OpRemoteAdd, onA).Key
+	a.awaitState(api.RemoteCurrent)
+
+	must(t, os.Rename(onA.URL, onB.URL))
+	a.awaitState(api.RemoteFailed)
+	call(b, api.OpRemoteAdd, onB)
+	a.awaitOnlyWriter("b")
+	b.awaitOnlyWriter("b")
+
+	must(t, os.Rename(onB.URL, onA.URL))
+	call(a, api.OpRemoteAdd, onA)
+	a.awaitOnlyWriter("a")
+	b.awaitOnlyWriter("a")
+}
+
+func TestSampleComesFromTheBackup(t *testing.T) {
+	t.Parallel()
+	a := newCluster(t)
+	a.save("file", 1024*kib)
+	disk := t.TempDir()
+	added := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk})
+	a.awaitState(api.RemoteCurrent)
+
+	wrong, err := bucket.NewKey()
+	must(t, err)
+	_, err = try(a, api.OpRemoteTest, api.RemoteTestRequest{Name: remoteName, Key: wrong})
+	mustFail(t, err, bucket.ErrWrongKey)
+	req := api.RemoteTestRequest{Name: remoteName, Key: added.Key}
+	if res := call(a, api.OpRemoteTest, req); res.Files != 1 || len(res.Failed) > 0 {
+		t.Errorf("an intact backup gives %+v", res)
+	}
+
+	packs, err := filepath.Glob(filepath.Join(disk, "*", "packs", "*"))
+	must(t, err)
+	for _, name := range packs {
+		data, err := os.ReadFile(name)
+		must(t, err)
+		if len(data) > 512*kib { // The others have only metadata.
+			data[len(data)/2] ^= 1
+			must(t, os.WriteFile(name, data, 0o600))
+		}
+	}
+	if res := call(a, api.OpRemoteTest, req); res.Files != 0 || len(res.Failed) != 1 {
+		t.Errorf("a damaged backup gives %+v", res)
+	}
+}
