@@ -190,7 +190,7 @@ func TestCommandLists(t *testing.T) {
 		t.Errorf("--help lists %d commands", len(named))
 	}
 	listed := slices.DeleteFunc(slices.Clone(root.Commands()), func(cmd *cobra.Command) bool { return cmd.GroupID == "" })
-	if len(listed) > 35 {
+	if len(listed) > 34 {
 		t.Errorf("help all lists %d top-level commands", len(listed))
 	}
 	for _, name := range named {
