@@ -163,12 +163,6 @@ func (a *appender) nextNumber() uint32 {
 	return a.next
 }
 
-// block stops all writes until unblock is called.
-func (a *appender) block() (unblock func()) {
-	a.mu.Lock()
-	return a.mu.Unlock
-}
-
 // close closes the open packs without syncing them.
 func (a *appender) close() (err error) {
 	a.mu.Lock()

@@ -29,7 +29,7 @@ func TestOnlyAHandedOverArchiveIsDisposable(t *testing.T) {
 func TestLeaveRefusesBeforeAsking(t *testing.T) {
 	t.Parallel()
 	for hint, preview := range map[string]api.LeaveResult{
-		"lockstep folder keep": {FilesAtRisk: []string{"docs"}},
+		"lockstep folder keep":         {FilesAtRisk: []string{"docs"}},
 		"lockstep machine leave --yes": {HistoryAtRisk: []string{"docs"}},
 	} {
 		if err := checkPreview(preview, false); err == nil || !strings.Contains(api.ErrorText(err), hint) {
