@@ -88,7 +88,8 @@ The cluster then rejects the machine's connections and its unused invite tokens.
 Its files and history are not erased. If it is a voter, another machine must be
 able to take over its vote. The machines that it invited remain members, and
 the command lists them. The shares that it created or last changed are suspended
-until you resume them with "lockstep share set".
+until you resume them with "lockstep share set". A warning names each machine
+that serves visitors and has not heard of the removal.
 
 Data that only that machine stores is first copied to the remaining machines. If
 that cannot be completed, the command fails; run it again to continue, or use
@@ -127,6 +128,7 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
+	defer fmt.Fprint(a.out.stderr, explainWarnings(res.Warnings))
 	return printNodeRemoval(a.out.stdout, res)
 }
 

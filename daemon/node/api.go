@@ -113,7 +113,7 @@ func (n *node) api() api.Handlers {
 	api.OpInviteRevoke.Handle(h, n.admission.RevokeInvites)
 	api.OpJoin.Handle(h, joiner.Join)
 	api.OpRejoin.Handle(h, joiner.Rejoin)
-	api.OpNodeRemove.Handle(h, memberAdmin.NodeRemove)
+	api.OpNodeRemove.Handle(h, shares.WarnOfMachineRemoval(memberAdmin.NodeRemove))
 	api.OpLeave.Handle(h, memberAdmin.Leave)
 	api.OpSetUp.Handle(h, refuseSetUp)
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)

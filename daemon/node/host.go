@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 )
 
@@ -33,6 +34,10 @@ func (n *node) wireHost() {
 		Proposer: n.proposer, Addresses: n.addresses, Changed: n.changes.Notify, Log: n.log,
 		Source: &transfer.Source{Machine: n.machine, Chunks: n.chunks, Peers: puller}, Receiver: n.receiver,
 		Keepers: n.keepers, Superseded: n.remotes.Superseded, StatusChanged: n.changes.Changed,
+	})
+	n.revocations = site.NewRevocations(site.RevocationOptions{
+		Machine: n.machine, Local: n.local, Members: n.members, Quorum: n.quorum, Presence: n.peers.Presence,
+		Level: n.proposer.Level, Changed: n.changes.Notify, Log: n.log,
 	})
 }
 

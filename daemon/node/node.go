@@ -44,6 +44,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
 	"github.com/lockstep-sync/lockstep/daemon/share/public"
+	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
@@ -153,6 +154,9 @@ type node struct {
 	trees  *drive.Trees
 	writer *drive.Writer
 	reader *drive.Reader
+
+	// revocations knows which machines still grant access that was taken away here.
+	revocations *site.Revocations
 
 	// host serves the guests of this cluster's folders.
 	host     *host.Server

@@ -150,3 +150,130 @@ func TestMachineThatIsCutOffStopsServing(t *testing.T) {
 	f.start(string(f.n.home))
 	waitUntil(t, "the login works again", func() bool { return signIn() == nil })
 }
+
+// unaware returns the machines of which the status says that they have not heard of a revocation.
+func (f *siteFixture) unaware() (names []string) {
+	status, err := api.OpStatus.Call(f.ctx, f.n.api(), api.StatusRequest{})
+	f.must(err)
+	for _, r := range status.NoticeReasons {
+		if r.Is(reason.SiteUnaware) {
+			names = append(names, r.Nodes...)
+		}
+	}
+	return names
+}
+
+func (f *siteFixture) wantUnaware(when string, want ...string) {
+	f.t.Helper()
+	if got := f.unaware(); !slices.Equal(got, want) {
+		f.t.Fatalf("%s, the status names %q, want %q", when, got, want)
+	}
+}
+
+func (f *siteFixture) switchOffDesktop() {
+	f.stopDesktop()
+	f.stopDesktop = func() {}
+}
+
+func (f *siteFixture) restartOwner() {
+	f.stop()
+	f.start(string(f.n.home))
+}
+
+func (f *siteFixture) revoke(name string) []api.SiteWarning {
+	revoked, err := api.OpShareRemove.Call(f.ctx, f.n.api(), api.ShareRemoveRequest{Folder: "docs", Name: name})
+	f.must(err)
+	return revoked.Warnings
+}
+
+// addAbsentLaptop adds a member that serves no site, and never runs.
+func (f *siteFixture) addAbsentLaptop(name string) {
+	invite, err := api.OpInvite.Call(f.ctx, f.n.api(), api.InviteRequest{Role: "learner"})
+	f.must(err)
+	f.must(Join(f.ctx, JoinOptions{
+		Home: filepath.Join(f.t.TempDir(), "home"), Token: invite.Token, Name: name, Listen: testutil.PrivateLoopback(),
+	}))
+}
+
+func (f *siteFixture) wantRemovalToName(r api.NodeRemoveRequest, want ...string) {
+	f.t.Helper()
+	r.Force = true
+	removed, err := api.OpNodeRemove.Call(f.ctx, f.n.api(), r)
+	f.must(err)
+	var named []string
+	for _, warning := range removed.Warnings {
+		named = append(named, warning.Cause.Nodes...)
+	}
+	if !slices.Equal(named, want) {
+		f.t.Errorf("removing %s warns of %q, want %q", r.Name, named, want)
+	}
+}
+
+func TestStatusNamesTheMachineUntilItHasHeard(t *testing.T) {
+	f := newSiteFixture(t)
+	f.addAbsentLaptop("laptop")
+	f.addLogin("anna")
+	f.guest("friend")
+	f.switchOffDesktop()
+	f.wantUnaware("before a revocation")
+
+	f.revoke("anna")
+	f.revoke("friend")
+	f.wantUnaware("after the revocations", "desktop")
+	f.restartOwner()
+	f.wantUnaware("after a restart", "desktop")
+
+	f.startDesktop()
+	waitUntil(t, "the notice ends", func() bool { return len(f.unaware()) == 0 })
+	f.switchOffDesktop()
+	f.restartOwner()
+	f.wantUnaware("after the desktop has heard and left")
+}
+
+func TestRemovingAnAbsentSiteWarnsOnce(t *testing.T) {
+	f := newSiteFixture(t)
+	f.addAbsentLaptop("laptop")
+	f.addLogin("anna")
+	f.switchOffDesktop()
+	f.wantRemovalToName(api.NodeRemoveRequest{Name: "laptop"})
+
+	f.revoke("anna") // The desktop still serves this login, although no share is left here.
+	f.wantRemovalToName(api.NodeRemoveRequest{Name: "desktop", DryRun: true})
+	f.wantUnaware("before the removal", "desktop")
+	f.wantRemovalToName(api.NodeRemoveRequest{Name: "desktop"}, "desktop")
+	f.wantUnaware("after the removal")
+}
+
+func TestRemovingASiteThatServesALogin(t *testing.T) {
+	t.Run("online", func(t *testing.T) {
+		f := newSiteFixture(t)
+		f.addLogin("anna")
+		f.wantRemovalToName(api.NodeRemoveRequest{Name: "desktop"})
+	})
+	t.Run("offline", func(t *testing.T) {
+		f := newSiteFixture(t)
+		f.addLogin("anna")
+		f.switchOffDesktop()
+		f.wantRemovalToName(api.NodeRemoveRequest{Name: "desktop"}, "desktop")
+	})
+}
+
+func TestRemovingAMachineNamesTheSiteThatServesItsShares(t *testing.T) {
+	f := newSiteFixture(t)
+	invite, err := api.OpInvite.Call(f.ctx, f.n.api(), api.InviteRequest{Role: "learner"})
+	f.must(err)
+	home := filepath.Join(t.TempDir(), "home")
+	f.must(Join(f.ctx, JoinOptions{Home: home, Token: invite.Token, Name: "laptop", Listen: testutil.PrivateLoopback()}))
+	f.must(os.WriteFile(filepath.Join(home, "config.toml"), []byte("mdns = false\nui_listen = 'off'\n"), 0o600))
+	var laptop *node
+	stopLaptop := startNode(t, f.ctx, home, func(n *node) { laptop = n })
+	waitUntil(t, "the laptop has made a login", func() bool {
+		_, err := api.OpShareAdd.Call(f.ctx, laptop.api(), api.ShareAddRequest{Folder: "docs", Name: "anna", WebDAV: true})
+		return err == nil
+	})
+	stopLaptop()
+	f.switchOffDesktop()
+
+	f.wantRemovalToName(api.NodeRemoveRequest{Name: "laptop"}, "desktop")
+	f.wantUnaware("after the removal", "desktop")
+}

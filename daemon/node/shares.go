@@ -32,11 +32,12 @@ func newShareAdmin(n *node, ownURL func() string) *admin.Service {
 	}
 	sites := &site.Finder{
 		Self: n.self, Machine: n.machine, Quorum: n.quorum, Presence: n.peers.Presence, Requests: n.peers.Requests,
-		Members: n.members, Level: n.proposer.Level, OwnURL: ownURL, OwnCutOff: n.public.CutOff,
+		OwnURL: ownURL, OwnCutOff: n.public.CutOff,
 	}
 	return admin.New(admin.Options{
 		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders,
 		Host: n.host, Resolve: n.history.Committed, Flush: flush, MakeDirectory: makeDirectory, Sites: sites,
+		Revocations: n.revocations,
 	})
 }
 

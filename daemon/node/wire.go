@@ -403,7 +403,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
 		Checkpoints: n.checkpoints, Chunks: n.chunks, DiskErrors: disk, Forecast: n.forecast.Warnings, Repair: n.repairer.Notice, Purge: n.purger.Notice,
-		Refusals: n.proposer.Refusals, Visitors: n.host.Notice,
+		Refusals: n.proposer.Refusals, Visitors: n.host.Notice, Unaware: n.revocations.Notices,
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Quorum: n.quorum,

@@ -49,13 +49,15 @@ type Notices struct {
 	Refusals func() []propose.Refusal
 	// Visitors says why this node has stopped serving its shares, or returns nil.
 	Visitors func() *reason.Reason
+	// Unaware names the machines that have not heard of a revocation.
+	Unaware func() []*reason.Reason
 }
 
-// Storage describes damage to this node's data and how it is being repaired, folders that were removed, and
-// shares that it has stopped serving.
+// Storage describes damage to this node's data and how it is being repaired, folders that were removed,
+// shares that it has stopped serving, and revoked ones that other machines still serve.
 func (n *Notices) Storage() []*reason.Reason {
 	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.refusedSaves(), n.refusedMountSaves(), n.space(), n.Forecast())
-	out = slices.Concat(out, n.historyInTheWay(), n.removedFolders())
+	out = slices.Concat(out, n.historyInTheWay(), n.removedFolders(), n.Unaware())
 	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.Visitors(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)

@@ -3131,6 +3131,13 @@ components:
             - array
             - "null"
           x-omitempty: true
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
       type: object
     NodeSetRequest:
       additionalProperties: false

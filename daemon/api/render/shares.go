@@ -43,7 +43,7 @@ var ownerMessages = table{
 	},
 	reason.SiteBehind: {text: "{nodes} has not heard of it yet, so it works only once that machine has caught up"},
 	reason.SiteUnaware: {
-		text: "{nodes} has not heard of this yet, and can still allow the old access whenever it runs",
+		text: "{nodes} has not heard yet that access was taken away, and can still allow the old access whenever it runs",
 		hint: "leave your other machines on, and connect {nodes} to them; if you cannot, keep it switched off",
 	},
 	reason.SiteLapsed: {

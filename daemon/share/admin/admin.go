@@ -55,6 +55,7 @@ type Options struct {
 	// MakeDirectory creates a directory and its parents as a change by this machine, which Flush then commits.
 	MakeDirectory func(context.Context, api.Target) error
 	Sites         *site.Finder
+	Revocations   *site.Revocations
 }
 
 // Service handles the owner's operations on shares. It is safe for concurrent use.
@@ -229,7 +230,7 @@ func (s *Service) Revoke(ctx context.Context, r api.ShareRevokeRequest) (none ap
 	if _, err := s.commit(ctx, action, cmd); err != nil {
 		return none, err
 	}
-	warnings := s.opts.Sites.AwaitRevocation(ctx, share)
+	warnings := s.opts.Revocations.Await(ctx, share)
 	return api.ShareRevokeResult{Kind: kinds[share.Kind], Name: share.Name, Warnings: warnings}, nil
 }
 
@@ -320,7 +321,7 @@ func (s *Service) change(
 	}
 	out := api.ChangedShare{Guest: s.describe(folder.Name, changed)}
 	if cmd.Op == command.ShareRevoke || isLowered(share, changed) {
-		out.Warnings = s.opts.Sites.AwaitRevocation(ctx, changed)
+		out.Warnings = s.opts.Revocations.Await(ctx, changed)
 	}
 	return out, nil
 }
@@ -358,7 +359,33 @@ func (s *Service) WarnOfRemoval(
 				revoked = append(revoked, share.Share)
 			}
 		}
-		res.Warnings = s.opts.Sites.AwaitRevocation(ctx, revoked...)
+		res.Warnings = s.opts.Revocations.Await(ctx, revoked...)
+		return res, nil
+	}
+}
+
+// WarnOfMachineRemoval is like WarnOfRemoval for api.OpNodeRemove. Removing a machine suspends the shares that it
+// has granted, and the machine itself serves visitors until it hears of its removal.
+func (s *Service) WarnOfMachineRemoval(
+	remove func(context.Context, api.NodeRemoveRequest) (api.NodeRemoveResult, error),
+) func(context.Context, api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
+	return func(ctx context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
+		if r.DryRun {
+			return remove(ctx, r)
+		}
+		await, err := s.opts.Revocations.PrepareRemoval(ctx)
+		if err != nil {
+			return api.NodeRemoveResult{}, err
+		}
+		res, err := remove(ctx, r)
+		if err != nil {
+			return res, err
+		}
+		removed, err := id.ParseNode(res.ID)
+		if err != nil {
+			return res, err
+		}
+		res.Warnings = await(removed)
 		return res, nil
 	}
 }

@@ -176,7 +176,7 @@ func (s *Service) RemoveDevice(ctx context.Context, r api.DeviceRemoveRequest) (
 		return api.RemovedDevice{}, err
 	}
 	found.State = api.GuestRevoked
-	return api.RemovedDevice{Device: found.Device, Warnings: s.opts.Sites.AwaitRevocation(ctx, found.share)}, nil
+	return api.RemovedDevice{Device: found.Device, Warnings: s.opts.Revocations.Await(ctx, found.share)}, nil
 }
 
 // Devices handles api.OpDevices. It needs no quorum.

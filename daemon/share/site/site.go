@@ -16,7 +16,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -90,11 +89,9 @@ func (s Site) Describe() api.Serving {
 type Finder struct {
 	Self     id.Node
 	Machine  *meta.Machine
-	Members  *cluster.Members
 	Quorum   *cluster.Quorum
 	Presence *peers.Presence
 	Requests *peers.Requests
-	Level    func() level.Level
 	// OwnURL returns the origin at which this machine serves, or "".
 	OwnURL func() string
 	// OwnCutOff is public.Service.CutOff.
@@ -166,7 +163,7 @@ func (f *Finder) Await(ctx context.Context, s Site, c Content) api.Serving {
 	}
 	index := f.Machine.AppliedIndex()
 	knowsShare := func(h peers.Heartbeat) bool { return h.AppliedIndex >= index }
-	caughtUp := f.poll(ctx, s.node, shareTimeout, knowsShare)
+	caughtUp := poll(ctx, f.Quorum, f.Presence, s.node, shareTimeout, knowsShare)
 	s.cutOff = f.cutOff(s) // The heartbeat is fresh now.
 	out := s.Describe()
 	if !caughtUp {
@@ -227,7 +224,7 @@ func (f *Finder) awaitContent(ctx context.Context, node id.Node, c Content) reas
 		_, kept := f.inHistory(node, c)
 		return synced || kept
 	}
-	if !f.poll(ctx, node, contentTimeout, hasContent) {
+	if !poll(ctx, f.Quorum, f.Presence, node, contentTimeout, hasContent) {
 		return reason.SiteStillCopying
 	}
 	return ""
@@ -264,12 +261,15 @@ func (f *Finder) inHistory(node id.Node, c Content) (expected, present bool) {
 }
 
 // poll asks node for heartbeats, and reports whether one satisfied done in time.
-func (f *Finder) poll(ctx context.Context, node id.Node, limit time.Duration, done func(peers.Heartbeat) bool) bool {
+func poll(
+	ctx context.Context, quorum *cluster.Quorum, presence *peers.Presence,
+	node id.Node, limit time.Duration, done func(peers.Heartbeat) bool,
+) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		f.Quorum.Poll(ctx, []id.Node{node})
-		last, _ := f.Presence.Last(node)
+		quorum.Poll(ctx, []id.Node{node})
+		last, _ := presence.Last(node)
 		if done(last) {
 			return true
 		}

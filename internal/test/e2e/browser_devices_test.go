@@ -88,13 +88,22 @@ func TestBrowserNamesMachineThatMissesARevocation(t *testing.T) {
 	desktop.expectWords(0, "share link --name receipts "+folderName+":")
 	must(t, u.laptop.Stop(u.ctx))
 
-	const warning = "has not heard of this yet"
+	const warning = "has not heard yet that access was taken away"
 	desktop.expectWords(0, "share set "+folderName+" receipts --expires 1h", warning)
 	desktop.expectWords(0, "share rm "+folderName+" receipts", warning)
 	u.click("Machines", "Revoke phone", "Revoke")
 	u.see(warning)
 	u.audit("device-unaware")
 	u.click("Close")
+	u.seeNo(warning)
+
+	desktop.expectWords(0, "status", warning)
+	u.click("Overview")
+	u.see(warning)
+
+	u.click("Machines", "Remove laptop", "Remove")
+	u.see("Removed laptop, but not yet everywhere")
+	u.click("Close", "Overview")
 	u.seeNo(warning)
 }
 
@@ -112,9 +121,10 @@ func TestRevokingNamesMachineWithUnpublishedSite(t *testing.T) {
 	serving.expectWords(0, "share add "+folderName+" ben --webdav")
 	must(t, c.Nodes[1].Stop(ctx))
 
-	const warning = "has not heard of this yet"
+	const warning = "has not heard yet that access was taken away"
 	owner.expectWords(0, "share rm "+folderName+" anna", warning)
 	owner.expectWords(0, "folder rm "+folderName+" --everywhere --yes", warning)
+	owner.expectWords(0, "machine rm "+c.Nodes[1].Name+" --force --yes", warning)
 }
 
 func TestBrowserAdministersDevices(t *testing.T) {

@@ -20,8 +20,11 @@ export function reportRevoked(text, { warnings }) {
 
 /** @param {{text: string, warnings: Api.SiteWarning[]}} props */
 function UnawareDialog({ text, warnings }) {
-  /** @param {Api.SiteWarning} warning */
-  const notice = ({ message, hint }) =>
-    html`<${Notice} tone="warn"><${Sentence} text=${message} /><${Sentence} text=${hint} /><//>`;
-  return html`<${Dialog} title="${text}, but not yet everywhere" action=${() => {}}>${warnings.map(notice)}<//>`;
+  return html`<${Dialog} title="${text}, but not yet everywhere" action=${() => {}}>
+    ${warnings.map(unawareNotice)}
+  <//>`;
 }
+
+/** @param {Api.SiteWarning} warning */
+export const unawareNotice = ({ message, hint }) =>
+  html`<${Notice} tone="warn"><${Sentence} text=${message} /><${Sentence} text=${hint} /><//>`;

@@ -6,6 +6,7 @@ import { DevicesCard } from "../components/devices.js";
 import { Invites } from "../components/invites.js";
 import { LostSite, PublicCard } from "../components/public.js";
 import { RelayAdvice, RelayCard } from "../components/relay.js";
+import { reportRevoked, unawareNotice } from "../components/revoked.js";
 import { ReplacesField, soleServer, StaysOnField } from "../components/server.js";
 import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
@@ -226,10 +227,10 @@ function RemoveDialog({ member }) {
   const preview = useLoad((signal) => call("node/rm", { name: member.id, force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
   async function remove() {
-    const { admitted, relay } = await call("node/rm", { name: member.id, force });
+    const { admitted, relay, warnings } = await call("node/rm", { name: member.id, force });
+    if (!admitted?.length && !relay) return reportRevoked(`Removed ${member.name}`, { warnings });
     notify(`Removed ${member.name}`);
-    if (!admitted?.length && !relay) return true;
-    openDialog(RemovedDialog, { name: member.name, admitted, relay });
+    openDialog(RemovedDialog, { name: member.name, admitted, relay, warnings });
     return false;
   }
   const invitees = preview.data?.admitted ?? [];
@@ -262,13 +263,16 @@ function RemoveDialog({ member }) {
 
 /**
  * RemovedDialog shows the ways in that a removed machine has left behind.
- * @param {Pick<Removal, "admitted" | "relay"> & {name: string}} props
+ * @param {Pick<Removal, "admitted" | "relay" | "warnings"> & {name: string}} props
  */
-function RemovedDialog({ name, admitted, relay }) {
+function RemovedDialog({ name, admitted, relay, warnings }) {
+  const [unaware, setUnaware] = useState(warnings ?? []);
   const [removed, setRemoved] = useState(/** @type {string[]} */ ([]));
   /** @param {string} id */
   async function remove(id) {
-    await call("node/rm", { name: id, force: true });
+    const result = await call("node/rm", { name: id, force: true });
+    const isNew = (/** @type {Api.SiteWarning} */ warning) => !unaware.some((old) => old.message === warning.message);
+    setUnaware([...unaware, ...(result.warnings ?? []).filter(isNew)]);
     setRemoved((ids) => [...ids, id]);
   }
   /** @param {NonNullable<Removal["admitted"]>[number]} machine */
@@ -280,7 +284,7 @@ function RemovedDialog({ name, admitted, relay }) {
       </div>
       ${removed.includes(machine.id) ? html`<${Badge} label="Removed" />` : html`<${Button} class="danger" aria-label="Shut out ${machine.name}" action=${() => remove(machine.id)}>Shut out<//>`}
     </li>`;
-  const advice = html`<${RelayAdvice} name=${name} reasons=${relay} />`;
+  const advice = html`${unaware.map(unawareNotice)}<${RelayAdvice} name=${name} reasons=${relay} />`;
   if (!admitted?.length) return html`<${Dialog} title="Shut ${name} out of the relay">${advice}<//>`;
   return html`<${Dialog} title="Machines that joined through ${name}">
     <p>They still have access. Shut out any that you do not know. Versions that only such a machine has are lost.</p>
