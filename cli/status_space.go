@@ -73,10 +73,27 @@ func writeUsage(w *strings.Builder, s api.Space, titles folderTitles) error {
 	if s.ReadCache > 0 {
 		fmt.Fprintf(w, "cached for thumbnails, mounts, WebDAV and links: %s more, which `lockstep history gc` frees\n", size(s.ReadCache))
 	}
-	if s.UnfinishedUploads > 0 {
-		fmt.Fprintf(w, "unfinished uploads: %s more; one that nobody continues is deleted after a day\n", size(s.UnfinishedUploads))
-	}
+	writeUnfinishedUploads(w, s, titles)
 	return nil
+}
+
+// writeUnfinishedUploads says whose unfinished uploads take space, and how to free it.
+func writeUnfinishedUploads(w *strings.Builder, s api.Space, titles folderTitles) {
+	if s.UnfinishedUploads == 0 {
+		return
+	}
+	fmt.Fprintf(w, "unfinished uploads: %s more; one that nobody continues is deleted after a day\n", size(s.UnfinishedUploads))
+	for _, sender := range s.UploadSenders {
+		from := "this machine's web interface"
+		if sender.Name != "" {
+			from = fmt.Sprintf("the %s %s, to %s", sender.Kind, shareLabel(sender.Name, sender.Label), titles.of(sender.Folder))
+		}
+		files := plural(uint64(sender.Files), "file", "files")
+		fmt.Fprintf(w, "  %s in %s from %s, kept until %s\n", size(sender.Bytes), files, from, formatMinute(sender.Expires))
+	}
+	if len(s.UploadSenders) > 0 {
+		fmt.Fprintln(w, "  to delete them now, use a folder's Space tab in `lockstep ui`; revoking a link, login or device also deletes its uploads")
+	}
 }
 
 // writeLosses says what would be lost with each machine.

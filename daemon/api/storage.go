@@ -14,6 +14,12 @@ var (
 		Summary: "Report disk usage",
 		Web:     true, Route: ByFolder, Guest: GuestAllowed,
 	})
+	// OpDiscardUploads affects only this node. The senders keep their rights, and can upload the files again.
+	OpDiscardUploads = unary[DiscardUploadsRequest, DiscardUploadsResult](Operation{
+		Name: "space/discard-uploads", Timeout: scanTimeout,
+		Summary: "Delete the unfinished uploads of one sender",
+		Web:     true,
+	})
 	// OpFolderEstimate changes nothing, and accepts a directory that does not exist yet.
 	OpFolderEstimate = unary[FolderAddRequest, FolderEstimate](Operation{
 		Name: "folder/estimate", Timeout: scanTimeout,
@@ -40,6 +46,34 @@ type SpaceRequest struct {
 	Folder string `json:"folder,omitempty"`
 }
 
+// UploadSender describes the unfinished uploads of one link, one login, or one folder of a device. ID, Kind, Name and
+// Folder are empty for the uploads from this machine's own web interface.
+type UploadSender struct {
+	ID     string    `json:"id"`
+	Kind   ShareKind `json:"kind,omitempty"`
+	Name   string    `json:"name,omitempty"`
+	Label  string    `json:"label,omitempty"`
+	Folder string    `json:"folder,omitempty"`
+	Files  int       `json:"files"`
+	// Bytes is how much has arrived.
+	Bytes int64 `json:"bytes"`
+	// Expires is when the last of the uploads is deleted, unless the sender continues one.
+	Expires time.Time `json:"expires"`
+}
+
+// DiscardUploadsRequest deletes the unfinished uploads of one sender.
+type DiscardUploadsRequest struct {
+	// Sender is an UploadSender.ID.
+	Sender string `json:"sender"`
+}
+
+// DiscardUploadsResult says what was deleted.
+type DiscardUploadsResult struct {
+	Freed int64 `json:"freed_bytes"`
+	// Arriving counts the uploads that were kept, because they are being received or saved at this moment.
+	Arriving int `json:"arriving"`
+}
+
 // Space reports disk usage on this node, in bytes.
 type Space struct {
 	Folders []FolderSpace `json:"folders"`
@@ -51,6 +85,8 @@ type Space struct {
 	ReadCache int64 `json:"read_cache_bytes,omitempty"`
 	// UnfinishedUploads is the size of what has arrived of uploads to any folder. It is not in Packs.
 	UnfinishedUploads int64 `json:"unfinished_uploads_bytes,omitempty"`
+	// UploadSenders says whose those are, largest first. It leaves out the uploads of WebDAV and guests.
+	UploadSenders []UploadSender `json:"unfinished_uploads,omitempty"`
 	// Checkpoints counts this node's checkpoints. What only they hold is in Packs, but not in Folders.
 	Checkpoints int `json:"checkpoints"`
 	// HeldBack is set if they keep packs or reflinks from being freed. It covers all folders.

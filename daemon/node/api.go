@@ -34,7 +34,8 @@ func (n *node) api() api.Handlers {
 	figures := &space.Reporter{
 		Usage: n.usage, Machine: n.machine, Members: n.members, Folders: n.folders, Peers: n.peers.Presence,
 		Chunks: n.chunks, Level: n.proposer.Level,
-		UploadDirs: []string{n.home.Path(home.OwnUploadsDir), n.home.Path(home.SharedUploadsDir), n.spoolDir()},
+		UploadDirs:    []string{n.home.Path(home.OwnUploadsDir), n.home.Path(home.SharedUploadsDir), n.spoolDir()},
+		UploadSenders: n.uploads.List,
 	}
 	estimator := &space.Estimator{
 		Home: n.home, Machine: n.machine, Members: n.members, Quorum: n.quorum, Folders: n.folders,
@@ -98,6 +99,7 @@ func (n *node) api() api.Handlers {
 	api.OpFolderRestore.Handle(h, n.purger.FolderRestore)
 	api.OpFolderDestroy.Handle(h, n.purger.FolderDestroy)
 	api.OpSpace.Handle(h, figures.Space)
+	api.OpDiscardUploads.Handle(h, n.uploads.Discard)
 	api.OpFolderEstimate.Handle(h, estimator.Estimate)
 	api.OpRetention.Handle(h, n.pruner.Retention)
 	api.OpGC.Handle(h, storage.GC)

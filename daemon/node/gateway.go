@@ -5,7 +5,9 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
+	shareadmin "github.com/lockstep-sync/lockstep/daemon/share/admin"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
 )
 
@@ -22,6 +24,15 @@ func (n *node) wireGateway(uiPort uint16) {
 		CertFile: n.fromHome(n.settings.WebDAVCert), KeyFile: n.fromHome(n.settings.WebDAVKey),
 		UIURL: n.settings.UIURL, UIPorts: uiPorts, Shares: n.access, App: webui.NewPublic(n.access), Log: n.log,
 	})
+}
+
+// wireUploads must follow wireGateway. ui is nil if the web UI is off.
+func (n *node) wireUploads(ui *webui.Server) {
+	stores := []*resumable.Store{n.access.Uploads()}
+	if ui != nil {
+		stores = append(stores, ui.Uploads())
+	}
+	n.uploads = shareadmin.Uploads{Machine: n.machine, Stores: stores}
 }
 
 // fromHome resolves a path in the settings, which may be empty.

@@ -40,6 +40,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node/memory"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
+	shareadmin "github.com/lockstep-sync/lockstep/daemon/share/admin"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
@@ -161,6 +162,7 @@ type node struct {
 	// host serves the guests of this cluster's folders.
 	host     *host.Server
 	access   *access.Shares
+	uploads  shareadmin.Uploads
 	gateway  *gateway.Server // for logins and links
 	public   *public.Service
 	receiver *transfer.Receiver
@@ -232,6 +234,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	n.wireDrive()
 	n.wireHost()
 	n.wireGateway(d.opts.UIPort)
+	n.wireUploads(d.ui)
 	defer n.gateway.Close()
 	n.wirePublic(listener)
 	n.wireStatus(d.diskErrors, previousExit)

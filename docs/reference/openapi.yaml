@@ -1082,6 +1082,22 @@ components:
           minimum: 0
           type: integer
       type: object
+    DiscardUploadsRequest:
+      additionalProperties: false
+      properties:
+        sender:
+          type: string
+      type: object
+    DiscardUploadsResult:
+      additionalProperties: false
+      properties:
+        arriving:
+          format: int64
+          type: integer
+        freed_bytes:
+          format: int64
+          type: integer
+      type: object
     DismissRequest:
       additionalProperties: false
       properties:
@@ -5486,6 +5502,13 @@ components:
           format: int64
           type: integer
           x-omitempty: true
+        unfinished_uploads:
+          items:
+            $ref: "#/components/schemas/UploadSender"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         unfinished_uploads_bytes:
           format: int64
           type: integer
@@ -6086,6 +6109,33 @@ components:
           items:
             $ref: "#/components/schemas/Occupant"
           type: array
+      type: object
+    UploadSender:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        expires:
+          format: date-time
+          type: string
+        files:
+          format: int64
+          type: integer
+        folder:
+          type: string
+          x-omitempty: true
+        id:
+          type: string
+        kind:
+          type: string
+          x-omitempty: true
+        label:
+          type: string
+          x-omitempty: true
+        name:
+          type: string
+          x-omitempty: true
       type: object
     VerifyProblem:
       additionalProperties: false
@@ -8034,6 +8084,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Report disk usage
+  /api/v1/space/discard-uploads:
+    post:
+      operationId: space-discard-uploads
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DiscardUploadsRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DiscardUploadsResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Delete the unfinished uploads of one sender
   /api/v1/status:
     post:
       operationId: status

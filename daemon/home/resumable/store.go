@@ -194,6 +194,71 @@ func (s *Store) unfinishedLocked(share string) (bytes int64) {
 	return bytes
 }
 
+// Usage describes the unfinished uploads of one share.
+type Usage struct {
+	Files int
+	// Bytes is how much has arrived.
+	Bytes int64
+	// Expires is when the last of the uploads is deleted, unless a client continues one.
+	Expires time.Time
+}
+
+// Usage returns, by share, the unfinished uploads that take space. The administrator's share is "".
+func (s *Store) Usage() map[string]Usage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	byShare := make(map[string]Usage)
+	for _, u := range s.uploads {
+		if u.record.Saved {
+			continue
+		}
+		arrived := s.arrived(u)
+		if arrived == 0 {
+			continue
+		}
+		lastUsed := u.record.Used
+		if u.requests > 0 {
+			lastUsed = time.Now()
+		}
+		usage := byShare[u.record.Share]
+		usage.Files++
+		usage.Bytes += arrived
+		if expires := lastUsed.Add(lifetime); expires.After(usage.Expires) {
+			usage.Expires = expires
+		}
+		byShare[u.record.Share] = usage
+	}
+	return byShare
+}
+
+// Discard deletes a share's unfinished uploads, whose clients then have to start again. It keeps those that a request
+// is writing or saving, and counts them as arriving. It also keeps receipts, or a client could save a file twice.
+func (s *Store) Discard(share string) (freed int64, arriving int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, u := range s.uploads {
+		if u.record.Saved || u.record.Share != share {
+			continue
+		}
+		if u.requests > 0 {
+			arriving++
+			continue
+		}
+		freed += s.arrived(u)
+		s.removeLocked(u)
+	}
+	return freed, arriving
+}
+
+// arrived returns the size of an upload's data. The record's Offset lags behind that during a request.
+func (s *Store) arrived(u *upload) int64 {
+	info, err := os.Stat(filepath.Join(s.dir.Path, u.id))
+	if err != nil {
+		return 0 // The file is created with the first data.
+	}
+	return info.Size()
+}
+
 // acquire returns an upload of owner, or nil. It does not expire until the caller has called release.
 func (s *Store) acquire(owner, uploadID string) *upload {
 	s.mu.Lock()

@@ -82,7 +82,7 @@ type Server struct {
 	auth     *authenticator
 	node     api.Service
 	home     string
-	uploads  spool.Dir
+	uploads  *resumable.Store
 	log      *slog.Logger
 }
 
@@ -107,12 +107,15 @@ func Listen(o Options) (*Server, error) {
 	}
 	return &Server{
 		listener: l, addr: addr, public: public, auth: &authenticator{file: o.TokenFile},
-		node: o.Node, home: o.Home, uploads: o.Uploads, log: o.Log,
+		node: o.Node, home: o.Home, uploads: resumable.Open(o.Uploads), log: o.Log,
 	}, nil
 }
 
 // Address returns the HOST:PORT on which the server listens.
 func (s *Server) Address() string { return s.addr.String() }
+
+// Uploads returns the store of the administrator's unfinished uploads.
+func (s *Server) Uploads() *resumable.Store { return s.uploads }
 
 // localConnKey finds a request's net.Conn in its context, if browsers connect from this machine without a proxy.
 type localConnKey struct{}
@@ -122,9 +125,8 @@ func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", serveStatic)
 	registerAPI(mux, s.node, s.auth, s.home)
-	uploads := resumable.Open(s.uploads)
-	go uploads.Run(ctx, func(string) bool { return true }) // It has no shares.
-	registerUploads(mux, adminDoor{s.auth, s.node}, uploads)
+	go s.uploads.Run(ctx, func(string) bool { return true }) // It has no shares.
+	registerUploads(mux, adminDoor{s.auth, s.node}, s.uploads)
 	connections := connlimit.New(maxConnections, maxConnections)
 	accept := func(ctx context.Context, conn net.Conn) context.Context {
 		if s.addr.IP.IsLoopback() && s.public.Host == "" {

@@ -1,9 +1,12 @@
 package gateway_test
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -115,6 +118,9 @@ func TestResumableUploadsToLink(t *testing.T) {
 
 	upload := visitor.announce(201, "unfinished", 2)
 	visitor.send(204, upload, 0, "a")
+	if got := m.uploadSenders(); len(got) != 1 || got[0].Kind != api.ShareKindLink || got[0].Name != link.Name {
+		t.Errorf("the senders are %+v, want the link", got)
+	}
 	_, err = api.OpShareRemove.Call(m.ctx, m.api, api.ShareRemoveRequest{Folder: "docs", Name: link.Name})
 	must(t, err)
 	visitor.send(410, upload, 1, "b")
@@ -135,6 +141,90 @@ func (m *machine) unfinished() int64 {
 	space, err := api.OpSpace.Call(m.ctx, m.api, api.SpaceRequest{})
 	must(m.t, err)
 	return space.UnfinishedUploads
+}
+
+func (m *machine) uploadSenders() []api.UploadSender {
+	m.t.Helper()
+	space, err := api.OpSpace.Call(m.ctx, m.api, api.SpaceRequest{})
+	must(m.t, err)
+	return space.UploadSenders
+}
+
+func (m *machine) discardUploads(sender api.UploadSender) api.DiscardUploadsResult {
+	m.t.Helper()
+	result, err := api.OpDiscardUploads.Call(m.ctx, m.api, api.DiscardUploadsRequest{Sender: sender.ID})
+	must(m.t, err)
+	return result
+}
+
+func TestOwnerDiscardsTheUnfinishedUploadsOfOneSender(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t).start("")
+	anna := m.login(api.ShareAddRequest{Name: "anna", Write: true, Quota: 100_000}).sender()
+	ben := m.login(api.ShareAddRequest{Name: "ben", Write: true}).sender()
+	began := time.Now()
+	anna.send(204, anna.announce(201, "finished", 4), 0, "done")
+	film := anna.announce(201, "film", 60_000)
+	anna.send(204, film, 0, "start")
+	anna.send(204, anna.announce(201, "song", 10), 0, "la")
+	letter := ben.announce(201, "letter", 4)
+	ben.send(204, letter, 0, "de")
+
+	senders := m.uploadSenders()
+	var got []string
+	for _, s := range senders {
+		got = append(got, fmt.Sprintf("%s %s %s %d %d", s.Kind, s.Name, s.Folder, s.Files, s.Bytes))
+		if s.Expires.Before(began.Add(24 * time.Hour)) {
+			t.Errorf("the uploads of %s expire at %v", s.Name, s.Expires)
+		}
+	}
+	if want := "login anna docs 2 7, login ben docs 1 2"; strings.Join(got, ", ") != want {
+		t.Fatalf("the senders are %q, want %q", got, want)
+	}
+
+	if result := m.discardUploads(senders[0]); result.Freed != 7 {
+		t.Errorf("got %+v, want 7 bytes freed", result)
+	}
+	if left := m.unfinished(); left != 2 {
+		t.Errorf("unfinished uploads take %d bytes, want 2", left)
+	}
+	anna.send(404, film, 5, "more")
+	whole := strings.Repeat("x", 60_000) // It fits only if the quota is free again.
+	anna.send(204, anna.announce(201, "film", len(whole)), 0, whole)
+	m.wantFile("film", whole)
+	ben.send(204, letter, 2, "ar")
+	m.wantFile("letter", "dear")
+}
+
+func TestDiscardingKeepsAnUploadThatIsArriving(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t).start("")
+	anna := m.login(api.ShareAddRequest{Name: "anna", Write: true}).sender()
+	half := strings.Repeat("x", 2<<20)
+	upload := anna.announce(201, "film", 2*len(half))
+	conn, err := net.Dial("tcp", m.address)
+	must(t, err)
+	defer conn.Close()
+	_, err = fmt.Fprintf(conn, "PATCH /api/v1/%s HTTP/1.1\r\nHost: %s\r\n%s\r\n%s\r\nUpload-Offset: 0\r\n"+
+		"Content-Type: application/offset+octet-stream\r\nContent-Length: %d\r\n\r\n%s",
+		upload, m.address, anna.authorization, tusVersion, 2*len(half), half)
+	must(t, err)
+	for m.unfinished() == 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+
+	if result := m.discardUploads(m.uploadSenders()[0]); result != (api.DiscardUploadsResult{Arriving: 1}) {
+		t.Errorf("got %+v, want the upload to be kept", result)
+	}
+	_, err = io.WriteString(conn, half)
+	must(t, err)
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	must(t, err)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusNoContent {
+		t.Fatalf("the upload ended with %s", response.Status)
+	}
+	m.wantFile("film", half+half)
 }
 
 // trickle sends a little data at a time, until w is closed.

@@ -39,6 +39,8 @@ type Reporter struct {
 	Level   func() level.Level
 	// UploadDirs has the directories in which uploads wait until they are complete.
 	UploadDirs []string
+	// UploadSenders says whose uploads those are.
+	UploadSenders func() ([]api.UploadSender, error)
 }
 
 // Space handles api.OpSpace.
@@ -49,6 +51,9 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 	}
 	for _, dir := range r.UploadDirs {
 		out.UnfinishedUploads += resumable.DataSize(dir)
+	}
+	if out.UploadSenders, err = r.UploadSenders(); err != nil {
+		return out, err
 	}
 	v := r.Machine.View()
 	defer v.Close()

@@ -372,3 +372,29 @@ func TestBrowserOverlaysLeaveControlsFreeOnPhone(t *testing.T) {
 	b.click("Actions for c.txt", "Select")
 	b.seeUncovered("Menu", "Clear", "Download selected")
 }
+
+func TestBrowserDeletesUnfinishedUploads(t *testing.T) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	owner := newLinkOwner(t, ctx, map[string]string{"plan.txt": "plan"})
+	b.signIn(owner.node)
+	b.click(folderName)
+	b.until("half of an upload", `async (folder) => {
+		const response = await fetch("/api/v1/uploads/", {method: "POST", body: "start", headers: {
+			"Authorization": "Bearer " + localStorage.getItem("lockstep-token:/"),
+			"Content-Type": "application/offset+octet-stream",
+			"Tus-Resumable": "1.0.0",
+			"Upload-Length": "10",
+			"Upload-Metadata": "folder " + btoa(folder) + ",path " + btoa("film"),
+		}});
+		return response.ok;
+	}`, folderName)
+
+	b.click("Space")
+	b.see("Unfinished uploads to all folders take 5 B")
+	b.see("1 file, kept until")
+	b.audit("unfinished-uploads")
+	b.click("Delete unfinished uploads: This machine's web interface")
+	b.see("Freed 5 B")
+	b.seeNo("Unfinished uploads")
+}

@@ -17,12 +17,9 @@ func (s *Shares) Uploads() *resumable.Store { return s.opts.Uploads }
 // Run deletes the uploads that expire or whose share may no longer write, until ctx is done. It always returns nil.
 func (s *Shares) Run(ctx context.Context) error {
 	s.opts.Uploads.Run(ctx, func(account string) bool {
-		var share command.ShareID
-		decoded, _ := hex.DecodeString(account) // A damaged name matches no share.
-		copy(share[:], decoded)
 		v := s.opts.Machine.View()
 		defer v.Close()
-		record, err := s.active(v, share)
+		record, err := s.active(v, ShareOf(account))
 		if err != nil {
 			return errors.Is(err, ErrEnded)
 		}
@@ -33,6 +30,13 @@ func (s *Shares) Run(ctx context.Context) error {
 
 // accountOf returns the name of a share in a resumable.Store.
 func accountOf(share meta.Share) string { return hex.EncodeToString(share.ID[:]) }
+
+// ShareOf returns the share that has the given name in a resumable.Store.
+func ShareOf(account string) (share command.ShareID) {
+	decoded, _ := hex.DecodeString(account) // A damaged name matches no share.
+	copy(share[:], decoded)
+	return share
+}
 
 // Quota returns the room that the share has for resumable uploads. It fails if the share may not write.
 func (a *Access) Quota() (quota resumable.Quota, err error) {

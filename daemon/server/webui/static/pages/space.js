@@ -1,11 +1,13 @@
 // What a folder's files and history take on this machine, and what would be lost with each machine.
+import { Button, notify } from "../components/actions.js";
 import { Card, Empty, Loaded, Sentence, Warning } from "../components/basic.js";
 import { SelectionTree } from "../components/selection.js";
 import { call } from "../lib/api.js";
-import { bytes, count, number } from "../lib/format.js";
+import { bytes, count, dateTime, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 
 /** @param {{folder: Api.FolderStatus}} props */
@@ -16,6 +18,7 @@ export function Space({ folder }) {
   const describe = (data) =>
     html`<${Warning} text=${data.warning} />
       <${Usage} ...${data} />
+      ${Boolean(data.unfinished_uploads_bytes) && html`<${UnfinishedUploads} space=${data} onChange=${space.reload} />`}
       ${Boolean(data.losses?.length) && html`<${Losses} ...${data} />`}
       <${Card} title="Files whose history takes the most room">
         <${LargestFiles} folder=${name} files=${data.largest} />
@@ -24,7 +27,7 @@ export function Space({ folder }) {
 }
 
 /** @param {Api.Space} props */
-function Usage({ folders, advice, held_back, unfinished_uploads_bytes: unfinished }) {
+function Usage({ folders, advice, held_back }) {
   const [used] = folders ?? [];
   const total = used.local_bytes + used.stored_current_bytes + used.stored_older_bytes;
   /** @param {string} label @param {number} size */
@@ -41,10 +44,9 @@ function Usage({ folders, advice, held_back, unfinished_uploads_bytes: unfinishe
       </tbody>
     </table>
     ${
-      Boolean(advice?.length || held_back || unfinished) &&
+      Boolean(advice?.length || held_back) &&
       html`<div class="stack padded">
         ${advice?.map((item) => html`<${Advice} ...${item} />`)} ${held_back && html`<${HeldBack} held=${held_back} />`}
-        ${unfinished && html`<${UnfinishedUploads} size=${unfinished} />`}
       </div>`
     }
   <//>`;
@@ -66,11 +68,48 @@ function Advice({ cause, summary }) {
   </p>`;
 }
 
-/** @param {{size: number}} props */
-function UnfinishedUploads({ size }) {
-  return html`<p>
-    For all folders, unfinished uploads take ${bytes(size)} more. One that nobody continues is deleted after a day.
-  </p>`;
+/** @param {{space: Api.Space, onChange: () => void}} props */
+function UnfinishedUploads({ space, onChange }) {
+  /** @param {Api.UploadSender} sender */
+  async function discard(sender) {
+    const { freed_bytes, arriving } = await call("space/discard-uploads", { sender: sender.id });
+    const kept = arriving ? ` Kept ${count(arriving, "file")} still arriving.` : "";
+    notify(`Freed ${bytes(freed_bytes)}.${kept}`);
+    onChange();
+  }
+  /** @param {Api.UploadSender} sender */
+  function row(sender) {
+    const from = senderName(sender);
+    return html`<tr key=${sender.id}>
+      <td>
+        ${from}
+        <div class="muted">${count(sender.files, "file")}, kept until ${dateTime(sender.expires)}</div>
+      </td>
+      <td class="numeric">${bytes(sender.bytes)}</td>
+      <td class="numeric">
+        <${Button} aria-label="Delete unfinished uploads: ${from}" action=${() => discard(sender)}>Delete<//>
+      </td>
+    </tr>`;
+  }
+  return html`<${Card} title="Unfinished uploads to all folders take ${bytes(space.unfinished_uploads_bytes ?? 0)}">
+    <p class="padded">
+      An upload that nobody continues is deleted after a day. If you delete it now, its sender has to start it again.
+    </p>
+    <table>
+      <tbody>
+        ${space.unfinished_uploads?.map(row)}
+      </tbody>
+    </table>
+  <//>`;
+}
+
+/** @param {Api.UploadSender} sender */
+function senderName({ kind, name, label, folder }) {
+  if (!name) return "This machine's web interface";
+  // A label alone could pose as another name.
+  const isLabelDifferent = label && label.toLowerCase() !== name;
+  const shown = isLabelDifferent ? `${name} (${label})` : name;
+  return `The ${kind} ${shown}, to ${titleOf(folder ?? "")}`;
 }
 
 /** @param {{held: Api.HeldBack}} props */
