@@ -370,7 +370,15 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		fmt.Fprintf(w, "\nfiles in %s whose newest version no machine has:\n", title)
 	}
 	for _, file := range f.Lost {
-		fmt.Fprintf(w, "  %s\n    %s\n", printable(file.Path), lostFileAdvice(f.Name, file))
+		fmt.Fprintf(w, "  %s\n", printable(file.Path))
+		if file.MayBeOn != "" {
+			fmt.Fprintf(w, "    %s saved it, but no longer syncs this folder; the file may still be in its old directory there\n",
+				printable(file.MayBeOn))
+			fmt.Fprintf(w, "    to bring it back, add that directory again on that machine: %s\n",
+				shell.Commandf("lockstep up --name %s PATH", f.Name))
+			w.WriteString("    go on only if the file is gone, because the next command gives up that version\n")
+		}
+		fmt.Fprintf(w, "    %s\n", lostFileAdvice(f.Name, file))
 	}
 	if t := f.Tentative; t != nil && len(t.Waiting) > 0 {
 		fmt.Fprintf(w, "\nwaiting in %s:\n", title)

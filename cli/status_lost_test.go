@@ -19,7 +19,7 @@ func TestStatusShowsCommandsForLostFiles(t *testing.T) {
 			Name: "docs", State: api.StateSyncing, PendingFiles: 3, PendingBytes: 4 << 20,
 			Lost: []api.LostFile{
 				{Path: "it's $(x)", Revision: 9, Previous: 7},
-				{Path: "new", Revision: 5, Previous: 4, Deletes: true},
+				{Path: "new", Revision: 5, Previous: 4, Deletes: true, MayBeOn: "laptop"},
 				{Path: "oldest", Revision: 1, Deletes: true},
 			},
 		}},
@@ -30,6 +30,8 @@ func TestStatusShowsCommandsForLostFiles(t *testing.T) {
 	for _, want := range []string{
 		"no machine has the newest version",
 		`to go back to the previous version: lockstep rollback 'docs:it'\''s $(x)@7'` + "\n",
+		"  new\n    laptop saved it, but no longer syncs this folder",
+		"add that directory again on that machine: lockstep up --name docs PATH\n",
 		"to delete the file: lockstep rollback docs:new@4\n",
 		"to delete the file: lockstep undo docs:oldest@1\n",
 	} {

@@ -313,6 +313,9 @@ type LostFile struct {
 	Previous uint64 `json:"previous"`
 	// Deletes is true if that deletes the file, because no earlier version is left.
 	Deletes bool `json:"deletes"`
+	// MayBeOn names the member that saved the version, if it no longer syncs the folder. The file may still be in
+	// its old directory, where a rollback would replace it once the folder is added again.
+	MayBeOn string `json:"may_be_on,omitempty"`
 }
 
 // Transfer is a file that is being sent or received.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -9,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
 func docsStatus(t *testing.T, ctx context.Context, n *node) api.FolderStatus {
@@ -69,6 +72,9 @@ func TestStatusOffersAWayBackFromLostVersions(t *testing.T) {
 		if want := lost.Path == "new"; lost.Deletes != want {
 			t.Errorf("%+v: want Deletes to be %v", lost, want)
 		}
+		if lost.MayBeOn != "" {
+			t.Errorf("%+v names a machine that was removed", lost)
+		}
 		request := api.RollbackRequest{Target: docs(lost.Path), Rev: number(lost.Previous)}
 		if _, err := api.OpRollback.Call(ctx, desktop.api(), request, nil); err != nil {
 			t.Fatalf("%+v: %s", lost, api.ErrorText(err))
@@ -109,4 +115,44 @@ func TestLostVersionInTheFirstRevisionCanBeUndone(t *testing.T) {
 		t.Fatal(api.ErrorText(err))
 	}
 	waitUntil(t, "the desktop is in sync", func() bool { return docsStatus(t, ctx, desktop).InSync })
+}
+
+func TestLostVersionMayBeOnAMachineThatStoppedSyncing(t *testing.T) {
+	// No machine stores the version, so the laptop's directory has the only copy.
+	withoutKeepers(t)
+	failpoint.Set("packer/store", func() error { return chunks.ErrNoSpace })
+	ctx := testContext(t)
+	laptop, desktop, root := sharedByTwo(t, ctx)
+	setPaused(t, desktop.api(), true)
+	content := saveLarge(t, filepath.Join(root, "film"), "only here")
+	_, err := waitDocs(ctx, laptop.api())
+	checkCause(t, err, reason.VersionNoRoom)
+
+	unplugged := filepath.Join(t.TempDir(), "drive")
+	if err := os.Rename(root, unplugged); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := api.OpFolderRemove.Call(ctx, laptop.api(), api.FolderRemoveRequest{Name: "docs"}); err != nil {
+		t.Fatal(api.ErrorText(err))
+	}
+	setPaused(t, desktop.api(), false)
+	var st api.FolderStatus
+	waitUntil(t, "the status reports the loss", func() bool {
+		st = docsStatus(t, ctx, desktop)
+		return len(st.Lost) == 1
+	})
+	if got := st.Lost[0].MayBeOn; got != "n0" {
+		t.Errorf("the file may be on %q, want n0", got)
+	}
+
+	if err := os.Rename(unplugged, root); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := api.OpFolderAdd.Call(ctx, laptop.api(), api.FolderAddRequest{Path: api.RawPath(root), Name: "docs"}); err != nil {
+		t.Fatal(api.ErrorText(err))
+	}
+	waitUntil(t, "the file has arrived", func() bool {
+		got, err := os.ReadFile(filepath.Join(st.Path, "film"))
+		return err == nil && bytes.Equal(got, content)
+	})
 }

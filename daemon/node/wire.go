@@ -418,7 +418,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Exchange: n.exchange, Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 		Home: string(n.home), CheckNetwork: n.discovery.Check, CountConflicts: n.conflicts.CountOpen,
 		LostRemotes: n.recovery().LostRemotes,
-		Lost:        status.NewLostFinder(n.keepers, n.peers.Presence.Last, n.members.IsMember),
+		Lost:        status.NewLostFinder(n.keepers, n.peers.Presence.Last, n.members),
 	}
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)

@@ -31,11 +31,17 @@ type ContentSearch interface {
 	IsNowhere(ctx context.Context, f id.Folder, c meta.Content) (bool, error)
 }
 
+// Membership says which machines are in the cluster. It is implemented by *cluster.Members.
+type Membership interface {
+	IsMember(id.Node) bool
+	Name(id.Node) string
+}
+
 // A LostFinder finds the files whose newest version no machine has. It is safe for concurrent use.
 type LostFinder struct {
 	search        ContentSearch
 	lastHeartbeat func(id.Node) (peers.Heartbeat, bool)
-	isMember      func(id.Node) bool
+	members       Membership
 
 	mu      sync.Mutex
 	answers map[id.Digest]lostAnswer // by the hash of the content
@@ -48,9 +54,9 @@ type lostAnswer struct {
 
 // NewLostFinder returns a LostFinder.
 func NewLostFinder(
-	search ContentSearch, lastHeartbeat func(id.Node) (peers.Heartbeat, bool), isMember func(id.Node) bool,
+	search ContentSearch, lastHeartbeat func(id.Node) (peers.Heartbeat, bool), members Membership,
 ) *LostFinder {
-	return &LostFinder{search: search, lastHeartbeat: lastHeartbeat, isMember: isMember, answers: map[id.Digest]lostAnswer{}}
+	return &LostFinder{search: search, lastHeartbeat: lastHeartbeat, members: members, answers: map[id.Digest]lostAnswer{}}
 }
 
 // find returns the lost files among those that e fails to download, sorted by path. It returns none unless
@@ -113,6 +119,9 @@ func (l *LostFinder) examine(
 	}
 	file = api.LostFile{Revision: uint64(saved.Revision), Content: newest.Entry.Hash.String(), Deletes: true}
 	file.Path, file.PathB64 = api.EncodePath(string(p))
+	if l.authorStoppedSyncing(commit) {
+		file.MayBeOn = l.members.Name(commit.Node)
+	}
 
 	for later := newest.Revision; later > 1; {
 		_, target, _, err := v.Retained(later - 1)
@@ -151,12 +160,23 @@ func (l *LostFinder) examine(
 // authorHasOnDisk reports whether the machine that made c has applied it. That machine has the content, or
 // is about to commit a newer version, as happens while a program keeps writing to a large file.
 func (l *LostFinder) authorHasOnDisk(c meta.Commit) bool {
-	if !l.isMember(c.Node) {
+	if !l.members.IsMember(c.Node) {
 		return false
 	}
 	heartbeat, _ := l.lastHeartbeat(c.Node)
 	st, _ := folderState(heartbeat, c.Folder)
 	return st.Applied >= c.Revision && st.Problems.Skipped == 0 // A send-only machine counts what it skips as applied.
+}
+
+// authorStoppedSyncing reports whether the machine that made c is a member that no longer syncs the folder.
+// Such a machine answers that it lacks the content, although removing a folder leaves its files on the disk.
+func (l *LostFinder) authorStoppedSyncing(c meta.Commit) bool {
+	if !l.members.IsMember(c.Node) {
+		return false
+	}
+	heartbeat, isKnown := l.lastHeartbeat(c.Node)
+	_, syncsFolder := folderState(heartbeat, c.Folder)
+	return isKnown && !syncsFolder
 }
 
 // ask is ContentSearch.IsNowhere with a cache. isKnown is false if a member has not answered.

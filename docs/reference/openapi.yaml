@@ -2993,6 +2993,9 @@ components:
           type: string
         deletes:
           type: boolean
+        may_be_on:
+          type: string
+          x-omitempty: true
         path:
           type: string
         path_b64:

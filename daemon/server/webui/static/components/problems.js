@@ -153,7 +153,10 @@ function lostRemedy(folder, file) {
     if (file.previous) openDialog(RollbackDialog, { folder, path, to: file.previous });
     else openDialog(UndoDialog, { folder, path, rev: file.revision });
   }
-  const cause = "The machine that saved it lost it, or was removed, before another one had received it";
+  const cause = file.may_be_on
+    ? `It was saved on ${file.may_be_on}, which no longer syncs this folder. The file may still be in its old place ` +
+      "there, and adding the folder there again brings it back. Use this button only if the file is gone"
+    : "The machine that saved it lost it, or was removed, before another one had received it";
   return {
     hint: file.deletes ? `${cause}. No earlier version is left` : cause,
     actions: html`<button onClick=${open}>
