@@ -20,6 +20,34 @@ func (f *accessFixture) wantSuspended(shares ...*access.Access) {
 	}
 }
 
+// ownerOrPhone returns the owner's API, or that of a newly paired phone which may write.
+func (f *accessFixture) ownerOrPhone(isPhone bool) api.Service {
+	if isPhone {
+		return f.device("phone", true)
+	}
+	return f.n.api()
+}
+
+// A restorer brings back pub-private/c, which existed in the revision before.
+type restorer func(f *accessFixture, by api.Service, before uint64) error
+
+func rollingBack(path string) restorer {
+	return func(f *accessFixture, by api.Service, before uint64) error {
+		_, err := api.OpRollback.Call(f.ctx, by, api.RollbackRequest{Target: docs(path), Rev: number(before)}, dropItem)
+		return err
+	}
+}
+
+func undeleting(f *accessFixture, by api.Service, _ uint64) error {
+	_, err := api.OpUndelete.Call(f.ctx, by, api.UndeleteRequest{Target: docs("pub-private/c")}, dropItem)
+	return err
+}
+
+func undoing(f *accessFixture, by api.Service, _ uint64) error {
+	_, err := api.OpUndo.Call(f.ctx, by, api.UndoRequest{Target: docs("pub-private/c")}, dropItem)
+	return err
+}
+
 func TestDirectoryReplacedOnDiskSuspendsItsShares(t *testing.T) {
 	for _, how := range []string{"swapped", "recreated"} {
 		t.Run(how, func(t *testing.T) {
@@ -29,8 +57,7 @@ func TestDirectoryReplacedOnDiskSuspendsItsShares(t *testing.T) {
 			file := f.link("pub/sub/b", api.ShareLinkRequest{})
 			shared := filepath.Join(f.root, "pub", "sub")
 
-			_, err := api.OpFolderPause.Call(f.ctx, f.n.api(), api.FolderPauseRequest{Name: "docs", Paused: true})
-			f.must(err)
+			setPaused(t, f.n.api(), true)
 			if how == "swapped" {
 				f.must(os.Rename(shared, filepath.Join(t.TempDir(), "archive")))
 			} else { // Many filesystems reuse the inode number.
@@ -38,8 +65,7 @@ func TestDirectoryReplacedOnDiskSuspendsItsShares(t *testing.T) {
 			}
 			f.must(os.Mkdir(shared, 0o755))
 			f.must(os.WriteFile(filepath.Join(shared, "b"), []byte("pay"), 0o644))
-			_, err = api.OpFolderPause.Call(f.ctx, f.n.api(), api.FolderPauseRequest{Name: "docs"})
-			f.must(err)
+			setPaused(t, f.n.api(), false)
 			f.settle()
 			f.wantSuspended(anna, file)
 			f.wantText(above, "sub/b", "pay")
@@ -82,26 +108,15 @@ func TestOwnerHearsOfDirectoryThatWasMadeAgain(t *testing.T) {
 }
 
 func TestRestoringAnotherDirectorySuspendsShares(t *testing.T) {
-	type restore func(f *accessFixture, by api.Service, before uint64) error
-	rollback := func(p string) restore {
-		return func(f *accessFixture, by api.Service, before uint64) error {
-			_, err := api.OpRollback.Call(f.ctx, by, api.RollbackRequest{Target: docs(p), Rev: number(before)}, dropItem)
-			return err
-		}
-	}
-	undelete := func(f *accessFixture, by api.Service, _ uint64) error {
-		_, err := api.OpUndelete.Call(f.ctx, by, api.UndeleteRequest{Target: docs("pub-private/c")}, dropItem)
-		return err
-	}
 	for name, c := range map[string]struct {
-		restore        restore
+		restore        restorer
 		byPhone, moved bool
 	}{
-		"a phone rolls the folder back":          {restore: rollback(""), byPhone: true},
-		"a phone undeletes":                      {restore: undelete, byPhone: true},
-		"the owner rolls a file back":            {restore: rollback("pub-private/c")},
-		"the owner rolls a moved directory back": {restore: rollback("pub-private"), moved: true},
-		"the owner undeletes":                    {restore: undelete},
+		"a phone rolls the folder back":          {restore: rollingBack(""), byPhone: true},
+		"a phone undeletes":                      {restore: undeleting, byPhone: true},
+		"the owner rolls a file back":            {restore: rollingBack("pub-private/c")},
+		"the owner rolls a moved directory back": {restore: rollingBack("pub-private"), moved: true},
+		"the owner undeletes":                    {restore: undeleting},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newAccessFixture(t)
@@ -116,10 +131,7 @@ func TestRestoringAnotherDirectorySuspendsShares(t *testing.T) {
 			anna := f.login(api.ShareAddRequest{Name: "anna", Path: "pub-private"})
 			other := f.login(api.ShareAddRequest{Name: "other", Path: "pub"})
 
-			var by api.Service = f.n.api()
-			if c.byPhone {
-				by = f.device("phone", true)
-			}
+			by := f.ownerOrPhone(c.byPhone)
 			f.must(c.restore(f, by, before))
 			f.settle()
 			f.wantSuspended(anna)
@@ -130,53 +142,33 @@ func TestRestoringAnotherDirectorySuspendsShares(t *testing.T) {
 
 // A swapped directory keeps its ID, so a login that is made afterwards is for the same entry as the old files were in.
 func TestGoingBackAcrossASwapSuspendsShares(t *testing.T) {
-	type restore func(f *accessFixture, by api.Service, before uint64) error
-	rollback := func(p string) restore {
-		return func(f *accessFixture, by api.Service, before uint64) error {
-			_, err := api.OpRollback.Call(f.ctx, by, api.RollbackRequest{Target: docs(p), Rev: number(before)}, dropItem)
-			return err
-		}
-	}
-	undelete := func(f *accessFixture, by api.Service, _ uint64) error {
-		_, err := api.OpUndelete.Call(f.ctx, by, api.UndeleteRequest{Target: docs("pub-private/c")}, dropItem)
-		return err
-	}
-	undo := func(f *accessFixture, by api.Service, _ uint64) error {
-		_, err := api.OpUndo.Call(f.ctx, by, api.UndoRequest{Target: docs("pub-private/c")}, dropItem)
-		return err
-	}
 	for name, c := range map[string]struct {
-		restore restore
+		restore restorer
 		byPhone bool
 	}{
-		"a phone rolls back":              {restore: rollback("pub-private"), byPhone: true},
-		"a phone undeletes":               {restore: undelete, byPhone: true},
-		"a phone undoes":                  {restore: undo, byPhone: true},
-		"the owner rolls the folder back": {restore: rollback("")},
-		"the owner undeletes":             {restore: undelete},
-		"the owner undoes":                {restore: undo},
+		"a phone rolls back":              {restore: rollingBack("pub-private"), byPhone: true},
+		"a phone undeletes":               {restore: undeleting, byPhone: true},
+		"a phone undoes":                  {restore: undoing, byPhone: true},
+		"the owner rolls the folder back": {restore: rollingBack("")},
+		"the owner undeletes":             {restore: undeleting},
+		"the owner undoes":                {restore: undoing},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newAccessFixture(t)
 			before := uint64(f.lastCommit().Revision)
 			swapped := filepath.Join(f.root, "pub-private")
-			_, err := api.OpFolderPause.Call(f.ctx, f.n.api(), api.FolderPauseRequest{Name: "docs", Paused: true})
-			f.must(err)
+			setPaused(t, f.n.api(), true)
 			f.must(os.Rename(swapped, filepath.Join(t.TempDir(), "archive")))
 			f.must(os.Mkdir(swapped, 0o755))
 			f.must(os.WriteFile(filepath.Join(swapped, "photo"), []byte("public"), 0o644))
-			_, err = api.OpFolderPause.Call(f.ctx, f.n.api(), api.FolderPauseRequest{Name: "docs"})
-			f.must(err)
+			setPaused(t, f.n.api(), false)
 			f.settle()
 			anna := f.login(api.ShareAddRequest{Name: "anna", Path: "pub-private"})
 			other := f.login(api.ShareAddRequest{Name: "other", Path: "pub"})
-			var by api.Service = f.n.api()
-			if c.byPhone {
-				by = f.device("phone", true)
-			}
+			by := f.ownerOrPhone(c.byPhone)
 
 			f.commits(changeOf(api.DriveRemove, "", "pub-private/photo"), "")
-			_, err = api.OpUndelete.Call(f.ctx, by, api.UndeleteRequest{Target: docs("pub-private/photo")}, dropItem)
+			_, err := api.OpUndelete.Call(f.ctx, by, api.UndeleteRequest{Target: docs("pub-private/photo")}, dropItem)
 			f.must(err)
 			f.settle()
 			f.wantText(anna, "photo", "public") // What the new directory had comes back without a doubt.
