@@ -214,12 +214,12 @@ To take away only one folder, use "lockstep share rm FOLDER NAME".`,
 			if a.out.json {
 				return printJSON(a.out.stdout, d)
 			}
-			defer fmt.Fprint(a.out.stderr, explainWarnings(d.Warnings))
 			text := "revoked the device " + d.Name
 			if d.Links > 0 {
 				text += " and its " + plural(uint64(d.Links), "link", "links")
 			}
 			_, err = fmt.Fprintln(a.out.stdout, text)
+			fmt.Fprint(a.out.stderr, explainWarnings(d.Warnings))
 			return err
 		},
 	}

@@ -291,7 +291,6 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, changed)
 	}
-	defer fmt.Fprint(a.out.stderr, explainWarnings(changed.Warnings))
 	g := changed.Guest
 	if r.Resume && g.State == api.GuestActive && !g.Gone {
 		fmt.Fprintf(a.out.stdout, "resumed %s\n", g.Name)
@@ -318,7 +317,9 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 		wrap(&sb, "", 2, resumeAdvice(g))
 		fmt.Fprint(a.out.stdout, sb.String())
 	}
-	return printShareAdvice(a.out.stdout, []api.Guest{g})
+	err = printShareAdvice(a.out.stdout, []api.Guest{g})
+	fmt.Fprint(a.out.stderr, explainWarnings(changed.Warnings))
+	return err
 }
 
 // printShareAdvice says how to revive the first share that is suspended, and the first that has expired.
@@ -396,7 +397,6 @@ func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, revoked)
 	}
-	defer fmt.Fprint(a.out.stderr, explainWarnings(revoked.Warnings))
 	g := revoked.Guest
 	format := "revoked the invitation to %[1]s for %[2]s\n"
 	switch {
@@ -408,6 +408,7 @@ func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
 		format = "stopped sharing %[1]s with %[2]s, who keeps the files received so far\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, titlesOf(ctx, svc).of(g.Folder), g.Name, shell.Commandf("lockstep device rm %s", g.Name))
+	fmt.Fprint(a.out.stderr, explainWarnings(revoked.Warnings))
 	return err
 }
 
