@@ -297,7 +297,8 @@ func (v *View) InGap(index uint64) (inGap bool, err error) {
 		if len(key) != len(gapKey(0)) || len(value) != 8 {
 			return fmt.Errorf("%w: invalid gap in the log", ErrCorrupt)
 		}
-		before, end := binary.BigEndian.Uint64(value), binary.BigEndian.Uint64(key[1:])
+		before := binary.BigEndian.Uint64(value)
+		end := binary.BigEndian.Uint64(key[1:])
 		if before < index && index < end {
 			inGap = true
 		}
