@@ -223,6 +223,9 @@ func (m *menuAction) undo(ctx context.Context) (outcome, error) {
 	if report.Revision > 0 && !report.OnDisk {
 		sentences = append(sentences, "The files on this machine are not updated yet.")
 	}
+	if len(report.Suspended) > 0 {
+		sentences = append(sentences, "Sharing of this folder is paused, because the files may come from an earlier one.")
+	}
 	sentences = append(sentences, filemanager.Sentence(report.Notice))
 	return done("Open History", report.Folder, "timeline", sentences...), nil
 }

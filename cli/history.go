@@ -356,6 +356,7 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	}
 	a.out.notice(res.Notice)
 	writeWarning(a.out.stderr, res.Warning)
+	writeSuspensions(a.out.stderr, res.Suspended)
 	if a.out.json {
 		if res.Revision > 0 && !res.OnDisk {
 			res.OnDisk = followRevision(ctx, a, svc, "rollback", res.Folder, res.Revision) == ""

@@ -231,6 +231,7 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 	if err != nil {
 		return err
 	}
+	writeSuspensions(a.out.stderr, res.Suspended)
 	pending := res.Revision > 0 && !res.OnDisk
 	if a.out.json {
 		if pending {

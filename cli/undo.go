@@ -134,6 +134,7 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 	}
 	a.out.notice(report.Notice)
 	writeWarning(a.out.stderr, report.Warning)
+	writeSuspensions(a.out.stderr, report.Suspended)
 	stillApplying := report.Revision > 0 && !report.OnDisk
 	if a.out.json {
 		if stillApplying {
@@ -295,6 +296,15 @@ func writeChanges(w io.Writer, list []api.RollbackChange, limit int) {
 func writeWarning(w io.Writer, warning string) {
 	if warning != "" {
 		fmt.Fprintln(w, "warning:", printable(warning))
+	}
+}
+
+// writeSuspensions names the logins and links that an undo or a rollback has suspended, and says how to resume them.
+func writeSuspensions(w io.Writer, shares []api.ShareName) {
+	for _, share := range shares {
+		resume := shell.Commandf("lockstep share set %s %s --resume", share.Folder, share.Name)
+		writeWarning(w, fmt.Sprintf("the share %q is suspended, because the restored files may come from an earlier "+
+			"directory of that name; if they may be shared, run `%s`", share.Name, resume))
 	}
 }
 

@@ -44,17 +44,22 @@ func (d Doubts) store(t *txn, f id.Folder) {
 	}
 }
 
-// suspend suspends s if it shows the current state of a doubted entry. tree is that of its folder.
-func (d Doubts) suspend(s *Share, tree *history.Tree) {
+// Affects reports whether s shows the current state of a doubted entry. tree is that of the share's folder.
+func (d Doubts) Affects(s Share, tree *history.Tree) bool {
 	if s.Root == entry.Root || s.Revision != 0 {
-		return
+		return false
 	}
 	root := tree.Head(s.Root)
 	_, isDoubted := d[s.Root]
 	_, isInDoubted := d[root.Parent]
 	// A file is known only by its name, so it is as doubtful as its directory.
 	isFileInDoubted := root.Kind == entry.File && isInDoubted
-	if isDoubted || isFileInDoubted {
+	return isDoubted || isFileInDoubted
+}
+
+// suspend suspends s if the doubts affect it.
+func (d Doubts) suspend(s *Share, tree *history.Tree) {
+	if d.Affects(*s, tree) {
 		s.Suspended = true
 		s.Replaced = true
 	}

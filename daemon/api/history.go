@@ -387,4 +387,7 @@ type RollbackResult struct {
 	// Warning is set if an ignore file is changed or deleted, so that ignored files may be sent.
 	// Clients should ask before they repeat such a dry run for real.
 	Warning string `json:"warning,omitempty"`
+	// Suspended lists the logins and links that stop working, because the restored files may come from an earlier
+	// directory of the same name. It is empty in a dry run, and for a device, which knows of no other shares.
+	Suspended []ShareName `json:"suspended_shares,omitempty"`
 }

@@ -111,9 +111,10 @@ type UndeleteResult struct {
 	Occupied uint64 `json:"occupied"`
 	// Purged counts the files that were skipped because their content was purged.
 	Purged uint64 `json:"purged,omitempty"`
-	// Skipped and Notice are as in RollbackResult.
-	Skipped uint64 `json:"skipped,omitempty"`
-	Notice  string `json:"notice,omitempty"`
+	// Skipped, Notice and Suspended are as in RollbackResult.
+	Skipped   uint64      `json:"skipped,omitempty"`
+	Notice    string      `json:"notice,omitempty"`
+	Suspended []ShareName `json:"suspended_shares,omitempty"`
 	// Held counts the folder's deletions that await approval on this node. FolderRevert undoes those.
 	Held   uint64 `json:"held"`
 	DryRun bool   `json:"dry_run"`

@@ -43,11 +43,12 @@ type UndoResult struct {
 	Counts  map[string]uint64 `json:"counts"`
 	Skipped uint64            `json:"skipped"`
 	DryRun  bool              `json:"dry_run"`
-	// OnDisk, Local, Notice and Warning are as in RollbackResult.
-	OnDisk  bool   `json:"on_disk"`
-	Local   bool   `json:"local,omitempty"`
-	Notice  string `json:"notice,omitempty"`
-	Warning string `json:"warning,omitempty"`
+	// OnDisk, Local, Notice, Warning and Suspended are as in RollbackResult.
+	OnDisk    bool        `json:"on_disk"`
+	Local     bool        `json:"local,omitempty"`
+	Notice    string      `json:"notice,omitempty"`
+	Warning   string      `json:"warning,omitempty"`
+	Suspended []ShareName `json:"suspended_shares,omitempty"`
 }
 
 // DirectoryArrival describes a directory that one machine created and filled in a run of revisions,

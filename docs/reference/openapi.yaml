@@ -4695,6 +4695,13 @@ components:
           minimum: 0
           type: integer
           x-omitempty: true
+        suspended_shares:
+          items:
+            $ref: "#/components/schemas/ShareName"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         target:
           format: int64
           minimum: 0
@@ -5968,6 +5975,13 @@ components:
           minimum: 0
           type: integer
           x-omitempty: true
+        suspended_shares:
+          items:
+            $ref: "#/components/schemas/ShareName"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
       type: object
     UndoRequest:
       additionalProperties: false
@@ -6043,6 +6057,13 @@ components:
           format: int64
           minimum: 0
           type: integer
+        suspended_shares:
+          items:
+            $ref: "#/components/schemas/ShareName"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         undone:
           format: int64
           minimum: 0

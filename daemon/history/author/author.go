@@ -75,10 +75,12 @@ func (a Source) Append(f id.Folder, changes []entry.Change) error {
 	return a.proposer.AppendDurably(f, changes)
 }
 
-// Doubt queues changes that have no effect but to be entry.Change.Doubtful. It does nothing at a level that
-// lacks them.
+// CanDoubt reports whether the cluster's level has entry.Change.Doubtful.
+func (a Source) CanDoubt() bool { return a.proposer.Level() >= level.Witness }
+
+// Doubt queues changes that have no effect but to be entry.Change.Doubtful. It does nothing unless CanDoubt.
 func (a Source) Doubt(f id.Folder, changes []entry.Change) error {
-	if a.proposer.Level() < level.Witness {
+	if !a.CanDoubt() {
 		return nil
 	}
 	return a.Append(f, changes)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
@@ -23,26 +24,59 @@ type standIns map[entry.ID]bool
 // maxDoubts is the number of stand-ins in one commit. It is low enough for entries with the largest attributes.
 const maxDoubts = 32
 
-// suspendSharesOf suspends the logins and links for stand-ins. It must precede the change itself.
-func (s *Service) suspendSharesOf(ctx context.Context, v *meta.View, f meta.Folder, entries standIns) error {
+// suspendSharesOf suspends the logins and links for stand-ins, and returns those that the caller should hear of.
+// It must precede the change itself. offline is true if that change is only queued on this machine.
+func (s *Service) suspendSharesOf(
+	ctx context.Context, v *meta.View, f meta.Folder, entries standIns, offline bool,
+) ([]api.ShareName, error) {
 	if len(entries) == 0 || f.IsMirror() {
-		return nil
+		return nil, nil
+	}
+	suspended, err := s.workingSharesOf(v, f, entries)
+	if err != nil {
+		return nil, err
 	}
 	if err := s.queueSuspension(v, f, entries); err != nil {
-		return err
+		return nil, err
+	}
+	if offline {
+		return suspended, nil // The change follows the suspension in the same queue.
 	}
 	lane, err := s.authors.Of(f, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return author.Flush(ctx, lane) // The save of a share is in another lane, and could overtake the suspension.
+	// Wait for the commit. The save of a share is in another lane, and could overtake the suspension.
+	return suspended, author.Flush(ctx, lane)
 }
 
-// queueSuspension is suspendSharesOf for a change that this machine queues too. It does not wait, so it works offline.
-func (s *Service) queueSuspension(v *meta.View, f meta.Folder, entries standIns) error {
-	if f.IsMirror() {
-		return nil
+// workingSharesOf names the logins and links that a suspension of the stand-ins will stop.
+func (s *Service) workingSharesOf(v *meta.View, f meta.Folder, entries standIns) ([]api.ShareName, error) {
+	isOwner := s.delegate == nil // A device must not learn of other shares.
+	if !isOwner || !s.authors.CanDoubt() {
+		return nil, nil
 	}
+	shares, err := v.Shares().All()
+	if err != nil {
+		return nil, err
+	}
+	doubts := meta.Doubts{}
+	for i := range entries {
+		doubts[i] = 0 // The revision does not matter here.
+	}
+	tree := v.In(f.ID).Entries()
+	var names []api.ShareName
+	for _, share := range shares {
+		isWorking := share.State(time.Now()) == meta.ShareActive
+		if share.Folder == f.ID && isWorking && doubts.Affects(share, tree) {
+			names = append(names, api.ShareName{Folder: f.Name, Name: share.Name})
+		}
+	}
+	return names, tree.Err()
+}
+
+// queueSuspension queues a doubtful change for each stand-in.
+func (s *Service) queueSuspension(v *meta.View, f meta.Folder, entries standIns) error {
 	tree := v.In(f.ID).Entries()
 	newID := workspace.NewIDs()
 	var changes []entry.Change

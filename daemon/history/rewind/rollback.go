@@ -101,10 +101,8 @@ func (s *Service) rollback(
 		if err != nil {
 			return err
 		}
-		if offline {
-			return s.queueSuspension(v, f, entries)
-		}
-		return s.suspendSharesOf(ctx, v, f, entries)
+		res.Suspended, err = s.suspendSharesOf(ctx, v, f, entries, offline)
+		return err
 	}
 	if offline || copiesLocally {
 		if err := suspendShares(true); err != nil {

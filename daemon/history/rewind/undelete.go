@@ -115,10 +115,8 @@ func (s *Service) Undelete(
 		if err != nil {
 			return err
 		}
-		if offline {
-			return s.queueSuspension(v, f, entries)
-		}
-		return s.suspendSharesOf(ctx, v, f, entries)
+		plan.res.Suspended, err = s.suspendSharesOf(ctx, v, f, entries, offline)
+		return err
 	}
 	if offline {
 		if err := suspendShares(); err != nil {

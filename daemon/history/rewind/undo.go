@@ -127,7 +127,8 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		return res, nil, err
 	}
 	if offline {
-		if err := s.queueSuspension(v, f, swapped); err != nil {
+		res.Suspended, err = s.suspendSharesOf(ctx, v, f, swapped, offline)
+		if err != nil {
 			return res, nil, err
 		}
 		if inQueue {
@@ -153,7 +154,8 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if r.DryRun {
 		return res, list, nil
 	}
-	if err := s.suspendSharesOf(ctx, v, f, swapped); err != nil {
+	res.Suspended, err = s.suspendSharesOf(ctx, v, f, swapped, offline)
+	if err != nil {
 		return res, nil, err
 	}
 	if s.delegate != nil {
@@ -288,8 +290,15 @@ func (s *Service) undoLocally(
 			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", api.DisplayPath(x.Path))
 		}
 	}
-	if err := s.queueSuspension(v, f, replaced); err != nil {
+	const offline = true
+	suspended, err := s.suspendSharesOf(ctx, v, f, replaced, offline)
+	if err != nil {
 		return err
+	}
+	for _, share := range suspended {
+		if !slices.Contains(res.Suspended, share) {
+			res.Suspended = append(res.Suspended, share)
+		}
 	}
 	revision, err := s.editLocally(ctx, e, f.ID, edits)
 	if err != nil {
