@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 func (f *accessFixture) setFolder(key, value string) {
@@ -82,7 +83,7 @@ var unwatched = map[string]func(f *accessFixture, change func()){
 		if err := exec.Command("cp", "-R", f.root, to).Run(); err != nil {
 			f.t.Skip("cannot copy:", err)
 		}
-		f.must(os.RemoveAll(f.root))
+		f.must(os.Rename(f.root, f.root+"-old")) // Deleting it would race with the last writes of the paused folder.
 		f.root = to
 		change()
 		_, err := api.OpFolderMove.Call(f.ctx, f.n.api(), api.FolderMoveRequest{Name: "docs", Path: api.RawPath(to)})
@@ -105,6 +106,46 @@ func TestDirectoryReplacedUnwatchedSuspendsItsShares(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Until the folder's ignore file has arrived, no new file syncs. That must not pass for "nothing is new".
+func TestDirectoryThatJoinsWithoutTheIgnoreFileSuspendsItsShares(t *testing.T) {
+	f := newAccessFixture(t)
+	f.must(os.WriteFile(filepath.Join(f.root, "pub", "sub", ignore.Name), []byte("*.bak\n"), 0o644))
+	f.settle()
+	anna := f.login(api.ShareAddRequest{Name: "anna", Path: "pub/sub"})
+	f.readd(func() { f.swapIn("pay", "the wages") })
+	f.settle()
+	f.wantSuspended(anna)
+}
+
+func TestMoveThatSelectsAnotherDirectorySuspendsItsShares(t *testing.T) {
+	f := newAccessFixture(t)
+	anna := f.login(api.ShareAddRequest{Name: "anna", Path: "pub/sub"})
+	_, err := api.OpFolderRemove.Call(f.ctx, f.n.api(), api.FolderRemoveRequest{Name: "docs"})
+	f.must(err)
+	f.swapIn("pay", "the wages")
+	_, err = api.OpFolderAdd.Call(f.ctx, f.n.api(), api.FolderAddRequest{
+		Path: api.RawPath(f.root), Name: "docs", Only: "/pub-private,*.jpg",
+	})
+	f.must(err)
+	_, _ = f.n.waiter.Wait(f.ctx, api.WaitRequest{}) // It may report the excluded files.
+	f.must(os.Rename(filepath.Join(f.root, "pub", "sub"), filepath.Join(f.root, "pub-private", "sub")))
+	_, _ = f.n.waiter.Wait(f.ctx, api.WaitRequest{})
+	f.wantSuspended(anna)
+}
+
+func TestWideningKeepsTheSharesOfOtherDirectories(t *testing.T) {
+	f := newAccessFixture(t)
+	anna := f.login(api.ShareAddRequest{Name: "anna", Path: "pub/sub"})
+	f.setFolder("only", "*,!/pub-private")
+	_, _ = f.n.waiter.Wait(f.ctx, api.WaitRequest{}) // It may report the excluded files.
+	f.pauseFolder(true)
+	f.must(os.WriteFile(filepath.Join(f.root, "pub", "sub", "later"), nil, 0o644))
+	f.setFolder("only", "")
+	f.pauseFolder(false)
+	f.settle()
+	f.wantPaths(anna, "b, later")
 }
 
 func TestUnchangedDirectoryKeepsItsShares(t *testing.T) {

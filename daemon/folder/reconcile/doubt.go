@@ -125,27 +125,25 @@ func (p *localPlanner) compareChild(path id.Path, l entry.Location, st vfs.Stat)
 	if st.Kind != vfs.File && st.Kind != vfs.Dir { // No share shows it.
 		return hasNoFiles
 	}
-	r := p.Synced.At(l)
+	record := p.Synced.At(l)
+	hasRecord := record.Stat.Kind == st.Kind
+	var head entry.Version
+	if e, ok := p.Remote.Child(l); ok {
+		head = p.Remote.Head(e)
+	}
+	isInHead := head.Kind == KindOf(st)
+	isFile := st.Kind == vfs.File
 	switch {
-	case r.Stat.Kind != st.Kind:
-		if !p.wouldSync(path) {
-			return hasNoFiles
-		}
-	case st.Kind == vfs.Dir:
-		return p.compareContents(path, r.ID)
-	case st.Size == r.Stat.Size && isCopiedTime(st.MTime, r.Stat.MTime):
+	case hasRecord && !isFile:
+		return p.compareContents(path, record.ID)
+	case hasRecord && st.Size == record.Stat.Size && isCopiedTime(st.MTime, record.Stat.MTime):
 		return hasKnownFiles
-	}
-	e, ok := p.Remote.Child(l)
-	if !ok {
-		return hasNews
-	}
-	switch v := p.Remote.Head(e); {
-	case v.Kind != KindOf(st):
-	case st.Kind == vfs.Dir:
-		return p.compareContents(path, e)
-	case st.Size == v.Size && isCopiedTime(st.MTime, v.ModTime):
+	case isInHead && isFile && st.Size == head.Size && isCopiedTime(st.MTime, head.ModTime):
 		return hasKnownFiles
+	case !hasRecord && !p.maySync(path):
+		return hasNoFiles
+	case isInHead && !isFile:
+		return p.compareContents(path, head.ID)
 	}
 	return hasNews
 }
@@ -156,10 +154,10 @@ func isCopiedTime(t, original entry.Time) bool {
 	return t.Seconds == original.Seconds && fractionFits
 }
 
-// wouldSync reports whether a path that has no record would get one.
-func (p *localPlanner) wouldSync(path id.Path) bool {
-	st := p.local.Stat(path)
-	return st.Kind != vfs.Absent && p.includes(path, KindOf(st)) && !p.local.Ignored(path)
+// maySync reports whether a path that has no record can get one, now or later. Files that this machine has not
+// selected count, because a directory is judged only once, and would not be judged again when they start to sync.
+func (p *localPlanner) maySync(path id.Path) bool {
+	return p.local.Stat(path).Kind != vfs.Absent && !p.local.IgnoredForGood(path)
 }
 
 // addDoubt marks the change that has just been added for a site. For a silent site, it adds one without an effect.

@@ -21,6 +21,9 @@ type Local interface {
 	List(id.Path) (map[string]vfs.Stat, bool)
 	// Ignored reports whether ignore rules would exclude a path if it were new.
 	Ignored(id.Path) bool
+	// IgnoredForGood is like Ignored, but is false for a path that can start to sync although nobody edits an ignore
+	// file. That happens when a missing ignore file arrives, or when the machine selects more of the folder.
+	IgnoredForGood(id.Path) bool
 }
 
 // LocalPlan is the result of PlanLocal. Its changes and updates must be stored atomically.

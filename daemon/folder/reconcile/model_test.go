@@ -119,8 +119,9 @@ type localTree struct {
 	unread map[id.Path]bool
 }
 
-func (l localTree) Stat(p id.Path) vfs.Stat { return l.stat(p) }
-func (l localTree) Ignored(id.Path) bool    { return false }
+func (l localTree) Stat(p id.Path) vfs.Stat     { return l.stat(p) }
+func (l localTree) Ignored(id.Path) bool        { return false }
+func (l localTree) IgnoredForGood(id.Path) bool { return false }
 
 func (l localTree) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	return entry.Content{Size: int64(l.files[p].content)}, reconcile.Storage{}, !l.unread[p]

@@ -171,6 +171,11 @@ func (d *disk) List(dir id.Path) (map[string]vfs.Stat, bool) {
 // Ignored implements reconcile.Local.
 func (d *disk) Ignored(p id.Path) bool { return d.in.watch.Ignores(d.fs, p, d.Stat(p)) }
 
+// IgnoredForGood implements reconcile.Local.
+func (d *disk) IgnoredForGood(p id.Path) bool {
+	return d.in.watch.IgnoresForGood(d.fs, p, d.Stat(p).Kind == vfs.Dir)
+}
+
 // isStable reports whether every directory is still where it was seen. Otherwise a missing path may
 // only have moved with its directory.
 func (d *disk) isStable() bool {

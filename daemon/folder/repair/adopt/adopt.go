@@ -288,9 +288,6 @@ func (a *Adopter) examine(dir *item, name string) *item {
 	case row.Kind == entry.Dir && kind == entry.Dir:
 		it.row = row
 		it.adopted = true
-		// The planner may have judged the directory while its files were excluded, so it must look again.
-		it.row.Unchecked = true
-		a.unwritten = append(a.unwritten, reconcile.Update{Path: p, Old: row, New: it.row})
 	case row.Exists():
 		return nil
 	case kind == entry.Dir && it.head.Kind == entry.Dir:
@@ -309,9 +306,7 @@ func (a *Adopter) unread(p id.Path) {
 // compare adopts an item if it can, and reports it.
 func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 	if it.adopted {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		return a.flushIfFull()
+		return nil
 	}
 	versions, err := a.candidates(it)
 	if err != nil {
@@ -348,14 +343,10 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 	if it.row.Kind != entry.Dir || isTopDifference {
 		class.add(it.path)
 	}
-	return a.flushIfFull()
-}
-
-func (a *Adopter) flushIfFull() error {
-	if len(a.unwritten) < batchRows {
-		return nil
+	if len(a.unwritten) >= batchRows {
+		return a.flush()
 	}
-	return a.flush()
+	return nil
 }
 
 // reportMode reports an item if the version that it gives way to has other permissions. History may have no record
