@@ -49,25 +49,6 @@ func (w *Watcher) RuleOnDisk(f vfs.FS, p id.Path, dir bool) ignore.Match {
 	return w.rulesAbove(f, p, nil).Match(p, dir)
 }
 
-// IgnoresForGood reports whether p stays out of the folder until someone edits an ignore file: a rule matches p, or
-// p is a directory with nothing but such entries. Unlike Ignores, it is false for a path that is left out only by
-// the "only" setting, or because an ignore file has not arrived or cannot be read.
-func (w *Watcher) IgnoresForGood(f vfs.FS, p id.Path, dir bool) bool {
-	if m := w.RuleOnDisk(f, p, dir); m.Ignored() {
-		return !m.Rule.Unusable()
-	}
-	if !dir {
-		return false
-	}
-	isEmpty := true
-	all, err := vfs.EveryName(f, p, func(name string) bool {
-		isEmpty = false
-		st, err := f.Lstat(p.Join(name))
-		return err == nil && w.IgnoresForGood(f, p.Join(name), st.Kind == vfs.Dir)
-	})
-	return err == nil && all && !isEmpty
-}
-
 // RulesOf returns the rules that the entry at p would give as a rule file, even if it is open.
 func RulesOf(f vfs.FS, p id.Path) (*ignore.Rules, error) {
 	st, err := f.Lstat(p)

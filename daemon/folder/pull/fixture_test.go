@@ -246,7 +246,7 @@ func (n *node) Stat(p id.Path) vfs.Stat {
 func (n *node) Born(id.Path) int64     { return 0 }
 func (n *node) Ignored(p id.Path) bool { return p.Base() == "ignored" }
 
-func (n *node) IgnoredForGood(p id.Path) bool { return n.Ignored(p) }
+func (n *node) IgnoredBy(p id.Path) (id.Path, bool) { return "", n.Ignored(p) }
 
 func (n *node) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	if row, _, _ := n.ws.Local.Get(folderID, p); row.Stat.Same(n.Stat(p)) {

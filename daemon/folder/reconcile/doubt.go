@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"strings"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -157,7 +159,41 @@ func isCopiedTime(t, original entry.Time) bool {
 // maySync reports whether a path that has no record can get one, now or later. Files that this machine has not
 // selected count, because a directory is judged only once, and would not be judged again when they start to sync.
 func (p *localPlanner) maySync(path id.Path) bool {
-	return p.local.Stat(path).Kind != vfs.Absent && !p.local.IgnoredForGood(path)
+	kind := p.local.Stat(path).Kind
+	if kind == vfs.Absent {
+		return false
+	}
+	if ruleFile, ok := p.local.IgnoredBy(path); ok {
+		return ruleFile != "" && p.willBeReplaced(ruleFile)
+	}
+	if kind != vfs.Dir {
+		return true
+	}
+	// A directory that has only ignored entries does not sync.
+	children, ok := p.local.List(path)
+	for name := range children {
+		if p.maySync(path.Join(name)) {
+			return true
+		}
+	}
+	return !ok || len(children) == 0
+}
+
+// willBeReplaced reports whether the head has a file at path that this machine does not have yet.
+func (p *localPlanner) willBeReplaced(path id.Path) bool {
+	current := entry.Root
+	for name := range strings.SplitSeq(string(path), "/") {
+		child, ok := p.Remote.Child(entry.Location{Parent: current, Name: name})
+		if !ok {
+			return false
+		}
+		current = child
+	}
+	want := p.Remote.Head(current).Content
+	if onDisk, _, isRead := p.local.Content(path); isRead {
+		return onDisk != want
+	}
+	return p.Synced.Get(current).Content != want
 }
 
 // addDoubt marks the change that has just been added for a site. For a silent site, it adds one without an effect.

@@ -21,9 +21,10 @@ type Local interface {
 	List(id.Path) (map[string]vfs.Stat, bool)
 	// Ignored reports whether ignore rules would exclude a path if it were new.
 	Ignored(id.Path) bool
-	// IgnoredForGood is like Ignored, but is false for a path that can start to sync although nobody edits an ignore
-	// file. That happens when a missing ignore file arrives, or when the machine selects more of the folder.
-	IgnoredForGood(id.Path) bool
+	// IgnoredBy reports whether a rule on disk ignores a path, and returns the synced file that has the rule, if any.
+	// Unlike Ignored, it is false for a path that is left out only because the machine has not selected it, or because
+	// an ignore file is missing or unreadable.
+	IgnoredBy(id.Path) (ruleFile id.Path, ok bool)
 }
 
 // LocalPlan is the result of PlanLocal. Its changes and updates must be stored atomically.

@@ -119,9 +119,12 @@ type localTree struct {
 	unread map[id.Path]bool
 }
 
-func (l localTree) Stat(p id.Path) vfs.Stat     { return l.stat(p) }
-func (l localTree) Ignored(id.Path) bool        { return false }
-func (l localTree) IgnoredForGood(id.Path) bool { return false }
+func (l localTree) Stat(p id.Path) vfs.Stat { return l.stat(p) }
+
+// Ignored is true for the files named hidden. Their rule is in the top-level file named rules.
+func (l localTree) Ignored(p id.Path) bool { return p.Base() == "hidden" }
+
+func (l localTree) IgnoredBy(p id.Path) (id.Path, bool) { return "rules", l.Ignored(p) }
 
 func (l localTree) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	return entry.Content{Size: int64(l.files[p].content)}, reconcile.Storage{}, !l.unread[p]

@@ -171,9 +171,16 @@ func (d *disk) List(dir id.Path) (map[string]vfs.Stat, bool) {
 // Ignored implements reconcile.Local.
 func (d *disk) Ignored(p id.Path) bool { return d.in.watch.Ignores(d.fs, p, d.Stat(p)) }
 
-// IgnoredForGood implements reconcile.Local.
-func (d *disk) IgnoredForGood(p id.Path) bool {
-	return d.in.watch.IgnoresForGood(d.fs, p, d.Stat(p).Kind == vfs.Dir)
+// IgnoredBy implements reconcile.Local.
+func (d *disk) IgnoredBy(p id.Path) (ruleFile id.Path, ok bool) {
+	match := d.in.watch.RuleOnDisk(d.fs, p, d.Stat(p).Kind == vfs.Dir)
+	if !match.Ignored() || match.Rule.Unusable() {
+		return "", false
+	}
+	if match.Rule.BuiltIn() || match.Local {
+		return "", true
+	}
+	return match.File(), true
 }
 
 // isStable reports whether every directory is still where it was seen. Otherwise a missing path may
