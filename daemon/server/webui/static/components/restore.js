@@ -46,6 +46,15 @@ export async function takeBack(folder, path, result) {
 }
 
 /**
+ * suspensionNote says which logins and links a change has suspended, if any.
+ * @param {{suspended_shares?: Api.ShareName[] | null}} result
+ */
+export function suspensionNote({ suspended_shares }) {
+  const names = suspended_shares?.map(({ name }) => name).join(", ");
+  return names && `sharing with ${names} is paused until you resume it on Home`;
+}
+
+/**
  * report announces a result and offers to undo it.
  * @param {string} text @param {string} folder @param {string} path
  * @param {Api.RollbackResult | Api.UndeleteResult} result
@@ -54,6 +63,7 @@ function report(text, folder, path, result) {
   const undo = () => takeBack(folder, path, result);
   const caveats = [
     result.notice,
+    suspensionNote(result),
     result.local && "the change is queued for the other machines",
     admin.value && !result.on_disk && "the files on this machine may not be updated yet",
   ];

@@ -8,7 +8,7 @@ import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Warning } from "./basic.js";
 import { Deletions, wordsFor } from "./deletions.js";
-import { takeBack } from "./restore.js";
+import { suspensionNote, takeBack } from "./restore.js";
 
 const MAX_SHOWN = 200;
 const actions = {
@@ -88,6 +88,7 @@ function report(folder, result, name) {
     `Undid ${name ?? revisions.map(revisionName).join(" to ")}`,
     result.skipped > 0 && `${count(result.skipped, "item")} left alone`,
     result.notice,
+    suspensionNote(result),
     result.local && "the change is queued for the other machines",
     admin.value && !result.on_disk && "the files on this machine may not be updated yet",
   ];
