@@ -89,7 +89,7 @@ Its files and history are not erased. If it is a voter, another machine must be
 able to take over its vote. The machines that it invited remain members, and
 the command lists them. The shares that it created or last changed are suspended
 until you resume them with "lockstep share set". A warning names each machine
-that serves visitors and has not heard of the removal.
+that has not heard of the removal, and so would still sync with the removed one.
 
 Data that only that machine stores is first copied to the remaining machines. If
 that cannot be completed, the command fails; run it again to continue, or use

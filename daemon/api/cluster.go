@@ -86,7 +86,7 @@ type NodeRemoveResult struct {
 	Relay []*reason.Reason `json:"relay,omitempty"`
 	// Suspended lists the shares that it created or last changed, which its removal suspends.
 	Suspended []ShareName `json:"suspended_shares,omitempty"`
-	// Warnings names the machines that have not heard of the removal, and so still serve what it has ended.
+	// Warnings names the machines that have not heard of the removal, and so still allow the access that it has ended.
 	// The removed machine may be one of them.
 	Warnings []SiteWarning `json:"warnings,omitempty"`
 }

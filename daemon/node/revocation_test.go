@@ -232,16 +232,35 @@ func TestStatusNamesTheMachineUntilItHasHeard(t *testing.T) {
 
 func TestRemovingAnAbsentSiteWarnsOnce(t *testing.T) {
 	f := newSiteFixture(t)
-	f.addAbsentLaptop("laptop")
 	f.addLogin("anna")
 	f.switchOffDesktop()
-	f.wantRemovalToName(api.NodeRemoveRequest{Name: "laptop"})
 
 	f.revoke("anna") // The desktop still serves this login, although no share is left here.
 	f.wantRemovalToName(api.NodeRemoveRequest{Name: "desktop", DryRun: true})
 	f.wantUnaware("before the removal", "desktop")
 	f.wantRemovalToName(api.NodeRemoveRequest{Name: "desktop"}, "desktop")
 	f.wantUnaware("after the removal")
+}
+
+// Any machine that has not heard of a removal still syncs with the removed one.
+func TestRemovingAMachineThatGrantedNothing(t *testing.T) {
+	f := newSiteFixture(t)
+	f.addAbsentLaptop("old")
+	f.wantRemovalToName(api.NodeRemoveRequest{Name: "old"})
+	f.wantUnaware("while the desktop is on")
+
+	f.addAbsentLaptop("stolen")
+	f.addAbsentLaptop("spare")
+	f.switchOffDesktop()
+	f.wantRemovalToName(api.NodeRemoveRequest{Name: "stolen"}, "desktop", "spare")
+	f.wantUnaware("after the removal", "desktop")
+}
+
+// The site may have missed a revocation on another machine, of which this one has no trace.
+func TestRemovingAnAbsentSiteWithoutShares(t *testing.T) {
+	f := newSiteFixture(t)
+	f.switchOffDesktop()
+	f.wantRemovalToName(api.NodeRemoveRequest{Name: "desktop"}, "desktop")
 }
 
 func TestRemovingASiteThatServesALogin(t *testing.T) {
@@ -258,19 +277,25 @@ func TestRemovingASiteThatServesALogin(t *testing.T) {
 	})
 }
 
-func TestRemovingAMachineNamesTheSiteThatServesItsShares(t *testing.T) {
-	f := newSiteFixture(t)
+// startGranter adds the member "laptop", which makes a login.
+func (f *siteFixture) startGranter() (laptop *node, stop func()) {
+	t := f.t
 	invite, err := api.OpInvite.Call(f.ctx, f.n.api(), api.InviteRequest{Role: "learner"})
 	f.must(err)
 	home := filepath.Join(t.TempDir(), "home")
 	f.must(Join(f.ctx, JoinOptions{Home: home, Token: invite.Token, Name: "laptop", Listen: testutil.PrivateLoopback()}))
 	f.must(os.WriteFile(filepath.Join(home, "config.toml"), []byte("mdns = false\nui_listen = 'off'\n"), 0o600))
-	var laptop *node
-	stopLaptop := startNode(t, f.ctx, home, func(n *node) { laptop = n })
+	stop = startNode(t, f.ctx, home, func(n *node) { laptop = n })
 	waitUntil(t, "the laptop has made a login", func() bool {
 		_, err := api.OpShareAdd.Call(f.ctx, laptop.api(), api.ShareAddRequest{Folder: "docs", Name: "anna", WebDAV: true})
 		return err == nil
 	})
+	return laptop, stop
+}
+
+func TestRemovingAMachineNamesTheSiteThatServesItsShares(t *testing.T) {
+	f := newSiteFixture(t)
+	_, stopLaptop := f.startGranter()
 	stopLaptop()
 	f.switchOffDesktop()
 

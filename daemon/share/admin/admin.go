@@ -364,8 +364,8 @@ func (s *Service) WarnOfRemoval(
 	}
 }
 
-// WarnOfMachineRemoval is like WarnOfRemoval for api.OpNodeRemove. Removing a machine suspends the shares that it
-// has granted, and the machine itself serves visitors until it hears of its removal.
+// WarnOfMachineRemoval is like WarnOfRemoval for api.OpNodeRemove. Removing a machine ends its access and suspends
+// the shares that it has granted, and the machine itself serves visitors until it hears of its removal.
 func (s *Service) WarnOfMachineRemoval(
 	remove func(context.Context, api.NodeRemoveRequest) (api.NodeRemoveResult, error),
 ) func(context.Context, api.NodeRemoveRequest) (api.NodeRemoveResult, error) {

@@ -70,63 +70,78 @@ func (r *Revocations) Await(ctx context.Context, shares ...meta.Share) []api.Sit
 }
 
 // PrepareRemoval must be called before a machine is removed, while its record still exists. The result is like
-// Await, and is to be called afterwards with the ID of the removed machine.
+// Await, and is to be called afterwards with the ID of the removed machine. Every member must hear of a removal,
+// whatever the removed machine has granted, because one that has not still syncs with it.
 func (r *Revocations) PrepareRemoval(ctx context.Context) (func(removed id.Node) []api.SiteWarning, error) {
-	all, err := cluster.Shares(r.opts.Machine)
+	others, err := r.otherMembers()
 	if err != nil {
 		return nil, err
 	}
-	var active []meta.Share
-	for _, share := range all {
-		if share.State(r.opts.Quorum.LeaderTime()) == meta.ShareActive {
-			active = append(active, share.Share)
-		}
-	}
-	members := r.opts.Members.Records()
-	unaware := r.pending()
 	// A removed machine cannot be asked what it knows. One that is connected finds out at once, by being refused.
-	r.opts.Presence.Confirm(ctx, r.opts.Members.Nodes()...)
-	absent := make(map[id.Node]string)
-	for _, s := range r.servingAmong(members, active) {
-		if s.lasting && !r.opts.Presence.Online(s.ID) {
-			absent[s.ID] = s.Name
-		}
-	}
-	for node := range unaware {
-		if !r.opts.Presence.Online(node) {
-			absent[node] = r.opts.Members.Name(node)
-		}
-	}
+	absent := r.absentAmong(ctx, others)
 
 	return func(removed id.Node) []api.SiteWarning {
-		suspended := slices.DeleteFunc(active, func(s meta.Share) bool { return !s.GrantedBy(removed) })
-		others := slices.DeleteFunc(r.servingAmong(members, suspended), func(s server) bool { return s.ID == removed })
-		names := r.await(ctx, others)
-		if name, wasAbsent := absent[removed]; wasAbsent {
-			names = append(names, name)
+		remaining := slices.DeleteFunc(others, func(s server) bool { return s.ID == removed })
+		names := r.await(ctx, remaining)
+		for _, s := range absent {
+			if s.ID == removed && s.lasting {
+				names = append(names, s.Name)
+			}
 		}
 		return warningsAbout(names)
 	}, nil
 }
 
-// server is another member that may serve a share.
+// server is another member that may allow access that was taken away.
 type server struct {
 	command.NodeRecord
-	// lasting is false for a machine, such as a laptop, that is listed only because any member can serve a guest.
-	// It is often off, and stops serving after a day without the others, so it does not deserve a notice.
+	// lasting is false for a machine, such as a laptop, that is listed only because any member can serve a guest or
+	// sync with a removed machine. It is often off, and turns guests away after a day without the others, so it
+	// does not deserve a notice.
 	lasting bool
+}
+
+// otherMembers returns all members but this one, by name. Servers and machines with a site are lasting.
+func (r *Revocations) otherMembers() (out []server, err error) {
+	shares, err := cluster.Shares(r.opts.Machine)
+	if err != nil {
+		return nil, err
+	}
+	members := r.opts.Members.Records()
+	unaware := r.pending()
+	for _, m := range members {
+		// A site that is not published shows only in its shares, or in their revocation.
+		servesShare := slices.ContainsFunc(shares, func(s cluster.Share) bool { return hasSiteFor(members, m, s.Share) })
+		_, missedRevocation := unaware[m.ID]
+		hasSite := m.PublicURL != "" || servesShare || missedRevocation
+		if m.ID != r.opts.Members.Self() {
+			out = append(out, server{m, m.Server || hasSite})
+		}
+	}
+	slices.SortFunc(out, compareNames)
+	return out, nil
+}
+
+// absentAmong returns those of the servers that are offline.
+func (r *Revocations) absentAmong(ctx context.Context, servers []server) []server {
+	r.opts.Presence.Confirm(ctx, r.opts.Members.Nodes()...)
+	return slices.DeleteFunc(slices.Clone(servers), func(s server) bool { return r.opts.Presence.Online(s.ID) })
+}
+
+func compareNames(a, b server) int { return strings.Compare(a.Name, b.Name) }
+
+// hasSiteFor reports whether m, which is one of the members, has a site that may serve s.
+func hasSiteFor(members []command.NodeRecord, m command.NodeRecord, s meta.Share) bool {
+	anyPublishes := slices.ContainsFunc(members, func(m command.NodeRecord) bool { return m.PublicURL != "" })
+	if anyPublishes {
+		return m.PublicURL != ""
+	}
+	// A site on a loopback address is not published, so only its machine makes logins and links.
+	return m.ID == s.CreatedBy && s.Kind != command.ShareWithGuest
 }
 
 // servingAmong returns the other members that may serve any of the shares, by name.
 func (r *Revocations) servingAmong(members []command.NodeRecord, shares []meta.Share) (out []server) {
-	anyPublishes := slices.ContainsFunc(members, func(m command.NodeRecord) bool { return m.PublicURL != "" })
-	hasSiteFor := func(m command.NodeRecord, s meta.Share) bool {
-		if anyPublishes {
-			return m.PublicURL != ""
-		}
-		// A site on a loopback address is not published, so only its machine makes logins and links.
-		return m.ID == s.CreatedBy && s.Kind != command.ShareWithGuest
-	}
 	sitesAreUnknown := r.opts.Level() < level.Reach // Before that, no machine publishes its URL.
 	for _, m := range members {
 		mayServe := false
@@ -135,7 +150,7 @@ func (r *Revocations) servingAmong(members []command.NodeRecord, shares []meta.S
 			if s.Guest.IsZero() { // An unused invitation or code cannot be redeemed without a quorum.
 				continue
 			}
-			if hasSiteFor(m, s) {
+			if hasSiteFor(members, m, s) {
 				mayServe = true
 				lasting = true
 			} else if s.Kind == command.ShareWithGuest || sitesAreUnknown {
@@ -146,7 +161,7 @@ func (r *Revocations) servingAmong(members []command.NodeRecord, shares []meta.S
 			out = append(out, server{m, lasting})
 		}
 	}
-	slices.SortFunc(out, func(a, b server) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, compareNames)
 	return out
 }
 
