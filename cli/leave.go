@@ -61,6 +61,7 @@ func runLeave(ctx context.Context, a *app, r api.LeaveRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
+	defer fmt.Fprint(a.out.stderr, explainWarnings(res.Warnings))
 	return printDeparture(a.out.stdout, res)
 }
 

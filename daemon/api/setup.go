@@ -72,4 +72,6 @@ type LeaveResult struct {
 	Shares []string `json:"shares,omitempty"`
 	// Suspended is as in NodeRemoveResult.
 	Suspended []ShareName `json:"suspended_shares,omitempty"`
+	// Warnings names the offline machines that still serve the suspended shares. It is omitted in a dry run.
+	Warnings []SiteWarning `json:"warnings,omitempty"`
 }

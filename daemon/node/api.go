@@ -116,7 +116,7 @@ func (n *node) api() api.Handlers {
 	api.OpJoin.Handle(h, joiner.Join)
 	api.OpRejoin.Handle(h, joiner.Rejoin)
 	api.OpNodeRemove.Handle(h, shares.WarnOfMachineRemoval(memberAdmin.NodeRemove))
-	api.OpLeave.Handle(h, memberAdmin.Leave)
+	api.OpLeave.Handle(h, shares.WarnOfLeaving(memberAdmin.Leave))
 	api.OpSetUp.Handle(h, refuseSetUp)
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
 	api.OpRelayUse.Handle(h, n.relaySetting.Use)

@@ -302,3 +302,20 @@ func TestRemovingAMachineNamesTheSiteThatServesItsShares(t *testing.T) {
 	f.wantRemovalToName(api.NodeRemoveRequest{Name: "laptop"}, "desktop")
 	f.wantUnaware("after the removal", "desktop")
 }
+
+func TestLeavingNamesTheSiteThatServesItsShares(t *testing.T) {
+	f := newSiteFixture(t)
+	f.switchOffDesktop()
+	laptop, stopLaptop := f.startGranter()
+	defer stopLaptop()
+
+	left, err := api.OpLeave.Call(f.ctx, laptop.api(), api.LeaveRequest{Force: true})
+	f.must(err)
+	if len(left.Warnings) != 1 || !slices.Equal(left.Warnings[0].Cause.Nodes, []string{"desktop"}) {
+		t.Errorf("leaving warns of %+v, want the desktop", left.Warnings)
+	}
+	waitUntil(t, "the departure", func() bool {
+		_, err := api.OpStatus.Call(f.ctx, api.NewClient(string(laptop.home)), api.StatusRequest{})
+		return api.IsNotSetUp(err)
+	})
+}

@@ -2504,6 +2504,13 @@ components:
           type:
             - array
             - "null"
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
       type: object
     LinkResponse:
       additionalProperties: false

@@ -390,6 +390,27 @@ func (s *Service) WarnOfMachineRemoval(
 	}
 }
 
+// WarnOfLeaving is like WarnOfRemoval for api.OpLeave, which suspends the shares that this machine has granted.
+func (s *Service) WarnOfLeaving(
+	leave func(context.Context, api.LeaveRequest) (api.LeaveResult, error),
+) func(context.Context, api.LeaveRequest) (api.LeaveResult, error) {
+	return func(ctx context.Context, r api.LeaveRequest) (api.LeaveResult, error) {
+		if r.DryRun {
+			return leave(ctx, r)
+		}
+		warnings, err := s.opts.Revocations.PrepareLeaving(ctx)
+		if err != nil {
+			return api.LeaveResult{}, err
+		}
+		res, err := leave(ctx, r)
+		toldOthers := !res.CutOff && !res.Removed
+		if toldOthers {
+			res.Warnings = warnings
+		}
+		return res, err
+	}
+}
+
 // commit commits cmd and returns its share.
 func (s *Service) commit(ctx context.Context, action string, cmd command.ShareCmd) (meta.Share, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)

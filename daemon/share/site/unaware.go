@@ -92,6 +92,27 @@ func (r *Revocations) PrepareRemoval(ctx context.Context) (func(removed id.Node)
 	}, nil
 }
 
+// PrepareLeaving warns of the offline machines that serve the shares which this machine's departure suspends.
+// It must be called beforehand, because the others do not answer a machine that has left.
+func (r *Revocations) PrepareLeaving(ctx context.Context) ([]api.SiteWarning, error) {
+	all, err := cluster.Shares(r.opts.Machine)
+	if err != nil {
+		return nil, err
+	}
+	var suspended []meta.Share
+	for _, share := range all {
+		isActive := share.State(r.opts.Quorum.LeaderTime()) == meta.ShareActive
+		if isActive && share.GrantedBy(r.opts.Members.Self()) {
+			suspended = append(suspended, share.Share)
+		}
+	}
+	var names []string
+	for _, s := range r.absentAmong(ctx, r.servingAmong(r.opts.Members.Records(), suspended)) {
+		names = append(names, s.Name)
+	}
+	return warningsAbout(names), nil
+}
+
 // server is another member that may allow access that was taken away.
 type server struct {
 	command.NodeRecord

@@ -4,6 +4,7 @@ import { Dialog, Form, openDialog } from "../components/actions.js";
 import { AutostartField, startAutomatically, useAutostart } from "../components/autostart.js";
 import { Card, Field, Loaded, Notice } from "../components/basic.js";
 import { LostSite } from "../components/public.js";
+import { unawareNotice } from "../components/revoked.js";
 import { becomeServer, StaysOnField } from "../components/server.js";
 import { call } from "../lib/api.js";
 import { Store, useLoad, useStore } from "../lib/hooks.js";
@@ -97,9 +98,9 @@ export function SetUp() {
 }
 
 /** @param {Api.LeaveResult} props */
-function Departure({ name, previous_home, cut_off, handed_over, not_archived }) {
+function Departure({ name, previous_home, cut_off, handed_over, not_archived, warnings }) {
   const unarchived = not_archived?.join(", ");
-  return html`<${Notice} role="status">
+  const summary = html`<${Notice} role="status">
     <strong>This machine has left the cluster.</strong>
     <p>Your files were not touched. Its history is kept here until you delete it: <code>${previous_home}</code></p>
     ${!handed_over && html`<p>That may be the only copy.</p>`}
@@ -107,6 +108,7 @@ function Departure({ name, previous_home, cut_off, handed_over, not_archived }) 
     ${cut_off && html`<p>The other machines were not told. Remove ${name} on one of them.</p>`}
     <p>If you are done, run <code>lockstep stop</code>.</p>
   <//>`;
+  return html`${summary}${warnings?.map(unawareNotice)}`;
 }
 
 /**
