@@ -164,7 +164,7 @@ func (p *localPlanner) maySync(path id.Path) bool {
 		return false
 	}
 	if ruleFile, ok := p.local.IgnoredBy(path); ok {
-		return ruleFile != "" && p.willBeReplaced(ruleFile)
+		return ruleFile != "" && p.rulesWillChange(path.Dir(), ruleFile.Base())
 	}
 	if kind != vfs.Dir {
 		return true
@@ -179,21 +179,43 @@ func (p *localPlanner) maySync(path id.Path) bool {
 	return !ok || len(children) == 0
 }
 
-// willBeReplaced reports whether the head has a file at path that this machine does not have yet.
-func (p *localPlanner) willBeReplaced(path id.Path) bool {
-	current := entry.Root
-	for name := range strings.SplitSeq(string(path), "/") {
-		child, ok := p.Remote.Child(entry.Location{Parent: current, Name: name})
+// rulesWillChange reports whether the head is about to create, replace or delete an ignore file that applies in dir.
+// name is that of all ignore files.
+func (p *localPlanner) rulesWillChange(dir id.Path, name string) bool {
+	willChange, isKnown := p.changingRules[dir]
+	if !isKnown {
+		changesAbove := dir != "" && p.rulesWillChange(dir.Dir(), name)
+		willChange = changesAbove || p.isBehindHead(dir.Join(name))
+		p.changingRules[dir] = willChange
+	}
+	return willChange
+}
+
+// isBehindHead reports whether syncing will create, replace or delete the file at path on this machine.
+func (p *localPlanner) isBehindHead(path id.Path) bool {
+	parent := entry.Root
+	for name := range strings.SplitSeq(string(path.Dir()), "/") {
+		if name == "" { // The file is at the top.
+			break
+		}
+		child, ok := p.Remote.Child(entry.Location{Parent: parent, Name: name})
 		if !ok {
 			return false
 		}
-		current = child
+		parent = child
 	}
-	want := p.Remote.Head(current).Content
+	location := entry.Location{Parent: parent, Name: path.Base()}
+	record := p.Synced.At(location)
+	file, isInHead := p.Remote.Child(location)
+	if !isInHead {
+		// The head also lacks a file that this machine has made and not committed yet, but has never heard of that.
+		return record.Exists() && p.Remote.Head(record.ID).Exists()
+	}
+	have := record.Content
 	if onDisk, _, isRead := p.local.Content(path); isRead {
-		return onDisk != want
+		have = onDisk
 	}
-	return p.Synced.Get(current).Content != want
+	return have != p.Remote.Head(file).Content
 }
 
 // addDoubt marks the change that has just been added for a site. For a silent site, it adds one without an effect.

@@ -100,25 +100,37 @@ func TestDoubtsADirectoryThatAJoiningMachineBrings(t *testing.T) {
 
 // If the folder's ignore file replaces that of a joining machine, the files that its rules hide can start to sync.
 func TestIgnoredFilesCountIfTheirRulesWillBeReplaced(t *testing.T) {
-	for _, hasOwnRules := range []bool{false, true} {
-		nodes := newSimulation(t, 0).nodes
-		for _, n := range nodes[:2] {
-			n.calm = true
-			n.disk.create("rules", vfs.File, 1).MTime = entry.Time{Seconds: 1}
-			n.disk.create("shared", vfs.Dir, 0)
-		}
-		first, second := nodes[0], nodes[1]
-		first.ingest()
-		first.send()
-		second.receive()
-		second.disk.create("shared/hidden", vfs.File, 2)
-		if hasOwnRules {
-			second.disk.create("rules", vfs.File, 2)
-		}
-		second.ingest()
-		got := slices.ContainsFunc(slices.Concat(second.outbox...), func(x entry.Change) bool { return x.Doubtful })
-		if got != hasOwnRules {
-			t.Errorf("doubtful is %v, want %v", got, hasOwnRules)
-		}
+	for name, c := range map[string]struct {
+		inFolder, onJoiner id.Path // a further or different ignore file
+		doubtful           bool
+	}{
+		"the same rules":               {},
+		"the machine has its own":      {onJoiner: "rules", doubtful: true},
+		"the folder has a deeper file": {inFolder: "shared/rules", doubtful: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodes := newSimulation(t, 0).nodes
+			for _, n := range nodes[:2] {
+				n.calm = true
+				n.disk.create("rules", vfs.File, 1).MTime = entry.Time{Seconds: 1}
+				n.disk.create("shared", vfs.Dir, 0)
+			}
+			first, second := nodes[0], nodes[1]
+			if c.inFolder != "" {
+				first.disk.create(c.inFolder, vfs.File, 2)
+			}
+			first.ingest()
+			first.send()
+			second.receive()
+			second.disk.create("shared/hidden", vfs.File, 2)
+			if c.onJoiner != "" {
+				second.disk.create(c.onJoiner, vfs.File, 2)
+			}
+			second.ingest()
+			got := slices.ContainsFunc(slices.Concat(second.outbox...), func(x entry.Change) bool { return x.Doubtful })
+			if got != c.doubtful {
+				t.Errorf("doubtful is %v, want %v", got, c.doubtful)
+			}
+		})
 	}
 }

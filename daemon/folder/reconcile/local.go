@@ -55,6 +55,7 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 		State: s, local: local, matcher: newMatcher(s.Synced, local, paths),
 		byPath: make(map[id.Path]*site, len(paths)), byID: make(map[entry.ID]*site),
 		plan: LocalPlan{Waiting: map[id.Path]Reason{}}, compared: map[comparedDir]contents{},
+		changingRules: map[id.Path]bool{},
 	}
 	if s.NewGate != nil {
 		p.gate = s.NewGate()
@@ -115,6 +116,8 @@ type localPlanner struct {
 	syncedPaths Paths
 	// compared caches compareContents, so that a tree is not listed again for each of its levels.
 	compared map[comparedDir]contents
+	// changingRules caches rulesWillChange.
+	changingRules map[id.Path]bool
 }
 
 // site is a path under examination.

@@ -127,6 +127,9 @@ func (l localTree) Ignored(p id.Path) bool { return p.Base() == "hidden" }
 func (l localTree) IgnoredBy(p id.Path) (id.Path, bool) { return "rules", l.Ignored(p) }
 
 func (l localTree) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
+	if l.files[p] == nil {
+		return entry.Content{}, reconcile.Storage{}, false
+	}
 	return entry.Content{Size: int64(l.files[p].content)}, reconcile.Storage{}, !l.unread[p]
 }
 
