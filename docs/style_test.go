@@ -51,3 +51,20 @@ func checkGuide(t *testing.T, page string) {
 		t.Errorf("%s uses the word %q; say what the machines do instead", page, word)
 	}
 }
+
+// maxEverydayTerms is the most words that a household should have to learn.
+const maxEverydayTerms = 20
+
+func TestGlossaryHasFewEverydayWords(t *testing.T) {
+	t.Parallel()
+	content, err := os.ReadFile(filepath.Join("reference", "glossary.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, _ := strings.Cut(string(content), "## Everyday words")
+	table, _, _ := strings.Cut(rest, "\n## ")
+	const headerRows = 2
+	if terms := strings.Count(table, "\n|") - headerRows; terms < 1 || terms > maxEverydayTerms {
+		t.Errorf("the glossary has %d everyday words, want 1 to %d", terms, maxEverydayTerms)
+	}
+}
