@@ -15,8 +15,13 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// confirmTimeout is how long other keepers get to catch up before this node gives up its copy.
-const confirmTimeout = 20 * time.Second
+const (
+	// confirmTimeout is how long other keepers get to catch up before this node gives up its copy.
+	confirmTimeout = 20 * time.Second
+	// confirmAttempts is how often keepers that answer are asked to, with confirmPause in between.
+	confirmAttempts = 3
+	confirmPause    = 500 * time.Millisecond
+)
 
 // Withdrawal is the end of this node's role as a keeper of a folder, at the user's request. It may
 // leave fewer than the folder's copies, but never none. Call Begin, and then either Abort or Finish.
@@ -80,15 +85,40 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 		return nil, reason.Errorf(reason.NotHeldElsewhere, "only this machine stores the history of %s", f.Name).
 			WithFolder(f.Name)
 	}
-	w.Holders = s.thoseWhoCatchUp(ctx, f.ID, asked)
-	if err := s.barrier(ctx); err != nil {
+	confirmed, err := w.confirmHolders(ctx, asked)
+	if err != nil {
 		return nil, err
 	}
-	if !w.refreshHolders() {
+	if !confirmed {
 		return nil, reason.Errorf(reason.HolderBehind, "no other machine has confirmed that it holds all of %s (asked %s)", f.Name, strings.Join(available, ", ")).
 			WithFolder(f.Name)
 	}
 	return w, nil
+}
+
+// confirmHolders sets w.Holders to those of the keepers that catch up, and reports whether one is a machine.
+//
+// The leader chooses the keepers of a new folder a moment after they offer themselves. Until then they answer without
+// storing anything, so they are asked again.
+func (w *Withdrawal) confirmHolders(ctx context.Context, keepers []command.Keeper) (bool, error) {
+	for attempt := 1; ; attempt++ {
+		answered := w.service.thoseWhoCatchUp(ctx, w.folder.ID, keepers)
+		if err := w.service.barrier(ctx); err != nil {
+			return false, err
+		}
+		w.Holders = answered
+		if w.refreshHolders() {
+			return true, nil
+		}
+		if len(answered) == 0 || attempt == confirmAttempts {
+			return false, nil
+		}
+		select {
+		case <-ctx.Done():
+			return false, context.Cause(ctx)
+		case <-time.After(confirmPause):
+		}
+	}
 }
 
 // barrier waits until this node has applied all that the cluster has committed.
