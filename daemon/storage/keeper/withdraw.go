@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -113,10 +114,8 @@ func (w *Withdrawal) confirmHolders(ctx context.Context, keepers []command.Keepe
 		if len(answered) == 0 || attempt == confirmAttempts {
 			return false, nil
 		}
-		select {
-		case <-ctx.Done():
-			return false, context.Cause(ctx)
-		case <-time.After(confirmPause):
+		if err := ctxutil.Sleep(ctx, confirmPause); err != nil {
+			return false, err
 		}
 	}
 }
