@@ -105,12 +105,17 @@ func (r configReport) object() jsonObject {
 func printConfig(a *app, report configReport) error {
 	t := newTable("KEY", "VALUE", "SOURCE")
 	for _, s := range report.settings.Values() {
+		if s.Hidden && s.IsDefault {
+			continue
+		}
 		value, isSaved := report.saved[s.Key]
 		if !isSaved {
 			value = s.Text
 		}
 		from := "default"
 		switch {
+		case s.Hidden:
+			from = "config.toml; see `lockstep public status`"
 		case !s.IsDefault:
 			from = "config.toml"
 		case value == "":

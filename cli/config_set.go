@@ -61,7 +61,9 @@ func completeConfigKey(_ *cobra.Command, args []string, _ string) ([]string, cob
 	}
 	var keys []string
 	for _, setting := range node.DefaultSettings().Values() {
-		keys = append(keys, setting.Key)
+		if !setting.Hidden {
+			keys = append(keys, setting.Key)
+		}
 	}
 	return keys, cobra.ShellCompDirectiveNoFileComp
 }

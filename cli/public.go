@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -37,16 +40,14 @@ func newPublicCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "public",
 		Short: "Let phones and browsers open your links",
-		Long: `Serve links and WebDAV logins over HTTPS, on the port that this machine uses for
-syncing. Only those who have a link or a login see any files, and the web
-interface cannot be reached this way.`,
+		Long: `Serve links and WebDAV logins over HTTPS. Only those who have a link or a login
+see any files, and the web interface cannot be reached this way.`,
 	}
 	off := &cobra.Command{
 		Use:   "off",
-		Short: "Stop serving links and logins on the sync port",
-		Long: `Stop serving links and WebDAV logins on the sync port, and end their transfers.
-They work again after "lockstep public on". Syncing and the setting
-webdav_listen are not affected.`,
+		Short: "Stop serving links and logins",
+		Long: `Stop serving links and WebDAV logins, and end their transfers. They work again
+after "lockstep public on". Syncing is not affected.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runPublic(cmd.Context(), a, api.OpPublicOff, api.PublicOffRequest{})
@@ -89,9 +90,19 @@ The router must forward port 443 to this machine's sync port. With --map-port
 or the setting port_mapping, Lockstep asks it to.
 
 With --lan, only the local network is served. That needs no name and no change
-to the router, but browsers warn about the certificate.`,
+to the router, but browsers warn about the certificate.
+
+With --cert and --key, Lockstep uses your own certificate, and follows its files
+when you renew it. It serves on port 7420, unless you give HOST:PORT.
+
+With --proxy, your own HTTPS proxy answers at HOST, and passes requests on to
+port 7420 of this machine. Lockstep believes its X-Forwarded-For header.
+
+Each of these ways replaces the one before.`,
 		Example: `  lockstep public on files.example.com
-  lockstep public on --lan`,
+  lockstep public on --lan
+  lockstep public on files.example.com --cert fullchain.pem --key privkey.pem
+  lockstep public on files.example.com --proxy localhost`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -104,6 +115,11 @@ to the router, but browsers warn about the certificate.`,
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.request.LAN, "lan", false, "serve only the local network")
+	f.StringVar(&c.request.Cert, "cert", "", "use your own certificate chain, in the PEM `FILE`")
+	f.StringVar(&c.request.Key, "key", "", "use the private key in the PEM `FILE` with it")
+	f.StringVar(&c.request.Proxy, "proxy", "",
+		"serve your own proxy, which connects from `ADDRESS`:\nlocalhost, an IP address or a network")
+	f.StringVar(&c.request.Listen, "listen", "", "with --cert or --proxy, listen on `HOST:PORT`")
 	f.BoolVar(&c.request.AgreeTOS, "agree-tos", false, "accept the certificate authority's terms")
 	f.StringVar(&c.request.Email, "email", "", "give the authority this `ADDRESS` for a new account")
 	f.StringVar(&c.request.ACMEDirectory, "acme-directory", "",
@@ -122,6 +138,15 @@ func (c *publicOnCommand) run(ctx context.Context) (err error) {
 			return fmt.Errorf("read the authority's root: %w", err)
 		}
 		c.request.ACMERoot = string(root)
+	}
+	// The daemon reads these files, and has another working directory.
+	for _, path := range []*string{&c.request.Cert, &c.request.Key} {
+		if *path == "" {
+			continue
+		}
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
 	}
 	if c.svc, err = c.app.daemon.service(); err != nil {
 		return err
@@ -206,7 +231,7 @@ func (c *publicOnCommand) agree(ctx context.Context, plan api.PublicPlan) error 
 			return err
 		}
 	}
-	if asks && !c.request.LAN {
+	if asks && plan.ACMEDirectory != "" {
 		fmt.Fprintf(w, "Getting a certificate for %s...\n", plan.Host)
 	}
 	return nil
@@ -289,6 +314,8 @@ func printPublic(a *app, site api.PublicStatus) error {
 		fmt.Fprintf(w, "authority    %s\n", printable(site.ACMEDirectory))
 		fmt.Fprintf(w, "valid until  %s\n", formatTime(site.Expires))
 		fmt.Fprintf(w, "renews       %s\n", formatTime(site.Renews))
+	case api.PublicCertificate, api.PublicProxy:
+		printOwnSite(w, site)
 	}
 	if site.Problem.Is(reason.SiteNotRenewed) || site.Problem.Is(reason.SiteExpired) {
 		fmt.Fprintf(w, "To try again now: %s\n", shell.Commandf("lockstep public on %s", site.Host))
@@ -306,4 +333,23 @@ func printPublic(a *app, site api.PublicStatus) error {
 	}
 	_, err := io.WriteString(a.out.stdout, w.String())
 	return err
+}
+
+// printOwnSite describes the user's own certificate or proxy.
+func printOwnSite(w io.Writer, site api.PublicStatus) {
+	fmt.Fprintf(w, "listens on   %s\n", printable(site.Listen))
+	if site.Mode == api.PublicProxy || site.Proxy != "" {
+		fmt.Fprintf(w, "proxy        %s\n", cmp.Or(site.Proxy, "localhost"))
+	}
+	if site.Mode == api.PublicCertificate {
+		fmt.Fprintf(w, "certificate  %s\n", printable(site.Cert))
+	}
+	if !site.Expires.IsZero() {
+		fmt.Fprintf(w, "valid until  %s\n", formatTime(site.Expires))
+	}
+	from, err := netip.ParsePrefix(site.Proxy)
+	crossesNetwork := err == nil && !from.Addr().IsLoopback()
+	if site.Mode == api.PublicProxy && crossesNetwork {
+		fmt.Fprint(w, "\nThe proxy reaches this machine without encryption, so use a network you trust.\n")
+	}
 }

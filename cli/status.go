@@ -233,9 +233,6 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	if site := st.Node.Public; site != nil {
 		wrap(w, "         ", 9, oneLine(site.Message))
 	}
-	if dav := st.Node.WebDAV; dav != nil {
-		wrap(w, "         ", 9, oneLine(dav.Message))
-	}
 	if st.Node.Notice != "" {
 		wrap(w, "         ", 9, oneLine(st.Node.Notice))
 	}

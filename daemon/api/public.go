@@ -13,34 +13,41 @@ const certificateTimeout = 7 * time.Minute
 // directory, and changes nothing.
 var OpPublicPlan = unary[PublicOnRequest, PublicPlan](Operation{
 	Name: "public/plan", Timeout: quickTimeout, Web: true,
-	Summary: "Show what serving links and logins on the sync port involves",
+	Summary: "Show what serving links and logins involves",
 })
 
-// OpPublicOn gets a certificate, and serves links and logins on the sync port. If it fails, what was served
+// OpPublicOn serves links and logins in one way, in place of any other. If it fails, what was served
 // before still is.
 var OpPublicOn = unary[PublicOnRequest, PublicStatus](Operation{
 	Name: "public/on", Timeout: certificateTimeout, Web: true,
-	Summary: "Serve links and logins on the sync port",
+	Summary: "Serve links and logins",
 })
 
 // OpPublicOff undoes OpPublicOn, and closes the visitors' connections. The links and logins remain valid.
 var OpPublicOff = unary[PublicOffRequest, PublicStatus](Operation{
 	Name: "public/off", Timeout: quickTimeout, Web: true,
-	Summary: "Stop serving links and logins on the sync port",
+	Summary: "Stop serving links and logins",
 })
 
 // OpPublicStatus reports on what OpPublicOn has set up.
 var OpPublicStatus = unary[PublicStatusRequest, PublicStatus](Operation{
 	Name: "public/status", Timeout: quickTimeout, Web: true,
-	Summary: "Show whether links and logins are served on the sync port",
+	Summary: "Show whether links and logins are served",
 })
 
 // PublicOnRequest is the request of OpPublicPlan and OpPublicOn. It has either Host or LAN.
 type PublicOnRequest struct {
-	// Host is a name, an IP address or a URL without a path.
+	// Host is a name, an IP address or a URL without a path. With Cert or Proxy, it may have a port.
 	Host string `json:"host,omitempty"`
 	// LAN serves only the local network, with a self-signed certificate.
 	LAN bool `json:"lan,omitempty"`
+	// Cert and Key are the full paths of the user's own certificate chain and its key, as PEM files.
+	Cert string `json:"cert,omitempty"`
+	Key  string `json:"key,omitempty"`
+	// Proxy is where the user's own HTTPS proxy connects from: "localhost", an IP address or a network.
+	Proxy string `json:"proxy,omitempty"`
+	// Listen is the HOST:PORT on which to serve with Cert or Proxy, if not the default.
+	Listen string `json:"listen,omitempty"`
 	// AgreeTOS accepts the terms of the certificate authority.
 	AgreeTOS bool `json:"agree_tos,omitempty"`
 	// FixedAddress confirms that the IP address in Host will not pass to someone else.
@@ -66,6 +73,9 @@ type PublicStatusRequest struct {
 
 // PublicPlan is the result of OpPublicPlan.
 type PublicPlan struct {
+	// URL is the origin that visitors would use. Listen is as in PublicStatus.
+	URL    string `json:"url,omitempty"`
+	Listen string `json:"listen,omitempty"`
 	// Host is the request's host as it appears in the certificate.
 	Host          string `json:"host,omitempty"`
 	ACMEDirectory string `json:"acme_directory,omitempty"`
@@ -84,18 +94,25 @@ type PublicPlan struct {
 
 // Values of PublicStatus.Mode.
 const (
-	PublicOff      = "off"
-	PublicLAN      = "lan"
-	PublicInternet = "internet"
+	PublicOff         = "off"
+	PublicLAN         = "lan"
+	PublicInternet    = "internet"
+	PublicCertificate = "certificate"
+	PublicProxy       = "proxy"
 )
 
-// PublicStatus is the state of the web site on the sync port.
+// PublicStatus says how this machine serves links and logins.
 type PublicStatus struct {
-	Mode string `json:"mode"` // "off", "lan" or "internet"
+	Mode string `json:"mode"` // "off", "lan", "internet", or the user's own "certificate" or "proxy"
 	// URL is the origin that visitors use.
 	URL           string `json:"url,omitempty"`
 	Host          string `json:"host,omitempty"`
 	ACMEDirectory string `json:"acme_directory,omitempty"`
+	// Listen is the HOST:PORT that serves the user's own certificate or proxy. The others are as in PublicOnRequest.
+	Listen string `json:"listen,omitempty"`
+	Cert   string `json:"cert,omitempty"`
+	Key    string `json:"key,omitempty"`
+	Proxy  string `json:"proxy,omitempty"`
 	// Relayed means that Host leads to the relay, whose owner could get a certificate for it.
 	Relayed bool `json:"relayed,omitempty"`
 	// CAA is a DNS record that lets only this machine's account get certificates for Host.

@@ -95,9 +95,9 @@ type NodeStatus struct {
 	Relay *RelayStatus `json:"relay,omitempty"`
 	// PortMapping is nil unless port_mapping is set.
 	PortMapping *PortMapping `json:"port_mapping,omitempty"`
-	// Public is nil unless the sync port is to serve links and logins.
+	// Public is nil unless this machine is to serve links and logins.
 	Public *PublicStatus `json:"public,omitempty"`
-	// WebDAV is nil unless webdav_listen is set.
+	// WebDAV repeats a part of Public for older programs. It is nil unless Public has Listen.
 	WebDAV *WebDAVStatus `json:"webdav,omitempty"`
 	// Reasons describes a recent interruption: an unclean shutdown, a suspension or a
 	// loss of connectivity.

@@ -4,7 +4,7 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
 // WebDAVStatus is the state of the listener for WebDAV logins and links.
 type WebDAVStatus struct {
-	// Listen is the value of webdav_listen.
+	// Listen is HOST:PORT.
 	Listen string `json:"listen"`
 	// URL is the origin that clients use. It is omitted if nothing is served.
 	URL string `json:"url,omitempty"`

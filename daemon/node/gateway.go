@@ -11,17 +11,15 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
 )
 
-// wireGateway opens the listener for WebDAV and links, if the settings have one. Those of an accepted
-// share never do. uiPort is the web UI's default, where a browser may have its token even while it is off.
+// wireGateway creates what answers WebDAV and links.
+// uiPort is the web UI's default, where a browser may have its token even while it is off.
 func (n *node) wireGateway(uiPort uint16) {
 	uiPorts := []string{strconv.Itoa(int(uiPort))}
 	if _, port, err := net.SplitHostPort(n.settings.UIListen); err == nil {
 		uiPorts = append(uiPorts, port)
 	}
 	n.access = n.newAccess()
-	n.gateway = gateway.Open(gateway.Options{
-		Listen: n.settings.WebDAVListen, PublicURL: n.settings.WebDAVURL, Proxy: n.settings.WebDAVProxy,
-		CertFile: n.fromHome(n.settings.WebDAVCert), KeyFile: n.fromHome(n.settings.WebDAVKey),
+	n.gateway = gateway.New(gateway.Options{
 		UIURL: n.settings.UIURL, UIPorts: uiPorts, Shares: n.access, App: webui.NewPublic(n.access), Log: n.log,
 	})
 }

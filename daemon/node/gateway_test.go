@@ -21,10 +21,14 @@ func (f *accessFixture) serveGateway() string {
 	free, err := net.Listen("tcp", testutil.PrivateLoopback())
 	f.must(err)
 	f.must(free.Close())
-	server := gateway.Open(gateway.Options{Listen: free.Addr().String(), Shares: f.shares, Log: f.n.log})
+	server := gateway.New(gateway.Options{Shares: f.shares, Log: f.n.log})
+	listener := server.Listen(gateway.Endpoint{Listen: free.Addr().String()})
 	ctx, cancel := context.WithCancel(f.ctx)
-	done := make(chan error)
-	go func() { done <- server.Run(ctx) }()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		listener.Serve(ctx)
+	}()
 	f.t.Cleanup(func() {
 		cancel()
 		<-done

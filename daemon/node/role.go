@@ -74,7 +74,7 @@ func (n *node) memberRole() role {
 
 func (n *node) memberServices() []func(context.Context) error {
 	return []func(context.Context) error{
-		n.keepers.Run, n.host.Run, n.access.Run, n.gateway.Run, n.public.Run, n.upgrades.Run,
+		n.keepers.Run, n.host.Run, n.access.Run, n.public.Run, n.upgrades.Run,
 		newSitePublisher(n).Run, n.revocations.Run,
 	}
 }

@@ -398,7 +398,7 @@ func (n *node) pruneFailpoints() error {
 func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) {
 	process := status.Process{
 		Started: n.started, Listen: n.transport.ListenAddr().String(), Address: n.address, Mapper: n.mapper, PreviousExit: previousExit,
-		WebDAV: n.gateway.Status, Relay: n.relay.Status, Public: n.public.Report,
+		WebDAV: n.public.WebDAV, Relay: n.relay.Status, Public: n.public.Report,
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,

@@ -124,7 +124,7 @@ func (d *Diagnostics) nodeFacts() doctor.Node {
 		LocalIPs: localIPs(), Removed: d.Cluster.Quorum.Removed(), Leader: d.Cluster.Members.Name(rs.Leader), Quorum: rs.HasQuorum,
 		Addresses: d.Cluster.Addresses.Lookup(d.Cluster.Members.Self()), Superseded: d.Cluster.Superseded(),
 		Relay:       d.Process.relay(),
-		PortMapping: d.Process.portMapping(), OutsideAdvice: d.outsideAdvice(), WebDAV: d.Process.webDAV(),
+		PortMapping: d.Process.portMapping(), OutsideAdvice: d.outsideAdvice(),
 		Public:     d.Process.public(),
 		OftenAlone: d.OftenAlone(),
 		Following:  d.Cluster.Quorum.Following(),

@@ -3506,6 +3506,9 @@ components:
         agree_tos:
           type: boolean
           x-omitempty: true
+        cert:
+          type: string
+          x-omitempty: true
         email:
           type: string
           x-omitempty: true
@@ -3515,11 +3518,20 @@ components:
         host:
           type: string
           x-omitempty: true
+        key:
+          type: string
+          x-omitempty: true
         lan:
           type: boolean
           x-omitempty: true
+        listen:
+          type: string
+          x-omitempty: true
         map_port:
           type: boolean
+          x-omitempty: true
+        proxy:
+          type: string
           x-omitempty: true
       type: object
     PublicPlan:
@@ -3532,6 +3544,9 @@ components:
           type: string
           x-omitempty: true
         key:
+          type: string
+          x-omitempty: true
+        listen:
           type: string
           x-omitempty: true
         needs_fixed_address:
@@ -3549,6 +3564,9 @@ components:
         terms_url:
           type: string
           x-omitempty: true
+        url:
+          type: string
+          x-omitempty: true
       type: object
     PublicStatus:
       additionalProperties: false
@@ -3557,6 +3575,9 @@ components:
           type: string
           x-omitempty: true
         caa:
+          type: string
+          x-omitempty: true
+        cert:
           type: string
           x-omitempty: true
         expires:
@@ -3569,6 +3590,12 @@ components:
         host:
           type: string
           x-omitempty: true
+        key:
+          type: string
+          x-omitempty: true
+        listen:
+          type: string
+          x-omitempty: true
         message:
           type: string
         mode:
@@ -3578,6 +3605,9 @@ components:
           x-omitempty: true
         problem:
           $ref: "#/components/schemas/Reason"
+          x-omitempty: true
+        proxy:
+          type: string
           x-omitempty: true
         relayed:
           type: boolean
@@ -7468,7 +7498,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Stop serving links and logins on the sync port
+      summary: Stop serving links and logins
   /api/v1/public/on:
     post:
       operationId: public-on
@@ -7491,7 +7521,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Serve links and logins on the sync port
+      summary: Serve links and logins
   /api/v1/public/plan:
     post:
       operationId: public-plan
@@ -7514,7 +7544,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Show what serving links and logins on the sync port involves
+      summary: Show what serving links and logins involves
   /api/v1/public/status:
     post:
       operationId: public-status
@@ -7537,7 +7567,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Show whether links and logins are served on the sync port
+      summary: Show whether links and logins are served
   /api/v1/purge:
     post:
       operationId: purge

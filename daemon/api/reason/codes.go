@@ -647,12 +647,11 @@ const (
 
 // States of the listener for WebDAV logins and links.
 const (
-	WebDAVServing            Code = "webdav_serving"             // Detail (the URL)
 	WebDAVCannotListen       Code = "webdav_cannot_listen"       // Detail
 	WebDAVNotEncrypted       Code = "webdav_not_encrypted"       // Detail (the address)
 	WebDAVSharesOrigin       Code = "webdav_shares_origin"       // Detail (the address)
 	WebDAVBadCertificate     Code = "webdav_bad_certificate"     // Detail
-	WebDAVCertificateExpired Code = "webdav_certificate_expired" // Time
+	WebDAVCertificateExpired Code = "webdav_certificate_expired" // Path, Time
 )
 
 // Machines that may not know of a revocation.

@@ -343,9 +343,6 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	if site := st.Node.Public; site != nil && site.Problem != nil {
 		out = append(out, site.Problem)
 	}
-	if dav := st.Node.WebDAV; dav != nil && dav.Problem != nil {
-		out = append(out, dav.Problem)
-	}
 	out.addCount(reason.Corruption, "", st.Scrub.Problems)
 	for _, r := range st.NoticeReasons {
 		if r.Is(reason.HistoryFillsDisk) || r.Is(reason.HistoryCrowdsDisk) {

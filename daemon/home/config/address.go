@@ -13,14 +13,14 @@ import (
 
 // parseAddress accepts HOST:PORT or nothing. example is for the error message.
 func parseAddress(s, example string) (string, error) {
-	if s != "" && !validAddress(s) {
+	if s != "" && !IsAddress(s) {
 		return "", fmt.Errorf("invalid address %q: use HOST:PORT with a port from 1 to 65535, such as %q", s, example)
 	}
 	return s, nil
 }
 
-// validAddress reports whether s is HOST:PORT with a printable host and a port other than 0.
-func validAddress(s string) bool {
+// IsAddress reports whether s is HOST:PORT with a printable host and a port other than 0.
+func IsAddress(s string) bool {
 	host, port, err := net.SplitHostPort(s)
 	if err != nil || strings.ContainsFunc(host, unprintable) {
 		return false
@@ -47,7 +47,7 @@ func parseWebDAVListen(s string) (string, error) {
 }
 
 func parseUIListen(s string) (string, error) {
-	if s != UIOff && s != "" && !validAddress(s) {
+	if s != UIOff && s != "" && !IsAddress(s) {
 		return "", fmt.Errorf(
 			`invalid address %q: use "off", or HOST:PORT with a port from 1 to 65535, such as "127.0.0.1:7418"`, s)
 	}
@@ -125,7 +125,8 @@ func parseWebDAVURL(s string) (string, error) {
 	return u.String(), nil
 }
 
-func parseProxy(s string) (netip.Prefix, error) {
+// ParseProxy accepts an IP address, a network or nothing.
+func ParseProxy(s string) (netip.Prefix, error) {
 	if s == "" {
 		return netip.Prefix{}, nil
 	}

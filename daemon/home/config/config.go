@@ -42,20 +42,25 @@ func Default() Config {
 	return c
 }
 
-// Keys returns the keys that a config.toml may have, in the sample's order.
+// Keys returns the keys that are not hidden, in the sample's order.
 func Keys() []string {
 	var keys []string
 	for _, s := range new(Config).settings() {
-		keys = append(keys, s.key)
+		if !s.hidden {
+			keys = append(keys, s.key)
+		}
 	}
 	return keys
 }
 
-// Sample returns a config.toml that explains every key and sets none.
+// Sample returns a config.toml that explains every key that is not hidden, and sets none.
 func Sample() string {
 	var out strings.Builder
 	out.WriteString(sampleHeader)
 	for _, s := range new(Config).settings() {
+		if s.hidden {
+			continue
+		}
 		if s.effect != "" {
 			out.WriteString(strings.ReplaceAll(s.effect, "\n", "\n# ") + "\n")
 		}
@@ -103,6 +108,8 @@ type Value struct {
 	// Text is the value for people. It is empty if the node chooses the value.
 	Text      string
 	IsDefault bool
+	// Hidden is true if people should see the key only while it is set.
+	Hidden bool
 	// AtOnce is true if a change needs no restart. Since is the level that it needs, or zero.
 	AtOnce bool
 	Since  level.Level
@@ -119,6 +126,7 @@ func (c Config) Values() []Value {
 	for i, s := range c.settings() {
 		value := s.field.describe(s.key)
 		value.IsDefault = s.field.equals(defaultSettings[i].field)
+		value.Hidden = s.hidden
 		value.AtOnce = s.atOnce
 		value.Since = s.since
 		all = append(all, value)

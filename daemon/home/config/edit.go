@@ -159,6 +159,10 @@ func (c Change) apply(text []byte) ([]byte, error) {
 		switch {
 		case unknown != nil || i > 0: // misspelled or repeated
 			replacement = "#" + strings.ReplaceAll(string(text[start:end]), "\n", "\n#")
+		case c.assignment == "" && s.hidden: // The sample has no line for it.
+			if bytes.HasPrefix(text[end:], []byte("\n")) {
+				end++
+			}
 		case c.assignment == "":
 			replacement = s.sampleLine()
 		}

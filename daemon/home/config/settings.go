@@ -76,6 +76,8 @@ type setting struct {
 	// atOnce is true if a change needs no restart; see Live. The web API can change these settings, so none of them
 	// may run a program, open a port or weaken a protection.
 	atOnce bool
+	// hidden is true for the keys in which `public on` stores its flags. They work, but are never suggested.
+	hidden bool
 	// since is the level that introduces the key, if that is above the floor. Older releases reject it.
 	since level.Level
 	// effect is the comment in the sample. It starts with a newline, and its lines have at most 78
@@ -225,38 +227,12 @@ The address under which a reverse proxy publishes the web interface, such as
 		},
 		{
 			key: "webdav_listen", field: bind(&c.WebDAVListen, textType(parseWebDAVListen, "off")),
-			defaultValue: "",
-			effect: `
-The address on which to serve WebDAV logins and links, as HOST:PORT, such as
-"127.0.0.1:7420". If empty, they are not served. Any address but loopback
-needs a certificate, or an https webdav_url and webdav_proxy.`,
+			defaultValue: "", hidden: true,
 		},
-		{
-			key: "webdav_cert", field: bind(&c.WebDAVCert, pathType()),
-			defaultValue: "",
-			effect: `
-The PEM files with the certificate chain and its private key. Paths may be
-relative to the home directory. Renewed files are used without a restart.`,
-		},
-		{
-			key: "webdav_key", field: bind(&c.WebDAVKey, pathType()),
-			defaultValue: "",
-		},
-		{
-			key: "webdav_url", field: bind(&c.WebDAVURL, textType(parseWebDAVURL, "none")),
-			defaultValue: "",
-			effect: `
-The address that logins and links are given, such as that of an HTTPS proxy:
-"https://files.example.org/". It has no path, and differs from ui_url in its
-host or port. If empty, it follows from webdav_listen and the certificate.`,
-		},
-		{
-			key: "webdav_proxy", field: bind(&c.WebDAVProxy, proxyType()),
-			defaultValue: "",
-			effect: `
-The IP address or network of the HTTPS proxy, such as "192.168.1.5", unless
-it connects over loopback. Without a certificate, no other host may connect.`,
-		},
+		{key: "webdav_cert", field: bind(&c.WebDAVCert, pathType()), defaultValue: "", hidden: true},
+		{key: "webdav_key", field: bind(&c.WebDAVKey, pathType()), defaultValue: "", hidden: true},
+		{key: "webdav_url", field: bind(&c.WebDAVURL, textType(parseWebDAVURL, "none")), defaultValue: "", hidden: true},
+		{key: "webdav_proxy", field: bind(&c.WebDAVProxy, proxyType()), defaultValue: "", hidden: true},
 		{
 			key: "metrics_listen", field: bind(&c.MetricsListen, textType(parseMetricsListen, "off")),
 			defaultValue: "",

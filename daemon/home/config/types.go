@@ -29,7 +29,7 @@ func reserveType() valueType[vfs.Reserve] {
 }
 
 func proxyType() valueType[netip.Prefix] {
-	return valueType[netip.Prefix]{parse: parseProxy, format: formatProxy}
+	return valueType[netip.Prefix]{parse: ParseProxy, format: formatProxy}
 }
 
 func pathType() valueType[string] {

@@ -13,33 +13,46 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
-func (o Options) hasCertificate() bool { return o.CertFile != "" || o.KeyFile != "" }
+// Endpoint says how to serve with the user's own certificate or proxy.
+type Endpoint struct {
+	// Listen is HOST:PORT.
+	Listen string
+	// CertFile and KeyFile are the paths of PEM files. Without them the listener speaks plain HTTP.
+	CertFile, KeyFile string
+	// PublicURL is the origin that clients use, if it does not follow from Listen or the certificate.
+	// It is spelled like Options.UIURL.
+	PublicURL string
+	// Proxy has the addresses of the reverse proxy. If it is zero, only one on this machine is recognized.
+	Proxy netip.Prefix
+}
 
-// check returns why it would be unsafe to listen on address, or nil.
-func (o Options) check(address *net.TCPAddr) *reason.Reason {
+func (e Endpoint) hasCertificate() bool { return e.CertFile != "" || e.KeyFile != "" }
+
+// check returns why it would be unsafe to serve e on address, or nil.
+func (o Options) check(e Endpoint, address *net.TCPAddr) *reason.Reason {
 	if slices.Contains(o.UIPorts, strconv.Itoa(address.Port)) {
-		return &reason.Reason{Code: reason.WebDAVSharesOrigin, Detail: o.Listen}
+		return &reason.Reason{Code: reason.WebDAVSharesOrigin, Detail: e.Listen}
 	}
-	public, err := url.Parse(o.PublicURL)
+	public, err := url.Parse(e.PublicURL)
 	if err != nil {
 		return &reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()}
 	}
-	if o.isOriginOfUI(public) {
-		return &reason.Reason{Code: reason.WebDAVSharesOrigin, Detail: o.PublicURL}
+	if o.isOriginOfUI(e, public) {
+		return &reason.Reason{Code: reason.WebDAVSharesOrigin, Detail: e.PublicURL}
 	}
 	if public.Scheme == "http" && !isLoopback(public.Hostname()) {
-		return &reason.Reason{Code: reason.WebDAVNotEncrypted, Detail: o.PublicURL}
+		return &reason.Reason{Code: reason.WebDAVNotEncrypted, Detail: e.PublicURL}
 	}
-	hasProxy := public.Scheme == "https" && o.Proxy.IsValid()
-	encrypted := o.hasCertificate() || hasProxy
+	hasProxy := public.Scheme == "https" && e.Proxy.IsValid()
+	encrypted := e.hasCertificate() || hasProxy
 	if !encrypted && !address.IP.IsLoopback() {
-		return &reason.Reason{Code: reason.WebDAVNotEncrypted, Detail: o.Listen}
+		return &reason.Reason{Code: reason.WebDAVNotEncrypted, Detail: e.Listen}
 	}
 	return nil
 }
 
-func (o Options) isOriginOfUI(public *url.URL) bool {
-	if o.PublicURL != "" && strings.HasPrefix(o.UIURL, o.PublicURL) {
+func (o Options) isOriginOfUI(e Endpoint, public *url.URL) bool {
+	if e.PublicURL != "" && strings.HasPrefix(o.UIURL, e.PublicURL) {
 		return true
 	}
 	return isLoopback(public.Hostname()) && slices.Contains(o.UIPorts, public.Port())
@@ -48,34 +61,34 @@ func (o Options) isOriginOfUI(public *url.URL) bool {
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
 // baseURL returns the origin that clients use. With a certificate, its host is one that they will accept.
-func (o Options) baseURL(c *certificate) string {
-	if o.PublicURL != "" {
-		return strings.TrimSuffix(o.PublicURL, "/")
+func (e Endpoint) baseURL(c *certificate) string {
+	if e.PublicURL != "" {
+		return strings.TrimSuffix(e.PublicURL, "/")
 	}
 	if c == nil {
-		return "http://" + o.Listen
+		return "http://" + e.Listen
 	}
-	host, port, _ := net.SplitHostPort(o.Listen) // it has been resolved
+	host, port, _ := net.SplitHostPort(e.Listen) // it has been resolved
 	return "https://" + strings.TrimSuffix(net.JoinHostPort(c.hostName(host), port), ":443")
 }
 
 // admits reports whether a peer may connect. Only this machine and the proxy may do so without TLS.
-func (o Options) admits(peer netip.Addr) bool {
-	return o.hasCertificate() || peer.IsLoopback() || o.isProxy(peer)
+func (e Endpoint) admits(peer netip.Addr) bool {
+	return e.hasCertificate() || peer.IsLoopback() || e.isProxy(peer)
 }
 
 // isProxy reports whether a peer is the reverse proxy, which speaks for many clients.
-func (o Options) isProxy(peer netip.Addr) bool {
-	if o.Proxy.IsValid() {
-		return o.Proxy.Contains(peer.WithZone(""))
+func (e Endpoint) isProxy(peer netip.Addr) bool {
+	if e.Proxy.IsValid() {
+		return e.Proxy.Contains(peer.WithZone(""))
 	}
-	return o.PublicURL != "" && !o.hasCertificate() && peer.IsLoopback()
+	return e.PublicURL != "" && !e.hasCertificate() && peer.IsLoopback()
 }
 
 // clientOf returns who sent r. Of X-Forwarded-For, only the last address is the proxy's own word.
-func (o Options) clientOf(r *http.Request) connlimit.Client {
+func (e Endpoint) clientOf(r *http.Request) connlimit.Client {
 	peer := connlimit.PeerAt(r.RemoteAddr)
-	if !o.isProxy(peer) {
+	if !e.isProxy(peer) {
 		return connlimit.ClientAt(peer)
 	}
 	chain := strings.Join(r.Header.Values("X-Forwarded-For"), ",")

@@ -15,17 +15,17 @@ import (
 // startListener returns a function that connects to a server's own listener, without any handshake.
 func startListener(t *testing.T, encrypted bool) func() net.Conn {
 	t.Helper()
-	s := Open(Options{Listen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)})
+	s := New(Options{Log: slog.New(slog.DiscardHandler)}).Listen(Endpoint{Listen: "127.0.0.1:0"})
 	if encrypted {
 		donor := httptest.NewTLSServer(nil)
 		donor.Close()
-		s.listener = limitedListener{Listener: s.listener.(limitedListener).Listener, config: donor.TLS}
+		s.socket = limitedListener{Listener: s.socket.(limitedListener).Listener, config: donor.TLS}
 	}
 	var running sync.WaitGroup
-	running.Go(func() { _ = s.Run(t.Context()) })
+	running.Go(func() { s.Serve(t.Context()) })
 	t.Cleanup(running.Wait)
 	return func() net.Conn {
-		c, err := net.Dial("tcp", s.listener.Addr().String())
+		c, err := net.Dial("tcp", s.socket.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,12 +13,20 @@ import (
 
 func TestSyncPortServesBesideTheListener(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t).start("webdav_proxy = '127.0.0.0/8'")
+	// Only the settings can add a listener to a site on the sync port.
+	m := newMachine(t).start("")
+	site, err := api.OpPublicOn.Call(m.ctx, m.api, api.PublicOnRequest{LAN: true})
+	must(t, err)
+	m.stop()
+	m.run("webdav_proxy = '127.0.0.0/8'")
+	m.settle()
 	trusting := &tls.Config{InsecureSkipVerify: true}
 	m.http.Transport.(*http.Transport).TLSClientConfig = trusting
 	atListener := m.writer()
-	site, err := api.OpPublicOn.Call(m.ctx, m.api, api.PublicOnRequest{LAN: true})
-	must(t, err)
+	atListener.URL = "http://" + m.address + "/dav/"
+	if both := m.status().Node.Public; both.URL != site.URL || both.Listen != m.address {
+		t.Errorf("got %+v", both)
+	}
 	atPort := m.login(api.ShareAddRequest{Name: "tablet", Write: true})
 	if !strings.HasPrefix(atPort.URL, site.URL+"/") {
 		t.Fatalf("the login is at %s, and the site at %s", atPort.URL, site.URL)
@@ -39,6 +47,8 @@ func TestSyncPortServesBesideTheListener(t *testing.T) {
 	intruder.URL = atListener.URL
 	intruder.want(http.StatusUnauthorized, "GET", "", "")
 
+	atListener.want(http.StatusOK, "GET", "a.txt", "")
+
 	address := strings.TrimPrefix(site.URL, "https://")
 	open, err := tls.Dial("tcp", address, trusting)
 	must(t, err)
@@ -52,5 +62,5 @@ func TestSyncPortServesBesideTheListener(t *testing.T) {
 	if _, err := tls.Dial("tcp", address, trusting); err == nil {
 		t.Error("a new connection is still accepted")
 	}
-	atListener.want(http.StatusOK, "GET", "a.txt", "")
+	wantClosed(t, m.address)
 }

@@ -25,6 +25,7 @@ type machine struct {
 	http       *http.Client
 	home, root string
 	address    string
+	stop       func()
 }
 
 func must(t *testing.T, err error) {
@@ -57,10 +58,27 @@ func newMachine(t *testing.T) *machine {
 
 // start runs the node with further lines in config.toml.
 func (m *machine) start(settings string) *machine {
+	m.t.Helper()
+	m.run(settings)
+	_, err := api.OpFolderAdd.Call(m.ctx, m.api, api.FolderAddRequest{Path: api.RawPath(m.root)})
+	must(m.t, err)
+	m.settle()
+	return m
+}
+
+// run is like start, but adds no folder.
+func (m *machine) run(settings string) {
 	t := m.t
 	t.Helper()
 	settings = fmt.Sprintf("mdns = false\nui_listen = 'off'\nwebdav_listen = %q\n%s\n", m.address, settings)
 	must(t, os.WriteFile(filepath.Join(m.home, "config.toml"), []byte(settings), 0o600))
+	m.resume()
+}
+
+// resume runs the node with the config.toml that it has.
+func (m *machine) resume() {
+	t := m.t
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	m.ctx = ctx
 	ready, done := make(chan struct{}), make(chan struct{})
@@ -70,19 +88,16 @@ func (m *machine) start(settings string) *machine {
 			t.Errorf("run: %v", err)
 		}
 	}()
-	t.Cleanup(func() {
+	m.stop = func() {
 		cancel()
 		<-done
-	})
+	}
+	t.Cleanup(m.stop)
 	select {
 	case <-ready:
 	case <-done:
 		t.FailNow()
 	}
-	_, err := api.OpFolderAdd.Call(ctx, m.api, api.FolderAddRequest{Path: api.RawPath(m.root)})
-	must(t, err)
-	m.settle()
-	return m
 }
 
 // settle waits until history and the disk agree, and returns the head's number.

@@ -16,56 +16,57 @@ var proxy = netip.MustParsePrefix("10.0.0.1/32")
 func TestUnsafeSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		Options
-		want reason.Code
+		Endpoint
+		uiURL string
+		want  reason.Code
 	}{
-		{Options{Listen: "127.0.0.1:7420"}, ""},
-		{Options{Listen: "[::1]:7420", PublicURL: "http://localhost:8000/"}, ""},
-		{Options{Listen: ":7420", CertFile: "c", KeyFile: "k"}, ""},
-		{Options{Listen: ":7420", PublicURL: "https://a.example/", Proxy: proxy, UIURL: "https://a.example:8443/"}, ""},
-		{Options{Listen: ":7420", PublicURL: "https://a.example/"}, reason.WebDAVNotEncrypted},
-		{Options{Listen: ":7420", Proxy: proxy}, reason.WebDAVNotEncrypted},
-		{Options{Listen: ":7420"}, reason.WebDAVNotEncrypted},
-		{Options{Listen: "192.168.1.2:7420", PublicURL: "http://localhost:8000/"}, reason.WebDAVNotEncrypted},
-		{Options{Listen: "127.0.0.1:7420", PublicURL: "http://a.example/"}, reason.WebDAVNotEncrypted},
-		{Options{Listen: "127.0.0.1:7418"}, reason.WebDAVSharesOrigin},
-		{Options{Listen: "127.0.0.1:7420", PublicURL: "http://localhost:7418/"}, reason.WebDAVSharesOrigin},
-		{Options{Listen: "127.0.0.1:7420", PublicURL: "https://a.example/", UIURL: "https://a.example/ui/"}, reason.WebDAVSharesOrigin},
+		{Endpoint{Listen: "127.0.0.1:7420"}, "", ""},
+		{Endpoint{Listen: "[::1]:7420", PublicURL: "http://localhost:8000/"}, "", ""},
+		{Endpoint{Listen: ":7420", CertFile: "c", KeyFile: "k"}, "", ""},
+		{Endpoint{Listen: ":7420", PublicURL: "https://a.example/", Proxy: proxy}, "https://a.example:8443/", ""},
+		{Endpoint{Listen: ":7420", PublicURL: "https://a.example/"}, "", reason.WebDAVNotEncrypted},
+		{Endpoint{Listen: ":7420", Proxy: proxy}, "", reason.WebDAVNotEncrypted},
+		{Endpoint{Listen: ":7420"}, "", reason.WebDAVNotEncrypted},
+		{Endpoint{Listen: "192.168.1.2:7420", PublicURL: "http://localhost:8000/"}, "", reason.WebDAVNotEncrypted},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://a.example/"}, "", reason.WebDAVNotEncrypted},
+		{Endpoint{Listen: "127.0.0.1:7418"}, "", reason.WebDAVSharesOrigin},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://localhost:7418/"}, "", reason.WebDAVSharesOrigin},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "https://a.example/"}, "https://a.example/ui/", reason.WebDAVSharesOrigin},
 	} {
-		tt.UIPorts = []string{"7418"}
+		opts := Options{UIURL: tt.uiURL, UIPorts: []string{"7418"}}
 		address, err := net.ResolveTCPAddr("tcp", tt.Listen)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got reason.Code
-		if refusal := tt.check(address); refusal != nil {
+		if refusal := opts.check(tt.Endpoint, address); refusal != nil {
 			got = refusal.Code
 		}
 		if got != tt.want {
-			t.Errorf("%+v: got %q, want %q", tt.Options, got, tt.want)
+			t.Errorf("%+v: got %q, want %q", tt.Endpoint, got, tt.want)
 		}
 	}
 }
 
 func TestOnlyAProxyNamesTheClient(t *testing.T) {
 	t.Parallel()
-	proxied := Options{PublicURL: "https://a.example/"}
+	proxied := Endpoint{PublicURL: "https://a.example/"}
 	for _, tt := range []struct {
-		Options
+		Endpoint
 		peer, want string
 	}{
-		{Options{}, "127.0.0.1:1", "127.0.0.1/32"},
-		{Options{}, "[2001:db8::5]:1", "2001:db8::/64"},
-		{Options{PublicURL: "https://a.example/", CertFile: "c"}, "10.0.0.1:1", "10.0.0.1/32"},
+		{Endpoint{}, "127.0.0.1:1", "127.0.0.1/32"},
+		{Endpoint{}, "[2001:db8::5]:1", "2001:db8::/64"},
+		{Endpoint{PublicURL: "https://a.example/", CertFile: "c"}, "10.0.0.1:1", "10.0.0.1/32"},
 		{proxied, "198.51.100.1:1", "198.51.100.1/32"},
 		{proxied, "10.0.0.1:1", "10.0.0.1/32"},
-		{Options{Proxy: proxy}, "10.0.0.2:1", "10.0.0.2/32"},
-		{Options{Proxy: proxy, CertFile: "c"}, "10.0.0.1:1", "192.0.2.2/32"},
+		{Endpoint{Proxy: proxy}, "10.0.0.2:1", "10.0.0.2/32"},
+		{Endpoint{Proxy: proxy, CertFile: "c"}, "10.0.0.1:1", "192.0.2.2/32"},
 		{proxied, "127.0.0.1:1", "192.0.2.2/32"},
 	} {
 		r := &http.Request{RemoteAddr: tt.peer, Header: http.Header{"X-Forwarded-For": {"192.0.2.1, 192.0.2.2"}}}
 		if got := tt.clientOf(r).String(); got != tt.want {
-			t.Errorf("%+v from %s: got %s, want %s", tt.Options, tt.peer, got, tt.want)
+			t.Errorf("%+v from %s: got %s, want %s", tt.Endpoint, tt.peer, got, tt.want)
 		}
 	}
 }
@@ -80,8 +81,8 @@ func (c connFrom) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.peer)
 
 func TestOnlyTheProxyConnectsInTheClear(t *testing.T) {
 	t.Parallel()
-	opts := Options{PublicURL: "https://a.example/", Proxy: proxy}
-	open := &Server{opts: opts, own: budget{connections: connlimit.New(maxSpare, maxConnections)}}
+	endpoint := Endpoint{PublicURL: "https://a.example/", Proxy: proxy}
+	open := &Listener{Endpoint: endpoint, budget: budget{connections: connlimit.New(maxSpare, maxConnections)}}
 	for peer, want := range map[string]bool{"10.0.0.1:1": true, "127.0.0.1:1": true, "10.0.0.2:1": false, "198.51.100.1:1": false} {
 		conn, _ := net.Pipe()
 		ctx := open.accept(t.Context(), connFrom{conn, netip.MustParseAddrPort(peer)})
@@ -120,7 +121,7 @@ func TestURLPrefersTheInternet(t *testing.T) {
 		{lan, "", lan},
 		{"", lan, lan},
 	} {
-		s := &Server{siteURL: tt.site, url: tt.listener}
+		s := &Server{siteURL: tt.site, listenerURL: tt.listener}
 		if got := s.URL(); got != tt.want {
 			t.Errorf("%+v: got %s", tt, got)
 		}

@@ -1,5 +1,5 @@
-// Package gateway serves WebDAV logins, links and the files app over HTTP, on a listener of its own and through
-// each [Entrance].
+// Package gateway serves WebDAV logins, links and the files app over HTTP, through each [Listener] and
+// [Entrance].
 //
 // Its clients are not trusted. It limits their connections, their slowness and their wrong secrets,
 // sets no cookies, and by default lets a browser execute nothing that it sends.
@@ -8,20 +8,16 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"runtime/debug"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/dav"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/link"
@@ -47,16 +43,8 @@ const ProtocolHTTP = "http/1.1"
 
 // Options configures a Server.
 type Options struct {
-	// Listen is HOST:PORT. If it is empty, the server has no listener of its own.
-	Listen string
-	// CertFile and KeyFile are the paths of PEM files. Without them the server speaks plain HTTP.
-	CertFile, KeyFile string
-	// PublicURL is the origin that clients use, if it does not follow from Listen or the certificate.
-	// It and UIURL end in a slash, and have a lower-case host and no default port.
-	PublicURL string
-	// Proxy has the addresses of the reverse proxy. If it is zero, only one on this machine is recognized.
-	Proxy netip.Prefix
 	// UIURL and UIPorts say where browsers expect the web UI, which keeps its token in that origin.
+	// UIURL ends in a slash, and has a lower-case host and no default port.
 	UIURL   string
 	UIPorts []string
 	Shares  *access.Shares
@@ -67,94 +55,38 @@ type Options struct {
 
 // Server serves logins and links. It is safe for concurrent use.
 type Server struct {
-	opts        Options
-	listener    net.Listener // nil if it is off or could not start
-	certificate *certificate // nil for plain HTTP
-	url         string
-	failure     atomic.Pointer[reason.Reason]
-	own         budget // of the listener
-	turns       turns
-	dav         *dav.Handler
-	links       http.Handler
+	opts  Options
+	turns turns
+	dav   *dav.Handler
+	links http.Handler
 
-	mu         sync.Mutex // guards the fields below
-	siteURL    string
-	urlChanged chan struct{}
+	mu                   sync.Mutex // guards the fields below
+	siteURL, listenerURL string
+	urlChanged           chan struct{}
 }
 
-// Open opens the server's port. A failure must not stop syncing, so only Status reports it.
-// The caller must call Close.
-func Open(o Options) *Server {
-	s := &Server{
-		opts: o, own: budget{connections: connlimit.New(maxSpare, maxConnections), clientOf: o.clientOf},
-		links: link.NewHandler(o.Shares, o.Log), urlChanged: make(chan struct{}),
-	}
-	if failure := s.listen(); failure != nil {
-		s.fail(failure)
-	}
-	s.dav = dav.NewHandler(s.url, o.Log)
+// New returns a Server that nothing leads to yet.
+func New(o Options) *Server {
+	s := &Server{opts: o, links: link.NewHandler(o.Shares, o.Log), urlChanged: make(chan struct{})}
+	s.dav = dav.NewHandler(s.proxiedURL, o.Log)
 	return s
 }
 
-func (s *Server) listen() *reason.Reason {
-	if s.opts.Listen == "" {
-		return nil
-	}
-	address, err := net.ResolveTCPAddr("tcp", s.opts.Listen)
-	if err != nil {
-		return &reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()}
-	}
-	if refusal := s.opts.check(address); refusal != nil {
-		return refusal
-	}
-	if s.opts.hasCertificate() {
-		s.certificate, err = openCertificate(s.opts.CertFile, s.opts.KeyFile, s.opts.Log)
-		if err != nil {
-			return &reason.Reason{Code: reason.WebDAVBadCertificate, Detail: err.Error()}
-		}
-	}
-	listener, err := net.ListenTCP("tcp", address)
-	if err != nil {
-		return &reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()}
-	}
-	s.url = s.opts.baseURL(s.certificate)
-	s.opts.Log.Info("serving WebDAV and links", "address", listener.Addr().String(), "url", s.url)
-	var config *tls.Config
-	if s.certificate != nil {
-		config = &tls.Config{
-			MinVersion: tls.VersionTLS12, NextProtos: []string{ProtocolHTTP},
-			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.current(), nil },
-		}
-	}
-	s.listener = limitedListener{Listener: listener, config: config}
-	return nil
-}
-
-func (s *Server) fail(failure *reason.Reason) {
+func (s *Server) proxiedURL() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.failure.Store(failure)
-	s.announceURL()
-	s.opts.Log.Error("WebDAV and links are not served", "cause", failure.Code, "detail", failure.Detail)
+	return s.listenerURL
 }
 
-// Close releases the port.
-func (s *Server) Close() {
-	if s.listener != nil {
-		_ = s.listener.Close() // Run may have closed it
-	}
-}
-
-// URL returns the origin that clients use, without a final slash. That is the one given to SetSiteURL, unless
+// URL returns the origin that clients use, without a final slash. That is the site's, unless
 // there is none or only the listener's is on the internet. It is empty if nothing is served.
 func (s *Server) URL() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	listener := s.listenerURL()
-	if isOnInternet(listener) && !isOnInternet(s.siteURL) {
-		return listener
+	if isOnInternet(s.listenerURL) && !isOnInternet(s.siteURL) {
+		return s.listenerURL
 	}
-	return cmp.Or(s.siteURL, listener)
+	return cmp.Or(s.siteURL, s.listenerURL)
 }
 
 func isOnInternet(origin string) bool {
@@ -168,62 +100,21 @@ func (s *Server) URLChanged() <-chan struct{} {
 	return s.urlChanged
 }
 
-// SetSiteURL sets the origin that leads to the entrances, or "" for none.
-func (s *Server) SetSiteURL(origin string) {
+// SetURLs sets the origins that lead to the entrances and to the listener. Either may be empty.
+func (s *Server) SetURLs(site, listener string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if origin != s.siteURL {
-		s.siteURL = origin
-		s.announceURL()
+	if site == s.siteURL && listener == s.listenerURL {
+		return
 	}
-}
-
-// announceURL requires s.mu.
-func (s *Server) announceURL() {
+	s.siteURL = site
+	s.listenerURL = listener
 	close(s.urlChanged)
 	s.urlChanged = make(chan struct{})
 }
 
 // IsOriginOfUI reports whether browsers keep the web UI's token in an origin, where no files may then be served.
 func (s *Server) IsOriginOfUI(origin string) bool { return strings.HasPrefix(s.opts.UIURL, origin+"/") }
-
-func (s *Server) listenerURL() string {
-	if s.failure.Load() != nil {
-		return ""
-	}
-	return s.url
-}
-
-// Status returns the listener's state without a Message, or nil if it is off.
-func (s *Server) Status() *api.WebDAVStatus {
-	if s.opts.Listen == "" {
-		return nil
-	}
-	status := &api.WebDAVStatus{Listen: s.opts.Listen, URL: s.listenerURL(), Problem: s.failure.Load()}
-	if status.Problem != nil || s.certificate == nil {
-		return status
-	}
-	if expiry := s.certificate.current().Leaf.NotAfter; time.Now().After(expiry) {
-		status.Problem = &reason.Reason{Code: reason.WebDAVCertificateExpired, Time: expiry}
-	}
-	return status
-}
-
-// Run serves the listener until ctx is done and all requests have ended. It always returns nil.
-func (s *Server) Run(ctx context.Context) error {
-	if s.listener == nil {
-		return nil
-	}
-	server := s.httpServer(ctx, &s.own, s.accept)
-	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	err := server.Serve(s.listener)
-	if ctx.Err() == nil {
-		s.fail(&reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()})
-	}
-	_ = server.Close() // it can only report that the listener is closed
-	s.own.connections.Wait()
-	return nil
-}
 
 func (s *Server) httpServer(
 	ctx context.Context, b *budget, accept func(context.Context, net.Conn) context.Context,
@@ -237,15 +128,6 @@ func (s *Server) httpServer(
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug), // strangers can cause these
 	}
-}
-
-// accept is for http.Server.ConnContext.
-func (s *Server) accept(ctx context.Context, conn net.Conn) context.Context {
-	ctx = s.own.connections.Accept(ctx, conn)
-	if !s.opts.admits(connlimit.PeerAt(conn.RemoteAddr().String())) {
-		connlimit.Drop(ctx)
-	}
-	return ctx
 }
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, from caller) {

@@ -34,7 +34,7 @@ func openEntrance(t *testing.T, protocol string) func(peer string) *tls.Conn {
 	pair, err := selfSigned(nil, netip.MustParseAddr("192.168.1.2"), time.Now())
 	must(t, err)
 	certificate := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &pair.Certificate, nil }
-	server := gateway.Open(gateway.Options{Log: slog.New(slog.DiscardHandler)})
+	server := gateway.New(gateway.Options{Log: slog.New(slog.DiscardHandler)})
 	entrance := server.OpenEntrance(t.Context(), protocol, certificate)
 	t.Cleanup(entrance.Close)
 	return func(peer string) *tls.Conn {

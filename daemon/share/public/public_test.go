@@ -97,7 +97,7 @@ func TestWhoIsAdmitted(t *testing.T) {
 func TestARelayCannotEvictDirectVisitors(t *testing.T) {
 	pair, err := selfSigned(nil, netip.MustParseAddr("192.168.1.2"), time.Now())
 	must(t, err)
-	s := &Service{opts: Options{Gateway: gateway.Open(gateway.Options{Log: slog.New(slog.DiscardHandler)})}}
+	s := &Service{opts: Options{Gateway: gateway.New(gateway.Options{Log: slog.New(slog.DiscardHandler)})}}
 	s.site.Store(&site{state: state{Mode: api.PublicLAN, SelfSigned: pair}})
 	ways := s.open(t.Context(), gateway.ProtocolHTTP, s.siteCertificate)
 	defer ways.close()
@@ -154,7 +154,7 @@ func TestSelfSignedCertificateIsKept(t *testing.T) {
 	for age, kept := range map[time.Duration]bool{day: true, selfSignedLifetime: false} {
 		next, err := selfSigned(saved.SelfSigned, home, now.Add(age))
 		must(t, err)
-		if (next.fingerprint() == both.fingerprint()) != kept {
+		if (fingerprint(&next.Certificate) == fingerprint(&both.Certificate)) != kept {
 			t.Errorf("after %v, kept is not %v", age, kept)
 		}
 	}
@@ -223,7 +223,7 @@ func TestPlanAsksForRelayWebOnlyUntilItIsDone(t *testing.T) {
 	request := api.PublicOnRequest{Host: "192.0.2.1", ACMEDirectory: ca.URL, ACMERoot: string(root)}
 	for _, done := range []bool{false, true} {
 		s := &Service{opts: Options{
-			Gateway:     gateway.Open(gateway.Options{Log: slog.New(slog.DiscardHandler)}),
+			Gateway:     gateway.New(gateway.Options{Log: slog.New(slog.DiscardHandler)}),
 			Relay:       func() string { return "192.0.2.1:443" },
 			RelayStatus: func() *api.RelayStatus { return &api.RelayStatus{Registered: true, Web: done} },
 		}}
@@ -238,7 +238,7 @@ func TestPlanAsksForRelayWebOnlyUntilItIsDone(t *testing.T) {
 func TestTermsStayAcceptedAfterAFailure(t *testing.T) {
 	s := &Service{opts: Options{
 		Dir: t.TempDir(), Listen: netip.MustParseAddrPort("127.0.0.1:1"), Mapper: new(portmap.Mapper),
-		Gateway: gateway.Open(gateway.Options{Log: slog.New(slog.DiscardHandler)}),
+		Gateway: gateway.New(gateway.Options{Log: slog.New(slog.DiscardHandler)}),
 		Relay:   func() string { return "" },
 	}}
 	s.approach = newApproach(s.opts)

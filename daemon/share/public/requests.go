@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/network/reach"
 )
 
@@ -21,29 +22,50 @@ func (s *Service) Plan(ctx context.Context, r api.PublicOnRequest) (api.PublicPl
 	if err := checkRequest(r); err != nil {
 		return api.PublicPlan{}, err
 	}
+	endpoint, err := endpointFor(r)
+	if err != nil {
+		return api.PublicPlan{}, err
+	}
 	current := s.site.Load()
-	next := state{Mode: api.PublicLAN}
 	var plan api.PublicPlan
-	var err error
-	if !r.LAN {
-		next.Mode = api.PublicInternet
-		if next.Internet, plan, err = s.prepare(ctx, r, current.Internet); err != nil {
+	switch {
+	case isOwn(r):
+		plan.URL = strings.TrimSuffix(endpoint.PublicURL, "/")
+		plan.Listen = endpoint.Listen
+	case r.LAN:
+		plan.URL = s.urlOf(state{Mode: api.PublicLAN})
+	default:
+		if _, plan, err = s.prepare(ctx, r, current.Internet); err != nil {
 			return api.PublicPlan{}, err
 		}
+		plan.URL = origin(plan.Host, httpsPort)
 	}
-	if s.urlOf(next) != current.url {
-		plan.Replaces = current.url
+	for _, present := range []string{s.own.Load().URL(), current.url} {
+		if present != "" && present != plan.URL {
+			plan.Replaces = present
+		}
 	}
 	return plan, nil
 }
 
 func checkRequest(r api.PublicOnRequest) error {
 	isOnlyLAN := r == api.PublicOnRequest{LAN: true}
+	isOnlyOwn := r == api.PublicOnRequest{Host: r.Host, Cert: r.Cert, Key: r.Key, Proxy: r.Proxy, Listen: r.Listen}
 	switch {
 	case r.LAN && !isOnlyLAN:
-		return reason.Errorf(reason.InvalidRequest, "the local network needs no host name or certificate authority")
+		return reason.Errorf(reason.InvalidRequest, "the local network needs no host name, certificate or proxy")
 	case !r.LAN && r.Host == "":
 		return reason.Errorf(reason.PublicHostInvalid, "the host name is missing")
+	case isOwn(r) && !isOnlyOwn:
+		return reason.Errorf(reason.InvalidRequest,
+			"with your own certificate or proxy, Lockstep asks neither a certificate authority nor the router")
+	case (r.Cert == "") != (r.Key == ""):
+		return reason.Errorf(reason.InvalidRequest, "give both the certificate and its key")
+	case r.Listen != "" && !isOwn(r):
+		return reason.Errorf(reason.InvalidRequest, "an address to listen on is only for your own certificate or proxy")
+	case r.Listen != "" && !config.IsAddress(r.Listen):
+		return reason.Errorf(reason.InvalidRequest,
+			`cannot listen on %q: use HOST:PORT, such as "127.0.0.1:7420"`, r.Listen)
 	case r.ACMEDirectory != "" && !strings.HasPrefix(r.ACMEDirectory, "https://"):
 		return reason.Errorf(reason.InvalidRequest, "the ACME directory must be an https URL")
 	case r.ACMERoot != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(r.ACMERoot)):
@@ -127,12 +149,20 @@ func (s *Service) On(ctx context.Context, r api.PublicOnRequest) (api.PublicStat
 	if err := checkRequest(r); err != nil {
 		return api.PublicStatus{}, err
 	}
+	endpoint, err := endpointFor(r)
+	if err != nil {
+		return api.PublicStatus{}, err
+	}
 	c := newChange(ctx, func(ctx context.Context, current state) (state, error) {
-		if r.LAN {
+		switch {
+		case isOwn(r):
+			return leaveSyncPort(ctx, current)
+		case r.LAN:
 			return s.onLAN(current)
 		}
 		return s.onInternet(ctx, r, current)
 	})
+	c.endpoint = endpoint
 	select {
 	case s.changes <- c:
 		return s.await(c)
@@ -190,10 +220,7 @@ func (s *Service) onInternet(ctx context.Context, r api.PublicOnRequest, st stat
 // Off implements api.OpPublicOff. It does not wait for the certificate authority.
 func (s *Service) Off(ctx context.Context, _ api.PublicOffRequest) (api.PublicStatus, error) {
 	const patience = 100 * time.Millisecond
-	c := newChange(ctx, func(_ context.Context, st state) (state, error) {
-		st.Mode = api.PublicOff
-		return st, nil
-	})
+	c := newChange(ctx, leaveSyncPort)
 	for {
 		select {
 		case s.changes <- c:
@@ -206,6 +233,11 @@ func (s *Service) Off(ctx context.Context, _ api.PublicOffRequest) (api.PublicSt
 			return api.PublicStatus{}, ctx.Err()
 		}
 	}
+}
+
+func leaveSyncPort(_ context.Context, st state) (state, error) {
+	st.Mode = api.PublicOff
+	return st, nil
 }
 
 func newChange(ctx context.Context, next func(context.Context, state) (state, error)) change {

@@ -1,4 +1,5 @@
-// Package public makes the sync port a web site for links and WebDAV logins, and keeps its certificate valid.
+// Package public serves links and WebDAV logins in the way that the user has chosen: on the sync port, with a
+// certificate that it keeps valid, or on another port, with the user's own certificate or proxy.
 //
 // It decides who may visit and which certificate they see. Package gateway answers them, and has no route to the
 // administrative API. Nothing that a visitor sends leads to a request to the certificate authority.
@@ -7,6 +8,7 @@ package public
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -31,8 +33,11 @@ type Options struct {
 	// Listen is the address that the sync port's socket reports.
 	Listen  netip.AddrPort
 	Gateway *gateway.Server
-	Book    *addrbook.Book
-	Mapper  *portmap.Mapper
+	// Endpoint is the user's own certificate or proxy, or zero. SaveEndpoint stores it for the next start.
+	Endpoint     gateway.Endpoint
+	SaveEndpoint func(gateway.Endpoint) error
+	Book         *addrbook.Book
+	Mapper       *portmap.Mapper
 	// LocalAddresses returns this machine's addresses, the preferred one first.
 	LocalAddresses func() []netip.Addr
 	// Relay returns the host:port of the cluster's relay, or "".
@@ -53,6 +58,10 @@ type Service struct {
 	wake     chan struct{}
 	// interrupt ends the step that Run is taking.
 	interrupt atomic.Pointer[context.CancelFunc]
+
+	// own serves the user's own certificate or proxy, or is nil. stopOwn ends it, and belongs to Run.
+	own     atomic.Pointer[gateway.Listener]
+	stopOwn func()
 
 	// The authority has entrances of its own, so that browsers cannot crowd it out. Both are nil until Run.
 	visitors, validators atomic.Pointer[entrances]
@@ -75,7 +84,9 @@ type site struct {
 type change struct {
 	ctx  context.Context
 	next func(context.Context, state) (state, error)
-	done chan error
+	// endpoint replaces the present one. It is zero for none.
+	endpoint gateway.Endpoint
+	done     chan error
 }
 
 // entrances keep relayed callers apart, because a relay can claim any address for them.
@@ -97,12 +108,20 @@ func (e *entrances) close() {
 }
 
 // New loads the site. A failure must not stop syncing, so only the status reports it.
+// The caller must call Close.
 func New(o Options) *Service {
 	s := &Service{opts: o, approach: newApproach(o), changes: make(chan change), wake: make(chan struct{}, 1)}
+	s.stopOwn = func() {}
+	if o.Endpoint.Listen != "" {
+		s.own.Store(o.Gateway.Listen(o.Endpoint))
+	}
 	saved, err := loadState(o.Dir)
 	s.publish(&site{state: saved, url: s.urlOf(saved), unreadable: err})
 	return s
 }
+
+// Close releases the port that New has opened, in case Run was never called.
+func (s *Service) Close() { s.own.Load().Close() }
 
 func (s *Service) urlOf(st state) string {
 	switch st.Mode {
@@ -119,7 +138,7 @@ func (s *Service) urlOf(st state) string {
 // publish tells the other components about next.
 func (s *Service) publish(next *site) {
 	s.site.Store(next)
-	s.opts.Gateway.SetSiteURL(next.url)
+	s.opts.Gateway.SetURLs(next.url, s.own.Load().URL())
 	var addresses []string
 	if next.Mode == api.PublicInternet && !next.Internet.Relayed {
 		addresses = []string{hostPort(next.Internet.Host, httpsPort)}
@@ -202,6 +221,7 @@ func (s *Service) open(
 func (s *Service) Run(ctx context.Context) error {
 	s.validators.Store(s.open(ctx, acmez.ACMETLS1Protocol, s.validation.certificate))
 	s.visitors.Store(s.open(ctx, gateway.ProtocolHTTP, s.siteCertificate))
+	s.serveOwn(ctx, s.own.Load())
 	s.NetworkChanged()
 	for ctx.Err() == nil {
 		s.approach.follow(ctx, s.site.Load().state)
@@ -217,6 +237,7 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
+	s.stopOwn()
 	s.validators.Load().close()
 	s.visitors.Load().close()
 	return nil
@@ -257,7 +278,8 @@ func (s *Service) perform(ctx context.Context, c change) error {
 	if err != nil {
 		return err
 	}
-	if err := next.save(s.opts.Dir); err != nil {
+	save := func() error { return s.save(current.state, next, c.endpoint) }
+	if err := s.switchOwn(ctx, c.endpoint, save); err != nil {
 		return err
 	}
 	url := s.urlOf(next)
@@ -267,4 +289,21 @@ func (s *Service) perform(ctx context.Context, c change) error {
 		s.opts.Log.Info("the web site on the sync port has changed", "mode", next.Mode, "url", url)
 	}
 	return nil
+}
+
+// save stores next and e in place of current, or neither of them.
+func (s *Service) save(current, next state, e gateway.Endpoint) error {
+	if err := next.save(s.opts.Dir); err != nil {
+		return err
+	}
+	err := s.opts.SaveEndpoint(e)
+	if err == nil {
+		return nil
+	}
+	// A mistake in config.toml must not keep the user from turning off a site that is not stored there.
+	if e.Listen == "" && s.own.Load() == nil {
+		s.opts.Log.Warn("cannot check the settings for another way to serve links", "error", err)
+		return nil
+	}
+	return errors.Join(err, current.save(s.opts.Dir))
 }

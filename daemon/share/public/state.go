@@ -116,6 +116,6 @@ func (k *keyPair) UnmarshalText(text []byte) (err error) {
 
 func (k *keyPair) lifetime() time.Duration { return k.Leaf.NotAfter.Sub(k.Leaf.NotBefore) }
 
-func (k *keyPair) fingerprint() string {
-	return strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(k.Leaf.Raw)), " ", ":")
+func fingerprint(pair *tls.Certificate) string {
+	return strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(pair.Leaf.Raw)), " ", ":")
 }

@@ -27,10 +27,26 @@ func (s *Service) Report() *api.PublicStatus {
 }
 
 func (s *Service) status() api.PublicStatus {
+	status := s.syncPortStatus()
+	own := s.ownStatus()
+	if own == nil {
+		return status
+	}
+	if status.Mode == api.PublicOff && status.Problem == nil {
+		return *own
+	}
+	// On never leaves both, but the settings in config.toml can add a listener to the site.
+	status.Listen = own.Listen
+	status.Problem = cmp.Or(status.Problem, own.Problem)
+	status.Message += "; " + own.Message
+	return status
+}
+
+func (s *Service) syncPortStatus() api.PublicStatus {
 	current := s.site.Load()
 	status := api.PublicStatus{Mode: current.Mode, URL: current.url, Problem: current.problem(time.Now())}
 	if pair := current.certificate(); pair != nil {
-		status.Fingerprint = pair.fingerprint()
+		status.Fingerprint = fingerprint(&pair.Certificate)
 		status.Expires = pair.Leaf.NotAfter
 	}
 	condition := &reason.Reason{Code: reason.SiteOff, Detail: current.url}

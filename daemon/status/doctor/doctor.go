@@ -82,8 +82,6 @@ type Node struct {
 	OutsideAdvice *reason.Reason
 	// Public is nil if it is off.
 	Public *api.PublicStatus
-	// WebDAV is nil if it is off.
-	WebDAV *api.WebDAVStatus
 }
 
 // Limits holds the operating system's limits for this user and process.
@@ -176,7 +174,6 @@ var checks = []check{
 	{name: "relay", run: checkRelay},
 	{name: "router", run: checkRouter},
 	{name: "public", run: checkPublic},
-	{name: "webdav", run: checkWebDAV},
 	{name: "reachability", daemon: true, run: checkReachability},
 	{name: "clock", daemon: true, run: checkClock},
 	{name: "version", daemon: true, run: checkVersion},

@@ -28,8 +28,7 @@ func healthyFacts() Facts {
 		OS:    "linux", Running: true, Home: Home{Path: "/home/u/ls", Disk: disk},
 		Node: Node{Name: "a", Version: "1", Listen: "[::]:7417", Advertise: "192.0.2.1:7417", LocalIPs: []string{"192.0.2.1"}, Leader: "a",
 			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true,
-			Public:      &api.PublicStatus{Message: "links and WebDAV are served"},
-			WebDAV:      &api.WebDAVStatus{Message: "WebDAV and links are served"},
+			Public:      &api.PublicStatus{Mode: api.PublicLAN, Listen: ":7420", Message: "links and WebDAV are served"},
 			Relay:       &api.RelayStatus{Registered: true, Cause: reason.New(reason.RelayRegistered)},
 			PortMapping: &api.PortMapping{State: api.MappingUnneeded, Cause: reason.New(reason.MappingUnneeded)}},
 		Limits: Limits{Inotify: &Inotify{MaxWatches: 100_000, MaxInstances: 128, OtherWatches: 100, OtherInstances: 3},
@@ -116,7 +115,7 @@ func TestFindings(t *testing.T) {
 		{"files", "not reported", func(f *Facts) { f.Limits.Files = nil }, skipped, "", "not report"},
 		{"files", "few", func(f *Facts) { f.Limits.Files.Hard = 256 }, problem, "", "LimitNOFILE"},
 		{"files", "few for all ways in", func(f *Facts) { f.Limits.Files.Hard = 4096 }, problem, "", "5632"},
-		{"files", "only site", func(f *Facts) { f.Limits.Files.Hard, f.Node.WebDAV = 2048, nil }, problem, "", "4096"},
+		{"files", "only site", func(f *Facts) { f.Limits.Files.Hard, f.Node.Public.Listen = 2048, "" }, problem, "", "4096"},
 		{"files", "used up", func(f *Facts) { f.Limits.Files.Open = 4000 }, problem, "", "ulimit -n 16384"},
 		{"inotify", "not Linux", func(f *Facts) { f.OS = "darwin" }, skipped, "", "not applicable on darwin"},
 		{"inotify", "not reported", func(f *Facts) { f.Limits.Inotify = nil }, skipped, "", "not report"},
@@ -164,7 +163,7 @@ func TestFindings(t *testing.T) {
 			f.Node.Public.Warning = reason.New(reason.RelaySkipsNode)
 		}, problem, "", "relay web"},
 		{"proxy", "invalid", func(f *Facts) { f.Proxy = proxyAt("socks4://proxy") }, problem, "", "HTTPS_PROXY"},
-		{"webdav", "not encrypted", func(f *Facts) { f.Node.WebDAV.Problem = reason.New(reason.WebDAVNotEncrypted) }, problem, "", "webdav_cert"},
+		{"public", "not encrypted", func(f *Facts) { f.Node.Public.Problem = reason.New(reason.WebDAVNotEncrypted) }, problem, "", "public on"},
 		{"relay", "rotated", func(f *Facts) {
 			f.Node.Relay = &api.RelayStatus{Cause: reason.New(reason.RelayWrongSecret)}
 		}, problem, "", "lockstep relay token"},

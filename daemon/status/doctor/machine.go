@@ -94,10 +94,14 @@ func neededFiles(f Facts) uint64 {
 		forEntrances = 4*256 + 2*2*256
 	)
 	needed := uint64(forSyncing)
-	if f.Node.WebDAV != nil {
+	site := f.Node.Public
+	if site == nil {
+		return needed
+	}
+	if site.Listen != "" {
 		needed += forListener
 	}
-	if f.Node.Public != nil {
+	if site.Mode == api.PublicLAN || site.Mode == api.PublicInternet {
 		needed += forEntrances
 	}
 	return needed

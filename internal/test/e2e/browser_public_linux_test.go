@@ -66,6 +66,37 @@ func TestBrowserTurnsOnLinks(t *testing.T) {
 	b.see("Nobody can open links yet")
 }
 
+func TestBrowserServesWithOwnCertificateOrProxy(t *testing.T) {
+	w := newTwoHomes(t)
+	w.start(w.nas)
+	certificate, key := w.selfSigned("192.0.2.1")
+	b := w.browser(w.nas.namespace)
+	b.signIn(w.nas.Node)
+
+	b.click("Machines", "Turn on links…")
+	b.fill("Where should links open?", "certificate")
+	b.fill("Address for links", siteName)
+	b.fill("Certificate file", certificate)
+	b.fill("Key file", key)
+	b.click("Next")
+	b.see("but for 192.0.2.1")
+	b.audit("public-own-certificate")
+	b.fill("Address for links", "192.0.2.1")
+	b.click("Next", "Turn on")
+	b.see("served at https://192.0.2.1:7420")
+	b.click("Close", "Change how links are served")
+
+	b.fill("Where should links open?", "proxy")
+	b.fill("Address for links", siteName)
+	b.click("Next")
+	b.see("This replaces https://192.0.2.1:7420")
+	b.audit("public-own-proxy")
+	b.click("Turn on")
+	b.see("This machine listens on 127.0.0.1:7420")
+	b.click("Close", "Turn off…", "Turn off")
+	b.see("Nobody can open links yet")
+}
+
 func TestBrowserUsesRelay(t *testing.T) {
 	w := newTwoHomes(t)
 	ca := w.startAuthority(usualLifetime)

@@ -365,9 +365,9 @@ func TestReachThroughReverseProxy(t *testing.T) {
 	w := newInternetWithDNS(t)
 	requirePrograms(t, "nginx")
 	ns, address := w.attachPublic("nas")
-	w.settings = fmt.Sprintf("webdav_listen = '127.0.0.1:7420'\nwebdav_url = 'https://%s/'\n", address)
 	nas := w.machine("nas", ns)
 	w.start(nas)
+	w.command(nas, "public", "on", address, "--proxy", "localhost")
 
 	howTo, err := os.ReadFile("../../../docs/how-to/anywhere.md")
 	must(t, err)

@@ -38,7 +38,7 @@ const (
 
 // Handler serves the requests of all logins. It is safe for concurrent use.
 type Handler struct {
-	publicURL string
+	publicURL func() string
 	log       *slog.Logger
 	logLimit  rate.Sometimes
 
@@ -52,8 +52,8 @@ type session struct {
 	locks    lockTable
 }
 
-// NewHandler returns a handler for the origin publicURL, which a proxy may hide from the Host header.
-func NewHandler(publicURL string, log *slog.Logger) *Handler {
+// NewHandler returns a handler. publicURL returns the origin that a proxy may hide from the Host header.
+func NewHandler(publicURL func() string, log *slog.Logger) *Handler {
 	return &Handler{
 		publicURL: publicURL, log: log, logLimit: rate.Sometimes{Interval: time.Minute},
 		sessions: make(map[command.ShareID]*session),
@@ -121,7 +121,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, login *access.Ac
 	if r.Method != http.MethodPut {
 		r.Body = http.MaxBytesReader(w, r.Body, maxXMLBytes)
 	}
-	c := &call{w: w, r: r, path: path, login: login, locks: &s.locks, publicURL: h.publicURL}
+	c := &call{w: w, r: r, path: path, login: login, locks: &s.locks, publicURL: h.publicURL()}
 	return c.run()
 }
 

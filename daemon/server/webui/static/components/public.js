@@ -15,6 +15,14 @@ import { StaysOnField } from "./server.js";
 const REFRESH_MS = 3000;
 const SERVER_LEVEL = 19;
 
+// The choices of PublicDialog. The keys are the modes of the status.
+const ways = {
+  internet: "Anywhere",
+  lan: "Only on my home network",
+  certificate: "Advanced: own certificate",
+  proxy: "Advanced: own proxy",
+};
+
 // remedies has the label of the button that replaces a warning's advice for the command line.
 /** @type {Record<string, string>} */
 const remedies = {
@@ -78,7 +86,7 @@ export function PublicCard({ status }) {
 }
 
 /** @param {Api.PublicStatus} props */
-function SiteState({ mode, message, problem, notice, fingerprint, expires, relayed, caa }) {
+function SiteState({ mode, message, problem, notice, fingerprint, expires, relayed, caa, listen }) {
   const state = html`<${Sentence} text=${message} />`;
   const selfSigned = html`<p>
       Browsers will warn that the connection is not private, because this machine has signed its own certificate. Open
@@ -94,6 +102,8 @@ function SiteState({ mode, message, problem, notice, fingerprint, expires, relay
     html`<${Warning} text=${notice} />`,
     mode === "lan" && fingerprint && selfSigned,
     mode === "internet" && !problem && html`<p class="muted">${validity}</p>`,
+    listen && html`<p class="muted">This machine listens on ${listen}.</p>`,
+    mode === "certificate" && expires && html`<p class="muted">Your certificate ends on ${dateTime(expires)}.</p>`,
     relayed && html`<${RelayWarning} />`,
     relayed && caa && record,
   ];
@@ -129,14 +139,18 @@ function OffDialog() {
  */
 export function PublicDialog({ next }) {
   const { node, cluster } = /** @type {Status} */ (useStore(live).status);
-  const current = node.public?.mode === "internet" ? node.public.host : "";
-  const [request, setRequest] = useState(/** @type {Request} */ ({ lan: false, host: current }));
+  const { mode = "", host, url, cert, key, proxy, listen } = node.public ?? {};
+  const isOwn = mode === "certificate" || mode === "proxy";
+  const [way, setWay] = useState(isOwn ? mode : "internet");
+  const [request, setRequest] = useState(
+    /** @type {Request} */ ({ host: isOwn ? url : host, cert, key, proxy, listen: isOwn ? listen : "" }),
+  );
   const [staysOn, setStaysOn] = useState(false);
   const [plan, setPlan] = useState(/** @type {Api.PublicPlan | null} */ (null));
   const [outcome, setOutcome] = useState(/** @type {{site: Api.PublicStatus, error?: Failure} | null} */ (null));
   /** @param {Request} fields */
   const change = (fields) => setRequest((old) => ({ ...old, ...fields }));
-  const sent = request.lan ? { lan: true } : request;
+  const sent = requestFor(way, request);
   const servers = (cluster.nodes ?? []).filter((member) => member.server);
 
   async function prepare() {
@@ -153,6 +167,11 @@ export function PublicDialog({ next }) {
       setOutcome({ site, error: { message: `this machine was not made a server: ${message}`, hint } });
     }
     return false;
+  }
+  /** @param {string} chosen */
+  function chooseWay(chosen) {
+    setWay(chosen);
+    change({ listen: "", proxy: "" }); // Each way has its own defaults.
   }
   function back() {
     change({ agree_tos: false, fixed_address: false }); // They were given for this plan.
@@ -174,7 +193,7 @@ export function PublicDialog({ next }) {
     const offersServer = servers.length === 0 && (cluster.level ?? 0) >= SERVER_LEVEL;
     const button = html`<button type="button" onClick=${back}>Back</button>`;
     return html`<${Dialog} key="plan" title="Turn on links" submit="Turn on" action=${turnOn} buttons=${button}>
-      <${Plan} plan=${plan} request=${request} change=${change} node=${node} />
+      <${Plan} plan=${plan} request=${sent} change=${change} node=${node} />
       ${offersServer && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
     <//>`;
   }
@@ -184,22 +203,50 @@ export function PublicDialog({ next }) {
     ${otherServer && html`<${Notice}>It is better to do this on ${otherServer.name}, which stays on.<//>`}
     <${Field}
       label="Where should links open?"
-      options=${{ internet: "Anywhere", lan: "Only on my home network" }}
-      value=${request.lan ? "lan" : "internet"}
-      onValue=${(/** @type {string} */ mode) => change({ lan: mode === "lan" })}
+      options=${ways}
+      value=${way}
+      onValue=${chooseWay}
       help="Your home network needs no name and no change to the router, but browsers show a warning."
     />
-    ${!request.lan && html`<${HostFields} request=${request} change=${change} />`}
+    ${way !== "lan" && html`<${HostFields} way=${way} request=${request} change=${change} />`}
   <//>`;
 }
 
-/** @param {{request: Request, change: (fields: Request) => void}} props */
-function HostFields({ request, change }) {
+/**
+ * requestFor leaves out what was typed for the other ways.
+ * @param {string} way
+ * @param {Request} typed
+ * @returns {Request}
+ */
+function requestFor(way, { host, cert, key, proxy, listen, ...authority }) {
+  if (way === "lan") return { lan: true };
+  if (way === "certificate") return { host, cert, key, proxy, listen };
+  if (way === "proxy") return { host, proxy: proxy || "localhost", listen };
+  return { host, ...authority };
+}
+
+/** @param {{way: string, request: Request, change: (fields: Request) => void}} props */
+function HostFields({ way, request, change }) {
   /** @param {keyof Request} key */
   const control = (key) => ({
     value: request[key] ?? "",
     onValue: (/** @type {string} */ value) => change({ [key]: value }),
   });
+  if (way !== "internet") {
+    const files = html`
+      <${Field} label="Certificate file" placeholder="/etc/lockstep/fullchain.pem" required ...${control("cert")} />
+      <${Field} label="Key file" placeholder="/etc/lockstep/privkey.pem" required ...${control("key")} />
+    `;
+    return html`<${Field} label="Address for links" placeholder="files.example.org" required ...${control("host")} />
+      ${way === "certificate" && files}
+      <${Field}
+        label="Your proxy connects from"
+        placeholder=${way === "proxy" ? "localhost" : "There is no proxy"}
+        help="An IP address or network, or localhost for this machine."
+        ...${control("proxy")}
+      />
+      <${Field} label="Listen on" placeholder="Optional, such as 127.0.0.1:7420" ...${control("listen")} />`;
+  }
   return html`<${Field}
       label="Host name"
       placeholder="files.example.org"
@@ -241,6 +288,16 @@ function Plan({ plan, request, change, node }) {
   if (request.lan)
     return html`<p>Only devices on your home network will be able to open links.</p>
       ${replaces}`;
+  if (plan.listen) {
+    const duty = request.cert
+      ? "Visitors must be able to reach that port. A renewed certificate is used without a restart."
+      : "Your proxy must pass requests on to that port. They are not encrypted on the way.";
+    return html`<p>
+        Links will begin with <strong>${plan.url}</strong>, and this machine will listen on ${plan.listen}.
+      </p>
+      <p>${duty}</p>
+      ${replaces}`;
+  }
 
   const port = node.listen.split(":").at(-1);
   const throughRouter = html`<p>Your router must forward TCP port 443 to port ${port} of this machine.</p>

@@ -28,7 +28,6 @@ const useStatus = () => /** @type {Status} */ (useStore(live).status);
 export function Machines({ status }) {
   const { cluster, messages } = status;
   const mapping = status.node.port_mapping;
-  const webdav = status.node.webdav;
   const needed = soleServer(cluster)?.role === "voter" ? "the server is" : "most of the voting machines are";
   /** @param {Member} member */
   function row(member) {
@@ -38,8 +37,7 @@ export function Machines({ status }) {
       <p class="muted">
         <${Sentence} text=${member.connection?.error && `No direct connection: ${member.connection.error}`} />
       </p>
-      ${member.id === status.node.id && mapping && html`<p class="muted"><${Sentence} text=${mapping.message} /></p>`}
-      ${member.id === status.node.id && webdav && html`<p class="muted"><${Sentence} text=${webdav.message} /></p>`}`;
+      ${member.id === status.node.id && mapping && html`<p class="muted"><${Sentence} text=${mapping.message} /></p>`}`;
     return html`<${MachineRow} key=${member.id} member=${member} status=${status} details=${details}>
       <button aria-label="Settings of ${member.name}" onClick=${() => openDialog(MachineDialog, { member })}>
         Settings

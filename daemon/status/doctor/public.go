@@ -9,19 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
-// checkWebDAV reports on the listener for logins and links, if it is turned on.
-func checkWebDAV(f Facts) []api.Finding {
-	state := f.Node.WebDAV
-	if state == nil {
-		return nil
-	}
-	if state.Problem == nil {
-		return []api.Finding{ok("%s", state.Message)}
-	}
-	return []api.Finding{withFix(problem("%s", render.Message(state.Problem)), "%s", render.Hint(state.Problem))}
-}
-
-// checkPublic reports on the web site on the sync port, if it is turned on.
+// checkPublic reports on how links and logins are served, if that is turned on.
 func checkPublic(f Facts) []api.Finding {
 	state := f.Node.Public
 	if state == nil {
