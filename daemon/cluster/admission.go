@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -265,7 +266,7 @@ func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest
 		if err := a.Precheck(from, r); err != nil {
 			return join.Response{}, err
 		}
-		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)
+		return join.Response{}, joinRefusal(out.Reason)
 	}
 	return a.respond(from, r)
 }
@@ -397,7 +398,14 @@ func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitReque
 	case out.Kind == meta.Refused && out.Reason == meta.ReasonSignerGone:
 		return join.Response{}, join.ErrRemoved
 	case out.Kind == meta.Refused:
-		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)
+		return join.Response{}, joinRefusal(out.Reason)
 	}
 	return a.respond(from, r)
+}
+
+// joinRefusal returns the error for an admission that the state machine has refused. The reason is part of the
+// replicated state, where it must stay as older versions wrote it, so the command's present name is put in here.
+func joinRefusal(why string) error {
+	why = strings.ReplaceAll(why, "node rm`", "machine rm`")
+	return fmt.Errorf("%w: %s", join.ErrBadRequest, why)
 }
