@@ -4,6 +4,7 @@ package api
 var OpJoin = unary[JoinRequest, JoinResult](Operation{
 	Name: "join", Timeout: joinTimeout,
 	Summary: "Apply a join token to this node",
+	Web:     true,
 })
 
 // JoinRequest applies a token to an existing node. A member of the token's cluster reconnects to

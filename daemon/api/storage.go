@@ -36,7 +36,7 @@ var (
 	OpGC = unary[GCRequest, GCResult](Operation{
 		Name:    "gc",
 		Summary: "Free the data that no retained version needs",
-		Guest:   GuestAllowed,
+		Web:     true, Guest: GuestAllowed,
 	})
 )
 

@@ -2231,6 +2231,86 @@ components:
           type: boolean
           x-omitempty: true
       type: object
+    GCRequest:
+      additionalProperties: false
+      properties:
+        accept_loss:
+          type: boolean
+          x-omitempty: true
+        destroy_removed:
+          type: boolean
+          x-omitempty: true
+        dry_run:
+          type: boolean
+          x-omitempty: true
+        now:
+          type: boolean
+          x-omitempty: true
+        plan:
+          type: string
+          x-omitempty: true
+      type: object
+    GCResult:
+      additionalProperties: false
+      properties:
+        abandoned:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        dropped_checkpoints:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        dry_run:
+          type: boolean
+        erasing:
+          type: boolean
+          x-omitempty: true
+        freed_bytes:
+          format: int64
+          type: integer
+        held_back:
+          $ref: "#/components/schemas/HeldBack"
+          x-omitempty: true
+        kept_bytes:
+          format: int64
+          type: integer
+        needed_bytes:
+          format: int64
+          type: integer
+        not_applied:
+          items:
+            $ref: "#/components/schemas/NotApplied"
+          type:
+            - array
+            - "null"
+        notice:
+          type: string
+          x-omitempty: true
+        objects:
+          format: int64
+          type: integer
+        plan:
+          type: string
+          x-omitempty: true
+        remotes:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        retention:
+          items:
+            $ref: "#/components/schemas/RetentionResult"
+          type:
+            - array
+            - "null"
+      type: object
     Guest:
       additionalProperties: false
       properties:
@@ -2420,6 +2500,51 @@ components:
       type: object
     InvitesRequest:
       additionalProperties: false
+      type: object
+    JoinRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+          x-omitempty: true
+        folder:
+          $ref: "#/components/schemas/FolderAddRequest"
+          x-omitempty: true
+        name:
+          type: string
+          x-omitempty: true
+        token:
+          type: string
+      type: object
+    JoinResult:
+      additionalProperties: false
+      properties:
+        folders:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        id:
+          type: string
+        left_behind:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        outcome:
+          type: string
+        paths:
+          additionalProperties:
+            type: string
+          type: object
+          x-omitempty: true
+        previous_home:
+          type: string
+          x-omitempty: true
       type: object
     Keeper:
       additionalProperties: false
@@ -3266,6 +3391,14 @@ components:
         webdav:
           $ref: "#/components/schemas/WebDAVStatus"
           x-omitempty: true
+      type: object
+    NotApplied:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        reason:
+          type: string
       type: object
     Occupant:
       additionalProperties: false
@@ -7157,6 +7290,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: List the removed folders that can be restored
+  /api/v1/gc:
+    post:
+      operationId: gc
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GCRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GCResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Free the data that no retained version needs
   /api/v1/ignore/get:
     post:
       operationId: ignore-get
@@ -7272,6 +7428,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Make one or all invites unusable
+  /api/v1/join:
+    post:
+      operationId: join
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/JoinRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/JoinResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Apply a join token to this node
   /api/v1/leave:
     post:
       operationId: leave

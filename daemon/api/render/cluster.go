@@ -13,12 +13,12 @@ var clusterMessages = table{
 	reason.SplitRecoveredHere: {
 		text: "the cluster has split: it was recovered on this machine, but {nodes} have carried on without it",
 		one:  "the cluster has split: it was recovered on this machine, but {nodes} has carried on without it",
-		hint: "to go back and keep your edits, run `lockstep recover --continue-with others` here; to continue with this machine's history instead, run it on {nodes:all}",
+		hint: "to go back and keep your edits, run `lockstep recover --continue-with others` here; to continue with this machine's history instead, do that on {nodes:all}",
 	},
 	reason.SplitRecoveredThere: {
 		text: "the cluster has split: it was recovered on {nodes}, and changes made there no longer reach this machine",
 		hint: "run `lockstep recover --continue-with others` on {nodes:all}, or `lockstep machine rm NAME --force` here if it was stolen; " +
-			"to continue with its history instead, run the first command here",
+			"to continue with its history instead, run `lockstep recover --continue-with others` here",
 	},
 	reason.HistoriesDiffer: {
 		text: "this machine and {nodes} have different histories, as happens when one of them is restored from an old copy",
@@ -171,7 +171,7 @@ var clusterMessages = table{
 		text: "the cluster was recovered without these machines: {nodes:plain}",
 		hint: "when one is back, it rejoins by itself, or `lockstep status` says how to bring it back; " +
 			"to keep it out, run `lockstep machine rm NAME`; " +
-			"if you ran `lockstep backup recover`, they must join as new machines instead",
+			"if you recovered from a backup, they must join as new machines instead",
 	},
 	reason.ServerAbsent: {
 		text: "the server {detail:quoted} has been out of reach since {time:date}, " +

@@ -76,7 +76,7 @@ var folderMessages = table{
 	reason.DeletionsHeld: {
 		text: "{count} deletions are held for approval",
 		one:  "1 deletion is held for approval",
-		hint: "run `lockstep folder allow {folder}` or `lockstep folder revert {folder}`",
+		hint: "to bring the files back, run `lockstep folder revert {folder}`; to delete them everywhere, run `lockstep folder allow {folder}`",
 	},
 	reason.SuspectFiles: {
 		text: "{count} files are not committed because a power loss may have damaged them",

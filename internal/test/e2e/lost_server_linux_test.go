@@ -385,8 +385,7 @@ func TestBrowserStolenServer(t *testing.T) {
 	waitNotice(t, u.ctx, u.laptop, "to add to history again")
 	u.see("switch on or reconnect")
 	u.seeNo("lockstep recover")
-	passDayWithoutServer(t, u.ctx, u.laptop)
-	u.signIn(u.laptop)
+	u.audit("first-day")
 	u.click("Carry on without desktop…",
 		"Could someone else have it? Lock desktop out. Each of your other machines then needs a new invite.")
 	u.fill("If desktop is gone for good, type its name", "desktop")

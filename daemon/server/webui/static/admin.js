@@ -19,6 +19,7 @@ import { settingUp, SetUp } from "./pages/setup.js";
 export { ActivityChart } from "./components/charts.js";
 export { PurgeOption } from "./components/purge.js";
 export { NotHereNotice } from "./components/selection.js";
+export { withButtons } from "./components/suggestions.js";
 export { canEdit } from "./lib/status.js";
 export { useNotHere } from "./pages/managed.js";
 

@@ -2,6 +2,8 @@
 import icons from "../third_party/lucide.js";
 import { actionNames, capitalize } from "../lib/format.js";
 import { display, pathOf } from "../lib/path.js";
+import { splitCommands, withoutCommands } from "../lib/prose.js";
+import { admin } from "../lib/session.js";
 import { h, html, useEffect, useId } from "../lib/view.js";
 
 /** @param {{name: string}} props */
@@ -24,13 +26,15 @@ export function ActionBadge({ action, edited, names = actionNames }) {
 }
 
 /**
- * Sentence shows a message from the daemon, in which commands are enclosed in backquotes.
+ * Sentence shows a message from the daemon, in which commands are enclosed in backquotes. The administrator gets
+ * buttons in their place. Nobody else can run them, and so gets the message without that advice.
  * @param {{text?: string}} props
  */
 export function Sentence({ text }) {
-  if (!text) return null;
-  const parts = `${capitalize(text).replace(/\.$/, "")}. `.replace(/…\. $/, "… ").split("`");
-  return parts.map((part, i) => (i % 2 ? html`<code>${part}</code>` : part));
+  const shown = admin.value ? text : withoutCommands(text ?? "");
+  if (!shown) return null;
+  const parts = splitCommands(`${capitalize(shown).replace(/\.$/, "")}. `.replace(/…\. $/, "… "));
+  return admin.value ? admin.value.withButtons(parts) : parts.join("`");
 }
 
 /** @param {{title: string, badge?: Children, subtitle?: Children, children?: Children}} props */

@@ -77,7 +77,7 @@ function DeviceRow({ device, changed }) {
 }
 
 /** @param {DeviceProps} props */
-function RevokeDialog({ device: { name, links }, changed }) {
+export function RevokeDialog({ device: { name, links }, changed }) {
   async function revoke() {
     const result = await call("device/rm", { name });
     changed();

@@ -24,12 +24,12 @@ export function MergeOffer({ draft, path, save }) {
 }
 
 /** @param {Api.ConflictDraft} draft */
-function explain({ state, note, text, conflict }) {
+function explain({ state, note, text }) {
   if (state === "unavailable") return [`these versions cannot be merged, because ${note}`];
   if (state === "clean") return ["the edits do not overlap, so you can keep both"];
   const why = note ? `${note}, so the versions are compared with each other` : "the edits overlap";
   if (text !== null) return [why];
-  return [why, `the browser cannot edit this file; run \`lockstep conflicts resolve ${conflict.id} --tool\``];
+  return [why, "the browser cannot edit this file, so choose a version or keep both"];
 }
 
 /** @param {{initial: string, path: string, save: Save}} props */

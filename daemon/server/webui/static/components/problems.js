@@ -9,7 +9,7 @@ import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Badge, Field, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
-import { recoveryOffer } from "./recover.js";
+import { quietRecoveryOffer, recoveryOffer } from "./recover.js";
 import { RollbackDialog } from "./restore.js";
 import { UndoDialog } from "./undo.js";
 
@@ -37,7 +37,7 @@ function MissingPaths({ paths }) {
 }
 
 /** @param {{name: string}} props */
-function ApproveDialog({ name }) {
+export function ApproveDialog({ name }) {
   const preview = useLoad((signal) => call("folder/allow", { name, dry_run: true }, signal));
   const approve = () => call("folder/allow", { name }).then(() => notify("The changes were approved"));
   /** @param {Api.FolderAllowResult} plan */
@@ -59,7 +59,7 @@ function ApproveDialog({ name }) {
 }
 
 /** @param {{name: string}} props */
-function RevertDialog({ name }) {
+export function RevertDialog({ name }) {
   const preview = useLoad((signal) => call("folder/revert", { name, dry_run: true }, signal));
   const revert = () => call("folder/revert", { name }).then(() => notify("The changes were reverted"));
   /** @param {Api.FolderRevertResult} plan */
@@ -97,7 +97,7 @@ function CatchUpDialog({ name }) {
 }
 
 /** @param {{name: string}} props */
-function LocateDialog({ name }) {
+export function LocateDialog({ name }) {
   const [path, setPath] = useState("");
   const move = () =>
     call("folder/move", { name, path }).then((result) => notify(`The folder is now at ${result.path}`));
@@ -106,20 +106,16 @@ function LocateDialog({ name }) {
   <//>`;
 }
 
-/** @param {{explanation: string}} props */
-function RejoinDialog({ explanation }) {
+/** @param {{others?: string[]}} props */
+export function RejoinDialog({ others }) {
   const rejoin = () => call("rejoin", {}).then(() => notify("This machine is rejoining"));
   return html`<${Dialog} title="Rejoin the other machines?" submit="Rejoin" action=${rejoin}>
-    <p>${explanation}</p>
+    <p>This machine will continue with the history, tags and settings of ${others?.join(", ") ?? "the others"}.</p>
     <p>It keeps its files and sends its edits. A file that both sides changed becomes a conflict.</p>
   <//>`;
 }
 
-/** @param {string} explanation */
-const rejoinButton = (explanation) =>
-  html`<button onClick=${() => openDialog(RejoinDialog, { explanation })}>Rejoin</button>`;
-
-function JoinCopyDialog() {
+export function JoinCopyDialog() {
   const [name, setName] = useState("");
   const join = () => call("rejoin", { name }).then((result) => notify(`This machine has joined as ${result.name}`));
   return html`<${Dialog} title="Join as a new machine?" submit="Join" action=${join}>
@@ -128,14 +124,14 @@ function JoinCopyDialog() {
   <//>`;
 }
 
-function TakeOverDialog() {
+export function TakeOverDialog() {
   const takeOver = () => call("rejoin", { take_over: true }).then(() => notify("This machine has taken over"));
   return html`<${Dialog} title="Replace the original?" submit="Take over" danger action=${takeOver}>
     <p>Switch the original off first. This machine takes its name, and the original cannot return without an invite.</p>
   <//>`;
 }
 
-function ResumeDialog() {
+export function ResumeDialog() {
   const resume = () => call("rejoin", { resume: true }).then(() => notify("This machine is starting again"));
   return html`<${Dialog} title="Resume syncing?" submit="Resume" action=${resume}>
     <p>Choose this only if the machine was never copied. Switch on one of your other machines first.</p>
@@ -166,13 +162,13 @@ function lostRemedy(folder, file) {
 }
 
 /**
- * remedy returns {actions, hint, paths, tone} for a problem. A hint replaces the daemon's, which is
- * written for the command line.
+ * remedy returns what a problem needs beyond the daemon's message and hint, whose commands Sentence turns into buttons.
  * @param {Api.Reason} problem
  * @param {Status} status
+ * @param {string} hint the daemon's
  * @returns {Remedy}
  */
-function remedy(problem, status) {
+function remedy(problem, status, hint = "") {
   const folder = status.folders.find((f) => f.name === problem.folder);
   const cause = problem.code === "folder_problem" ? (problem.cause ?? problem) : problem;
   /** @param {string} href @param {string} label */
@@ -180,17 +176,9 @@ function remedy(problem, status) {
   /** @param {(props: {name: string}) => Children} component @param {string} label */
   const dialog = (component, label) =>
     html`<button onClick=${() => openDialog(component, { name: problem.folder ?? "" })}>${label}</button>`;
-  const decide = [dialog(RevertDialog, "Revert"), dialog(ApproveDialog, "Review and approve")];
   const diagnose = link("#/diagnostics", "Run diagnostics");
 
-  if (folder?.share?.state === "stopped" && cause.code === folder.share.cause?.code) {
-    // The daemon's hint for these says what ends the wait, and names no command.
-    if (["owner_suspended", "owner_share_expired"].includes(cause.code)) return {};
-    return {
-      hint: "Your files stay on this machine",
-      actions: link(folderURL(folder.name, "settings"), "Open settings"),
-    };
-  }
+  if (folder?.share?.state === "stopped" && cause.code === folder.share.cause?.code) return {};
   const offer = cause.code === "no_quorum" && recoveryOffer(status);
   if (offer) return offer;
   const detail = cause.cause?.code ?? "";
@@ -209,12 +197,9 @@ function remedy(problem, status) {
         hint: "Both versions are kept until you choose",
         actions: html`<a class="button shortcut" href="#/conflicts">Resolve</a>`,
       };
-    case "deletions_held":
-      return { hint: "Revert to bring the files back, or approve to delete them on every machine", actions: decide };
     case "suspect_files":
-      return { hint: "", actions: decide, paths: folder?.local_only };
     case "local_only_changes":
-      return { hint: "", actions: dialog(RevertDialog, "Revert"), paths: folder?.local_only };
+      return { paths: folder?.local_only };
     case "paths_blocked":
       if (!folder || folder.share) return { hint: "", paths: folder?.blocked }; // The ignore rules are the owner's.
       return {
@@ -224,45 +209,19 @@ function remedy(problem, status) {
       };
     case "newest_lost":
       return folder?.lost ? lostRemedy(folder.name, folder.lost[0]) : {};
-    case "peer_held":
-      return { hint: "Open Lockstep on that machine to approve or revert them" };
     case "peer_blocked":
     case "peer_local_only":
     case "peer_never_synced":
     case "peer_halted":
-      return {
-        hint: "Fix this on that machine",
-        paths: folder?.nodes?.find((node) => node.name === cause.nodes?.[0])?.paths,
-      };
+      return { paths: folder?.nodes?.find((node) => node.name === cause.nodes?.[0])?.paths };
     case "history_fills_disk":
     case "history_crowds_disk":
       return {
         hint: "Free some space, or keep less history",
         actions: spaceLinks,
       };
-    case "split_recovered_here":
-    case "split_recovered_there": {
-      const others = cause.nodes?.join(", ");
-      return {
-        hint:
-          cause.code === "split_recovered_here"
-            ? `Rejoin to go back and keep your edits. To continue with this machine's history instead, rejoin on ${others}`
-            : `Rejoin on ${others}, or remove it if it was stolen. Rejoin here only to continue with its history instead`,
-        actions: rejoinButton(`This machine will continue with the history, tags and settings of ${others}.`),
-      };
-    }
-    case "histories_differ":
-      return {
-        hint: "They normally merge them within a minute. If they do not, rejoin on the machine that was restored",
-        actions: rejoinButton(`This machine will continue with the history of ${cause.nodes?.join(", ")}.`),
-      };
     case "node_removed":
-      return {
-        hint:
-          "Its files remain, but are no longer synced. To sync again, run `lockstep machine join TOKEN` with a new invite. " +
-          "If a stolen machine removed it, run `lockstep recover --i-know-the-others-are-gone --remove-others` " +
-          "on one of your machines, and invite the others from there",
-      };
+      return { hint: `${hint}. If a stolen machine removed it, run \`lockstep recover --remove-others\`` };
     case "mount_unsaved":
     case "mount_incomplete":
     case "mount_write_lost":
@@ -277,7 +236,7 @@ function remedy(problem, status) {
         tone: status.folders.some((f) => f.tentative?.peers?.length) ? "info" : "warn",
         message: "Too few machines are online to add to history. Those that reach each other keep syncing",
         hint: status.messages.quorum_advice?.message ?? "",
-        actions: link("#/machines", "Show machines"),
+        actions: [link("#/machines", "Show machines"), quietRecoveryOffer(status)],
       };
     case "halted":
       if (detail === "stopped_duplicate") {
@@ -313,7 +272,7 @@ function remedy(problem, status) {
         actions: dialog(LocateDialog, "Locate folder"),
       };
     default:
-      return { actions: diagnose };
+      return hint.includes("`lockstep ") ? {} : { actions: diagnose };
   }
 }
 
@@ -329,13 +288,8 @@ export function Problems({ status, only }) {
     if (problem.code === "paused") return null; // See MachinePause.
     if (!only && problem.cause?.code === "paused" && problem.cause.cause) return null; // See MachinePause.
     if (only && problem.folder && problem.folder !== only) return null;
-    const {
-      message,
-      hint,
-      actions,
-      paths,
-      tone = "warn",
-    } = { ...status.messages.problems?.[i], ...remedy(problem, status) };
+    const text = status.messages.problems?.[i];
+    const { message, hint, actions, paths, tone = "warn" } = { ...text, ...remedy(problem, status, text?.hint) };
     return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone=${tone} actions=${actions}>
       <strong>${problem.folder && !only && `${titleOf(problem.folder)}: `}<${Sentence} text=${message} /></strong>
       <p><${Sentence} text=${hint} /></p>

@@ -174,7 +174,7 @@ export function RemovedFolders({ folders }) {
 }
 
 /** @param {{folder: Api.RemovedFolder}} props */
-function RestoreDialog({ folder }) {
+export function RestoreDialog({ folder }) {
   const [name, setName] = useState(folder.name);
   async function restore() {
     const restored = await call("folder/restore", { name: folder.id, as: name });

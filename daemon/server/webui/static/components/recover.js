@@ -26,6 +26,33 @@ export function recoveryOffer(status) {
 }
 
 /**
+ * mostMissed returns the machine that this one would carry on without: the server, or else one that history waits for.
+ * @param {Api.ClusterStatus} cluster
+ */
+export function mostMissed({ nodes, reasons }) {
+  const names = reasons?.find(({ code }) => code === "voters_unreachable")?.nodes ?? [];
+  const missing = (nodes ?? []).filter(({ name }) => names.includes(name));
+  return missing.find(({ server }) => server) ?? missing[0];
+}
+
+// These reasons say that history waits for machines that are off, and not for an upgrade or the end of a split.
+const WAITING = ["voters_awaited", "start_voters", "start_some_voters"];
+
+/**
+ * quietRecoveryOffer returns the button for whenever too few machines are online. It is quiet because most machines
+ * that show it are merely away from home.
+ * @param {Api.StatusResponse} status
+ */
+export function quietRecoveryOffer({ cluster }) {
+  const isWaiting = cluster.reasons?.some(({ code }) => WAITING.includes(code));
+  // A machine that turns this one away has probably recovered already, and a second recovery would split them.
+  const isTurnedAway = cluster.nodes?.some(({ connection }) => connection?.cause?.code === "not_recognized");
+  const lost = mostMissed(cluster);
+  if (!lost || !isWaiting || isTurnedAway) return null;
+  return html`<button class="quiet" onClick=${() => openDialog(RecoverDialog)}>Carry on without ${lost.name}…</button>`;
+}
+
+/**
  * recovered waits until the node has restarted without the lost machine. Requests fail meanwhile.
  * @param {string} [lost]
  */
@@ -38,7 +65,7 @@ async function recovered(lost) {
   throw new Error("this machine has not restarted yet; the overview shows its progress");
 }
 
-function RecoverDialog() {
+export function RecoverDialog() {
   const [typed, setTyped] = useState("");
   const [stolen, setStolen] = useState(false);
   const preview = useLoad((signal) => call("recover", { dry_run: true }, signal));
@@ -73,7 +100,37 @@ function RecoverDialog() {
       ${lost_remotes?.map(mayBeNewer)}
       <${Field} label="If ${lost} is gone for good, type its name" value=${typed} onValue=${setTyped} required />`;
   const confirmed = typed.trim().toLowerCase() === lost?.toLowerCase();
-  return html`<${Dialog} title="Is the server gone?" submit="Recover" danger action=${recover} disabled=${!confirmed}>
+  return html`<${Dialog}
+    title="Is ${lost ?? "a machine"} gone for good?"
+    submit="Recover"
+    danger
+    action=${recover}
+    disabled=${!confirmed}
+  >
+    <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}
+
+/** LockOutDialog is the way out when a stolen machine has removed this one, or keeps it from removing others. */
+export function LockOutDialog() {
+  const [typed, setTyped] = useState("");
+  const preview = useLoad((signal) => call("recover", { remove_others: true, dry_run: true }, signal));
+  async function lockOut() {
+    const result = await call("recover", { remove_others: true });
+    await recovered(result.others?.[0]);
+    openDialog(RecoveredDialog, { result: { ...result, lost: "the other machines" } });
+    return false;
+  }
+  /** @param {Api.RecoverResult} plan */
+  const describe = ({ others, suspended_shares, lost_folders }) =>
+    html`<p><strong>This locks out ${others?.join(", ")}.</strong> Each then needs a new invite from this machine.</p>
+      <p>Do this on one machine only. Files and older versions that only the others have will be missing.</p>
+      ${lost_folders && html`<p>This machine does not sync or store these folders: ${lost_folders.join(", ")}.</p>`}
+      ${suspended_shares && html`<p>All shares will be suspended, and you can then resume each.</p>`}
+      <${Field} label="If a machine was stolen, type “stolen”" value=${typed} onValue=${setTyped} required />`;
+  const confirmed = typed.trim().toLowerCase() === "stolen";
+  const title = "Lock out all other machines?";
+  return html`<${Dialog} title=${title} submit="Lock them out" danger action=${lockOut} disabled=${!confirmed}>
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;
 }
@@ -106,7 +163,7 @@ function RecoveredDialog({ result }) {
     ${
       result.others_removed
         ? html`<p>All other machines are locked out. Invite each one that you trust again, under Machines.</p>`
-        : html`<p>If ${result.lost} comes back, it is an ordinary machine until you make it the server again.</p>`
+        : html`<p>If ${result.lost} comes back, it rejoins as an ordinary machine, and not as a server.</p>`
     }
     ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
     <${RelayAdvice} name=${result.lost} reasons=${result.relay} />

@@ -2,6 +2,7 @@
 import { call } from "../lib/api.js";
 import { pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Notice } from "./basic.js";
@@ -35,12 +36,14 @@ export function ResumeReplacedDialog({ folder, name, changed }) {
     changed?.();
   }
   return html`<${Dialog} title="Resume ${name}?" submit="Resume" action=${resume}>
-    <p>Whoever has it gets all that is there now, which may not be what you shared.</p>
+    <p>Whoever has it gets all that is there now in ${titleOf(folder)}, which may not be what you shared.</p>
   <//>`;
 }
 
 /** @param {ShareProps} props */
-function RevokeDialog({ folder, name }) {
+export function RevokeDialog({ folder, name }) {
   const revoke = async () => reportRevoked(`Revoked ${name}`, await call("share/rm", { folder, name }));
-  return html`<${Dialog} title="Revoke ${name}?" submit="Revoke" danger action=${revoke} />`;
+  return html`<${Dialog} title="Revoke ${name}?" submit="Revoke" danger action=${revoke}>
+    <p>Its access to ${titleOf(folder)} ends for good. Files that were added with it stay.</p><//
+  >`;
 }

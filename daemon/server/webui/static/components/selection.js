@@ -14,7 +14,7 @@ import { Card, Loaded, Notice, PathReasons } from "./basic.js";
 const nameOf = (folder, path) => (path ? display(baseName(path)) : folder);
 
 /** @param {string} folder @param {string} path */
-async function keep(folder, path) {
+export async function keep(folder, path) {
   const result = await call("folder/keep", { target: target(folder, path) });
   const ignored = result.ignored
     ? `. The rules in .lockstep/ignore still leave out ${count(result.ignored, "file")}`
@@ -227,7 +227,7 @@ export function Stranded({ status, only }) {
       >
       <p>
         What is saved in a freed or excluded place, such as <code>${display(path)}</code>, is not sent to your other
-        machines. Move or ignore it, or sync that place again here or with <code>lockstep folder keep</code>.
+        machines. Move or ignore it, or sync that place again.
       </p>
     <//>`;
   });

@@ -57,7 +57,7 @@ export function Shell({ interval, failure }) {
 /** @param {{error: Error}} props */
 function Disconnected({ error }) {
   const advice = admin.value
-    ? "If Lockstep is not running, start it with `lockstep up --detach`"
+    ? "If Lockstep is not running, open it from your applications, or start it with `lockstep up --detach`"
     : "Check your connection, and that the machine with the files is on";
   const wasAnswered = "code" in error;
   return html`<${Notice} tone="bad" role="alert">

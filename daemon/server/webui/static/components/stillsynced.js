@@ -21,7 +21,7 @@ function Matches({ matches }) {
 }
 
 /** @param {{name: string}} props */
-function ForgetDialog({ name }) {
+export function ForgetDialog({ name }) {
   const preview = useLoad((signal) => call("folder/forget-ignored", { folder: name, dry_run: true }, signal));
   async function forget() {
     const result = await call("folder/forget-ignored", { folder: name });

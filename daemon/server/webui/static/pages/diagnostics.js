@@ -1,6 +1,7 @@
 import { Button } from "../components/actions.js";
 import { Badge, Card, Loaded, PageHeader, Sentence } from "../components/basic.js";
 import { ThroughputChart } from "../components/charts.js";
+import { withButtons } from "../components/suggestions.js";
 import { call } from "../lib/api.js";
 import { capitalize } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
@@ -38,7 +39,7 @@ function findingRow({ check, subject, level, message, fix, command }) {
         <span class="title">${capitalize(check)}${subject && `: ${subject}`}</span><${Badge} ...${levels[level]} />
       </div>
       <p class="muted"><${Sentence} text=${message} /><${Sentence} text=${fix} /></p>
-      ${command && html`<code>${command}</code>`}
+      ${command && html`<p>${withButtons(["", command, ""])}</p>`}
     </div>
   </li>`;
 }

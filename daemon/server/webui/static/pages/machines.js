@@ -166,9 +166,9 @@ function InviteDialog() {
   /** @param {Api.ResponseOf<"invite">} invitation */
   const instructions = ({ token, expires, notice }) =>
     html` ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
-      <p>Install Lockstep on the other machine, and run this command there:</p>
+      <p>Install and open Lockstep on the other machine. Choose <strong>I have an invite</strong>, and paste this:</p>
       <${Command} key=${place} text="lockstep up --detach --join ${token} ${place}" />
-      <p>Or run <code>lockstep ui</code> there, and paste the command as the invite.</p>
+      <p class="muted">On a machine without a screen, paste it into a terminal instead.</p>
       ${notice && html`<p class="muted"><${Sentence} text=${notice} /></p>`}
       <${Notice} tone="warn"
         >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}. To
@@ -181,11 +181,11 @@ function InviteDialog() {
 
 const votes = { auto: "Automatic", always: "Prefer this machine", never: "Never" };
 
-/** @param {{member: Member}} props */
-function MachineDialog({ member }) {
+/** @param {{member: Member, asServer?: boolean}} props asServer is the answer that the dialog starts with. */
+export function MachineDialog({ member, asServer = member.server }) {
   const [vote, setVote] = useState(member.vote);
   const [address, setAddress] = useState("");
-  const [server, setServer] = useState(Boolean(member.server));
+  const [server, setServer] = useState(Boolean(asServer));
   const [replaces, setReplaces] = useState(false);
   const { cluster } = useStatus();
   const [first] = useState(soleServer(cluster));
@@ -221,7 +221,7 @@ function MachineDialog({ member }) {
 }
 
 /** @param {{member: Member}} props */
-function RemoveDialog({ member }) {
+export function RemoveDialog({ member }) {
   const preview = useLoad((signal) => call("node/rm", { name: member.id, force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
   async function remove() {

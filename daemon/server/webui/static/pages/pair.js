@@ -81,7 +81,7 @@ export function CodeForm() {
       required
       value=${text}
       onValue=${setText}
-      help=${html`To get one, run <code>lockstep device add NAME</code> on one of your machines.`}
+      help="Ask the owner of the files for one. It is under Machines › Pair a device."
     />
   <//>`;
 }

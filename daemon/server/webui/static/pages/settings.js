@@ -114,6 +114,27 @@ function SettingsForm({ name, settings }) {
   <//>`;
 }
 
+/** @param {[string, string]} setting a key of fields, and a value */
+export function settingLabel([key, value]) {
+  const { label, options = copiesOptions(value) } = fields[key];
+  return `${label}: ${options[value] ?? value}`;
+}
+
+/**
+ * SettingsDialog confirms some values that the daemon has suggested.
+ * @param {{name: string, set: Record<string, string>}} props
+ */
+export function SettingsDialog({ name, set }) {
+  const save = () => call("folder/set", { name, set }).then(() => notify("Saved the settings"));
+  /** @param {[string, string]} setting */
+  const describe = (setting) =>
+    html`<p><strong>${settingLabel(setting)}</strong></p>
+      <p class="muted">${fields[setting[0]].help}</p>`;
+  return html`<${Dialog} title="Change the settings of ${titleOf(name)}?" submit="Save" action=${save}>
+    ${Object.entries(set).map(describe)}
+  <//>`;
+}
+
 /** @param {{name: string, focus: boolean}} props */
 function IgnoreRules({ name, focus }) {
   const rules = useLoad((signal) => call("ignore/get", { folder: name }, signal));
@@ -148,7 +169,7 @@ function IgnoreForm({ name, rules, focus }) {
 }
 
 /** @param {Pick<Api.FolderStatus, "name" | "share" | "guests">} props */
-function RemoveDialog({ name, share, guests }) {
+export function RemoveDialog({ name, share, guests }) {
   const [force, setForce] = useState(false);
   // The daemon decides whether force is needed. It can be for a reader too, if its share is not running.
   const [refused, setRefused] = useState(false);

@@ -23,7 +23,7 @@ const departure = new Store(/** @type {Api.LeaveResult | null} */ (null));
  * tokenIn finds the token in a pasted command. Without one, the daemon explains what is wrong with the text.
  * @param {string} text
  */
-const tokenIn = (text) => text.match(/lockstep\d+-\S+/)?.[0] ?? text;
+export const tokenIn = (text) => text.match(/lockstep\d+-\S+/)?.[0] ?? text;
 
 export function SetUp() {
   const [way, setWay] = useState("begin");
@@ -69,7 +69,7 @@ export function SetUp() {
     required
     value=${invite}
     onValue=${setInvite}
-    help=${html`On your other machine, choose Invite a machine or run <code>lockstep invite</code>. Paste the result here.`}
+    help="On your other machine, choose Machines › Invite a machine. Paste the result here."
   />`;
   const autostartField = html`<${AutostartField} value=${automatic} onValue=${setAutomatic}>
     Otherwise, syncing ends at the next reboot.<//
@@ -106,7 +106,7 @@ function Departure({ name, previous_home, cut_off, handed_over, not_archived, wa
     ${!handed_over && html`<p>That may be the only copy.</p>`}
     ${unarchived && html`<p>Some history of ${unarchived} could not be archived. Keep the files and the <code>.lockstep</code> directory there.</p>`}
     ${cut_off && html`<p>The other machines were not told. Remove ${name} on one of them.</p>`}
-    <p>If you are done, run <code>lockstep stop</code>.</p>
+    <p>If you are done, you can close this page and uninstall Lockstep.</p>
   <//>`;
   return html`${summary}${warnings?.map(unawareNotice)}`;
 }

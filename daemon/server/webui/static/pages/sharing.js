@@ -229,9 +229,10 @@ function AddDialog({ folder, guest, changed }) {
 
 /** @param {Api.ShareInvitation & {accept_by: string}} props */
 function Invitation({ name, token, accept_by, replaced, notice }) {
-  return html`<p>Send this to ${name}, who installs Lockstep and runs it:</p>
+  return html`<p>
+      Send this to ${name}, who installs and opens Lockstep, chooses <strong>Accept a share</strong>, and pastes it:
+    </p>
     <${Command} text="lockstep share accept ${token}" />
-    <p>Or they run <code>lockstep ui</code>, choose Accept a share, and paste it there.</p>
     ${notice && html`<${Notice} tone="warn"><${Sentence} text=${notice} /><//>`}
     <p class="muted">
       Send it privately. It works once, until${" "}

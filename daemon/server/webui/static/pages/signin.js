@@ -29,7 +29,9 @@ export function AdminSignIn() {
     <${Card}>
       <${Form} submit="Sign in" action=${submit}>
         <h1>Sign in</h1>
-        <p>Run <code>lockstep ui</code> on the machine that you want to manage.</p>
+        <p>
+          On the machine that you want to manage, open Lockstep from your applications, or run <code>lockstep ui</code>.
+        </p>
         <${Field}
           label="Or paste a login link"
           type="password"

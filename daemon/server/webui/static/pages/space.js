@@ -61,11 +61,7 @@ function Advice({ cause, summary }) {
       machine's checkpoint expires, by default after a week.
     </p>`;
   }
-  const inSettings = ["space_copy_auto", "space_copy_pinned"].includes(cause?.code ?? "");
-  return html`<p>
-    <${Sentence} text=${summary} />
-    ${inSettings && html`You can also change this in the <a href=${settings}>folder's settings</a>.`}
-  </p>`;
+  return html`<p><${Sentence} text=${summary} /></p>`;
 }
 
 /** @param {{space: Api.Space, onChange: () => void}} props */
@@ -117,8 +113,8 @@ function HeldBack({ held }) {
   const until = held.until ? new Date(held.until).toLocaleDateString([], { dateStyle: "medium" }) : "you free it";
   return html`<p>
     For all folders, ${bytes(held.bytes)} is held back by${" "}
-    <a href="#/checkpoints">${count(held.checkpoints, "checkpoint")}</a> until ${until}. If you need nothing from there,
-    free it with <code>lockstep history gc --now</code>.
+    <a href="#/checkpoints">${count(held.checkpoints, "checkpoint")}</a> until ${until}.${" "}
+    <${Sentence} text=${"if you need nothing from there, run `lockstep history gc --now`"} />
   </p>`;
 }
 

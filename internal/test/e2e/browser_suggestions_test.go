@@ -1,0 +1,123 @@
+package e2e
+
+import (
+	"testing"
+)
+
+// showMessage is a JavaScript function that shows a message as if the daemon had sent it. Without isOwner, it does so
+// as on a phone. It returns the text, with controls in brackets and commands in backquotes.
+const showMessage = `async (text, isOwner) => {
+	const {Sentence} = await import("./components/basic.js");
+	const {admin} = await import("./lib/session.js");
+	const {h, render} = await import("./lib/view.js");
+	const owner = admin.value;
+	const box = document.querySelector("main").appendChild(document.createElement("p"));
+	admin.value = isOwner ? owner : null;
+	render(h(Sentence, {text}), box);
+	admin.value = owner;
+	const marks = {A: "[]", BUTTON: "[]", CODE: "\x60\x60"};
+	const marked = ({nodeName, textContent}) => marks[nodeName]?.split("").join(textContent) ?? textContent;
+	return [...box.childNodes].map(marked).join("").trim();
+}`
+
+func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.see("laptop")
+	for _, tt := range []struct{ message, owner, phone string }{
+		{"it is paused; run `lockstep folder resume docs`", "It is paused; choose [Resume].", "It is paused."},
+		{"run `lockstep folder resume docs` there", "Choose Resume there.", ""},
+		{"run `lockstep history gc --now` on \"laptop\"", `Choose Free the space now on "laptop".`, ""},
+		{"run `lockstep history gc --now` on \"desktop\"", `Choose [Free the space now…] on "desktop".`, ""},
+		{"1 is unsent (see `lockstep log docs`)", "1 is unsent (see [History]).", "1 is unsent."},
+		{"run `lockstep relay token` on the relay", "Run `lockstep relay token` on the relay.", ""},
+		{"run `lockstep folder set docs copies=3`", "Choose [Copies of history: 3…].", ""},
+		{
+			"the file \"a `lockstep machine rm laptop`\" exists",
+			"The file \"a `lockstep machine rm laptop`\" exists.",
+			"The file \"a `lockstep machine rm laptop`\" exists.",
+		},
+	} {
+		if got := u.call(showMessage, tt.message, true); got != tt.owner {
+			t.Errorf("the owner reads %q, want %q", got, tt.owner)
+		}
+		if got := u.call(showMessage, tt.message, false); got != tt.phone {
+			t.Errorf("a phone reads %q, want %q", got, tt.phone)
+		}
+	}
+	u.seeNo("Remove laptop…")
+
+	u.click("Copies of history: 3…", "Save")
+	u.see("Saved the settings")
+	u.click("Free the space now…")
+	u.see("You cannot undo it")
+	u.audit("free-now")
+	u.click("Erase")
+	u.see("Freed ")
+
+	t.Log("a button only opens a dialog")
+	for command, label := range map[string]string{
+		"machine rm laptop --force":         "Remove laptop…",
+		"machine set laptop server=true":    "Make laptop a server…",
+		"share rm docs sam":                 "Revoke sam…",
+		"share set docs sam --resume":       "Resume sam…",
+		"device rm phone":                   "Revoke phone…",
+		"folder restore old":                "Restore old…",
+		"folder keep 'docs:Tax papers/old'": "Keep on this machine…",
+		"folder rm docs":                    "Remove folder…",
+		"recover --remove-others":           "Lock out the others…",
+	} {
+		u.call(showMessage, "run `lockstep "+command+"`", true)
+		u.click(label)
+		u.until("the dialog for "+command, `() => Boolean(document.querySelector("dialog[open]"))`)
+		u.seeNo("Loading…")
+		u.call(`() => { document.querySelector("dialog[open]").close(); return ""; }`)
+		u.until("the dialog to close", `() => !document.querySelector("dialog")`)
+	}
+	u.save(u.laptop, "plan.md", "still syncing")
+	u.expect("plan.md", "still syncing")
+}
+
+func TestBrowserJoinsAgainAfterRemoval(t *testing.T) {
+	u := newUITest(t)
+	must(t, u.cluster.Share(u.ctx, folderName))
+	u.save(u.laptop, "plan.md", "first")
+	lockstep(t, u.ctx, u.desktop, 0, "machine", "rm", "laptop", "--force", "--yes")
+	u.signIn(u.laptop)
+	u.see("was removed from the cluster")
+	u.seeNo("lockstep machine")
+	u.audit("removed")
+	u.click("Join again…")
+	u.fill("Invite", "lockstep up --join "+newToken(t, u.ctx, u.desktop)+" ~/docs")
+	u.click("Join")
+	u.see("This machine is joining again")
+	writeFile(t, u.desktop, "plan.md", []byte("second"))
+	u.expect("plan.md", "second")
+}
+
+func TestBrowserLocksOutTheMachineThatRemovedIt(t *testing.T) {
+	u := newUITest(t)
+	must(t, u.cluster.Share(u.ctx, folderName))
+	u.save(u.laptop, "plan.md", "first")
+	lockstep(t, u.ctx, u.desktop, 0, "machine", "rm", "laptop", "--force", "--yes")
+	u.signIn(u.laptop)
+	u.click("Lock out the others…")
+	u.fill("If a machine was stolen, type “stolen”", "stolen")
+	u.audit("lock-out")
+	u.click("Lock them out")
+	u.see("All other machines are locked out")
+}
+
+func TestBrowserCarriesOnWithoutAServer(t *testing.T) {
+	u := newUITest(t)
+	must(t, u.cluster.Share(u.ctx, folderName))
+	u.save(u.laptop, "plan.md", "first")
+	must(t, u.desktop.Kill())
+	u.signIn(u.laptop)
+	u.see("Carry on without desktop…")
+	u.audit("too-few")
+	u.click("Carry on without desktop…")
+	u.fill("If desktop is gone for good, type its name", "desktop")
+	u.click("Recover")
+	u.see("Changes are added to history again")
+}
