@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,9 +16,10 @@ import (
 func newAlertsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alerts",
-		Short: "List recent destructive actions and mass rewrites",
+		Short: "List alerts and recent activity",
 		Long: `List who recently erased history, weakened its protection or rewrote most of a
-folder's files, and how to undo it. "lockstep status" shows the same alerts.
+folder's files, and how to undo it. New machines, links and devices are listed
+too. "lockstep status" shows only the alerts that need a decision.
 
 Each machine keeps its own alerts for a week, or until you dismiss them there.
 Those marked as urgent fail "lockstep status --check".`,
@@ -79,12 +81,26 @@ func runDismiss(ctx context.Context, a *app, args []string) error {
 	return err
 }
 
+// writeDecisions lists the alerts that need a decision, and only counts the others.
+func writeDecisions(w *strings.Builder, alerts []api.Alert) {
+	decisions := slices.DeleteFunc(slices.Clone(alerts), func(a api.Alert) bool { return a.Activity })
+	if len(decisions) > 0 {
+		writeAlerts(w, decisions)
+	}
+	if rest := len(alerts) - len(decisions); rest > 0 {
+		fmt.Fprintf(w, "alerts that need no decision: %d (see `lockstep alerts`)\n", rest)
+	}
+}
+
 // writeAlerts lists one or more alerts, each with the way back.
 func writeAlerts(w *strings.Builder, alerts []api.Alert) {
 	for _, alert := range alerts {
 		label := fmt.Sprintf("alert %d", alert.ID)
 		if alert.Urgent {
 			label += " (urgent)"
+		}
+		if alert.Activity {
+			label += " (activity)"
 		}
 		wrap(w, "", 2, label+": "+oneLine(alert.Message))
 		if alert.Hint != "" {

@@ -320,7 +320,7 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	writeMounts(w, st.Mounts)
 	if len(st.Alerts) > 0 {
 		fmt.Fprintln(w)
-		writeAlerts(w, st.Alerts)
+		writeDecisions(w, st.Alerts)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ It stays valid until you use --reset-token.`,
 	}
 	cmd.Flags().BoolVar(&printOnly, "print", false, "print the login URL instead of opening it")
 	cmd.Flags().BoolVar(&r.ResetToken, "reset-token", false, "replace the token, which signs out every browser")
-	cmd.Flags().StringVar(&r.Page, "page", "", "open the page with this `NAME`, such as conflicts or overview")
+	cmd.Flags().StringVar(&r.Page, "page", "", "open the page with this `NAME`, such as conflicts or activity")
 	cmd.Flags().StringVar(&versionsOf, "versions", "", "open the versions of the file at `PATH`")
 	cmd.MarkFlagsMutuallyExclusive("page", "versions")
 	return cmd

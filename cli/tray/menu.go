@@ -35,7 +35,7 @@ func newMenu() *menu {
 	m.failure = m.addLine()
 	systray.AddSeparator()
 	m.controls = m.addList(maxControls)
-	m.addLine().set(entry{"Open the web interface", overview})
+	m.addLine().set(entry{"Open the web interface", homePage})
 	m.folders = m.addList(1 + maxFolders)
 	m.recent = m.addList(1 + maxRecent)
 	systray.AddSeparator()

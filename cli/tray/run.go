@@ -70,7 +70,7 @@ func perform(ctx context.Context, o Options, chosen action) error {
 	case openDirectory:
 		// It may have been freed, or replaced by a file that must not be run.
 		if info, err := os.Stat(string(chosen)); err != nil || !info.IsDir() {
-			return browse(ctx, o, overview)
+			return browse(ctx, o, homePage)
 		}
 		// With the separator, the opener cannot run a file that arrives later, or "x.bat" for "x" as Windows may.
 		return desktop.Open(string(chosen) + string(filepath.Separator))

@@ -60,7 +60,7 @@ type (
 	quit          struct{}
 )
 
-const overview = openPage("")
+const homePage = openPage("")
 
 // connecting is shown until the daemon first answers.
 var connecting = view{state: working, headline: "Connecting"}
@@ -79,7 +79,7 @@ func viewOfError(err error) view {
 	case isStopped(err):
 		return view{state: attention, headline: "Not running", controls: []entry{{"Start Lockstep", startDaemon{}}}}
 	case api.IsNotSetUp(err):
-		return view{state: attention, headline: "Not set up yet", details: []entry{{"Set up this machine", overview}}}
+		return view{state: attention, headline: "Not set up yet", details: []entry{{"Set up this machine", homePage}}}
 	}
 	return view{state: attention, headline: "Not responding", details: []entry{{label: api.ErrorText(err)}}}
 }
@@ -92,14 +92,14 @@ func viewOf(st api.Status, recent []api.RecentChange) view {
 		v.folders = append(v.folders, entry{title, openDirectory(f.Path)})
 		switch {
 		case f.State == api.StatePaused:
-			resting = append(resting, entry{title + ": paused" + render.PauseEnd(f.Pause.Reason(f.Name)), overview})
+			resting = append(resting, entry{title + ": paused" + render.PauseEnd(f.Pause.Reason(f.Name)), homePage})
 		case awaitsMachines(st.Cluster) && hasDoneAllItCan(f):
 			repeatsHeadline := f.Reasons[0].Is(reason.NewSavesAwaitHistory) || f.Reasons[0].Is(reason.CannotCommit)
 			if !repeatsHeadline {
-				waiting = append(waiting, entry{title + ": " + render.Message(f.Reasons[0]), overview})
+				waiting = append(waiting, entry{title + ": " + render.Message(f.Reasons[0]), homePage})
 			}
 		case !f.InSync:
-			busy = append(busy, entry{title + ": " + f.Summary, overview})
+			busy = append(busy, entry{title + ": " + f.Summary, homePage})
 		}
 	}
 	v.folders = atMost(maxFolders, v.folders)
@@ -119,7 +119,7 @@ func viewOf(st api.Status, recent []api.RecentChange) view {
 	case allPaused:
 		v.say(paused, "Paused"+render.PauseEnd(st.Node.Pause.Reason("")), nil)
 	case st.Cluster.Following != nil:
-		v.say(working, "Not in sync yet", []entry{{render.Message(st.Cluster.Following), overview}})
+		v.say(working, "Not in sync yet", []entry{{render.Message(st.Cluster.Following), homePage}})
 	case len(busy) > 0:
 		v.say(working, "Not in sync yet", slices.Concat(busy, resting))
 	case awaitsMachines(st.Cluster):
@@ -127,7 +127,7 @@ func viewOf(st api.Status, recent []api.RecentChange) view {
 	case len(resting) > 0:
 		v.say(paused, "Paused", resting)
 	case len(st.Folders) == 0:
-		v.say(paused, "No folders sync here", []entry{{"Add a folder", overview}})
+		v.say(paused, "No folders sync here", []entry{{"Add a folder", homePage}})
 	default:
 		v.say(synced, "In sync", absentMachines(st.Cluster))
 	}
@@ -157,7 +157,7 @@ func atMost(limit int, entries []entry) []entry {
 		return entries
 	}
 	kept := limit - 1
-	return append(entries[:kept], entry{fmt.Sprintf("and %d more", len(entries)-kept), overview})
+	return append(entries[:kept], entry{fmt.Sprintf("and %d more", len(entries)-kept), homePage})
 }
 
 func problemEntries(st api.Status) (out []entry) {
@@ -170,7 +170,7 @@ func problemEntries(st api.Status) (out []entry) {
 		case problem.Cause.Is(reason.ConflictsOpen):
 			out = append(out, entry{label, openPage("/conflicts")})
 		default:
-			out = append(out, entry{label, overview})
+			out = append(out, entry{label, homePage})
 		}
 	}
 	return out

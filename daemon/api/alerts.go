@@ -9,8 +9,8 @@ var OpDismiss = unary[DismissRequest, DismissResult](Operation{
 	Web:     true, Guest: GuestAllowed,
 })
 
-// Alert reports that a machine destroyed history, weakened its protection, or rewrote most of a
-// folder. Each machine keeps its own alerts until they are dismissed there, or for a week.
+// Alert reports that a machine destroyed history, weakened its protection, gave access, or rewrote most
+// of a folder. Each machine keeps its own alerts until they are dismissed there, or for a week.
 type Alert struct {
 	// ID identifies the alert on this machine. Newer alerts have higher IDs.
 	ID uint64 `json:"id"`
@@ -22,6 +22,9 @@ type Alert struct {
 	// Urgent is true if history is being lost, and this machine did not ask for that. An urgent
 	// alert is also listed in Status.Problems.
 	Urgent bool `json:"urgent"`
+	// Activity is true if the alert needs no decision: it only informs, this machine asked for the action, or its
+	// cause has gone. Such an alert is never urgent, and is listed without interrupting anyone.
+	Activity bool `json:"activity"`
 	// Shares lists the newest shares and devices that the alert reports, unless they are revoked.
 	Shares []AlertShare `json:"shares,omitempty"`
 }

@@ -98,6 +98,8 @@ components:
     Alert:
       additionalProperties: false
       properties:
+        activity:
+          type: boolean
         cause:
           anyOf:
             - $ref: "#/components/schemas/Reason"
@@ -3400,6 +3402,17 @@ components:
         reason:
           type: string
       type: object
+    Notice:
+      additionalProperties: false
+      properties:
+        activity:
+          description: "As in an alert: true if the notice needs no decision."
+          type: boolean
+        code:
+          type: string
+        text:
+          type: string
+      type: object
     Occupant:
       additionalProperties: false
       properties:
@@ -5728,6 +5741,13 @@ components:
               description: The text of each folder's reasons, by folder name.
               type: object
             - type: "null"
+        notices:
+          description: The notices about this machine, the cluster and their data that are not among the problems.
+          items:
+            $ref: "#/components/schemas/Notice"
+          type:
+            - array
+            - "null"
         problems:
           description: The text of each of the status's problems.
           items:

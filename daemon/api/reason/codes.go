@@ -537,6 +537,7 @@ const (
 	SiteAdded          Code = "site_added"          // Detail (the machine's name)
 	ServerMarked       Code = "server_marked"       // Detail (its name)
 	ServerUnmarked     Code = "server_unmarked"     // Detail (its name)
+	MachineJoined      Code = "machine_joined"      // Nodes (the inviter), Detail (the new machine's name)
 	CopyJoined         Code = "copy_joined"         // Nodes (the original), Detail (the copy's name)
 	KeyReplaced        Code = "key_replaced"        // Detail (the machine's name)
 	RemovedAuthor      Code = "removed_author"      // Folder, Count (of revisions), Revision (the newest)

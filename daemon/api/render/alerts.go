@@ -78,7 +78,7 @@ var alertMessages = table{
 	reason.MachineLeft: {text: "the machine {detail:quoted} left the cluster {when}"},
 	reason.MachineRemoved: {
 		text: "{author} removed the machine {detail:quoted} {when}",
-		hint: "if that was not intended, add it again with `lockstep invite`",
+		hint: "to add it again, run `lockstep invite`",
 	},
 	reason.ServerMarked: {
 		text: "{author} made the machine {detail:quoted} a server {when}",
@@ -99,6 +99,10 @@ var alertMessages = table{
 		text: "the machine {detail:quoted} began to serve links {when}, although another one does",
 		hint: "new links and logins may lead to it; if that was not intended, " +
 			"run `lockstep machine rm {detail:plain} --force`, and replace those made since",
+	},
+	reason.MachineJoined: {
+		text: "the machine {detail:quoted} joined {when}, with an invite from {author}",
+		hint: "it can read and change every folder; if you do not know it, run `lockstep machine rm {detail:plain} --force`",
 	},
 	reason.CopyJoined: {
 		text: "the machine {detail:quoted} joined without an invite, as a copy of {author}, {when}",
@@ -139,19 +143,19 @@ var alertMessages = table{
 	},
 	reason.FolderShared: {
 		text: "{author} shared the folder {folder} with {detail:quoted} {when}",
-		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",
+		hint: "to revoke it, run `lockstep share rm {folder} {detail:plain}`",
 	},
 	reason.LoginAdded: {
 		text: "{author} added the WebDAV login {detail:quoted} to the folder {folder} {when}",
-		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",
+		hint: "to revoke it, run `lockstep share rm {folder} {detail:plain}`",
 	},
 	reason.LinkAdded: {
-		text: "{maker} made the link {detail:quoted} in the folder {folder} {when}",
-		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",
+		text: "{maker} shared {detail:quoted} from {folder} with a link {when}",
+		hint: "to revoke it, run `lockstep share rm {folder} {detail:plain}`",
 	},
 	reason.DeviceAdded: {
 		text: "{author} added the device {detail:quoted} {when}",
-		hint: "if that was not intended, run `lockstep device rm {detail:plain}`",
+		hint: "to revoke it, run `lockstep device rm {detail:plain}`",
 	},
 	reason.AccessAdded: {
 		text: "{maker} added {count} logins or links to the folder {folder}, the last of them {detail:quoted} {when}",

@@ -83,7 +83,9 @@ func (d *digest) check(ctx context.Context, st api.Status, now time.Time, show f
 	var alerts []uint64
 	for _, a := range st.Alerts {
 		switch news := alertItem(a); {
-		case slices.Contains(d.saved.Alerts, a.ID), isOwnRequest(a, st.Node.Name):
+		case a.Activity: // It is not marked as shown, because it needs a decision again if its cause returns.
+			continue
+		case slices.Contains(d.saved.Alerts, a.ID):
 		case d.pauses(news.topic, now):
 			continue
 		default:

@@ -91,7 +91,7 @@ func TestNewsWaitsForLoginAndIsShownOnce(t *testing.T) {
 	l.loggedOut = true
 	l.docs.ConflictsOpen = 3
 	l.docs.Held = []api.Held{{Deletes: 60, Since: l.now}}
-	l.alerts = []api.Alert{{ID: 1, Cause: reason.New(reason.DeviceAdded)}}
+	l.alerts = []api.Alert{{ID: 1, Cause: reason.New(reason.MachineJoined)}}
 	l.expect(time.Hour)
 	l.loggedOut = false
 	l.expect(time.Hour, "in conflict, too")
@@ -116,7 +116,7 @@ func TestOnlyDangerInterruptsThePause(t *testing.T) {
 	l := newLaptop(t)
 	add := func(code reason.Code, by string) {
 		cause := &reason.Reason{Code: code, Nodes: []string{by}}
-		l.alerts = append(l.alerts, api.Alert{ID: uint64(len(l.alerts)), Cause: cause})
+		l.alerts = append(l.alerts, api.Alert{ID: uint64(len(l.alerts)), Cause: cause, Activity: by == "laptop"})
 	}
 	add(reason.TagDeleted, "laptop")
 	l.expect(time.Minute)

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	overviewPage = "/overview"
+	homePage = "/"
 	// stoppedDelay gives a disk time to be mounted after a login, and a node time to repair itself.
 	stoppedDelay = time.Minute
 )
@@ -85,7 +85,7 @@ func combine(items []item) (m message) {
 		}
 	}
 	if slices.ContainsFunc(items, func(i item) bool { return i.page != m.page }) {
-		m.page = overviewPage
+		m.page = homePage
 	}
 	return m
 }
@@ -96,22 +96,13 @@ func conflictItem(folders []api.FolderStatus, e event) item {
 	return item{topic: topicConflict, text: text, page: "/conflicts"}
 }
 
-// alertItem gives dangers a topic of their own, so that they do not wait for the pause after harmless news.
+// alertItem gives dangers a topic of their own, so that they do not wait for the pause after lesser alerts.
 func alertItem(a api.Alert) item {
-	news := item{topic: topicAlert, text: render.Message(a.Cause) + ".", page: overviewPage}
+	news := item{topic: topicAlert, text: render.Message(a.Cause) + ".", page: homePage}
 	if a.Urgent || hasCode(a.Cause, reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles) {
 		news.topic = topicDanger
 	}
 	return news
-}
-
-// isOwnRequest reports whether a only repeats what the user has asked of this machine.
-func isOwnRequest(a api.Alert, self string) bool {
-	isRequest := hasCode(a.Cause, reason.HistoryPurged, reason.HistoryDestroyed, reason.RetentionShortened,
-		reason.CopiesLowered, reason.TagDeleted, reason.RemovedEverywhere, reason.MachineRemoved,
-		reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.DeviceAdded, reason.AccessAdded,
-		reason.ServerMarked, reason.ServerUnmarked)
-	return isRequest && !a.Urgent && slices.Equal(a.Cause.Nodes, []string{self})
 }
 
 func unsentItem(f api.FolderStatus) item {
@@ -125,13 +116,13 @@ func unsentItem(f api.FolderStatus) item {
 	default:
 		text += "Check that another of your machines is on, and that both are online."
 	}
-	return item{topic: topicUnsent, text: text, page: overviewPage, key: "unsent/" + f.ID, delay: reconnectDelay}
+	return item{topic: topicUnsent, text: text, page: homePage, key: "unsent/" + f.ID, delay: reconnectDelay}
 }
 
 // conditionItems words the conditions that are worth an interruption. A single path that cannot sync is not.
 func conditionItems(st api.Status) (out []item) {
 	for _, e := range conditions(st) {
-		c := item{key: string(e.Cause.Code) + "/" + e.Folder, page: overviewPage, delay: stoppedDelay}
+		c := item{key: string(e.Cause.Code) + "/" + e.Folder, page: homePage, delay: stoppedDelay}
 		switch {
 		case e.Cause.Is(reason.DeletionsHeld): // See folderItems.
 			continue
@@ -180,7 +171,7 @@ func folderItems(f api.FolderStatus) (out []item) {
 // spacePage returns the page that frees space in a folder, which may be empty.
 func spacePage(st api.Status, folder string) string {
 	if folder == "" || st.Cluster.Halted {
-		return overviewPage
+		return homePage
 	}
 	return api.FolderPage(folder, "space", "")
 }

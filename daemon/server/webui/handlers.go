@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os/user"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -117,6 +118,32 @@ type statusMessages struct {
 	Upgrade      *text              `json:"upgrade"`
 	Relay        *text              `json:"relay" doc:"Why this machine cannot be reached through the relay."`
 	Folders      map[string][]*text `json:"folders" doc:"The text of each folder's reasons, by folder name."`
+	Notices      []notice           `json:"notices" doc:"The notices about this machine, the cluster and their data that are not among the problems."`
+}
+
+type notice struct {
+	Code     reason.Code `json:"code"`
+	Text     string      `json:"text"`
+	Activity bool        `json:"activity" doc:"As in an alert: true if the notice needs no decision."`
+}
+
+// noticesOf gathers the notices of a status. It leaves out those that the page shows as problems.
+func noticesOf(st api.Status) []notice {
+	notices := []notice{}
+	if len(st.Node.Reasons) > 0 { // They tell of a sleep or a crash, which is over.
+		notices = append(notices, notice{Code: st.Node.Reasons[0].Code, Text: st.Node.Notice, Activity: true})
+	}
+	reasons := st.NoticeReasons
+	if st.Cluster.HasQuorum && st.Cluster.Superseded == "" { // Otherwise the cluster's reasons explain a problem.
+		reasons = slices.Concat(st.Cluster.Reasons, reasons)
+	}
+	for _, r := range reasons {
+		isProblem := slices.ContainsFunc(st.Problems, func(p *reason.Reason) bool { return p.Is(r.Code) })
+		if !isProblem {
+			notices = append(notices, notice{Code: r.Code, Text: render.Text(r), Activity: summary.IsActivity(r)})
+		}
+	}
+	return notices
 }
 
 type text struct {
@@ -150,7 +177,7 @@ func (h handlers) status(ctx context.Context, r api.StatusRequest) (statusRespon
 	messages := statusMessages{
 		Problems: textsOf(st.Problems), Tolerance: textOf(st.Cluster.Tolerance), Upgrade: textOf(st.Cluster.Upgrade),
 		QuorumAdvice: textOf(summary.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
-		Relay: textOf(st.Node.Relay.Problem()),
+		Relay: textOf(st.Node.Relay.Problem()), Notices: noticesOf(st),
 	}
 	for i := range st.Folders {
 		f := &st.Folders[i]

@@ -8,13 +8,16 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// admissionsSeen lists the admissions without an invite that need no further alert. They are found in the
+// admissionsSeen lists the admissions that need no further alert. They are found in the
 // state rather than in the log, so that neither a snapshot nor this node's own rejoin can hide one.
 type admissionsSeen struct {
 	// Cluster is zero in a file from 0.3.0, which reported none. They are all reported then, because
 	// a removed machine could use one to get back in.
-	Cluster id.Cluster       `json:"cluster,omitzero"`
-	Keys    map[id.Node]bool `json:"keys"`
+	Cluster id.Cluster `json:"cluster,omitzero"`
+	// Keys were admitted without an invite.
+	Keys map[id.Node]bool `json:"keys"`
+	// Invited has the keys that used an invite. It is nil in a file from 0.4, whose past ones are not reported.
+	Invited map[id.Node]bool `json:"invited"`
 }
 
 // pastAdmissions returns the admissions in v that the node self does not report, because it has just joined.
@@ -23,8 +26,12 @@ func pastAdmissions(v *meta.View, self id.Node) (admissionsSeen, error) {
 	if err != nil {
 		return admissionsSeen{}, err
 	}
+	invites, err := v.Members().Invites()
+	if err != nil {
+		return admissionsSeen{}, err
+	}
 	all, err := v.Members().Uninvited()
-	seen := admissionsSeen{Cluster: info.ID, Keys: make(map[id.Node]bool)}
+	seen := admissionsSeen{Cluster: info.ID, Keys: make(map[id.Node]bool), Invited: usersOf(invites)}
 	for _, a := range all {
 		seen.Keys[a.Key] = true
 	}
@@ -34,7 +41,18 @@ func pastAdmissions(v *meta.View, self id.Node) (admissionsSeen, error) {
 	return seen, err
 }
 
-// reportAdmissions raises an alert for each admission without an invite that is new to this node.
+// usersOf returns the keys that have used the invites.
+func usersOf(invites []meta.Invite) map[id.Node]bool {
+	keys := make(map[id.Node]bool)
+	for _, invite := range invites {
+		if !invite.UsedBy.IsZero() {
+			keys[invite.UsedBy] = true
+		}
+	}
+	return keys
+}
+
+// reportAdmissions raises an alert for each admission that is new to this node.
 func (s *Service) reportAdmissions(v *meta.View) error {
 	// Until the log has reached this node's admission, v is only a part of the past.
 	if _, member, err := v.Members().Get(s.opts.Self); err != nil || !member {
@@ -78,9 +96,58 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 			cause.Time = s.opts.Now()
 		}
 		seen.Keys[a.Key] = true
-		s.add(alert{Author: a.Key, Cause: cause})
+		s.add(alert{Author: a.Key, Cause: cause, Own: a.Key == s.opts.Self})
+	}
+	return s.reportInvited(v)
+}
+
+// reportInvited raises an alert for each new machine that another one has invited. The caller holds s.mu, and has
+// reported the admissions without an invite.
+func (s *Service) reportInvited(v *meta.View) error {
+	invites, err := v.Members().Invites()
+	if err != nil {
+		return err
+	}
+	seen := &s.state.Admissions
+	if seen.Invited == nil {
+		s.dirty = true
+		seen.Invited = usersOf(invites)
+	}
+	for _, invite := range invites {
+		key := invite.UsedBy
+		isCopy := seen.Keys[key] // The state records a copy's admission as an invite.
+		if key.IsZero() || isCopy || seen.Invited[key] {
+			continue
+		}
+		invitedHere, err := v.Members().SameNode(s.opts.Self, invite.AddedBy)
+		if err != nil {
+			return err
+		}
+		record, _, err := v.Members().Get(key)
+		if err != nil {
+			return err
+		}
+		names, err := v.Members().Names()
+		if err != nil {
+			return err
+		}
+		s.dirty = true
+		seen.Invited[key] = true
+		if invitedHere || key == s.opts.Self {
+			continue
+		}
+		s.add(alert{Author: key, Cause: reason.Reason{
+			Code: reason.MachineJoined, Detail: lastName(v, names, key), Nodes: []string{lastName(v, names, invite.AddedBy)},
+			Time: cmp.Or(record.Added, invite.Added),
+		}})
 	}
 	return nil
+}
+
+// lastName returns the name that a machine has among names, or had when it was removed.
+func lastName(v *meta.View, names map[id.Node]string, n id.Node) string {
+	removal, _, _ := v.Members().Removal(n) // The alert matters more than the name.
+	return safeName(cmp.Or(names[n], removal.Name, n.Short()))
 }
 
 // sinceAdmission is like since for an alert about an admission. Its hint would otherwise remove whichever
@@ -96,10 +163,7 @@ func (a alert) sinceAdmission(v *meta.View) (*reason.Reason, error) {
 // describeAdmission returns the cause of the alert for a. Machines have their present names, since the hint uses them.
 func describeAdmission(v *meta.View, a meta.Uninvited) (reason.Reason, error) {
 	names, err := v.Members().Names()
-	name := func(n id.Node) string {
-		removal, _, _ := v.Members().Removal(n) // The alert matters more than the name.
-		return safeName(cmp.Or(names[n], removal.Name, n.Short()))
-	}
+	name := func(n id.Node) string { return lastName(v, names, n) }
 	if a.CopyOf.IsZero() {
 		return reason.Reason{Code: reason.KeyReplaced, Detail: name(a.Node), Time: a.Time}, err
 	}

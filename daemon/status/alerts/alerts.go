@@ -3,7 +3,7 @@
 // The list is a local file, so no other machine can erase it. Destructive actions are observed as the
 // log is applied, or found by comparing the state before and after a snapshot. Mass rewrites, and saves
 // by removed machines, are found by reading each new revision once. The file also records how far both
-// have got, and which admissions without an invite are known, so that replaying the log reports nothing twice.
+// have got, and which admissions are known, so that replaying the log reports nothing twice.
 package alerts
 
 import (
@@ -178,11 +178,12 @@ func (s *Service) List() []api.Alert {
 		if cause.Code == reason.LeftToServer {    // The deadline comes first, because a second keeper can be false too.
 			cause.Since = cmp.Or(s.stillHeld(a, v), cause.Since)
 		}
+		activity := a.isActivity(cause.Since, v)
 		if a.Folded > 0 {
 			cause = &reason.Reason{Code: reason.AlertsFolded, Folder: cause.Folder, Count: a.Folded, Cause: cause}
 		}
 		shares, _ := a.revocable(v, s.opts.Now())
-		out = append(out, api.Alert{ID: a.ID, Cause: cause, Urgent: a.Urgent, Shares: shares})
+		out = append(out, api.Alert{ID: a.ID, Cause: cause, Urgent: a.Urgent && !activity, Activity: activity, Shares: shares})
 	}
 	return out
 }
@@ -266,7 +267,7 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	if err != nil {
 		return err
 	}
-	own := cause != nil && s.isOwn(a)
+	own := cause != nil && (s.isOwn(a) || s.setsUpFirstServer(a, v))
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -277,12 +278,15 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	if cause == nil {
 		return nil
 	}
-	news := alert{Folder: a.Folder, Index: a.Index, Cause: *cause, Urgent: losesHistory(cause.Code) && !own}
+	news := alert{Folder: a.Folder, Index: a.Index, Cause: *cause, Own: own, Urgent: losesHistory(cause.Code) && !own}
+	if a.Kind == meta.ActionRetention {
+		news.Pruned, err = countPruned(v.In(a.Folder))
+	}
 	if a.Kind == meta.ActionShareAdd {
 		news.Shares = append(news.Shares, a.ShareID)
 	}
 	s.add(news)
-	return nil
+	return err
 }
 
 // mustKeep reports whether n is this node and wants to remain a keeper of f. The keeper record does not

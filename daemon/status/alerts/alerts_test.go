@@ -232,7 +232,7 @@ func TestActions(t *testing.T) {
 		{"new server", nothing, server(true), "`lockstep machine set c server=false`", false},
 		{"former server", server(true), server(false), "`lockstep machine set c server=true`", false},
 		{"same server", server(true), server(true), "", false},
-		{"invited machine", nothing, func(w *world) { w.admit(id.Node{0xd}, "d") }, "", false},
+		{"invited machine", nothing, func(w *world) { w.admit(id.Node{0xd}, "d") }, "`lockstep machine rm d --force`", false},
 		{"copy", nothing, admitCopy, `"clone" joined without an invite, as a copy of "c"`, false},
 		{"copy that is gone again", nothing, func(w *world) {
 			admitCopy(w)

@@ -26,6 +26,10 @@ type alert struct {
 	Author id.Node       `json:"author,omitzero"` // of a mass rewrite, or the key that was admitted
 	Cause  reason.Reason `json:"cause"`
 	Urgent bool          `json:"urgent,omitempty"`
+	// Own is true if this machine asked for the action.
+	Own bool `json:"own,omitempty"`
+	// Pruned counts the folder's pruned revisions before its retention was shortened, if that is known.
+	Pruned uint64 `json:"pruned,omitempty"`
 	// Index is that of the log entry with the action, if that is known.
 	Index uint64 `json:"index,omitempty"`
 	// OthersCommitted is true if rolling back a mass rewrite would also undo changes by other machines.
@@ -56,12 +60,12 @@ func (a alert) joins(earlier alert) bool {
 // repeats reports whether a says nothing that the user needs beyond earlier. Of several changes
 // to a setting, the first has the value to go back to.
 func (a alert) repeats(earlier alert) bool {
-	sameKind := a.Cause.Code == earlier.Cause.Code && a.Urgent == earlier.Urgent
+	sameKind := a.Cause.Code == earlier.Cause.Code && a.Urgent == earlier.Urgent && a.Own == earlier.Own
 	if !sameKind || !a.hasSameParties(earlier) || a.Noticed.Sub(earlier.Noticed) >= repeatPeriod {
 		return false
 	}
 	switch a.Cause.Code {
-	case reason.CopyJoined, reason.KeyReplaced: // The second may be a thief's.
+	case reason.MachineJoined, reason.CopyJoined, reason.KeyReplaced: // The second may be a thief's.
 		return false
 	case reason.SavesLeftOut, reason.AccessNotKept, reason.AccessInDoubt, reason.PurgeNotRepeated: // Each needs the user.
 		return false
@@ -123,7 +127,9 @@ func (l *list) replace(i int, a alert) {
 	a.inheritShares(old)
 	becameUrgent := a.Urgent && !old.Urgent
 	a.Urgent = a.Urgent || old.Urgent
-	if a.Noticed.Sub(old.Noticed) < repeatPeriod && !becameUrgent {
+	firstByOthers := old.Own && !a.Own
+	a.Own = a.Own && old.Own
+	if a.Noticed.Sub(old.Noticed) < repeatPeriod && !becameUrgent && !firstByOthers {
 		a.ID = old.ID
 		a.Noticed = old.Noticed
 		l.Alerts[i] = a

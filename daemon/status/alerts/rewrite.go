@@ -290,3 +290,25 @@ func restoredBy(t *history.Tree, revision, base id.Revision) (n int) {
 	}
 	return n
 }
+
+// harmSince looks at the files of base that have had a new version by head. It counts those that are rewritten or
+// deleted at head, and those that are as they were.
+func harmSince(t *history.Tree, base, head id.Revision) (harmed, repaired int) {
+	seen := make(map[entry.ID]bool)
+	for p := range t.Between(base+1, head) {
+		if seen[p.ID] {
+			continue
+		}
+		seen[p.ID] = true
+		original := versionOf(t.At(p.ID, base))
+		if !original.isFile {
+			continue
+		}
+		if fateOf(original, versionOf(t.At(p.ID, head))).isHarm() {
+			harmed++
+		} else {
+			repaired++
+		}
+	}
+	return harmed, repaired
+}

@@ -61,6 +61,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	c = c.clone()
 	tree := folder.Entries()
 	authorOf := authors(folder, tree)
+	restored := false
 	for c.Revision < head.Revision {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -89,7 +90,11 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		c.Bursts[commit.Node] = b
 		if commit.Origin.Restores() {
 			s.clearRolledBack(tree, commit, c.Bursts)
+			restored = true
 		}
+	}
+	if restored {
+		s.clearRepaired(tree, f.ID, head.Revision, c.Bursts)
 	}
 	c.Files = head.Files // Counting is not exact where revisions were pruned.
 	s.setCursor(f.ID, c)
@@ -268,6 +273,25 @@ func (s *Service) clearRolledBack(tree *history.Tree, rollback meta.Commit, burs
 	s.mu.Unlock()
 	for _, a := range alerts {
 		if a.isRewriteOf(rollback.Folder) && undoes(a.base(), a.Cause.Count) {
+			s.clear(a.ID)
+		}
+	}
+}
+
+// clearRepaired is like clearRolledBack for the mass rewrites that were taken back a part at a time. It reads all
+// changes since each began, so it runs once for a scan, and not for each revision.
+func (s *Service) clearRepaired(tree *history.Tree, f id.Folder, head id.Revision, bursts map[id.Node]burst) {
+	s.mu.Lock()
+	alerts := slices.Clone(s.state.Alerts)
+	s.mu.Unlock()
+	for _, a := range alerts {
+		if !a.isRewriteOf(f) {
+			continue
+		}
+		harmed, repaired := harmSince(tree, a.base(), head)
+		isMostlyRepaired := 2*harmed < a.Cause.Count && 2*repaired > a.Cause.Count
+		if isMostlyRepaired && tree.Err() == nil {
+			delete(bursts, a.Author)
 			s.clear(a.ID)
 		}
 	}

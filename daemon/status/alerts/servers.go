@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"slices"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -42,10 +43,42 @@ func (a alert) names(m command.NodeRecord) bool { return safeName(m.Name) == a.C
 // sinceServerChange is like since for an alert about a server. Its hint needs a member of that name.
 func (a alert) sinceServerChange(v *meta.View) (*reason.Reason, error) {
 	members, err := v.Members().All()
-	if err != nil || slices.ContainsFunc(members, a.names) {
+	if err != nil {
 		return nil, err
 	}
-	return reason.New(reason.SinceNameGone), nil
+	i := slices.IndexFunc(members, a.names)
+	if i < 0 {
+		return reason.New(reason.SinceNameGone), nil
+	}
+	if members[i].Server != a.Cause.Is(reason.ServerMarked) {
+		return reason.New(reason.SinceUndone), nil
+	}
+	return nil, nil
+}
+
+func isServer(m command.NodeRecord) bool { return m.Server }
+
+// setUpPeriod is how long after joining a machine counts as being set up.
+const setUpPeriod = time.Hour
+
+// setsUpFirstServer reports whether a makes the first server of a machine that this one has just invited.
+// That is how a household gets its server, so the user of this machine expects it.
+func (s *Service) setsUpFirstServer(a meta.Action, v *meta.View) bool {
+	if a.Kind != meta.ActionServerMark {
+		return false
+	}
+	members, err := v.Members().All()
+	if err != nil || slices.ContainsFunc(members, isServer) {
+		return false
+	}
+	isNewcomer := slices.ContainsFunc(members, func(m command.NodeRecord) bool {
+		return m.ID == a.Node && s.opts.Now().Sub(m.Added) < setUpPeriod
+	})
+	admissions, err := v.Members().Admissions()
+	wasInvitedHere := slices.ContainsFunc(admissions, func(admission meta.Admission) bool {
+		return admission.Node == a.Node && admission.By == s.opts.Self
+	})
+	return err == nil && isNewcomer && wasInvitedHere
 }
 
 // marksLostServer reports whether a announces a server that a recovery has since left behind. While there is any

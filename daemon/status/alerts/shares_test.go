@@ -141,5 +141,5 @@ func TestLinkByDevice(t *testing.T) {
 		Op: command.ShareAdd, ID: command.ShareID{3}, Kind: command.ShareLink, Folder: w.Folder, Name: "link",
 		Invitation: id.Digest{3}, Guest: id.Node{3, 3}, Maker: phone,
 	})
-	w.expect(`the device "phone" (through "a") made the link`)
+	w.expect(`the device "phone" (through "a") shared "link" from docs with a link`)
 }

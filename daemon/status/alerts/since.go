@@ -12,19 +12,20 @@ import (
 // while the alert's own hint is right.
 func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 	switch a.Cause.Code {
-	case reason.CopyJoined, reason.KeyReplaced:
+	case reason.MachineJoined, reason.CopyJoined, reason.KeyReplaced:
 		return a.sinceAdmission(v)
-	case reason.ServerMarked, reason.ServerUnmarked:
-		return a.sinceServerChange(v)
 	case reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.TagDeleted, reason.RetentionShortened,
 		reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded,
-		reason.LeftToServer, reason.DeviceAdded:
+		reason.LeftToServer, reason.DeviceAdded, reason.ServerMarked, reason.ServerUnmarked:
 	default:
 		return nil, nil // The hint does not depend on the state.
 	}
 	applied, err := v.AppliedIndex()
 	if err != nil || applied < a.Index { // An action is reported before it takes effect.
 		return nil, err
+	}
+	if a.Cause.Is(reason.ServerMarked) || a.Cause.Is(reason.ServerUnmarked) {
+		return a.sinceServerChange(v)
 	}
 	if a.Cause.Code == reason.DeviceAdded { // It has no folder.
 		remaining, err := a.revocable(v, now)
@@ -89,13 +90,22 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 		if retentionShortened(a.Cause.Detail, f.Options[meta.OptionRetention]) != nil {
 			return "", nil
 		}
-		pruned, err := v.In(f.ID).PrunedRanges()
-		if len(pruned) > 0 { // The shorter policy may have done its harm.
+		pruned, err := countPruned(v.In(f.ID))
+		if pruned > a.Pruned { // The shorter policy may have done its harm.
 			return reason.SincePolicyRestored, err
 		}
 		return reason.SinceUndone, err
 	}
 	return a.revisionOutcome(v.In(a.Folder))
+}
+
+// countPruned returns how many of a folder's revisions have been pruned.
+func countPruned(folder *meta.FolderView) (count uint64, err error) {
+	pruned, err := folder.PrunedRanges()
+	for _, run := range pruned {
+		count += uint64(run.Last-run.First) + 1
+	}
+	return count, err
 }
 
 // revisionOutcome is like outcome for an alert whose hint names a revision.

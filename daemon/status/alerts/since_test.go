@@ -94,6 +94,7 @@ func TestActionIsNotUndoneBeforeItTakesEffect(t *testing.T) {
 
 func TestServerAlertsFollowTheState(t *testing.T) {
 	w := newWorld(t)
+	w.command(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: nodeC, Server: true}})
 	w.open()
 	w.service.add(alert{Folder: w.Folder, Cause: reason.Reason{Code: reason.LeftToServer, Detail: "b"}})
 	w.service.add(alert{Cause: *serverChanged("c", true)})

@@ -1,0 +1,148 @@
+package alerts
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// expectDecisions checks the codes of the alerts that need a decision.
+func (w *world) expectDecisions(want ...reason.Code) {
+	w.T.Helper()
+	w.must(w.service.scan(w.T.Context()))
+	var got []reason.Code
+	for _, a := range w.service.List() {
+		if !a.Activity {
+			got = append(got, a.Cause.Code)
+		} else if a.Urgent {
+			w.T.Errorf("%s is urgent, but needs no decision", a.Cause.Code)
+		}
+	}
+	if !slices.Equal(got, want) {
+		w.T.Errorf("%v need a decision, want %v", got, want)
+	}
+}
+
+// sessionOf returns a function that applies commands in the name of another member.
+func (w *world) sessionOf(n id.Node) func(command.Command) {
+	envelope := meta.Envelope{Node: n, Session: id.Session{9}}
+	w.Apply(envelope, command.Session{})
+	return func(c command.Command) {
+		envelope.Sequence++
+		w.Apply(envelope, c)
+	}
+}
+
+func markServer(n id.Node, server bool) command.NodeCmd {
+	return command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: n, Server: server}}
+}
+
+func TestWhatNeedsADecision(t *testing.T) {
+	type step = func(*world)
+	newcomer := id.Node{0xd}
+	removeNewcomer := command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: newcomer}}
+	join := func(w *world) { w.admit(newcomer, "d") }
+	shutOut := func(w *world) { w.command(removeNewcomer) }
+	leave := func(w *world) { w.sessionOf(newcomer)(removeNewcomer) }
+	share := func(w *world) { w.AddGuest("bob") }
+	retain := func(policy string) step { return func(w *world) { w.set(meta.OptionRetention, policy) } }
+	prune := func(w *world) {
+		w.Commit("put d/0 edit")
+		w.Do(command.PruneCmd{Folder: w.Folder, Policy: "last=1", Drop: []command.RevisionRange{{First: 1, Last: 1}}})
+	}
+	dismiss := func(w *world) { w.service.state.Alerts = nil }
+	purge := func(w *world) { w.purge("d") }
+	remove := func(w *world) { w.remove() }
+	restore := func(w *world) { w.command(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"}) }
+	server := func(is bool) step { return func(w *world) { w.command(markServer(nodeC, is)) } }
+	for name, tt := range map[string]struct {
+		steps []step
+		want  []reason.Code
+	}{
+		"share":                  {[]step{share}, nil},
+		"new machine":            {[]step{join}, []reason.Code{reason.MachineJoined}},
+		"new machine shut out":   {[]step{join, shutOut}, nil},
+		"new machine leaves":     {[]step{join, leave}, []reason.Code{reason.MachineJoined}},
+		"new server":             {[]step{server(true)}, []reason.Code{reason.ServerMarked}},
+		"server no longer":       {[]step{server(true), server(false)}, []reason.Code{reason.ServerUnmarked}},
+		"folder restored":        {[]step{remove, restore}, nil},
+		"policy put back":        {[]step{retain("last=1"), retain("all")}, nil},
+		"policy put back late":   {[]step{retain("last=1"), prune, retain("all")}, []reason.Code{reason.RetentionShortened}},
+		"pruned only before":     {[]step{retain("last=1"), prune, retain("all"), dismiss, retain("last=1"), retain("all")}, nil},
+		"policy shortened again": {[]step{retain("last=1"), retain("all"), retain("last=1")}, []reason.Code{reason.RetentionShortened}},
+		"purge, then removal":    {[]step{purge, remove, restore}, []reason.Code{reason.HistoryPurged}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.open()
+			for _, step := range tt.steps {
+				step(w)
+				w.must(w.service.scan(t.Context()))
+			}
+			w.expectDecisions(tt.want...)
+		})
+	}
+}
+
+func TestOwnActionsNeedNoDecision(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	w.service.opts.Proposed = func(id.Folder, id.Digest) bool { return true }
+	here := w.sessionOf(nodeB)
+	here(command.PurgeCmd{Folder: w.Folder, Path: "d"})
+
+	nas, invite := id.Node{0xd}, id.Digest{1}
+	here(command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: w.Now.Add(day)})
+	w.command(command.NodeCmd{
+		Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: nas, Name: "nas", Address: "nas:1", AdmittedBy: w.Self},
+	})
+	w.sessionOf(nas)(markServer(nas, true))
+	w.expect("purged", "a server")
+	w.expectDecisions()
+
+	// An own action does not absorb one that only claims to come from this machine.
+	here(command.FolderCmd{Op: command.FolderRemove, ID: w.Folder})
+	here(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"})
+	w.service.opts.Proposed = func(id.Folder, id.Digest) bool { return false }
+	here(command.FolderCmd{Op: command.FolderRemove, ID: w.Folder})
+	w.expectDecisions(reason.RemovedEverywhere)
+}
+
+func TestUndoingTheLastActionKeepsAFoldedAlert(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	for i := range maxPerKind + 2 {
+		tag := command.TagCmd{Folder: w.Folder, Name: fmt.Sprint("t", i), Revision: 1}
+		w.Do(tag)
+		w.Do(command.TagCmd{Folder: w.Folder, Name: tag.Name, Remove: true})
+		if i != maxPerKind {
+			w.Do(tag)
+		}
+	}
+	w.expectDecisions(reason.AlertsFolded)
+}
+
+func TestUpgradeReportsNoEarlierMachines(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	w.service.state.Admissions.Invited = nil
+	w.expect()
+}
+
+func TestRewriteThatIsUndoneInPartsEnds(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	w.CommitNow(each(0, 40, "put d/# encrypted")...)
+	for i := range 40 {
+		if i <= 20 {
+			w.expect("rewrote")
+		}
+		w.rollback(id.Path(fmt.Sprint("d/", i)), 1)
+	}
+	w.expect()
+}
