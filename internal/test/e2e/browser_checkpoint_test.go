@@ -9,7 +9,7 @@ import (
 func TestBrowserCheckpoints(t *testing.T) {
 	u := newUITest(t)
 	u.share()
-	u.click("Checkpoints")
+	u.click("Advanced pages", "Checkpoints")
 	u.see("No checkpoints")
 
 	u.save(u.desktop, "trips/plan.md", tripPlan("Monday"))
@@ -20,7 +20,7 @@ func TestBrowserCheckpoints(t *testing.T) {
 	lockstep(t, u.ctx, u.laptop, 0, "purge", folderName+":trips", "--keep-current", "--yes")
 	lockstep(t, u.ctx, u.laptop, 0, "wait", "--all")
 
-	u.click("Overview", "Checkpoints")
+	u.click("Home", "Advanced pages", "Checkpoints")
 	u.see(`"laptop" purged "trips"`)
 	u.see("Holds back")
 	u.audit("checkpoints")

@@ -98,12 +98,12 @@ func TestBrowserNamesMachineThatMissesARevocation(t *testing.T) {
 	u.seeNo(warning)
 
 	desktop.expectWords(0, "status", warning)
-	u.click("Overview")
+	u.click("Home")
 	u.see(warning)
 
 	u.click("Machines", "Remove laptop", "Remove")
 	u.see("Removed laptop, but not yet everywhere")
-	u.click("Close", "Overview")
+	u.click("Close", "Home")
 	u.seeNo(warning)
 }
 
@@ -160,6 +160,14 @@ func TestBrowserAdministersDevices(t *testing.T) {
 	laptop.expectWords(0, "share link --name kept "+folderName+":")
 	laptop.expectWords(0, "share link --name unwanted "+folderName+":")
 	u.call(`() => (location.hash = "#/overview")`)
+	u.see("Your files") // That is the former address of Home.
+	u.click("Activity")
+	u.see("Revoke unwanted")
+	u.see("Revoke tablet")
+	u.click("Home")
+	u.expectBanners(0)
+	u.audit("home-calm")
+	u.click("Activity")
 	u.see("Revoke unwanted")
 	u.audit("device-alerts")
 	for _, name := range []string{"tablet", "unwanted"} {

@@ -28,7 +28,7 @@ func TestBrowserMerge(t *testing.T) {
 	u.save(u.desktop, "plan.md", tripPlan("Monday"))
 	u.conflict("plan.md", byBus("Monday"), tripPlan("Friday"))
 	u.see("1 conflict is open")
-	u.audit("overview-conflict")
+	u.audit("home-conflict")
 
 	// On a phone, the short banner has the action.
 	u.do(chromedp.EmulateViewport(375, 667))

@@ -19,14 +19,18 @@ func TestBrowserMounts(t *testing.T) {
 	m.run(0, "status", "--linearizable")
 	u.signIn(u.laptop)
 	mount := m.mount()
+	u.click("Machine settings")
 	u.see("At " + m.point)
 
 	release := m.holdOpen("note", " and unsaved")
 	m.kill(mount)
 	_ = release() // It fails.
-	u.see("may not have been saved")
 	u.see("process has ended")
+	u.click("Home")
+	u.see("may not have been saved")
 	u.audit("mount-unsaved")
+	u.click("Machine settings")
+	u.see("Mounts")
 
 	m.run(0, "unmount", m.point)
 	left := m.awaitMount("the ended mount", func(now api.Mount) bool { return now.State == api.MountEnded })

@@ -12,6 +12,7 @@ func TestBrowserForgetIgnored(t *testing.T) {
 	u.share()
 	u.save(u.desktop, "build.log", "output")
 	u.save(u.laptop, ignore.Name, "*.log\n")
+	u.click(folderName)
 	u.see("Ignore rules match 1 synced path")
 	u.audit("still-synced")
 	u.click("Review and stop syncing")

@@ -68,6 +68,7 @@ func TestBrowserJoinAndLeave(t *testing.T) {
 	b.click("Begin")
 	b.see("No folders yet")
 	b.signIn(desktop)
+	b.click("Activity")
 	b.see(`The machine "laptop" left the cluster`)
 	b.audit("machine-left")
 }
@@ -92,7 +93,7 @@ func TestBrowserSetUpServer(t *testing.T) {
 	b.fill("Does it replace a?", "yes")
 	b.click("Save")
 	b.seeNo("is already your server")
-	b.click("Machines")
+	b.click("Machines", "Advanced details")
 	b.see(`History needs only the server "nas"`)
 
 	b.click("Settings of a")

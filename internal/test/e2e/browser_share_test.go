@@ -55,7 +55,7 @@ func TestBrowserSharing(t *testing.T) {
 	waitContent(t, ctx, filepath.Join(alice.dir, "Trip", "plan.txt"), "plan")
 	waitContent(t, ctx, filepath.Join(owner.Tree, "mine.txt"), "mine")
 	b.see("Shared by " + owner.Name + ", read and write")
-	b.audit("share-guest-overview")
+	b.audit("share-guest-home")
 	b.click(folderName, "Sharing")
 	b.see("Your changes appear under the name alice")
 	b.see("1 path not installed here")

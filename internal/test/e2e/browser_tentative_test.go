@@ -32,8 +32,9 @@ func TestBrowserSyncWithoutQuorum(t *testing.T) {
 		writeFile(t, n, "plan.md", []byte("from "+n.Name))
 	}
 	must(t, travel.Start(u.ctx))
-	u.see("1 item will sync later")
 	u.see(`Some files differ from those on "travel"`)
+	u.click(folderName)
+	u.see("1 item will sync later")
 	u.seeNo("Synced")
 	u.see("(not counting queued saves)")
 	u.audit("tentative-waiting")
@@ -54,13 +55,12 @@ func TestBrowserSyncWithoutQuorum(t *testing.T) {
 			t.Errorf("%v does not mark the conflict copy: %s", command, out)
 		}
 	}
-	u.click("Overview", folderName)
+	u.click("Home", folderName)
 	for _, page := range []string{"Files", "History"} {
 		u.click(page)
 		u.see("Provisional, not on disk")
 		u.audit("tentative-" + strings.ToLower(page))
 	}
-	u.click("Overview")
 
 	must(t, u.desktop.Start(u.ctx))
 	u.see("1 conflict is open")

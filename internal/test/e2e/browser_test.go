@@ -57,14 +57,13 @@ func newBrowser(t *testing.T, ctx context.Context, options ...chromedp.ExecAlloc
 	return b
 }
 
-// signIn opens the node's login URL and then its overview. It returns the address of the UI without the token.
+// signIn opens the node's login URL. It returns the address of the UI without the token.
 func (b *browser) signIn(n *harness.Node) string {
 	b.t.Helper()
 	url := strings.TrimSpace(lockstep(b.t, b.ctx, n, 0, "ui", "--print").Stdout)
 	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(url))
 	b.until("the first page", `() => document.querySelector("h1")?.innerText === "Your files"`)
-	b.call(`() => { location.hash = "#/overview" }`)
-	b.see("Invite a machine")
+	b.see("Accept a share")
 	address, _, _ := strings.Cut(url, "#")
 	return address
 }

@@ -143,18 +143,18 @@ func TestBrowserManageFoldersAndMachines(t *testing.T) {
 	u.expect("notes.md", "from the laptop")
 
 	// Pause the folder, so that a slow download starts when it resumes.
-	u.click("Pause")
+	u.click(folderName, "Pause")
 	u.see("Syncing is paused")
 	writeFile(t, u.desktop, "video.mp4", randomBytes(1, 48<<20))
 	lockstep(t, u.ctx, u.desktop, 0, "wait")
 	must(t, u.laptop.Limit(1<<20))
-	u.click("Resume")
+	u.click("Resume", "Home")
 	u.until("progress", `() => document.querySelector("progress")?.value > 0`)
-	u.click("Diagnostics")
+	u.click("Advanced pages", "Diagnostics")
 	u.see("Throughput")
 	u.seeNo("Down 0 B/s")
-	u.click("Overview")
-	u.audit("overview")
+	u.click("Home")
+	u.audit("home-downloading")
 	must(t, u.laptop.Limit(0))
 
 	u.click(folderName, "Settings")
@@ -172,9 +172,9 @@ func TestBrowserManageFoldersAndMachines(t *testing.T) {
 	u.see("Not synced on this machine")
 
 	u.signIn(u.desktop)
-	u.click("Diagnostics")
+	u.click("Advanced pages", "Diagnostics")
 	u.audit("diagnostics")
-	u.click("Machines", "Settings of laptop")
+	u.click("Machines", "Advanced details", "Settings of laptop", "Advanced settings")
 	u.fill("Voting", "never")
 	u.click("Save", "Invite a machine")
 	u.audit("invite")
@@ -310,12 +310,14 @@ func TestBrowserPurge(t *testing.T) {
 	u.audit("purged")
 
 	lockstep(t, u.ctx, u.desktop, 0, "folder", "rm", folderName, "--everywhere")
-	u.click("Overview", "Restore")
+	u.click("Activity", "Restore")
 	u.see("tags and settings come back")
 	u.click("Restore")
+	u.seeNo("Removed folders")
+	u.click("Home")
 	u.see("Not synced on this machine")
 	lockstep(t, u.ctx, u.desktop, 0, "folder", "rm", folderName, "--everywhere")
-	u.click("Destroy")
+	u.click("Activity", "Destroy")
 	u.see("cannot undo")
 	u.click("Destroy")
 	u.seeNo("Removed folders")
@@ -389,7 +391,7 @@ func TestBrowserProblems(t *testing.T) {
 	}
 	lockstep(t, u.ctx, u.desktop, 0, "wait")
 	lockstep(t, u.ctx, u.laptop, 0, "folder", "resume", folderName)
-	u.click("Overview")
+	u.click("Home")
 	u.see("2 conflicts are open")
 	u.click("Resolve", "plan.md")
 	u.see("We leave on Tuesday")
@@ -405,7 +407,7 @@ func TestBrowserProblems(t *testing.T) {
 	u.see("No conflicts")
 	u.expect("logo.png", gradient(t, 100))
 
-	u.click("Overview")
+	u.click("Home")
 	deleteScans := func() {
 		waitSynced(t, u.ctx, u.cluster, u.desktop)
 		u.seeNo("held for approval")
@@ -429,8 +431,14 @@ func TestBrowserProblems(t *testing.T) {
 	}
 
 	// The keyboard opens and closes a dialog, and the focus returns to its button.
-	u.click("Machines", "Overview")
-	u.do(chromedp.KeyEvent(kb.Tab + kb.Enter))
+	u.click("Machines", "Home")
+	u.until("the button", `() => !!`+findControl+`("Add folder")`)
+	for range 10 {
+		if u.call(`() => document.activeElement.innerText`) != "Add folder" {
+			u.do(chromedp.KeyEvent(kb.Tab))
+		}
+	}
+	u.do(chromedp.KeyEvent(kb.Enter))
 	u.see("Add a folder")
 	u.do(chromedp.KeyEvent(kb.Escape))
 	u.until("the focus", `() => document.activeElement.innerText === "Add folder"`)

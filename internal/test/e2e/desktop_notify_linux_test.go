@@ -99,7 +99,7 @@ func TestDesktopNotifications(t *testing.T) {
 		page.until("the versions", `() => Boolean(document.querySelector("nav[aria-label=Versions] a"))`)
 	})
 
-	// If the conflicts were repeated, the click would lead to the overview.
+	// If the conflicts were repeated, the click would lead to Home.
 	must(t, b.Stop(ctx))
 	must(t, errors.Join(os.RemoveAll(treePath(b, "dir")), b.Start(ctx, env...)))
 	d.clickNotification("held", "60 files")
@@ -148,7 +148,7 @@ func TestDesktopUnsentSaves(t *testing.T) {
 			d.startClickableNotifications()
 			d.notifyDaysLater(alone)
 			d.clickNotification(name, "has reached no other machine")
-			d.waitOpened("&page=%2Foverview")
+			d.waitOpened("&page=%2F")
 		})
 	}
 }

@@ -49,9 +49,9 @@ const declarations = {
 
 // The icons that the pages use, by their names in Lucide.
 const icons = `
-  arrow-up chevron-left chevron-right circle-check clock copy download ellipsis-vertical
+  arrow-up bell chevron-left chevron-right circle-check clock copy download ellipsis-vertical
   file file-plus file-text film folder folder-input folder-plus git-compare-arrows
-  headphones house image info laptop layout-dashboard link lock log-out menu
+  headphones house image info laptop link lock log-out menu
   pause pencil play plus refresh-cw rotate-ccw search settings smartphone stethoscope
   trash triangle-exclamation-point upload wifi-off x`;
 

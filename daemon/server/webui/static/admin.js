@@ -1,19 +1,22 @@
 // What only the administrator sees. Other modules reach this one through the store `admin`, and never import it, so
 // that a phone does not download it.
+import { Advanced } from "./components/advanced.js";
 import { Badge, Loading } from "./components/basic.js";
 import { erasures, Purges as OwnPurges } from "./components/purge.js";
 import { Doorway, NavLink, Shell } from "./components/shell.js";
+import { Summary } from "./components/summary.js";
 import { useStore } from "./lib/hooks.js";
+import { route } from "./lib/router.js";
 import { refresh } from "./lib/session.js";
 import { folderState, followStatus, live, openConflicts, shareOf, statusOf } from "./lib/status.js";
 import { html, useEffect } from "./lib/view.js";
+import { Activity } from "./pages/activity.js";
 import { Checkpoints } from "./pages/checkpoints.js";
 import { Config } from "./pages/config.js";
 import { Conflicts } from "./pages/conflicts.js";
 import { Diagnostics } from "./pages/diagnostics.js";
 import { Machines } from "./pages/machines.js";
 import { ManagedFolder } from "./pages/managed.js";
-import { Overview, Summary } from "./pages/overview.js";
 import { settingUp, SetUp } from "./pages/setup.js";
 
 export { ActivityChart } from "./components/charts.js";
@@ -38,7 +41,7 @@ const withStatus = (component) => (/** @type {object} */ props) => {
 };
 
 export const pages = new Map([
-  ["overview", withStatus(Overview)],
+  ["activity", withStatus(Activity)],
   ["conflicts", withStatus(Conflicts)],
   ["checkpoints", withStatus(Checkpoints)],
   ["machines", withStatus(Machines)],
@@ -61,15 +64,22 @@ export function Console() {
 export function Navigation() {
   const { status } = useStore(live);
   const conflicts = status ? openConflicts(status) : 0;
+  const { page } = useStore(route);
+  const expectsConflicts = status?.folders.some(({ tentative }) => tentative?.edited_on_both_sides);
+  const showsConflicts = conflicts > 0 || expectsConflicts || page === "conflicts";
+  const conflictsLink = html`<${NavLink} href="#/conflicts" icon="git-compare-arrows" label="Conflicts">
+    ${conflicts > 0 && html`<${Badge} tone="warn" label=${conflicts} />`}
+  <//>`;
+  const isAdvanced = page === "checkpoints" || page === "diagnostics";
   return html`<small>Manage</small>
-    <${NavLink} href="#/overview" icon="layout-dashboard" label="Overview" />
-    <${NavLink} href="#/conflicts" icon="git-compare-arrows" label="Conflicts">
-      ${conflicts > 0 && html`<${Badge} tone="warn" label=${conflicts} />`}
-    <//>
-    <${NavLink} href="#/checkpoints" icon="clock" label="Checkpoints" />
+    ${showsConflicts && conflictsLink}
+    <${NavLink} href="#/activity" icon="bell" label="Activity" />
     <${NavLink} href="#/machines" icon="laptop" label="Machines" />
     <${NavLink} href="#/settings" icon="settings" label="Machine settings" />
-    <${NavLink} href="#/diagnostics" icon="stethoscope" label="Diagnostics" />`;
+    <${Advanced} key=${isAdvanced} subject="pages" startOpen=${isAdvanced}>
+      <${NavLink} href="#/checkpoints" icon="clock" label="Checkpoints" />
+      <${NavLink} href="#/diagnostics" icon="stethoscope" label="Diagnostics" />
+    <//>`;
 }
 
 /** @param {{name: string}} props */

@@ -201,7 +201,7 @@ export function AddFolderDialog({ name = "" }) {
       return;
     }
     const saved = result.saved ? `. The replaced files are in its history, under ${result.saved.path}` : "";
-    const next = result.joined ? "" : ". To sync it on another machine, choose Sync here in that machine's overview";
+    const next = result.joined ? "" : ". To sync it on another machine, choose Sync here on that machine's Home page";
     const unmatched = result.unmatched
       ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings`
       : "";

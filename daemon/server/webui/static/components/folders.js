@@ -5,12 +5,13 @@ import { session, titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Icon, Notice, Sentence } from "./basic.js";
 
-/** @param {{name: string, note?: string, children?: unknown}} props */
-export function FolderTile({ name, note, children }) {
+/** @param {{name: string, note?: string, details?: unknown, children?: unknown}} props */
+export function FolderTile({ name, note, details, children }) {
   return html`<li>
     <span class="tile info"><${Icon} name="folder" /></span>
     <div class="push"><a class="title" href=${folderURL(name)}>${titleOf(name)}</a><small>${note}</small></div>
     <div class="states">${children}</div>
+    ${details && html`<div class="details">${details}</div>`}
   </li>`;
 }
 

@@ -152,7 +152,7 @@ export function DestroyedFolders() {
  * @param {{folders: number}} props
  */
 export function RemovedFolders({ folders }) {
-  const { data } = useLoad((signal) => call("folders/removed", {}, signal), folders, useStore(erasures));
+  const { data, reload } = useLoad((signal) => call("folders/removed", {}, signal), folders, useStore(erasures));
   if (!data?.items.length) return null;
   /** @param {Api.RemovedFolder} folder */
   const row = (folder) =>
@@ -162,7 +162,7 @@ export function RemovedFolders({ folders }) {
         <p class="muted">Removed on ${folder.node} · can be restored until ${dateTime(folder.expires)}</p>
       </div>
       <div class="inline">
-        <${Button} icon="rotate-ccw" action=${() => openDialog(RestoreDialog, { folder })}>Restore<//>
+        <${Button} icon="rotate-ccw" action=${() => openDialog(RestoreDialog, { folder, changed: reload })}>Restore<//>
         <${Button} icon="trash" action=${() => openDialog(DestroyDialog, { folder })}>Destroy<//>
       </div>
     </li>`;
@@ -173,12 +173,13 @@ export function RemovedFolders({ folders }) {
   >`;
 }
 
-/** @param {{folder: Api.RemovedFolder}} props */
-export function RestoreDialog({ folder }) {
+/** @param {{folder: Api.RemovedFolder, changed?: () => void}} props */
+export function RestoreDialog({ folder, changed }) {
   const [name, setName] = useState(folder.name);
   async function restore() {
     const restored = await call("folder/restore", { name: folder.id, as: name });
     notify(`Restored ${restored.title ?? name}`);
+    changed?.();
   }
   return html`<${Dialog} title="Restore ${folder.title ?? folder.name}?" submit="Restore" action=${restore}>
     <p>Its history, tags and settings come back. To resume syncing, choose “Sync here” on each machine.</p>

@@ -62,7 +62,7 @@ async function recovered(lost) {
     if (status?.cluster.has_quorum && !status.cluster.nodes?.some(({ name }) => name === lost)) return;
     await new Promise((resolve) => setTimeout(resolve, 250));
   }
-  throw new Error("this machine has not restarted yet; the overview shows its progress");
+  throw new Error("this machine has not restarted yet; Home shows its progress");
 }
 
 export function RecoverDialog() {

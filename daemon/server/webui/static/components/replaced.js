@@ -10,8 +10,8 @@ import { reportRevoked } from "./revoked.js";
 
 /** @typedef {{folder: string, name: string, changed?: () => void}} ShareProps */
 
-/** @param {Api.Reason | undefined} reason */
-export const isReplacement = (reason) => reason?.code === "share_replaced" || reason?.code === "share_directory_gone";
+/** @param {{code: string}} reason */
+export const isReplacement = ({ code }) => code === "share_replaced" || code === "share_directory_gone";
 
 /** @param {{status: import("../lib/status.js").Status}} props */
 export function ReplacedShares({ status }) {

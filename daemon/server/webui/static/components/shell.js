@@ -72,6 +72,7 @@ function Page({ user, isFailing }) {
   // The pages that repair a machine must work even if its files cannot be listed.
   const adminPage = admin.value?.pages.get(current.page);
   if (adminPage) return html`<${adminPage} ...${current} />`;
+  if (admin.value && current.page === "") return html`<${Home} user=${user} />`;
   if (!user) return !isFailing && html`<${Loading} />`;
   const folder = user.folders.find(({ name }) => encodeURIComponent(name) === current.folder);
   if (folder) return html`<${admin.value?.Folder ?? Folder} ...${current} folder=${folder} />`;

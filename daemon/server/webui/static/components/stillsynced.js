@@ -3,7 +3,6 @@ import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
-import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { Loaded, Notice } from "./basic.js";
@@ -36,16 +35,16 @@ export function ForgetDialog({ name }) {
 }
 
 /**
- * StillSynced has a notice for each folder with such files, or for the folder named only.
- * @param {{status: Status, only?: string}} props
+ * StillSynced has a notice if the folder named only has such files.
+ * @param {{status: Status, only: string}} props
  */
 export function StillSynced({ status, only }) {
   return status.folders.map(({ name, still_synced: paths }) => {
     if (!paths) return null;
-    if (only && name !== only) return null;
+    if (name !== only) return null;
     const button = html`<button onClick=${() => openDialog(ForgetDialog, { name })}>Review and stop syncing</button>`;
     return html`<${Notice} key=${name} actions=${button}>
-      <strong>${!only && `${titleOf(name)}: `}Ignore rules match ${count(paths, "synced path")}</strong>
+      <strong>Ignore rules match ${count(paths, "synced path")}</strong>
       <p>Rules apply only to new files, so older ones keep syncing.</p>
     <//>`;
   });

@@ -6,16 +6,16 @@ import { Notice, PathReasons } from "./basic.js";
 /** @import { Status } from "../lib/status.js" */
 
 /**
- * Waiting lists the paths that do not sync until enough machines are back, for all folders or the one named only.
- * @param {{status: Status, only?: string}} props
+ * Waiting lists the paths that do not sync until enough machines are back, in the folder named only.
+ * @param {{status: Status, only: string}} props
  */
 export function Waiting({ status, only }) {
   return status.folders.map(({ name, tentative }) => {
-    if (!tentative?.waiting?.length || (only && name !== only)) return null;
+    if (!tentative?.waiting?.length || name !== only) return null;
     const total =
       (tentative.edited_on_both_sides ?? 0) + (tentative.git_directories ?? 0) + (tentative.by_former_machines ?? 0);
     return html`<${Notice} key=${name}>
-      <strong>${!only && `${titleOf(name)}: `}${count(total, "item")} will sync later. Nothing is lost.</strong>
+      <strong>${count(total, "item")} will sync later. Nothing is lost.</strong>
       <${PathReasons} paths=${tentative.waiting} />
     <//>`;
   });

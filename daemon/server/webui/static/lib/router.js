@@ -20,7 +20,8 @@ import { Store } from "./hooks.js";
 /** @returns {Route} */
 function parse() {
   const [address, query] = location.hash.split("?");
-  const [, page = "", first = "", second = "", ...path] = address.split("/");
+  const [, name = "", first = "", second = "", ...path] = address.split("/");
+  const page = name === "overview" ? "" : name; // Bookmarks and old notifications still have this name for Home.
   const place =
     page === "checkpoints" ? { checkpoint: first, checkpointFolder: second } : { folder: first, tab: second };
   return { address, page, ...place, path: path.join("/"), query: Object.fromEntries(new URLSearchParams(query)) };

@@ -2,6 +2,7 @@
 import { Form, notify } from "../components/actions.js";
 import { AutostartSetting } from "../components/autostart.js";
 import { Card, Checkbox, ErrorNotice, Field, Loaded, PageHeader } from "../components/basic.js";
+import { Mounts } from "../components/mounts.js";
 import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
 import { useAction, useLoad } from "../lib/hooks.js";
@@ -18,6 +19,7 @@ export function Config({ status }) {
   const cards = (loaded) => html`<${Cards} loaded=${loaded} status=${status} />`;
   return html`<${PageHeader} title="Machine settings" subtitle="They apply at once, and only to this machine." />
     <${Loaded} from=${config}>${cards}<//>
+    <${Mounts} status=${status} />
     <p class="muted">For all other settings, run <code>lockstep config</code> in a terminal.</p>`;
 }
 

@@ -12,11 +12,11 @@ import { SearchBox } from "./search.js";
 
 /** @import { Session } from "../lib/session.js" */
 
-/** @param {{user: Session}} props */
+/** @param {{user: Session | null}} props The administrator sees the problems even if the files cannot be listed. */
 export function Home({ user }) {
-  const { kind, folders } = user;
+  const folders = user?.folders ?? [];
   // A login has one folder and no history, so there is nothing to choose from.
-  if (kind === "login" && folders.length === 1)
+  if (user?.kind === "login" && folders.length === 1)
     return html`<${Drafts} /><${Folder} folder=${folders[0]} tab="files" path="" query=${{}} />`;
   const hasFolders = folders.length > 0;
   return html`<${PageHeader} title="Your files" />

@@ -1,5 +1,6 @@
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { useSuggestedDirectory } from "../components/addfolder.js";
+import { Advanced } from "../components/advanced.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { DevicesCard } from "../components/devices.js";
@@ -31,9 +32,7 @@ export function Machines({ status }) {
   const needed = soleServer(cluster)?.role === "voter" ? "the server is" : "most of the voting machines are";
   /** @param {Member} member */
   function row(member) {
-    const role =
-      member.name === cluster.leader ? "Voter and leader" : member.role === "voter" ? "Voter" : "Does not vote";
-    const details = html`<p class="muted">${[role, member.address, member.version].filter(Boolean).join(" · ")}</p>
+    const details = html`<p class="muted">${[member.address, member.version].filter(Boolean).join(" · ")}</p>
       <p class="muted">
         <${Sentence} text=${member.connection?.error && `No direct connection: ${member.connection.error}`} />
       </p>
@@ -46,6 +45,13 @@ export function Machines({ status }) {
       ${member.id !== status.node.id && html`<button class="danger" aria-label="Remove ${member.name}" onClick=${() => openDialog(RemoveDialog, { member })}>Remove</button>`}
     <//>`;
   }
+  /** @param {Member} member */
+  function voteRow({ id, name, role }) {
+    const vote = role === "voter" ? "Voter" : "Does not vote";
+    return html`<li key=${id}>
+      <span class="grow">${name}</span>${name === cluster.leader ? "Voter and leader" : vote}
+    </li>`;
+  }
   return html`<${PageHeader} title="Machines" subtitle="Every machine here can read and change every folder."
       ><${InviteButton} class="primary"
     /><//>
@@ -55,10 +61,7 @@ export function Machines({ status }) {
         ${cluster.nodes?.map(row)}
       </ul><//
     >
-    <${Notice} tone=${cluster.has_quorum ? "info" : "warn"}>
-      <p>Any machines that reach each other sync. Their changes are added to history while ${needed} online.</p>
-      <${Sentence} text=${(messages.quorum_advice ?? messages.tolerance)?.message} />
-    <//>
+    ${!cluster.has_quorum && messages.quorum_advice && html`<${Notice} tone="warn"><${Sentence} text=${messages.quorum_advice.message} /><//>`}
     <${Invites} status=${status} />
     <${DevicesCard} />
     <${PublicCard} status=${status} />
@@ -70,7 +73,18 @@ export function Machines({ status }) {
           ${status.remotes.map(remoteRow)}
         </ul><//
       >`
-    }`;
+    }
+    <${Advanced} subject="details">
+      <${Card} title="Votes">
+        <div class="padded">
+          <p>Any machines that reach each other sync. Their changes are added to history while ${needed} online.</p>
+          <${Sentence} text=${messages.tolerance?.message} />
+        </div>
+        <ul class="rows">
+          ${cluster.nodes?.map(voteRow)}
+        </ul>
+      <//>
+    <//>`;
 }
 
 /** @type {Record<string, {tone?: string, label: string}>} */
@@ -120,7 +134,7 @@ function describeConnection({ connection, online, last_seen }) {
 }
 
 /** @param {{member: Member, status: Status, details?: Children, children?: Children}} props */
-export function MachineRow({ member, status, details, children }) {
+function MachineRow({ member, status, details, children }) {
   return html`<li>
     <span class="tile neutral"><${Icon} name="laptop" /></span>
     <div class="grow">
@@ -139,7 +153,7 @@ export function MachineRow({ member, status, details, children }) {
 }
 
 /** @param {Attributes} props */
-export const InviteButton = (props) =>
+const InviteButton = (props) =>
   html`<${Button} icon="plus" action=${() => openDialog(InviteDialog)} ...${props}>Invite a machine<//>`;
 
 const INVITE_TTL_NS = 3600e9;
@@ -209,14 +223,16 @@ export function MachineDialog({ member, asServer = member.server }) {
   >
     <${StaysOnField} value=${server} onValue=${setServer} />
     ${isSecondServer && html`<${ReplacesField} first=${first} value=${replaces} onValue=${setReplaces} />`}
-    <${Field}
-      label="Voting"
-      options=${votes}
-      value=${vote}
-      onValue=${setVote}
-      help="If you have one server, only it votes, unless you choose Never for it."
-    />
-    ${member.connection && html`<${Field} label="New address" placeholder="host:7417" value=${address} onValue=${setAddress} help="Needed only if the machine is not found automatically." />`}
+    <${Advanced} subject="settings"
+      ><${Field}
+        label="Voting"
+        options=${votes}
+        value=${vote}
+        onValue=${setVote}
+        help="If you have one server, only it votes, unless you choose Never for it."
+      />
+      ${member.connection && html`<${Field} label="New address" placeholder="host:7417" value=${address} onValue=${setAddress} help="Needed only if the machine is not found automatically." />`}<//
+    >
   <//>`;
 }
 

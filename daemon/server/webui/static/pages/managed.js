@@ -3,7 +3,7 @@ import { Button, openDialog } from "../components/actions.js";
 import { AddFolderDialog } from "../components/addfolder.js";
 import { Alerts } from "../components/alerts.js";
 import { Banners } from "../components/banners.js";
-import { Badge, PageHeader } from "../components/basic.js";
+import { Badge, PageHeader, Sentence } from "../components/basic.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { Stranded, useExcluded } from "../components/selection.js";
 import { IgnoredHere, StillSynced, Unsent, Withheld } from "../components/stillsynced.js";
@@ -33,6 +33,7 @@ export function ManagedFolder({ status, ...props }) {
     : html`<${FilePages} ...${props} />`;
   return html`<${here ? Header : UnsyncedHeader} status=${status} folder=${here} name=${name} />
     <${Tabs} tabs=${here ? tabs : fileTabs} folder=${name} tab=${props.tab} />
+    ${here && props.tab === "space" && html`<p class="muted"><${Sentence} text=${here.replication?.summary} /></p>`}
     ${content}`;
 }
 

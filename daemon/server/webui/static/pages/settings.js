@@ -1,4 +1,5 @@
 import { Dialog, Form, notify, openDialog } from "../components/actions.js";
+import { Advanced } from "../components/advanced.js";
 import { Card, Field, Loaded } from "../components/basic.js";
 import { RetentionDialog, RetentionField } from "../components/retention.js";
 import { UnmatchedNotice } from "../components/selection.js";
@@ -47,6 +48,9 @@ const fields = {
     options: { false: "Do not apply them", true: "Apply them (needs root)" },
   },
 };
+
+/** @param {Api.FolderSetting} setting */
+const isAdvanced = ({ key }) => ["xattrs", "owners", "privileged"].includes(key);
 
 /** @param {{folder: Api.FolderStatus, query: Query}} props */
 export function Settings({ folder: { name, share, guests }, query }) {
@@ -110,7 +114,8 @@ function SettingsForm({ name, settings }) {
   }
   return html`<${Form} submit="Save" action=${submit} disabled=${Object.keys(set).length === 0}>
     <${UnmatchedNotice} patterns=${unmatched} />
-    ${settings.map(field)}
+    ${settings.filter((setting) => !isAdvanced(setting)).map(field)}
+    ${settings.some(isAdvanced) && html`<${Advanced} subject="settings">${settings.filter(isAdvanced).map(field)}<//>`}
   <//>`;
 }
 

@@ -47,7 +47,7 @@ export function SetUp() {
     settingUp.set(true);
     try {
       await call("setup", { name: name.trim(), token: way === "join" && !invitation ? tokenIn(invite) : "" });
-      // If the machine cannot catch up, the overview says why.
+      // If the machine cannot catch up, Home says why.
       await call("status", { linearizable: true }).catch(() => {});
       if (staysOn && !invitation) await becomeServer();
       // This comes second, because a server must start without a login.

@@ -1,0 +1,64 @@
+// What has happened lately and needs no decision. What does need one is a banner on Home.
+import { Button, Dialog, openDialog } from "../components/actions.js";
+import { dismiss } from "../components/alerts.js";
+import { Card, Empty, PageHeader, Sentence } from "../components/basic.js";
+import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
+import { reportRevoked } from "../components/revoked.js";
+import { SuspendedAccess } from "../components/suspended.js";
+import { call } from "../lib/api.js";
+import { html } from "../lib/view.js";
+
+/** @param {{status: import("../lib/status.js").Status}} props */
+export function Activity({ status }) {
+  const alerts = (status.alerts ?? []).filter(({ activity }) => activity).reverse();
+  const notices = (status.messages.notices ?? []).filter(({ activity }) => activity);
+  const list = html`<ul class="rows" aria-label="Activity">
+    ${alerts.map((alert) => html`<${AlertRow} key=${alert.id} alert=${alert} />`)}
+    ${notices.map(
+      ({ text }) =>
+        html`<li>
+          <p class="grow"><${Sentence} text=${text} /></p>
+        </li>`,
+    )}
+  </ul>`;
+  const none = html`<${Empty} icon="info" title="Nothing new">New links, devices and recoveries appear here.<//>`;
+  return html`<${PageHeader}
+      title="Activity"
+      subtitle="What has happened in the last week, apart from changes to files."
+    >
+      ${alerts.length > 0 && html`<${Button} action=${() => dismiss(alerts)}>Clear<//>`}
+    <//>
+    <${SuspendedAccess} status=${status} />
+    <${Card}>${alerts.length + notices.length > 0 ? list : none}<//>
+    <${RemovedFolders} folders=${status.folders.length + (status.unsubscribed?.length ?? 0)} />
+    <${DestroyedFolders} />`;
+}
+
+/** @param {{alert: Api.Alert}} props */
+function AlertRow({ alert: { message, hint, shares } }) {
+  const advice = html`<details class="muted">
+    <summary>Details</summary>
+    <p><${Sentence} text=${hint} /></p>
+  </details>`;
+  /** @param {Api.AlertShare} share */
+  const revoke = (share) =>
+    html`<button onClick=${() => openDialog(RevokeDialog, share)}>Revoke ${share.name}</button>`;
+  return html`<li>
+    <div class="grow">
+      <p><${Sentence} text=${message} /></p>
+      ${hint && !shares && advice}
+    </div>
+    ${shares && html`<div class="inline">${shares.map(revoke)}</div>`}
+  </li>`;
+}
+
+/** @param {Api.AlertShare} share */
+function RevokeDialog({ id, name }) {
+  async function revoke() {
+    const result = await call("share/revoke", { id });
+    return reportRevoked(`Revoked the ${result.kind} ${name}`, result);
+  }
+  return html`<${Dialog} title="Revoke ${name}?" submit="Revoke" danger action=${revoke}>
+    <p>Its access ends for good. Files that were added with it stay.</p>
+  <//>`;
+}

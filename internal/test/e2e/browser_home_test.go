@@ -1,0 +1,55 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// expectBanners waits until Home has its folders and that many banners. It does not count the question about
+// autostart, which depends on the machine that runs the test.
+func (b *browser) expectBanners(want int) {
+	b.t.Helper()
+	b.until("the banners", `(want) => !!document.querySelector(".folders") && want ===
+		[...document.querySelectorAll("main .notice")].filter((e) => !e.textContent.includes("I start it myself")).length`, want)
+}
+
+func TestBrowserHomeIsCalmAfterRecovery(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.expectBanners(0)
+	backup := api.RemoteAddRequest{Name: "disk", URL: t.TempDir()}
+	key := loseServerWithBackup(t, u.ctx, u.cluster, backup)
+	keyFile := filepath.Join(t.TempDir(), "key")
+	must(t, os.WriteFile(keyFile, []byte(key), 0o600))
+	spare := t.TempDir()
+	must(t, os.CopyFS(spare, os.DirFS(backup.URL)))
+
+	t.Log("the laptop carries on")
+	lockstep(t, u.ctx, u.laptop, 0, "alerts", "dismiss") // The set-up has lowered the copies.
+	u.signIn(u.laptop)
+	lockstep(t, u.ctx, u.laptop, 0, "recover", "--i-know-the-others-are-gone")
+	u.see("Reconnect")
+	u.audit("home-recovered")
+	u.expectBanners(1)
+	lockstep(t, u.ctx, u.laptop, 0, "backup", "add", backup.Name, backup.URL, "--key-file", keyFile)
+	u.see("Access is suspended for 2 shares")
+	u.expectBanners(1)
+	u.click("Activity")
+	u.see("recovered without")
+	u.audit("activity-recovered")
+
+	t.Log("a new machine recovers from the backup")
+	must(t, u.laptop.Stop(u.ctx))
+	next, err := newCluster(t).NewNode("next")
+	must(t, err)
+	lockstep(t, u.ctx, next, 0, "backup", "recover", spare, "--to", t.TempDir(), "--key-file", keyFile, "--listen", "127.0.0.1:0")
+	defer lockstep(t, context.WithoutCancel(u.ctx), next, 0, "stop")
+	u.signIn(next)
+	u.see("In sync")
+	u.audit("home-from-backup")
+	u.expectBanners(1)
+}
