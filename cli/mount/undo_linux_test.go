@@ -33,6 +33,11 @@ func TestRecursiveDeletionRaisesAnAlertAndIsUndoneAtOnce(t *testing.T) {
 	_, err := api.OpUndo.Call(t.Context(), m.daemon, request, func(api.RollbackChange) error { return nil })
 	m.must(err)
 	m.wantSynced(want)
+	m.until("the alert has ended", func() bool {
+		status, err := api.OpStatus.Call(t.Context(), m.daemon, api.StatusRequest{})
+		m.must(err)
+		return len(status.Alerts) == 0
+	})
 }
 
 func TestSaveIsOneChange(t *testing.T) {

@@ -3410,7 +3410,9 @@ components:
           type: boolean
         code:
           type: string
-        text:
+        hint:
+          type: string
+        message:
           type: string
       type: object
     Occupant:

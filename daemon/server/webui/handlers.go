@@ -123,7 +123,8 @@ type statusMessages struct {
 
 type notice struct {
 	Code     reason.Code `json:"code"`
-	Text     string      `json:"text"`
+	Message  string      `json:"message"`
+	Hint     string      `json:"hint"`
 	Activity bool        `json:"activity" doc:"As in an alert: true if the notice needs no decision."`
 }
 
@@ -131,7 +132,7 @@ type notice struct {
 func noticesOf(st api.Status) []notice {
 	notices := []notice{}
 	if len(st.Node.Reasons) > 0 { // They tell of a sleep or a crash, which is over.
-		notices = append(notices, notice{Code: st.Node.Reasons[0].Code, Text: st.Node.Notice, Activity: true})
+		notices = append(notices, notice{Code: st.Node.Reasons[0].Code, Message: st.Node.Notice, Activity: true})
 	}
 	reasons := st.NoticeReasons
 	if st.Cluster.HasQuorum && st.Cluster.Superseded == "" { // Otherwise the cluster's reasons explain a problem.
@@ -140,7 +141,9 @@ func noticesOf(st api.Status) []notice {
 	for _, r := range reasons {
 		isProblem := slices.ContainsFunc(st.Problems, func(p *reason.Reason) bool { return p.Is(r.Code) })
 		if !isProblem {
-			notices = append(notices, notice{Code: r.Code, Text: render.Text(r), Activity: summary.IsActivity(r)})
+			notices = append(notices, notice{
+				Code: r.Code, Message: render.Message(r), Hint: render.Hint(r), Activity: summary.IsActivity(r),
+			})
 		}
 	}
 	return notices

@@ -116,5 +116,5 @@ export function ActivityChart({ folder, selected, onSelect }) {
       </div>
     </div>`;
   }
-  return html`<${Card} title="Activity" actions=${choices}><${Loaded} from=${activity}>${chart}<//><//>`;
+  return html`<${Card} title="Changes" actions=${choices}><${Loaded} from=${activity}>${chart}<//><//>`;
 }

@@ -63,7 +63,7 @@ function Decisions({ status }) {
     <${afterRecovery} status=${status} />
     <${Stranded} status=${status} />
     <${ReplacedShares} status=${status} />
-    ${notices.map(({ text }) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
+    ${notices.map(({ message, hint }) => html`<${Notice}><${Sentence} text=${message} /><${Sentence} text=${hint} /><//>`)}
     <${AutostartWarning} autostart=${autostart.data} />
   <//>`;
 }

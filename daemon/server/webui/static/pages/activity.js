@@ -13,13 +13,8 @@ export function Activity({ status }) {
   const alerts = (status.alerts ?? []).filter(({ activity }) => activity).reverse();
   const notices = (status.messages.notices ?? []).filter(({ activity }) => activity);
   const list = html`<ul class="rows" aria-label="Activity">
-    ${alerts.map((alert) => html`<${AlertRow} key=${alert.id} alert=${alert} />`)}
-    ${notices.map(
-      ({ text }) =>
-        html`<li>
-          <p class="grow"><${Sentence} text=${text} /></p>
-        </li>`,
-    )}
+    ${alerts.map((alert) => html`<${Row} key=${alert.id} ...${alert} />`)}
+    ${notices.map((notice) => html`<${Row} ...${notice} />`)}
   </ul>`;
   const none = html`<${Empty} icon="info" title="Nothing new">New links, devices and recoveries appear here.<//>`;
   return html`<${PageHeader}
@@ -34,8 +29,8 @@ export function Activity({ status }) {
     <${DestroyedFolders} />`;
 }
 
-/** @param {{alert: Api.Alert}} props */
-function AlertRow({ alert: { message, hint, shares } }) {
+/** @param {Pick<Api.Alert, "message" | "hint" | "shares">} props */
+function Row({ message, hint, shares }) {
   const advice = html`<details class="muted">
     <summary>Details</summary>
     <p><${Sentence} text=${hint} /></p>
