@@ -27,6 +27,8 @@ func TestPurgeNeedsAttentionOnOtherMachines(t *testing.T) {
 			t.Fatal(err)
 		}
 		failsCheck := slices.ContainsFunc(st.Problems, func(r *reason.Reason) bool { return r.Is(reason.HistoryPurged) })
+		// The third machine's admission is an alert too.
+		st.Alerts = slices.DeleteFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Is(reason.MachineJoined) })
 		if len(st.Alerts) != alerts || failsCheck != problem {
 			t.Errorf("%s has alerts %+v and problems %v", st.Node.Name, st.Alerts, st.Problems)
 		}
