@@ -6,7 +6,7 @@ import "time"
 var OpVerify = stream[VerifyRequest, VerifyItem, VerifyResult](Operation{
 	Name:    "verify",
 	Summary: "Check the integrity of this node's data",
-	Route:   ByFolder, Guest: GuestAllowed,
+	Web:     true, Route: ByFolder, Guest: GuestAllowed,
 })
 
 // VerifyRequest checks the integrity of this node's data.

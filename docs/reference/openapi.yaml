@@ -2875,6 +2875,16 @@ components:
         more:
           type: boolean
       type: object
+    ListVerifyProblem:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/VerifyProblem"
+          type: array
+        more:
+          type: boolean
+      type: object
     LogCommit:
       additionalProperties: false
       properties:
@@ -6383,6 +6393,16 @@ components:
           type: integer
           x-omitempty: true
       type: object
+    VerifyRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+          x-omitempty: true
+        repair:
+          type: boolean
+          x-omitempty: true
+      type: object
     WebDAVStatus:
       additionalProperties: false
       properties:
@@ -8583,6 +8603,29 @@ paths:
         "201":
           description: Location takes HEAD, PATCH and DELETE.
       summary: Begin a resumable upload, by the protocol tus 1.0
+  /api/v1/verify:
+    post:
+      operationId: verify
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/VerifyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListVerifyProblem"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Check the integrity of this node's data
   /api/v1/zip-link:
     post:
       operationId: zip-link

@@ -94,7 +94,20 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpInviteRevoke.Operation:    asList(h.node, api.OpInviteRevoke),
 		api.OpConflicts.Operation:       adapt(h.conflicts),
 		api.OpConflictResolve.Operation: adapt(h.resolve),
+		api.OpVerify.Operation:          adapt(h.verify),
 	}
+}
+
+// verify returns the problems that a check finds. The check goes on when the list is full, so that it repairs all.
+func (h handlers) verify(ctx context.Context, r api.VerifyRequest) (*list[api.VerifyProblem], error) {
+	problems := newList[api.VerifyProblem](0)
+	_, err := api.OpVerify.Call(ctx, h.node, r, func(item api.VerifyItem) error {
+		if item.Problem == nil {
+			return nil
+		}
+		return ignoreEnough(problems.add(*item.Problem))
+	})
+	return problems, err
 }
 
 // asList adapts an operation whose result is a slice.

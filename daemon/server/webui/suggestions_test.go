@@ -32,9 +32,8 @@ var terminalOnly = map[string]string{
 	"lockstep restart": "it follows a change of the configuration or of the program",
 	"lockstep unmount": "mounts are made in a terminal",
 
-	"lockstep history tag":    "tags are made in a terminal",
-	"lockstep history verify": "it can take hours, and reports as it goes",
-	"lockstep history gc":     "without --now it runs by itself, and --accept-loss follows `history verify`",
+	"lockstep history tag": "tags are made in a terminal",
+	"lockstep history gc":  "without --now it runs by itself, and --accept-loss is a last resort for an expert",
 
 	"lockstep wait":           "it is for scripts",
 	"lockstep why":            "only commands that take a path on disk suggest it",

@@ -23,6 +23,7 @@ const showMessage = `async (text, isOwner) => {
 func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 	u := newUITest(t)
 	u.share()
+	u.click("Machines")
 	u.see("laptop")
 	for _, tt := range []struct{ message, owner, phone string }{
 		{"it is paused; run `lockstep folder resume docs`", "It is paused; choose [Resume].", "It is paused."},
@@ -54,6 +55,12 @@ func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 	u.audit("free-now")
 	u.click("Erase")
 	u.see("Freed ")
+
+	u.call(showMessage, "run `lockstep history verify --repair`", true)
+	u.click("Check and repair…", "Start")
+	u.see("Nothing is damaged")
+	u.click("Close")
+	u.until("the dialog to close", `() => !document.querySelector("dialog")`)
 
 	t.Log("a button only opens a dialog")
 	for command, label := range map[string]string{

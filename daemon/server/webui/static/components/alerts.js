@@ -1,11 +1,9 @@
 // The alerts that need a decision, each with the way back. The Activity page has the others.
 import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
-import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
-import { Button, openDialog } from "./actions.js";
+import { Button } from "./actions.js";
 import { Notice, Sentence } from "./basic.js";
-import { RollbackDialog } from "./restore.js";
 
 /** @typedef {import("../lib/status.js").Status} Status */
 
@@ -21,19 +19,10 @@ const codeOf = (alert) => alert.cause?.code ?? "";
 /** @param {Api.Alert} alert */
 const isRewrite = (alert) => ["files_rewritten", "guest_deleted_files", "mount_deleted_files"].includes(codeOf(alert));
 
-/** @param {{alert: Api.Alert, status: Status}} props */
-function Alert({ alert, status }) {
-  const { folder = "", revision = 0 } = alert.cause ?? {};
-  const inCheckpoints = alert.hint.includes("lockstep history checkpoints");
-  const isAboutRevisions = isRewrite(alert) || codeOf(alert) === "removed_author";
-  const hasTimeline = isAboutRevisions && status.folders.some(({ name }) => name === folder);
-  const canRollBack = isRewrite(alert) && hasTimeline && !inCheckpoints;
+/** @param {{alert: Api.Alert}} props */
+function Alert({ alert }) {
   const isAboutMachine = ["machine_joined", "copy_joined", "server_marked", "server_unmarked"].includes(codeOf(alert));
-  const rollBack = () => openDialog(RollbackDialog, { folder, to: revision });
-  const actions = html`${canRollBack && html`<button onClick=${rollBack}>Review rollback</button>`}
-    ${hasTimeline && html`<a class="button" href=${folderURL(folder, "timeline")}>Open history</a>`}
-    ${inCheckpoints && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
-    ${isAboutMachine && html`<a class="button" href="#/machines">Show machines</a>`}
+  const actions = html`${isAboutMachine && html`<a class="button" href="#/machines">Show machines</a>`}
     <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
   return html`<${Notice} tone=${alert.urgent ? "bad" : "warn"} actions=${actions}>
     <strong><${Sentence} text=${alert.message} /></strong>
@@ -54,7 +43,7 @@ export function Alerts({ status, only }) {
   const first = alerts.filter((alert, i) => i < SHOWN || isRewrite(alert));
   const shown = expanded ? alerts : first;
   const hidden = alerts.length - shown.length;
-  return html`${shown.map((alert) => html`<${Alert} key=${alert.id} alert=${alert} status=${status} />`)}
+  return html`${shown.map((alert) => html`<${Alert} key=${alert.id} alert=${alert} />`)}
   ${
     alerts.length > first.length &&
     html`<div class="inline">

@@ -2,12 +2,12 @@
 import { call } from "../lib/api.js";
 import { bytes, count } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { display } from "../lib/path.js";
+import { display, pathOf } from "../lib/path.js";
 import { refresh, titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { tokenIn } from "../pages/setup.js";
 import { Dialog, notify } from "./actions.js";
-import { Field, Loaded } from "./basic.js";
+import { Badge, Field, Loaded, Sentence } from "./basic.js";
 import { RevokeDialog } from "./devices.js";
 import { erasures, RestoreDialog } from "./purge.js";
 import { keep } from "./selection.js";
@@ -52,6 +52,36 @@ export function FreeNowDialog() {
       ${remotes?.map((name) => html`<p>The backup ${name} loses all of its old snapshots.</p>`)}`;
   return html`<${Dialog} title="Free the space now?" submit="Erase" danger action=${free} disabled=${!preview.data}>
     <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}
+
+export function RepairDialog() {
+  const [found, setFound] = useState(/** @type {Api.ResponseOf<"verify"> | null} */ (null));
+  async function repair() {
+    setFound(await call("verify", { repair: true }));
+    return false;
+  }
+  /** @param {Api.VerifyProblem} problem */
+  const row = ({ path, message, repaired, note }) =>
+    html`<li>
+      <${Badge} tone=${repaired ? "good" : "bad"} label=${repaired ? "Repaired" : "Not repaired"} />
+      <p>
+        ${path && html`<code>${display(pathOf({ path }))}</code> `}<${Sentence} text=${message} /><${Sentence}
+          text=${note}
+        />
+      </p>
+    </li>`;
+  const plan = html`<p>
+    This reads all files and history on this machine, and replaces damaged data with intact copies. With many files it
+    can take hours. Leave this page open meanwhile.
+  </p>`;
+  const result = found?.items.length
+    ? html`<ul class="path-reasons">
+        ${found.items.map(row)} ${found.more && html`<li>There are more.</li>`}
+      </ul>`
+    : html`<p>Nothing is damaged.</p>`;
+  return html`<${Dialog} title="Check and repair this machine" submit=${!found && "Start"} action=${repair}>
+    ${found ? result : plan}
   <//>`;
 }
 

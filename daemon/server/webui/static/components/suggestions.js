@@ -41,6 +41,7 @@ const page = (label, href) => ({ label, verb: "open", href });
 const dialog = (label, component, props) => ({ label, verb: "choose", open: () => openDialog(component, props) });
 
 const home = () => page("Home", "#/");
+const activity = () => page("Activity", "#/activity");
 const machines = () => page("Machines", "#/machines");
 /** @returns {Action} */
 const download = () => ({ label: "Download", verb: "choose" });
@@ -141,7 +142,7 @@ const rejoin = () =>
  * @type {Record<string, (args: string[]) => Action>}
  */
 const actions = {
-  "lockstep alerts": home,
+  "lockstep alerts": activity,
   "lockstep status": home,
   "lockstep status --space": largestSpace,
   "lockstep doctor": () => page("Diagnostics", "#/diagnostics"),
@@ -160,9 +161,11 @@ const actions = {
   "lockstep history checkpoints": () => ({ ...page("Checkpoints", "#/checkpoints"), anywhere: true }),
   "lockstep history purge": () => page("Versions › Purge from history"),
   "lockstep history purge --list": ([folder]) => history(folder),
+  "lockstep history verify": () => dialog("Check and repair…", remedies.RepairDialog),
   "lockstep history gc --now": () => dialog("Free the space now…", remedies.FreeNowDialog),
 
   "lockstep folder ls": home,
+  "lockstep folder ls --removed": activity,
   "lockstep folder add": () => dialog("Add folder…", AddFolderDialog, {}),
   "lockstep folder add --name": (args) => dialog("Sync here…", AddFolderDialog, { name: args.at(-1) }),
   "lockstep folder rm": removeFolder,
