@@ -30,7 +30,8 @@ func newRecoverCommand(a *app) *cobra.Command {
 		Use:   "recover",
 		Short: "Carry on after losing machines, or after they have split",
 		Long: `Run this after an accident. It finds out what has happened, and asks the rest.
-On a machine that is not set up, it leads to your backup.
+On a machine that is not set up, it asks for your backup and its recovery key.
+On one that has stopped as a copy of another, it asks which of them continues.
 
 If machines are gone for good, it carries on without them, so that changes are
 added to history again. Switch on all that are left, and run this on any one. It

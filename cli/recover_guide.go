@@ -111,7 +111,7 @@ func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostR
 		writeParagraph(a.prompt.stderr, "%s kept the backup %s. This machine can continue it.",
 			remote.Writer, remote.Name)
 		for {
-			location, err := a.prompt.askText(ctx, "Its directory or URL (leave empty to skip):")
+			location, err := askLocation(ctx, a, "Its directory or URL (leave empty to skip):")
 			if err != nil {
 				return nil, err
 			}
@@ -129,18 +129,24 @@ func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostR
 	return skipped, nil
 }
 
-// reconnectRemote asks for the keys of the remote that r names and locates, and makes this machine its writer.
-func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteAddRequest) (err error) {
-	if err := resolveLocation(a.env, &r); err != nil {
+// askAccess asks for the credentials and the recovery key of the backup that r locates.
+func askAccess(ctx context.Context, a *app, r *api.RemoteAddRequest) (err error) {
+	if err := resolveLocation(a.env, r); err != nil {
 		return err
 	}
 	if strings.HasPrefix(r.URL, "s3://") {
-		readAWSEnvironment(a.env, &r)
-		if err := askBucketAccess(ctx, a, &r); err != nil {
+		readAWSEnvironment(a.env, r)
+		if err := askBucketAccess(ctx, a, r); err != nil {
 			return err
 		}
 	}
-	if r.Key, err = recoveryKey(ctx, a, ""); err != nil {
+	r.Key, err = recoveryKey(ctx, a, "")
+	return err
+}
+
+// reconnectRemote asks for the keys of the remote that r names and locates, and makes this machine its writer.
+func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteAddRequest) error {
+	if err := askAccess(ctx, a, &r); err != nil {
 		return err
 	}
 	progress := a.out.progress("checking the backup, and fetching any newer files")

@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
 // The sides of a split, as seen from this machine.
@@ -25,9 +29,7 @@ func recoverFromOtherAccident(ctx context.Context, a *app, continueWith string) 
 		return true, err
 	}
 	if !hasNode(dir) {
-		return true, api.Errorf(api.CodeUsage, "recover: Lockstep is not set up on this machine").
-			WithHint("if all your machines are gone, run `lockstep backup recover LOCATION` with your backup's disk or address; " +
-				"if one is left, run `lockstep recover` on that")
+		return true, recoverEmptyHome(ctx, a)
 	}
 	st, err := api.OpStatus.Call(ctx, a.daemon.serviceAt(dir), api.StatusRequest{})
 	switch {
@@ -37,8 +39,82 @@ func recoverFromOtherAccident(ctx context.Context, a *app, continueWith string) 
 		return true, endSplit(ctx, a, render.Nodes(st.Cluster.Split.Nodes), continueWith)
 	case continueWith != "":
 		return true, errors.New("recover: this machine is not split from the others, so nothing was changed")
+	case haltedAsCopy(st):
+		return true, recoverCopy(ctx, a)
 	}
 	return false, nil
+}
+
+// recoverEmptyHome asks for what "backup recover" needs. Without a terminal, it names that command.
+func recoverEmptyHome(ctx context.Context, a *app) error {
+	notSetUp := api.Errorf(api.CodeUsage, "recover: Lockstep is not set up on this machine").
+		WithHint("if all your machines are gone, run `lockstep backup recover LOCATION` with your backup's disk or address; " +
+			"if one is left, run `lockstep recover` on that")
+	if !a.prompt.shouldAsk() || a.out.json {
+		return notSetUp
+	}
+	writeParagraph(a.prompt.stderr, "Lockstep is not set up on this machine. If one of your machines still works, stop here "+
+		"and recover on that one. If all are gone, your backup brings everything back.")
+	var o node.RecoverOptions
+	var err error
+	if o.Remote.URL, err = askLocation(ctx, a, "The backup's directory or URL (leave empty to stop):"); err != nil {
+		return err
+	}
+	if o.Remote.URL == "" {
+		return notSetUp
+	}
+	if err := askAccess(ctx, a, &o.Remote); err != nil {
+		return err
+	}
+	if o.To, err = askLocation(ctx, a, "Directory for the folders (leave empty to put each where it was):"); err != nil {
+		return err
+	}
+	return runRemoteRecover(ctx, a, o)
+}
+
+// askLocation asks for a path or a URL. It expands a leading ~, as a shell would have.
+func askLocation(ctx context.Context, a *app, question string) (string, error) {
+	answer, err := a.prompt.askText(ctx, question)
+	if err != nil {
+		return "", err
+	}
+	if answer != "~" && !strings.HasPrefix(answer, "~/") {
+		return answer, nil
+	}
+	userHome, err := os.UserHomeDir()
+	return filepath.Join(userHome, answer[1:]), err
+}
+
+// recoverCopy offers the choices of "machine rejoin" to a machine that has halted because it is a copy of another.
+func recoverCopy(ctx context.Context, a *app) error {
+	if !a.prompt.shouldAsk() || a.out.json {
+		return badUsage("recover: this machine has stopped because it seems to be a copy of another; " +
+			"run `lockstep machine rejoin --help` to see your choices")
+	}
+	fmt.Fprint(a.prompt.stderr, `This machine has stopped because it seems to be a copy of another.
+It keeps its files and edits, whichever you choose:
+  1  Keep both. This one joins as a new machine.
+  2  Replace the original, which is switched off and gone for good.
+  3  Start again unchanged, because this machine was never copied.
+`)
+	answer, err := a.prompt.askText(ctx, "Which one, 1, 2 or 3?")
+	if err != nil {
+		return err
+	}
+	var request api.RejoinRequest
+	switch answer {
+	case "1":
+		if request.Name, err = a.prompt.askText(ctx, "New name of this machine:"); err != nil {
+			return err
+		}
+	case "2":
+		request.TakeOver = true
+	case "3":
+		request.Resume = true
+	default:
+		return errors.New("recover: that is none of the choices; nothing was changed")
+	}
+	return runRejoin(ctx, a, request)
 }
 
 // endSplit makes this machine give way to the others, or says how to make them give way.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -254,4 +255,10 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 		}
 	}
 	return err
+}
+
+// lacksBackup reports whether the user has folders of their own, and has set up no backup for them.
+func lacksBackup(st api.Status) bool {
+	hasOwnFolder := slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.Share == nil })
+	return hasOwnFolder && len(st.Remotes) == 0 && len(st.LostRemotes) == 0
 }

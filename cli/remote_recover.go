@@ -57,13 +57,17 @@ To test a recovery while the cluster still exists, use --read-only.`,
 			if list && before != "" {
 				return badUsage("backup recover: use either --list or --before")
 			}
+			readAWSEnvironment(a.env, &o.Remote)
+			if o.Remote.Key, err = recoveryKey(cmd.Context(), a, keyFile); err != nil {
+				return err
+			}
 			if list {
-				return runSnapshotList(cmd.Context(), a, o.Remote, keyFile)
+				return runSnapshotList(cmd.Context(), a, o.Remote)
 			}
 			o.Name = n.name
 			o.Listen = n.listen
 			o.Advertise = n.advertise
-			return runRemoteRecover(cmd.Context(), a, o, keyFile)
+			return runRemoteRecover(cmd.Context(), a, o)
 		},
 	}
 	n.flags(cmd, "name")
@@ -80,11 +84,7 @@ To test a recovery while the cluster still exists, use --read-only.`,
 	return cmd
 }
 
-func runSnapshotList(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile string) (err error) {
-	readAWSEnvironment(a.env, &r)
-	if r.Key, err = recoveryKey(ctx, a, keyFile); err != nil {
-		return err
-	}
+func runSnapshotList(ctx context.Context, a *app, r api.RemoteAddRequest) error {
 	times, err := node.SnapshotTimes(ctx, r)
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func runSnapshotList(ctx context.Context, a *app, r api.RemoteAddRequest, keyFil
 	return table.print(a.out.stdout)
 }
 
-func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFile string) (err error) {
+func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions) (err error) {
 	if o.Home, err = a.env.home(); err != nil {
 		return err
 	}
@@ -114,13 +114,6 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 		if o.To, err = a.env.absolute(o.To); err != nil {
 			return err
 		}
-	}
-	if o.To != "" && isBelow(o.To, o.Home) {
-		return badUsage("backup recover: --to must be outside Lockstep's home directory %s", o.Home)
-	}
-	readAWSEnvironment(a.env, &o.Remote)
-	if o.Remote.Key, err = recoveryKey(ctx, a, keyFile); err != nil {
-		return err
 	}
 	bar := a.out.progress("downloading")
 	stop := sync.OnceFunc(bar.stop)

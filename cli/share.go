@@ -31,7 +31,7 @@ past. To add a machine that you trust with everything, use "lockstep invite".`,
 	return requireSubcommand(cmd)
 }
 
-const allowHooksUsage = "let a writer change hooks and settings that run code"
+const allowHooksUsage = "let the guest change hooks and settings that run code"
 
 // shareLimits holds the flags that limit a share. Each is empty if it was not given.
 type shareLimits struct{ expires, quota string }
@@ -87,9 +87,9 @@ WebDAV app instead. That needs "lockstep public on" on one of your machines.
 Such a login can be limited to the directory DIR. With --upload-only, it can add
 files and list its own, but cannot download anything or change other files.
 
-A writer cannot change hooks and settings that run code on your machines, such
-as .husky, .envrc and .vscode, unless you give --allow-hooks. A guest also has
-to accept with --trust to sync them.
+Even with --write, nobody can change hooks and settings that run code on your
+machines, such as .husky, .envrc and .vscode, unless you give --allow-hooks. A
+guest also has to accept with --trust to sync them.
 
 A quota counts all that the guest has ever added, because history keeps it.`,
 		Example: `  lockstep share add photos alice

@@ -249,6 +249,9 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	for _, remote := range st.LostRemotes {
 		wrap(w, "         ", 9, oneLine(render.Text(summary.LostRemote(remote))))
 	}
+	if lacksBackup(st) {
+		wrap(w, "         ", 9, "no backup; add one with `lockstep backup add`")
+	}
 	writeScrub(w, st.Scrub)
 	if !isExchanging(st) {
 		writeFreshness(w, "         ", st.Freshness)

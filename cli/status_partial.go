@@ -11,7 +11,7 @@ import (
 
 // writeSkipped says which remote changes a send-only folder has not applied, and how to get them.
 func writeSkipped(w *strings.Builder, f api.FolderStatus) {
-	fmt.Fprintf(w, "\n%s is send-only and has skipped remote changes to %s\n",
+	fmt.Fprintf(w, "\n%s is send-only and has skipped incoming changes to %s\n",
 		cmp.Or(f.Title, f.Name), plural(uint64(f.Skipped), "path", "paths"))
 	if f.FirstSkipped != "" {
 		fmt.Fprintf(w, "  %s\n", printable(f.FirstSkipped))

@@ -60,7 +60,7 @@ func TestStatusListsUnsyncedChanges(t *testing.T) {
 			t.Errorf("no %q in:\n%s", want, out)
 		}
 	}
-	for _, want := range []string{"local-only changes in in ", "  a: changed locally", "out is send-only and has skipped remote changes to 3 paths", "held in held since ", ": 60 of 100", "`lockstep folder allow held`"} {
+	for _, want := range []string{"local-only changes in in ", "  a: changed locally", "out is send-only and has skipped incoming changes to 3 paths", "held in held since ", ": 60 of 100", "`lockstep folder allow held`"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in:\n%s", want, out)
 		}

@@ -40,10 +40,10 @@ var (
 		Web:     true,
 	})
 	// OpRemoteReconnect is OpRemoteAdd for one of Status.LostRemotes. It needs the recovery key, so it
-	// reveals no secret, and cannot redirect a remote that is in use.
+	// cannot start a new backup by mistake, or redirect one that is in use.
 	OpRemoteReconnect = unary[RemoteAddRequest, RemoteAddResult](Operation{
 		Name: "remote/reconnect", Timeout: storeTimeout,
-		Summary: "Take over a backup whose writer was lost",
+		Summary: "Take over a backup whose machine was lost",
 		Web:     true,
 	})
 )

@@ -179,7 +179,12 @@ func convert(err error) *Error {
 }
 
 // remediedByClients lists the failures that name themselves as the cause, so that a client can offer the remedy.
-var remediedByClients = []reason.Code{reason.UpgradeUnfinished, reason.NoTrustedSite}
+var remediedByClients = []reason.Code{
+	reason.UpgradeUnfinished, reason.NoTrustedSite,
+	reason.RemoteDenied, reason.RemoteLoginFailed, reason.RemoteHostChanged, reason.RemoteExists, reason.RemoteHasOnlyCopy,
+	reason.RemoteAhead, reason.BucketOfOtherCluster, reason.BucketUnusable,
+	reason.RecoverDenied, reason.RecoverNoDirectory, reason.RecoverClusterExists,
+}
 
 // describe adds the class and the advice to a component's failure.
 func describe(failure *reason.Error) *Error {

@@ -6,13 +6,20 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
-// Operations on the buckets that Status.Remotes lists. Their messages hold secrets, so the web API
-// must not offer them.
+// Operations on the buckets that Status.Remotes lists. Their messages hold secrets, so they are only for the
+// administrator, and must not be logged.
 var (
 	// OpRemoteAdd replaces the credentials if the node already has this remote.
 	OpRemoteAdd = unary[RemoteAddRequest, RemoteAddResult](Operation{
 		Name: "remote/add", Timeout: storeTimeout,
-		Summary: "Check access to a backup and make this node its writer",
+		Summary: "Add a backup that this machine makes, or change its settings",
+		Web:     true,
+	})
+	// OpRemoteSSH also works before OpSetUp. It may create this machine's own SSH key.
+	OpRemoteSSH = unary[RemoteSSHRequest, RemoteSSHResult](Operation{
+		Name: "remote/ssh", Timeout: joinTimeout,
+		Summary: "Find out what this machine needs to log in to an SFTP server",
+		Web:     true,
 	})
 	// OpRemoteTest changes nothing and reveals no secret.
 	OpRemoteTest = unary[RemoteTestRequest, RemoteTestResult](Operation{
@@ -23,7 +30,8 @@ var (
 	// OpRemoteRemove leaves the bucket's objects in place.
 	OpRemoteRemove = unary[RemoteRemoveRequest, RemoteRemoveResult](Operation{
 		Name: "remote/rm", Timeout: scanTimeout,
-		Summary: "Stop using a backup that this node writes",
+		Summary: "Stop using a backup that this machine makes",
+		Web:     true,
 	})
 )
 
@@ -44,8 +52,24 @@ type RemoteAddRequest struct {
 	// keys, the agent whose socket is SSHAgent, and its own agent.
 	SSHKey   string `json:"ssh_key,omitempty"`
 	SSHAgent string `json:"ssh_agent,omitempty"`
+	// HostKey is a fingerprint that the user has confirmed. It identifies a server that is not among the known hosts.
+	HostKey string `json:"host_key,omitempty"`
 	// StaysAttached makes a directory count as a copy, and its absence a failure.
 	StaysAttached bool `json:"stays_attached,omitempty"`
+}
+
+// RemoteSSHRequest names an SFTP server as RemoteAddRequest does.
+type RemoteSSHRequest struct {
+	URL string `json:"url"`
+}
+
+// RemoteSSHResult has the values for a RemoteAddRequest. It is empty if the user's own SSH settings are enough.
+type RemoteSSHResult struct {
+	// HostKey is the fingerprint of an unknown server. The user must confirm it.
+	HostKey string `json:"host_key,omitempty"`
+	// SSHKey is the path of this machine's own key. The server's owner must authorize PublicKey.
+	SSHKey    string `json:"ssh_key,omitempty"`
+	PublicKey string `json:"public_key,omitempty"`
 }
 
 // RemoteAddResult describes a remote that was added.

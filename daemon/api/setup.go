@@ -1,6 +1,10 @@
 package api
 
-import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
 
 // Operations that take a machine out of its cluster, and set it up anew.
 var (
@@ -16,7 +20,53 @@ var (
 		Summary: "Begin or join a cluster on a machine that is not set up",
 		Web:     true,
 	})
+	// OpSetUpRecover returns at once, because the download can take days. Follow it with OpSetUpProgress.
+	OpSetUpRecover = unary[SetUpRecoverRequest, SetUpProgress](Operation{
+		Name: "setup/recover", Timeout: joinTimeout,
+		Summary: "Start to recover everything from a backup, on a machine that is not set up",
+		Web:     true,
+	})
+	// OpSetUpProgress keeps working once the recovered node runs.
+	OpSetUpProgress = unary[SetUpProgressRequest, SetUpProgress](Operation{
+		Name: "setup/progress", Timeout: quickTimeout,
+		Summary: "Describe the latest recovery from a backup",
+		Web:     true,
+	})
 )
+
+// SetUpRecoverRequest sets a machine up from a backup, which it then continues.
+type SetUpRecoverRequest struct {
+	// Backup has the location, the credentials and the recovery key. Its name is ignored.
+	Backup RemoteAddRequest `json:"backup"`
+	// Name is the name of this machine. The default is that of the machine that made the backup.
+	Name string `json:"name,omitempty"`
+	// To is the directory that gets one subdirectory per folder. Without it, the folders get their former paths.
+	To RawPath `json:"to,omitempty"`
+}
+
+// SetUpProgressRequest asks how far a recovery from a backup has come.
+type SetUpProgressRequest struct{}
+
+// SetUpProgress describes a recovery from a backup. It is empty if there has been none.
+type SetUpProgress struct {
+	Running bool `json:"running"`
+	// Bytes have been downloaded, out of about TotalBytes.
+	Bytes      int64 `json:"bytes"`
+	TotalBytes int64 `json:"total_bytes"`
+	// One of Failure and Recovered is set when the recovery has ended.
+	Failure   *Error     `json:"failure,omitempty"`
+	Recovered *Recovered `json:"recovered,omitempty"`
+}
+
+// Recovered describes what a backup has brought back. The node may still be writing the files.
+type Recovered struct {
+	// Saved is the time of the recovered state. Outdated is true if a newer state is damaged.
+	Saved    time.Time `json:"saved"`
+	Outdated bool      `json:"outdated,omitempty"`
+	// Incomplete counts the versions whose content is lost. IncompleteNames has the first few, as FOLDER:PATH@REV.
+	Incomplete      uint64   `json:"incomplete"`
+	IncompleteNames []string `json:"incomplete_names,omitempty"`
+}
 
 // SetUpRequest gives a daemon that waits to be set up its cluster.
 type SetUpRequest struct {

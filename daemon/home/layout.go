@@ -101,6 +101,8 @@ const (
 	RemotesFile = "remotes.json"
 	// RemotesDir holds the local indexes of the buckets, which are caches.
 	RemotesDir = "remotes"
+	// SSHKeyFile is the private key for the SFTP servers that were set up in the web UI.
+	SSHKeyFile = "ssh-key"
 	// BucketRecoveryFile exists until a node that was recovered from a bucket has written its files.
 	BucketRecoveryFile = "bucket-recovery.json"
 	// PublicDir holds the settings, certificates and ACME accounts of the web site on the sync port.

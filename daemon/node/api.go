@@ -118,6 +118,7 @@ func (n *node) api() api.Handlers {
 	api.OpNodeRemove.Handle(h, shares.WarnOfMachineRemoval(memberAdmin.NodeRemove))
 	api.OpLeave.Handle(h, shares.WarnOfLeaving(memberAdmin.Leave))
 	api.OpSetUp.Handle(h, refuseSetUp)
+	api.OpSetUpRecover.Handle(h, refuseSetUp)
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
 	api.OpRelayUse.Handle(h, n.relaySetting.Use)
 	api.OpRelayOff.Handle(h, n.relaySetting.Off)
@@ -160,6 +161,12 @@ func (d *daemon) handleProcess(h api.Handlers) {
 	api.OpUILogin.Handle(h, d.uiLogin)
 	api.OpAutostart.Handle(h, d.autostart)
 	api.OpMountsChanged.Handle(h, d.mountsChanged)
+	api.OpSetUpProgress.Handle(h, d.fromBackup.describe)
+	api.OpRemoteSSH.Handle(h, d.prepareSSH)
+}
+
+func (d *daemon) prepareSSH(ctx context.Context, r api.RemoteSSHRequest) (api.RemoteSSHResult, error) {
+	return remote.PrepareSSH(ctx, d.home, r)
 }
 
 func (d *daemon) stop(context.Context, api.StopRequest) (api.StopResult, error) {

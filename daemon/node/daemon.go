@@ -130,6 +130,7 @@ type daemon struct {
 	pause      *pause.Machine
 	metered    *meteredRule
 	shares     *accepted.Set
+	fromBackup backupRecovery
 	observer   atomic.Pointer[status.Observer] // of the latest node
 	listening  atomic.Pointer[string]          // the address of the latest node
 

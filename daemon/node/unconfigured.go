@@ -23,12 +23,14 @@ func WasUsed(dir string) bool {
 	return err == nil
 }
 
-// awaitSetUp serves api.OpSetUp, until it has created a node or ctx is done.
+// awaitSetUp serves api.OpSetUp and api.OpSetUpRecover, until one has created a node or ctx is done.
 func (d *daemon) awaitSetUp(ctx context.Context) error {
 	l, err := d.listenControl()
 	if err != nil {
 		return err
 	}
+	d.fromBackup.reset()
+	defer d.fromBackup.wait()
 	ctx, done := context.WithCancel(ctx)
 	defer done()
 	handlers := api.Handlers{}
@@ -39,12 +41,21 @@ func (d *daemon) awaitSetUp(ctx context.Context) error {
 	api.OpSetUp.Handle(handlers, func(ctx context.Context, r api.SetUpRequest) (api.SetUpResult, error) {
 		oneAtATime.Lock()
 		defer oneAtATime.Unlock()
+		if d.fromBackup.isRunning() {
+			return api.SetUpResult{}, errRecovering
+		}
 		err := createNode(ctx, d.home, r)
 		c, loadErr := d.home.LoadConfig()
 		if loadErr == nil { // Even if err says that another command has created it.
 			done()
 		}
 		return api.SetUpResult{Name: c.Name}, err
+	})
+	api.OpSetUpRecover.Handle(handlers, func(_ context.Context, r api.SetUpRecoverRequest) (api.SetUpProgress, error) {
+		oneAtATime.Lock()
+		defer oneAtATime.Unlock()
+		err := d.fromBackup.start(ctx, d.home, r, done) // It goes on if the browser is closed.
+		return api.SetUpProgress{Running: err == nil}, err
 	})
 	d.log.Info("waiting to be set up")
 	d.ready("its control socket only")
@@ -64,9 +75,9 @@ func createNode(ctx context.Context, h home.Dir, r api.SetUpRequest) (err error)
 	return err
 }
 
-// refuseSetUp handles api.OpSetUp while there is a node.
-func refuseSetUp(context.Context, api.SetUpRequest) (api.SetUpResult, error) {
-	return api.SetUpResult{}, reason.Errorf(reason.InvalidRequest, "this machine is already set up")
+// refuseSetUp handles api.OpSetUp and api.OpSetUpRecover while there is a node.
+func refuseSetUp[Request, Result any](context.Context, Request) (none Result, _ error) {
+	return none, reason.Errorf(reason.InvalidRequest, "this machine is already set up")
 }
 
 // leaveStopped handles api.OpLeave for a node that has halted, and so cannot tell the others or

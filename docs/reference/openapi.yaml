@@ -4196,6 +4196,27 @@ components:
             - "null"
           x-omitempty: true
       type: object
+    Recovered:
+      additionalProperties: false
+      properties:
+        incomplete:
+          format: int64
+          minimum: 0
+          type: integer
+        incomplete_names:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        outdated:
+          type: boolean
+          x-omitempty: true
+        saved:
+          format: date-time
+          type: string
+      type: object
     RejoinRequest:
       additionalProperties: false
       properties:
@@ -4295,6 +4316,9 @@ components:
         endpoint:
           type: string
           x-omitempty: true
+        host_key:
+          type: string
+          x-omitempty: true
         name:
           type: string
         profile:
@@ -4351,6 +4375,45 @@ components:
           type: string
         versioned:
           type: boolean
+          x-omitempty: true
+      type: object
+    RemoteRemoveRequest:
+      additionalProperties: false
+      properties:
+        force:
+          type: boolean
+          x-omitempty: true
+        name:
+          type: string
+      type: object
+    RemoteRemoveResult:
+      additionalProperties: false
+      properties:
+        lost:
+          type: boolean
+          x-omitempty: true
+        name:
+          type: string
+        url:
+          type: string
+      type: object
+    RemoteSSHRequest:
+      additionalProperties: false
+      properties:
+        url:
+          type: string
+      type: object
+    RemoteSSHResult:
+      additionalProperties: false
+      properties:
+        host_key:
+          type: string
+          x-omitempty: true
+        public_key:
+          type: string
+          x-omitempty: true
+        ssh_key:
+          type: string
           x-omitempty: true
       type: object
     RemoteTestRequest:
@@ -5087,6 +5150,48 @@ components:
           type: string
         version:
           type: string
+      type: object
+    SetUpProgress:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        failure:
+          $ref: "#/components/schemas/Error"
+          x-omitempty: true
+        recovered:
+          $ref: "#/components/schemas/Recovered"
+          x-omitempty: true
+        running:
+          type: boolean
+        total_bytes:
+          format: int64
+          type: integer
+      type: object
+    SetUpProgressRequest:
+      additionalProperties: false
+      type: object
+    SetUpRecoverRequest:
+      additionalProperties: false
+      properties:
+        backup:
+          $ref: "#/components/schemas/RemoteAddRequest"
+        name:
+          type: string
+          x-omitempty: true
+        to:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+          x-omitempty: true
       type: object
     SetUpRequest:
       additionalProperties: false
@@ -7973,6 +8078,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Make all machines reachable through a relay
+  /api/v1/remote/add:
+    post:
+      operationId: remote-add
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteAddRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteAddResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Add a backup that this machine makes, or change its settings
   /api/v1/remote/reconnect:
     post:
       operationId: remote-reconnect
@@ -7995,7 +8123,53 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Take over a backup whose writer was lost
+      summary: Take over a backup whose machine was lost
+  /api/v1/remote/rm:
+    post:
+      operationId: remote-rm
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteRemoveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteRemoveResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Stop using a backup that this machine makes
+  /api/v1/remote/ssh:
+    post:
+      operationId: remote-ssh
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteSSHRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteSSHResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Find out what this machine needs to log in to an SFTP server
   /api/v1/remote/test:
     post:
       operationId: remote-test
@@ -8134,6 +8308,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Begin or join a cluster on a machine that is not set up
+  /api/v1/setup/progress:
+    post:
+      operationId: setup-progress
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetUpProgressRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SetUpProgress"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Describe the latest recovery from a backup
+  /api/v1/setup/recover:
+    post:
+      operationId: setup-recover
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetUpRecoverRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SetUpProgress"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Start to recover everything from a backup, on a machine that is not set up
   /api/v1/share/accept:
     post:
       operationId: share-accept

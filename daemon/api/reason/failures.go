@@ -180,13 +180,13 @@ var (
 	BackupTestFailed = failure("backup_test_failed", ClassFailed,
 		"try again when `lockstep backup ls` shows that the backup is current")
 	RecoverWrongKey = failure("recover_wrong_key", ClassFailed,
-		"use the key that `lockstep backup add` printed for this backup")
+		"use the key that was shown when this backup was added")
 	RecoverUnreachable = failure("recover_unreachable", ClassFailed,
-		"check the network and the address or --endpoint, then run the command again")
+		"check the network and the address of the server, and try again")
 	RecoverDenied = failure("recover_denied", ClassFailed,
 		"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; if they only allow reading, add --read-only")
 	RecoverNoBucket = failure("recover_no_bucket", ClassFailed,
-		"check the URL and --endpoint")
+		"check the name of the bucket and the address of its server")
 	RecoverBucketChanged = failure("recover_bucket_changed", ClassFailed,
 		"its cluster wrote it during the download; join that cluster, or add --read-only")
 	RecoverNotFound = failure("recover_not_found", ClassFailed,

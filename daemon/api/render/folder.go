@@ -89,8 +89,8 @@ var folderMessages = table{
 		hint: "to undo local changes, run `lockstep folder revert {folder}`",
 	},
 	reason.RemoteChangesSkipped: {
-		text: "{count} remote changes are not applied because this machine is send-only",
-		one:  "1 remote change is not applied because this machine is send-only",
+		text: "{count} incoming changes are not applied because this machine is send-only",
+		one:  "1 incoming change is not applied because this machine is send-only",
 	},
 	reason.PathsBlocked: {
 		text: "{count} paths are blocked",

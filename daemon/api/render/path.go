@@ -103,7 +103,7 @@ var pathMessages = table{
 		text: "it was deleted on another machine but contains files created on this receive-only machine",
 		hint: "`lockstep folder revert {folder}` restores the committed version",
 	},
-	reason.SendOnly: {text: "the remote change is not applied because this machine is send-only"},
+	reason.SendOnly: {text: "the incoming change is not applied because this machine is send-only"},
 	reason.EmptyAfterPowerLoss: {
 		text: "it has been empty since a power loss",
 		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",

@@ -36,7 +36,7 @@ var storageMessages = table{
 		hint: "someone may be posing as the server; if its owner confirms the new key, " +
 			"run `sftp USER@HOST`, which says how to replace the old one",
 	},
-	reason.RemoteWrongKey: {text: "the recovery key does not match the backup", hint: "use the key that `lockstep backup add` printed"},
+	reason.RemoteWrongKey: {text: "the recovery key does not match the backup", hint: "use the key that was shown when this backup was added"},
 	reason.RemoteGone:     {text: "the backup holds no Lockstep data", hint: "to upload everything again, run `lockstep backup add` again"},
 	reason.RemoteCorrupt: {
 		text: "data in the backup is corrupt or missing",

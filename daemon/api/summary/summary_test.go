@@ -106,13 +106,13 @@ func TestSummaryText(t *testing.T) {
 		"out of sync at revision 42; 2 local changes are not committed because this machine is receive-only; to undo local changes, run `lockstep folder revert docs`": func(f *api.FolderStatus) {
 			f.LocalChanges, f.LocalOnly, f.Mode = 2, make([]api.BlockedPath, 2), "receive"
 		},
-		"all local changes are committed; 1 remote change is not applied because this machine is send-only": func(f *api.FolderStatus) {
+		"all local changes are committed; 1 incoming change is not applied because this machine is send-only": func(f *api.FolderStatus) {
 			f.Skipped = 1
 		},
-		`revision 42 has reached 1 of 2 machines; "c" is behind; 2 remote changes are not applied because this machine is send-only`: func(f *api.FolderStatus) {
+		`revision 42 has reached 1 of 2 machines; "c" is behind; 2 incoming changes are not applied because this machine is send-only`: func(f *api.FolderStatus) {
 			f.Skipped, f.Nodes = 2, []api.FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
-		"processing 1 changed path; 1 remote change is not applied because this machine is send-only": func(f *api.FolderStatus) {
+		"processing 1 changed path; 1 incoming change is not applied because this machine is send-only": func(f *api.FolderStatus) {
 			f.LocalChanges, f.Skipped = 1, 1
 		},
 	} {

@@ -136,12 +136,12 @@ func (s *Server) serve(ctx context.Context, c net.Conn) {
 			resp.Message = printable(err.Error())
 		}
 		if errors.Is(err, ErrUndecided) {
-			s.log.Warn("join timed out; the node may still be admitted later", "node", node, "name", w.Name, "remote", c.RemoteAddr())
+			s.log.Warn("join timed out; the node may still be admitted later", "node", node, "name", w.Name, "from", c.RemoteAddr())
 		} else {
-			s.warn("join refused", "node", node, "remote", c.RemoteAddr(), "err", err)
+			s.warn("join refused", "node", node, "from", c.RemoteAddr(), "err", err)
 		}
 	} else if !w.Ask && !w.Confirm {
-		s.log.Info("node admitted", "node", node, "name", resp.Name, "remote", c.RemoteAddr())
+		s.log.Info("node admitted", "node", node, "name", resp.Name, "from", c.RemoteAddr())
 	}
 	_ = c.SetDeadline(time.Now().Add(writeTimeout))
 	if err := writeFrame(c, resp, MaxResponse); err != nil {

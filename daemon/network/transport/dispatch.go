@@ -110,7 +110,7 @@ func (t *Transport) callBack(s *session) error {
 // closeOnError closes an incoming connection or stream that could not be served.
 func (t *Transport) closeOnError(c net.Conn, err error) {
 	if err != nil {
-		t.log.Debug("refused a connection", "remote", c.RemoteAddr(), "err", err)
+		t.log.Debug("refused a connection", "from", c.RemoteAddr(), "err", err)
 		_ = c.Close()
 	}
 }

@@ -46,10 +46,10 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for _, r := range st.Remotes {
 		s := sink{ch, prometheus.Labels{"remote": r.Name, "writer": r.Writer}}
 		absent := r.State == api.RemoteOffline || r.State == api.RemoteUnplugged
-		s.flag("remote_up", "Whether the remote's writer is online and reports no failure.", r.Cause == nil && !absent)
-		s.gauge("remote_revisions_behind", "The number of revisions that the remote has yet to store.", float64(r.Behind))
+		s.flag("remote_up", "Whether the machine that makes the backup is online and reports no failure.", r.Cause == nil && !absent)
+		s.gauge("remote_revisions_behind", "The number of revisions that the backup has yet to store.", float64(r.Behind))
 		if r.Bytes > 0 {
-			s.gauge("remote_stored_bytes", "The size of the content in the remote.", float64(r.Bytes))
+			s.gauge("remote_stored_bytes", "The size of the content in the backup.", float64(r.Bytes))
 		}
 	}
 	for _, m := range st.Cluster.Nodes {

@@ -48,6 +48,8 @@ type RecoverOptions struct {
 	To string
 	// ReadOnly leaves the bucket to its present writer. The new node then has no remote.
 	ReadOnly bool
+	// Locked is true if the caller holds the lock of Home.
+	Locked bool
 	// Before, unless it is zero, selects the newest snapshot that is older.
 	Before time.Time
 	// Progress receives the bytes downloaded and their approximate total. Calls do not overlap.
@@ -99,6 +101,9 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	if err := remote.NewConfig(o.Remote).Access().Location.Validate(); err != nil {
 		return RestoreResult{}, reason.Errorf(reason.InvalidRequest, "recover: %w", err)
 	}
+	if o.To != "" && isInside(o.To, o.Home) {
+		return RestoreResult{}, reason.Errorf(reason.InvalidRequest, "recover: the folders must be outside Lockstep's home directory %s", o.Home)
+	}
 	h := home.Dir(o.Home)
 	note, interrupted := interruptedRecovery(h, remote.NewConfig(o.Remote).URL)
 	if !interrupted {
@@ -118,6 +123,12 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 		return RestoreResult(note.Result), err
 	}
 	return RestoreResult(note.Result), atomicfile.Remove(h.Path(home.BucketRecoveryFile))
+}
+
+// isInside reports whether path is dir or lies below it.
+func isInside(path, dir string) bool {
+	relative, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(relative)
 }
 
 // SnapshotTimes returns the times of the states that Recover can bring back from a bucket, oldest first.
@@ -165,6 +176,9 @@ func recoverError(url string, err error) error {
 		if errors.Is(err, cause) {
 			return reason.Errorf(code, "recover from %s: %w", url, err)
 		}
+	}
+	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Unwrap() != nil { // Its advice stays a separate hint.
+		return reason.Errorf(failure.Reason.Code, "recover from %s: %w", url, failure.Unwrap())
 	}
 	return fmt.Errorf("recover from %s: %w", url, err)
 }

@@ -15,8 +15,11 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// startRestore locks an empty home directory and creates the restore directory in it.
-func startRestore(h home.Dir) (release func(), err error) {
+// startRestore locks an empty home directory, unless the caller has, and creates the restore directory in it.
+func startRestore(h home.Dir, locked bool) (release func(), err error) {
+	if locked {
+		return func() {}, resetRestoreDir(h)
+	}
 	if _, err := os.Lstat(h.RestoreDir()); err != nil {
 		if err := h.Create(); err != nil {
 			return nil, err

@@ -68,7 +68,7 @@ func (r *restoreJob) build(ctx context.Context, stage func(context.Context, *sta
 	if _, err := r.home.NewConfig(r.opts.Name, r.opts.Listen, r.opts.Advertise); err != nil {
 		return err
 	}
-	release, err := startRestore(r.home)
+	release, err := startRestore(r.home, r.opts.Locked)
 	if err != nil {
 		return err
 	}

@@ -187,6 +187,7 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued u
 		c.Endpoint = cmp.Or(c.Endpoint, old.Endpoint)
 		c.Region = cmp.Or(c.Region, old.Region)
 		c.SSHKey = cmp.Or(c.SSHKey, old.SSHKey)
+		c.HostKey = cmp.Or(c.HostKey, old.HostKey)
 	}
 	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer, Node: s.self}
 	owner.RecoveredAt = rescued

@@ -31,6 +31,7 @@ type Config struct {
 	// These are as in api.RemoteAddRequest.
 	SSHKey        string `json:"ssh_key,omitempty"`
 	SSHAgent      string `json:"ssh_agent,omitempty"`
+	HostKey       string `json:"host_key,omitempty"`
 	StaysAttached bool   `json:"stays_attached,omitempty"`
 }
 
@@ -44,6 +45,7 @@ func NewConfig(r api.RemoteAddRequest) Config {
 	case backend.SFTP:
 		c.SSHKey = r.SSHKey
 		c.SSHAgent = r.SSHAgent
+		c.HostKey = r.HostKey
 	case backend.S3:
 		c.Endpoint = r.Endpoint
 		c.Region = r.Region
@@ -65,7 +67,7 @@ func (r Config) Access() bucket.Options {
 	return bucket.Options{
 		Location:    backend.Location{URL: r.URL, Endpoint: r.Endpoint, Region: r.Region, Profile: r.Profile},
 		Credentials: backend.Credentials{AccessKey: r.AccessKey, SecretKey: r.SecretKey, SessionToken: r.SessionToken},
-		SSH:         backend.SSH{KeyFile: r.SSHKey, Agent: r.SSHAgent},
+		SSH:         backend.SSH{KeyFile: r.SSHKey, Agent: r.SSHAgent, HostKey: r.HostKey},
 		Key:         r.Key, Writer: r.Writer,
 	}
 }

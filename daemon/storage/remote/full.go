@@ -119,7 +119,7 @@ func (m *roomMaker) collectIfDue(ctx context.Context) error {
 	}
 	interval := checkInterval
 	if err != nil {
-		m.opts.Log.Warn("cannot free all the garbage in a full backup", "remote", m.remote.Name, "error", err)
+		m.opts.Log.Warn("cannot free all the garbage in a full backup", "backup", m.remote.Name, "error", err)
 		interval = collectRetry
 	}
 	m.collectedFor = wanted
@@ -200,7 +200,7 @@ func (t *target) collectWithoutSnapshot(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("collect garbage: %w", err)
 		}
-		t.opts.Log.Info("collected the garbage in a full backup", "remote", t.remote.Name, "freed", res.Freed)
+		t.opts.Log.Info("collected the garbage in a full backup", "backup", t.remote.Name, "freed", res.Freed)
 		return nil
 	})
 }

@@ -157,11 +157,11 @@ func (r *remote) setFailure(err error) {
 	case codeOf(old) == codeOf(err):
 		return
 	case err == nil:
-		r.opts.Log.Info("the backup works again", "remote", r.Name)
+		r.opts.Log.Info("the backup works again", "backup", r.Name)
 	case r.isAway(err):
-		r.opts.Log.Info("the backup's disk is unplugged", "remote", r.Name)
+		r.opts.Log.Info("the backup's disk is unplugged", "backup", r.Name)
 	default:
-		r.opts.Log.Warn("the backup has failed", "remote", r.Name, "error", err)
+		r.opts.Log.Warn("the backup has failed", "backup", r.Name, "error", err)
 	}
 	r.service.changed()
 }

@@ -300,7 +300,7 @@ func (t *target) collect(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("collect garbage: %w", err)
 		}
-		t.opts.Log.Info("collected the garbage in a backup", "remote", r.Name, "freed", res.Freed)
+		t.opts.Log.Info("collected the garbage in a backup", "backup", r.Name, "freed", res.Freed)
 		return r.update(func(p *progress) {
 			p.Checked = time.Now()
 			_, p.Holding = res.Holds(res.Snapshot)
@@ -350,7 +350,7 @@ func (t *target) planCollection(dropAt id.Digest) bucket.CollectOptions {
 	o.ExpireAll = dropAt == p.Snapshot.Records
 	o.Exhaustive = o.ExpireAll || p.hasNewPurges() || r.erasureDue()
 	if !dropAt.IsZero() && !o.ExpireAll {
-		t.opts.Log.Warn("keeping a backup's old snapshots, because history has changed since the request to drop them", "remote", r.Name)
+		t.opts.Log.Warn("keeping a backup's old snapshots, because history has changed since the request to drop them", "backup", r.Name)
 	}
 	return o
 }

@@ -55,7 +55,7 @@ func (r *remote) testify(ctx context.Context) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	r.opts.Log.Warn("cannot take the newer history from the backup", "remote", r.Name, "error", err)
+	r.opts.Log.Warn("cannot take the newer history from the backup", "backup", r.Name, "error", err)
 	if readErr == nil {
 		r.refusedAt = time.Now()
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
@@ -72,7 +73,7 @@ func recoverOnTerminal(t *testing.T, ctx context.Context, n *harness.Node, code 
 	must(t, err)
 	defer ptmx.Close()
 	cmd := exec.CommandContext(ctx, binary, "--home", n.Home, "recover")
-	cmd.Env = []string{"TERM=dumb", "LOCKSTEP_NOTIFICATIONS=off"}
+	cmd.Env = []string{"TERM=dumb", "LOCKSTEP_NOTIFICATIONS=off", "LOCKSTEP_UI_PORT=0"}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
 	must(t, errors.Join(cmd.Start(), tty.Close()))
 	// An unexpected question gets an empty answer, so that the test fails instead of hanging.
@@ -309,6 +310,98 @@ func TestRestoredMachineContinuesItsBackup(t *testing.T) {
 	}
 }
 
+// A machine that version 0.4 restored from a backup file lacks the keys of its backups, and asks for them.
+func TestRestoredMachineAsksForItsBackup(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	for name, newerDisk := range map[string]bool{"only machine": false, "only machine with a newer disk": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 4*time.Minute)
+			c := startCluster(t, ctx, 1)
+			lost := c.Nodes[0]
+			writeFile(t, lost, "plan.md", []byte("plan"))
+			disk := addBackup(t, ctx, lost)
+			backUpNow(t, ctx, lost)
+
+			// Like that restore, a read-only recovery gives a machine with the cluster's history and no backup.
+			r, err := c.NewNode("r")
+			must(t, err)
+			lockstep(t, ctx, r, 0, disk.recoverArgs(r, "--read-only")...)
+			reminder := api.LostRemote{Name: "usb", Writer: lost.Name}
+			db, err := local.Open(home.Dir(r.Home).LocalDir(), local.Options{Fatal: func(err error) { t.Error(err) }})
+			must(t, err)
+			must(t, remote.SaveLost(db, []remote.Lost{{LostRemote: reminder, Restored: true}}))
+			must(t, db.Close())
+			if newerDisk {
+				writeFile(t, lost, "later.md", []byte("later"))
+				backUpNow(t, ctx, lost)
+			}
+			must(t, lost.Stop(ctx))
+
+			must(t, r.Start(ctx))
+			untilStatus(t, ctx, r, "the reminder", func(st api.Status) bool {
+				return slices.Equal(st.LostRemotes, []api.LostRemote{reminder})
+			})
+			add := []string{"backup", "add", "usb", disk.dir, "--key-file", disk.keyFile}
+			if newerDisk { // The disk has the better history, which must not be replaced.
+				checkFails(t, ctx, r, 1, []string{"backup recover"}, add...)
+				return
+			}
+			lockstep(t, ctx, r, 0, add...)
+			untilStatus(t, ctx, r, "the backup to continue", func(st api.Status) bool {
+				return len(st.LostRemotes) == 0 && len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+			})
+		})
+	}
+}
+
+func TestRecoverOnEmptyHomeAsksForTheBackup(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 1)
+	lost := c.Nodes[0]
+	writeFile(t, lost, "plan.md", []byte("plan"))
+	added, err := api.OpRemoteAdd.Call(ctx, lost.Client(), api.RemoteAddRequest{Name: "usb", URL: t.TempDir()})
+	must(t, err)
+	backUpNow(t, ctx, lost)
+	must(t, lost.Stop(ctx))
+
+	r, err := c.NewNode("r")
+	must(t, err)
+	must(t, os.MkdirAll(r.Home, 0o700))
+	settings := fmt.Sprintf("listen = %q\n", freeAddress(t))
+	must(t, os.WriteFile(home.Dir(r.Home).SettingsFile(), []byte(settings), 0o600))
+	checkFails(t, ctx, r, 2, []string{"lockstep backup recover"}, "recover")
+	recoverOnTerminal(t, ctx, r, 2, "")
+	recoverOnTerminal(t, ctx, r, 0, added.URL, added.Key, r.Tree)
+	waitContent(t, ctx, filepath.Join(r.Tree, folderName, "plan.md"), "plan")
+}
+
+func TestRecoverOnCopyOffersToRejoin(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2)
+	original := c.Nodes[0]
+	lockstep(t, ctx, original, 0, "wait", "--all")
+	must(t, original.Stop(ctx))
+	clone := cloneNode(t, ctx, c, original)
+	must(t, original.Start(ctx))
+	writeFile(t, original, "plan.md", []byte("plan"))
+	lockstep(t, ctx, original, 0, "wait", "--all")
+	must(t, clone.Start(ctx))
+	waitNotice(t, ctx, clone, "lockstep machine rejoin --name")
+
+	checkFails(t, ctx, clone, 2, []string{"lockstep machine rejoin"}, "recover")
+	recoverOnTerminal(t, ctx, clone, 1, "")
+	if shown := recoverOnTerminal(t, ctx, clone, 0, "1", "twin"); !strings.Contains(shown, "as twin") {
+		t.Errorf("the copy has not joined under its new name: %s", shown)
+	}
+	waitContent(t, ctx, treePath(clone, "plan.md"), "plan")
+}
+
 // A stolen server had backed up files that the laptop never received.
 func TestLostServerWithNewerBackup(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
@@ -392,7 +485,7 @@ func TestBrowserStolenServer(t *testing.T) {
 	u.click("Recover")
 	u.see("All other machines are locked out")
 	u.click("Reconnect backup")
-	u.fill("Location", backup.URL)
+	u.fill("Directory", backup.URL)
 	u.fill("Recovery key", backup.Key)
 	u.click("Continue the backup")
 	u.see("Rescued from backup")
@@ -427,13 +520,14 @@ func TestBrowserLostServer(t *testing.T) {
 	u.seeNo("The guest alice")
 	u.audit("recovered")
 
-	// The operation that the browser may call cannot create a remote, which would reveal its key.
+	// Reconnecting never starts a new backup.
 	_, err := api.OpRemoteReconnect.Call(u.ctx, u.laptop.Client(), r)
 	if !strings.Contains(fmt.Sprint(err), "required") {
 		t.Errorf("reconnecting without a key: %v", err)
 	}
 	u.click("Reconnect backup")
-	u.fill("Location", r.URL)
+	u.fill("Where is the backup?", "bucket")
+	u.fill("Bucket", r.URL)
 	u.fill("S3 server", r.Endpoint)
 	u.fill("Access key ID", r.AccessKey)
 	u.fill("Secret access key", r.SecretKey)

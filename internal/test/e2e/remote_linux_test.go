@@ -178,8 +178,8 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 	t.Run("browser", func(t *testing.T) {
 		page := newBrowser(t, r.ctx)
 		page.signIn(a)
-		page.click("Machines")
-		page.see("Made by a · s3://lockstep/p")
+		page.click("Backup")
+		page.see("s3://lockstep/p · Made by this machine")
 	})
 
 	wrong, err := bucket.NewKey()

@@ -51,7 +51,7 @@ const declarations = {
 const icons = `
   arrow-up bell chevron-left chevron-right circle-check clock copy download ellipsis-vertical
   file file-plus file-text film folder folder-input folder-plus git-compare-arrows
-  headphones house image info laptop link lock log-out menu
+  hard-drive headphones house image info laptop link lock log-out menu
   pause pencil play plus refresh-cw rotate-ccw search settings smartphone stethoscope
   trash triangle-exclamation-point upload wifi-off x`;
 

@@ -11,6 +11,7 @@ import { refresh } from "./lib/session.js";
 import { folderState, followStatus, live, openConflicts, shareOf, statusOf } from "./lib/status.js";
 import { html, useEffect } from "./lib/view.js";
 import { Activity } from "./pages/activity.js";
+import { Backup } from "./pages/backup.js";
 import { Checkpoints } from "./pages/checkpoints.js";
 import { Config } from "./pages/config.js";
 import { Conflicts } from "./pages/conflicts.js";
@@ -45,6 +46,7 @@ export const pages = new Map([
   ["conflicts", withStatus(Conflicts)],
   ["checkpoints", withStatus(Checkpoints)],
   ["machines", withStatus(Machines)],
+  ["backup", withStatus(Backup)],
   ["settings", withStatus(Config)],
   ["diagnostics", withStatus(Diagnostics)],
 ]);
@@ -75,6 +77,7 @@ export function Navigation() {
     ${showsConflicts && conflictsLink}
     <${NavLink} href="#/activity" icon="bell" label="Activity" />
     <${NavLink} href="#/machines" icon="laptop" label="Machines" />
+    <${NavLink} href="#/backup" icon="hard-drive" label="Backup" />
     <${NavLink} href="#/settings" icon="settings" label="Machine settings" />
     <${Advanced} key=${isAdvanced} subject="pages" startOpen=${isAdvanced}>
       <${NavLink} href="#/checkpoints" icon="clock" label="Checkpoints" />

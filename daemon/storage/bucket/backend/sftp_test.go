@@ -114,6 +114,17 @@ func TestSFTPLogin(t *testing.T) {
 	}
 	f.must(os.Remove(hostsFile))
 	f.is(login(SSH{KeyFile: keyFile + ".moved"}), ErrHostUnknown)
+
+	t.Log("a confirmed fingerprint stands in for the known hosts, but does not overrule them")
+	unknown, ok := errors.AsType[*UnknownHostError](SSH{}.TryLogin(t.Context(), server.URL("backup")))
+	if !ok {
+		t.Fatal("the error does not have the server's fingerprint")
+	}
+	confirmed := SSH{KeyFile: keyFile + ".moved", HostKey: unknown.Fingerprint}
+	f.must(login(confirmed))
+	f.is(login(SSH{KeyFile: confirmed.KeyFile, HostKey: "SHA256:another"}), ErrHostChanged)
+	f.must(os.WriteFile(hostsFile, []byte(host+" "+string(otherKey)), 0o600))
+	f.is(login(confirmed), ErrHostChanged)
 }
 
 func TestSFTPSilentServer(t *testing.T) {

@@ -29,6 +29,33 @@ type SSH struct {
 	KeyFile string
 	// Agent is the socket of an agent, which is tried before $SSH_AUTH_SOCK.
 	Agent string
+	// HostKey, if set, is the fingerprint to expect from a server that is not among the known hosts.
+	HostKey string
+}
+
+// UnknownHostError is ErrHostUnknown with the fingerprint of the key that the server has presented.
+type UnknownHostError struct{ Fingerprint, file string }
+
+func (e *UnknownHostError) Error() string {
+	return fmt.Sprintf("%v: %s is not in %s", ErrHostUnknown, e.Fingerprint, e.file)
+}
+
+func (e *UnknownHostError) Unwrap() error { return ErrHostUnknown }
+
+// TryLogin logs in to the server of an sftp:// URL, and disconnects.
+func (s SSH) TryLogin(ctx context.Context, url string) error {
+	u, err := parseSFTP(url)
+	if err != nil {
+		return err
+	}
+	server := &sftpServer{url: u, opts: Options{SSH: s}}
+	conn, err := server.dial(ctx)
+	if err != nil {
+		return err
+	}
+	_ = conn.stream.Close() // Nothing was written.
+	_ = conn.Close()
+	return nil
 }
 
 // sshDir returns the path of ~/.ssh.
@@ -59,7 +86,7 @@ func (s SSH) login(ctx context.Context, tcp net.Conn, u sftpURL) (*ssh.Client, e
 	conn, channels, requests, err := ssh.NewClientConn(tcp, u.address, &ssh.ClientConfig{
 		User:              u.user,
 		Auth:              []ssh.AuthMethod{ssh.PublicKeys(keys...)},
-		HostKeyCallback:   checkHost,
+		HostKeyCallback:   s.orConfirmedKey(checkHost),
 		HostKeyAlgorithms: hostKeyAlgorithms(checkHost, u.address, tcp.RemoteAddr()),
 	})
 	switch {
@@ -75,6 +102,21 @@ func (s SSH) login(ctx context.Context, tcp net.Conn, u sftpURL) (*ssh.Client, e
 		cause = "there is no usable key in " + dir + " or in an agent"
 	}
 	return nil, fmt.Errorf("%w: %s", ErrLogin, strings.Join(append([]string{cause}, skipped...), "; "))
+}
+
+// orConfirmedKey extends check to accept s.HostKey. The known hosts come first, so that they can revoke or replace it.
+func (s SSH) orConfirmedKey(check ssh.HostKeyCallback) ssh.HostKeyCallback {
+	return func(host string, remote net.Addr, key ssh.PublicKey) error {
+		err := check(host, remote, key)
+		unknown, isUnknown := errors.AsType[*UnknownHostError](err)
+		if !isUnknown || s.HostKey == "" {
+			return err
+		}
+		if unknown.Fingerprint != s.HostKey {
+			return fmt.Errorf("%w: it presents %s instead of %s", ErrHostChanged, unknown.Fingerprint, s.HostKey)
+		}
+		return nil
+	}
 }
 
 // keys returns the keys to offer, which work until ctx is done, and the reasons why others are unusable.
@@ -142,7 +184,7 @@ func loadKnownHosts(userFile string) (ssh.HostKeyCallback, error) {
 		}
 		fingerprint := ssh.FingerprintSHA256(key)
 		if mismatch, ok := errors.AsType[*knownhosts.KeyError](err); ok && len(mismatch.Want) == 0 {
-			return fmt.Errorf("%w: %s is not in %s", ErrHostUnknown, fingerprint, userFile)
+			return &UnknownHostError{Fingerprint: fingerprint, file: userFile}
 		}
 		return fmt.Errorf("%w: it presents %s: %w", ErrHostChanged, fingerprint, err)
 	}, nil

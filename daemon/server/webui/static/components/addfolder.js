@@ -15,9 +15,16 @@ import { Field, Icon, Loaded, Notice, Sentence } from "./basic.js";
 /**
  * DirectoryField asks for a directory on the daemon's machine.
  * @param {{value: string, onValue: (value: string) => void, help?: string, placeholder?: string,
- *   required?: boolean}} props
+ *   required?: boolean, label?: string}} props
  */
-export function DirectoryField({ value, onValue, help, placeholder = "~/Documents", required = true }) {
+export function DirectoryField({
+  value,
+  onValue,
+  help,
+  placeholder = "~/Documents",
+  required = true,
+  label = "Directory",
+}) {
   const [browsing, setBrowsing] = useState(/** @type {string | null} */ (null));
   /** @param {string} path */
   function open(path) {
@@ -25,7 +32,7 @@ export function DirectoryField({ value, onValue, help, placeholder = "~/Document
     onValue(path);
   }
   return html`<${Field}
-      label="Directory"
+      label=${label}
       help=${help}
       placeholder=${placeholder}
       required=${required}

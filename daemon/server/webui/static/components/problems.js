@@ -282,7 +282,7 @@ function remedy(problem, status, hint = "") {
  */
 export function Problems({ status, only }) {
   return status.problems?.map((problem, i) => {
-    if (problem.code === "remote_writer_lost") return null; // LostRemotes shows it.
+    if (problem.code === "remote_writer_lost") return null; // LostBackups shows it.
     if (problem.code === "urgent_alert") return null; // See Alerts.
     if (problem.cause?.code === "files_stranded") return null; // See Stranded.
     if (problem.code === "paused") return null; // See MachinePause.

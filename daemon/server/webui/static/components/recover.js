@@ -1,11 +1,12 @@
-// Carrying on after the server is lost: the offer, the confirmation, and then its shares and remotes.
+// Carrying on after the server is lost: the offer, the confirmation, and then its shares and backups.
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
-import { Button, Dialog, notify, openDialog } from "./actions.js";
-import { Field, Loaded, Notice } from "./basic.js";
+import { LostBackups } from "../pages/backup.js";
+import { Button, Dialog, openDialog } from "./actions.js";
+import { Field, Loaded } from "./basic.js";
 import { RelayAdvice } from "./relay.js";
 
 const mayBeAway =
@@ -137,8 +138,27 @@ export function LockOutDialog() {
 
 /** @param {{result: Api.RecoverResult}} props */
 function RecoveredDialog({ result }) {
-  const shares = useLoad((signal) => call("shares", {}, signal));
   const status = useLoad((signal) => call("status", {}, signal));
+  const comeBack = () => openDialog(RecoveredDialog, { result });
+  /** @param {Api.StatusResponse} data */
+  const lostBackups = (data) => html`<${LostBackups} status=${data} next=${comeBack} />`;
+  return html`<${Dialog} title="Carrying on without ${result.lost}">
+    <p>Changes are added to history again.</p>
+    ${
+      result.others_removed
+        ? html`<p>All other machines are locked out. Invite each one that you trust again, under Machines.</p>`
+        : html`<p>If ${result.lost} comes back, it rejoins as an ordinary machine, and not as a server.</p>`
+    }
+    ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
+    <${RelayAdvice} name=${result.lost} reasons=${result.relay} />
+    <${ResumeShares} />
+    <${Loaded} from=${status}>${lostBackups}<//>
+  <//>`;
+}
+
+/** ResumeShares lists the shares that a recovery has suspended. */
+export function ResumeShares() {
+  const shares = useLoad((signal) => call("shares", {}, signal));
   /** @param {Api.Guest} share */
   function shareRow({ folder, name, kind, write, upload_only }) {
     const resume = () => call("share/set", { folder, name, resume: true }).then(shares.reload);
@@ -155,87 +175,5 @@ function RecoveredDialog({ result }) {
     return html`<p>These shares are suspended. Resume those that you still want, but none that you had revoked.</p>
       ${suspended.map(shareRow)}`;
   }
-  const comeBack = () => openDialog(RecoveredDialog, { result });
-  /** @param {Api.StatusResponse} data */
-  const lostRemotes = (data) => html`<${LostRemotes} status=${data} next=${comeBack} />`;
-  return html`<${Dialog} title="Carrying on without ${result.lost}">
-    <p>Changes are added to history again.</p>
-    ${
-      result.others_removed
-        ? html`<p>All other machines are locked out. Invite each one that you trust again, under Machines.</p>`
-        : html`<p>If ${result.lost} comes back, it rejoins as an ordinary machine, and not as a server.</p>`
-    }
-    ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
-    <${RelayAdvice} name=${result.lost} reasons=${result.relay} />
-    <${Loaded} from=${shares}>${listShares}<//>
-    <${Loaded} from=${status}>${lostRemotes}<//>
-  <//>`;
-}
-
-/**
- * LostRemotes offers to continue the backups that a lost machine wrote. next opens the dialog to show afterwards.
- * @param {{status: Api.StatusResponse, next?: () => void}} props
- */
-export function LostRemotes({ status, next }) {
-  return (status.lost_remotes ?? []).map(({ name, writer }) => {
-    const open = () => openDialog(ReconnectDialog, { name, next });
-    const button = html`<button type="button" aria-label="Reconnect ${name}" onClick=${open}>Reconnect</button>`;
-    return html`<${Notice} key=${name} tone="warn" actions=${button}>
-      <strong>The backup to ${name} has stopped, because its settings were lost with ${writer}.</strong>
-      <p>This machine can continue it, if you have its recovery key.</p>
-      <p>To give it up, run <code>lockstep backup rm ${name}</code>.</p>
-    <//>`;
-  });
-}
-
-/** @param {{name: string, rescued: Api.Rescued[], next?: () => void}} props */
-function RescuedDialog({ name, rescued, next }) {
-  const notSynced = "That directory is not synced or backed up. Move what you want to keep into a folder.";
-  /** @param {Api.Rescued} rescue */
-  function describe({ folder, path, synced, files, incomplete }) {
-    const saved = html`<p>
-      The newer files of ${titleOf(folder)} are now in <code>${path}</code>. ${!synced && notSynced}
-    </p>`;
-    return html`${files > 0 && saved}
-    ${incomplete && html`<p>Lost from ${titleOf(folder)}, because their backup is incomplete: ${incomplete.join(", ")}.</p>`}`;
-  }
-  function proceed() {
-    next?.();
-    return false;
-  }
-  return html`<${Dialog} title="Files that only ${name} had" submit=${next && "Continue"} action=${next && proceed}>
-    ${rescued.map(describe)}
-  <//>`;
-}
-
-/** @param {{name: string, next?: () => void}} props */
-function ReconnectDialog({ name, next }) {
-  const [form, setForm] = useState({ url: "", recovery_key: "", endpoint: "", access_key: "", secret_key: "" });
-  /** @param {keyof typeof form} key */
-  const bind = (key) => ({
-    value: form[key],
-    onValue: (/** @type {string} */ value) => setForm((old) => ({ ...old, [key]: value })),
-  });
-  const isBucket = form.url.trim().startsWith("s3://");
-  async function reconnect() {
-    const keys = /** @type {(keyof typeof form)[]} */ (isBucket ? Object.keys(form) : ["url", "recovery_key"]);
-    const access = Object.fromEntries(keys.map((key) => [key, form[key].trim()]));
-    const { rescued } = await call("remote/reconnect", { name, ...access });
-    notify(`This machine now writes ${name}`);
-    if (rescued) {
-      openDialog(RescuedDialog, { name, rescued, next });
-      return false;
-    }
-    next?.();
-    return !next;
-  }
-  const bucketFields = html`<${Field} label="S3 server" help="Leave it empty for AWS." ...${bind("endpoint")} />
-    <${Field} label="Access key ID" ...${bind("access_key")} />
-    <${Field} label="Secret access key" type="password" ...${bind("secret_key")} />`;
-  const places = "The full path of a directory on this machine, sftp://USER@HOST/PATH or s3://BUCKET/PREFIX.";
-  return html`<${Dialog} title="Reconnect ${name}" submit="Continue the backup" action=${reconnect}>
-    <${Field} label="Location" help=${places} required ...${bind("url")} />
-    ${isBucket && bucketFields}
-    <${Field} label="Recovery key" type="password" required ...${bind("recovery_key")} />
-  <//>`;
+  return html`<${Loaded} from=${shares}>${listShares}<//>`;
 }

@@ -3,6 +3,7 @@ import { bytes, count } from "../lib/format.js";
 import { titleOf } from "../lib/session.js";
 import { folderState, sharingNote, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
+import { LostBackups, NoBackup } from "../pages/backup.js";
 import { AcceptShareDialog } from "./acceptshare.js";
 import { Button, openDialog } from "./actions.js";
 import { AddFolderDialog } from "./addfolder.js";
@@ -13,7 +14,6 @@ import { Badge, Card, Empty, Notice, Sentence } from "./basic.js";
 import { FolderTile } from "./folders.js";
 import { MachinePause, PauseAll } from "./pause.js";
 import { Problems } from "./problems.js";
-import { LostRemotes } from "./recover.js";
 import { isReplacement, ReplacedShares } from "./replaced.js";
 import { Stranded } from "./selection.js";
 import { isSuspension, SuspendedAccess } from "./suspended.js";
@@ -42,7 +42,8 @@ export function Summary({ status }) {
       >
       <${Button} icon="link" action=${() => openDialog(AcceptShareDialog)}>Accept a share<//>
       ${hasFolders && html`<${PauseAll} />`}
-    </div>`;
+    </div>
+    <${NoBackup} status=${status} />`;
 }
 
 /**
@@ -55,7 +56,7 @@ function Decisions({ status }) {
     (notice) => !notice.activity && !isReplacement(notice) && !isSuspension(notice),
   );
   // A recovery leaves two steps, which Home asks for one at a time. Activity always offers the second.
-  const afterRecovery = status.lost_remotes?.length ? LostRemotes : SuspendedAccess;
+  const afterRecovery = status.lost_remotes?.length ? LostBackups : SuspendedAccess;
   return html`<${Banners}>
     <${Alerts} status=${status} />
     <${Problems} status=${status} />

@@ -35,6 +35,19 @@ export const clock = timeFormat({ timeStyle: "short" });
 const date = timeFormat({ dateStyle: "medium" });
 
 /**
+ * ago says how old something is, as in "5 minutes ago".
+ * @param {string} time
+ */
+export function ago(time) {
+  const minutes = Math.floor((Date.now() - Date.parse(time)) / 60_000);
+  if (minutes < 1) return "just now";
+  if (minutes < 60) return `${count(minutes, "minute")} ago`;
+  const hours = Math.floor(minutes / 60);
+  if (hours < 24) return `${count(hours, "hour")} ago`;
+  return `${count(Math.floor(hours / 24), "day")} ago`;
+}
+
+/**
  * briefTime fits a narrow row: it is the time of day for today, and otherwise the date.
  * @param {string} time
  */

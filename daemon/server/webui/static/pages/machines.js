@@ -11,7 +11,7 @@ import { reportRevoked, unawareNotice } from "../components/revoked.js";
 import { ReplacesField, soleServer, StaysOnField } from "../components/server.js";
 import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
-import { bytes, count, dateTime } from "../lib/format.js";
+import { dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
@@ -66,14 +66,6 @@ export function Machines({ status }) {
     <${DevicesCard} />
     <${PublicCard} status=${status} />
     <${RelayCard} status=${status} />
-    ${
-      status.remotes &&
-      html`<${Card} title="Backups"
-        ><ul class="rows">
-          ${status.remotes.map(remoteRow)}
-        </ul><//
-      >`
-    }
     <${Advanced} subject="details">
       <${Card} title="Votes">
         <div class="padded">
@@ -85,42 +77,6 @@ export function Machines({ status }) {
         </ul>
       <//>
     <//>`;
-}
-
-/** @type {Record<string, {tone?: string, label: string}>} */
-const remoteStates = {
-  current: { tone: "good", label: "Up to date" },
-  behind: { label: "Catching up" },
-  failed: { tone: "bad", label: "Failed" },
-  full: { tone: "bad", label: "Full" },
-  offline: { label: "Its machine is offline" },
-  unplugged: { label: "Unplugged" },
-};
-
-/** @param {NonNullable<Status["remotes"]>[number]} remote */
-function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revisions_behind, removable }) {
-  const days = Math.floor((Date.now() - Date.parse(saved ?? "")) / 86_400_000);
-  const age = days > 0 ? `, ${count(days, "day")} ago` : "";
-  const isFull = cause?.code === "remote_full";
-  const facts = [
-    `Made by ${writer}`,
-    url,
-    stored_bytes && bytes(stored_bytes),
-    saved && `Last saved ${dateTime(saved)}${age}`,
-    revisions_behind && `${count(revisions_behind, "revision")} behind`,
-    removable && "An extra copy on a disk that may be unplugged",
-    state === "unplugged" && `It catches up when you plug it into ${writer}`,
-    isFull && "It catches up when there is room",
-  ];
-  return html`<li key="${name} ${writer}">
-    <div class="grow">
-      <div class="inline">
-        <span class="title">${name}</span><${Badge} ...${remoteStates[isFull ? "full" : state]} />
-      </div>
-      <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
-      <p class="muted"><${Sentence} text=${cause?.detail} /></p>
-    </div>
-  </li>`;
 }
 
 /** @param {Member} member */

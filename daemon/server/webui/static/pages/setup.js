@@ -2,12 +2,13 @@
 import { AcceptShareDialog, InvitationField, invitationIn } from "../components/acceptshare.js";
 import { Dialog, Form, openDialog } from "../components/actions.js";
 import { AutostartField, startAutomatically, useAutostart } from "../components/autostart.js";
-import { Card, Field, Loaded, Notice } from "../components/basic.js";
+import { Card, ErrorNotice, Field, Loaded, Notice } from "../components/basic.js";
+import { FromBackupDialog, useBackupRecovery } from "../components/frombackup.js";
 import { LostSite } from "../components/public.js";
 import { unawareNotice } from "../components/revoked.js";
 import { becomeServer, StaysOnField } from "../components/server.js";
 import { call } from "../lib/api.js";
-import { Store, useLoad, useStore } from "../lib/hooks.js";
+import { Store, useAction, useLoad, useStore } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
 import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
@@ -31,33 +32,63 @@ export function SetUp() {
   const [name, setName] = useState("");
   const [staysOn, setStaysOn] = useState(false);
   const [automatic, setAutomatic] = useState(true);
+  const [submitted, setSubmitted] = useState(false);
   const autostart = useAutostart().data;
   const offersAutostart = autostart?.state === "off" && autostart.can_change;
   const left = useStore(departure);
+  const recovery = useBackupRecovery();
+  const followEarlierRecovery = useAction(async () => {
+    const earlier = await call("setup/progress");
+    if (!earlier.running && !earlier.failure) return;
+    setWay("recover");
+    await finishRecovery();
+  });
   useEffect(() => {
     document.title = "Set up · Lockstep";
+    followEarlierRecovery.run(); // A recovery goes on while the page is closed.
   }, []);
 
-  async function setUp() {
-    // A guest begins a cluster of its own, even if it has taken its invitation for an invite.
-    const invitation = way !== "begin" && invitationIn(invite);
-    if (way === "accept" && !invitation)
-      throw new Error("this is not an invitation to a shared folder, which begins with lockstep-share");
+  /**
+   * finish waits until create has set the machine up, applies the user's other answers, and leaves this page.
+   * @template Result
+   * @param {() => Promise<Result>} create
+   * @param {boolean} isServer
+   */
+  async function finish(create, isServer) {
     navigate("#/"); // Later, this would close the dialog.
     settingUp.set(true);
     try {
-      await call("setup", { name: name.trim(), token: way === "join" && !invitation ? tokenIn(invite) : "" });
+      const result = await create();
       // If the machine cannot catch up, Home says why.
       await call("status", { linearizable: true }).catch(() => {});
-      if (staysOn && !invitation) await becomeServer();
+      if (isServer) await becomeServer();
       // This comes second, because a server must start without a login.
       if (offersAutostart && automatic) await startAutomatically();
       live.set({ ...live.value, needsSetUp: false });
       departure.set(null);
-      if (invitation) openDialog(AcceptShareDialog, { invitation });
+      return result;
     } finally {
       settingUp.set(false);
     }
+  }
+
+  async function finishRecovery() {
+    openDialog(FromBackupDialog, await finish(recovery.follow, staysOn));
+  }
+
+  async function setUp() {
+    setSubmitted(true);
+    if (way === "recover") {
+      if (await recovery.start(name.trim())) await finishRecovery();
+      return;
+    }
+    // A guest begins a cluster of its own, even if it has taken its invitation for an invite.
+    const invitation = way !== "begin" && invitationIn(invite);
+    if (way === "accept" && !invitation)
+      throw new Error("this is not an invitation to a shared folder, which begins with lockstep-share");
+    const token = way === "join" && !invitation ? tokenIn(invite) : "";
+    await finish(() => call("setup", { name: name.trim(), token }), staysOn && !invitation);
+    if (invitation) openDialog(AcceptShareDialog, { invitation });
   }
 
   /** @param {string} value @param {string} label */
@@ -76,24 +107,33 @@ export function SetUp() {
   >`;
   return html`${left && html`<${Departure} ...${left} />`}
     <${Card}>
-      <${Form} submit=${{ begin: "Begin", join: "Join", accept: "Continue" }[way]} action=${setUp}>
-        <h1>Set up this machine</h1>
-        <div class="segmented" role="group" aria-label="How to start">
-          ${choice("begin", "This is my first")}${choice("join", "I have an invite")}${choice("accept", "Accept a share")}
-        </div>
-        ${way === "begin" && html`<p>Begin here. Next, you add a folder and invite your other machines.</p>`}
-        ${way === "join" && inviteField}
-        ${way === "accept" && html`<${InvitationField} value=${invite} onValue=${setInvite} />`}
-        <${Field}
-          label="Name of this machine"
-          placeholder="laptop"
-          value=${name}
-          onValue=${setName}
-          help="Optional. The default is its host name."
-        />
-        ${way !== "accept" && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
-        ${offersAutostart && autostartField}
-      <//>
+      ${recovery.progress}
+      <div hidden=${Boolean(recovery.progress)}>
+        <${Form}
+          submit=${{ begin: "Begin", join: "Join", accept: "Continue", recover: "Recover" }[way]}
+          action=${setUp}
+        >
+          <h1>Set up this machine</h1>
+          <div class="segmented" role="group" aria-label="How to start">
+            ${choice("begin", "This is my first")}${choice("join", "I have an invite")}${choice("accept", "Accept a share")}
+            ${choice("recover", "Recover from a backup")}
+          </div>
+          ${!submitted && html`<${ErrorNotice} error=${followEarlierRecovery.error} />`}
+          ${way === "recover" && recovery.fields}
+          ${way === "begin" && html`<p>Begin here. Next, you add a folder and invite your other machines.</p>`}
+          ${way === "join" && inviteField}
+          ${way === "accept" && html`<${InvitationField} value=${invite} onValue=${setInvite} />`}
+          <${Field}
+            label="Name of this machine"
+            placeholder="laptop"
+            value=${name}
+            onValue=${setName}
+            help="Optional. The default is ${way === "recover" ? "that of the machine that made the backup" : "its host name"}."
+          />
+          ${way !== "accept" && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
+          ${offersAutostart && autostartField}
+        <//>
+      </div>
     <//>`;
 }
 

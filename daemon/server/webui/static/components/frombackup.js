@@ -1,0 +1,91 @@
+// Setting up a new machine from a backup, after all machines have been lost.
+import { call } from "../lib/api.js";
+import { bytes, count, dateTime } from "../lib/format.js";
+import { useStore } from "../lib/hooks.js";
+import { session, titleOf } from "../lib/session.js";
+import { live } from "../lib/status.js";
+import { html, useState } from "../lib/view.js";
+import { Dialog } from "./actions.js";
+import { DirectoryField } from "./addfolder.js";
+import { Notice } from "./basic.js";
+import { explain, explained, RecoveryKeyField, useLocation } from "./location.js";
+import { ResumeShares } from "./recover.js";
+
+/** useBackupRecovery returns the fields for the set-up form, and the steps of its action. */
+export function useBackupRecovery() {
+  const place = useLocation();
+  const [key, setKey] = useState("");
+  const [to, setTo] = useState("~/Sync");
+  const [progress, setProgress] = useState(/** @type {Api.SetUpProgress | null} */ (null));
+
+  /**
+   * start returns false if the user has more to answer first.
+   * @param {string} name
+   */
+  async function start(name) {
+    const location = await place.locate().catch(explain);
+    if (!location) return false;
+    await call("setup/recover", { backup: { ...location, recovery_key: key }, name, to: to.trim() });
+    return true;
+  }
+
+  /** follow shows the progress until the recovery ends, and returns what it has brought back. */
+  async function follow() {
+    for (;;) {
+      const now = await call("setup/progress").catch(() => null); // The connection may drop during a long download.
+      if (now) setProgress(now);
+      if (now?.recovered) return now.recovered;
+      if (now?.failure) throw explained(now.failure);
+      if (now && !now.running) throw new Error("Lockstep was stopped during the recovery; try again");
+      await new Promise((resolve) => setTimeout(resolve, 500));
+    }
+  }
+
+  const fields = html`<p>
+      Use this if all your machines are gone. If one still works, carry on with that one, and invite this machine from
+      there.
+    </p>
+    ${place.fields}
+    <${RecoveryKeyField} value=${key} onValue=${setKey} />
+    <${DirectoryField}
+      label="Put the folders in"
+      placeholder="Where they were"
+      help="This machine needs room for your files and all their history."
+      required=${false}
+      value=${to}
+      onValue=${setTo}
+    />`;
+  const isBusy = progress?.running || progress?.recovered;
+  return { fields, start, follow, progress: isBusy && html`<${Progress} ...${progress} />` };
+}
+
+/** @param {Api.SetUpProgress} props */
+function Progress({ bytes: done, total_bytes, recovered }) {
+  let text = "Opening the backup…";
+  if (done > 0) text = `Copied ${bytes(done)} of about ${bytes(total_bytes)}.`;
+  if (recovered) text = "Starting…";
+  return html`<div class="stack padded">
+    <h1>Recovering your files</h1>
+    <progress aria-label="Recovery" ...${done > 0 && { value: done, max: total_bytes }} />
+    <p role="status">${text}</p>
+    <p class="muted">Leave this machine on, and the backup connected.</p>
+  </div>`;
+}
+
+/** @param {Api.Recovered} props */
+export function FromBackupDialog({ saved, outdated, incomplete, incomplete_names }) {
+  useStore(session); // It has the titles of the folders, which may arrive after their status.
+  const folders = useStore(live).status?.folders ?? [];
+  const places = folders.map(({ name, path }) => html`<p>${titleOf(name)} is in <code>${path}</code>.</p>`);
+  const losses = html`<${Notice} tone="warn">
+    <p>The backup lacks ${count(incomplete, "version")}. History may have older ones of these files:</p>
+    <p>${incomplete_names?.slice(0, 20).join(", ")}${incomplete > 20 && " and more"}</p>
+  <//>`;
+  return html`<${Dialog} title="Recovered from your backup">
+    <p>Your folders are coming back as they were on ${dateTime(saved)}, with their history.</p>
+    ${outdated && html`<${Notice} tone="warn">Later changes are lost, because the backup's newest copy is damaged.<//>`}
+    ${incomplete > 0 && losses} ${places}
+    <p>This machine continues the backup. Each of your other machines needs a new invite.</p>
+    <${ResumeShares} />
+  <//>`;
+}

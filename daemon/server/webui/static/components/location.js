@@ -1,0 +1,154 @@
+// The questions that locate a backup, for adding, reconnecting and recovering one.
+import { call } from "../lib/api.js";
+import { html, useState } from "../lib/view.js";
+import { DirectoryField } from "./addfolder.js";
+import { Checkbox, Field } from "./basic.js";
+import { Command } from "./command.js";
+
+const kinds = { disk: "On a disk", sftp: "On an SFTP server", bucket: "In an S3 bucket" };
+
+const blank = {
+  kind: "disk",
+  directory: "",
+  server: "",
+  user: "",
+  path: "lockstep",
+  bucket: "",
+  endpoint: "",
+  region: "",
+  access_key: "",
+  secret_key: "",
+};
+
+/** @typedef {typeof blank} Answers */
+
+/**
+ * urlOf writes a location in the daemon's form.
+ * @param {Answers} answers
+ */
+function urlOf({ kind, directory, server, user, path, bucket }) {
+  if (kind === "disk") return directory;
+  if (kind === "bucket") return `s3://${bucket.replace(/^s3:\/\//, "")}`;
+  const fullPath = path.startsWith("/") ? path : `/~/${path.replace(/^~\//, "")}`;
+  return `sftp://${user}@${server}${fullPath}`;
+}
+
+/**
+ * answersFor is the reverse of urlOf.
+ * @param {string} url
+ * @returns {Answers}
+ */
+export function answersFor(url) {
+  if (url.startsWith("s3://")) return { ...blank, kind: "bucket", bucket: url.slice("s3://".length) };
+  const sftp = url.match(/^sftp:\/\/([^/]*)@([^/]*)(.*)/);
+  if (!sftp) return { ...blank, directory: url };
+  const [, user, server, path] = sftp;
+  return { ...blank, kind: "sftp", user, server, path: path.replace(/^\/~\//, "") };
+}
+
+/**
+ * useLocation returns the fields for a form. Its action calls locate, which returns null if it has added questions
+ * that the user must answer first.
+ */
+export function useLocation(initialURL = "") {
+  const [typed, setTyped] = useState(answersFor(initialURL));
+  const [checked, setChecked] = useState(/** @type {(Api.RemoteSSHResult & {url: string}) | null} */ (null));
+  const [trusted, setTrusted] = useState(false);
+  const trimmed = Object.entries(typed).map(([key, value]) => [key, value.trim()]);
+  const answers = /** @type {Answers} */ (Object.fromEntries(trimmed));
+  const url = urlOf(answers);
+  const ssh = checked?.url === url ? checked : null; // A confirmation holds for one server only.
+
+  /** @returns {Promise<Partial<Api.RemoteAddRequest> | null>} */
+  async function locate() {
+    const { kind, endpoint, region, access_key, secret_key } = answers;
+    if (kind === "disk") return { url };
+    if (kind === "bucket") return { url, endpoint, region, access_key, secret_key };
+    if (ssh) return { url, ssh_key: ssh.ssh_key, host_key: trusted ? ssh.host_key : "" };
+    const needs = await call("remote/ssh", { url });
+    if (!needs.public_key) return { url };
+    setTrusted(false);
+    setChecked({ ...needs, url });
+    return null;
+  }
+
+  /** @param {keyof Answers} key */
+  const bind = (key) => ({
+    value: typed[key],
+    onValue: (/** @type {string} */ value) => setTyped((old) => ({ ...old, [key]: value })),
+  });
+  const disk = html`<${DirectoryField}
+    placeholder="/media/me/Backup/lockstep"
+    help="The disk must be plugged into this machine."
+    ...${bind("directory")}
+  />`;
+  const hostKey = html`<p>Ask the server's owner for the fingerprint of its host key. The server says that it is:</p>
+    <p><code class="fingerprint">${ssh?.host_key}</code></p>
+    <${Checkbox} required value=${trusted} onValue=${setTrusted}>The fingerprint is the same<//>`;
+  const login = html`<p>Have the server's owner add this public key to your account's authorized keys:</p>
+    <${Command} text=${ssh?.public_key} />
+    ${ssh?.host_key && hostKey}`;
+  const sftp = html`<${Field} label="Server" placeholder="sam.example.org" required ...${bind("server")} />
+    <${Field} label="User name" required ...${bind("user")} />
+    <${Field} label="Directory on the server" required ...${bind("path")} />
+    ${ssh && login}`;
+  const bucket = html`<${Field} label="Bucket" placeholder="my-bucket/lockstep" required ...${bind("bucket")} />
+    <${Field} label="S3 server" placeholder="https://…" help="Leave it empty for AWS." ...${bind("endpoint")} />
+    <${Field} label="Region" placeholder="Detected" ...${bind("region")} />
+    <${Field} label="Access key ID" ...${bind("access_key")} />
+    <${Field} label="Secret access key" type="password" ...${bind("secret_key")} />`;
+  const fields = html`<${Field} label="Where is the backup?" options=${kinds} ...${bind("kind")} />
+    ${{ disk, sftp, bucket }[answers.kind]}`;
+  return { kind: answers.kind, fields, locate };
+}
+
+/**
+ * RecoveryKeyField shows what is typed, because the key is long and may come from paper, where it takes several lines.
+ * @param {{value: string, onValue: (key: string) => void, required?: boolean}} props
+ */
+export function RecoveryKeyField({ value, onValue, required = true }) {
+  /** @param {string} text */
+  const withoutSpaces = (text) => onValue(text.replace(/\s/g, ""));
+  return html`<${Field}
+    label="Recovery key"
+    placeholder="AGE-SECRET-KEY-1…"
+    required=${required}
+    value=${value}
+    onValue=${withoutSpaces}
+  />`;
+}
+
+// The daemon's advice for these failures is about commands and their flags.
+/** @type {Record<string, string>} */
+const hints = {
+  remote_denied: "check the access key, and that it may read and write the bucket",
+  remote_login_failed: "check the user name, and that the server's owner has added this machine's public key",
+  remote_host_changed: "someone may be posing as the server, so ask its owner",
+  remote_exists: "choose another name",
+  remote_in_use: "to continue the backup that is there, enter its recovery key; otherwise choose another location",
+  remote_has_only_copy: "add another backup first, and wait until it is up to date",
+  remote_ahead: "keep that backup, because a new machine can recover its files, and add one in another location",
+  bucket_of_other_cluster: "choose another location",
+  bucket_unusable: "check the bucket's name, its server and its region",
+  recover_denied: "check the access key, and that it may read and write the bucket",
+  recover_no_directory: "choose an empty directory for the folders",
+  recover_cluster_exists: "you need no backup while that machine works; invite this machine from there instead",
+};
+
+/**
+ * explained returns a failure with advice that can be followed in the browser.
+ * @param {Api.Error | Failure} failure
+ */
+export function explained(failure) {
+  const hint = hints[failure.cause?.code ?? ""] ?? failure.hint;
+  return Object.assign(new Error(failure.message), failure, { hint });
+}
+
+/**
+ * explain is for the catch of a promise.
+ * @param {Failure} failure
+ * @returns {never}
+ */
+export function explain(failure) {
+  throw explained(failure);
+}

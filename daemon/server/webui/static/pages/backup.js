@@ -1,0 +1,324 @@
+// The Backup page: the list of backups, and adding, testing, reconnecting and removing one.
+import { Dialog, Form, notify, openDialog } from "../components/actions.js";
+import { Badge, Card, Checkbox, Empty, Field, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
+import { Command } from "../components/command.js";
+import { answersFor, explain, RecoveryKeyField, useLocation } from "../components/location.js";
+import { soleServer } from "../components/server.js";
+import { call, token } from "../lib/api.js";
+import { ago, bytes, count, dateTime, day } from "../lib/format.js";
+import { Store, useStore } from "../lib/hooks.js";
+import { titleOf } from "../lib/session.js";
+import { html, useState } from "../lib/view.js";
+
+/** @typedef {Api.RemoteAddResult & {endpoint?: string}} Added */
+
+// unstored has the new backups whose recovery key the user has yet to store. The keys are only ever in this tab's memory.
+const unstored = new Store(/** @type {Added[]} */ ([]));
+token.addEventListener("change", () => token.value || unstored.set([]));
+addEventListener("beforeunload", (event) => {
+  if (unstored.value.length > 0) event.preventDefault();
+});
+
+/** @param {{status: Api.StatusResponse}} props */
+export function Backup({ status }) {
+  const [added] = useStore(unstored);
+  if (added) return html`<${RecoveryKey} key=${added.name} added=${added} />`;
+  const backups = status.remotes ?? [];
+  const rows = backups.map(
+    (backup) => html`<${BackupRow} key="${backup.name} ${backup.writer}" backup=${backup} status=${status} />`,
+  );
+  const list = html`<ul class="rows">
+    ${rows}
+  </ul>`;
+  const none = html`<${Empty} icon="hard-drive" title="No backup yet">
+    Add a disk, an SFTP server or a bucket. It brings everything back, even if you lose all your machines.
+  <//>`;
+  return html`<${PageHeader} title="Backup" subtitle="An encrypted copy of all your folders, with their history.">
+      <button class="primary" onClick=${() => openDialog(AddDialog, { status })}>
+        <${Icon} name="plus" />Add a backup
+      </button>
+    <//>
+    <${LostBackups} status=${status} />
+    <${Card}>${backups.length > 0 ? list : none}<//>`;
+}
+
+/**
+ * NoBackup is Home's reminder.
+ * @param {{status: Api.StatusResponse}} props
+ */
+export function NoBackup({ status }) {
+  if (useStore(unstored).length > 0) {
+    return html`<p class="muted">Your backup needs its recovery key. <a href="#/backup">Store the key</a></p>`;
+  }
+  const hasOwnFolder = status.folders?.some((folder) => !folder.share);
+  const hasBackup = status.remotes?.length || status.lost_remotes?.length;
+  if (!hasOwnFolder || hasBackup) return null;
+  return html`<p class="muted reminder">Your files have no backup. <a href="#/backup">Add a backup</a></p>`;
+}
+
+/** @type {Record<string, {tone?: string, label: string}>} */
+const states = {
+  current: { tone: "good", label: "Up to date" },
+  behind: { label: "Catching up" },
+  failed: { tone: "bad", label: "Not working" },
+  full: { tone: "bad", label: "Full" },
+  offline: { label: "Its machine is offline" },
+  unplugged: { label: "Unplugged" },
+};
+
+/** @type {Record<string, string>} */
+const troubles = {
+  remote_unreachable: "Its server does not answer. It catches up when the server is back",
+  remote_denied: "Its server refuses the access key. Enter a new one under Change",
+  remote_unplugged: "Its disk is not there. Plug it in",
+  remote_full: "It catches up when there is room",
+  remote_login_failed: "Its server refuses the login. Choose Change to see the key that its owner must add",
+  remote_host_changed: "Its server's host key has changed. Someone may be posing as the server, so ask its owner",
+  remote_gone: "Its data is gone. To copy everything again, choose Change and save",
+  remote_corrupt: "Some of its data is damaged, and is being copied again",
+  remote_taken_over: "Another machine now makes this backup. You can remove it here",
+};
+
+/** @param {Api.Remote} backup */
+function troubleOf({ state, cause, writer }) {
+  if (state === "unplugged") return `It catches up when you plug it into ${writer}`;
+  if (!cause) return "";
+  return troubles[cause.code] ?? cause.detail ?? `The Backup page of ${writer} says why`;
+}
+
+/** @param {{backup: Api.Remote, status: Api.StatusResponse}} props */
+function BackupRow({ backup, status }) {
+  const { name, writer, url, state, cause, stored_bytes, saved } = backup;
+  const isFull = cause?.code === "remote_full";
+  // Only the machine that makes a backup knows where it is, and has its credentials.
+  const isMadeHere = Boolean(url);
+  const maker = isMadeHere ? "Made by this machine" : `Made by ${writer}, where you can test or remove it`;
+  const facts = [url, maker, stored_bytes && bytes(stored_bytes)];
+  const age = saved && html`<p title=${dateTime(saved)}>Newest copy: ${ago(saved)}</p>`;
+  const needsChange = state === "failed" || state === "unplugged";
+  const change = () => openDialog(AddDialog, { status, existing: backup });
+  const actions = html`<div class="inline">
+    <button aria-label="Test ${name}" onClick=${() => openDialog(TestDialog, { name })}>Test</button>
+    ${needsChange && html`<button aria-label="Change ${name}" onClick=${change}>Change</button>`}
+    <${RemoveButton} name=${name} />
+  </div>`;
+  return html`<li>
+    <span class="tile neutral"><${Icon} name="hard-drive" /></span>
+    <div class="grow">
+      <div class="inline"><span class="title">${name}</span><${Badge} ...${states[isFull ? "full" : state]} /></div>
+      ${age}
+      <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
+      <p><${Sentence} text=${troubleOf(backup)} /></p>
+    </div>
+    ${isMadeHere && actions}
+  </li>`;
+}
+
+/**
+ * unusedName suggests a name. Adding a backup under the name of another would change that one.
+ * @param {string} kind @param {string[]} taken
+ */
+function unusedName(kind, taken) {
+  let name = kind;
+  for (let n = 2; taken.includes(name); n++) name = `${kind}-${n}`;
+  return name;
+}
+
+/**
+ * AddDialog adds a backup, or changes the location or credentials of an existing one.
+ * @param {{status: Api.StatusResponse, existing?: Api.Remote}} props
+ */
+function AddDialog({ status, existing }) {
+  const place = useLocation(existing?.url);
+  const [typedName, setTypedName] = useState(existing?.name ?? "");
+  const [isInUse, setInUse] = useState(false);
+  const [key, setKey] = useState("");
+  const taken = [...(status.remotes ?? []), ...(status.lost_remotes ?? [])].map(({ name }) => name);
+  const suggested = unusedName(place.kind, taken);
+
+  async function add() {
+    const location = await place.locate().catch(explain);
+    if (!location) return false;
+    const name = typedName.trim() || suggested;
+    const stays_attached = Boolean(existing && !existing.removable);
+    const added = await call("remote/add", { ...location, name, stays_attached, recovery_key: key }).catch((error) => {
+      if (error.cause?.code === "remote_in_use") setInUse(true);
+      return explain(error);
+    });
+    if (added.recovery_key) unstored.set([...unstored.value, { ...added, endpoint: location.endpoint }]);
+    else notify(`This machine now makes the backup ${name}`);
+    if (!added.rescued) return true;
+    openDialog(RescuedDialog, { name, rescued: added.rescued });
+    return false;
+  }
+
+  const server = soleServer(status.cluster);
+  const serverIsBetter = !existing && server && server.id !== status.node.id;
+  const advice = html`<${Notice}>
+    This machine, ${status.node.name}, would make the backup, and only while it is on. Your server ${server?.name} is
+    the better place: open Lockstep there to add it.
+  <//>`;
+  const nameField = html`<${Field} label="Name" placeholder=${suggested} value=${typedName} onValue=${setTypedName} />`;
+  const keyField = html`<${RecoveryKeyField} value=${key} onValue=${setKey} required=${false} />`;
+  const title = existing ? `Change ${existing.name}` : "Add a backup";
+  return html`<${Dialog} title=${title} submit=${existing ? "Save" : "Add"} action=${add}>
+    ${serverIsBetter && advice} ${place.fields} ${!existing && nameField} ${isInUse && keyField}
+  <//>`;
+}
+
+/**
+ * RecoveryKey takes the place of the page until the user has stored the key. Only its sheet is printed.
+ * @param {{added: Added}} props
+ */
+function RecoveryKey({ added }) {
+  const [isStored, setStored] = useState(false);
+  const forget = () => unstored.set(unstored.value.filter((other) => other !== added));
+  const { kind, server, user, path, bucket } = answersFor(added.url);
+  const location = {
+    disk: `The directory ${added.url} on a disk`,
+    sftp: `The directory ${path} of the user ${user} on the SFTP server ${server}`,
+    bucket: `The bucket ${bucket} on the S3 server ${added.endpoint || "of AWS"}`,
+  }[kind];
+  const sameDisk = html`<${Notice} tone="warn">
+    This directory is on the same disk as your files or their history, and would be lost with it. If you meant another
+    disk, remove this backup, plug the disk in and add it again.
+  <//>`;
+  const versioned = html`<${Notice}>
+    This bucket keeps deleted objects. It grows without end, unless you let your provider expire their old versions.
+  <//>`;
+  const printButton = html`<button type="button" onClick=${() => print()}>Print</button>`;
+  return html`<${PageHeader}
+      title="Store your recovery key"
+      subtitle="It is shown only now. Without it, nobody can get your files back from this backup."
+    />
+    ${added.same_disk && sameDisk} ${added.versioned && versioned}
+    <section class="card stack padded key-sheet">
+      <h2>Lockstep recovery key</h2>
+      <${Command} text=${added.recovery_key} />
+      <p><strong>Backup:</strong> ${added.name}, added on ${day(Date.now())}</p>
+      <p><strong>Location:</strong> ${location}</p>
+      <h2>If all your machines are lost</h2>
+      <ol class="steps">
+        <li>Install Lockstep on a new machine, and open it.</li>
+        <li>Choose “Recover from a backup”, and enter the location. Plug in the disk, or have your login at hand.</li>
+        <li>Enter the key above, and choose Recover.</li>
+      </ol>
+      <p>Keep this key away from your machines and from the backup. Whoever has both can read all your files.</p>
+    </section>
+    <${Card}>
+      <${Form} submit="Done" action=${forget} disabled=${!isStored} buttons=${printButton}>
+        <${Checkbox} value=${isStored} onValue=${setStored}>I have printed the key, or stored it in a safe place<//>
+      <//>
+    <//>`;
+}
+
+/** @param {{name: string}} props */
+function TestDialog({ name }) {
+  const [key, setKey] = useState("");
+  async function test() {
+    const result = await call("remote/test", { name, recovery_key: key }).catch(explain);
+    openDialog(TestedDialog, result);
+    return false;
+  }
+  return html`<${Dialog} title="Test ${name}" submit="Test" action=${test}>
+    <p>Enter the recovery key from where you have stored it. Lockstep then tries to get some files back with it.</p>
+    <${RecoveryKeyField} value=${key} onValue=${setKey} />
+  <//>`;
+}
+
+/** @param {Api.RemoteTestResult} result */
+function TestedDialog({ name, saved, files, failed, outdated }) {
+  const problems = html`<${Notice} tone="bad">
+    ${failed && html`<p>These files are missing or damaged: ${failed.join(", ")}.</p>`}
+    ${outdated && html`<p>The newest copy is damaged, so an older one was tested.</p>`}
+    <p>Wait until the backup is up to date, and test it again. If it still fails, add a new backup.</p>
+  <//>`;
+  const passed = !failed && !outdated;
+  return html`<${Dialog} title=${passed ? `The backup ${name} works` : `The backup ${name} has problems`}>
+    <p>Your recovery key is right. The test restored ${count(files, "file")} from the copy of ${dateTime(saved)}.</p>
+    ${!passed && problems}
+  <//>`;
+}
+
+/** @param {{name: string, next?: () => void}} props */
+function RemoveButton({ name, next }) {
+  const open = () => openDialog(RemoveDialog, { name, next });
+  return html`<button type="button" class="danger" aria-label="Remove ${name}" onClick=${open}>Remove</button>`;
+}
+
+/** @param {{name: string, next?: () => void}} props */
+function RemoveDialog({ name, next }) {
+  const [hasOnlyCopy, setHasOnlyCopy] = useState(false);
+  const [force, setForce] = useState(false);
+  async function remove() {
+    await call("remote/rm", { name, force }).catch((error) => {
+      if (error.cause?.code === "remote_has_only_copy") setHasOnlyCopy(true);
+      explain(error);
+    });
+    notify(`Removed the backup ${name}`);
+    next?.();
+    return !next;
+  }
+  return html`<${Dialog} title="Remove the backup ${name}?" submit="Remove" danger action=${remove}>
+    <p>It gets no more changes. What it has stays there until you delete it, and its recovery key still opens that.</p>
+    ${hasOnlyCopy && html`<${Checkbox} value=${force} onValue=${setForce}>Remove it anyway<//>`}
+  <//>`;
+}
+
+/**
+ * LostBackups offers to continue the backups that a lost machine made. next opens the dialog to show afterwards.
+ * @param {{status: Api.StatusResponse, next?: () => void}} props
+ */
+export function LostBackups({ status, next }) {
+  return (status.lost_remotes ?? []).map(({ name, writer }) => {
+    const open = () => openDialog(ReconnectDialog, { name, next });
+    const buttons = html`<button type="button" aria-label="Reconnect ${name}" onClick=${open}>Reconnect</button>
+      <${RemoveButton} name=${name} next=${next} />`;
+    return html`<${Notice} key=${name} tone="warn" actions=${buttons}>
+      <strong>The backup to ${name} has stopped, because its settings were lost with ${writer}.</strong>
+      <p>This machine can continue it, if you have its recovery key.</p>
+    <//>`;
+  });
+}
+
+/** @param {{name: string, next?: () => void}} props */
+function ReconnectDialog({ name, next }) {
+  const place = useLocation();
+  const [key, setKey] = useState("");
+  async function reconnect() {
+    const location = await place.locate().catch(explain);
+    if (!location) return false;
+    const { rescued } = await call("remote/reconnect", { ...location, name, recovery_key: key }).catch(explain);
+    notify(`This machine now makes the backup ${name}`);
+    if (rescued) {
+      openDialog(RescuedDialog, { name, rescued, next });
+      return false;
+    }
+    next?.();
+    return !next;
+  }
+  return html`<${Dialog} title="Reconnect ${name}" submit="Continue the backup" action=${reconnect}>
+    ${place.fields}
+    <${RecoveryKeyField} value=${key} onValue=${setKey} />
+  <//>`;
+}
+
+/** @param {{name: string, rescued: Api.Rescued[], next?: () => void}} props */
+function RescuedDialog({ name, rescued, next }) {
+  const notSynced = "That directory is not synced or backed up. Move what you want to keep into a folder.";
+  /** @param {Api.Rescued} rescue */
+  function describe({ folder, path, synced, files, incomplete }) {
+    const saved = html`<p>
+      The newer files of ${titleOf(folder)} are now in <code>${path}</code>. ${!synced && notSynced}
+    </p>`;
+    return html`${files > 0 && saved}
+    ${incomplete && html`<p>Lost from ${titleOf(folder)}, because their backup is incomplete: ${incomplete.join(", ")}.</p>`}`;
+  }
+  function proceed() {
+    next?.();
+    return false;
+  }
+  return html`<${Dialog} title="Files that only ${name} had" submit=${next && "Continue"} action=${next && proceed}>
+    ${rescued.map(describe)}
+  <//>`;
+}

@@ -1,0 +1,178 @@
+package e2e
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/internal/test/s3test"
+	"github.com/lockstep-sync/lockstep/internal/test/sshtest"
+)
+
+// In the browser alone, a user adds a backup, tests it, loses the only machine and recovers on a new one.
+func TestBrowserBackup(t *testing.T) {
+	t.Run("disk", func(t *testing.T) {
+		disk := t.TempDir()
+		checkBackupInBrowser(t, "disk", func(b *browser, _ string) { b.fill("Directory", disk) })
+	})
+	t.Run("bucket", func(t *testing.T) {
+		r := bucketOn(s3test.New(t))
+		checkBackupInBrowser(t, "bucket", func(b *browser, _ string) {
+			b.fill("Bucket", strings.TrimPrefix(r.URL, "s3://"))
+			b.fill("S3 server", r.Endpoint)
+			b.fill("Access key ID", r.AccessKey)
+			b.fill("Secret access key", r.SecretKey)
+		})
+	})
+	t.Run("sftp", func(t *testing.T) {
+		server := sshtest.New(t)
+		checkBackupInBrowser(t, "sftp", func(b *browser, submit string) {
+			b.fill("Server", server.Address)
+			b.fill("User name", server.User)
+			b.fill("Directory on the server", server.Dir+"/backup")
+			b.click(submit, "The fingerprint is the same", submit)
+			b.see("has added this machine's public key")
+			b.audit("backup-sftp-login")
+			publicKey := b.call(`() => document.querySelector(".command code").innerText`)
+			must(t, os.WriteFile(server.Dir+"/authorized_keys", []byte(publicKey+"\n"), 0o600))
+		})
+	})
+}
+
+// checkBackupInBrowser calls locate to fill in the location, in a form whose button is called submit.
+func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, submit string)) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	server := openNewMachine(t, ctx, b)
+	server.write(t, "Documents/plan.md", "plan")
+	b.fill("Name of this machine", "nas")
+	b.click("Begin")
+	b.seeNo("Set up this machine")
+	server.run(t, ctx, 0, "lockstep folder add ~/Documents")
+	server.run(t, ctx, 0, "lockstep wait")
+	server.run(t, ctx, 0, "lockstep share add documents sam")
+	server.run(t, ctx, 0, "lockstep status --check")
+	if status, _ := server.run(t, ctx, 0, "lockstep status"); !strings.Contains(status, "no backup") {
+		t.Errorf("the status does not say that there is no backup:\n%s", status)
+	}
+
+	b.see("Your files have no backup")
+	b.audit("backup-home")
+	b.click("Add a backup")
+	b.see("No backup yet")
+	b.click("Add a backup")
+	b.fill("Where is the backup?", kind)
+	locate(b, "Add")
+	b.audit("backup-add-" + kind)
+	b.click("Add")
+	key := storeRecoveryKey(t, b)
+	b.see("Up to date")
+	b.see("Newest copy:")
+	b.audit("backup-list-" + kind)
+
+	wrongKey, err := bucket.NewKey()
+	must(t, err)
+	b.click("Test " + kind)
+	b.fill("Recovery key", wrongKey)
+	b.click("Test")
+	b.see("the key that was shown")
+	b.fill("Recovery key", key)
+	b.click("Test")
+	b.see("The backup " + kind + " works")
+	b.see("restored 1 file")
+	b.audit("backup-tested")
+	checkKeyLeftNoTrace(t, b, server, key)
+
+	t.Log("a new machine refuses to take over while the old one runs")
+	replacement := openNewMachine(t, ctx, b)
+	b.click("Recover from a backup")
+	b.fill("Where is the backup?", kind)
+	b.fill("Recovery key", wrongKey)
+	b.fill("Does this machine stay on?", "yes")
+	locate(b, "Recover")
+	b.click("Recover")
+	b.see("the key that was shown")
+	b.fill("Recovery key", key[:40]+" "+key[40:])
+	b.click("Recover")
+	b.see("You need no backup while that machine works")
+	b.audit("backup-recover-" + kind)
+
+	server.run(t, ctx, 0, "lockstep stop")
+	must(t, os.RemoveAll(server.dir))
+	b.click("Recover")
+	b.see("Recovered from your backup")
+	waitContent(t, ctx, filepath.Join(replacement.dir, "Sync", "Documents", "plan.md"), "plan")
+	b.see("Sync/Documents")
+	b.audit("backup-recovered")
+	b.click("Resume sam in Documents")
+	b.seeNo("These shares are suspended")
+	b.click("Close")
+	b.audit("backup-recovered-home")
+	b.until("at most one banner", `() => document.querySelectorAll("main .notice").length <= 1`)
+	checkKeyLeftNoTrace(t, b, replacement, key)
+	out, _ := replacement.run(t, ctx, 0, "lockstep status --json")
+	if nodes := decode[api.Status](t, out).Cluster.Nodes; len(nodes) != 1 || nodes[0].Name != "nas" || !nodes[0].Server {
+		t.Errorf("the machines are %+v, want only the server nas", nodes)
+	}
+
+	b.click("Backup")
+	b.see("Up to date")
+	b.click("Remove "+kind, "Remove")
+	b.see("No backup yet")
+}
+
+// openNewMachine shows the set-up page of a machine with an empty home.
+func openNewMachine(t *testing.T, ctx context.Context, b *browser) *user {
+	t.Helper()
+	u := newUser(t, "b")
+	u.write(t, ".local/share/lockstep/config.toml", "listen = \""+freeAddress(t)+"\"\n")
+	t.Cleanup(func() { _ = u.shell(context.Background(), "lockstep stop").Run() })
+	url, _ := u.run(t, ctx, 0, "lockstep ui --print")
+	b.do(chromedp.Navigate(strings.TrimSpace(url)))
+	b.see("Set up this machine")
+	for _, op := range []string{"remote/add", "remote/rm", "remote/ssh", "remote/test", "setup/recover", "setup/progress"} {
+		const withoutToken = `async (op) => (await fetch("api/v1/" + op, {method: "POST", body: "{}"})).statusText`
+		if status := b.call(withoutToken, op); status != http.StatusText(http.StatusUnauthorized) {
+			t.Errorf("%s without the token: %s", op, status)
+		}
+	}
+	return u
+}
+
+// storeRecoveryKey returns the key that the page shows, and checks what would be printed.
+func storeRecoveryKey(t *testing.T, b *browser) string {
+	t.Helper()
+	b.see("Store your recovery key")
+	b.click("Home", "Store the key") // Leaving the page does not lose the key.
+	b.audit("backup-key")
+	key := b.call(`() => document.querySelector(".key-sheet code").innerText`)
+	_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"})
+	must(t, err)
+	b.see(key)
+	b.until("only the sheet", `() => document.body.innerText.trim() === document.querySelector(".key-sheet").innerText.trim()`)
+	_, err = chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{})
+	must(t, err)
+	b.until("Done to wait for the confirmation", `() => !`+findControl+`("Done")`)
+	b.click("I have printed the key, or stored it in a safe place", "Done")
+	b.seeNo(key)
+	return key
+}
+
+func checkKeyLeftNoTrace(t *testing.T, b *browser, u *user, key string) {
+	t.Helper()
+	kept := b.call(`() => JSON.stringify([localStorage, sessionStorage, document.cookie, history.state,
+		navigation.entries().map((entry) => entry.url), performance.getEntries().map((entry) => entry.name)])`)
+	logs, _ := u.run(t, b.ctx, 0, "cat ~/.local/share/lockstep/logs/*")
+	if strings.Contains(kept, key) || strings.Contains(logs, key) {
+		t.Error("the recovery key is in the browser's storage or history, or in the log")
+	}
+}
