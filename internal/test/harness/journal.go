@@ -146,18 +146,6 @@ func (j *Journal) Len() int {
 	return len(j.last)
 }
 
-// Paths returns the sorted paths of the files that should exist.
-func (j *Journal) Paths() []string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	out := make([]string, 0, len(j.last))
-	for p := range j.last {
-		out = append(out, p)
-	}
-	slices.Sort(out)
-	return out
-}
-
 // Check describes each way in which t contradicts the journal. Every file must have its latest
 // content and mode, and removed files must be absent.
 func (j *Journal) Check(t Tree) []string {
