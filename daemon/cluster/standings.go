@@ -241,7 +241,7 @@ func (s *Standings) inquire(ctx context.Context, peer id.Node, q *inquiry) error
 	case replaced:
 		return s.confirmReplaced(ctx, peer, theirs)
 	case follow:
-		return &FatalError{Remedy: Rejoin, Reason: fmt.Sprintf("the cluster was recovered on %s without this machine", s.opts.Members.Name(peer))}
+		return &FatalError{Remedy: Rejoin, Reason: fmt.Sprintf("%s had carried on without it", s.opts.Members.Name(peer))}
 	case split:
 		s.record(peer, dispute{Split: true})
 	}

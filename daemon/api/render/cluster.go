@@ -160,18 +160,18 @@ var clusterMessages = table{
 	reason.CaughtUp:        {text: "this machine has caught up"},
 
 	reason.VotersUnreachable: {text: "saves stay queued while this machine cannot reach {nodes}"},
-	reason.Rejoined:          {text: "this machine rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
+	reason.Rejoined:          {text: "this machine rejoined the others at {time:date} because {detail:plain}; its files and edits were kept"},
 	reason.VersionsArchived:  {text: "old versions that only this machine had are kept in a checkpoint; see `lockstep history checkpoints`"},
-	reason.RecoveredAlone:    {text: "this machine recovered the cluster as its only member at {time:date} because {detail:plain}"},
+	reason.RecoveredAlone:    {text: "this machine carried on alone at {time:date} because {detail:plain}"},
 	reason.FollowingRecovery: {
 		text: "the cluster was recovered on {nodes}, and this machine is about to rejoin it",
 		hint: "there is nothing to do, and your files and edits are kept",
 	},
 	reason.RecoveredWithout: {
-		text: "the cluster was recovered without these machines: {nodes:plain}",
-		hint: "when one is back, it rejoins by itself, or `lockstep status` says how to bring it back; " +
+		text: "Lockstep carried on without {nodes:plain}",
+		hint: "a machine that comes back rejoins by itself, or `lockstep status` says how to bring it back; " +
 			"to keep it out, run `lockstep machine rm NAME`; " +
-			"if you recovered from a backup, they must join as new machines instead",
+			"if you recovered from a backup, it must join as a new machine instead",
 	},
 	reason.ServerAbsent: {
 		text: "the server {detail:quoted} has been out of reach since {time:date}, " +

@@ -12,7 +12,7 @@ var requestMessages = table{
 			"for the next {seconds} of uptime, revision ages are computed as of {time:day}; correct the clock if it is wrong",
 	},
 	reason.SavedBeforeJoining: {text: "local files saved before joining with --prefer cluster"},
-	reason.RecoverRequested:   {text: "you asked for that"},
+	reason.RecoverRequested:   {text: "you asked it to"},
 
 	reason.InvalidPreference: {text: "invalid --prefer {detail:quoted}: use cluster, mine or both"},
 	reason.InvalidAdvertise:  {text: "--advertise: {detail:plain}"},

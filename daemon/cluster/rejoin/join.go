@@ -220,7 +220,7 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 	case isCopy: // whatever the cluster says about the key is about the original
 		return j.joinAsNew(ctx, a, r)
 	case st.Lost, st.Member && rejoining, st.Replaced && j.pendingKeyIsMember(ctx, a.token):
-		return j.rejoinThrough(a.token.Members(), "the cluster was recovered without this machine")
+		return j.rejoinThrough(a.token.Members(), "they had carried on without it")
 	case st.Member && st.Recoveries < a.recoveries: // this node recovered, and the cluster carried on
 		return j.rejoinThrough(a.token.Members(), "you chose to continue with the cluster that invited it")
 	case st.Former && !st.Replaced && st.Recoveries > 0: // Both sides may have recovered, so equal counts prove nothing.

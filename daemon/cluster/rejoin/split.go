@@ -36,7 +36,7 @@ func (j *Joiner) Rejoin(ctx context.Context, r api.RejoinRequest) (none api.Rejo
 // The node may hold history that the cluster has no other copy of, so it keeps its stores: the invite
 // admits its next key, and it then finishes like any node whose log is unusable.
 func (j *Joiner) returnAfterRecovery(ctx context.Context, a joinAttempt) (none api.JoinResult, _ error) {
-	const why = "the cluster was recovered without this machine"
+	const why = "they had carried on without it"
 	_, wasPending := pendingRejoin(j.home)
 	next, err := Begin(j.home, why)
 	if err != nil {

@@ -307,7 +307,7 @@ func TestAdviceWhileServerIsRestored(t *testing.T) {
 		})
 	}
 	commands.Wait()
-	waitNotice(t, ctx, second, "rejoined as a new member")
+	waitNotice(t, ctx, second, "rejoined the others")
 }
 
 // A server without folders is restored while the only other machine is off.
@@ -389,7 +389,7 @@ func TestKillDuringBackupRecovery(t *testing.T) {
 		killRestore(t, ctx, r, point, disk.recoverArgs(r, "--read-only")...)
 		if strings.HasPrefix(point, "restore/made") { // The restore is complete at this failpoint.
 			must(t, r.Start(ctx))
-			waitNotice(t, ctx, r, "recovered the cluster as its only member")
+			waitNotice(t, ctx, r, "carried on alone")
 			saved.check(t, ctx, r)
 			must(t, r.Stop(ctx))
 			must(t, os.RemoveAll(r.Home))

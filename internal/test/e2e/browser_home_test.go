@@ -39,7 +39,7 @@ func TestBrowserHomeIsCalmAfterRecovery(t *testing.T) {
 	u.see("Access is suspended for 2 shares")
 	u.expectBanners(1)
 	u.click("Activity")
-	u.see("recovered without")
+	u.see("carried on without")
 	u.audit("activity-recovered")
 
 	t.Log("a new machine recovers from the backup")

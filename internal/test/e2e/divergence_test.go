@@ -87,7 +87,7 @@ func TestDivergedMemberRejoins(t *testing.T) {
 			lockstep(t, ctx, a, 0, "wait")
 			must(t, b.Start(ctx))
 			waitNotice(t, ctx, b, "diverged from that of most voters")
-			waitNotice(t, ctx, b, "rejoined as a new member") // Commands fail until the node has rejoined.
+			waitNotice(t, ctx, b, "rejoined the others") // Commands fail until the node has rejoined.
 			lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 			waitIdle(t, ctx, c)
 			for _, n := range c.Nodes {
@@ -146,7 +146,7 @@ func TestDivergedLeaderRejoins(t *testing.T) {
 			return err
 		}))
 	}
-	waitNotice(t, ctx, a, "rejoined as a new member")
+	waitNotice(t, ctx, a, "rejoined the others")
 	after, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	must(t, err)
 	if after.Node.ID == before.Node.ID {
@@ -229,7 +229,7 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 	writeFile(t, b, "new", []byte("not sent"))
 	lockstep(t, ctx, b, 5, "verify")
 	checkRepair(b, "will rejoin and fetch the history from the other members")
-	waitNotice(t, ctx, b, "rejoined as a new member")
+	waitNotice(t, ctx, b, "rejoined the others")
 	lockstep(t, ctx, b, 0, "folder", "resume", folderName)
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 	lockstep(t, ctx, b, 0, "verify")

@@ -134,7 +134,7 @@ func TestLostServer(t *testing.T) {
 		}
 		return st.Cluster.HasQuorum
 	})
-	waitNotice(t, ctx, ahead, "rejoined as a new member")
+	waitNotice(t, ctx, ahead, "rejoined the others")
 	for _, n := range []*harness.Node{ahead, behind} {
 		lockstep(t, ctx, n, 0, "wait", "--all", "--copies", "1", "--timeout", "90s")
 		checkContents(t, n, want)
@@ -165,7 +165,7 @@ func TestLostServer(t *testing.T) {
 	waitNotice(t, ctx, server, "the cluster has split")
 	waitNotice(t, ctx, behind, "the cluster has split")
 	lockstep(t, ctx, server, 0, "rejoin")
-	waitNotice(t, ctx, server, "rejoined as a new member")
+	waitNotice(t, ctx, server, "rejoined the others")
 	lockstep(t, ctx, server, 0, "wait", "--all", "--timeout", "90s")
 	want["night"] = "only the server has it"
 	for _, n := range c.Nodes {

@@ -125,7 +125,7 @@ func TestLostRaftState(t *testing.T) {
 			must(t, os.RemoveAll(filepath.Join(n.Home, "raft")))
 			writeFile(t, n, "g", []byte("created offline"))
 			must(t, n.Start(ctx))
-			done := map[int]string{1: "recovered the cluster as its only member", 2: "rejoined as a new member"}[nodes]
+			done := map[int]string{1: "carried on alone", 2: "rejoined the others"}[nodes]
 			waitNotice(t, ctx, n, done) // Until then, commands fail with exit code 4.
 			lockstep(t, ctx, n, 0, "wait", "--all", "--timeout", "60s")
 			waitSynced(t, ctx, c, n)
@@ -148,7 +148,7 @@ func TestRejoinWithFormerPendingKey(t *testing.T) {
 	must(t, b.Stop(ctx))
 	must(t, os.Rename(home.Dir(gone.Home).IdentityDir(), home.Dir(b.Home).Path(home.NextIdentityDir)))
 	must(t, b.Start(ctx))
-	waitNotice(t, ctx, b, "rejoined as a new member")
+	waitNotice(t, ctx, b, "rejoined the others")
 	writeFile(t, b, "f", []byte("back"))
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 }
@@ -243,7 +243,7 @@ func TestSingleNodeLosesRaftLog(t *testing.T) {
 			must(t, a.Kill())
 			must(t, os.Remove(filepath.Join(a.Home, "raft/log")))
 			must(t, a.Start(ctx))
-			waitNotice(t, ctx, a, "recovered the cluster as its only member")
+			waitNotice(t, ctx, a, "carried on alone")
 			save(map[string]string{"after": "one"})
 			want["after"] = "one"
 			for name, text := range want {

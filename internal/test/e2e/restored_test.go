@@ -96,7 +96,7 @@ func TestMachineRestoredFromBeforeRetainedHistory(t *testing.T) {
 	lockstep(t, ctx, a, 0, "gc")
 	writeFile(t, b, "edited", []byte("today"))
 	must(t, b.Start(ctx))
-	waitNotice(t, ctx, b, "rejoined as a new member")
+	waitNotice(t, ctx, b, "rejoined the others")
 	lockstep(t, ctx, b, 0, "wait", "--all")
 	must(t, c.WaitEqual(ctx))
 	if got, want := fmt.Sprint(contents(t, a)), "map[edited:[today] revised:[draft 2]]"; got != want {
@@ -141,7 +141,7 @@ func TestRestoredQueueIsNotRepeated(t *testing.T) {
 	must(t, b.Stop(ctx))
 	must(t, a.Start(ctx))
 	must(t, b.Start(ctx))
-	waitNotice(t, ctx, b, "rejoined as a new member")
+	waitNotice(t, ctx, b, "rejoined the others")
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 	must(t, c.WaitEqual(ctx))
 	checkContents(t, a, map[string]string{"new": "after the restore", "revised": "draft 2"})

@@ -102,7 +102,7 @@ func TestSurvivorFollowsRecovery(t *testing.T) {
 	recoverAlone(t, ctx, a)
 	writeFile(t, b, "g", []byte("two"))
 	must(t, b.Start(ctx))
-	waitNotice(t, ctx, b, "rejoined as a new member")
+	waitNotice(t, ctx, b, "rejoined the others")
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 	checkContents(t, a, map[string]string{"f": "one", "g": "two"})
 }

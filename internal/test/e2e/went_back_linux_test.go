@@ -528,7 +528,7 @@ func TestWitnessDoesNotFollowARemovedMachine(t *testing.T) {
 	h.stop(thief) // It takes a new key, which the witness has never heard of.
 	must(t, os.RemoveAll(home.Dir(thief.Home).RaftDir()))
 	h.start(thief)
-	waitNotice(t, h.ctx, thief, "rejoined as a new member")
+	waitNotice(t, h.ctx, thief, "rejoined the others")
 	h.run(thief, "wait")
 	h.run(thief, "node", "set", thief.Name, "server=true")
 	h.run(thief, "node", "set", h.server.Name, "server=false")
