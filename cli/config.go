@@ -104,8 +104,10 @@ func (r configReport) object() jsonObject {
 
 func printConfig(a *app, report configReport) error {
 	t := newTable("KEY", "VALUE", "SOURCE")
+	hasPublicSettings := false
 	for _, s := range report.settings.Values() {
-		if s.Hidden && s.IsDefault {
+		if s.Hidden {
+			hasPublicSettings = hasPublicSettings || !s.IsDefault
 			continue
 		}
 		value, isSaved := report.saved[s.Key]
@@ -114,8 +116,6 @@ func printConfig(a *app, report configReport) error {
 		}
 		from := "default"
 		switch {
-		case s.Hidden:
-			from = "config.toml; see `lockstep public status`"
 		case !s.IsDefault:
 			from = "config.toml"
 		case value == "":
@@ -127,6 +127,9 @@ func printConfig(a *app, report configReport) error {
 	}
 	if err := t.print(a.out.stdout); err != nil {
 		return err
+	}
+	if hasPublicSettings {
+		fmt.Fprint(a.out.stdout, "\nfor how links and logins are served, see `lockstep public status`\n")
 	}
 	_, err := fmt.Fprint(a.out.stdout, "\nto change one, run `lockstep config set KEY VALUE`\n"+
 		"`lockstep config --sample` explains them\n")

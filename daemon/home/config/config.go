@@ -108,7 +108,7 @@ type Value struct {
 	// Text is the value for people. It is empty if the node chooses the value.
 	Text      string
 	IsDefault bool
-	// Hidden is true if people should see the key only while it is set.
+	// Hidden is true for a key that `public on` manages. Lists for people leave it out.
 	Hidden bool
 	// AtOnce is true if a change needs no restart. Since is the level that it needs, or zero.
 	AtOnce bool
