@@ -6,9 +6,7 @@ import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Notice } from "./basic.js";
-import { reportRevoked } from "./revoked.js";
-
-/** @typedef {{folder: string, name: string, changed?: () => void}} ShareProps */
+import { RevokeShareDialog } from "./revoked.js";
 
 /** @param {{code: string}} reason */
 export const isReplacement = ({ code }) => code === "share_replaced" || code === "share_directory_gone";
@@ -20,7 +18,7 @@ export function ReplacedShares({ status }) {
     const share = { folder, name: detail };
     const actions = html`<a class="button" href=${folderURL(folder, "files", pathOf({ path }))}>See what is there</a>
       ${!isGone && html`<${Button} action=${() => openDialog(ResumeReplacedDialog, share)}>Resume<//>`}
-      <${Button} action=${() => openDialog(RevokeDialog, share)}>Revoke<//>`;
+      <${Button} action=${() => openDialog(RevokeShareDialog, share)}>Revoke<//>`;
     const text = isGone
       ? `“${path}” was deleted and made again, so its share “${detail}” shows nothing. Revoke that, and share the new one if you want to.`
       : `“${path}” may have been replaced, so its share “${detail}” is suspended.`;
@@ -28,7 +26,7 @@ export function ReplacedShares({ status }) {
   });
 }
 
-/** @param {ShareProps} props */
+/** @param {{folder: string, name: string, changed?: () => void}} props */
 export function ResumeReplacedDialog({ folder, name, changed }) {
   async function resume() {
     await call("share/set", { folder, name, resume: true });
@@ -38,12 +36,4 @@ export function ResumeReplacedDialog({ folder, name, changed }) {
   return html`<${Dialog} title="Resume ${name}?" submit="Resume" action=${resume}>
     <p>Whoever has it gets all that is there now in ${titleOf(folder)}, which may not be what you shared.</p>
   <//>`;
-}
-
-/** @param {ShareProps} props */
-export function RevokeDialog({ folder, name }) {
-  const revoke = async () => reportRevoked(`Revoked ${name}`, await call("share/rm", { folder, name }));
-  return html`<${Dialog} title="Revoke ${name}?" submit="Revoke" danger action=${revoke}>
-    <p>Its access to ${titleOf(folder)} ends for good. Files that were added with it stay.</p><//
-  >`;
 }

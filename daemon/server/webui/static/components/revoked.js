@@ -1,7 +1,25 @@
-// The outcome of taking access away.
+// Taking access away, and its outcome.
+import { call } from "../lib/api.js";
+import { titleOf } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { Notice, Sentence } from "./basic.js";
+
+/**
+ * RevokeShareDialog ends the share that has the ID, or else the one that has the name in the folder.
+ * @param {{id?: string, folder?: string, name: string, label?: string, changed?: () => void}} props
+ */
+export function RevokeShareDialog({ id, folder, name, label = name, changed }) {
+  async function revoke() {
+    const result = await (id ? call("share/revoke", { id }) : call("share/rm", { folder, name }));
+    changed?.();
+    return reportRevoked(`Revoked ${label}`, result);
+  }
+  const access = folder ? `Its access to ${titleOf(folder)}` : "Its access";
+  return html`<${Dialog} title="Revoke ${label}?" submit="Revoke" danger action=${revoke}>
+    <p>${access} ends for good. Files that were added with it stay.</p>
+  <//>`;
+}
 
 /**
  * reportRevoked says that access was taken away, unless a machine still grants it. That needs the user to act, so it

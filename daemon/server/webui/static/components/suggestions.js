@@ -19,8 +19,9 @@ import * as problems from "./problems.js";
 import { PublicDialog } from "./public.js";
 import { LockOutDialog, mostMissed, RecoverDialog } from "./recover.js";
 import * as remedies from "./remedies.js";
-import { ResumeReplacedDialog, RevokeDialog } from "./replaced.js";
+import { ResumeReplacedDialog } from "./replaced.js";
 import { RollbackDialog } from "./restore.js";
+import { RevokeShareDialog } from "./revoked.js";
 import { ForgetDialog } from "./stillsynced.js";
 import { UndoDialog } from "./undo.js";
 import { FinishDialog } from "./upgrade.js";
@@ -204,7 +205,9 @@ const actions = {
   "lockstep share set --resume": ([folder, name]) =>
     folderNamed(folder) ? dialog(`Resume ${name}…`, ResumeReplacedDialog, { folder, name }) : sharing(),
   "lockstep share rm": ([folder, name]) =>
-    folderNamed(folder) && isGiven(name) ? dialog(`Revoke ${name}…`, RevokeDialog, { folder, name }) : sharing(folder),
+    folderNamed(folder) && isGiven(name)
+      ? dialog(`Revoke ${name}…`, RevokeShareDialog, { folder, name })
+      : sharing(folder),
   "lockstep share accept": () => dialog("Accept a share…", AcceptShareDialog, {}),
   "lockstep device ls": machines,
   "lockstep device add": () => underMachines("Pair a device"),

@@ -28,7 +28,7 @@ let isRedrawDue = false;
 export const uploads = new Store(jobs);
 
 /** @param {Job} job */
-export const isUnfinished = (job) => job.state !== "saved" && job.state !== "failed";
+const isUnfinished = (job) => job.state !== "saved" && job.state !== "failed";
 
 /**
  * Once the server has all of a file, it is too late to cancel.

@@ -1,11 +1,10 @@
 // What has happened lately and needs no decision. What does need one is a banner on Home.
-import { Button, Dialog, openDialog } from "../components/actions.js";
+import { Button, openDialog } from "../components/actions.js";
 import { dismiss } from "../components/alerts.js";
 import { Card, Empty, PageHeader, Sentence } from "../components/basic.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
-import { reportRevoked } from "../components/revoked.js";
+import { RevokeShareDialog } from "../components/revoked.js";
 import { SuspendedAccess } from "../components/suspended.js";
-import { call } from "../lib/api.js";
 import { html } from "../lib/view.js";
 
 /** @param {{status: import("../lib/status.js").Status}} props */
@@ -37,7 +36,7 @@ function Row({ message, hint, shares }) {
   </details>`;
   /** @param {Api.AlertShare} share */
   const revoke = (share) =>
-    html`<button onClick=${() => openDialog(RevokeDialog, share)}>Revoke ${share.name}</button>`;
+    html`<button onClick=${() => openDialog(RevokeShareDialog, share)}>Revoke ${share.name}</button>`;
   return html`<li>
     <div class="grow">
       <p><${Sentence} text=${message} /></p>
@@ -45,15 +44,4 @@ function Row({ message, hint, shares }) {
     </div>
     ${shares && html`<div class="inline">${shares.map(revoke)}</div>`}
   </li>`;
-}
-
-/** @param {Api.AlertShare} share */
-function RevokeDialog({ id, name }) {
-  async function revoke() {
-    const result = await call("share/revoke", { id });
-    return reportRevoked(`Revoked the ${result.kind} ${name}`, result);
-  }
-  return html`<${Dialog} title="Revoke ${name}?" submit="Revoke" danger action=${revoke}>
-    <p>Its access ends for good. Files that were added with it stay.</p>
-  <//>`;
 }

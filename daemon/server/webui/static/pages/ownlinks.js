@@ -1,7 +1,7 @@
 // The links that a device has made.
-import { Dialog, openDialog } from "../components/actions.js";
+import { openDialog } from "../components/actions.js";
 import { Card, Empty, Icon, Loaded } from "../components/basic.js";
-import { reportRevoked } from "../components/revoked.js";
+import { RevokeShareDialog } from "../components/revoked.js";
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
@@ -26,19 +26,13 @@ function LinkRow({ link, changed }) {
   const { folder, name, label = name, path = "", upload_only, expires } = link;
   const place = display(pathOf(typeof path === "string" ? { path } : { path_b64: path.b64 }));
   const facts = [place || folder, upload_only && "upload only", expires && `until ${dateTime(expires)}`];
-  async function revoke() {
-    const result = await call("share/rm", { folder, name });
-    changed();
-    return reportRevoked(`Revoked the link ${label}`, result);
-  }
-  const Confirmation = () =>
-    html`<${Dialog} title="Revoke the link ${label}?" submit="Revoke" danger action=${revoke} />`;
+  const revoke = () => openDialog(RevokeShareDialog, { folder, name, label: `the link ${label}`, changed });
   return html`<li>
     <span class="tile neutral"><${Icon} name="link" /></span>
     <div class="grow">
       <span class="title">${label}</span>
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
     </div>
-    <button aria-label="Revoke ${label}" onClick=${() => openDialog(Confirmation)}>Revoke</button>
+    <button aria-label="Revoke ${label}" onClick=${revoke}>Revoke</button>
   </li>`;
 }

@@ -5,7 +5,7 @@ import { Command } from "../components/command.js";
 import { LinkDialog, LoginDialog } from "../components/links.js";
 import { PublicDialog, Serving } from "../components/public.js";
 import { ResumeReplacedDialog } from "../components/replaced.js";
-import { reportRevoked } from "../components/revoked.js";
+import { reportRevoked, RevokeShareDialog } from "../components/revoked.js";
 import { readOrWrite, requestOf, ShareName, TermsFields, termsOf, usage } from "../components/terms.js";
 import { call } from "../lib/api.js";
 import { dateTime, revisionName } from "../lib/format.js";
@@ -276,17 +276,13 @@ function ChangeDialog({ folder, guest, changed }) {
 
 /** @param {GuestProps} props */
 function RevokeDialog({ folder, guest: { name, kind, accepted }, changed }) {
-  const isGuest = kind === "guest";
+  if (kind !== "guest")
+    return html`<${RevokeShareDialog} ...${{ folder, name, changed }} label="the ${kind} ${name}" />`;
   async function revoke() {
     const result = await call("share/rm", { folder, name });
     changed();
-    const text = isGuest ? `Stopped sharing ${titleOf(folder)} with ${name}` : `Revoked the ${kind} ${name}`;
-    return reportRevoked(text, result);
+    return reportRevoked(`Stopped sharing ${titleOf(folder)} with ${name}`, result);
   }
-  if (!isGuest)
-    return html`<${Dialog} title="Revoke the ${kind} ${name}?" submit="Revoke" danger action=${revoke}>
-      <p>It stops working for good. Files that were added with it stay.</p>
-    <//>`;
   return html`<${Dialog}
     title="Stop sharing ${titleOf(folder)} with ${name}?"
     submit="Stop sharing"
