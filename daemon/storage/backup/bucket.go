@@ -108,7 +108,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	note, interrupted := interruptedRecovery(h, remote.NewConfig(o.Remote).URL)
 	if !interrupted {
 		r := newRestoreJob(o)
-		if err := r.build(ctx, (&bucketSource{job: r, opts: o}).stage); err != nil {
+		if err := r.build(ctx); err != nil {
 			return r.result, recoverError(o.Remote.URL, err)
 		}
 		note.Result = storedResult(r.result)
@@ -183,17 +183,9 @@ func recoverError(url string, err error) error {
 	return fmt.Errorf("recover from %s: %w", url, err)
 }
 
-// bucketSource fills the stores of a restoreJob from a bucket.
-type bucketSource struct {
-	job     *restoreJob
-	opts    RecoverOptions
-	folders []mappings.Pending
-	newest  uint64 // the number of the bucket's newest snapshot before the download
-}
-
-func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
-	r := b.job
-	config := remote.NewConfig(b.opts.Remote)
+// stage fills the stores of s from the bucket.
+func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
+	config := remote.NewConfig(r.opts.Remote)
 	access := config.Access()
 	access.Dir = s.path("index")
 	access.Fatal = s.fatal
@@ -203,7 +195,7 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 	}
 	defer func() {
 		// The daemon takes over the index, which records what has to be uploaded again.
-		if err = errors.Join(err, repo.Close()); err == nil && !b.opts.ReadOnly {
+		if err = errors.Join(err, repo.Close()); err == nil && !r.opts.ReadOnly {
 			dir := r.home.Path(home.RemotesDir)
 			err = errors.Join(os.MkdirAll(dir, 0o700), os.Rename(access.Dir, filepath.Join(dir, repo.Owner().ID.String())))
 		}
@@ -217,35 +209,35 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 	}
 	var paths map[string]string
 	load := func(st *store.Store) (err error) {
-		paths, err = b.loadMetadata(ctx, repo, st, ident)
+		paths, err = r.loadMetadata(ctx, repo, st, ident)
 		return err
 	}
 	err = s.withMetadata(load, func(v *meta.View) error {
-		if err := b.planFolders(v, paths); err != nil {
+		if err := r.planFolders(v, paths); err != nil {
 			return err
 		}
-		if !b.opts.ReadOnly { // before the download, which may take hours
-			if err := b.checkTakeOver(ctx, v, access, repo.Owner(), ident); err != nil {
+		if !r.opts.ReadOnly { // before the download, which may take hours
+			if err := r.checkTakeOver(ctx, v, access, repo.Owner(), ident); err != nil {
 				return err
 			}
 		}
-		if err := b.download(ctx, repo, s); err != nil {
+		if err := r.download(ctx, repo, s); err != nil {
 			return err
 		}
-		if err := s.checkVersions(ctx, v); err != nil || b.opts.ReadOnly {
+		if err := s.checkVersions(ctx, v); err != nil || r.opts.ReadOnly {
 			return err
 		}
-		return b.takeOver(ctx, v, config, repo.Owner(), ident.ID())
+		return r.takeOver(ctx, v, config, repo.Owner(), ident.ID())
 	})
 	if err != nil {
 		return err
 	}
-	for _, f := range b.folders { // the daemon takes this directory as proof that the disk is mounted
+	for _, f := range r.folders { // the daemon takes this directory as proof that the disk is mounted
 		if err := os.MkdirAll(filepath.Join(f.Root, id.ReservedName), 0o700); err != nil {
 			return err
 		}
 	}
-	if err := mappings.SavePending(r.home, b.folders); err != nil {
+	if err := mappings.SavePending(r.home, r.folders); err != nil {
 		return err
 	}
 	return home.WriteJSON(r.home.Path(home.BucketRecoveryFile), recoveryNote{config.URL, storedResult(r.result)})
@@ -253,11 +245,10 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 
 // loadMetadata loads a snapshot and returns the writer's folder paths. The bucket has no
 // member's private key, so the new node is added as a member under ident.
-func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository, st *store.Store, ident *transport.Identity) (map[string]string, error) {
-	r := b.job
+func (r *restoreJob) loadMetadata(ctx context.Context, repo *bucket.Repository, st *store.Store, ident *transport.Identity) (map[string]string, error) {
 	db, release := st.Acquire()
 	defer release()
-	snapshot, err := repo.LoadSnapshot(ctx, db, b.opts.Before)
+	snapshot, err := repo.LoadSnapshot(ctx, db, r.opts.Before)
 	if err != nil {
 		return nil, err
 	}
@@ -267,7 +258,7 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 	r.result.Node = snapshot.Node
 	r.result.SoleMember = true
 	r.result.Outdated = snapshot.Outdated
-	b.newest = snapshot.Newest
+	r.newest = snapshot.Newest
 	r.result.Corruption = append(r.result.Corruption, snapshot.Skipped[:min(len(snapshot.Skipped), maxLostNamed)]...)
 	c, err := r.config()
 	if err != nil {
@@ -281,18 +272,18 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 }
 
 // planFolders chooses and creates an empty directory for each folder.
-func (b *bucketSource) planFolders(v *meta.View, paths map[string]string) error {
-	res := &b.job.result
+func (r *restoreJob) planFolders(v *meta.View, paths map[string]string) error {
+	res := &r.result
 	err := eachFolder(v, func(f meta.Folder, head meta.Commit) error {
 		if f.Removed {
 			return nil // its history is recovered, so the removal can still be undone
 		}
-		root, err := b.createRoot(f, paths[f.Name])
+		root, err := r.createRoot(f, paths[f.Name])
 		if err != nil {
 			return reason.Errorf(reason.RecoverNoDirectory, "folder %s: %w", f.Name, err)
 		}
 		t, err := v.In(f.ID).Totals()
-		b.folders = append(b.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: root})
+		r.folders = append(r.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: root})
 		res.Folders = append(res.Folders, RestoredFolder{Name: f.Name, Revision: uint64(head.Revision), Files: int64(t.Files), Size: int64(t.Bytes), Path: root})
 		return err
 	})
@@ -302,11 +293,11 @@ func (b *bucketSource) planFolders(v *meta.View, paths map[string]string) error 
 
 // createRoot returns the real path of an empty directory for a folder. It does not create the parent
 // of the former path, which may be a mount point.
-func (b *bucketSource) createRoot(f meta.Folder, former string) (string, error) {
+func (r *restoreJob) createRoot(f meta.Folder, former string) (string, error) {
 	root, mkdir := former, os.Mkdir
-	if b.opts.To != "" {
+	if r.opts.To != "" {
 		name := offer.Directory(f.Name, f.Directory(), spelling.Title(f.Name, filepath.Base(former)))
-		root, mkdir = filepath.Join(b.opts.To, offer.Free(name, b.hasRootNamed)), os.MkdirAll
+		root, mkdir = filepath.Join(r.opts.To, offer.Free(name, r.hasRootNamed)), os.MkdirAll
 	}
 	if !filepath.IsAbs(root) {
 		return "", errors.New("the backup has no usable path for it")
@@ -324,13 +315,13 @@ func (b *bucketSource) createRoot(f meta.Folder, former string) (string, error) 
 	return filepath.EvalSymlinks(root)
 }
 
-func (b *bucketSource) hasRootNamed(name string) bool {
+func (r *restoreJob) hasRootNamed(name string) bool {
 	isNamed := func(f mappings.Pending) bool { return spelling.Same(filepath.Base(f.Root), name) }
-	return slices.ContainsFunc(b.folders, isNamed)
+	return slices.ContainsFunc(r.folders, isNamed)
 }
 
 // checkTakeOver fails if a member of the cluster answers or the bucket cannot be written.
-func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access bucket.Options, owner bucket.Owner, ident *transport.Identity) error {
+func (r *restoreJob) checkTakeOver(ctx context.Context, v *meta.View, access bucket.Options, owner bucket.Owner, ident *transport.Identity) error {
 	nodes, err := v.Members().All()
 	if err != nil {
 		return err
@@ -369,12 +360,12 @@ func reachable(ctx context.Context, ident *transport.Identity, cluster id.Cluste
 
 // takeOver makes the new node the bucket's writer, unless a snapshot that was written during the
 // download has history that v lacks. The earlier snapshots stay until they expire.
-func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, config remote.Config, owner bucket.Owner, self id.Node) error {
+func (r *restoreJob) takeOver(ctx context.Context, v *meta.View, config remote.Config, owner bucket.Owner, self id.Node) error {
 	access := config.Access()
 	access.CheckHeads = func(_ context.Context, h bucket.Heads) error { return h.Check(v) }
 	owner.Writer = rand.Text()
 	owner.Node = self
-	owner.RecoveredAt = b.newest
+	owner.RecoveredAt = r.newest
 	owner.Skipped = nil
 	if _, err := bucket.Claim(ctx, access, owner); err != nil {
 		return err
@@ -382,11 +373,11 @@ func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, config remote
 	config.ID = owner.ID
 	config.Name = owner.Name
 	config.Writer = owner.Writer
-	return remote.SaveConfigs(b.job.home, []remote.Config{config})
+	return remote.SaveConfigs(r.home, []remote.Config{config})
 }
 
-func (b *bucketSource) download(ctx context.Context, repo *bucket.Repository, s *staging) error {
-	res, total := &b.job.result, repo.Bytes()
+func (r *restoreJob) download(ctx context.Context, repo *bucket.Repository, s *staging) error {
+	res, total := &r.result, repo.Bytes()
 	var mu sync.Mutex // guards res
 	corrupt, err := repo.Export(ctx, func(records []byte) error {
 		n, err := s.chunks.Import(ctx, records)
@@ -394,7 +385,7 @@ func (b *bucketSource) download(ctx context.Context, repo *bucket.Repository, s 
 		defer mu.Unlock()
 		res.Objects += uint64(n)
 		res.Bytes += int64(len(records))
-		b.opts.Progress(res.Bytes, total)
+		r.opts.Progress(res.Bytes, total)
 		return err
 	})
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -55,6 +56,8 @@ type restoreJob struct {
 	cluster id.Cluster
 	level   level.Level
 	self    command.NodeRecord
+	folders []mappings.Pending
+	newest  uint64 // the number of the bucket's newest snapshot before the download
 }
 
 func newRestoreJob(o RecoverOptions) *restoreJob {
@@ -63,8 +66,8 @@ func newRestoreJob(o RecoverOptions) *restoreJob {
 	}}
 }
 
-// build creates the node. stage fills its stores, and loads the snapshot.
-func (r *restoreJob) build(ctx context.Context, stage func(context.Context, *staging) error) (err error) {
+// build creates the node.
+func (r *restoreJob) build(ctx context.Context) (err error) {
 	if _, err := r.home.NewConfig(r.opts.Name, r.opts.Listen, r.opts.Advertise); err != nil {
 		return err
 	}
@@ -84,7 +87,7 @@ func (r *restoreJob) build(ctx context.Context, stage func(context.Context, *sta
 		if err != nil {
 			return err
 		}
-		if err := stage(ctx, b); err != nil {
+		if err := r.stage(ctx, b); err != nil {
 			_ = b.close() // The staged stores are discarded.
 			return err
 		}
