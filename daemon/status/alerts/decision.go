@@ -4,33 +4,18 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // isActivity returns the value of api.Alert.Activity. Banners, `status` and desktop notifications all follow it.
 // since is what has happened after the alert, and v is the current state.
 func (a alert) isActivity(since *reason.Reason, v *meta.View) bool {
-	if a.Own || onlyInforms(a.Cause.Code) {
+	if a.Own || summary.IsActivity(&a.Cause) {
 		return true
 	}
 	// A folded alert knows only what became of its last action. Undoing that must not hide the others.
 	return a.Folded == 0 && a.hasEnded(since, v)
-}
-
-// onlyInforms reports whether alerts with this code are part of a household's ordinary life.
-func onlyInforms(code reason.Code) bool {
-	switch code {
-	// Access that a machine has granted. If that machine is removed, the access is suspended, with a notice of its own.
-	case reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded, reason.DeviceAdded:
-		return true
-	case reason.MachineLeft, reason.MachineRemoved, reason.LeftToServer:
-		return true
-	// What a finished recovery leaves behind.
-	case reason.KeyReplaced, reason.FormerIdentity, reason.WentBackInTime, reason.LogLost, reason.SavesLeftOut,
-		reason.AccessNarrowed:
-		return true
-	}
-	return false
 }
 
 // hasEnded reports whether the cause of the alert has gone. Removing or destroying the folder ends no alert,
