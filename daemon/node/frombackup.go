@@ -40,7 +40,9 @@ func (b *backupRecovery) start(ctx context.Context, h home.Dir, r api.SetUpRecov
 	b.set(api.SetUpProgress{Running: true})
 	b.running.Go(func() {
 		res, err := backup.Recover(ctx, options)
-		if _, loadErr := h.LoadConfig(); err != nil && loadErr != nil {
+		_, loadErr := h.LoadConfig()
+		hasNode := loadErr == nil
+		if err != nil && !hasNode {
 			b.set(api.SetUpProgress{Failure: api.AsError(err)})
 			return
 		}

@@ -40,7 +40,7 @@ func endpointFor(r api.PublicOnRequest) (e gateway.Endpoint, err error) {
 	}
 	if r.Proxy == "" {
 		e.Listen = cmp.Or(e.Listen, ":"+cmp.Or(port, defaultOwnPort))
-		_, listenPort, _ := net.SplitHostPort(e.Listen) // checkRequest has seen a typed one
+		_, listenPort, _ := net.SplitHostPort(e.Listen) // checkRequest has validated r.Listen.
 		port = cmp.Or(port, listenPort)
 	} else if err := setProxy(&e, r.Proxy); err != nil {
 		return e, err
@@ -83,7 +83,8 @@ func splitSite(typed string) (host, port string, err error) {
 	}
 	u, err := url.Parse(text)
 	isOrigin := err == nil && u.Scheme == "https" && u.User == nil && u.RequestURI() == "/"
-	if !isOrigin || u.Port() != "" && !config.IsAddress("host:"+u.Port()) {
+	hasBadPort := isOrigin && u.Port() != "" && !config.IsAddress("host:"+u.Port())
+	if !isOrigin || hasBadPort {
 		return "", "", reason.Errorf(reason.PublicHostInvalid,
 			"%q is neither a host name nor an https address without a path", typed)
 	}
@@ -147,6 +148,7 @@ func (s *Service) switchOwn(ctx context.Context, e gateway.Endpoint, save func()
 		old := s.own.Load()
 		holdsPort := old.URL() != "" && portOf(old.Endpoint) == portOf(e)
 		if holdsPort && next.Failure().Is(reason.WebDAVCannotListen) {
+			// The present listener is in the way, so stop it first, and bring it back if the switch fails.
 			s.stopOwn()
 			defer func() {
 				if err != nil {
