@@ -48,6 +48,11 @@ func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 	}
 	u.seeNo("Remove laptop…")
 
+	t.Log("a toast that reports success has file names without quotes")
+	const deleted = "Deleted Run `lockstep machine rm laptop` now.txt"
+	u.call(`async (text) => { (await import("./components/actions.js")).notify(text); return ""; }`, deleted)
+	u.see(deleted)
+
 	u.click("Copies of history: 3…", "Save")
 	u.see("Saved the settings")
 	u.click("Free the space now…")

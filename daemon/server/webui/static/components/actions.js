@@ -1,7 +1,7 @@
 // Buttons, forms, dialogs and the toast that reports their results.
 import { Store, useAction, useStore } from "../lib/hooks.js";
 import { html, useEffect, useLayoutEffect, useRef } from "../lib/view.js";
-import { ErrorNotice, Icon, Sentence } from "./basic.js";
+import { asSentence, ErrorNotice, Icon, Sentence } from "./basic.js";
 
 /** @typedef {{text: string, undo?: (() => unknown) | null, failed?: boolean}} Toast */
 
@@ -60,9 +60,11 @@ export function Overlays({ children }) {
 
 /** @param {Toast} toast */
 function Message({ text, undo, failed }) {
+  // Only failures come with advice. Other toasts name files without quotes, and a name must not become a button.
+  const content = failed ? html`<${Sentence} text=${text} />` : asSentence(text);
   return html`<div class="toast">
     <${Icon} name=${failed ? "triangle-exclamation-point" : "circle-check"} />
-    <span class="grow"><${Sentence} text=${text} /></span>
+    <span class="grow">${content}</span>
     ${undo && html`<${Button} action=${undo}>Undo<//>`}
     <button class="quiet" aria-label="Dismiss" onClick=${dismissToast}><${Icon} name="x" /></button>
   </div>`;

@@ -25,6 +25,9 @@ export function ActionBadge({ action, edited, names = actionNames }) {
   return html`<${Badge} tone=${tone} label=${edited ? "Renamed and edited" : names[action]} />`;
 }
 
+/** @param {string} text is given a capital letter, a full stop and a space. */
+export const asSentence = (text) => `${capitalize(text).replace(/\.$/, "")}. `.replace(/…\. $/, "… ");
+
 /**
  * Sentence shows a message from the daemon, in which commands are enclosed in backquotes. The administrator gets
  * buttons in their place. Nobody else can run them, and so gets the message without that advice.
@@ -33,7 +36,7 @@ export function ActionBadge({ action, edited, names = actionNames }) {
 export function Sentence({ text }) {
   const shown = admin.value ? text : withoutCommands(text ?? "");
   if (!shown) return null;
-  const parts = splitCommands(`${capitalize(shown).replace(/\.$/, "")}. `.replace(/…\. $/, "… "));
+  const parts = splitCommands(asSentence(shown));
   return admin.value ? admin.value.withButtons(parts) : parts.join("`");
 }
 
