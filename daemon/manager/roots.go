@@ -182,6 +182,11 @@ func CheckOutside(h home.Dir, dir string, folders []local.Folder) error {
 	return nil
 }
 
+// IsInside reports whether path is dir or lies below it. It follows symlinks, and neither has to exist.
+func IsInside(path, dir string) bool {
+	return inside(resolveExisting(path), resolveExisting(dir))
+}
+
 // resolveExisting resolves the symlinks in the part of p that exists.
 func resolveExisting(p string) string {
 	if resolved, err := filepath.EvalSymlinks(p); err == nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket/backend"
@@ -101,7 +102,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	if err := remote.NewConfig(o.Remote).Access().Location.Validate(); err != nil {
 		return RestoreResult{}, reason.Errorf(reason.InvalidRequest, "recover: %w", err)
 	}
-	if o.To != "" && isInside(o.To, o.Home) {
+	if o.To != "" && manager.IsInside(o.To, o.Home) {
 		return RestoreResult{}, reason.Errorf(reason.InvalidRequest, "recover: the folders must be outside Lockstep's home directory %s", o.Home)
 	}
 	h := home.Dir(o.Home)
@@ -123,12 +124,6 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 		return RestoreResult(note.Result), err
 	}
 	return RestoreResult(note.Result), atomicfile.Remove(h.Path(home.BucketRecoveryFile))
-}
-
-// isInside reports whether path is dir or lies below it.
-func isInside(path, dir string) bool {
-	relative, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(relative)
 }
 
 // SnapshotTimes returns the times of the states that Recover can bring back from a bucket, oldest first.
@@ -301,6 +296,11 @@ func (r *restoreJob) createRoot(f meta.Folder, former string) (string, error) {
 	}
 	if !filepath.IsAbs(root) {
 		return "", errors.New("the backup has no usable path for it")
+	}
+	location := r.opts.Remote.URL
+	isInBackup := backend.KindOf(location) == backend.Directory && manager.IsInside(root, location)
+	if isInBackup {
+		return "", fmt.Errorf("%s is inside the backup, and would be lost with it", root)
 	}
 	if err := mkdir(root, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", err

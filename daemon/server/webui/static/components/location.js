@@ -131,7 +131,7 @@ const hints = {
   bucket_of_other_cluster: "choose another location",
   bucket_unusable: "check the bucket's name, its server and its region",
   recover_denied: "check the access key, and that it may read and write the bucket",
-  recover_no_directory: "choose an empty directory for the folders",
+  recover_no_directory: "choose another directory for the folders",
   recover_cluster_exists: "you need no backup while that machine works; invite this machine from there instead",
 };
 
