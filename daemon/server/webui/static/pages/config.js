@@ -1,5 +1,6 @@
 // The settings of this machine. Those of a folder are in settings.js.
 import { Form, notify } from "../components/actions.js";
+import { Advanced } from "../components/advanced.js";
 import { AutostartSetting } from "../components/autostart.js";
 import { Card, Checkbox, ErrorNotice, Field, Loaded, PageHeader } from "../components/basic.js";
 import { Mounts } from "../components/mounts.js";
@@ -20,7 +21,9 @@ export function Config({ status }) {
   return html`<${PageHeader} title="Machine settings" subtitle="They apply at once, and only to this machine." />
     <${Loaded} from=${config}>${cards}<//>
     <${Mounts} status=${status} />
-    <p class="muted">For all other settings, run <code>lockstep config</code> in a terminal.</p>`;
+    <${Advanced} subject="settings">
+      <p class="muted">For all other settings, run <code>lockstep config</code> in a terminal.</p>
+    <//>`;
 }
 
 /** @param {{loaded: Api.ConfigResult, status: Status}} props */

@@ -13,6 +13,7 @@ import { Upgrade } from "../components/upgrade.js";
 import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
+import { withoutCommands } from "../lib/prose.js";
 import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
@@ -135,15 +136,21 @@ function InviteDialog() {
   const place = joinArguments(folder, useSuggestedDirectory(folder) ?? "");
   /** @param {Api.ResponseOf<"invite">} invitation */
   const instructions = ({ token, expires, notice }) =>
-    html` ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
-      <p>Install and open Lockstep on the other machine. Choose <strong>I have an invite</strong>, and paste this:</p>
-      <${Command} key=${place} text="lockstep up --detach --join ${token} ${place}" />
-      <p class="muted">On a machine without a screen, paste it into a terminal instead.</p>
-      ${notice && html`<p class="muted"><${Sentence} text=${notice} /></p>`}
+    html`<p>
+        Install and open Lockstep on the other machine. Choose <strong>I have an invite</strong>, and paste this:
+      </p>
+      <${Command} text=${token} />
+      ${notice && html`<p class="muted"><${Sentence} text=${withoutCommands(notice)} /></p>`}
       <${Notice} tone="warn"
         >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}. To
         give a friend just one folder, use that folder's Sharing tab instead.<//
-      >`;
+      >
+      <${Advanced} subject="ways to join">
+        <p>On a machine without a screen, paste this into a terminal:</p>
+        ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
+        <${Command} key=${place} text="lockstep up --detach --join ${token} ${place}" />
+        ${notice && notice !== withoutCommands(notice) && html`<p class="muted"><${Sentence} text=${notice} /></p>`}
+      <//>`;
   return html`<${Dialog} title="Invite a machine">
     ${joined ? html`<${Notice} role="status">${joined.name} has joined.<//>` : html`<${Loaded} from=${invite}>${instructions}<//>`}
   <//>`;
