@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const (
@@ -281,6 +282,11 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	news := alert{Folder: a.Folder, Index: a.Index, Cause: *cause, Own: own, Urgent: losesHistory(cause.Code) && !own}
 	if a.Kind == meta.ActionRetention {
 		news.Pruned, err = countPruned(v.In(a.Folder))
+	}
+	if a.Kind == meta.ActionNodeRemove {
+		var member command.NodeRecord
+		member, _, err = v.Members().Get(a.Node)
+		news.WasServer = member.Server
 	}
 	if a.Kind == meta.ActionShareAdd {
 		news.Shares = append(news.Shares, a.ShareID)

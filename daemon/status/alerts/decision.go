@@ -11,7 +11,8 @@ import (
 // isActivity returns the value of api.Alert.Activity. Banners, `status` and desktop notifications all follow it.
 // since is what has happened after the alert, and v is the current state.
 func (a alert) isActivity(since *reason.Reason, v *meta.View) bool {
-	if a.Own || summary.IsActivity(&a.Cause) {
+	onlyInforms := summary.IsActivity(&a.Cause) && !a.WasServer
+	if a.Own || onlyInforms {
 		return true
 	}
 	// A folded alert knows only what became of its last action. Undoing that must not hide the others.
@@ -27,7 +28,7 @@ func (a alert) hasEnded(since *reason.Reason, v *meta.View) bool {
 	case since.Is(reason.SinceMachineRemoved): // An intruder must not end the alert by leaving.
 		removal, found, err := v.Members().Removal(a.Author)
 		return err == nil && found && removal.By != a.Author
-	case since.Is(reason.SinceNameGone): // A server may go on under another name.
+	case since.Is(reason.SinceNameGone) && a.Cause.Is(reason.ServerMarked): // A server may go on under another name.
 		members, err := v.Members().All()
 		return err == nil && !slices.ContainsFunc(members, isServer)
 	}

@@ -42,10 +42,14 @@ func markServer(n id.Node, server bool) command.NodeCmd {
 	return command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: n, Server: server}}
 }
 
+func removal(n id.Node) command.NodeCmd {
+	return command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: n}}
+}
+
 func TestWhatNeedsADecision(t *testing.T) {
 	type step = func(*world)
 	newcomer := id.Node{0xd}
-	removeNewcomer := command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: newcomer}}
+	removeNewcomer := removal(newcomer)
 	join := func(w *world) { w.admit(newcomer, "d") }
 	shutOut := func(w *world) { w.command(removeNewcomer) }
 	leave := func(w *world) { w.sessionOf(newcomer)(removeNewcomer) }
@@ -60,6 +64,7 @@ func TestWhatNeedsADecision(t *testing.T) {
 	remove := func(w *world) { w.remove() }
 	restore := func(w *world) { w.command(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"}) }
 	server := func(is bool) step { return func(w *world) { w.command(markServer(nodeC, is)) } }
+	removeC := func(w *world) { w.command(removal(nodeC)) }
 	for name, tt := range map[string]struct {
 		steps []step
 		want  []reason.Code
@@ -70,6 +75,9 @@ func TestWhatNeedsADecision(t *testing.T) {
 		"new machine leaves":     {[]step{join, leave}, []reason.Code{reason.MachineJoined}},
 		"new server":             {[]step{server(true)}, []reason.Code{reason.ServerMarked}},
 		"server no longer":       {[]step{server(true), server(false)}, []reason.Code{reason.ServerUnmarked}},
+		"machine removed":        {[]step{removeC}, nil},
+		"server removed":         {[]step{server(true), removeC}, []reason.Code{reason.MachineRemoved}},
+		"server unmarked first":  {[]step{server(true), server(false), removeC}, []reason.Code{reason.ServerUnmarked}},
 		"folder restored":        {[]step{remove, restore}, nil},
 		"policy put back":        {[]step{retain("last=1"), retain("all")}, nil},
 		"policy put back late":   {[]step{retain("last=1"), prune, retain("all")}, []reason.Code{reason.RetentionShortened}},
@@ -87,6 +95,17 @@ func TestWhatNeedsADecision(t *testing.T) {
 			w.expectDecisions(tt.want...)
 		})
 	}
+}
+
+func TestServerThatASnapshotLacksNeedsADecision(t *testing.T) {
+	w := newWorld(t)
+	w.command(markServer(nodeC, true))
+	w.open()
+	leader := newWorld(t)
+	leader.command(markServer(nodeC, true))
+	leader.command(removal(nodeC))
+	w.install(leader.Fixture)
+	w.expectDecisions(reason.MachineRemoved)
 }
 
 func TestOwnActionsNeedNoDecision(t *testing.T) {

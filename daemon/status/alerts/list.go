@@ -28,6 +28,8 @@ type alert struct {
 	Urgent bool          `json:"urgent,omitempty"`
 	// Own is true if this machine asked for the action.
 	Own bool `json:"own,omitempty"`
+	// WasServer is true if the machine that was removed, or has left, was a server.
+	WasServer bool `json:"was_server,omitempty"`
 	// Pruned counts the folder's pruned revisions before its retention was shortened, if that is known.
 	Pruned uint64 `json:"pruned,omitempty"`
 	// Index is that of the log entry with the action, if that is known.
@@ -61,7 +63,8 @@ func (a alert) joins(earlier alert) bool {
 // to a setting, the first has the value to go back to.
 func (a alert) repeats(earlier alert) bool {
 	sameKind := a.Cause.Code == earlier.Cause.Code && a.Urgent == earlier.Urgent && a.Own == earlier.Own
-	if !sameKind || !a.hasSameParties(earlier) || a.Noticed.Sub(earlier.Noticed) >= repeatPeriod {
+	sameRole := a.WasServer == earlier.WasServer
+	if !sameKind || !sameRole || !a.hasSameParties(earlier) || a.Noticed.Sub(earlier.Noticed) >= repeatPeriod {
 		return false
 	}
 	switch a.Cause.Code {
@@ -127,6 +130,7 @@ func (l *list) replace(i int, a alert) {
 	a.inheritShares(old)
 	becameUrgent := a.Urgent && !old.Urgent
 	a.Urgent = a.Urgent || old.Urgent
+	a.WasServer = a.WasServer || old.WasServer
 	firstByOthers := old.Own && !a.Own
 	a.Own = a.Own && old.Own
 	if a.Noticed.Sub(old.Noticed) < repeatPeriod && !becameUrgent && !firstByOthers {

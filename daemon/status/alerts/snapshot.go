@@ -135,7 +135,9 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 		if _, known := names[member.ID]; !known { // A member that rejoins is known by its former IDs too.
 			removal, _, err := v.Members().Removal(member.ID)
 			failures = append(failures, err)
-			add(id.Folder{}, machineRemoved(member.Name, removal.By == member.ID))
+			cause := machineRemoved(member.Name, removal.By == member.ID)
+			cause.Time = now
+			out = append(out, alert{Cause: *cause, WasServer: member.Server})
 		}
 	}
 	serverChanges, err := before.serverChanges(v)
