@@ -179,7 +179,7 @@ func (s *Service) List() []api.Alert {
 		if cause.Code == reason.LeftToServer {    // The deadline comes first, because a second keeper can be false too.
 			cause.Since = cmp.Or(s.stillHeld(a, v), cause.Since)
 		}
-		activity := a.isActivity(cause.Since, v)
+		activity := a.isActivity(cause.Since, v, s.opts.Self)
 		if a.Folded > 0 {
 			cause = &reason.Reason{Code: reason.AlertsFolded, Folder: cause.Folder, Count: a.Folded, Cause: cause}
 		}

@@ -51,7 +51,9 @@ func TestWhatNeedsADecision(t *testing.T) {
 	newcomer := id.Node{0xd}
 	removeNewcomer := removal(newcomer)
 	join := func(w *world) { w.admit(newcomer, "d") }
-	shutOut := func(w *world) { w.command(removeNewcomer) }
+	shutOut := func(w *world) { w.sessionOf(nodeB)(removeNewcomer) }
+	inviterRemoves := func(w *world) { w.command(removeNewcomer) }
+	otherRemoves := func(w *world) { w.sessionOf(nodeC)(removeNewcomer) }
 	leave := func(w *world) { w.sessionOf(newcomer)(removeNewcomer) }
 	share := func(w *world) { w.AddGuest("bob") }
 	retain := func(policy string) step { return func(w *world) { w.set(meta.OptionRetention, policy) } }
@@ -73,6 +75,8 @@ func TestWhatNeedsADecision(t *testing.T) {
 		"new machine":            {[]step{join}, []reason.Code{reason.MachineJoined}},
 		"new machine shut out":   {[]step{join, shutOut}, nil},
 		"new machine leaves":     {[]step{join, leave}, []reason.Code{reason.MachineJoined}},
+		"inviter removes it":     {[]step{join, inviterRemoves}, []reason.Code{reason.MachineJoined}},
+		"another removes it":     {[]step{join, otherRemoves}, []reason.Code{reason.MachineJoined}},
 		"new server":             {[]step{server(true)}, []reason.Code{reason.ServerMarked}},
 		"server no longer":       {[]step{server(true), server(false)}, []reason.Code{reason.ServerUnmarked}},
 		"machine removed":        {[]step{removeC}, nil},
