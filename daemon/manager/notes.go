@@ -26,9 +26,12 @@ type RemovedFolder struct {
 
 // Removed returns the folders that stopped syncing here because they were removed from the cluster,
 // unless they or their roots have been added again.
-func (r *Registry) Removed() map[id.Folder]RemovedFolder {
+func (r *Registry) Removed() map[id.Folder]RemovedFolder { return RemovedFolders(r.local) }
+
+// RemovedFolders is like Registry.Removed, for a component that is made before the Registry.
+func RemovedFolders(db *local.DB) map[id.Folder]RemovedFolder {
 	all := map[id.Folder]RemovedFolder{}
-	_, _ = r.local.ReadNote(removedNote, &all) // The user can still add the folders again.
+	_, _ = db.ReadNote(removedNote, &all) // The user can still add the folders again.
 	return all
 }
 

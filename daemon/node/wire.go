@@ -175,6 +175,7 @@ func (n *node) wireCluster() error {
 		Proposed:  func(f id.Folder, hash id.Digest) bool { return propose.Queued(n.local, f, hash) },
 		HeldUntil: n.checkpoints.KeepsUntil, OwnSnapshot: news.Index,
 		KeepsFull: func(f id.Folder) bool { return manager.KeepsFull(n.local, f) },
+		StoppedAt: func(f id.Folder) string { return manager.RemovedFolders(n.local)[f].Root },
 	})
 	remote.ObserveSnapshots(n.machine, n.local, n.log)
 	session := id.NewSession()

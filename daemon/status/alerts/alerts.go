@@ -41,6 +41,9 @@ type Options struct {
 	KeepsFull func(id.Folder) bool
 	// HeldUntil returns when the last checkpoint with a folder's history expires, or zero.
 	HeldUntil func(id.Folder) time.Time
+	// StoppedAt returns where this node synced a folder until that was removed from all machines. It returns "" if
+	// the node did not sync it, syncs it again, or has been told to do without it.
+	StoppedAt func(id.Folder) string
 	// OwnSnapshot is the log index of a snapshot that this node has made by merging its history into another, or 0.
 	OwnSnapshot uint64
 	// Changed is called when the list has changed. It must not block.
@@ -178,6 +181,9 @@ func (s *Service) List() []api.Alert {
 		cause.Since, _ = a.since(v, s.opts.Now()) // Failures of the store are reported elsewhere.
 		if cause.Code == reason.LeftToServer {    // The deadline comes first, because a second keeper can be false too.
 			cause.Since = cmp.Or(s.stillHeld(a, v), cause.Since)
+		}
+		if cause.Code == reason.RemovedEverywhere && cause.Since.Is(reason.SinceUndone) {
+			cause.Since = cmp.Or(s.notResumed(a), cause.Since)
 		}
 		activity := a.isActivity(cause.Since, v, s.opts.Self)
 		if a.Folded > 0 {

@@ -57,6 +57,7 @@ func (w *world) open() {
 		Proposed:  func(id.Folder, id.Digest) bool { return false },
 		HeldUntil: func(id.Folder) time.Time { return w.Now.Add(day) },
 		KeepsFull: func(id.Folder) bool { return true },
+		StoppedAt: func(id.Folder) string { return "" },
 		Now:       func() time.Time { return w.Now },
 	})
 }

@@ -112,6 +112,21 @@ func TestServerThatASnapshotLacksNeedsADecision(t *testing.T) {
 	w.expectDecisions(reason.MachineRemoved)
 }
 
+func TestRestoredFolderNeedsADecisionUntilItSyncsAgain(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	root := "/docs"
+	w.service.opts.StoppedAt = func(id.Folder) string { return root }
+	w.remove()
+	w.expect("`lockstep folder restore docs`")
+	w.command(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"})
+	w.expect("`lockstep up --name docs /docs`")
+	w.expectDecisions(reason.RemovedEverywhere)
+	root = ""
+	w.expect("undone")
+	w.expectDecisions()
+}
+
 func TestOwnActionsNeedNoDecision(t *testing.T) {
 	w := newWorld(t)
 	w.open()

@@ -99,6 +99,16 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 	return a.revisionOutcome(v.In(a.Folder))
 }
 
+// notResumed returns the value of reason.Reason.Since for a removed folder that has been restored, but that this
+// machine has not begun to sync again. Otherwise it returns nil.
+func (s *Service) notResumed(a alert) *reason.Reason {
+	root := s.opts.StoppedAt(a.Folder)
+	if root == "" {
+		return nil
+	}
+	return &reason.Reason{Code: reason.FolderRestored, Folder: a.Cause.Folder, Path: root}
+}
+
 // countPruned returns how many of a folder's revisions have been pruned.
 func countPruned(folder *meta.FolderView) (count uint64, err error) {
 	pruned, err := folder.PrunedRanges()
