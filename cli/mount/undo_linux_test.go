@@ -36,7 +36,7 @@ func TestRecursiveDeletionRaisesAnAlertAndIsUndoneAtOnce(t *testing.T) {
 	m.until("the alert has ended", func() bool {
 		status, err := api.OpStatus.Call(t.Context(), m.daemon, api.StatusRequest{})
 		m.must(err)
-		return len(status.Alerts) == 0
+		return len(status.Alerts) == 1 && status.Alerts[0].Activity
 	})
 }
 

@@ -433,22 +433,23 @@ func TestMassRewrites(t *testing.T) {
 			w.rollback("d/0", id.Revision(tt.base))
 			w.expect(command)
 			w.rollback("", id.Revision(tt.base))
-			w.expect()
+			w.expect("undone")
 		})
 	}
 }
 
-// An undo clears the alert that it answers, and raises none of its own.
+// An undo ends the alert that it answers, and raises none of its own.
 func TestUndoIsNotARewrite(t *testing.T) {
 	w := newWorld(t)
 	w.open()
 	w.CommitNow(each(0, 40, "put d/# encrypted")...)
 	w.expect(`rewrote or renamed 40 of the 40 files`)
-	for revision := id.Revision(2); revision <= 3; revision++ {
-		w.Now = w.Now.Add(day)
-		w.undo(revision)
-		w.expect()
-	}
+	w.Now = w.Now.Add(day)
+	w.undo(2)
+	w.expect("undone")
+	w.Now = w.Now.Add(day)
+	w.undo(3)
+	w.expect("`lockstep rollback docs@1`")
 }
 
 // undo takes back the head revision, which must only have edited files.

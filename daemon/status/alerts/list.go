@@ -36,6 +36,8 @@ type alert struct {
 	Index uint64 `json:"index,omitempty"`
 	// OthersCommitted is true if rolling back a mass rewrite would also undo changes by other machines.
 	OthersCommitted bool `json:"others_committed,omitempty"`
+	// Harm is what has become of the files since a mass rewrite began.
+	Harm harm `json:"harm,omitzero"`
 	// Noticed is the local time. The time in Cause comes from another machine, and may be false.
 	Noticed time.Time `json:"noticed"`
 	// Folded counts the earlier alerts of this kind that this one has replaced for lack of room.

@@ -112,7 +112,7 @@ func TestFilesThatArriveDuringABurst(t *testing.T) {
 			if got := w.files(); got != tt.total {
 				t.Errorf("the rollback left %d files, want %d", got, tt.total)
 			}
-			w.expect()
+			w.expect("undone")
 		})
 	}
 }
@@ -155,7 +155,7 @@ func TestDeletionThroughAMount(t *testing.T) {
 			}
 			w.expect(tt.want...)
 			w.rollback("", 1)
-			w.expect()
+			w.expectDecisions()
 		})
 	}
 }

@@ -61,7 +61,6 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	c = c.clone()
 	tree := folder.Entries()
 	authorOf := authors(folder, tree)
-	restored := false
 	for c.Revision < head.Revision {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -89,12 +88,11 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		}
 		c.Bursts[commit.Node] = b
 		if commit.Origin.Restores() {
-			s.clearRolledBack(tree, commit, c.Bursts)
-			restored = true
+			endRolledBack(tree, commit, c.Bursts)
 		}
 	}
-	if restored {
-		s.clearRepaired(tree, f.ID, head.Revision, c.Bursts)
+	if err := s.countHarm(folder, f.ID, head.Revision, c.Bursts); err != nil {
+		return err
 	}
 	c.Files = head.Files // Counting is not exact where revisions were pruned.
 	s.setCursor(f.ID, c)
@@ -195,6 +193,7 @@ func (a *alert) update(folder *meta.FolderView, last meta.Commit, b burst) error
 			return err
 		}
 		a.OthersCommitted = others
+		a.Harm = harm{}
 		a.Cause.Code = b.code()
 		a.Cause.Total = worst.Files
 		a.Cause.Revision = uint64(worst.Base)
@@ -257,30 +256,22 @@ func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 	return reason.RemovedAuthor, removal.Name, err
 }
 
-// clearRolledBack removes the alerts and bursts of the mass rewrites that a rollback or an undo has mostly taken back.
-func (s *Service) clearRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]burst) {
-	undoes := func(base id.Revision, count int) bool {
-		return base < rollback.Revision && 2*restoredBy(tree, rollback.Revision, base) > count
-	}
+// endRolledBack removes the bursts that a rollback or an undo has mostly taken back.
+func endRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]burst) {
 	for author, b := range bursts {
-		if worst := b.worst(); !b.harmless() && undoes(worst.Base, worst.count(b.isUnguarded())) {
-			delete(bursts, author)
+		worst := b.worst()
+		if b.harmless() || worst.Base >= rollback.Revision {
+			continue
 		}
-	}
-
-	s.mu.Lock()
-	alerts := slices.Clone(s.state.Alerts)
-	s.mu.Unlock()
-	for _, a := range alerts {
-		if a.isRewriteOf(rollback.Folder) && undoes(a.base(), a.Cause.Count) {
-			s.clear(a.ID)
+		if 2*restoredBy(tree, rollback.Revision, worst.Base) > worst.count(b.isUnguarded()) {
+			delete(bursts, author)
 		}
 	}
 }
 
-// clearRepaired is like clearRolledBack for the mass rewrites that were taken back a part at a time. It reads all
-// changes since each began, so it runs once for a scan, and not for each revision.
-func (s *Service) clearRepaired(tree *history.Tree, f id.Folder, head id.Revision, bursts map[id.Node]burst) {
+// countHarm brings the harm of a folder's mass rewrites up to head. It removes the burst of each that has just been
+// repaired, so that a further attack gets an alert of its own.
+func (s *Service) countHarm(folder *meta.FolderView, f id.Folder, head id.Revision, bursts map[id.Node]burst) error {
 	s.mu.Lock()
 	alerts := slices.Clone(s.state.Alerts)
 	s.mu.Unlock()
@@ -288,20 +279,51 @@ func (s *Service) clearRepaired(tree *history.Tree, f id.Folder, head id.Revisio
 		if !a.isRewriteOf(f) {
 			continue
 		}
-		harmed, repaired := harmSince(tree, a.base(), head)
-		isMostlyRepaired := 2*harmed < a.Cause.Count && 2*repaired > a.Cause.Count
-		if isMostlyRepaired && tree.Err() == nil {
-			delete(bursts, a.Author)
-			s.clear(a.ID)
+		wasRepaired := a.isRepaired()
+		var err error
+		if a.Harm, err = a.harmAt(folder, head); err != nil {
+			return err
 		}
+		s.setHarm(a.ID, a.Harm)
+		if a.isRepaired() == wasRepaired {
+			continue
+		}
+		if a.isRepaired() {
+			delete(bursts, a.Author)
+		}
+		s.opts.Changed()
 	}
+	return nil
 }
 
-func (s *Service) clear(number uint64) {
+// harmAt returns the harm of a mass rewrite at head. Once the revision before it has been pruned, there is nothing to
+// compare with, and the last count stands.
+func (a alert) harmAt(folder *meta.FolderView, head id.Revision) (harm, error) {
+	hasBase, _, _, err := folder.Retained(a.base())
+	if err != nil || !hasBase {
+		return a.Harm, err
+	}
+	counted := a.Harm
+	canContinue, _, _, err := folder.Retained(min(counted.At, head))
+	if err != nil {
+		return a.Harm, err
+	}
+	if !canContinue {
+		counted = harm{}
+	}
+	tree := folder.Entries()
+	counted = counted.advance(tree, a.base(), head)
+	return counted, tree.Err()
+}
+
+func (s *Service) setHarm(number uint64, h harm) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.state.remove(func(a alert) bool { return a.ID == number })
-	s.opts.Changed()
+	for i, a := range s.state.Alerts {
+		if a.ID == number {
+			s.state.Alerts[i].Harm = h
+		}
+	}
 }
 
 func (a alert) isRewriteOf(f id.Folder) bool {

@@ -124,6 +124,8 @@ func (a alert) revisionOutcome(folder *meta.FolderView) (reason.Code, error) {
 	switch {
 	case err != nil:
 		return "", err
+	case a.isRepaired():
+		return reason.SinceUndone, nil
 	case !retained:
 		return reason.SincePruned, nil
 	case a.OthersCommitted:
