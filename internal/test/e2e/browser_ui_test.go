@@ -354,6 +354,21 @@ func TestBrowserAlerts(t *testing.T) {
 	u.seeNo("shortened the retention")
 }
 
+func TestBrowserResumesRestoredFolder(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.save(u.desktop, "plan.md", "Monday")
+	lockstep(t, u.ctx, u.laptop, 0, "folder", "rm", folderName, "--everywhere", "--yes")
+	waitStorageNotice(t, u.ctx, u.desktop, "its files remain at")
+	lockstep(t, u.ctx, u.laptop, 0, "folder", "restore", folderName)
+	u.see("was restored, but is not synced on this machine")
+	u.audit("restored-folder")
+
+	u.click("Sync here again…", "Add", "Merge")
+	u.seeNo("removed the folder")
+	u.see("In sync")
+}
+
 func TestBrowserRestoreElsewhere(t *testing.T) {
 	u := newUITest(t)
 	u.share()

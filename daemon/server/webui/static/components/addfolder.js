@@ -170,10 +170,11 @@ export function useSuggestedDirectory(name) {
 
 /**
  * AddFolderDialog creates a folder, or joins the existing one called name. It first says how much space that needs,
- * and asks before merging.
+ * and asks before merging. path replaces the directory that it would suggest.
+ * @param {{name?: string, path?: string}} props
  */
-export function AddFolderDialog({ name = "" }) {
-  const [entered, setEntered] = useState(/** @type {Partial<Request> & {name: string}} */ ({ name }));
+export function AddFolderDialog({ name = "", path }) {
+  const [entered, setEntered] = useState(/** @type {Partial<Request> & {name: string}} */ ({ name, path }));
   const suggested = useSuggestedDirectory(entered.name);
   const request = { ...entered, path: entered.path ?? (suggested ? `~/${suggested}` : "") };
   const [merge, setMerge] = useState(/** @type {Merge | null} */ (null));

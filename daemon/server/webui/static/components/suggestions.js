@@ -127,6 +127,17 @@ function keepPath([place = ""]) {
   return dialog("Keep on this machine…", remedies.KeepDialog, { folder, path: pathOf({ path }) });
 }
 
+/**
+ * syncAgain offers a restored folder's former directory. It takes that from the status, because a forged command
+ * could name a private one.
+ * @param {string[]} args
+ */
+function syncAgain([name]) {
+  const notices = live.value.status?.notice_reasons ?? [];
+  const restored = notices.find(({ code, folder }) => code === "folder_restored" && folder === name);
+  return dialog("Sync here again…", AddFolderDialog, { name, path: restored?.path });
+}
+
 function carryOn() {
   const cluster = live.value.status?.cluster;
   const lost = cluster && mostMissed(cluster);
@@ -169,6 +180,7 @@ const actions = {
   "lockstep folder ls --removed": activity,
   "lockstep folder add": () => dialog("Add folder…", AddFolderDialog, {}),
   "lockstep folder add --name": (args) => dialog("Sync here…", AddFolderDialog, { name: args.at(-1) }),
+  "lockstep up --name": syncAgain,
   "lockstep folder rm": removeFolder,
   "lockstep folder set": setFolder,
   "lockstep folder retention": ([folder]) => settings(folder),
