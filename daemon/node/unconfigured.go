@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"sync"
 
@@ -13,8 +14,19 @@ import (
 )
 
 // CreateHome creates the home directory dir for a daemon that runs with RunOptions.AwaitSetUp. It
-// fails if dir contains a node or unrelated files.
-func CreateHome(dir string) error { return home.Dir(dir).Create() }
+// fails if dir contains a node or unrelated files. It accepts what a killed recovery has left, which the
+// daemon discards once it holds the lock.
+func CreateHome(dir string) error {
+	h := home.Dir(dir)
+	_, restoreErr := os.Lstat(h.RestoreDir())
+	_, nodeErr := os.Lstat(h.ConfigFile())
+	// Without the lock file, a directory of that name is the user's, and nothing may be discarded.
+	isPartlyRestored := restoreErr == nil && WasUsed(dir) && errors.Is(nodeErr, fs.ErrNotExist)
+	if isPartlyRestored {
+		return nil
+	}
+	return h.Create()
+}
 
 // WasUsed reports whether a daemon has run in the home directory dir. That tells a home whose node has
 // left from one on a disk that is not mounted yet.
