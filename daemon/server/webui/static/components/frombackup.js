@@ -29,10 +29,22 @@ export function useBackupRecovery() {
     return true;
   }
 
+  /**
+   * ignoreLostConnection lets a long download outlast the connection. Any other failure ends the progress display.
+   * @param {Failure} error
+   */
+  function ignoreLostConnection(error) {
+    // Status 422 and those from 500 mean that the web server has lost its own connection, as when the new node starts.
+    const isLostConnection = !error.status || error.status === 422 || error.status >= 500;
+    if (isLostConnection) return null;
+    setProgress(null);
+    throw error;
+  }
+
   /** follow shows the progress until the recovery ends, and returns what it has brought back. */
   async function follow() {
     for (;;) {
-      const now = await call("setup/progress").catch(() => null); // The connection may drop during a long download.
+      const now = await call("setup/progress").catch(ignoreLostConnection);
       if (now) setProgress(now);
       if (now?.recovered) return now.recovered;
       if (now?.failure) throw explained(now.failure);
