@@ -67,6 +67,8 @@ type RemoteSSHRequest struct {
 type RemoteSSHResult struct {
 	// HostKey is the fingerprint of an unknown server. The user must confirm it.
 	HostKey string `json:"host_key,omitempty"`
+	// FormerHostKey is set if the server's key has changed. It is the fingerprint that a backup of this machine expects.
+	FormerHostKey string `json:"former_host_key,omitempty"`
 	// SSHKey is the path of this machine's own key. The server's owner must authorize PublicKey.
 	SSHKey    string `json:"ssh_key,omitempty"`
 	PublicKey string `json:"public_key,omitempty"`

@@ -27,6 +27,9 @@ func PrepareSSH(ctx context.Context, h home.Dir, r api.RemoteSSHRequest) (res ap
 	}
 	if unknown, ok := errors.AsType[*backend.UnknownHostError](err); ok {
 		res.HostKey = unknown.Fingerprint
+		if res.FormerHostKey, err = formerHostKey(h, r.URL, res.HostKey); err != nil {
+			return res, err
+		}
 	} else if codeOf(err) == reason.RemoteFailed {
 		return res, err
 	} else if !errors.Is(err, backend.ErrLogin) {
@@ -40,6 +43,21 @@ func PrepareSSH(ctx context.Context, h home.Dir, r api.RemoteSSHRequest) (res ap
 	authorized := ssh.MarshalAuthorizedKey(key.PublicKey())
 	res.PublicKey = strings.TrimSpace(string(authorized)) + " lockstep"
 	return res, nil
+}
+
+// formerHostKey returns a fingerprint other than presented that the user has confirmed for the server of url, or "".
+func formerHostKey(h home.Dir, url, presented string) (string, error) {
+	configs, err := loadConfigs(h)
+	if err != nil {
+		return "", fmt.Errorf("read the confirmed host keys: %w", err)
+	}
+	for _, c := range configs {
+		expectsOtherKey := c.HostKey != "" && c.HostKey != presented
+		if expectsOtherKey && backend.SameServer(c.URL, url) {
+			return c.HostKey, nil
+		}
+	}
+	return "", nil
 }
 
 // creatingKey keeps two requests from each showing a new key, of which only one would be kept.

@@ -58,6 +58,16 @@ func (s SSH) TryLogin(ctx context.Context, url string) error {
 	return nil
 }
 
+// SameServer reports whether a and b are sftp:// URLs with the same host and port.
+func SameServer(a, b string) bool {
+	if KindOf(a) != SFTP || KindOf(b) != SFTP {
+		return false
+	}
+	first, firstErr := parseSFTP(a)
+	second, secondErr := parseSFTP(b)
+	return firstErr == nil && secondErr == nil && first.address == second.address
+}
+
 // sshDir returns the path of ~/.ssh.
 func sshDir() (string, error) {
 	if dir, err := os.UserHomeDir(); err == nil {

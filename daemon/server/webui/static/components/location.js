@@ -2,7 +2,7 @@
 import { call } from "../lib/api.js";
 import { html, useState } from "../lib/view.js";
 import { DirectoryField } from "./addfolder.js";
-import { Checkbox, Field } from "./basic.js";
+import { Checkbox, Field, Notice } from "./basic.js";
 import { Command } from "./command.js";
 
 const kinds = { disk: "On a disk", sftp: "On an SFTP server", bucket: "In an S3 bucket" };
@@ -82,7 +82,12 @@ export function useLocation(initialURL = "") {
     help="The disk must be plugged into this machine."
     ...${bind("directory")}
   />`;
-  const hostKey = html`<p>Ask the server's owner for the fingerprint of its host key. The server says that it is:</p>
+  const changed = html`<${Notice} tone="bad" role="alert">
+    <strong>This server's host key has changed. Someone may be posing as the server.</strong>
+    <p>Go on only if its owner tells you that they have replaced the key. The one that you confirmed earlier was:</p>
+    <p><code class="fingerprint">${ssh?.former_host_key}</code></p>
+  <//>`;
+  const hostKey = html`${ssh?.former_host_key && changed}<p>Ask the server's owner for the fingerprint of its host key. The server says that it is:</p>
     <p><code class="fingerprint">${ssh?.host_key}</code></p>
     <${Checkbox} required value=${trusted} onValue=${setTrusted}>The fingerprint is the same<//>`;
   const login = html`<p>Have the server's owner add this public key to your account's authorized keys:</p>
