@@ -250,6 +250,10 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 		if r.State == api.RemoteUnplugged {
 			wrap(w, "", 2, printable("backup "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
 		}
+		if r.KeyUnconfirmed {
+			const advice = "its recovery key is not stored yet; run `lockstep ui`, and choose Backup to see the key"
+			wrap(w, "", 2, printable("backup "+r.Name+": "+advice))
+		}
 		if p := summary.RemoteProblem(r); p != nil {
 			wrap(w, "", 2, oneLine(render.Text(p)))
 		}

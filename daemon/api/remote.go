@@ -21,7 +21,19 @@ var (
 		Summary: "Find out what this machine needs to log in to an SFTP server",
 		Web:     true,
 	})
-	// OpRemoteTest changes nothing and reveals no secret.
+	// OpRemoteKey fails unless the remote has Remote.KeyUnconfirmed set.
+	OpRemoteKey = unary[RemoteKeyRequest, RemoteKeyResult](Operation{
+		Name: "remote/key", Timeout: scanTimeout,
+		Summary: "Show a new backup's recovery key again, until it is confirmed as stored",
+		Web:     true,
+	})
+	// OpRemoteConfirmKey clears Remote.KeyUnconfirmed for good.
+	OpRemoteConfirmKey = unary[RemoteConfirmKeyRequest, RemoteConfirmKeyResult](Operation{
+		Name: "remote/confirm-key", Timeout: scanTimeout,
+		Summary: "Confirm that a backup's recovery key is stored",
+		Web:     true,
+	})
+	// OpRemoteTest leaves the backup unchanged and reveals no secret. A success includes OpRemoteConfirmKey.
 	OpRemoteTest = unary[RemoteTestRequest, RemoteTestResult](Operation{
 		Name: "remote/test", Timeout: storeTimeout,
 		Summary: "Check a recovery key, and restore a sample of files from a backup of this machine",
@@ -56,7 +68,33 @@ type RemoteAddRequest struct {
 	HostKey string `json:"host_key,omitempty"`
 	// StaysAttached makes a directory count as a copy, and its absence a failure.
 	StaysAttached bool `json:"stays_attached,omitempty"`
+	// ConfirmKeyLater sets Remote.KeyUnconfirmed if the request generates a recovery key.
+	ConfirmKeyLater bool `json:"confirm_key_later,omitempty"`
 }
+
+// RemoteKeyRequest names a remote that this node writes.
+type RemoteKeyRequest struct {
+	Name string `json:"name"`
+}
+
+// RemoteKeyResult has what the user must store to recover from a remote.
+type RemoteKeyResult struct {
+	Name     string `json:"name"`
+	URL      string `json:"url"`
+	Endpoint string `json:"endpoint,omitempty"`
+	Key      string `json:"recovery_key"`
+	// SameDisk is as in RemoteAddResult.
+	SameDisk bool `json:"same_disk,omitempty"`
+}
+
+// RemoteConfirmKeyRequest names a remote that this node writes, and has the recovery key that the user has stored.
+type RemoteConfirmKeyRequest struct {
+	Name string `json:"name"`
+	Key  string `json:"recovery_key"`
+}
+
+// RemoteConfirmKeyResult is empty.
+type RemoteConfirmKeyResult struct{}
 
 // RemoteSSHRequest names an SFTP server as RemoteAddRequest does.
 type RemoteSSHRequest struct {
@@ -160,6 +198,8 @@ type Remote struct {
 	Cause *reason.Reason `json:"cause,omitempty"`
 	// Removable is true for a disk that may be unplugged. It does not count as a copy.
 	Removable bool `json:"removable,omitempty"`
+	// KeyUnconfirmed is true until the user confirms having stored the recovery key. Only the writer reports it.
+	KeyUnconfirmed bool `json:"key_unconfirmed,omitempty"`
 	// Behind is the number of revisions, over all folders, since the last that it holds completely.
 	Behind uint64 `json:"revisions_behind"`
 	// Bytes is the size of the stored content, and Saved is when metadata was last uploaded. They

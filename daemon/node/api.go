@@ -106,6 +106,8 @@ func (n *node) api() api.Handlers {
 	api.OpVerify.Handle(h, storage.Verify)
 	api.OpArchiveMissed.Handle(h, n.alerts.ArchiveMissed)
 	api.OpRemoteAdd.Handle(h, n.recovery().AddRemote)
+	api.OpRemoteKey.Handle(h, n.remotes.UnconfirmedKey)
+	api.OpRemoteConfirmKey.Handle(h, n.remotes.ConfirmKey)
 	api.OpRemoteTest.Handle(h, n.remotes.Test)
 	api.OpRemoteRemove.Handle(h, n.recovery().RemoveRemote)
 

@@ -4282,6 +4282,9 @@ components:
         cause:
           $ref: "#/components/schemas/Reason"
           x-omitempty: true
+        key_unconfirmed:
+          type: boolean
+          x-omitempty: true
         name:
           type: string
         removable:
@@ -4312,6 +4315,9 @@ components:
       properties:
         access_key:
           type: string
+          x-omitempty: true
+        confirm_key_later:
+          type: boolean
           x-omitempty: true
         endpoint:
           type: string
@@ -4377,6 +4383,39 @@ components:
           type: boolean
           x-omitempty: true
       type: object
+    RemoteConfirmKeyRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        recovery_key:
+          type: string
+      type: object
+    RemoteConfirmKeyResult:
+      additionalProperties: false
+      type: object
+    RemoteKeyRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+      type: object
+    RemoteKeyResult:
+      additionalProperties: false
+      properties:
+        endpoint:
+          type: string
+          x-omitempty: true
+        name:
+          type: string
+        recovery_key:
+          type: string
+        same_disk:
+          type: boolean
+          x-omitempty: true
+        url:
+          type: string
+      type: object
     RemoteRemoveRequest:
       additionalProperties: false
       properties:
@@ -4406,6 +4445,9 @@ components:
     RemoteSSHResult:
       additionalProperties: false
       properties:
+        former_host_key:
+          type: string
+          x-omitempty: true
         host_key:
           type: string
           x-omitempty: true
@@ -8101,6 +8143,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Add a backup that this machine makes, or change its settings
+  /api/v1/remote/confirm-key:
+    post:
+      operationId: remote-confirm-key
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteConfirmKeyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteConfirmKeyResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Confirm that a backup's recovery key is stored
+  /api/v1/remote/key:
+    post:
+      operationId: remote-key
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteKeyRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteKeyResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Show a new backup's recovery key again, until it is confirmed as stored
   /api/v1/remote/reconnect:
     post:
       operationId: remote-reconnect

@@ -118,6 +118,7 @@ func (s *Service) add(
 		res.SameDisk = c.isDirectory() && s.sharesDisk(c.URL)
 		if res.Action == "created" {
 			res.Key = c.Key
+			c.KeyUnconfirmed = req.ConfirmKeyLater
 		}
 		if err := s.replace(run, old, c); err != nil {
 			return err
@@ -184,6 +185,7 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued u
 		c.ID = old.ID
 		c.Writer = old.Writer
 		c.Key = old.Key
+		c.KeyUnconfirmed = old.KeyUnconfirmed
 		c.Endpoint = cmp.Or(c.Endpoint, old.Endpoint)
 		c.Region = cmp.Or(c.Region, old.Region)
 		c.SSHKey = cmp.Or(c.SSHKey, old.SSHKey)

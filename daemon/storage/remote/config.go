@@ -20,6 +20,8 @@ type Config struct {
 	Region   string  `json:"region,omitempty"`
 	Profile  string  `json:"profile,omitempty"`
 	Key      string  `json:"recovery_key"`
+	// KeyUnconfirmed is as in api.Remote. While it is true, Key may exist nowhere else.
+	KeyUnconfirmed bool `json:"key_unconfirmed,omitempty"`
 	// Writer is a random token. The bucket accepts changes only from the node whose token it stores.
 	Writer string `json:"writer"`
 

@@ -75,3 +75,38 @@ func TestSampleComesFromTheBackup(t *testing.T) {
 		t.Errorf("a damaged backup gives %+v", res)
 	}
 }
+
+func TestKeyIsShownOnlyUntilConfirmed(t *testing.T) {
+	t.Parallel()
+	a := newCluster(t)
+	check := func(name, wantKey string) {
+		t.Helper()
+		shown, err := try(a, api.OpRemoteKey, api.RemoteKeyRequest{Name: name})
+		if shown.Key != wantKey {
+			t.Errorf("%s shows the key %q (%v), want %q", name, shown.Key, err, wantKey)
+		}
+		for _, r := range a.status().Remotes {
+			if r.Name == name && r.KeyUnconfirmed != (wantKey != "") {
+				t.Errorf("the status is %+v", r)
+			}
+		}
+	}
+	inTerminal := api.RemoteAddRequest{Name: "terminal", URL: t.TempDir()}
+	otherKey := call(a, api.OpRemoteAdd, inTerminal).Key
+	inTerminal.ConfirmKeyLater = true // Changing a backup must not reveal its key.
+	call(a, api.OpRemoteAdd, inTerminal)
+	check("terminal", "")
+
+	disk := t.TempDir()
+	key := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk, ConfirmKeyLater: true}).Key
+	call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk})
+	_, err := try(a, api.OpRemoteConfirmKey, api.RemoteConfirmKeyRequest{Name: remoteName, Key: otherKey})
+	mustFail(t, err, bucket.ErrWrongKey)
+	check(remoteName, key)
+
+	call(a, api.OpRemoteConfirmKey, api.RemoteConfirmKeyRequest{Name: remoteName, Key: key})
+	check(remoteName, "")
+	a.stop()
+	a.start()
+	check(remoteName, "")
+}

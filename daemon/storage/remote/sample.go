@@ -28,17 +28,20 @@ const (
 // Test handles api.OpRemoteTest. Like a recovery, it uses neither this node's index of the bucket nor its content.
 func (s *Service) Test(ctx context.Context, req api.RemoteTestRequest) (api.RemoteTestResult, error) {
 	res := api.RemoteTestResult{Name: req.Name}
-	r := s.find(func(r *remote) bool { return r.Name == req.Name })
-	if r == nil {
-		return res, reason.Errorf(reason.UnknownRemote, "this machine has no backup %q", req.Name)
+	r, err := s.named(req.Name)
+	if err != nil {
+		return res, err
 	}
-	if NewConfig(api.RemoteAddRequest{Key: req.Key}).Key != r.Key {
+	if !r.hasKey(req.Key) {
 		return res, reason.Errorf(reason.RecoverWrongKey, "test backup %s: %w", r.Name, bucket.ErrWrongKey)
 	}
 	if err := s.restoreSample(ctx, r.Config, &res); err != nil {
 		return res, reason.Errorf(reason.BackupTestFailed, "test backup %s: %w", r.Name, err)
 	}
-	return res, nil
+	if r.KeyUnconfirmed {
+		_, err = s.ConfirmKey(ctx, api.RemoteConfirmKeyRequest(req))
+	}
+	return res, err
 }
 
 func (s *Service) restoreSample(ctx context.Context, c Config, res *api.RemoteTestResult) (err error) {

@@ -182,6 +182,7 @@ func (s *Service) List() (out []api.Remote, err error) {
 			}
 			if own := s.find(func(own *remote) bool { return own.owns(k) }); own != nil {
 				r.URL = own.URL
+				r.KeyUnconfirmed = own.KeyUnconfirmed
 				if _, failure := own.state(); failure != nil && r.Cause != nil {
 					r.Cause.Detail = failure.Error()
 				}

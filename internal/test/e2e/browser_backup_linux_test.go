@@ -139,7 +139,7 @@ func openNewMachine(t *testing.T, ctx context.Context, b *browser) *user {
 	url, _ := u.run(t, ctx, 0, "lockstep ui --print")
 	b.do(chromedp.Navigate(strings.TrimSpace(url)))
 	b.see("Set up this machine")
-	for _, op := range []string{"remote/add", "remote/rm", "remote/ssh", "remote/test", "setup/recover", "setup/progress"} {
+	for _, op := range []string{"remote/add", "remote/key", "remote/confirm-key", "remote/rm", "remote/ssh", "remote/test", "setup/recover", "setup/progress"} {
 		const withoutToken = `async (op) => (await fetch("api/v1/" + op, {method: "POST", body: "{}"})).statusText`
 		if status := b.call(withoutToken, op); status != http.StatusText(http.StatusUnauthorized) {
 			t.Errorf("%s without the token: %s", op, status)

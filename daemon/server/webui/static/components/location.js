@@ -87,7 +87,8 @@ export function useLocation(initialURL = "") {
     <p>Go on only if its owner tells you that they have replaced the key. The one that you confirmed earlier was:</p>
     <p><code class="fingerprint">${ssh?.former_host_key}</code></p>
   <//>`;
-  const hostKey = html`${ssh?.former_host_key && changed}<p>Ask the server's owner for the fingerprint of its host key. The server says that it is:</p>
+  const hostKey = html`${ssh?.former_host_key && changed}
+    <p>Ask the server's owner for the fingerprint of its host key. The server says that it is:</p>
     <p><code class="fingerprint">${ssh?.host_key}</code></p>
     <${Checkbox} required value=${trusted} onValue=${setTrusted}>The fingerprint is the same<//>`;
   const login = html`<p>Have the server's owner add this public key to your account's authorized keys:</p>

@@ -1,5 +1,5 @@
 // The Backup page: the list of backups, and adding, testing, reconnecting and removing one.
-import { Dialog, Form, notify, openDialog } from "../components/actions.js";
+import { Button, Dialog, Form, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, Checkbox, Empty, Field, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { answersFor, explain, RecoveryKeyField, useLocation } from "../components/location.js";
@@ -10,18 +10,15 @@ import { Store, useStore } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 
-/** @typedef {Api.RemoteAddResult & {endpoint?: string}} Added */
+/** @typedef {Api.RemoteKeyResult & {versioned?: boolean}} Added */
 
-// unstored has the new backups whose recovery key the user has yet to store. The keys are only ever in this tab's memory.
-const unstored = new Store(/** @type {Added[]} */ ([]));
-token.addEventListener("change", () => token.value || unstored.set([]));
-addEventListener("beforeunload", (event) => {
-  if (unstored.value.length > 0) event.preventDefault();
-});
+// keySheet is the backup whose recovery key the page shows. In the browser, the key is only ever in this tab's memory.
+const keySheet = new Store(/** @type {Added | null} */ (null));
+token.addEventListener("change", () => token.value || keySheet.set(null));
 
 /** @param {{status: Api.StatusResponse}} props */
 export function Backup({ status }) {
-  const [added] = useStore(unstored);
+  const added = useStore(keySheet);
   if (added) return html`<${RecoveryKey} key=${added.name} added=${added} />`;
   const backups = status.remotes ?? [];
   const rows = backups.map(
@@ -39,7 +36,24 @@ export function Backup({ status }) {
       </button>
     <//>
     <${LostBackups} status=${status} />
+    <${UnconfirmedKeys} backups=${backups} />
     <${Card}>${backups.length > 0 ? list : none}<//>`;
+}
+
+/**
+ * UnconfirmedKeys offers the keys again that the user has not confirmed as stored.
+ * @param {{backups: Api.Remote[]}} props
+ */
+function UnconfirmedKeys({ backups }) {
+  const unconfirmed = backups.filter((backup) => backup.key_unconfirmed);
+  return unconfirmed.map(({ name }) => {
+    const show = async () => keySheet.set(await call("remote/key", { name }));
+    const button = html`<${Button} aria-label="Show the key of ${name}" action=${show}>Show the key<//>`;
+    return html`<${Notice} key=${name} tone="warn" actions=${button}>
+      <strong>The recovery key is not stored yet for ${name}.</strong>
+      <p>If you lose this machine before you store the key, nobody can get your files back from that backup.</p>
+    <//>`;
+  });
 }
 
 /**
@@ -47,8 +61,10 @@ export function Backup({ status }) {
  * @param {{status: Api.StatusResponse}} props
  */
 export function NoBackup({ status }) {
-  if (useStore(unstored).length > 0) {
-    return html`<p class="muted">Your backup needs its recovery key. <a href="#/backup">Store the key</a></p>`;
+  if (status.remotes?.some((backup) => backup.key_unconfirmed)) {
+    return html`<p class="muted reminder">
+      Your backup's recovery key is not stored yet. <a href="#/backup">Store the key</a>
+    </p>`;
   }
   const hasOwnFolder = status.folders?.some((folder) => !folder.share);
   const hasBackup = status.remotes?.length || status.lost_remotes?.length;
@@ -141,11 +157,13 @@ function AddDialog({ status, existing }) {
     if (!location) return false;
     const name = typedName.trim() || suggested;
     const stays_attached = Boolean(existing && !existing.removable);
-    const added = await call("remote/add", { ...location, name, stays_attached, recovery_key: key }).catch((error) => {
+    const request = { ...location, name, stays_attached, recovery_key: key, confirm_key_later: true };
+    const added = await call("remote/add", request).catch((error) => {
       if (error.cause?.code === "remote_in_use") setInUse(true);
       return explain(error);
     });
-    if (added.recovery_key) unstored.set([...unstored.value, { ...added, endpoint: location.endpoint }]);
+    const { recovery_key } = added;
+    if (recovery_key) keySheet.set({ ...added, recovery_key, endpoint: location.endpoint });
     else notify(`This machine now makes the backup ${name}`);
     if (!added.rescued) return true;
     openDialog(RescuedDialog, { name, rescued: added.rescued });
@@ -172,7 +190,10 @@ function AddDialog({ status, existing }) {
  */
 function RecoveryKey({ added }) {
   const [isStored, setStored] = useState(false);
-  const forget = () => unstored.set(unstored.value.filter((other) => other !== added));
+  async function confirm() {
+    await call("remote/confirm-key", { name: added.name, recovery_key: added.recovery_key });
+    keySheet.set(null);
+  }
   const { kind, server, user, path, bucket } = answersFor(added.url);
   const location = {
     disk: `The directory ${added.url} on a disk`,
@@ -189,13 +210,13 @@ function RecoveryKey({ added }) {
   const printButton = html`<button type="button" onClick=${() => print()}>Print</button>`;
   return html`<${PageHeader}
       title="Store your recovery key"
-      subtitle="It is shown only now. Without it, nobody can get your files back from this backup."
+      subtitle="Without it, nobody can get your files back from this backup. After Done, it is never shown again."
     />
     ${added.same_disk && sameDisk} ${added.versioned && versioned}
     <section class="card stack padded key-sheet">
       <h2>Lockstep recovery key</h2>
       <${Command} text=${added.recovery_key} />
-      <p><strong>Backup:</strong> ${added.name}, added on ${day(Date.now())}</p>
+      <p><strong>Backup:</strong> ${added.name}, as of ${day(Date.now())}</p>
       <p><strong>Location:</strong> ${location}</p>
       <h2>If all your machines are lost</h2>
       <ol class="steps">
@@ -206,7 +227,7 @@ function RecoveryKey({ added }) {
       <p>Keep this key away from your machines and from the backup. Whoever has both can read all your files.</p>
     </section>
     <${Card}>
-      <${Form} submit="Done" action=${forget} disabled=${!isStored} buttons=${printButton}>
+      <${Form} submit="Done" action=${confirm} disabled=${!isStored} buttons=${printButton}>
         <${Checkbox} value=${isStored} onValue=${setStored}>I have printed the key, or stored it in a safe place<//>
       <//>
     <//>`;
