@@ -37,7 +37,7 @@ async function poll(signal) {
       const status = { ...answer, folders: answer.folders ?? [], time: Date.now() };
       const samples = live.value.samples.filter((sample) => sample.time > status.time - THROUGHPUT_WINDOW);
       live.set({ status, error: null, samples: [...samples, measure(status, previous)] });
-      if (!previous) connections.set(connections.value + 1);
+      if (!previous || hasRestarted(previous, status)) connections.set(connections.value + 1);
       previous = status;
     } catch (thrown) {
       const error = /** @type {Failure} */ (thrown);
@@ -48,6 +48,16 @@ async function poll(signal) {
     do await sleep(1000);
     while (document.hidden && !signal.aborted);
   }
+}
+
+/**
+ * hasRestarted reports whether the node has started again between two answers, as it does after a recovery. The
+ * connection survives that, but requests fail meanwhile.
+ * @param {Status} before @param {Status} after
+ */
+function hasRestarted(before, after) {
+  const hasResumed = before.cluster.halted && !after.cluster.halted;
+  return hasResumed || after.node.uptime_s < before.node.uptime_s;
 }
 
 /**
