@@ -176,10 +176,20 @@ export function SuspendedShares({ shares }) {
   return html`<p>It granted these shares, which are suspended until you resume them: ${names}.</p>`;
 }
 
+/**
+ * pointToCheckbox throws a refusal to leave, with the dialog's checkbox in place of the flag that its advice names.
+ * @param {Failure} failure
+ * @returns {never}
+ */
+function pointToCheckbox(failure) {
+  const hint = failure.hint?.replace(/use --force( to leave anyway)?/, 'tick "Leave anyway"');
+  throw Object.assign(failure, { hint });
+}
+
 export function LeaveDialog() {
   const preview = useLoad((signal) => call("leave", { force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
-  const leave = async () => departure.set(await call("leave", { force }));
+  const leave = async () => departure.set(await call("leave", { force }).catch(pointToCheckbox));
   /** @param {Api.LeaveResult} result */
   function warnings(result) {
     if (result.removed) {
