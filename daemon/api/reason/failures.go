@@ -196,7 +196,8 @@ var (
 	RecoverNoDirectory = failure("recover_no_directory", ClassFailed,
 		"choose a directory for the folders with --to")
 	RecoverClusterExists = failure("recover_cluster_exists", ClassFailed,
-		"join it with a token from `lockstep invite`, or add --read-only to test the recovery")
+		"on one of them, run `lockstep recover` if the server is lost, and then `lockstep invite`; "+
+			"or switch them off to recover from the backup anyway, or add --read-only to test the recovery")
 	BucketOfOtherCluster = failure("bucket_of_other_cluster", ClassFailed,
 		"choose another location, or recover that cluster with `lockstep backup recover`")
 	BucketProfileInvalid = failure("bucket_profile_invalid", ClassFailed,

@@ -328,7 +328,7 @@ func (r *restoreJob) checkTakeOver(ctx context.Context, v *meta.View, access buc
 	}
 	others := slices.DeleteFunc(nodes, func(n command.NodeRecord) bool { return n.ID == ident.ID() })
 	if names := reachable(ctx, ident, owner.Cluster, others); len(names) > 0 {
-		return reason.Errorf(reason.RecoverClusterExists, "the cluster still exists (reachable: %s)", strings.Join(names, ", "))
+		return reason.Errorf(reason.RecoverClusterExists, "some of your machines still work (%s)", strings.Join(names, ", "))
 	}
 	_, err = bucket.Claim(ctx, access, owner) // The owner stays the same.
 	return err

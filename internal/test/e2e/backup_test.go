@@ -173,7 +173,7 @@ func TestBackupAndRestore(t *testing.T) {
 	s, err := c.NewNode("s")
 	must(t, err)
 	must(t, b.Stop(ctx))
-	checkRestoreFails(t, ctx, s, "the cluster still exists", disk.recoverArgs(s)...)
+	checkRestoreFails(t, ctx, s, "some of your machines still work", disk.recoverArgs(s)...)
 	must(t, a.Stop(ctx))
 	must(t, s.Init(ctx, disk.recoverArgs(s)...))
 	must(t, s.Start(ctx))

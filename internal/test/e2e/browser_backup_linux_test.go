@@ -103,7 +103,7 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	b.see("the key that was shown")
 	b.fill("Recovery key", key[:40]+" "+key[40:])
 	b.click("Recover")
-	b.see("You need no backup while that machine works")
+	b.see("some of your machines still work (nas)")
 	b.audit("backup-recover-" + kind)
 
 	server.run(t, ctx, 0, "lockstep stop")

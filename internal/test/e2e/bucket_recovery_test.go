@@ -70,7 +70,7 @@ func TestRecoverFromBucket(t *testing.T) {
 	checkRestoreFails(t, ctx, r, "wrong recovery key", command("--to", to)...)
 	must(t, os.WriteFile(keyFile, []byte(added.Key+"\n"), 0o600))
 	checkRestoreFails(t, ctx, r, "is not empty", command()...)
-	checkRestoreFails(t, ctx, r, "the cluster still exists", command("--to", to)...)
+	checkRestoreFails(t, ctx, r, "some of your machines still work", command("--to", to)...)
 	lockstep(t, ctx, r, 0, command("--to", to, "--read-only")...)
 	checkTree(r)
 	saved.write(t, ctx, a, "large", "an older version")

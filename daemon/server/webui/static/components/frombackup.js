@@ -54,8 +54,8 @@ export function useBackupRecovery() {
   }
 
   const fields = html`<p>
-      Use this if all your machines are gone. If one still works, carry on with that one, and invite this machine from
-      there.
+      Use this if all your machines are gone. If one still works, choose <b>Carry on without…</b> on its Home, and then
+      invite this machine from there.
     </p>
     ${place.fields}
     <${RecoveryKeyField} value=${key} onValue=${setKey} />
@@ -97,7 +97,8 @@ export function FromBackupDialog({ saved, outdated, incomplete, incomplete_names
     <p>Your folders are coming back as they were on ${dateTime(saved)}, with their history.</p>
     ${outdated && html`<${Notice} tone="warn">Later changes are lost, because the backup's newest copy is damaged.<//>`}
     ${incomplete > 0 && losses} ${places}
-    <p>This machine continues the backup. Each of your other machines needs a new invite.</p>
+    <p>This machine continues the backup.</p>
+    <p>For each of your other machines, make an invite here. On its Home, choose <b>Join again</b> and paste it.</p>
     <${ResumeShares} />
   <//>`;
 }

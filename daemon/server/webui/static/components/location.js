@@ -138,7 +138,8 @@ const hints = {
   bucket_unusable: "check the bucket's name, its server and its region",
   recover_denied: "check the access key, and that it may read and write the bucket",
   recover_no_directory: "choose another directory for the folders",
-  recover_cluster_exists: "you need no backup while that machine works; invite this machine from there instead",
+  recover_cluster_exists:
+    'on one that works, choose "Carry on without…" if its Home offers that, and then invite this machine from there. To recover from the backup anyway, switch your other machines off first',
 };
 
 /**

@@ -8,9 +8,13 @@ import { LostBackups } from "../pages/backup.js";
 import { Button, Dialog, openDialog } from "./actions.js";
 import { Field, Loaded } from "./basic.js";
 import { RelayAdvice } from "./relay.js";
+import { JoinAgainDialog } from "./remedies.js";
 
 const mayBeAway =
   "This machine may merely be away, as on a holiday. If so, do nothing: your changes are kept until it is back";
+
+// A machine that was recovered from a backup has a new identity, so the others cannot tell that it is back.
+const joinAgain = () => html`<button class="quiet" onClick=${() => openDialog(JoinAgainDialog)}>Join again…</button>`;
 
 /**
  * recoveryOffer returns the remedy for a server that has been absent for a day, if there is one.
@@ -22,7 +26,10 @@ export function recoveryOffer(status) {
   return {
     message: `The server ${offer.detail} has been out of reach since ${dateTime(/** @type {string} */ (offer.time))}`,
     hint: `${mayBeAway}. It cannot reach ${offer.nodes?.join(", ")}`,
-    actions: html`<button onClick=${() => openDialog(RecoverDialog, {})}>Carry on without ${offer.detail}…</button>`,
+    actions: [
+      html`<button onClick=${() => openDialog(RecoverDialog, {})}>Carry on without ${offer.detail}…</button>`,
+      joinAgain(),
+    ],
   };
 }
 
@@ -40,8 +47,8 @@ export function mostMissed({ nodes, reasons }) {
 const WAITING = ["voters_awaited", "start_voters", "start_some_voters"];
 
 /**
- * quietRecoveryOffer returns the button for whenever too few machines are online. It is quiet because most machines
- * that show it are merely away from home.
+ * quietRecoveryOffer returns the buttons for whenever too few machines are online. They are quiet because most machines
+ * that show them are merely away from home.
  * @param {Api.StatusResponse} status
  */
 export function quietRecoveryOffer({ cluster }) {
@@ -49,8 +56,12 @@ export function quietRecoveryOffer({ cluster }) {
   // A machine that turns this one away has probably recovered already, and a second recovery would split them.
   const isTurnedAway = cluster.nodes?.some(({ connection }) => connection?.cause?.code === "not_recognized");
   const lost = mostMissed(cluster);
-  if (!lost || !isWaiting || isTurnedAway) return null;
-  return html`<button class="quiet" onClick=${() => openDialog(RecoverDialog)}>Carry on without ${lost.name}…</button>`;
+  if (isTurnedAway) return joinAgain();
+  if (!lost || !isWaiting) return null;
+  return [
+    html`<button class="quiet" onClick=${() => openDialog(RecoverDialog)}>Carry on without ${lost.name}…</button>`,
+    joinAgain(),
+  ];
 }
 
 /**

@@ -90,8 +90,9 @@ export function JoinAgainDialog() {
   const join = () => call("join", { token: tokenIn(invite) }).then(() => notify("This machine is joining again"));
   return html`<${Dialog} title="Join again" submit="Join" action=${join}>
     <p>
-      This machine keeps its files and edits, and shares all its folders with the machine that made the invite. Use only
-      an invite from a machine of your own.
+      Do this if you have recovered another machine from a backup, or if this one was removed. This machine keeps its
+      files and edits, and shares all its folders with the machine that made the invite. Use only an invite from a
+      machine of your own.
     </p>
     <${Field}
       label="Invite"

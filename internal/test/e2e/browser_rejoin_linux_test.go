@@ -1,0 +1,115 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+// The server is lost, and a new one is recovered from the backup although a laptop survives.
+func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	open := func(u *user) {
+		t.Helper()
+		url, _ := u.run(t, ctx, 0, "lockstep ui --print")
+		b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(strings.TrimSpace(url)))
+	}
+	invite := func(u *user) string {
+		t.Helper()
+		text, _ := u.run(t, ctx, 0, "lockstep invite")
+		return text
+	}
+
+	server := openNewMachine(t, ctx, b)
+	b.fill("Name of this machine", "nas")
+	b.fill("Does this machine stay on?", "yes")
+	b.click("Begin")
+	b.seeNo("Set up this machine")
+	server.write(t, "Documents/edited", "before the loss")
+	server.write(t, "Documents/deleted", "unwanted")
+	server.write(t, "Documents/late", "in the backup")
+	server.write(t, "Documents/same", "untouched")
+	server.run(t, ctx, 0, "lockstep folder add ~/Documents")
+
+	laptop := openNewMachine(t, ctx, b)
+	b.click("I have an invite")
+	b.fill("Name of this machine", "ann")
+	b.fill("Invite", invite(server))
+	b.click("Join")
+	b.see("Your other machines have the folders below")
+	laptop.run(t, ctx, 0, "mkdir ~/Documents")
+	laptop.run(t, ctx, 0, "lockstep folder add ~/Documents")
+	server.run(t, ctx, 0, "lockstep wait --all")
+
+	disk := t.TempDir()
+	open(server)
+	b.click("Backup", "Add a backup")
+	b.fill("Directory", disk)
+	b.click("Add")
+	key := storeRecoveryKey(t, b)
+	b.see("Up to date")
+
+	t.Log("the server is lost, with an edit that its backup lacks, and the laptop works on")
+	older := t.TempDir()
+	must(t, os.CopyFS(older, os.DirFS(disk)))
+	laptop.write(t, "Documents/late", "newer than the backup")
+	laptop.run(t, ctx, 0, "lockstep wait --all")
+	server.run(t, ctx, 0, "lockstep stop")
+	must(t, os.RemoveAll(server.dir))
+	laptop.write(t, "Documents/edited", "after the loss")
+	laptop.write(t, "Documents/added", "new")
+	must(t, os.Remove(filepath.Join(laptop.dir, "Documents", "deleted")))
+	open(laptop)
+	b.see("Carry on without nas…")
+	b.click("Machines", "Leave…")
+	b.see("Leave anyway")
+	b.click("Leave")
+	b.see(`or tick "Leave anyway"`)
+	b.seeNo("--force")
+
+	t.Log("a new server recovers once the laptop is off")
+	replacement := openNewMachine(t, ctx, b)
+	b.click("Recover from a backup")
+	b.fill("Directory", older)
+	b.fill("Recovery key", key)
+	b.fill("Does this machine stay on?", "yes")
+	b.click("Recover")
+	b.see("some of your machines still work (ann)")
+	b.see(`choose "Carry on without…"`)
+	b.seeNo("cluster")
+	b.audit("rejoin-refused")
+	laptop.run(t, ctx, 0, "lockstep stop")
+	b.click("Recover")
+	b.see("On its Home, choose Join again")
+	b.audit("rejoin-recovered")
+
+	t.Log("the laptop joins it")
+	open(laptop)
+	b.see("Join again…")
+	b.audit("rejoin-offer")
+	b.click("Join again…")
+	b.fill("Invite", invite(replacement))
+	b.audit("rejoin-dialog")
+	b.click("Join")
+	b.seeNo("Join again")
+	want := []string{"after the loss", "new", "newer than the backup", "untouched"}
+	replacement.waitTexts(t, ctx, "Sync/Documents", want...)
+	replacement.run(t, ctx, 0, "lockstep wait --all")
+	replacement.waitTexts(t, ctx, "Sync/Documents", want...)
+	laptop.waitTexts(t, ctx, "Documents", want...)
+
+	checkHome := func(name string) {
+		t.Helper()
+		b.see("In sync")
+		b.audit(name)
+		b.until("at most one banner", `() => document.querySelectorAll("main .notice").length <= 1`)
+	}
+	checkHome("rejoin-laptop")
+	open(replacement)
+	checkHome("rejoin-server")
+}
