@@ -191,6 +191,8 @@ var (
 		"its cluster wrote it during the download; join that cluster, or add --read-only")
 	RecoverNotFound = failure("recover_not_found", ClassFailed,
 		"check the location, and that its disk is plugged in")
+	BackupIsInside = failure("backup_is_inside", ClassFailed,
+		"choose that directory instead")
 	RecoverTooEarly = failure("recover_too_early", ClassFailed,
 		"give --before a later time; --list shows all snapshots")
 	RecoverNoDirectory = failure("recover_no_directory", ClassFailed,

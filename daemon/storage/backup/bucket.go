@@ -149,6 +149,9 @@ func listTimes(times []time.Time) string {
 }
 
 func recoverError(url string, err error) error {
+	if wrong := remote.WrongDirectory(url, err); wrong != nil {
+		return wrong
+	}
 	if early, ok := errors.AsType[*bucket.TooEarlyError](err); ok {
 		return reason.Errorf(reason.RecoverTooEarly, "recover from %s: %w; its snapshots are from %s", url, err, listTimes(early.Times))
 	}

@@ -83,12 +83,12 @@ func (c *client) writeDocument(ctx context.Context, d document) error {
 func (c *client) readDocument(ctx context.Context, name string) (document, error) {
 	body, err := c.store.Get(ctx, name, 0, 0)
 	if err != nil {
-		return document{}, fmt.Errorf("download %q: %w", name, err)
+		return document{}, downloadError(name, err)
 	}
 	defer body.Close()
 	b, err := io.ReadAll(io.LimitReader(body, maxObject))
 	if err != nil {
-		return document{}, fmt.Errorf("download %q: %w", name, interrupted(ctx, err))
+		return document{}, downloadError(name, interrupted(ctx, err))
 	}
 	plain, err := age.Decrypt(bytes.NewReader(b), c.key)
 	if err == nil {
@@ -98,6 +98,15 @@ func (c *client) readDocument(ctx context.Context, name string) (document, error
 		return document{}, fmt.Errorf("decrypt %q: %w: %w", name, ErrCorrupt, err)
 	}
 	return decodeDocument(name, b)
+}
+
+// downloadError names the object that could not be read, unless it is the owner object. That one is read first,
+// so its failures are those of the whole backup, and its name would only puzzle the user.
+func downloadError(name string, err error) error {
+	if name == ownerName {
+		return err
+	}
+	return fmt.Errorf("download %q: %w", name, err)
 }
 
 // readOwner returns the current owner. If the owner object is not intact, the newest snapshot

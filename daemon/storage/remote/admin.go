@@ -208,6 +208,9 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued u
 }
 
 func connectError(c Config, err error) error {
+	if wrong := WrongDirectory(c.URL, err); wrong != nil {
+		return wrong
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = backend.ErrUnreachable
 	}

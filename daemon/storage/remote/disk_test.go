@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 )
 
@@ -109,4 +111,39 @@ func TestKeyIsShownOnlyUntilConfirmed(t *testing.T) {
 	a.stop()
 	a.start()
 	check(remoteName, "")
+}
+
+func TestWrongDirectoryIsExplained(t *testing.T) {
+	t.Parallel()
+	a := newCluster(t)
+	top := t.TempDir()
+	disk := filepath.Join(top, "disk")
+	inside := filepath.Join(disk, "backup")
+	must(t, os.Mkdir(disk, 0o755))
+	key := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: inside}).Key
+	a.awaitState(api.RemoteCurrent)
+
+	const unplugged = "the backup's disk is not there"
+	check := func(err error, want string) {
+		t.Helper()
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, `"owner"`) {
+			t.Errorf("got %q, want %q and no name of an object", got, want)
+		}
+	}
+	for dir, want := range map[string]string{
+		disk:                       "this directory is not a backup, but there is one in " + inside,
+		top:                        "this directory is not a backup",
+		t.TempDir():                unplugged, // It may be a mount point.
+		filepath.Join(top, "gone"): unplugged,
+	} {
+		req := api.RemoteAddRequest{Name: remoteName, URL: dir, Key: key}
+		_, err := try(a, api.OpRemoteAdd, req)
+		check(err, want)
+		_, err = backup.SnapshotTimes(t.Context(), req)
+		check(err, want)
+	}
+
+	must(t, os.Rename(disk, disk+".away"))
+	_, err := try(a, api.OpRemoteTest, api.RemoteTestRequest{Name: remoteName, Key: key})
+	check(err, unplugged)
 }

@@ -186,6 +186,12 @@ func isDetached(err error) bool {
 	return matches(fs.ErrNotExist) || slices.ContainsFunc(detachedErrors, matches)
 }
 
+// HasStore reports whether the directory dir has a store, whatever its ID.
+func HasStore(dir string) bool {
+	entries, _ := os.ReadDir(dir) // A directory that cannot be read is of no use.
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return storeName.MatchString(e.Name()) })
+}
+
 // Unplugged reports whether b is a directory whose store is absent. It looks up a single name, which the
 // system normally has in its cache, so that a disk can stay asleep.
 func Unplugged(ctx context.Context, b Backend) bool {
