@@ -60,6 +60,8 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	server.run(t, ctx, 0, "lockstep folder add ~/Documents")
 	server.run(t, ctx, 0, "lockstep wait")
 	server.run(t, ctx, 0, "lockstep share add documents sam")
+	server.run(t, ctx, 0, "lockstep public on https://localhost --proxy localhost --listen "+freeAddress(t))
+	server.run(t, ctx, 0, "lockstep share link documents --name granny")
 	server.run(t, ctx, 0, "lockstep status --check")
 	if status, _ := server.run(t, ctx, 0, "lockstep status"); !strings.Contains(status, "no backup") {
 		t.Errorf("the status does not say that there is no backup:\n%s", status)
@@ -113,7 +115,8 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	waitContent(t, ctx, filepath.Join(replacement.dir, "Sync", "Documents", "plan.md"), "plan")
 	b.see("Sync/Documents")
 	b.audit("backup-recovered")
-	b.click("Resume sam in Documents")
+	b.click("Resume sam in Documents", "Resume granny in Documents")
+	b.see("None of your machines serves links now")
 	b.seeNo("These shares are suspended")
 	b.click("Close")
 	b.audit("backup-recovered-home")

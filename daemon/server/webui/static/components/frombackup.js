@@ -5,7 +5,7 @@ import { useStore } from "../lib/hooks.js";
 import { session, titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
-import { Dialog } from "./actions.js";
+import { Dialog, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Notice } from "./basic.js";
 import { explain, explained, RecoveryKeyField, useLocation } from "./location.js";
@@ -84,8 +84,9 @@ function Progress({ bytes: done, total_bytes, recovered }) {
   </div>`;
 }
 
-/** @param {Api.Recovered} props */
-export function FromBackupDialog({ saved, outdated, incomplete, incomplete_names }) {
+/** @param {Api.Recovered} recovered */
+export function FromBackupDialog(recovered) {
+  const { saved, outdated, incomplete, incomplete_names } = recovered;
   useStore(session); // It has the titles of the folders, which may arrive after their status.
   const folders = useStore(live).status?.folders ?? [];
   const places = folders.map(({ name, path }) => html`<p>${titleOf(name)} is in <code>${path}</code>.</p>`);
@@ -99,6 +100,6 @@ export function FromBackupDialog({ saved, outdated, incomplete, incomplete_names
     ${incomplete > 0 && losses} ${places}
     <p>This machine continues the backup.</p>
     <p>For each of your other machines, make an invite here. On its Home, choose <b>Join again</b> and paste it.</p>
-    <${ResumeShares} />
+    <${ResumeShares} next=${() => openDialog(FromBackupDialog, recovered)} />
   <//>`;
 }

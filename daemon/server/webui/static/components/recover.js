@@ -6,7 +6,8 @@ import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { LostBackups } from "../pages/backup.js";
 import { Button, Dialog, openDialog } from "./actions.js";
-import { Field, Loaded } from "./basic.js";
+import { Field, Loaded, Notice } from "./basic.js";
+import { PublicDialog } from "./public.js";
 import { RelayAdvice } from "./relay.js";
 import { JoinAgainDialog } from "./remedies.js";
 
@@ -162,13 +163,37 @@ function RecoveredDialog({ result }) {
     }
     ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
     <${RelayAdvice} name=${result.lost} reasons=${result.relay} />
-    <${ResumeShares} />
+    <${ResumeShares} next=${comeBack} />
     <${Loaded} from=${status}>${lostBackups}<//>
   <//>`;
 }
 
-/** ResumeShares lists the shares that a recovery has suspended. */
-export function ResumeShares() {
+/**
+ * LinksAreOff warns that resuming a link or a login is not enough, if the machine that served them is gone.
+ * @param {{shares: Api.Shares, next: () => void}} props
+ */
+function LinksAreOff({ shares: { guests, served_by }, next }) {
+  const needsSite = guests?.some(({ kind }) => kind !== "guest");
+  const devices = useLoad((signal) => call("devices", {}, signal)).data?.devices;
+  const isMissed = needsSite || devices?.length;
+  if (served_by || !isMissed) return null;
+  const turnOn = html`<button type="button" onClick=${() => openDialog(PublicDialog, { next })}>
+    Turn on links…
+  </button>`;
+  return html`<${Notice} tone="warn" actions=${turnOn}>
+    <strong>None of your machines serves links now.</strong>
+    <p>
+      Links, WebDAV logins and phones that you have handed out work again only if you give this machine the same public
+      name as before.
+    </p>
+  <//>`;
+}
+
+/**
+ * ResumeShares lists the shares that a recovery has suspended. next reopens the dialog that it is in.
+ * @param {{next: () => void}} props
+ */
+export function ResumeShares({ next }) {
   const shares = useLoad((signal) => call("shares", {}, signal));
   /** @param {Api.Guest} share */
   function shareRow({ folder, name, kind, write, upload_only }) {
@@ -186,5 +211,6 @@ export function ResumeShares() {
     return html`<p>These shares are suspended. Resume those that you still want, but none that you had revoked.</p>
       ${suspended.map(shareRow)}`;
   }
-  return html`<${Loaded} from=${shares}>${listShares}<//>`;
+  return html`<${Loaded} from=${shares}>${listShares}<//>
+    ${shares.data && html`<${LinksAreOff} shares=${shares.data} next=${next} />`}`;
 }
