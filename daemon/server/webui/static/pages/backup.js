@@ -30,6 +30,7 @@ export function Backup({ status }) {
   const none = html`<${Empty} icon="hard-drive" title="No backup yet">
     Add a disk, an SFTP server or a bucket. It brings everything back, even if you lose all your machines.
   <//>`;
+  const hasOnlyLost = backups.length === 0 && Boolean(status.lost_remotes?.length);
   return html`<${PageHeader} title="Backup" subtitle="An encrypted copy of all your folders, with their history.">
       <button class="primary" onClick=${() => openDialog(AddDialog, { status })}>
         <${Icon} name="plus" />Add a backup
@@ -37,7 +38,7 @@ export function Backup({ status }) {
     <//>
     <${LostBackups} status=${status} />
     <${UnconfirmedKeys} backups=${backups} />
-    <${Card}>${backups.length > 0 ? list : none}<//>`;
+    ${!hasOnlyLost && html`<${Card}>${backups.length > 0 ? list : none}<//>`}`;
 }
 
 /**
