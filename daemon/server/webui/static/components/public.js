@@ -135,13 +135,14 @@ function OffDialog() {
 
 /**
  * PublicDialog asks where to serve, then what the daemon's plan calls for. next opens the dialog that follows it.
- * @param {{next?: () => void}} props
+ * @param {{next?: () => void, atHome?: boolean}} props
  */
-export function PublicDialog({ next }) {
+export function PublicDialog({ next, atHome }) {
   const { node, cluster } = /** @type {Status} */ (useStore(live).status);
   const { mode = "", host, url, cert, key, proxy, listen } = node.public ?? {};
   const isOwn = mode === "certificate" || mode === "proxy";
-  const [way, setWay] = useState(isOwn ? mode : "internet");
+  const usualWay = isOwn ? mode : "internet";
+  const [way, setWay] = useState(atHome ? "lan" : usualWay);
   const [request, setRequest] = useState(
     /** @type {Request} */ ({ host: isOwn ? url : host, cert, key, proxy, listen: isOwn ? listen : "" }),
   );

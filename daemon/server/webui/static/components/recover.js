@@ -15,7 +15,7 @@ const mayBeAway =
   "This machine may merely be away, as on a holiday. If so, do nothing: your changes are kept until it is back";
 
 // A machine that was recovered from a backup has a new identity, so the others cannot tell that it is back.
-const joinAgain = () => html`<button class="quiet" onClick=${() => openDialog(JoinAgainDialog)}>Join again…</button>`;
+const joinAgain = () => html`<button onClick=${() => openDialog(JoinAgainDialog)}>Join again…</button>`;
 
 /**
  * recoveryOffer returns the remedy for a server that has been absent for a day, if there is one.
@@ -48,8 +48,8 @@ export function mostMissed({ nodes, reasons }) {
 const WAITING = ["voters_awaited", "start_voters", "start_some_voters"];
 
 /**
- * quietRecoveryOffer returns the buttons for whenever too few machines are online. They are quiet because most machines
- * that show them are merely away from home.
+ * quietRecoveryOffer returns the buttons for whenever too few machines are online. They come without advice, because
+ * most machines that show them are merely away from home.
  * @param {Api.StatusResponse} status
  */
 export function quietRecoveryOffer({ cluster }) {
@@ -60,7 +60,7 @@ export function quietRecoveryOffer({ cluster }) {
   if (isTurnedAway) return joinAgain();
   if (!lost || !isWaiting) return null;
   return [
-    html`<button class="quiet" onClick=${() => openDialog(RecoverDialog)}>Carry on without ${lost.name}…</button>`,
+    html`<button onClick=${() => openDialog(RecoverDialog)}>Carry on without ${lost.name}…</button>`,
     joinAgain(),
   ];
 }

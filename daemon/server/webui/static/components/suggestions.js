@@ -226,7 +226,7 @@ const actions = {
   "lockstep device rm": ([name]) =>
     isGiven(name) ? dialog(`Revoke ${name}…`, remedies.RevokeDeviceDialog, { name }) : underMachines("Revoke"),
   "lockstep public on": () => dialog("Turn on links…", PublicDialog, {}),
-  "lockstep public on --lan": () => dialog("Turn on links at home…", PublicDialog, {}),
+  "lockstep public on --lan": () => dialog("Turn on links › Only on my home network", PublicDialog, { atHome: true }),
   "lockstep public off": () => underMachines("Turn off"),
   "lockstep public status": machines,
   "lockstep relay status": machines,
@@ -267,6 +267,9 @@ function leadUpTo({ verb }, text) {
   return verb === "open" ? withVerb.replace(/ with $/, " under ") : withVerb;
 }
 
+// These words after a command would repeat the label of its button.
+const SAID_BY_BUTTON = /^ (to carry on without (it|them)|for your home network( only)?)/;
+
 /**
  * withButtons returns a message with a control in place of each command, and with the verb that suits the control.
  * @param {string[]} parts from splitCommands
@@ -285,7 +288,7 @@ export function withButtons(parts) {
     const after = parts.slice(i + 1).join("`");
     const isElsewhere = isForAnotherMachine(before, after, live.value.status?.node.name);
     shown[i - 1] = leadUpTo(action, String(shown[i - 1]));
-    shown[i + 1] = parts[i + 1].replace(/^ to carry on without (it|them)/, ""); // The button says that.
+    shown[i + 1] = parts[i + 1].replace(SAID_BY_BUTTON, "");
     shown[i] = control(action, isElsewhere);
   }
   return shown;

@@ -28,8 +28,11 @@ export function Activity({ status }) {
     <${DestroyedFolders} />`;
 }
 
-/** @param {Pick<Api.Alert, "message" | "hint" | "shares">} props */
-function Row({ message, hint, shares }) {
+/** @param {Pick<Api.Alert, "message" | "hint" | "shares"> & {cause?: Api.Alert["cause"]}} props */
+function Row({ message, hint, shares, cause }) {
+  // A row for several links names only the last, which may be gone while the others still have their buttons.
+  const last = cause?.code === "access_added" && cause.detail;
+  const isLastRevoked = last && shares?.every(({ name }) => name !== last);
   const advice = html`<details class="muted">
     <summary>Details</summary>
     <p><${Sentence} text=${hint} /></p>
@@ -40,6 +43,7 @@ function Row({ message, hint, shares }) {
   return html`<li>
     <div class="grow">
       <p><${Sentence} text=${message} /></p>
+      ${isLastRevoked && html`<p class="muted">"${last}" has since been revoked, but may have been used.</p>`}
       ${hint && !shares && advice}
     </div>
     ${shares && html`<div class="inline">${shares.map(revoke)}</div>`}
