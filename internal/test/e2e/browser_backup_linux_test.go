@@ -110,7 +110,11 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 
 	server.run(t, ctx, 0, "lockstep stop")
 	must(t, os.RemoveAll(server.dir))
-	b.click("Recover")
+	if kind == "disk" {
+		recoverAndReload(b)
+	} else {
+		b.click("Recover")
+	}
 	b.see("Recovered from your backup")
 	waitContent(t, ctx, filepath.Join(replacement.dir, "Sync", "Documents", "plan.md"), "plan")
 	b.see("Sync/Documents")
@@ -131,6 +135,22 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	b.see("Up to date")
 	b.click("Remove "+kind, "Remove")
 	b.see("No backup yet")
+}
+
+// recoverAndReload starts the recovery, and reloads the page before that has heard of any progress.
+func recoverAndReload(b *browser) {
+	b.call(`() => {
+		const send = fetch;
+		window.fetch = (url, options) => {
+			if (!String(url).endsWith("setup/progress")) return send(url, options);
+			window.isFollowing = true;
+			return new Promise(() => {});
+		};
+		return "";
+	}`)
+	b.click("Recover")
+	b.until("the recovery to start", `() => window.isFollowing === true`)
+	b.do(chromedp.Reload())
 }
 
 // openNewMachine shows the set-up page of a machine with an empty home.

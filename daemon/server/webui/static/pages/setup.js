@@ -14,8 +14,19 @@ import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useEffect, useState } from "../lib/view.js";
 
-/** settingUp keeps the set-up page open until a machine that has joined knows the cluster's folders. */
-export const settingUp = new Store(false);
+/** @typedef {{isServer: boolean, startsAutomatically: boolean}} Answers They are applied once the machine is set up. */
+
+// The tab stores the answers while it follows a recovery from a backup, which is long enough for a reload.
+const RECOVERY_ANSWERS = "lockstep-recovery-answers";
+
+/** @returns {Answers | null} */
+const storedAnswers = () => JSON.parse(sessionStorage.getItem(RECOVERY_ANSWERS) ?? "null");
+
+/**
+ * settingUp keeps the set-up page open until a machine that has joined knows the cluster's folders, and until the
+ * answers for a recovery are applied.
+ */
+export const settingUp = new Store(storedAnswers() !== null);
 
 // departure is the result of leaving a cluster in this tab.
 const departure = new Store(/** @type {Api.LeaveResult | null} */ (null));
@@ -30,18 +41,26 @@ export function SetUp() {
   const [way, setWay] = useState("begin");
   const [invite, setInvite] = useState("");
   const [name, setName] = useState("");
-  const [staysOn, setStaysOn] = useState(false);
+  const [staysOn, setStaysOn] = useState(storedAnswers()?.isServer ?? false);
   const [automatic, setAutomatic] = useState(true);
   const [submitted, setSubmitted] = useState(false);
   const autostart = useAutostart().data;
   const offersAutostart = autostart?.state === "off" && autostart.can_change;
+  const answers = { isServer: staysOn, startsAutomatically: Boolean(offersAutostart && automatic) };
   const left = useStore(departure);
   const recovery = useBackupRecovery();
   const followEarlierRecovery = useAction(async () => {
-    const earlier = await call("setup/progress");
-    if (!earlier.running && !earlier.failure) return;
-    setWay("recover");
-    await finishRecovery();
+    const stored = storedAnswers();
+    try {
+      const earlier = await call("setup/progress");
+      const endedDuringReload = stored && earlier.recovered;
+      if (!earlier.running && !earlier.failure && !endedDuringReload) return;
+      setWay("recover");
+      await finishRecovery(stored ?? answers);
+    } finally {
+      sessionStorage.removeItem(RECOVERY_ANSWERS);
+      if (stored) settingUp.set(false);
+    }
   });
   useEffect(() => {
     document.title = "Set up · Lockstep";
@@ -52,9 +71,9 @@ export function SetUp() {
    * finish waits until create has set the machine up, applies the user's other answers, and leaves this page.
    * @template Result
    * @param {() => Promise<Result>} create
-   * @param {boolean} isServer
+   * @param {Answers} answers
    */
-  async function finish(create, isServer) {
+  async function finish(create, { isServer, startsAutomatically }) {
     navigate("#/"); // Later, this would close the dialog.
     settingUp.set(true);
     try {
@@ -63,7 +82,7 @@ export function SetUp() {
       await call("status", { linearizable: true }).catch(() => {});
       if (isServer) await becomeServer();
       // This comes second, because a server must start without a login.
-      if (offersAutostart && automatic) await startAutomatically();
+      if (startsAutomatically) await startAutomatically();
       live.set({ ...live.value, needsSetUp: false });
       departure.set(null);
       return result;
@@ -72,14 +91,20 @@ export function SetUp() {
     }
   }
 
-  async function finishRecovery() {
-    openDialog(FromBackupDialog, await finish(recovery.follow, staysOn));
+  /** @param {Answers} given */
+  async function finishRecovery(given) {
+    sessionStorage.setItem(RECOVERY_ANSWERS, JSON.stringify(given));
+    try {
+      openDialog(FromBackupDialog, await finish(recovery.follow, given));
+    } finally {
+      sessionStorage.removeItem(RECOVERY_ANSWERS);
+    }
   }
 
   async function setUp() {
     setSubmitted(true);
     if (way === "recover") {
-      if (await recovery.start(name.trim())) await finishRecovery();
+      if (await recovery.start(name.trim())) await finishRecovery(answers);
       return;
     }
     // A guest begins a cluster of its own, even if it has taken its invitation for an invite.
@@ -87,7 +112,7 @@ export function SetUp() {
     if (way === "accept" && !invitation)
       throw new Error("this is not an invitation to a shared folder, which begins with lockstep-share");
     const token = way === "join" && !invitation ? tokenIn(invite) : "";
-    await finish(() => call("setup", { name: name.trim(), token }), staysOn && !invitation);
+    await finish(() => call("setup", { name: name.trim(), token }), { ...answers, isServer: staysOn && !invitation });
     if (invitation) openDialog(AcceptShareDialog, { invitation });
   }
 
