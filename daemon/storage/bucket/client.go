@@ -40,6 +40,12 @@ func NewKey() (string, error) {
 	return key.String(), nil
 }
 
+// PlainKey returns a recovery key as NewKey has made it. One that was typed from paper may be in lower case, and
+// have spaces or line breaks.
+func PlainKey(typed string) string {
+	return strings.ToUpper(strings.Join(strings.Fields(typed), ""))
+}
+
 // storeID derives backend.Options.ID from the recovery key, about which it reveals nothing.
 func storeID(key *age.X25519Identity) string {
 	sum := sha256.Sum256([]byte("lockstep store\x00" + key.String()))
@@ -60,7 +66,7 @@ type client struct {
 }
 
 func newClient(o Options) (*client, error) {
-	key, err := age.ParseX25519Identity(strings.ToUpper(strings.TrimSpace(o.Key)))
+	key, err := age.ParseX25519Identity(PlainKey(o.Key))
 	if err != nil {
 		const form = "a key has 74 characters and starts with AGE-SECRET-KEY-1"
 		return nil, fmt.Errorf("%w: it is mistyped or incomplete (%s)", ErrWrongKey, form)

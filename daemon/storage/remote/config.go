@@ -39,7 +39,7 @@ type Config struct {
 
 // NewConfig returns the remote that r describes, with its URL and key normalized. It has no ID or Writer yet.
 func NewConfig(r api.RemoteAddRequest) Config {
-	c := Config{Name: r.Name, URL: strings.TrimRight(r.URL, "/"), Key: strings.ToUpper(strings.TrimSpace(r.Key))}
+	c := Config{Name: r.Name, URL: strings.TrimRight(r.URL, "/"), Key: bucket.PlainKey(r.Key)}
 	switch backend.KindOf(r.URL) { // The request may have the user's credentials for other kinds too.
 	case backend.Directory:
 		c.URL = filepath.Clean(r.URL)

@@ -58,7 +58,8 @@ func TestSampleComesFromTheBackup(t *testing.T) {
 	must(t, err)
 	_, err = try(a, api.OpRemoteTest, api.RemoteTestRequest{Name: remoteName, Key: wrong})
 	mustFail(t, err, bucket.ErrWrongKey)
-	req := api.RemoteTestRequest{Name: remoteName, Key: added.Key}
+	typed := strings.ToLower(added.Key[:15] + " " + added.Key[15:40] + "\r\n" + added.Key[40:])
+	req := api.RemoteTestRequest{Name: remoteName, Key: typed}
 	if res := call(a, api.OpRemoteTest, req); res.Files != 1 || len(res.Failed) > 0 {
 		t.Errorf("an intact backup gives %+v", res)
 	}

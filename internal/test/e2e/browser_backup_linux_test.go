@@ -178,6 +178,11 @@ func storeRecoveryKey(t *testing.T, b *browser) string {
 	b.click("Home", "Store the key") // Leaving the page does not lose the key.
 	b.audit("backup-key")
 	key := b.call(`() => document.querySelector(".key-sheet code").innerText`)
+	b.until("groups that are copied as the plain key", `(key) => {
+		const code = document.querySelector(".key-sheet code");
+		getSelection().selectAllChildren(code);
+		return code.children.length > 1 && /^[A-Z0-9-]{74}$/.test(key) && String(getSelection()) === key;
+	}`, key)
 	_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"})
 	must(t, err)
 	b.see(key)

@@ -2,10 +2,10 @@ import { html, useRef, useState } from "../lib/view.js";
 import { Button } from "./actions.js";
 
 /**
- * Command shows text with a button that copies it.
- * @param {{text: string}} props
+ * Command shows text with a button that copies it. children may have the same text with markup.
+ * @param {{text: string, children?: Children}} props
  */
-export function Command({ text }) {
+export function Command({ text, children }) {
   const ref = useRef(/** @type {HTMLElement | null} */ (null));
   const [copied, setCopied] = useState(false);
   async function copy() {
@@ -15,6 +15,6 @@ export function Command({ text }) {
     setCopied(true);
   }
   return html`<div class="command">
-    <code ref=${ref}>${text}</code><${Button} icon="copy" action=${copy}>${copied ? "Copied" : "Copy"}<//>
+    <code ref=${ref}>${children ?? text}</code><${Button} icon="copy" action=${copy}>${copied ? "Copied" : "Copy"}<//>
   </div>`;
 }

@@ -186,6 +186,12 @@ function AddDialog({ status, existing }) {
 }
 
 /**
+ * inGroups makes a key easier to type from paper. The gaps are margins, so that a copy has no spaces.
+ * @param {string} key
+ */
+const inGroups = (key) => key.match(/^AGE-SECRET-KEY-|.{1,5}/g)?.map((group) => html`<span>${group}</span>`);
+
+/**
  * RecoveryKey takes the place of the page until the user has stored the key. Only its sheet is printed.
  * @param {{added: Added}} props
  */
@@ -216,7 +222,7 @@ function RecoveryKey({ added }) {
     ${added.same_disk && sameDisk} ${added.versioned && versioned}
     <section class="card stack padded key-sheet">
       <h2>Lockstep recovery key</h2>
-      <${Command} text=${added.recovery_key} />
+      <${Command} text=${added.recovery_key}>${inGroups(added.recovery_key)}<//>
       <p><strong>Backup:</strong> ${added.name}, as of ${day(Date.now())}</p>
       <p><strong>Location:</strong> ${location}</p>
       <h2>If all your machines are lost</h2>
