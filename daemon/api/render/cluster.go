@@ -164,7 +164,7 @@ var clusterMessages = table{
 	reason.VersionsArchived:  {text: "old versions that only this machine had are kept in a checkpoint; see `lockstep history checkpoints`"},
 	reason.RecoveredAlone:    {text: "this machine carried on alone at {time:date} because {detail:plain}"},
 	reason.FollowingRecovery: {
-		text: "the cluster was recovered on {nodes}, and this machine is about to rejoin it",
+		text: "Lockstep was recovered on {nodes}, and this machine is about to rejoin the others",
 		hint: "there is nothing to do, and your files and edits are kept",
 	},
 	reason.RecoveredWithout: {
@@ -191,7 +191,7 @@ var clusterMessages = table{
 		hint: "resume with `lockstep up --name {folder} {path}`, or dismiss this with `lockstep folder rm {folder}`",
 	},
 	reason.PurgePending:  {text: "this machine has not erased all purged data yet, and keeps trying: {detail:plain}"},
-	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},
+	reason.FolderRemoved: {text: "folder {folder:quoted} no longer syncs on any of your machines; its files remain at {path:plain}"},
 
 	reason.ContentRemains: {
 		text: "the content is not erased everywhere yet",

@@ -59,7 +59,7 @@ func TestBrowserJoinAndLeave(t *testing.T) {
 	b.see("It needs a new invite to come back")
 	b.audit("leave")
 	b.click("Leave")
-	b.see("This machine has left the cluster")
+	b.see("This machine has left, and no longer syncs")
 	b.audit("setup-left")
 	checkMemberNames(t, ctx, desktop, desktop.Name)
 	_, err := os.Stat(cat)

@@ -166,7 +166,7 @@ export function SetUp() {
 function Departure({ name, previous_home, cut_off, handed_over, not_archived, warnings }) {
   const unarchived = not_archived?.join(", ");
   const summary = html`<${Notice} role="status">
-    <strong>This machine has left the cluster.</strong>
+    <strong>This machine has left, and no longer syncs.</strong>
     <p>Your files were not touched. Its history is kept here until you delete it: <code>${previous_home}</code></p>
     ${!handed_over && html`<p>That may be the only copy.</p>`}
     ${unarchived && html`<p>Some history of ${unarchived} could not be archived. Keep the files and the <code>.lockstep</code> directory there.</p>`}
@@ -229,7 +229,13 @@ export function LeaveDialog() {
         ><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Leave anyway</label
       >`;
   }
-  return html`<${Dialog} title="Leave the cluster?" submit="Leave" danger action=${leave} disabled=${!preview.data}>
+  return html`<${Dialog}
+    title="Leave your other machines?"
+    submit="Leave"
+    danger
+    action=${leave}
+    disabled=${!preview.data}
+  >
     <p>This machine stops syncing and keeps its files. It needs a new invite to come back.</p>
     ${!preview.data?.last && html`<${SuspendedShares} shares=${preview.data?.suspended_shares} />`}
     ${!preview.data?.last && html`<${LostSite} url=${preview.data?.public_url} />`}
