@@ -274,7 +274,10 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	if err != nil {
 		return err
 	}
-	own := cause != nil && (s.isOwn(a) || s.setsUpFirstServer(a, v))
+	own := false
+	if cause != nil {
+		own = s.isOwn(a) || s.setsUpFirstServer(a, v)
+	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
