@@ -48,10 +48,13 @@ func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 	}
 	u.seeNo("Remove laptop…")
 
-	t.Log("a toast that reports success has file names without quotes")
+	t.Log("the toasts of the pages have file names without quotes")
 	const deleted = "Deleted Run `lockstep machine rm laptop` now.txt"
 	u.call(`async (text) => { (await import("./components/actions.js")).notify(text); return ""; }`, deleted)
 	u.see(deleted)
+	const stopped = "Stopped at Run `lockstep machine rm laptop` now.txt"
+	u.call(`async (text) => { (await import("./components/actions.js")).notify(text, {failed: true}); return ""; }`, stopped)
+	u.see(stopped)
 
 	u.click("Copies of history: 3…", "Save")
 	u.see("Saved the settings")

@@ -3,7 +3,7 @@ import { Store, useAction, useStore } from "../lib/hooks.js";
 import { html, useEffect, useLayoutEffect, useRef } from "../lib/view.js";
 import { asSentence, ErrorNotice, Icon, Sentence } from "./basic.js";
 
-/** @typedef {{text: string, undo?: (() => unknown) | null, failed?: boolean}} Toast */
+/** @typedef {{text: string, undo?: (() => unknown) | null, failed?: boolean, hasAdvice?: boolean}} Toast */
 
 /**
  * @typedef {{action: () => unknown, submit?: string, danger?: boolean, disabled?: boolean, buttons?: Children,
@@ -20,6 +20,14 @@ const dialog = new Store(/** @type {Children} */ (null));
  */
 export function notify(text, { undo, failed } = {}) {
   toast.set({ text, undo, failed });
+}
+
+/**
+ * notifyFailure shows an error of the daemon with its advice, which may have buttons.
+ * @param {{message: string, hint?: string}} error
+ */
+export function notifyFailure({ message, hint }) {
+  toast.set({ text: [message, hint].filter(Boolean).join("; "), failed: true, hasAdvice: true });
 }
 
 /**
@@ -59,9 +67,9 @@ export function Overlays({ children }) {
 }
 
 /** @param {Toast} toast */
-function Message({ text, undo, failed }) {
-  // Only failures come with advice. Other toasts name files without quotes, and a name must not become a button.
-  const content = failed ? html`<${Sentence} text=${text} />` : asSentence(text);
+function Message({ text, undo, failed, hasAdvice }) {
+  // The toasts that the pages write name files without quotes, and a name must not become a button.
+  const content = hasAdvice ? html`<${Sentence} text=${text} />` : asSentence(text);
   return html`<div class="toast">
     <${Icon} name=${failed ? "triangle-exclamation-point" : "circle-check"} />
     <span class="grow">${content}</span>
@@ -77,7 +85,7 @@ function Message({ text, undo, failed }) {
 export function Button({ action, icon, children, ...props }) {
   const { run, busy, error } = useAction(action);
   useEffect(() => {
-    if (error) notify([error.message, error.hint].filter(Boolean).join("; "), { failed: true });
+    if (error) notifyFailure(error);
   }, [error]);
   // The second half of a double click could hit the next item, which has taken this one's place.
   /** @param {MouseEvent} event */
@@ -129,7 +137,7 @@ export function Dialog({ title, action, children, ...form }) {
       if ((await action()) !== false) close();
     } catch (error) {
       if (ref.current) throw error;
-      notify(/** @type {Failure} */ (error).message, { failed: true }); // The user closed the dialog without waiting.
+      notifyFailure(/** @type {Failure} */ (error)); // The user closed the dialog without waiting.
     }
   }
   const cancel = html`<button type="button" onClick=${dismiss}>${form.submit ? "Cancel" : "Close"}</button>`;

@@ -1,6 +1,6 @@
 // A menu of actions. It opens at its button, or on a phone as a sheet within reach of the thumb.
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
-import { notify } from "./actions.js";
+import { notifyFailure } from "./actions.js";
 import { Icon } from "./basic.js";
 
 /** @typedef {{label: string, icon: string, action: () => unknown, danger?: boolean}} MenuItem */
@@ -44,8 +44,7 @@ function Sheet({ subject, items, anchor, onClose }) {
     try {
       await item.action();
     } catch (error) {
-      const { message, hint } = /** @type {Error & {hint?: string}} */ (error);
-      notify([message, hint].filter(Boolean).join("; "), { failed: true });
+      notifyFailure(/** @type {Failure} */ (error));
     }
   }
   const buttons = items.map(

@@ -5,7 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
 import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
-import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { Button, Dialog, notify, notifyFailure, openDialog } from "./actions.js";
 import { Card, Loaded, Notice, PathReasons } from "./basic.js";
 
 /** @import { Status } from "../lib/status.js" */
@@ -116,10 +116,7 @@ function Row({ folder, entry, children }) {
    */
   function onClick(event) {
     event.preventDefault();
-    if (entry.here === "none")
-      keep(folder.name, path).catch((error) =>
-        notify([error.message, error.hint].filter(Boolean).join("; "), { failed: true }),
-      );
+    if (entry.here === "none") keep(folder.name, path).catch(notifyFailure);
     else openDialog(entry.here === "all" ? FreeDialog : PartDialog, { folder: folder.name, path });
   }
   const size = {
