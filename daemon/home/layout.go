@@ -75,7 +75,8 @@ func (h Dir) SettingsFile() string { return config.Path(string(h)) }
 func (h Dir) ScratchDir() string { return h.Path("backing-up") }
 
 // RestoreDir holds a backup while it is being restored.
-func (h Dir) RestoreDir() string { return h.Path("restoring") }
+// Finding it allows deleting the stores beside it, so it has a name that no directory of the user's has.
+func (h Dir) RestoreDir() string { return h.Path("lockstep-restoring") }
 
 // The other entries of a home directory, each of which belongs to one component. Pass them to Dir.Path.
 const (

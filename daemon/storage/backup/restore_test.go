@@ -23,7 +23,7 @@ func TestClearRestore(t *testing.T) {
 		h := home.Dir(t.TempDir())
 		all := parts
 		if tt.marked {
-			all = append(all[:len(all):len(all)], "restoring")
+			all = append(all[:len(all):len(all)], "lockstep-restoring")
 		}
 		for _, p := range all {
 			if err := os.Mkdir(h.Path(p), 0o700); err != nil {
@@ -71,5 +71,22 @@ func TestRestoreRefusesOccupiedHome(t *testing.T) {
 			t.Fatalf("with %s: %v", name, err)
 		}
 		release()
+	}
+}
+
+// A mistaken --home may name a directory of the user's, whose entries happen to have the names of ours.
+func TestRestoreDeletesNothingOfTheUser(t *testing.T) {
+	h := home.Dir(t.TempDir())
+	for _, name := range []string{"restoring", "local"} {
+		if err := os.Mkdir(h.Path(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if release, err := startRestore(h, false); err == nil {
+		release()
+		t.Error("the directory was taken for a home")
+	}
+	if _, err := os.Stat(h.Path("local")); err != nil {
+		t.Error(err)
 	}
 }

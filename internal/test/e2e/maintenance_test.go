@@ -191,7 +191,7 @@ func prepareRestoreBackup(ctx context.Context, m *maintenanceTest, _ *rand.Rand,
 			return nil // The killed attempt had created the node, whose daemon does the rest.
 		}
 		return commandOn(s, args...)(ctx)
-	}, filepath.Join(s.Home, "restoring"), func() error {
+	}, filepath.Join(s.Home, "lockstep-restoring"), func() error {
 		must(m.t, s.Start(ctx))
 		must(m.t, harness.Until(ctx, "the restored node to form its own cluster", func() error {
 			_, err := api.OpGC.Call(ctx, s.Client(), api.GCRequest{DryRun: true})
