@@ -81,7 +81,7 @@ var alertMessages = table{
 		hint: "to add it again, run `lockstep invite`",
 	},
 	reason.ServerMarked: {
-		text: "{author} made the machine {detail:quoted} a server {when}",
+		text: "{detail:quoted} became a server (set by {author} {when})",
 		hint: "history may now depend on that machine alone; " +
 			"if that was not intended, run `lockstep machine set {detail:plain} server=false`",
 	},
