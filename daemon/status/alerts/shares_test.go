@@ -83,7 +83,7 @@ func TestRejoinReportsOnlyWhatIsNew(t *testing.T) {
 	w.AddGuest("bob")
 	w.DoInCluster(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: nodeC, Server: true}})
 	rejoined.install(w.Fixture)
-	rejoined.expect(`"c" a server`, `"a" shared the folder docs with "bob"`)
+	rejoined.expect(`"c" became a server`, `"a" shared the folder docs with "bob"`)
 }
 
 func TestLoginsAndLinksShareOneAlert(t *testing.T) {
