@@ -191,7 +191,7 @@ var clusterMessages = table{
 		hint: "resume with `lockstep up --name {folder} {path}`, or dismiss this with `lockstep folder rm {folder}`",
 	},
 	reason.PurgePending:  {text: "this machine has not erased all purged data yet, and keeps trying: {detail:plain}"},
-	reason.FolderRemoved: {text: "folder {folder:quoted} no longer syncs on any of your machines; its files remain at {path:plain}"},
+	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from Lockstep on all machines; its files remain at {path:plain}"},
 
 	reason.ContentRemains: {
 		text: "the content is not erased everywhere yet",

@@ -102,7 +102,7 @@ func TestText(t *testing.T) {
 		{paused.InFolder("docs"), "docs: syncing is paused on this machine; resume it with `lockstep folder resume docs`"},
 		{&reason.Reason{Code: reason.Other, Detail: "{count}\nsecond line"}, "{count}; second line"},
 		{&reason.Reason{Code: reason.CommitNoQuorum, Detail: "tag", Nodes: []string{"a", "b"}}, "tag: too few machines are online"},
-		{&reason.Reason{Code: reason.FolderRemoved, Folder: "docs", Path: "/docs"}, `folder "docs" no longer syncs on any of your machines; its files remain at /docs`},
+		{&reason.Reason{Code: reason.FolderRemoved, Folder: "docs", Path: "/docs"}, `folder "docs" was removed from Lockstep on all machines; its files remain at /docs`},
 		{&reason.Reason{Code: reason.SnapshotCorrupt, Time: time.Date(2026, 3, 4, 5, 6, 7, 0, time.Local)}, "2026-03-04 05:06: a Raft snapshot was corrupt and is being replaced"},
 		{
 			&reason.Reason{Code: reason.VersionsAffected, Detail: "a, b", Cause: &reason.Reason{Code: reason.ChunksMissing, Count: 1200, Total: 1203}},
