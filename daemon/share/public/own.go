@@ -39,13 +39,15 @@ func endpointFor(r api.PublicOnRequest) (e gateway.Endpoint, err error) {
 		}
 	}
 	if r.Proxy == "" {
-		e.Listen = cmp.Or(e.Listen, ":"+cmp.Or(port, defaultOwnPort))
+		defaultListen := ":" + cmp.Or(port, defaultOwnPort)
+		e.Listen = cmp.Or(e.Listen, defaultListen)
 		_, listenPort, _ := net.SplitHostPort(e.Listen) // checkRequest has validated r.Listen.
 		port = cmp.Or(port, listenPort)
 	} else if err := setProxy(&e, r.Proxy); err != nil {
 		return e, err
 	}
-	e.PublicURL = "https://" + strings.TrimSuffix(net.JoinHostPort(host, cmp.Or(port, "443")), ":443") + "/"
+	authority := net.JoinHostPort(host, cmp.Or(port, "443"))
+	e.PublicURL = "https://" + strings.TrimSuffix(authority, ":443") + "/"
 	return e, nil
 }
 
