@@ -113,6 +113,7 @@ func (s *Service) reportInvited(v *meta.View) error {
 		s.dirty = true
 		seen.Invited = usersOf(invites)
 	}
+	hasJoinedAgain := false
 	for _, invite := range invites {
 		key := invite.UsedBy
 		isCopy := seen.Keys[key] // The state records a copy's admission as an invite.
@@ -133,7 +134,11 @@ func (s *Service) reportInvited(v *meta.View) error {
 		}
 		s.dirty = true
 		seen.Invited[key] = true
-		if invitedHere || key == s.opts.Self {
+		if key == s.opts.Self {
+			hasJoinedAgain = true
+			continue
+		}
+		if invitedHere {
 			continue
 		}
 		s.add(alert{Author: key, Cause: reason.Reason{
@@ -141,7 +146,23 @@ func (s *Service) reportInvited(v *meta.View) error {
 			Time: cmp.Or(record.Added, invite.Added),
 		}})
 	}
+	if hasJoinedAgain {
+		s.acceptMachines()
+	}
 	return nil
+}
+
+// acceptMachines moves the alerts about machines and servers to the Activity list. It is called when the user has
+// joined again with an invite, and so has chosen the machines that are there. A new machine would not report them
+// either. The caller holds s.mu.
+func (s *Service) acceptMachines() {
+	for i, a := range s.state.Alerts {
+		switch a.Cause.Code {
+		case reason.MachineJoined, reason.MachineRemoved, reason.ServerMarked, reason.ServerUnmarked:
+			s.state.Alerts[i].Own = true
+		}
+	}
+	s.opts.Changed()
 }
 
 // lastName returns the name that a machine has among names, or had when it was removed.

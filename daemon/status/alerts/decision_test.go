@@ -213,3 +213,21 @@ func TestUndoneRewriteNeedsADecisionIfTheHarmReturns(t *testing.T) {
 		})
 	}
 }
+
+func TestJoiningAgainAcceptsTheMachinesThatAreThere(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	w.admit(id.Node{0xd}, "before")
+	w.purge("d")
+	w.expectDecisions(reason.HistoryPurged, reason.MachineJoined)
+
+	newKey := id.Node{0xbb}
+	w.service.opts.Self = newKey
+	w.command(markServer(nodeC, true))
+	w.admit(id.Node{0xe}, "meanwhile")
+	w.admit(newKey, "again")
+	w.expectDecisions(reason.HistoryPurged)
+
+	w.admit(id.Node{0xf}, "after")
+	w.expectDecisions(reason.HistoryPurged, reason.MachineJoined)
+}

@@ -26,7 +26,7 @@ type alert struct {
 	Author id.Node       `json:"author,omitzero"` // of a mass rewrite, or the key that was admitted
 	Cause  reason.Reason `json:"cause"`
 	Urgent bool          `json:"urgent,omitempty"`
-	// Own is true if this machine asked for the action.
+	// Own is true if this machine asked for the action, or its user has since accepted the result by joining again.
 	Own bool `json:"own,omitempty"`
 	// WasServer is true if the machine that was removed, or has left, was a server.
 	WasServer bool `json:"was_server,omitempty"`

@@ -10,7 +10,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// The server is lost, and a new one is recovered from the backup although a laptop survives.
+// The server is lost, and a new one is recovered from the backup although two laptops survive.
 func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	ctx := testContext(t, 10*time.Minute)
 	b := newBrowser(t, ctx)
@@ -36,14 +36,20 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	server.write(t, "Documents/same", "untouched")
 	server.run(t, ctx, 0, "lockstep folder add ~/Documents")
 
-	laptop := openNewMachine(t, ctx, b)
-	b.click("I have an invite")
-	b.fill("Name of this machine", "ann")
-	b.fill("Invite", invite(server))
-	b.click("Join")
-	b.see("Your other machines have the folders below")
-	laptop.run(t, ctx, 0, "mkdir ~/Documents")
-	laptop.run(t, ctx, 0, "lockstep folder add ~/Documents")
+	newLaptop := func(name string) *user {
+		t.Helper()
+		u := openNewMachine(t, ctx, b)
+		b.click("I have an invite")
+		b.fill("Name of this machine", name)
+		b.fill("Invite", invite(server))
+		b.click("Join")
+		b.see("Your other machines have the folders below")
+		u.run(t, ctx, 0, "mkdir ~/Documents")
+		u.run(t, ctx, 0, "lockstep folder add ~/Documents")
+		return u
+	}
+	laptop := newLaptop("ann")
+	second := newLaptop("bob")
 	server.run(t, ctx, 0, "lockstep wait --all")
 
 	disk := t.TempDir()
@@ -55,6 +61,7 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	b.see("Up to date")
 
 	t.Log("the server is lost, with an edit that its backup lacks, and the laptop works on")
+	second.run(t, ctx, 0, "lockstep stop")
 	older := t.TempDir()
 	must(t, os.CopyFS(older, os.DirFS(disk)))
 	laptop.write(t, "Documents/late", "newer than the backup")
@@ -103,12 +110,22 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	replacement.waitTexts(t, ctx, "Sync/Documents", want...)
 	laptop.waitTexts(t, ctx, "Documents", want...)
 
+	t.Log("so does the second laptop")
+	open(second)
+	b.click("Join again…")
+	b.fill("Invite", invite(replacement))
+	b.click("Join")
+	b.seeNo("Join again")
+	second.waitTexts(t, ctx, "Documents", want...)
+
 	checkHome := func(name string) {
 		t.Helper()
 		b.see("In sync")
 		b.audit(name)
 		b.until("at most one banner", `() => document.querySelectorAll("main .notice").length <= 1`)
 	}
+	checkHome("rejoin-second-laptop")
+	open(laptop)
 	checkHome("rejoin-laptop")
 	open(replacement)
 	checkHome("rejoin-server")
