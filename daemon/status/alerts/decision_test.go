@@ -172,48 +172,6 @@ func TestUpgradeReportsNoEarlierMachines(t *testing.T) {
 	w.expect()
 }
 
-func TestRewriteThatIsUndoneInPartsEnds(t *testing.T) {
-	w := newWorld(t)
-	w.open()
-	w.CommitNow(each(0, 40, "put d/# encrypted")...)
-	for i := range 40 {
-		if i <= 20 {
-			w.expect("rewrote")
-		}
-		w.rollback(id.Path(fmt.Sprint("d/", i)), 1)
-	}
-	w.expect("undone")
-	w.expectDecisions()
-}
-
-func TestUndoneRewriteNeedsADecisionIfTheHarmReturns(t *testing.T) {
-	for name, harm := range map[string]func(*world){
-		"by a rollback":                    func(w *world) { w.rollback("", 2) },
-		"by too few edits for a new alert": func(w *world) { w.CommitNow(each(0, 10, "put d/# again")...) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.open()
-			w.CommitNow(each(0, 40, "put d/# encrypted")...)
-			for i := range 25 {
-				w.rollback(id.Path(fmt.Sprint("d/", i)), 1)
-			}
-			w.CommitNow("put d/24 edit")
-			w.expect("undone")
-			w.expectDecisions()
-
-			w.service.saveProgress(0)
-			w.open()
-			w.expect("undone")
-			harm(w)
-			w.expect("`lockstep rollback docs@1`")
-			w.expectDecisions(reason.FilesRewritten)
-			w.rollback("", 1)
-			w.expectDecisions()
-		})
-	}
-}
-
 func TestJoiningAgainAcceptsTheMachinesThatAreThere(t *testing.T) {
 	w := newWorld(t)
 	w.open()

@@ -36,7 +36,9 @@ type alert struct {
 	Index uint64 `json:"index,omitempty"`
 	// OthersCommitted is true if rolling back a mass rewrite would also undo changes by other machines.
 	OthersCommitted bool `json:"others_committed,omitempty"`
-	// Harm is what has become of the files since a mass rewrite began.
+	// LastRevision is the newest revision of a mass rewrite, if that is known.
+	LastRevision id.Revision `json:"last_revision,omitempty"`
+	// Harm is what remains of a mass rewrite.
 	Harm harm `json:"harm,omitzero"`
 	// Noticed is the local time. The time in Cause comes from another machine, and may be false.
 	Noticed time.Time `json:"noticed"`

@@ -290,33 +290,3 @@ func restoredBy(t *history.Tree, revision, base id.Revision) (n int) {
 	}
 	return n
 }
-
-// harm counts the files of the revision before a mass rewrite that are rewritten or deleted at a later one.
-// It is kept from one scan to the next, because counting afresh would read a large folder after every save.
-type harm struct {
-	Files int `json:"files"`
-	// At is the later revision. It is zero if nothing has been counted.
-	At id.Revision `json:"at"`
-}
-
-// advance returns the harm to the files of base at head, which is the tree's newest revision. It reads only the
-// files that have changed after h.At. The caller must check t.Err.
-func (h harm) advance(t *history.Tree, base, head id.Revision) harm {
-	from := max(h.At, base)
-	for _, file := range t.ChangedSince(from) {
-		current := versionOf(t.At(file, head))
-		previous := versionOf(t.At(file, from))
-		original := versionOf(t.At(file, base))
-		if fateOf(original, previous).isHarm() {
-			h.Files--
-		}
-		if fateOf(original, current).isHarm() {
-			h.Files++
-		}
-	}
-	h.At = head
-	return h
-}
-
-// isRepaired reports whether a is about a mass rewrite, most of whose files are now as they were before it.
-func (a alert) isRepaired() bool { return a.Harm.At != 0 && 2*a.Harm.Files < a.Cause.Count }

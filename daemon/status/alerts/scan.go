@@ -61,6 +61,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	c = c.clone()
 	tree := folder.Entries()
 	authorOf := authors(folder, tree)
+	sawRestore := false
 	for c.Revision < head.Revision {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -88,10 +89,11 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		}
 		c.Bursts[commit.Node] = b
 		if commit.Origin.Restores() {
+			sawRestore = true
 			endRolledBack(tree, commit, c.Bursts)
 		}
 	}
-	if err := s.countHarm(folder, f.ID, head.Revision, c.Bursts); err != nil {
+	if err := s.updateHarm(folder, f.ID, head.Revision, c.Bursts, sawRestore); err != nil {
 		return err
 	}
 	c.Files = head.Files // Counting is not exact where revisions were pruned.
@@ -173,7 +175,7 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 	if err != nil {
 		return err
 	}
-	s.add(alert{Folder: f.ID, Author: author, OthersCommitted: others, Cause: reason.Reason{
+	s.add(alert{Folder: f.ID, Author: author, LastRevision: last.Revision, OthersCommitted: others, Cause: reason.Reason{
 		Code: b.code(), Folder: safeName(f.Name), Nodes: nameOf(author, names), Time: b.Start,
 		Count: worst.count(b.isUnguarded()), Total: worst.Files, Revision: uint64(worst.Base),
 	}})
@@ -182,6 +184,8 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 
 // update brings the alert for a burst up to date. It names another revision if that brings back more files.
 func (a *alert) update(folder *meta.FolderView, last meta.Commit, b burst) error {
+	a.LastRevision = last.Revision
+	a.Harm.Undone = false
 	worst := b.worst()
 	count := worst.count(b.isUnguarded())
 	if worst.Base != a.base() {
@@ -193,7 +197,6 @@ func (a *alert) update(folder *meta.FolderView, last meta.Commit, b burst) error
 			return err
 		}
 		a.OthersCommitted = others
-		a.Harm = harm{}
 		a.Cause.Code = b.code()
 		a.Cause.Total = worst.Files
 		a.Cause.Revision = uint64(worst.Base)
@@ -258,6 +261,11 @@ func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 
 // endRolledBack removes the bursts that a rollback or an undo has mostly taken back.
 func endRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]burst) {
+	// A rollback starts a burst like any commit. An attack that follows must be compared with the
+	// restored files, and not with the harmed ones from before the rollback.
+	if bursts[rollback.Node].harmless() {
+		delete(bursts, rollback.Node)
+	}
 	for author, b := range bursts {
 		worst := b.worst()
 		if b.harmless() || worst.Base >= rollback.Revision {
@@ -269,51 +277,34 @@ func endRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]
 	}
 }
 
-// countHarm brings the harm of a folder's mass rewrites up to head. It removes the burst of each that has just been
-// repaired, so that a further attack gets an alert of its own.
-func (s *Service) countHarm(folder *meta.FolderView, f id.Folder, head id.Revision, bursts map[id.Node]burst) error {
+// updateHarm brings the harm of a folder's mass rewrites up to head. It removes the burst of each that has just been
+// undone, so that a further attack gets an alert of its own. sawRestore is true if the new revisions include a rollback
+// or an undo. Nothing else can bring back a rewrite that has been undone.
+func (s *Service) updateHarm(folder *meta.FolderView, f id.Folder, head id.Revision, bursts map[id.Node]burst, sawRestore bool) error {
 	s.mu.Lock()
 	alerts := slices.Clone(s.state.Alerts)
 	s.mu.Unlock()
 	for _, a := range alerts {
-		if !a.isRewriteOf(f) {
+		staysUndone := a.Harm.Undone && !sawRestore
+		if !a.isRewriteOf(f) || staysUndone {
 			continue
 		}
-		wasRepaired := a.isRepaired()
-		var err error
-		if a.Harm, err = a.harmAt(folder, head); err != nil {
+		remaining, err := a.harmAt(folder, head)
+		if err != nil {
 			return err
 		}
-		s.setHarm(a.ID, a.Harm)
-		if a.isRepaired() == wasRepaired {
+		s.setHarm(a.ID, remaining)
+		if remaining.Undone == a.Harm.Undone {
 			continue
 		}
-		if a.isRepaired() {
+		b := bursts[a.Author]
+		hasOwnAlert := b.Reported && b.Base > a.base()
+		if remaining.Undone && !hasOwnAlert {
 			delete(bursts, a.Author)
 		}
 		s.opts.Changed()
 	}
 	return nil
-}
-
-// harmAt returns the harm of a mass rewrite at head. Once the revision before it has been pruned, there is nothing to
-// compare with, and the last count stands.
-func (a alert) harmAt(folder *meta.FolderView, head id.Revision) (harm, error) {
-	hasBase, _, _, err := folder.Retained(a.base())
-	if err != nil || !hasBase {
-		return a.Harm, err
-	}
-	counted := a.Harm
-	canContinue, _, _, err := folder.Retained(min(counted.At, head))
-	if err != nil {
-		return a.Harm, err
-	}
-	if !canContinue {
-		counted = harm{}
-	}
-	tree := folder.Entries()
-	counted = counted.advance(tree, a.base(), head)
-	return counted, tree.Err()
 }
 
 func (s *Service) setHarm(number uint64, h harm) {

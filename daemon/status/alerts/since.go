@@ -124,7 +124,7 @@ func (a alert) revisionOutcome(folder *meta.FolderView) (reason.Code, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case a.isRepaired():
+	case a.Harm.Undone:
 		return reason.SinceUndone, nil
 	case !retained:
 		return reason.SincePruned, nil
