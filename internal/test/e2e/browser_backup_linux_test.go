@@ -53,12 +53,8 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	ctx := testContext(t, 10*time.Minute)
 	b := newBrowser(t, ctx)
 	server := openNewMachine(t, ctx, b)
-	server.write(t, "Documents/plan.md", "plan")
 	b.fill("Name of this machine", "nas")
-	b.click("Begin")
-	b.seeNo("Set up this machine")
-	server.run(t, ctx, 0, "lockstep folder add ~/Documents")
-	server.run(t, ctx, 0, "lockstep wait")
+	finishSetUp(t, ctx, b, server)
 	server.run(t, ctx, 0, "lockstep share add documents sam")
 	server.run(t, ctx, 0, "lockstep public on https://localhost --proxy localhost --listen "+freeAddress(t))
 	server.run(t, ctx, 0, "lockstep share link documents --name granny")
@@ -153,12 +149,19 @@ func recoverAndReload(b *browser) {
 	b.do(chromedp.Reload())
 }
 
-// openNewMachine shows the set-up page of a machine with an empty home.
-func openNewMachine(t *testing.T, ctx context.Context, b *browser) *user {
+// newEmptyMachine returns a user who has not set up Lockstep. Its daemon is stopped when the test ends.
+func newEmptyMachine(t *testing.T) *user {
 	t.Helper()
 	u := newUser(t, "b")
 	u.write(t, ".local/share/lockstep/config.toml", "listen = \""+freeAddress(t)+"\"\n")
 	t.Cleanup(func() { _ = u.shell(context.Background(), "lockstep stop").Run() })
+	return u
+}
+
+// openNewMachine shows the set-up page of a machine with an empty home.
+func openNewMachine(t *testing.T, ctx context.Context, b *browser) *user {
+	t.Helper()
+	u := newEmptyMachine(t)
 	url, _ := u.run(t, ctx, 0, "lockstep ui --print")
 	b.do(chromedp.Navigate(strings.TrimSpace(url)))
 	b.see("Set up this machine")
@@ -169,6 +172,16 @@ func openNewMachine(t *testing.T, ctx context.Context, b *browser) *user {
 		}
 	}
 	return u
+}
+
+// finishSetUp submits the set-up page of a first machine, and syncs a folder that has one file.
+func finishSetUp(t *testing.T, ctx context.Context, b *browser, u *user) {
+	t.Helper()
+	u.write(t, "Documents/plan.md", "plan")
+	b.click("Begin")
+	b.seeNo("Set up this machine")
+	u.run(t, ctx, 0, "lockstep folder add ~/Documents")
+	u.run(t, ctx, 0, "lockstep wait")
 }
 
 // storeRecoveryKey returns the key that the page shows, and checks what would be printed.

@@ -19,11 +19,7 @@ import (
 func beginWithFolder(t *testing.T, ctx context.Context, b *browser) *user {
 	t.Helper()
 	u := openNewMachine(t, ctx, b)
-	u.write(t, "Documents/plan.md", "plan")
-	b.click("Begin")
-	b.seeNo("Set up this machine")
-	u.run(t, ctx, 0, "lockstep folder add ~/Documents")
-	u.run(t, ctx, 0, "lockstep wait")
+	finishSetUp(t, ctx, b, u)
 	b.click("Backup")
 	return u
 }
@@ -50,9 +46,7 @@ func TestBrowserRecoveryAfterKill(t *testing.T) {
 	b.see("Up to date")
 	lost.run(t, ctx, 0, "lockstep stop")
 
-	u := newUser(t, "b")
-	u.write(t, ".local/share/lockstep/config.toml", "listen = \""+freeAddress(t)+"\"\n")
-	t.Cleanup(func() { _ = u.shell(context.Background(), "lockstep stop").Run() })
+	u := newEmptyMachine(t)
 	startRecovery := func() {
 		b.openUI(t, u)
 		b.click("Recover from a backup")

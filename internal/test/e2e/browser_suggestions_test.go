@@ -20,6 +20,12 @@ const showMessage = `async (text, isOwner) => {
 	return [...box.childNodes].map(marked).join("").trim();
 }`
 
+// seeNoDialog waits until the dialog has closed.
+func (u *uiTest) seeNoDialog() {
+	u.t.Helper()
+	u.until("the dialog to close", `() => !document.querySelector("dialog")`)
+}
+
 func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 	u := newUITest(t)
 	u.share()
@@ -68,7 +74,7 @@ func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 	u.click("Check and repair…", "Start")
 	u.see("Nothing is damaged")
 	u.click("Close")
-	u.until("the dialog to close", `() => !document.querySelector("dialog")`)
+	u.seeNoDialog()
 
 	t.Log("a button only opens a dialog")
 	for command, label := range map[string]string{
@@ -87,18 +93,32 @@ func TestBrowserTurnsCommandsIntoButtons(t *testing.T) {
 		u.until("the dialog for "+command, `() => Boolean(document.querySelector("dialog[open]"))`)
 		u.seeNo("Loading…")
 		u.call(`() => { document.querySelector("dialog[open]").close(); return ""; }`)
-		u.until("the dialog to close", `() => !document.querySelector("dialog")`)
+		u.seeNoDialog()
 	}
 	u.save(u.laptop, "plan.md", "still syncing")
 	u.expect("plan.md", "still syncing")
 }
 
-func TestBrowserJoinsAgainAfterRemoval(t *testing.T) {
+// newUITestWithPlan returns a test in which the laptop has saved plan.md in the shared folder. Nobody is signed in.
+func newUITestWithPlan(t *testing.T) *uiTest {
+	t.Helper()
 	u := newUITest(t)
 	must(t, u.cluster.Share(u.ctx, folderName))
 	u.save(u.laptop, "plan.md", "first")
+	return u
+}
+
+// openRemovedLaptop signs in on the laptop after the desktop has removed it.
+func openRemovedLaptop(t *testing.T) *uiTest {
+	t.Helper()
+	u := newUITestWithPlan(t)
 	lockstep(t, u.ctx, u.desktop, 0, "machine", "rm", "laptop", "--force", "--yes")
 	u.signIn(u.laptop)
+	return u
+}
+
+func TestBrowserJoinsAgainAfterRemoval(t *testing.T) {
+	u := openRemovedLaptop(t)
 	u.see("was removed from the cluster")
 	u.seeNo("lockstep machine")
 	u.audit("removed")
@@ -111,11 +131,7 @@ func TestBrowserJoinsAgainAfterRemoval(t *testing.T) {
 }
 
 func TestBrowserLocksOutTheMachineThatRemovedIt(t *testing.T) {
-	u := newUITest(t)
-	must(t, u.cluster.Share(u.ctx, folderName))
-	u.save(u.laptop, "plan.md", "first")
-	lockstep(t, u.ctx, u.desktop, 0, "machine", "rm", "laptop", "--force", "--yes")
-	u.signIn(u.laptop)
+	u := openRemovedLaptop(t)
 	u.click("Lock out the others…")
 	u.fill("If a machine was stolen, type “stolen”", "stolen")
 	u.audit("lock-out")
@@ -124,9 +140,7 @@ func TestBrowserLocksOutTheMachineThatRemovedIt(t *testing.T) {
 }
 
 func TestBrowserCarriesOnWithoutAServer(t *testing.T) {
-	u := newUITest(t)
-	must(t, u.cluster.Share(u.ctx, folderName))
-	u.save(u.laptop, "plan.md", "first")
+	u := newUITestWithPlan(t)
 	must(t, u.desktop.Kill())
 	u.signIn(u.laptop)
 	u.see("Carry on without desktop…")
