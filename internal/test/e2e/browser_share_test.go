@@ -31,8 +31,10 @@ func TestBrowserSharing(t *testing.T) {
 	b.audit("share-add")
 	b.click("Create invitation")
 	b.see("Send this to alice")
+	b.seeNo("lockstep share accept")
+	b.seeNo("lockstep config")
 	b.audit("share-invitation")
-	command := b.call(`() => document.querySelector(".command code").textContent`)
+	invitation := b.call(`() => document.querySelector(".command code").textContent`)
 	b.click("Close")
 	b.see("Can accept until")
 
@@ -44,7 +46,7 @@ func TestBrowserSharing(t *testing.T) {
 	openAsGuest := func() { b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(strings.TrimSpace(url))) }
 	openAsGuest()
 	b.click("Accept a share")
-	b.fill("Invitation", command)
+	b.fill("Invitation", "lockstep share accept "+invitation) // Earlier versions show the whole command.
 	b.audit("share-setup")
 	b.click("Continue")
 	b.fill("Directory", "~/Trip")

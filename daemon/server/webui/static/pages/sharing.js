@@ -1,5 +1,6 @@
 // A folder's guests, links and logins or, if someone else shares it, the terms of that share.
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
+import { Advanced } from "../components/advanced.js";
 import { Badge, Card, Empty, Field, Icon, Loaded, Notice, Sentence } from "../components/basic.js";
 import { Command } from "../components/command.js";
 import { LinkDialog, LoginDialog } from "../components/links.js";
@@ -11,6 +12,7 @@ import { call } from "../lib/api.js";
 import { dateTime, revisionName } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
+import { withoutCommands } from "../lib/prose.js";
 import { titleOf } from "../lib/session.js";
 import { accessName, live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
@@ -228,16 +230,23 @@ function AddDialog({ folder, guest, changed }) {
 }
 
 /** @param {Api.ShareInvitation & {accept_by: string}} props */
-function Invitation({ name, token, accept_by, replaced, notice }) {
+function Invitation({ name, token, accept_by, replaced, notice = "" }) {
+  const warning = withoutCommands(notice);
   return html`<p>
       Send this to ${name}, who installs and opens Lockstep, chooses <strong>Accept a share</strong>, and pastes it:
     </p>
-    <${Command} text="lockstep share accept ${token}" />
-    ${notice && html`<${Notice} tone="warn"><${Sentence} text=${notice} /><//>`}
+    <${Command} text=${token} />
+    ${warning && html`<${Notice} tone="warn"><${Sentence} text=${warning} /><//>`}
     <p class="muted">
       Send it privately. It works once, until${" "}
       ${dateTime(accept_by)}.${replaced && " The earlier invitation no longer works."}
-    </p>`;
+    </p>
+    ${
+      warning !== notice &&
+      html`<${Advanced} subject="ways to connect"
+        ><p class="muted"><${Sentence} text=${notice} /></p
+      ><//>`
+    }`;
 }
 
 /** @param {GuestProps} props */
