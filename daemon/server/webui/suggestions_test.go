@@ -14,7 +14,8 @@ import (
 	"testing"
 )
 
-// terminalOnly lists the suggested commands that the web interface shows as they are, and why.
+// terminalOnly lists the suggested commands that have no button, and why. The web interface shows them as they are,
+// unless withoutOptionalCommands in prose.js leaves them out.
 var terminalOnly = map[string]string{
 	"lockstep relay serve":  "it runs on the relay, which has no web interface",
 	"lockstep relay token":  "it runs on the relay",
@@ -30,9 +31,9 @@ var terminalOnly = map[string]string{
 
 	"lockstep config":  "a browser must not change where the daemon listens, or which files it reads",
 	"lockstep restart": "it follows a change of the configuration or of the program",
-	"lockstep unmount": "mounts are made in a terminal",
+	"lockstep unmount": "mounts are made in a terminal, and the browser leaves this advice out",
 
-	"lockstep history tag": "tags are made in a terminal",
+	"lockstep history tag": "tags are made in a terminal, and the browser leaves this advice out",
 	"lockstep history gc":  "without --now it runs by itself, and --accept-loss is a last resort for an expert",
 
 	"lockstep wait":           "it is for scripts",

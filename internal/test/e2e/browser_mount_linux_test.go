@@ -26,6 +26,7 @@ func TestBrowserMounts(t *testing.T) {
 	m.kill(mount)
 	_ = release() // It fails.
 	u.see("process has ended")
+	u.seeNo("lockstep unmount")
 	u.click("Home")
 	u.see("may not have been saved")
 	u.audit("mount-unsaved")

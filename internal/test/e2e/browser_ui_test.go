@@ -348,6 +348,8 @@ func TestBrowserAlerts(t *testing.T) {
 	u.click("Roll back")
 	u.expect("0", "original")
 	u.seeNo("rewrote or renamed")
+	u.see("deleted the tag")
+	u.seeNo("lockstep history tag")
 	u.click("Dismiss alert")
 	u.seeNo("deleted the tag")
 	u.click("Dismiss alert")

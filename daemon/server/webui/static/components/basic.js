@@ -2,7 +2,7 @@
 import icons from "../third_party/lucide.js";
 import { actionNames, capitalize } from "../lib/format.js";
 import { display, pathOf } from "../lib/path.js";
-import { splitCommands, withoutCommands } from "../lib/prose.js";
+import { splitCommands, withoutCommands, withoutOptionalCommands } from "../lib/prose.js";
 import { admin } from "../lib/session.js";
 import { h, html, useEffect, useId } from "../lib/view.js";
 
@@ -34,7 +34,8 @@ export const asSentence = (text) => `${capitalize(text).replace(/\.$/, "")}. `.r
  * @param {{text?: string}} props
  */
 export function Sentence({ text }) {
-  const shown = admin.value ? text : withoutCommands(text ?? "");
+  const shorten = admin.value ? withoutOptionalCommands : withoutCommands;
+  const shown = shorten(text ?? "");
   if (!shown) return null;
   const parts = splitCommands(asSentence(shown));
   return admin.value ? admin.value.withButtons(parts) : parts.join("`");

@@ -33,6 +33,18 @@ export function withoutCommands(text) {
   return clauses.filter((clause) => !hasCommand(clause)).join("; ");
 }
 
+const QUOTED_NAME = /"(?:[^"\\]|\\.)*"/;
+const SECOND_WAY = /, or [^",;]*`lockstep (?:config set|unmount)[^`]*`/;
+const TAG_ADVICE = /(?:^|; )to \w+ it back, run `lockstep history tag .*`/;
+// A quoted name is matched first and kept, so that a stranger cannot hide a part of it.
+const OPTIONAL_ADVICE = new RegExp(`(${QUOTED_NAME.source})|${SECOND_WAY.source}|${TAG_ADVICE.source}`, "g");
+
+/**
+ * withoutOptionalCommands removes advice that needs a terminal, if it only offers a second way or puts a tag back.
+ * @param {string} text
+ */
+export const withoutOptionalCommands = (text) => text.replace(OPTIONAL_ADVICE, "$1");
+
 /**
  * wordsOf undoes the shell's quoting. It does not decode escapes such as $'\x0a', which only rare file names need.
  * @param {string} command
