@@ -25,12 +25,7 @@ func clearRestore(h home.Dir) error {
 		return nil
 	}
 	if _, err := os.Lstat(h.ConfigFile()); errors.Is(err, fs.ErrNotExist) {
-		installed := append(h.Branches(),
-			h.IdentityDir(), h.Path(home.NextIdentityDir), h.Path(home.RecoveringFile),
-			h.MetaDir(), h.LocalDir(), h.PacksDir(),
-			h.Path(home.RemotesFile), h.Path(home.RemotesDir), h.Path(home.PendingFoldersFile), h.Path(home.BucketRecoveryFile),
-		)
-		for _, p := range installed {
+		for _, p := range installedPaths(h) {
 			if err := os.RemoveAll(p); err != nil {
 				return fmt.Errorf("clean up earlier restore: %w", err)
 			}
@@ -40,4 +35,13 @@ func clearRestore(h home.Dir) error {
 		return fmt.Errorf("clean up earlier restore: %w", err)
 	}
 	return atomicfile.SyncDir(string(h))
+}
+
+// installedPaths lists what a restore may put into h before it writes node.json.
+func installedPaths(h home.Dir) []string {
+	return append(h.Branches(),
+		h.IdentityDir(), h.Path(home.NextIdentityDir), h.Path(home.RecoveringFile),
+		h.MetaDir(), h.LocalDir(), h.PacksDir(),
+		h.Path(home.RemotesFile), h.Path(home.RemotesDir), h.Path(home.PendingFoldersFile), h.Path(home.BucketRecoveryFile),
+	)
 }

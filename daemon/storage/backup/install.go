@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -21,7 +22,7 @@ func startRestore(h home.Dir, locked bool) (release func(), err error) {
 		return func() {}, resetRestoreDir(h)
 	}
 	if _, err := os.Lstat(h.RestoreDir()); err != nil {
-		if err := h.Create(); err != nil {
+		if err := createHome(h); err != nil {
 			return nil, err
 		}
 	}
@@ -40,13 +41,30 @@ func resetRestoreDir(h home.Dir) error {
 	if err := clearRestore(h); err != nil {
 		return err
 	}
-	if err := h.Create(); err != nil { // check again under the lock
+	if err := createHome(h); err != nil { // check again under the lock
 		return err
 	}
 	if err := os.MkdirAll(h.RestoreDir(), 0o700); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(string(h))
+}
+
+// createHome is like h.Create, but also refuses a directory that has anything which clearRestore would delete
+// after a failure. That could be a directory of the user's, or the history of a node that has lost its node.json.
+func createHome(h home.Dir) error {
+	if err := h.Create(); err != nil {
+		return err
+	}
+	_, identityErr := transport.LoadIdentity(h.IdentityDir())
+	for _, path := range installedPaths(h) {
+		_, err := os.Lstat(path)
+		isKeyOfFailedJoin := path == h.IdentityDir() && identityErr == nil
+		if err == nil && !isKeyOfFailedJoin {
+			return reason.Errorf(reason.HomeNotEmpty, "%s is not empty (it contains %q)", h, filepath.Base(path))
+		}
+	}
+	return nil
 }
 
 // config returns the node's configuration. It reuses the old name unless that is overridden.
@@ -84,9 +102,9 @@ func (r *restoreJob) install() error {
 			return err
 		}
 	}
-	reason := "this machine was restored from the backup of " + r.result.Created.Local().Format("2 January 2006 15:04")
+	why := "this machine was restored from the backup of " + r.result.Created.Local().Format("2 January 2006 15:04")
 	// The members that the backup lists may have been stolen and removed since it was made.
-	err = rejoin.BeginRecover(h, &cluster.FatalError{Remedy: cluster.Recover, Reason: reason, RemoveOthers: true})
+	err = rejoin.BeginRecover(h, &cluster.FatalError{Remedy: cluster.Recover, Reason: why, RemoveOthers: true})
 	if err == nil {
 		err = atomicfile.SyncDir(string(h))
 	}

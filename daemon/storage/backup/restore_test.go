@@ -90,3 +90,34 @@ func TestRestoreDeletesNothingOfTheUser(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A home directory may have been mistaken, or be that of a node whose node.json is lost. A restore
+// that failed there would take what has the names of its own stores for its leftovers.
+func TestRestoreRefusesWhatItsCleanupWouldDelete(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"identity", "meta", "local", "packs"} {
+		for _, locked := range []bool{false, true} {
+			h := home.Dir(t.TempDir())
+			if err := os.Mkdir(h.Path(name), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			file := h.Path(name + "/mine")
+			if err := os.WriteFile(file, nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			release, err := startRestore(h, locked)
+			if err == nil {
+				release()
+			}
+			if err == nil || !strings.Contains(err.Error(), "is not empty") {
+				t.Errorf("with %s: %v, want a refusal", name, err)
+			}
+			if err := clearRestore(h); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := os.Lstat(file); err != nil {
+				t.Errorf("the user's file is lost: %v", err)
+			}
+		}
+	}
+}
