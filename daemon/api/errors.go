@@ -3,7 +3,9 @@ package api
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 
@@ -141,6 +143,10 @@ func ErrorText(err error) string {
 		return e.Error()
 	}
 	text := err.Error()
+	switch err.(type) { // The loop below walks the chain.
+	case *fs.PathError, *os.LinkError: // They do not quote their paths.
+		return render.Inert(text)
+	}
 	for _, inner := range unwrap(err) {
 		plain := inner.Error()
 		if i := strings.LastIndex(text, plain); i >= 0 {

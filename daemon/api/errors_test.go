@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -83,6 +86,21 @@ func TestObstaclesToPairingHaveACause(t *testing.T) {
 	for _, code := range []reason.Code{reason.UpgradeUnfinished, reason.NoTrustedSite} {
 		if got := api.AsError(reason.Errorf(code, "not yet")); !got.Cause.Is(code) || got.Message != "not yet" {
 			t.Errorf("%s: got %#v", code, got)
+		}
+	}
+}
+
+// The operating system's errors do not quote their paths, which a stranger may have chosen.
+func TestPathsInErrorsCannotPoseAsCommands(t *testing.T) {
+	const name = "run `lockstep forged` now"
+	for _, cause := range []error{
+		&fs.PathError{Op: "open", Path: name, Err: fs.ErrPermission},
+		&os.LinkError{Op: "rename", Old: name, New: name, Err: fs.ErrPermission},
+	} {
+		err := reason.Errorf(reason.FolderPaused, "restore: %w", cause).WithFolder("docs")
+		got := api.ErrorText(fmt.Errorf("undo: %w", err))
+		if strings.Contains(got, "`lockstep forged`") || !strings.Contains(got, "`lockstep folder resume docs`") {
+			t.Errorf("the text is %q, want only the advice between backticks", got)
 		}
 	}
 }

@@ -287,7 +287,7 @@ var (
 	FreeUnfinished = failure("free_unfinished", ClassFailed,
 		"nothing was lost; run `lockstep folder free` again to finish")
 	InvalidSetting = failure("invalid_setting", ClassUsage,
-		"{detail:plain}")
+		"{detail:worded}")
 	FolderOrFileName = failure("folder_or_file_name", ClassFailed,
 		"see `lockstep folder ls`; for a file of that name, write `./{folder}:{path}`")
 	PendingFilesDiffer = failure("pending_files_differ", ClassFailed,

@@ -148,7 +148,7 @@ var clusterMessages = table{
 		hint: "run `lockstep history verify --repair`",
 	},
 
-	reason.DaemonFailed:    {text: "the previous daemon stopped with an error: {detail}"},
+	reason.DaemonFailed:    {text: "the previous daemon stopped with an error: {detail:worded}"},
 	reason.DaemonLostPower: {text: "the previous daemon was interrupted by a power loss or a disconnected disk"},
 	reason.DaemonKilled:    {text: "the previous daemon was killed or crashed"},
 	reason.Recovering:      {text: "interrupted work is recovered automatically and all files are rescanned"},
@@ -183,14 +183,14 @@ var clusterMessages = table{
 	reason.FolderPending:      {text: "folder {folder:quoted} is being merged into the cluster"},
 	reason.FolderAwaitsQuorum: {text: "folder {folder:quoted} will start syncing when enough machines are back"},
 	reason.FolderPendingFailed: {
-		text: "folder {folder:quoted} has not synced yet: {detail:plain}",
+		text: "folder {folder:quoted} has not synced yet: {detail:worded}",
 		hint: "finish with `lockstep folder add PATH`, or stop syncing it with `lockstep folder rm {folder}`",
 	},
 	reason.FolderRestored: {
 		text: "folder {folder:quoted} was restored, but is not synced on this machine",
 		hint: "resume with `lockstep up --name {folder} {path}`, or dismiss this with `lockstep folder rm {folder}`",
 	},
-	reason.PurgePending:  {text: "this machine has not erased all purged data yet, and keeps trying: {detail:plain}"},
+	reason.PurgePending:  {text: "this machine has not erased all purged data yet, and keeps trying: {detail:worded}"},
 	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from Lockstep on all machines; its files remain at {path:plain}"},
 
 	reason.ContentRemains: {

@@ -72,7 +72,7 @@ var guestMessages = table{
 		hint: "`lockstep history cat` shows a file's content or a symlink's target",
 	},
 	reason.SharesLeftOut: {
-		text: "some shared folders are left out: {detail}",
+		text: "some shared folders are left out: {detail:worded}",
 		hint: "name one in the command to ask it without a time limit",
 	},
 	reason.OwnerIncompatible: {

@@ -18,7 +18,7 @@ var mountMessages = table{
 		hint: "move what you need out of that directory, and then delete it",
 	},
 	reason.MountDisconnected:  {text: "it could not reach the daemon"},
-	reason.MountRequestFailed: {text: "a request has failed: {detail}"},
+	reason.MountRequestFailed: {text: "a request has failed: {detail:worded}"},
 	reason.MountNotSaved: {
 		text: "{path} was not saved, and its data is kept in {detail}: {cause}",
 		hint: "copy that file back into the folder, and then delete it",

@@ -152,7 +152,7 @@ var pathMessages = table{
 	reason.PathDeleted:     {text: "deleted in revision {revision} by {nodes}"},
 	reason.PathHere:        {text: "this machine has revision {revision}, committed by {nodes}"},
 	reason.PathUnchanged:   {text: "it has no pending changes on this machine"},
-	reason.PathOnPeer:      {text: "{path} is not synced on {nodes}: {detail}"},
+	reason.PathOnPeer:      {text: "{path} is not synced on {nodes}: {detail:worded}"},
 	reason.PathUnconfirmed: {text: "it may differ elsewhere because {cause}"},
 	reason.PathUnknown:     {text: "it exists neither on this machine nor in the folder's history"},
 	reason.PathOpen: {

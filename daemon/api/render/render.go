@@ -151,10 +151,17 @@ func command(template string, r *reason.Reason) (c shell.Command) {
 }
 
 // asArgument replaces the placeholders that format a value for a sentence.
-var asArgument = strings.NewReplacer("{path}", "{path:plain}", "{detail}", "{detail:plain}")
+var asArgument = strings.NewReplacer(
+	"{path}", "{path:raw}", "{path:plain}", "{path:raw}",
+	"{detail}", "{detail:raw}", "{detail:plain}", "{detail:raw}",
+)
 
-// quoted puts a name in quotes. It also escapes backticks, so that no part of a name looks like a suggested command.
-func quoted(name string) string { return strings.ReplaceAll(strconv.Quote(name), "`", `\x60`) }
+// Inert escapes the backticks in text that a stranger may have chosen, such as an error that names a file.
+// Otherwise a part of the text would look like a suggested command, and the web interface would make it a button.
+func Inert(text string) string { return strings.ReplaceAll(text, "`", `\x60`) }
+
+// quoted puts a name in quotes.
+func quoted(name string) string { return Inert(strconv.Quote(name)) }
 
 func fill(template string, r *reason.Reason, folder string) string {
 	return placeholder.ReplaceAllStringFunc(template, func(name string) string {
@@ -166,6 +173,8 @@ func fill(template string, r *reason.Reason, folder string) string {
 		case "{path}":
 			return quoted(r.Path)
 		case "{path:plain}":
+			return Inert(r.Path)
+		case "{path:raw}": // only for command, which does the quoting
 			return r.Path
 		case "{path:argument}": // for the user to paste into a command
 			return shell.Quote(r.Path)
@@ -212,8 +221,12 @@ func fill(template string, r *reason.Reason, folder string) string {
 		case "{detail:quoted}":
 			return quoted(r.Detail)
 		case "{detail}":
+			return Inert(strings.ReplaceAll(r.Detail, "\n", "; "))
+		case "{detail:worded}": // for a detail that is a message already, and may have advice of its own
 			return strings.ReplaceAll(r.Detail, "\n", "; ")
 		case "{detail:plain}":
+			return Inert(r.Detail)
+		case "{detail:raw}": // only for command, which does the quoting
 			return r.Detail
 		case "{detail:argument}":
 			return shell.Quote(r.Detail)

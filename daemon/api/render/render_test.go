@@ -76,6 +76,20 @@ func TestEveryCommandIsSafeWithHostileNames(t *testing.T) {
 
 var namePlaceholder = regexp.MustCompile(`\{(folder|path|detail|nodes)\b`)
 
+// The web interface makes a button of whatever stands between backticks.
+func TestNamesCannotPoseAsCommands(t *testing.T) {
+	const forged = "`lockstep forged`"
+	for code := range messages {
+		r := &reason.Reason{Code: code, Path: forged, Detail: "open " + forged + ": permission denied"}
+		if strings.Contains(messages[code].text+messages[code].hint, "{detail:worded}") {
+			r.Detail = ""
+		}
+		if got := Text(r); strings.Contains(got, forged) {
+			t.Errorf("code %s renders as %q", code, got)
+		}
+	}
+}
+
 func TestTablesDoNotOverlap(t *testing.T) {
 	entries := 0
 	for _, part := range tables {

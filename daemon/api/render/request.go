@@ -19,5 +19,5 @@ var requestMessages = table{
 	reason.InvalidListen:     {text: "--listen {path}: {detail:plain}; use HOST:PORT, such as 0.0.0.0:7417"},
 	reason.VerifyRunning:     {text: "another `lockstep history verify` is already running on this machine"},
 
-	reason.Other: {text: "{detail}"},
+	reason.Other: {text: "{detail:worded}"},
 }

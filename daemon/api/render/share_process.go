@@ -5,7 +5,7 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 // acceptedMessages has the wording for accepting, running and giving up a share.
 var acceptedMessages = table{
 	reason.ShareProcessFailed: {
-		text: "the process that syncs this shared folder has failed: {detail}",
+		text: "the process that syncs this shared folder has failed: {detail:worded}",
 		hint: "it is restarted automatically, and your files are not affected",
 	},
 	reason.ShareUnresponsive: {

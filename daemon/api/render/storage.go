@@ -104,7 +104,7 @@ var storageMessages = table{
 		one:  "{nodes} has been unavailable for three days, so its copy of history does not count",
 		hint: "reconnect or resume what is unavailable, or add a machine or a backup",
 	},
-	reason.KeeperFailed: {text: "this machine cannot store history: {detail}"},
+	reason.KeeperFailed: {text: "this machine cannot store history: {detail:worded}"},
 	reason.VersionsUnstored: {
 		text: "{count} versions ({bytes}), starting with {path}, have no stored copy and are lost if you overwrite them",
 		one:  "a version of {path} ({bytes}) has no stored copy and is lost if you overwrite it",

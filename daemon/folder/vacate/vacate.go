@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"slices"
 
 	"github.com/zeebo/blake3"
@@ -40,6 +41,11 @@ var (
 func failure(err error) Cause {
 	if errors.Is(err, vfs.ErrBusy) {
 		return InUse
+	}
+	// The path is reported beside the cause. Inside it, a stranger's file name could pose as a suggested command.
+	var pathErr *fs.PathError
+	for errors.As(err, &pathErr) {
+		err = pathErr.Err
 	}
 	return Cause{"failed", err.Error()}
 }

@@ -1,6 +1,7 @@
 package vacate_test
 
 import (
+	"io/fs"
 	"slices"
 	"testing"
 
@@ -77,6 +78,24 @@ func TestLeavesLateEdits(t *testing.T) {
 			return nil
 		})
 		remove(t, f, p, "d/ d/a=late d/b=later", "d/a changed", "d/b changed")
+	})
+}
+
+// A stranger may have chosen the name, which must not become a part of a message.
+func TestFailureDoesNotRepeatThePath(t *testing.T) {
+	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+		given(f, "write d/a=1")
+		p := plan(t, f, "1")
+		defer failpoint.Reset()
+		failpoint.Set("vacate/checked", func() error {
+			return &fs.PathError{Op: "rename", Path: "d/a", Err: fs.ErrPermission}
+		})
+		f.Must(p.Untrack())
+		report, err := p.Remove(t.Context())
+		f.Must(err)
+		if len(report.Stayed) != 1 || report.Stayed[0].Cause.Text != "permission denied" {
+			t.Errorf("stayed: got %v, want one path with only the cause", report.Stayed)
+		}
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
@@ -273,6 +274,7 @@ func (g *Guard) recordCheck(dir id.Path, err error) {
 		g.opts.Workspace.Log.Warn("a Git repository is not updated until its concurrent changes can be merged", "path", string(dir), "error", err)
 	}
 	cause := workspace.IOReason(reason.Other, err)
+	cause.Detail = api.ErrorText(err) // The detail of reason.Other is shown as it is.
 	if errors.Is(err, chunks.ErrMissing) {
 		cause = reason.New(reason.ContentUnavailable)
 	}
