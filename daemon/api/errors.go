@@ -138,19 +138,29 @@ func isDriveCode(code reason.Code) bool { return strings.HasPrefix(string(code),
 
 // ErrorText returns the text of err for users. It is err.Error(), except that each *reason.Error in
 // the chain is put into words and followed by its advice.
-func ErrorText(err error) string {
+func ErrorText(err error) string { return errorText(err, false) }
+
+// errorText implements ErrorText. If mayNameFiles is true, err's own words may have a name that a stranger chose,
+// and its backticks are escaped. Those of the advice in the chain never are.
+func errorText(err error, mayNameFiles bool) string {
 	if e := convert(err); e != nil {
 		return e.Error()
 	}
-	text := err.Error()
 	switch err.(type) { // The loop below walks the chain.
-	case *fs.PathError, *os.LinkError: // They do not quote their paths.
-		return render.Inert(text)
+	case *fs.PathError, *os.LinkError:
+		mayNameFiles = true
 	}
+	textOf := func(err error) string {
+		if mayNameFiles {
+			return render.Inert(err.Error())
+		}
+		return err.Error()
+	}
+	text := textOf(err)
 	for _, inner := range unwrap(err) {
-		plain := inner.Error()
+		plain := textOf(inner)
 		if i := strings.LastIndex(text, plain); i >= 0 {
-			text = text[:i] + ErrorText(inner) + text[i+len(plain):]
+			text = text[:i] + errorText(inner, mayNameFiles) + text[i+len(plain):]
 		}
 	}
 	return text
@@ -196,7 +206,7 @@ var remediedByClients = []reason.Code{
 func describe(failure *reason.Error) *Error {
 	e := &Error{Code: Code(failure.Reason.Code.Class()), Hint: render.Advice(failure), wrapped: failure}
 	if inner := failure.Unwrap(); inner != nil {
-		e.Message = ErrorText(inner)
+		e.Message = errorText(inner, true)
 	} else {
 		e.Cause = failure.Reason.Cause
 		e.Message = render.Message(e.Cause)

@@ -104,3 +104,12 @@ func TestPathsInErrorsCannotPoseAsCommands(t *testing.T) {
 		}
 	}
 }
+
+// A component's advice comes from its code, so a backtick in its own text is a part of a name.
+func TestTextOfAFailureCannotPoseAsACommand(t *testing.T) {
+	paused := reason.Errorf(reason.FolderPaused, "it is paused").WithFolder("docs")
+	got := api.ErrorText(reason.Errorf(reason.NotDeleted, "undelete %s: %w", "`lockstep forged`", paused))
+	if strings.Contains(got, "`lockstep forged`") || !strings.Contains(got, "`lockstep folder resume docs`") {
+		t.Errorf("the text is %q, want only the advice between backticks", got)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -38,6 +39,9 @@ func DisplayPath(p id.Path) string {
 	text, _ := EncodePath(string(p))
 	return text
 }
+
+// InertPath is DisplayPath for a notice or an ordinary error, whose text reaches the user as it is. See render.Inert.
+func InertPath(p id.Path) string { return render.Inert(DisplayPath(p)) }
 
 // DecodePath is the inverse of EncodePath: it returns the path's bytes.
 func DecodePath(text, b64 string) (string, error) {

@@ -27,7 +27,7 @@ func substitute(
 	}
 	if same != 0 {
 		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; "+
-			"using revision %d, where %s is identical", pruned, f.Name, same, api.DisplayPath(p)), nil
+			"using revision %d, where %s is identical", pruned, f.Name, same, api.InertPath(p)), nil
 	}
 	if r.Kind == api.RevTime && before != 0 {
 		c, _, err := folder.Commit(before)

@@ -151,7 +151,7 @@ func divertedNotice(p, actual id.Path) string {
 		return ""
 	}
 	const text = "that version of %s is in history as %s, because another machine changed or moved the file first"
-	return fmt.Sprintf(text, api.DisplayPath(p), api.DisplayPath(actual))
+	return fmt.Sprintf(text, api.InertPath(p), api.InertPath(actual))
 }
 
 // findSave returns where c put what its author saved at p, or "" if it saved nothing there. That is

@@ -193,7 +193,7 @@ func (g *guestLimits) report() (count uint64, notice string) {
 	var names []string
 	for p := range g.left {
 		if !g.left[p.Dir()] {
-			names = append(names, api.DisplayPath(p))
+			names = append(names, api.InertPath(p))
 		}
 	}
 	if len(names) == 0 {

@@ -160,7 +160,7 @@ func (s *Service) rollback(
 	unplanned, err := revisions.LastChange(after.In(f.ID), p, head.Revision, commit.Revision-1)
 	if unplanned.Revision != 0 {
 		const text = "%s changed in revision %d, just before the rollback, and was also rolled back to revision %d"
-		res.Notice = fmt.Sprintf(text, api.DisplayPath(unplanned.Path), unplanned.Revision, res.Target)
+		res.Notice = fmt.Sprintf(text, api.InertPath(unplanned.Path), unplanned.Revision, res.Target)
 	}
 	res.OnDisk = by.WaitOnDisk(ctx, commit.Revision)
 	return res, err

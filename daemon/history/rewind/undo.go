@@ -287,7 +287,7 @@ func (s *Service) undoLocally(
 	}
 	for _, x := range edits {
 		if !e.Editor().Includes(x) {
-			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", api.DisplayPath(x.Path))
+			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", api.InertPath(x.Path))
 		}
 	}
 	const offline = true

@@ -95,8 +95,8 @@ func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 			return nil, err
 		}
 		if then.To != "" {
-			return nil, fmt.Errorf("%s moved to %s with its directory in revision %s; undo that revision, or use the new name",
-				u.name(p), api.DisplayPath(then.To), revisions.Label(u.folderView, x.Revision))
+			return nil, fmt.Errorf("%s:%s moved to %s with its directory in revision %s; undo that revision, or use the new name",
+				u.folder.Name, api.InertPath(p), api.InertPath(then.To), revisions.Label(u.folderView, x.Revision))
 		}
 		newest = x.Revision - 1
 		if x.Path == p && x.From != "" {
