@@ -326,6 +326,7 @@ func (s *Service) observeSnapshot(v *meta.View) error {
 	}
 	before.merged = applied == s.opts.OwnSnapshot
 	found, err := before.losses(v, s.opts.Now(), s.mustKeep)
+	expectsServer := s.onlyServerIsNewcomer(v)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -334,6 +335,7 @@ func (s *Service) observeSnapshot(v *meta.View) error {
 		s.dirty = true
 	}
 	for _, a := range found {
+		a.Own = expectsServer && a.Cause.Is(reason.ServerMarked)
 		s.add(a)
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -66,6 +67,7 @@ func TestWhatNeedsADecision(t *testing.T) {
 	remove := func(w *world) { w.remove() }
 	restore := func(w *world) { w.command(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"}) }
 	server := func(is bool) step { return func(w *world) { w.command(markServer(nodeC, is)) } }
+	settle := func(w *world) { w.Now = w.Now.Add(setUpPeriod) }
 	removeC := func(w *world) { w.command(removal(nodeC)) }
 	for name, tt := range map[string]struct {
 		steps []step
@@ -77,7 +79,7 @@ func TestWhatNeedsADecision(t *testing.T) {
 		"new machine leaves":     {[]step{join, leave}, []reason.Code{reason.MachineJoined}},
 		"inviter removes it":     {[]step{join, inviterRemoves}, []reason.Code{reason.MachineJoined}},
 		"another removes it":     {[]step{join, otherRemoves}, []reason.Code{reason.MachineJoined}},
-		"new server":             {[]step{server(true)}, []reason.Code{reason.ServerMarked}},
+		"new server":             {[]step{settle, server(true)}, []reason.Code{reason.ServerMarked}},
 		"server no longer":       {[]step{server(true), server(false)}, []reason.Code{reason.ServerUnmarked}},
 		"machine removed":        {[]step{removeC}, nil},
 		"server removed":         {[]step{server(true), removeC}, []reason.Code{reason.MachineRemoved}},
@@ -98,6 +100,52 @@ func TestWhatNeedsADecision(t *testing.T) {
 			}
 			w.expectDecisions(tt.want...)
 		})
+	}
+}
+
+func TestNewMachineThatBecomesTheFirstServerIsOneDecision(t *testing.T) {
+	nas := id.Node{0xd}
+	join := func(w *world) { w.admit(nas, "nas") }
+	mark := func(w *world) { w.command(markServer(nas, true)) }
+	markOther := func(w *world) { w.command(markServer(nodeC, true)) }
+	replaceKey := func(w *world) {
+		w.command(command.NodeCmd{Op: command.NodeReplace, Old: nodeC, Record: command.NodeRecord{ID: nas}})
+	}
+	wait := func(w *world) { w.Now = w.Now.Add(day) }
+	type steps = []func(*world)
+	for name, tt := range map[string]struct {
+		seen, missed steps
+		want         []reason.Code
+	}{
+		"at once":          {steps{join}, steps{mark}, nil},
+		"while it was off": {nil, steps{join, mark, wait}, []reason.Code{reason.MachineJoined}},
+		"a day later":      {steps{join, wait}, steps{mark}, []reason.Code{reason.ServerMarked}},
+		"second server":    {steps{markOther, join}, steps{mark}, []reason.Code{reason.ServerMarked}},
+		"only a new key":   {steps{replaceKey}, steps{mark}, []reason.Code{reason.ServerMarked}},
+	} {
+		for _, source := range []string{"log", "snapshot"} {
+			t.Run(name+"/"+source, func(t *testing.T) {
+				w := newWorld(t)
+				w.open()
+				apply := func(to *world, all steps) {
+					for _, step := range all {
+						step(to)
+					}
+				}
+				apply(w, tt.seen)
+				w.must(w.service.scan(t.Context()))
+				w.service.state.Alerts = nil
+				leader := newWorld(t)
+				apply(leader, slices.Concat(tt.seen, tt.missed))
+				w.service.opts.Now = func() time.Time { return leader.Now }
+				if source == "log" {
+					apply(w, tt.missed)
+				} else {
+					w.install(leader.Fixture)
+				}
+				w.expectDecisions(tt.want...)
+			})
+		}
 	}
 }
 

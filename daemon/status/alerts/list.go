@@ -27,6 +27,7 @@ type alert struct {
 	Cause  reason.Reason `json:"cause"`
 	Urgent bool          `json:"urgent,omitempty"`
 	// Own is true if this machine asked for the action, or its user has since accepted the result by joining again.
+	// It is also true if a newcomer has become the first server.
 	Own bool `json:"own,omitempty"`
 	// WasServer is true if the machine that was removed, or has left, was a server.
 	WasServer bool `json:"was_server,omitempty"`

@@ -61,8 +61,9 @@ func isServer(m command.NodeRecord) bool { return m.Server }
 // setUpPeriod is how long after joining a machine counts as being set up.
 const setUpPeriod = time.Hour
 
-// setsUpFirstServer reports whether a makes the first server of a machine that this one has just invited.
-// That is how a household gets its server, so the user of this machine expects it.
+// setsUpFirstServer reports whether a, which is about to be applied to v, makes a newcomer the first server.
+// That is how a household gets its server. The user has either invited the machine here or gets an alert
+// that it has joined, so a second banner would ask the same question again.
 func (s *Service) setsUpFirstServer(a meta.Action, v *meta.View) bool {
 	if a.Kind != meta.ActionServerMark {
 		return false
@@ -71,14 +72,35 @@ func (s *Service) setsUpFirstServer(a meta.Action, v *meta.View) bool {
 	if err != nil || slices.ContainsFunc(members, isServer) {
 		return false
 	}
-	isNewcomer := slices.ContainsFunc(members, func(m command.NodeRecord) bool {
-		return m.ID == a.Node && s.opts.Now().Sub(m.Added) < setUpPeriod
+	return slices.ContainsFunc(members, func(m command.NodeRecord) bool {
+		return m.ID == a.Node && s.isNewcomer(m, v)
 	})
-	admissions, err := v.Members().Admissions()
-	wasInvitedHere := slices.ContainsFunc(admissions, func(admission meta.Admission) bool {
-		return admission.Node == a.Node && admission.By == s.opts.Self
-	})
-	return err == nil && isNewcomer && wasInvitedHere
+}
+
+// onlyServerIsNewcomer is like setsUpFirstServer for the snapshot in v, which has the result of the action.
+func (s *Service) onlyServerIsNewcomer(v *meta.View) bool {
+	members, err := v.Members().All()
+	if err != nil {
+		return false
+	}
+	servers := slices.DeleteFunc(members, func(m command.NodeRecord) bool { return !m.Server })
+	return len(servers) == 1 && s.isNewcomer(servers[0], v)
+}
+
+// isNewcomer reports whether m has just joined, or has joined while this machine was off and is about to be reported.
+// A replaced key does not count, because it causes no banner. The caller must not hold s.mu.
+func (s *Service) isNewcomer(m command.NodeRecord, v *meta.View) bool {
+	invites, err := v.Members().Invites()
+	if err != nil || !usersOf(invites)[m.ID] {
+		return false
+	}
+	hasJustJoined := s.opts.Now().Sub(m.Added) < setUpPeriod
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen := s.state.Admissions
+	awaitsReport := seen.Invited != nil && !seen.Invited[m.ID] && !seen.Keys[m.ID]
+	return hasJustJoined || awaitsReport
 }
 
 // marksLostServer reports whether a announces a server that a recovery has since left behind. While there is any
