@@ -32,6 +32,40 @@ func (v MemberView) Removal(n id.Node) (Removal, bool, error) {
 	return Removal{Name: row.Name, By: by}, err == nil, err
 }
 
+// LeftOutByBackup reports whether node n was removed only because a new machine was recovered from a backup,
+// which removes every member that the backup lists. The state does not record that, but it shows: the
+// remover has a key that nobody admitted, and n was there before it. A hostile member can falsify the answer.
+func (v MemberView) LeftOutByBackup(n id.Node) (bool, error) {
+	removal, removed, err := v.Removal(n)
+	if err != nil || !removed {
+		return false, err
+	}
+	remover, isMember, err := v.Get(removal.By)
+	if err != nil || !isMember {
+		return false, err
+	}
+	formerKeys, err := v.formerIDs(remover.ID)
+	if err != nil || len(formerKeys) > 0 {
+		return false, err
+	}
+	// A machine that recovers after its own removal is new as well, but shuts the others out on purpose.
+	if _, wasRemoved, err := v.Removal(remover.ID); err != nil || wasRemoved {
+		return false, err
+	}
+	admissions, err := v.Admissions()
+	if err != nil {
+		return false, err
+	}
+	for _, a := range admissions {
+		removerWasInvited := a.Node == remover.ID
+		cameAfterRemover := a.Node == n && !a.Time.Before(remover.Added)
+		if removerWasInvited || cameAfterRemover {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
 func (w memberWriter) recordRemoval(r command.NodeRecord, by id.Node) {
 	w.txn.set(nodeKey(keyRemoval, r.ID), packRow(&rowRemoval{Name: r.Name, By: wire.PutFixed(by)}))
 }

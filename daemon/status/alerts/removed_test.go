@@ -2,10 +2,13 @@ package alerts
 
 import (
 	"testing"
+	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
@@ -25,6 +28,78 @@ func TestSavesOfRemovedAuthor(t *testing.T) {
 	carry("d/2")
 	w.open() // The first one is read again.
 	w.expect(`2 saves by "laptop" were added to docs after that machine had been removed, the last as revision 4`)
+}
+
+func TestOnlyADeliberateRemovalMakesASaveADecision(t *testing.T) {
+	_, laptop := historytest.Key("laptop")
+	successor := id.Node{0xd}
+	admit := func(w *world) { w.admit(laptop, "laptop") }
+	// removeOthers is what `recover --remove-others` does on a member, and a recovery from a backup on a new key.
+	removeOthers := func(w *world, self id.Node) {
+		w.Now = w.Now.Add(time.Minute)
+		w.must(w.Machine.RemoveOthers(command.NodeRecord{ID: self, Name: "nas", Added: w.Now, AdmittedBy: self}))
+		if self == successor {
+			w.sequence = 0 // It has proposed nothing yet.
+		}
+		w.Self = self
+		w.Apply(meta.Envelope{Node: self, Session: w.Session}, command.Session{})
+	}
+	decision := []reason.Code{reason.RemovedAuthor}
+	for name, tt := range map[string]struct {
+		prepare func(*world)
+		want    []reason.Code
+	}{
+		"left out by a backup": {func(w *world) {
+			admit(w)
+			removeOthers(w, successor)
+		}, nil},
+		"removed before the backup": {func(w *world) {
+			admit(w)
+			w.command(removal(laptop))
+			removeOthers(w, successor)
+		}, decision},
+		"removed by the recovered machine": {func(w *world) {
+			removeOthers(w, successor)
+			admit(w)
+			w.command(removal(laptop))
+		}, decision},
+		"shut out by the first machine": {func(w *world) {
+			admit(w)
+			removeOthers(w, w.Self)
+		}, decision},
+		"shut out by a newer machine": {func(w *world) {
+			admit(w)
+			w.admit(successor, "nas")
+			removeOthers(w, successor)
+		}, decision},
+		"shut out by a new key of the first machine": {func(w *world) {
+			admit(w)
+			newKey := id.Node{0xf}
+			w.sessionOf(nodeB)(command.NodeCmd{Op: command.NodeReplace, Old: w.Self, Record: command.NodeRecord{ID: newKey}})
+			removeOthers(w, newKey)
+		}, decision},
+		"shut out by the machine that it had removed": {func(w *world) {
+			admit(w)
+			w.sessionOf(laptop)(removal(w.Self))
+			removeOthers(w, w.Self)
+		}, decision},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			tt.prepare(w)
+			carrier := id.Node{0xe}
+			w.admit(carrier, "carrier")
+			w.Apply(meta.Envelope{Node: carrier, Session: w.Session}, command.Session{})
+			w.open()
+			w.service.opts.Self = carrier
+			w.must(w.service.scan(t.Context()))
+			w.service.state.Alerts = nil
+			save := historytest.SignedBy("laptop", w.Plan(func(e *pathedit.Editor) { e.Remove("d/0") }))
+			w.Apply(meta.Envelope{Node: carrier, Session: w.Session, Lane: w.Folder, Sequence: 1}, save)
+			w.expect(`"laptop"`)
+			w.expectDecisions(tt.want...)
+		})
+	}
 }
 
 func TestSavesUnderReplacedKey(t *testing.T) {

@@ -256,6 +256,14 @@ func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 		return reason.FormerIdentity, name, nil
 	}
 	removal, _, err := v.Members().Removal(key)
+	if err != nil {
+		return "", "", err
+	}
+	// After a recovery from a backup, the first machine to join again brings the saves of the others.
+	leftOut, err := v.Members().LeftOutByBackup(key)
+	if leftOut {
+		return reason.FormerIdentity, removal.Name, err
+	}
 	return reason.RemovedAuthor, removal.Name, err
 }
 

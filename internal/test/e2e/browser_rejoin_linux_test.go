@@ -60,8 +60,7 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	key := storeRecoveryKey(t, b)
 	b.see("Up to date")
 
-	t.Log("the server is lost, with an edit that its backup lacks, and the laptop works on")
-	second.run(t, ctx, 0, "lockstep stop")
+	t.Log("the server is lost, with an edit that its backup lacks, and the laptops work on")
 	older := t.TempDir()
 	must(t, os.CopyFS(older, os.DirFS(disk)))
 	laptop.write(t, "Documents/late", "newer than the backup")
@@ -71,7 +70,11 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	laptop.write(t, "Documents/edited", "after the loss")
 	laptop.write(t, "Documents/added", "new")
 	must(t, os.Remove(filepath.Join(laptop.dir, "Documents", "deleted")))
+	second.write(t, "Documents/carried", "by the second laptop")
+	want := []string{"after the loss", "by the second laptop", "new", "newer than the backup", "untouched"}
 	open(laptop)
+	laptop.waitTexts(t, ctx, "Documents", want...)
+	second.run(t, ctx, 0, "lockstep stop")
 	b.see("Carry on without nas…")
 	b.click("Machines", "Leave…")
 	b.see("Leave anyway")
@@ -95,7 +98,7 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	b.see("On its Home, choose Join again")
 	b.audit("rejoin-recovered")
 
-	t.Log("the laptop joins it")
+	t.Log("the laptop joins it, and brings the second laptop's save")
 	open(laptop)
 	b.see("Join again…")
 	b.audit("rejoin-offer")
@@ -104,13 +107,15 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	b.audit("rejoin-dialog")
 	b.click("Join")
 	b.seeNo("Join again")
-	want := []string{"after the loss", "new", "newer than the backup", "untouched"}
 	replacement.waitTexts(t, ctx, "Sync/Documents", want...)
 	replacement.run(t, ctx, 0, "lockstep wait --all")
 	replacement.waitTexts(t, ctx, "Sync/Documents", want...)
 	laptop.waitTexts(t, ctx, "Documents", want...)
+	open(replacement)
+	b.click("Activity")
+	b.see(`under an earlier identity of "bob"`)
 
-	t.Log("so does the second laptop")
+	t.Log("the second laptop joins too")
 	open(second)
 	b.click("Join again…")
 	b.fill("Invite", invite(replacement))
@@ -122,6 +127,7 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 		t.Helper()
 		b.see("In sync")
 		b.audit(name)
+		b.seeNo("had been removed")
 		b.until("at most one banner", `() => document.querySelectorAll("main .notice").length <= 1`)
 	}
 	checkHome("rejoin-second-laptop")
