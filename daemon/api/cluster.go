@@ -176,6 +176,8 @@ type RecoverResult struct {
 	Relay []*reason.Reason `json:"relay,omitempty"`
 	// LostRemotes lists the remotes whose writers do not follow.
 	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
+	// PublicURL is where a machine that does not follow served links and logins, if one did.
+	PublicURL string `json:"public_url,omitempty"`
 }
 
 // LostRemote is a remote that a recovery or a restore leaves without a writer. Only that machine knew its location

@@ -66,6 +66,8 @@ type Recovered struct {
 	// Incomplete counts the versions whose content is lost. IncompleteNames has the first few, as FOLDER:PATH@REV.
 	Incomplete      uint64   `json:"incomplete"`
 	IncompleteNames []string `json:"incomplete_names,omitempty"`
+	// PublicURL is where one of the former machines served links and logins, if one did.
+	PublicURL string `json:"public_url,omitempty"`
 }
 
 // SetUpRequest gives a daemon that waits to be set up its cluster.

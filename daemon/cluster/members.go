@@ -376,3 +376,15 @@ func (m *Members) Self() id.Node { return m.self }
 func (m *Members) IsServer(node id.Node) bool {
 	return slices.ContainsFunc(m.Records(), func(r command.NodeRecord) bool { return r.ID == node && r.Server })
 }
+
+// PublicURL returns the address at which one of the machines serves links and logins, or "". It prefers a server's,
+// as new links do.
+func PublicURL(machines []command.NodeRecord) (url string) {
+	for _, m := range machines {
+		isBetter := url == "" || m.Server
+		if m.PublicURL != "" && isBetter {
+			url = m.PublicURL
+		}
+	}
+	return url
+}

@@ -49,6 +49,7 @@ func (b *backupRecovery) start(ctx context.Context, h home.Dir, r api.SetUpRecov
 		// Once the node exists, its start repeats any step that has failed.
 		b.set(api.SetUpProgress{Recovered: &api.Recovered{
 			Saved: res.Created, Outdated: res.Outdated, Incomplete: res.Incomplete, IncompleteNames: res.IncompleteNames,
+			PublicURL: res.PublicURL,
 		}})
 		created()
 	})

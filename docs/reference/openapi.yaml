@@ -4174,6 +4174,9 @@ components:
             - "null"
         others_removed:
           type: boolean
+        public_url:
+          type: string
+          x-omitempty: true
         relay:
           items:
             $ref: "#/components/schemas/Reason"
@@ -4212,6 +4215,9 @@ components:
           x-omitempty: true
         outdated:
           type: boolean
+          x-omitempty: true
+        public_url:
+          type: string
           x-omitempty: true
         saved:
           format: date-time

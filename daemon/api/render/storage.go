@@ -53,7 +53,7 @@ var storageMessages = table{
 	},
 	reason.RemoteWriterLost: {
 		text: "the backup {detail:plain} has stopped, because its settings were lost with {nodes}",
-		hint: "continue it here with `lockstep backup add {detail:plain} LOCATION`, " +
+		hint: "continue it with `lockstep backup add {detail:plain} LOCATION` on the machine that has its disk or stays on, " +
 			"or give it up with `lockstep backup rm {detail:plain}`",
 	},
 	reason.RemoteTakenOver: {text: "another machine has taken over the backup", hint: "run `lockstep backup rm` on the machine that had it, or `lockstep backup add` to take it back"},

@@ -183,6 +183,10 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 			res.Unreachable = append(res.Unreachable, name)
 		}
 	}
+	stays := func(m command.NodeRecord) bool {
+		return m.ID == r.Members.Self() || slices.Contains(res.Following, m.Name)
+	}
+	res.PublicURL = cluster.PublicURL(slices.DeleteFunc(r.Members.Records(), stays))
 	slices.Sort(res.Others)
 	slices.Sort(res.Following)
 	slices.Sort(res.Unreachable)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
@@ -81,6 +82,7 @@ type storedResult struct {
 	Outdated        bool             `json:"outdated,omitempty"`
 	SoleMember      bool             `json:"alone"`
 	Members         []string         `json:"members"`
+	PublicURL       string           `json:"public_url,omitempty"`
 }
 
 // interruptedRecovery returns the note of a recovery from url that has created the node but not its files.
@@ -222,6 +224,11 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 		if err := r.download(ctx, repo, s); err != nil {
 			return err
 		}
+		former, err := v.Members().All()
+		if err != nil {
+			return err
+		}
+		r.result.PublicURL = cluster.PublicURL(former)
 		if err := s.checkVersions(ctx, v); err != nil || r.opts.ReadOnly {
 			return err
 		}

@@ -102,7 +102,7 @@ func (r *restoreJob) install() error {
 			return err
 		}
 	}
-	why := "this machine was restored from the backup of " + r.result.Created.Local().Format("2 January 2006 15:04")
+	why := "it was recovered from your backup of " + r.result.Created.Local().Format("2 January 2006 15:04")
 	// The members that the backup lists may have been stolen and removed since it was made.
 	err = rejoin.BeginRecover(h, &cluster.FatalError{Remedy: cluster.Recover, Reason: why, RemoveOthers: true})
 	if err == nil {

@@ -35,6 +35,8 @@ type RestoreResult struct {
 	// SoleMember is always true, and Members is empty. Scripts may still read them.
 	SoleMember bool     `json:"sole_member"`
 	Members    []string `json:"members"`
+	// PublicURL is where one of the former machines served links and logins, if one did.
+	PublicURL string `json:"public_url,omitempty"`
 }
 
 // RestoredFolder describes a folder in the backup. Path is its new root.

@@ -56,7 +56,7 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	b.fill("Name of this machine", "nas")
 	finishSetUp(t, ctx, b, server)
 	server.run(t, ctx, 0, "lockstep share add documents sam")
-	server.run(t, ctx, 0, "lockstep public on https://localhost --proxy localhost --listen "+freeAddress(t))
+	server.run(t, ctx, 0, "lockstep public on https://files.example.org --proxy localhost --listen "+freeAddress(t))
 	server.run(t, ctx, 0, "lockstep share link documents --name granny")
 	server.run(t, ctx, 0, "lockstep status --check")
 	if status, _ := server.run(t, ctx, 0, "lockstep status"); !strings.Contains(status, "no backup") {
@@ -116,7 +116,7 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	b.see("Sync/Documents")
 	b.audit("backup-recovered")
 	b.click("Resume sam in Documents", "Resume granny in Documents")
-	b.see("None of your machines serves links now")
+	checkOffersFormerAddress(b, "Recovered from your backup")
 	b.seeNo("These shares are suspended")
 	b.click("Close")
 	b.audit("backup-recovered-home")
@@ -131,6 +131,18 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	b.see("Up to date")
 	b.click("Remove "+kind, "Remove")
 	b.see("No backup yet")
+}
+
+// checkOffersFormerAddress checks that a recovery's last dialog has the address at which the lost machine served
+// links, and that cancelling the form for them returns to that dialog.
+func checkOffersFormerAddress(b *browser, title string) {
+	b.t.Helper()
+	b.see("None of your machines serves links now")
+	b.see("which was https://files.example.org.")
+	b.click("Turn on links…")
+	b.until("the former name", `() => document.querySelector("dialog input")?.value === "files.example.org"`)
+	b.click("Cancel")
+	b.see(title)
 }
 
 // recoverAndReload starts the recovery, and reloads the page before that has heard of any progress.

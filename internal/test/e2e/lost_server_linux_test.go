@@ -477,6 +477,7 @@ func TestBrowserStolenServer(t *testing.T) {
 	u.signIn(u.laptop)
 	waitNotice(t, u.ctx, u.laptop, "to add to history again")
 	u.see("switch on or reconnect")
+	u.see("from a backup, choose Join again")
 	u.seeNo("lockstep recover")
 	u.audit("first-day")
 	u.click("Carry on without desktop…",
@@ -510,15 +511,24 @@ func TestBrowserLostServer(t *testing.T) {
 	u := newUITest(t)
 	r := bucketOn(s3test.New(t))
 	must(t, u.cluster.Share(u.ctx, folderName))
+	lockstep(t, u.ctx, u.desktop, 0, "public", "on", "files.example.org", "--proxy", "localhost", "--listen", freeAddress(t))
+	lockstep(t, u.ctx, u.desktop, 0, "share", "link", folderName, "--name", "granny")
 	key := loseServerWithBackup(t, u.ctx, u.cluster, r)
 	u.signIn(u.laptop)
 	u.see("may merely be away")
+	u.see("from a backup, choose Join again")
 	u.click("Carry on without desktop…")
 	u.fill("If desktop is gone for good, type its name", "desktop")
 	u.audit("recover")
 	u.click("Recover", "Resume alice in "+folderName)
 	u.seeNo("The guest alice")
+	checkOffersFormerAddress(u.browser, "Carrying on without desktop")
+	u.see("When you have a new server, invite it")
+	u.see("Continue it on the machine that has its disk")
 	u.audit("recovered")
+	u.click("Reconnect backup", "Cancel")
+	u.until("the checklist with its own button, which Home has too",
+		`() => document.querySelector("dialog [aria-label='Reconnect backup']") !== null`)
 
 	// Reconnecting never starts a new backup.
 	_, err := api.OpRemoteReconnect.Call(u.ctx, u.laptop.Client(), r)

@@ -118,9 +118,10 @@ export function Form({ action, submit, danger, disabled, buttons, children }) {
 
 /**
  * Dialog is a modal Form. It closes when its action succeeds, unless the action returns false.
- * @param {FormProps & {title: string}} props
+ * onClose opens the dialog to return to, if there is one.
+ * @param {FormProps & {title: string, onClose?: () => void}} props
  */
-export function Dialog({ title, action, children, ...form }) {
+export function Dialog({ title, action, onClose = closeDialog, children, ...form }) {
   const ref = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const close = () => ref.current?.close();
   // As with Escape, a listener for "cancel" can keep the dialog open.
@@ -141,7 +142,7 @@ export function Dialog({ title, action, children, ...form }) {
     }
   }
   const cancel = html`<button type="button" onClick=${dismiss}>${form.submit ? "Cancel" : "Close"}</button>`;
-  return html`<dialog ref=${ref} aria-label=${title} onClose=${() => ref.current && dialog.set(null)}>
+  return html`<dialog ref=${ref} aria-label=${title} onClose=${() => ref.current && onClose()}>
     <${Form} action=${run} buttons=${cancel} ...${form}
       ><h2 class=${form.danger ? "danger" : undefined}>${title}</h2>
       ${children}<//

@@ -100,6 +100,6 @@ export function FromBackupDialog(recovered) {
     ${incomplete > 0 && losses} ${places}
     <p>This machine continues the backup.</p>
     <p>For each of your other machines, make an invite here. On its Home, choose <b>Join again</b> and paste it.</p>
-    <${ResumeShares} next=${() => openDialog(FromBackupDialog, recovered)} />
+    <${ResumeShares} formerURL=${recovered.public_url} next=${() => openDialog(FromBackupDialog, recovered)} />
   <//>`;
 }

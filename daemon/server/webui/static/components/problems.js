@@ -9,7 +9,7 @@ import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Badge, Field, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
-import { quietRecoveryOffer, recoveryOffer } from "./recover.js";
+import { joinAgainAdvice, quietRecoveryOffer, recoveryOffer } from "./recover.js";
 import { RollbackDialog } from "./restore.js";
 import { UndoDialog } from "./undo.js";
 
@@ -231,13 +231,15 @@ function remedy(problem, status, hint = "") {
       return { tone: "info" };
     case "exchange_full":
       return { actions: link("#/machines", "Show machines") };
-    case "no_quorum":
+    case "no_quorum": {
+      const waysOut = quietRecoveryOffer(status);
       return {
         tone: status.folders.some((f) => f.tentative?.peers?.length) ? "info" : "warn",
         message: "Too few machines are online to add to history. Those that reach each other keep syncing",
-        hint: status.messages.quorum_advice?.message ?? "",
-        actions: [link("#/machines", "Show machines"), quietRecoveryOffer(status)],
+        hint: [status.messages.quorum_advice?.message, waysOut && joinAgainAdvice].filter(Boolean).join(". "),
+        actions: [link("#/machines", "Show machines"), waysOut],
       };
+    }
     case "halted":
       if (detail === "stopped_duplicate") {
         return {

@@ -135,11 +135,12 @@ function OffDialog() {
 
 /**
  * PublicDialog asks where to serve, then what the daemon's plan calls for. next opens the dialog that follows it.
- * @param {{next?: () => void, atHome?: boolean}} props
+ * onClose is as in Dialog. formerURL is where a lost machine served.
+ * @param {{next?: () => void, onClose?: () => void, atHome?: boolean, formerURL?: string}} props
  */
-export function PublicDialog({ next, atHome }) {
+export function PublicDialog({ next, onClose, atHome, formerURL }) {
   const { node, cluster } = /** @type {Status} */ (useStore(live).status);
-  const { mode = "", host, url, cert, key, proxy, listen } = node.public ?? {};
+  const { mode = "", host = hostToReuse(formerURL), url, cert, key, proxy, listen } = node.public ?? {};
   const isOwn = mode === "certificate" || mode === "proxy";
   const usualWay = isOwn ? mode : "internet";
   const [way, setWay] = useState(atHome ? "lan" : usualWay);
@@ -185,7 +186,13 @@ export function PublicDialog({ next, atHome }) {
 
   // Each step has its own key, so that it starts without the error of another.
   if (outcome) {
-    return html`<${Dialog} key="done" title="Links are on" submit=${next && "Continue"} action=${proceed}>
+    return html`<${Dialog}
+      key="done"
+      onClose=${onClose}
+      title="Links are on"
+      submit=${next && "Continue"}
+      action=${proceed}
+    >
       <${SiteState} ...${outcome.site} />
       <${ErrorNotice} error=${outcome.error} />
     <//>`;
@@ -193,13 +200,20 @@ export function PublicDialog({ next, atHome }) {
   if (plan) {
     const offersServer = servers.length === 0 && (cluster.level ?? 0) >= SERVER_LEVEL;
     const button = html`<button type="button" onClick=${back}>Back</button>`;
-    return html`<${Dialog} key="plan" title="Turn on links" submit="Turn on" action=${turnOn} buttons=${button}>
+    return html`<${Dialog}
+      key="plan"
+      onClose=${onClose}
+      title="Turn on links"
+      submit="Turn on"
+      action=${turnOn}
+      buttons=${button}
+    >
       <${Plan} plan=${plan} request=${sent} change=${change} node=${node} />
       ${offersServer && html`<${StaysOnField} value=${staysOn} onValue=${setStaysOn} />`}
     <//>`;
   }
   const otherServer = !servers.some(({ id }) => id === node.id) && servers[0];
-  return html`<${Dialog} key="where" title="Turn on links" submit="Next" action=${prepare}>
+  return html`<${Dialog} key="where" onClose=${onClose} title="Turn on links" submit="Next" action=${prepare}>
     <p>This machine will serve links and WebDAV while it is on. Only those who have a link or a login see any files.</p>
     ${otherServer && html`<${Notice}>It is better to do this on ${otherServer.name}, which stays on.<//>`}
     <${Field}
@@ -211,6 +225,16 @@ export function PublicDialog({ next, atHome }) {
     />
     ${way !== "lan" && html`<${HostFields} way=${way} request=${request} change=${change} />`}
   <//>`;
+}
+
+/**
+ * hostToReuse returns the name in url, with its port. It leaves out an IP address, which was the lost machine's own.
+ * @param {string} [url]
+ */
+function hostToReuse(url) {
+  const host = url?.replace("https://", "") ?? "";
+  const isAddress = /^(\[|[\d.:]+$)/.test(host);
+  return isAddress ? "" : host;
 }
 
 /**

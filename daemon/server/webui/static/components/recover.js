@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
+import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { LostBackups } from "../pages/backup.js";
 import { Button, Dialog, openDialog } from "./actions.js";
@@ -16,6 +17,7 @@ const mayBeAway =
 
 // A machine that was recovered from a backup has a new identity, so the others cannot tell that it is back.
 const joinAgain = () => html`<button onClick=${() => openDialog(JoinAgainDialog)}>Join again…</button>`;
+export const joinAgainAdvice = "If you have recovered a new server from a backup, choose Join again";
 
 /**
  * recoveryOffer returns the remedy for a server that has been absent for a day, if there is one.
@@ -26,7 +28,7 @@ export function recoveryOffer(status) {
   if (!offer) return undefined;
   return {
     message: `The server ${offer.detail} has been out of reach since ${dateTime(/** @type {string} */ (offer.time))}`,
-    hint: `${mayBeAway}. It cannot reach ${offer.nodes?.join(", ")}`,
+    hint: `${mayBeAway}. It cannot reach ${offer.nodes?.join(", ")}. ${joinAgainAdvice}`,
     actions: [
       html`<button onClick=${() => openDialog(RecoverDialog, {})}>Carry on without ${offer.detail}…</button>`,
       joinAgain(),
@@ -84,9 +86,10 @@ export function RecoverDialog() {
   const preview = useLoad((signal) => call("recover", { dry_run: true }, signal));
   const lost = preview.data?.lost;
   async function recover() {
+    const wasServer = live.value.status?.cluster.nodes?.some(({ name, server }) => server && name === lost);
     const result = { ...(await call("recover", { remove_others: stolen })), lost };
     await recovered(lost);
-    openDialog(RecoveredDialog, { result });
+    openDialog(RecoveredDialog, { result, wasServer });
     return false;
   }
   /** @param {Api.LostRemote} remote */
@@ -148,10 +151,10 @@ export function LockOutDialog() {
   <//>`;
 }
 
-/** @param {{result: Api.RecoverResult}} props */
-function RecoveredDialog({ result }) {
+/** @param {{result: Api.RecoverResult, wasServer?: boolean}} props */
+function RecoveredDialog({ result, wasServer }) {
   const status = useLoad((signal) => call("status", {}, signal));
-  const comeBack = () => openDialog(RecoveredDialog, { result });
+  const comeBack = () => openDialog(RecoveredDialog, { result, wasServer });
   /** @param {Api.StatusResponse} data */
   const lostBackups = (data) => html`<${LostBackups} status=${data} next=${comeBack} />`;
   return html`<${Dialog} title="Carrying on without ${result.lost}">
@@ -162,38 +165,39 @@ function RecoveredDialog({ result }) {
         : html`<p>If ${result.lost} comes back, it rejoins as an ordinary machine, and not as a server.</p>`
     }
     ${result.following && html`<p>Leave ${result.following.join(", ")} on, to follow within a minute.</p>`}
+    ${wasServer && html`<p>When you have a new server, invite it under Machines, and say that it stays on.</p>`}
     <${RelayAdvice} name=${result.lost} reasons=${result.relay} />
-    <${ResumeShares} next=${comeBack} />
+    <${ResumeShares} formerURL=${result.public_url} next=${comeBack} />
     <${Loaded} from=${status}>${lostBackups}<//>
   <//>`;
 }
 
 /**
  * LinksAreOff warns that resuming a link or a login is not enough, if the machine that served them is gone.
- * @param {{shares: Api.Shares, next: () => void}} props
+ * @param {{shares: Api.Shares, formerURL?: string, next: () => void}} props
  */
-function LinksAreOff({ shares: { guests, served_by }, next }) {
+function LinksAreOff({ shares: { guests, served_by }, formerURL, next }) {
   const needsSite = guests?.some(({ kind }) => kind !== "guest");
   const devices = useLoad((signal) => call("devices", {}, signal)).data?.devices;
   const isMissed = needsSite || devices?.length;
   if (served_by || !isMissed) return null;
-  const turnOn = html`<button type="button" onClick=${() => openDialog(PublicDialog, { next })}>
-    Turn on links…
-  </button>`;
+  const open = () => openDialog(PublicDialog, { next, onClose: next, formerURL });
+  const turnOn = html`<button type="button" onClick=${open}>Turn on links…</button>`;
   return html`<${Notice} tone="warn" actions=${turnOn}>
     <strong>None of your machines serves links now.</strong>
     <p>
-      Links, WebDAV logins and phones that you have handed out work again only if you give this machine the same public
-      name as before.
+      Links, WebDAV logins and phones that you have handed out work again only if you turn on links with the same
+      address as before${formerURL && html`, which was <strong>${formerURL}</strong>`}.
     </p>
   <//>`;
 }
 
 /**
  * ResumeShares lists the shares that a recovery has suspended. next reopens the dialog that it is in.
- * @param {{next: () => void}} props
+ * formerURL is where a lost machine served links.
+ * @param {{formerURL?: string, next: () => void}} props
  */
-export function ResumeShares({ next }) {
+export function ResumeShares({ formerURL, next }) {
   const shares = useLoad((signal) => call("shares", {}, signal));
   /** @param {Api.Guest} share */
   function shareRow({ folder, name, kind, write, upload_only }) {
@@ -212,5 +216,5 @@ export function ResumeShares({ next }) {
       ${suspended.map(shareRow)}`;
   }
   return html`<${Loaded} from=${shares}>${listShares}<//>
-    ${shares.data && html`<${LinksAreOff} shares=${shares.data} next=${next} />`}`;
+    ${shares.data && html`<${LinksAreOff} shares=${shares.data} formerURL=${formerURL} next=${next} />`}`;
 }

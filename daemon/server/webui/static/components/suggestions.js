@@ -225,8 +225,9 @@ const actions = {
   "lockstep device add": () => underMachines("Pair a device"),
   "lockstep device rm": ([name]) =>
     isGiven(name) ? dialog(`Revoke ${name}…`, remedies.RevokeDeviceDialog, { name }) : underMachines("Revoke"),
-  "lockstep public on": () => dialog("Turn on links…", PublicDialog, {}),
-  "lockstep public on --lan": () => dialog("Turn on links › Only on my home network", PublicDialog, { atHome: true }),
+  "lockstep public on": () => dialog(`${linksAction()}…`, PublicDialog, {}),
+  "lockstep public on --lan": () =>
+    dialog(`${linksAction()} › Only on my home network`, PublicDialog, { atHome: true }),
   "lockstep public off": () => underMachines("Turn off"),
   "lockstep public status": machines,
   "lockstep relay status": machines,
@@ -266,6 +267,8 @@ function leadUpTo({ verb }, text) {
   const withVerb = text.replace(/\brun $/, `${verb} `).replace(/\bRun $/, `${capitalize(verb)} `);
   return verb === "open" ? withVerb.replace(/ with $/, " under ") : withVerb;
 }
+
+const linksAction = () => (live.value.status?.node.public ? "Change how links are served" : "Turn on links");
 
 // These words after a command would repeat the label of its button.
 const SAID_BY_BUTTON = /^ (to carry on without (it|them)|for your home network( only)?)/;

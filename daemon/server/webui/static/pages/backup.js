@@ -28,7 +28,8 @@ export function Backup({ status }) {
     ${rows}
   </ul>`;
   const none = html`<${Empty} icon="hard-drive" title="No backup yet">
-    Add a disk, an SFTP server or a bucket. It brings everything back, even if you lose all your machines.
+    Add a disk, an SFTP server or a bucket. It brings everything back, even if you lose all your machines. To continue a
+    lost machine's backup, add it on the machine that has its disk or stays on.
   <//>`;
   const hasOnlyLost = backups.length === 0 && Boolean(status.lost_remotes?.length);
   return html`<${PageHeader} title="Backup" subtitle="An encrypted copy of all your folders, with their history.">
@@ -304,7 +305,10 @@ export function LostBackups({ status, next }) {
       <${RemoveButton} name=${name} next=${next} />`;
     return html`<${Notice} key=${name} tone="warn" actions=${buttons}>
       <strong>The backup to ${name} has stopped, because its settings were lost with ${writer}.</strong>
-      <p>This machine can continue it, if you have its recovery key.</p>
+      <p>
+        Continue it on the machine that has its disk or stays on. If that is this one, choose Reconnect. Otherwise,
+        choose <b>Add a backup</b> there, with the same name, location and recovery key.
+      </p>
     <//>`;
   });
 }
@@ -325,7 +329,7 @@ function ReconnectDialog({ name, next }) {
     next?.();
     return !next;
   }
-  return html`<${Dialog} title="Reconnect ${name}" submit="Continue the backup" action=${reconnect}>
+  return html`<${Dialog} title="Reconnect ${name}" submit="Continue the backup" action=${reconnect} onClose=${next}>
     ${place.fields}
     <${RecoveryKeyField} value=${key} onValue=${setKey} />
   <//>`;
