@@ -41,10 +41,10 @@ func (s *autostarter) handle(ctx context.Context, r api.AutostartRequest) (api.A
 		return before, nil
 	}
 	if !hasNode(s.home) {
-		return before, api.NewError(reason.New(reason.NotSetUp))
+		return before, api.NewError(reason.NotSetUp())
 	}
 	if !before.CanChange {
-		return before, reason.Errorf(reason.InvalidRequest, "Lockstep cannot change how it is started on this machine")
+		return before, reason.Errorf(reason.InvalidRequest(), "Lockstep cannot change how it is started on this machine")
 	}
 	change := s.turnOff
 	if *r.Enabled {

@@ -144,7 +144,7 @@ func runConfigSet(ctx context.Context, a *app, key string, words []string) error
 }
 
 func withSettingsHint(err error) error {
-	return reason.Errorf(reason.SettingUnusable, "%w", err)
+	return reason.Errorf(reason.SettingUnusable(), "%w", err)
 }
 
 // checkOwnHome keeps root from leaving files in home that its owner's daemon cannot read.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -103,9 +104,9 @@ func stoppedFolderAdvice(p api.BlockedPath) string {
 	}
 	switch p.Reason {
 	case "paused":
-		return p.Folder + " does not sync until you " + render.Hint(&reason.Reason{Code: reason.Paused, Folder: p.Folder})
+		return p.Folder + " does not sync until you " + render.Hint(reason.Paused(p.Folder, time.Time{}))
 	case "held":
-		return p.Folder + " holds these deletions until you " + render.Hint(&reason.Reason{Code: reason.MassDelete, Folder: p.Folder})
+		return p.Folder + " holds these deletions until you " + render.Hint(reason.MassDelete(p.Folder, 0, 0))
 	}
 	return ""
 }

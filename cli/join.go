@@ -189,7 +189,7 @@ func reportPendingFolders(out *printer, home string) (done bool, err error) {
 		}
 	}
 	for _, p := range pending {
-		why := cmp.Or(oneLine(p.Error), render.Message(reason.New(reason.NoQuorum)))
+		why := cmp.Or(oneLine(p.Error), render.Message(reason.NoQuorum()))
 		fmt.Fprintf(out.messages(), "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, why)
 	}
 	return true, err

@@ -99,9 +99,9 @@ func checkPreview(preview api.LeaveResult, force bool) error {
 		return nil
 	case len(preview.FilesAtRisk) > 0:
 		if preview.Last {
-			return reason.Errorf(reason.LeaveLastMachine, "leave: %s is the last machine, so it has the only up-to-date copy of %s", preview.Name, strings.Join(preview.FilesAtRisk, ", "))
+			return reason.Errorf(reason.LeaveLastMachine(), "leave: %s is the last machine, so it has the only up-to-date copy of %s", preview.Name, strings.Join(preview.FilesAtRisk, ", "))
 		}
-		return reason.Errorf(reason.NodeHasOnlyCopy, "leave: %s may have the only up-to-date copy of %s", preview.Name, strings.Join(preview.FilesAtRisk, ", "))
+		return reason.Errorf(reason.NodeHasOnlyCopy(), "leave: %s may have the only up-to-date copy of %s", preview.Name, strings.Join(preview.FilesAtRisk, ", "))
 	case len(preview.HistoryAtRisk) > 0:
 		// A dry run does not ask the others to take over, and waits only briefly.
 		return api.Errorf(api.CodeFailed, "leave: some old versions of %s may exist only on %s", strings.Join(preview.HistoryAtRisk, ", "), preview.Name).

@@ -12,7 +12,7 @@ import (
 func isExchanging(st api.Status) bool {
 	for _, r := range st.Cluster.Reasons {
 		switch r.Code {
-		case reason.VotersUnreachable, reason.StartVoters, reason.StartSomeVoters, reason.VotersAwaited:
+		case reason.VotersUnreachable.Code(), reason.StartVoters.Code(), reason.StartSomeVoters.Code(), reason.VotersAwaited.Code():
 		default:
 			return false
 		}
@@ -30,9 +30,9 @@ func copiesAwaitMachines(f api.FolderStatus) bool {
 	offline := false
 	for _, r := range f.Replication.Reasons {
 		switch r.Code {
-		case reason.KeepersOffline:
+		case reason.KeepersOffline.Code():
 			offline = true
-		case reason.UnderReplicated, reason.KeepersCopying:
+		case reason.UnderReplicated.Code(), reason.KeepersCopying.Code():
 		default:
 			return false
 		}

@@ -18,13 +18,13 @@ func (w *fixture) serveExchange(change func(*api.Status)) {
 	st := api.Status{
 		Cluster: api.ClusterStatus{
 			Nodes:   []api.ClusterMember{{Name: "nas", Role: "voter", Connection: &api.Connection{Route: api.RouteUnreachable}}},
-			Reasons: []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: nas}},
+			Reasons: []*reason.Reason{reason.VotersUnreachable(nas)},
 		},
 		Folders: []api.FolderStatus{{
 			Name: "docs", State: api.StateOffline, Nodes: []api.FolderNode{{Name: "laptop", Online: true}},
 			Tentative: &api.Tentative{OwnSaves: 2, Peers: []api.TentativePeer{{Name: "laptop", Exchanged: true}}},
 			Replication: &api.Replication{Reasons: []*reason.Reason{
-				{Code: reason.UnderReplicated, Revision: 2, Total: 2}, {Code: reason.KeepersOffline, Nodes: nas},
+				reason.UnderReplicated(0, 2, 2), reason.KeepersOffline(nas),
 			}},
 		}},
 	}
@@ -48,7 +48,7 @@ func TestStatusLeadsWithExchange(t *testing.T) {
 			t.Errorf("%q belongs only in the second:\n%s\n%s", detail, calm, alone)
 		}
 	}
-	w.serveExchange(func(st *api.Status) { st.Folders[0].Replication.Reasons[1].Code = reason.KeepersGone })
+	w.serveExchange(func(st *api.Status) { st.Folders[0].Replication.Reasons[1].Code = reason.KeepersGone.Code() })
 	if out := w.run(t, 0, "status"); !strings.Contains(out, "confirmed copies") {
 		t.Errorf("a lasting lack of copies is hidden:\n%s", out)
 	}
@@ -61,7 +61,7 @@ func TestConflictsMentionsEditsOnBothSides(t *testing.T) {
 	w.serveExchange(func(st *api.Status) {
 		st.Folders[0].Tentative.EditedOnBothSides = 3
 		st.Folders[0].Tentative.Waiting = []api.BlockedPath{
-			{Path: ".git", Cause: reason.New(reason.InGitDirectory)}, {Path: "both.txt", Cause: reason.New(reason.EditedOnBothSides)},
+			{Path: ".git", Cause: reason.InGitDirectory()}, {Path: "both.txt", Cause: reason.EditedOnBothSides()},
 		}
 	})
 	if out := w.run(t, 0, "conflicts"); !strings.Contains(out, ":\n  docs:both.txt\n  and 2 more in docs\n") {
@@ -86,7 +86,7 @@ func TestDiffContinuesPastOfflineContent(t *testing.T) {
 	})
 	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if r.Target.Rel == "away.txt" {
-			return reason.Because(reason.ContentOnOfflineKeeper, reason.New(reason.ContentUnavailable)).WithDetail("desk").WithNodes("nas")
+			return reason.Because(reason.ContentOnOfflineKeeper([]string{"nas"}, "desk"), reason.ContentUnavailable())
 		}
 		_, err := io.WriteString(start(api.CatInfo{Size: 2}), "x\n")
 		return err

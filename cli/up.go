@@ -405,8 +405,8 @@ func (u *upCommand) waitForRejoin(ctx context.Context, st api.Status) (api.Statu
 
 // rejoinSteps are the states of a stopped node that starts again without the user's help.
 var rejoinSteps = []reason.Code{
-	reason.StoppedPreparing, reason.StoppedRecovering, reason.StoppedRejoining,
-	reason.StoppedAwaitingAdmission, reason.StoppedUnreachable,
+	reason.StoppedPreparing.Code(), reason.StoppedRecovering.Code(), reason.StoppedRejoining.Code(),
+	reason.StoppedAwaitingAdmission.Code(), reason.StoppedUnreachable.Code(),
 }
 
 func isRejoining(st api.Status) bool {

@@ -143,7 +143,7 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 		return partialOutcome(f, all)
 	}
 	if f.Owner != "" {
-		return render.Text(&reason.Reason{Code: reason.InSyncWithOwner, Nodes: []string{f.Owner}, Revision: f.Revision})
+		return render.Text(reason.InSyncWithOwner([]string{f.Owner}, f.Revision))
 	}
 	if !all || machineCount(f) == 1 {
 		return fmt.Sprintf("in sync at revision %d on this machine", f.Revision)
@@ -171,15 +171,15 @@ func peerNotice(n api.FolderNode, reached []string) *reason.Reason {
 	isReached := slices.Contains(reached, n.Name)
 	switch {
 	case isReached && n.Partial:
-		return &reason.Reason{Code: reason.NodesPartial, Nodes: name}
+		return reason.NodesPartial(name)
 	case isReached || n.Self:
 		return nil
 	case !n.Online: // See offlineClause.
 		return nil
 	case n.Skipped > 0: // Resuming such a node would not help.
-		return &reason.Reason{Code: reason.PeerSkipped, Nodes: name, Count: n.Skipped}
+		return reason.PeerSkipped(name, n.Skipped)
 	case n.Paused:
-		return &reason.Reason{Code: reason.PausedOnNodes, Nodes: name}
+		return reason.PausedOnNodes(name)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func partialOutcome(f api.WaitFolder, all bool) string {
 	}
 	var notices []*reason.Reason
 	if f.Skipped > 0 {
-		notices = append(notices, &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped})
+		notices = append(notices, reason.RemoteChangesSkipped(f.Skipped))
 	}
 	if all && f.Owner == "" && machineCount(f) > 1 {
 		reached := summary.CountReached(f.Revision, f.Nodes)

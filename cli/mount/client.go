@@ -37,18 +37,18 @@ const (
 
 // errnos translates the failures that a file system has a name for.
 var errnos = map[reason.Code]syscall.Errno{
-	reason.DriveNotFound:     syscall.ENOENT,
-	reason.DriveExists:       syscall.EEXIST,
-	reason.DriveNotDirectory: syscall.ENOTDIR,
-	reason.DriveIsDirectory:  syscall.EISDIR,
-	reason.DriveNotEmpty:     syscall.ENOTEMPTY,
-	reason.DriveInvalidPath:  syscall.EINVAL,
-	reason.DriveReadOnly:     syscall.EROFS,
-	reason.DriveIgnored:      syscall.EPERM,
-	reason.DriveNoSpace:      syscall.ENOSPC,
-	reason.DriveUnavailable:  syscall.EIO,
-	reason.DrivePaused:       syscall.EIO,
-	reason.DrivePurged:       syscall.EIO,
+	reason.DriveNotFound.Code():     syscall.ENOENT,
+	reason.DriveExists.Code():       syscall.EEXIST,
+	reason.DriveNotDirectory.Code(): syscall.ENOTDIR,
+	reason.DriveIsDirectory.Code():  syscall.EISDIR,
+	reason.DriveNotEmpty.Code():     syscall.ENOTEMPTY,
+	reason.DriveInvalidPath.Code():  syscall.EINVAL,
+	reason.DriveReadOnly.Code():     syscall.EROFS,
+	reason.DriveIgnored.Code():      syscall.EPERM,
+	reason.DriveNoSpace.Code():      syscall.ENOSPC,
+	reason.DriveUnavailable.Code():  syscall.EIO,
+	reason.DrivePaused.Code():       syscall.EIO,
+	reason.DrivePurged.Code():       syscall.EIO,
 }
 
 // toErrno returns what a program is told about err, which may be nil. A bare syscall.Errno is passed on.
@@ -176,12 +176,12 @@ func failureReason(path string, err error) *reason.Reason {
 		return &reason.Reason{Code: code, Path: path, Cause: api.AsError(err).Cause.Cause}
 	}
 	if isDiskFull(err) {
-		return &reason.Reason{Code: reason.DriveNoSpace, Path: path}
+		return reason.DriveNoSpace(path)
 	}
 	if api.CodeOf(err) == api.CodeNotRunning {
-		return reason.New(reason.MountDisconnected)
+		return reason.MountDisconnected()
 	}
-	return &reason.Reason{Code: reason.MountRequestFailed, Path: path, Detail: api.ErrorText(err)}
+	return reason.MountRequestFailed(path, api.ErrorText(err))
 }
 
 func isTimeout(err error) bool {
@@ -203,8 +203,8 @@ func (c *client) answered(path string, err error) {
 	c.mu.Lock()
 	c.failingSince = time.Time{}
 	code := api.DriveCode(err)
-	unavailable := code == reason.DriveUnavailable || code == reason.DrivePaused
-	isProblem := unavailable || code == reason.DriveNoSpace || code == reason.DrivePurged
+	unavailable := code == reason.DriveUnavailable.Code() || code == reason.DrivePaused.Code()
+	isProblem := unavailable || code == reason.DriveNoSpace.Code() || code == reason.DrivePurged.Code()
 	if !isProblem && c.hasPassed(path) {
 		c.problem = nil
 		c.announce(cmp.Or(c.pinned, c.unsaved))
@@ -231,7 +231,7 @@ func (c *client) hasPassed(path string) bool {
 	switch {
 	case c.problem == nil:
 		return false
-	case c.problem.Code == reason.MountDisconnected:
+	case c.problem.Code == reason.MountDisconnected.Code():
 		return true
 	case path != "" && path == c.problem.Path:
 		return true

@@ -38,7 +38,7 @@ func TestPurgedContentIsReportedAtOnce(t *testing.T) {
 	attempts := 0
 	err := c.call(t.Context(), "file", func(context.Context) error {
 		attempts++
-		return api.AsError(reason.Errorf(reason.DrivePurged, "it was purged"))
+		return api.AsError(reason.Errorf(reason.DrivePurged(""), "it was purged"))
 	})
 	if err == nil || attempts != 1 || problem == nil {
 		t.Fatalf("got %v after %d attempts, and the problem %v", err, attempts, problem)

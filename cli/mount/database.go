@@ -263,7 +263,7 @@ func (n *node) saveFile(s snapshot, base *api.DriveEntry) error {
 	}
 	defer log.lock.release()
 	err := n.saveCommitted(log, base)
-	if api.DriveCode(err) == reason.DriveIgnored {
+	if api.DriveCode(err) == reason.DriveIgnored.Code() {
 		return n.saveAs(s.parent, s.name, base)
 	}
 	if err == nil {

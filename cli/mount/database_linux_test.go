@@ -99,7 +99,7 @@ func TestOnlySidecarsStayInTheMount(t *testing.T) {
 	// The daemon has the rule for every other client.
 	save := api.DriveChange{Folder: "docs", Action: api.DriveSave, Path: "app.db-shm"}
 	_, err := api.OpDriveChange.Call(t.Context(), m.daemon, save, strings.NewReader(""))
-	if api.DriveCode(err) != reason.DriveIgnored {
+	if api.DriveCode(err) != reason.DriveIgnored.Code() {
 		t.Errorf("saving a sidecar: got %v, want it to be ignored", err)
 	}
 }
@@ -110,7 +110,7 @@ func TestUnsavedDatabaseIsKeptWithItsWAL(t *testing.T) {
 	m.awaitTransfers(0)
 	program := sqlitetest.Open(t, m.at("app.db"), "pragma synchronous=off", "select n from transfers")
 	m.onCalls(api.OpDriveChange.Operation, func(func() error) error {
-		return reason.Errorf(reason.DriveNoSpace, "the disk is full")
+		return reason.Errorf(reason.DriveNoSpace(""), "the disk is full")
 	})
 	program.Exec(sqlitetest.Transfer)
 	program.Kill()

@@ -153,7 +153,7 @@ func TestEditFailsAtOnceWithoutTheContent(t *testing.T) {
 	m := newMounted(t)
 	m.writeElsewhere("note", "old")
 	m.onCalls(api.OpDriveRead.Operation, func(func() error) error {
-		return reason.Errorf(reason.DriveUnavailable, "no machine has the content")
+		return reason.Errorf(reason.DriveUnavailable(""), "no machine has the content")
 	})
 	file := m.open("note", os.O_WRONLY|os.O_APPEND)
 	_, err := file.WriteString("more")
@@ -172,7 +172,7 @@ func TestMountNamesThePauseThatFailsARead(t *testing.T) {
 	m := newMounted(t)
 	m.writeElsewhere("note", "old")
 	m.onCalls(api.OpDriveRead.Operation, func(func() error) error {
-		return reason.Because(reason.DrivePaused, &reason.Reason{Code: reason.SourcesPaused, Nodes: []string{"a"}})
+		return reason.Because(reason.DrivePaused(""), reason.SourcesPaused("", []string{"a"}))
 	})
 	file := m.open("note", os.O_RDONLY)
 	_, err := file.Read(make([]byte, 1))

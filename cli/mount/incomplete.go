@@ -81,7 +81,7 @@ func (n *node) startIncomplete(cause error) error {
 // completeLater keeps d reported until it is complete or no longer needed, and then lets n be saved.
 func (n *node) completeLater(d *draft, cause *reason.Reason) {
 	v := n.volume
-	problem := reason.Reason{Code: reason.MountIncomplete, Folder: v.folder, Cause: cause}
+	problem := *reason.MountIncomplete(v.folder, cause)
 	defer v.unpin(d)
 	for {
 		n.lock.acquirePatiently()
@@ -148,7 +148,7 @@ func (c *client) unpin(d *draft) {
 func (c *client) reportLost(filePath string, cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	lost := &reason.Reason{Code: reason.MountWriteLost, Folder: c.folder, Path: filePath}
+	lost := reason.MountWriteLost(c.folder, filePath)
 	lost.Cause = failureReason(filePath, cause)
 	if lost.String() == c.pinned.String() {
 		return

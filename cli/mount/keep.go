@@ -99,7 +99,7 @@ func (n *node) keep(cause error) {
 		v.log.Warn("cannot move a spool file", "error", err)
 	}
 	n.abandonDraft()
-	v.reportUnsaved(&reason.Reason{Code: reason.MountNotSaved, Path: s.path, Detail: kept, Cause: failureReason(s.path, cause)})
+	v.reportUnsaved(reason.MountNotSaved(s.path, kept, failureReason(s.path, cause)))
 	go s.parent.invalidate(s.name) // The kernel may hold a lock that this needs.
 }
 

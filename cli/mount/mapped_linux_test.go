@@ -20,7 +20,7 @@ import (
 // goOffline makes every read of content fail, until goOnline.
 func (m *mounted) goOffline() {
 	m.onCalls(api.OpDriveRead.Operation, func(func() error) error {
-		return reason.Errorf(reason.DriveUnavailable, "no machine has the content")
+		return reason.Errorf(reason.DriveUnavailable(""), "no machine has the content")
 	})
 }
 
@@ -170,7 +170,7 @@ func TestFailedSaveBelowARenamedDirectoryIsReported(t *testing.T) {
 	m.onCalls(api.OpDriveChange.Operation, func(send func() error) error {
 		changes++
 		if changes > 1 {
-			return reason.Errorf(reason.DriveNoSpace, "the disk is full")
+			return reason.Errorf(reason.DriveNoSpace(""), "the disk is full")
 		}
 		return send()
 	})

@@ -129,7 +129,7 @@ func (n *node) removeFromFolder() error {
 		return nil
 	}
 	_, err := n.volume.change(api.DriveChange{Action: api.DriveRemove, Path: api.RawPath(s.path), Base: &s.entry}, nil)
-	if api.DriveCode(err) == reason.DriveNotFound {
+	if api.DriveCode(err) == reason.DriveNotFound.Code() {
 		return nil
 	}
 	return err
@@ -286,9 +286,9 @@ func (r renaming) moveSaved() error {
 	change := api.DriveChange{Action: api.DriveRename, From: api.RawPath(s.path), Path: api.RawPath(to), Base: r.base(), Exclusive: r.exclusive}
 	entry, err := v.change(change, nil)
 	switch api.DriveCode(err) {
-	case reason.DriveIgnored:
+	case reason.DriveIgnored.Code():
 		return r.moveOutOfFolder()
-	case reason.DriveNotFound, reason.DriveExists: // An earlier attempt may have worked.
+	case reason.DriveNotFound.Code(), reason.DriveExists.Code(): // An earlier attempt may have worked.
 		if found, ok := r.hasArrived(s, to); ok {
 			entry = found
 			err = nil
@@ -314,7 +314,7 @@ func (r renaming) moveSaved() error {
 // hasArrived reports whether the source is gone and its content is at the new path.
 func (r renaming) hasArrived(source snapshot, to string) (api.DriveEntry, bool) {
 	v := r.source.volume
-	if _, err := v.stat(context.Background(), v.tree, source.path); api.DriveCode(err) != reason.DriveNotFound {
+	if _, err := v.stat(context.Background(), v.tree, source.path); api.DriveCode(err) != reason.DriveNotFound.Code() {
 		return api.DriveEntry{}, false
 	}
 	found, err := v.stat(context.Background(), v.tree, to)

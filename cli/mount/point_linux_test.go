@@ -16,7 +16,7 @@ func TestUnknownFolderIsLookedUpAgainAfterCatchingUp(t *testing.T) {
 			caughtUp.Store(true)
 		}
 		if call.Op == api.OpDriveStat.Operation && !caughtUp.Load() {
-			return reason.Errorf(reason.UnknownFolder, "there is no folder")
+			return reason.Errorf(reason.UnknownFolder(), "there is no folder")
 		}
 		return send()
 	}

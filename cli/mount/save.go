@@ -97,7 +97,7 @@ func (v *volume) checkWritable(request context.Context) error {
 // showsChange reports whether the result of a stat of the change's path is what the change would leave.
 func showsChange(change api.DriveChange, found api.DriveEntry, statErr error) bool {
 	if statErr != nil {
-		return change.Action == api.DriveRemove && api.DriveCode(statErr) == reason.DriveNotFound
+		return change.Action == api.DriveRemove && api.DriveCode(statErr) == reason.DriveNotFound.Code()
 	}
 	isNew := change.Base == nil || change.Base.Version != found.Version
 	switch change.Action {
@@ -242,7 +242,7 @@ func (n *node) saveAs(parent *directory, name string, base *api.DriveEntry) erro
 	if !knownIgnored {
 		entry, err = v.change(change, data)
 	}
-	isIgnored := knownIgnored || api.DriveCode(err) == reason.DriveIgnored
+	isIgnored := knownIgnored || api.DriveCode(err) == reason.DriveIgnored.Code()
 	if err != nil && !isIgnored {
 		return err
 	}

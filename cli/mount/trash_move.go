@@ -137,7 +137,7 @@ func (t *trashing) storeAndRemove() error {
 		return syscall.EBUSY
 	}
 	err := t.items[0].remove()
-	if api.DriveCode(err) != reason.DriveTooMany {
+	if api.DriveCode(err) != reason.DriveTooMany.Code() {
 		return err
 	}
 	for _, item := range slices.Backward(t.items) {
@@ -207,7 +207,7 @@ func (i trashItem) remove() error {
 	at := api.RawPath(n.snapshot().path)
 	change := api.DriveChange{Action: api.DriveRemove, Path: at, Base: &i.entry, Recursive: true}
 	_, err := n.volume.change(change, nil)
-	if api.DriveCode(err) == reason.DriveNotFound {
+	if api.DriveCode(err) == reason.DriveNotFound.Code() {
 		return nil
 	}
 	return err

@@ -27,7 +27,7 @@ func TestRecursiveDeletionRaisesAnAlertAndIsUndoneAtOnce(t *testing.T) {
 	m.until("there is an alert", func() bool {
 		status, err := api.OpStatus.Call(t.Context(), m.daemon, api.StatusRequest{})
 		m.must(err)
-		return len(status.Alerts) == 1 && status.Alerts[0].Cause.Code == reason.MountDeletedFiles
+		return len(status.Alerts) == 1 && status.Alerts[0].Cause.Code == reason.MountDeletedFiles.Code()
 	})
 	request := api.UndoRequest{Target: api.Target{Folder: "docs"}}
 	_, err := api.OpUndo.Call(t.Context(), m.daemon, request, func(api.RollbackChange) error { return nil })

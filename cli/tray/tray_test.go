@@ -64,7 +64,7 @@ func TestState(t *testing.T) {
 }
 
 func TestRejoinNeedsNoAttention(t *testing.T) {
-	following := &reason.Reason{Code: reason.FollowingRecovery, Nodes: []string{"laptop"}}
+	following := reason.FollowingRecovery([]string{"laptop"})
 	st := api.Status{
 		Cluster: api.ClusterStatus{Following: following},
 		Folders: []api.FolderStatus{{State: api.StateIdle}},

@@ -139,11 +139,8 @@ func awaitsMachines(c api.ClusterStatus) bool { return summary.QuorumAdvice(c) !
 
 // hasDoneAllItCan reports whether nothing moves in f until more machines are online.
 func hasDoneAllItCan(f api.FolderStatus) bool {
-	standstills := []reason.Code{
-		reason.NewSavesAwaitHistory, reason.SavesAwaitHistory, reason.SyncedWith,
-		reason.CannotCommit, reason.ChangesQueued,
-	}
-	return len(f.Reasons) > 0 && slices.ContainsFunc(standstills, f.Reasons[0].Is)
+	return len(f.Reasons) > 0 && f.Reasons[0].Is(
+		reason.NewSavesAwaitHistory, reason.SavesAwaitHistory, reason.SyncedWith, reason.CannotCommit, reason.ChangesQueued)
 }
 
 func (v *view) say(s state, headline string, details []entry) {
@@ -187,7 +184,7 @@ func absentMachines(c api.ClusterStatus) []entry {
 	if len(offline) == 0 {
 		return nil
 	}
-	return []entry{{render.Message(&reason.Reason{Code: reason.NodesOffline, Nodes: offline}), openPage("/machines")}}
+	return []entry{{render.Message(reason.NodesOffline(offline)), openPage("/machines")}}
 }
 
 var pastTense = map[string]string{"create": "added", "recover": "recovered", "rename": "moved", "delete": "deleted"}

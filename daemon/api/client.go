@@ -214,5 +214,5 @@ func (c *Client) transportError(ctx context.Context, err error) error {
 }
 
 func timeoutError(limit time.Duration) *Error {
-	return describe(reason.Errorf(reason.DaemonUnresponsive, "the daemon did not respond within %s", limit))
+	return describe(reason.Errorf(reason.DaemonUnresponsive(), "the daemon did not respond within %s", limit))
 }

@@ -33,13 +33,13 @@ func notRunning(home string, cause error) *Error {
 	e := &Error{Code: CodeNotRunning, wrapped: cause}
 	if _, err := os.Stat(home); errors.Is(err, fs.ErrNotExist) {
 		e.Message = fmt.Sprintf("Lockstep is not set up in home directory %q", home)
-		e.Hint = render.Hint(reason.New(reason.HomeMissing))
+		e.Hint = render.Hint(reason.HomeMissing())
 		return e
 	}
 	e.Message = fmt.Sprintf("the daemon for home directory %q is not running", home)
 	if r, ok := ReadLastRun(home); ok {
 		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), r.Started.Local().Format("2006-01-02 15:04"))
 	}
-	e.Hint = render.Hint(reason.New(reason.DaemonNotRunning))
+	e.Hint = render.Hint(reason.DaemonNotRunning())
 	return e
 }

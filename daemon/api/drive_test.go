@@ -10,10 +10,10 @@ import (
 )
 
 func TestDriveCodesReachClients(t *testing.T) {
-	plain := reason.Errorf(reason.DriveNoSpace, "the disk is full")
+	plain := reason.Errorf(reason.DriveNoSpace(""), "the disk is full")
 	for err, want := range map[error]reason.Code{
-		plain:                         reason.DriveNoSpace,
-		fmt.Errorf("save: %w", plain): reason.DriveNoSpace,
+		plain:                         reason.DriveNoSpace.Code(),
+		fmt.Errorf("save: %w", plain): reason.DriveNoSpace.Code(),
 		errors.New("another failure"): "",
 	} {
 		sent, failure := json.Marshal(AsError(err))

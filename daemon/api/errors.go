@@ -196,10 +196,10 @@ func convert(err error) *Error {
 
 // remediedByClients lists the failures that name themselves as the cause, so that a client can offer the remedy.
 var remediedByClients = []reason.Code{
-	reason.UpgradeUnfinished, reason.NoTrustedSite,
-	reason.RemoteDenied, reason.RemoteLoginFailed, reason.RemoteHostChanged, reason.RemoteExists, reason.RemoteHasOnlyCopy,
-	reason.RemoteAhead, reason.BucketOfOtherCluster, reason.BucketUnusable,
-	reason.RecoverDenied, reason.RecoverNoDirectory, reason.RecoverClusterExists,
+	reason.UpgradeUnfinished.Code(), reason.NoTrustedSite.Code(),
+	reason.RemoteDenied.Code(), reason.RemoteLoginFailed.Code(), reason.RemoteHostChanged.Code(), reason.RemoteExists.Code(), reason.RemoteHasOnlyCopy.Code(),
+	reason.RemoteAhead.Code(), reason.BucketOfOtherCluster.Code(), reason.BucketUnusable.Code(),
+	reason.RecoverDenied.Code(), reason.RecoverNoDirectory.Code(), reason.RecoverClusterExists.Code(),
 }
 
 // describe adds the class and the advice to a component's failure.

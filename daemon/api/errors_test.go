@@ -14,11 +14,11 @@ import (
 )
 
 func TestAsError(t *testing.T) {
-	paused := reason.Errorf(reason.FolderPaused, "it is paused").WithFolder("docs")
+	paused := reason.Errorf(reason.FolderPaused("docs"), "it is paused")
 	const resume = "resume it with `lockstep folder resume docs`"
-	noQuorum := &reason.Reason{Code: reason.CommitNoQuorum, Detail: "tag", Nodes: []string{"b"}}
-	noQuorum.Cause = &reason.Reason{Code: reason.StartVoters, Nodes: noQuorum.Nodes}
-	missing := &reason.Reason{Code: reason.FolderNotLocal, Folder: "docs"}
+	noQuorum := reason.CommitNoQuorum([]string{"b"}, "tag", nil)
+	noQuorum.Cause = reason.StartVoters(noQuorum.Nodes, 0)
+	missing := reason.FolderNotLocal("docs")
 	for name, tt := range map[string]struct {
 		err           error
 		code          api.Code
@@ -26,18 +26,18 @@ func TestAsError(t *testing.T) {
 		cause         *reason.Reason
 	}{
 		"ordinary": {err: errors.New("plain"), code: api.CodeFailed, message: "plain"},
-		"class":    {err: reason.Errorf(reason.InvalidRequest, "bad"), code: api.CodeUsage, message: "bad"},
+		"class":    {err: reason.Errorf(reason.InvalidRequest(), "bad"), code: api.CodeUsage, message: "bad"},
 		"advice":   {err: paused, code: api.CodeFailed, message: "it is paused", hint: resume},
 		"wrapped": {
 			err:  fmt.Errorf("tag: %w (twice)", paused),
 			code: api.CodeFailed, message: "tag: it is paused; " + resume + " (twice)",
 		},
 		"joined": {
-			err:  errors.Join(errors.New("first"), reason.Errorf(reason.TimedOut, "late"), paused),
+			err:  errors.Join(errors.New("first"), reason.Errorf(reason.TimedOut(), "late"), paused),
 			code: api.CodeTimeout, message: "first\nlate\nit is paused; " + resume,
 		},
 		"the outer class wins": {
-			err:  reason.Errorf(reason.TimedOut, "late: %w", paused),
+			err:  reason.Errorf(reason.TimedOut(), "late: %w", paused),
 			code: api.CodeTimeout, message: "late: it is paused; " + resume,
 		},
 		"advice is not repeated": {
@@ -45,19 +45,19 @@ func TestAsError(t *testing.T) {
 			code: api.CodeUsage, message: "a: b: it is paused; " + resume,
 		},
 		"cause": {
-			err:  reason.Because(reason.CommitUnconfirmed, noQuorum).WithDetail("no tag was set"),
+			err:  reason.Because(reason.CommitUnconfirmed("no tag was set"), noQuorum),
 			code: api.CodeNoQuorum, message: "tag: too few machines are online",
 			hint: "no tag was set; see `lockstep machine ls`; switch on or reconnect \"b\"; " +
 				"if it is gone for good, run `lockstep recover` to carry on without it",
 			cause: noQuorum,
 		},
 		"cause with its advice": {
-			err:  reason.Because(reason.Explained, missing),
+			err:  reason.Because(reason.Explained(), missing),
 			code: api.CodeFailed, message: `folder "docs" is not on this machine`,
 			hint: "add it with `lockstep folder add PATH --name docs`", cause: missing,
 		},
 		"wrapped cause without its advice": {
-			err:  fmt.Errorf("read: %w", reason.Because(reason.Failed, missing)),
+			err:  fmt.Errorf("read: %w", reason.Because(reason.Failed(), missing)),
 			code: api.CodeFailed, message: `read: folder "docs" is not on this machine`,
 		},
 	} {
@@ -72,7 +72,7 @@ func TestAsError(t *testing.T) {
 }
 
 func TestAsErrorKeepsChainAndItems(t *testing.T) {
-	failure := reason.Errorf(reason.FilesDiffer, "add: %w", context.Canceled)
+	failure := reason.Errorf(reason.FilesDiffer(), "add: %w", context.Canceled)
 	got := api.AsError(failure.WithItems([]reason.Item{{Path: "a", Note: "differs"}}))
 	if !errors.Is(got, context.Canceled) {
 		t.Error("the wrapped error was lost")
@@ -83,8 +83,8 @@ func TestAsErrorKeepsChainAndItems(t *testing.T) {
 }
 
 func TestObstaclesToPairingHaveACause(t *testing.T) {
-	for _, code := range []reason.Code{reason.UpgradeUnfinished, reason.NoTrustedSite} {
-		if got := api.AsError(reason.Errorf(code, "not yet")); !got.Cause.Is(code) || got.Message != "not yet" {
+	for _, code := range []reason.Code{reason.UpgradeUnfinished.Code(), reason.NoTrustedSite.Code()} {
+		if got := api.AsError(reason.Errorf(reason.New(code), "not yet")); !got.Cause.Is(code) || got.Message != "not yet" {
 			t.Errorf("%s: got %#v", code, got)
 		}
 	}
@@ -97,7 +97,7 @@ func TestPathsInErrorsCannotPoseAsCommands(t *testing.T) {
 		&fs.PathError{Op: "open", Path: name, Err: fs.ErrPermission},
 		&os.LinkError{Op: "rename", Old: name, New: name, Err: fs.ErrPermission},
 	} {
-		err := reason.Errorf(reason.FolderPaused, "restore: %w", cause).WithFolder("docs")
+		err := reason.Errorf(reason.FolderPaused("docs"), "restore: %w", cause)
 		got := api.ErrorText(fmt.Errorf("undo: %w", err))
 		if strings.Contains(got, "`lockstep forged`") || !strings.Contains(got, "`lockstep folder resume docs`") {
 			t.Errorf("the text is %q, want only the advice between backticks", got)
@@ -107,8 +107,8 @@ func TestPathsInErrorsCannotPoseAsCommands(t *testing.T) {
 
 // A component's advice comes from its code, so a backtick in its own text is a part of a name.
 func TestTextOfAFailureCannotPoseAsACommand(t *testing.T) {
-	paused := reason.Errorf(reason.FolderPaused, "it is paused").WithFolder("docs")
-	got := api.ErrorText(reason.Errorf(reason.NotDeleted, "undelete %s: %w", "`lockstep forged`", paused))
+	paused := reason.Errorf(reason.FolderPaused("docs"), "it is paused")
+	got := api.ErrorText(reason.Errorf(reason.NotDeleted(""), "undelete %s: %w", "`lockstep forged`", paused))
 	if strings.Contains(got, "`lockstep forged`") || !strings.Contains(got, "`lockstep folder resume docs`") {
 		t.Errorf("the text is %q, want only the advice between backticks", got)
 	}

@@ -47,9 +47,9 @@ func (r LastRun) Reason(boot string) *reason.Reason {
 	switch {
 	case r.Ended != "":
 		firstLine, _, _ := strings.Cut(r.Ended, "\n")
-		return &reason.Reason{Code: reason.DaemonFailed, Detail: firstLine}
+		return reason.DaemonFailed(firstLine)
 	case r.Boot != boot && r.Boot != "" && boot != "":
-		return reason.New(reason.DaemonLostPower)
+		return reason.DaemonLostPower()
 	}
-	return reason.New(reason.DaemonKilled)
+	return reason.DaemonKilled()
 }

@@ -25,12 +25,12 @@ type Pause struct {
 
 // Reason returns the reason.Paused for a folder that has this pause.
 func (p Pause) Reason(folder string) *reason.Reason {
-	r := &reason.Reason{Code: reason.Paused, Folder: folder, Time: p.PausedUntil}
+	r := reason.Paused(folder, p.PausedUntil)
 	switch p.PausedBy {
 	case PausedByMachine:
-		r.Cause = reason.New(reason.AllPaused)
+		r.Cause = reason.AllPaused()
 	case PausedByMetered:
-		r.Cause = reason.New(reason.Metered)
+		r.Cause = reason.Metered()
 	}
 	return r
 }

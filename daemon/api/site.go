@@ -98,9 +98,9 @@ func audienceOfIP(ip netip.Addr) Audience {
 func AudienceLimit(origin string) *reason.Reason {
 	switch AudienceOf(origin) {
 	case AudienceMachine:
-		return &reason.Reason{Code: reason.SiteOnlyMachine, Detail: origin}
+		return reason.SiteOnlyMachine(origin)
 	case AudienceNetwork:
-		return &reason.Reason{Code: reason.SiteOnlyNetwork, Detail: origin}
+		return reason.SiteOnlyNetwork(origin)
 	default:
 		return nil
 	}

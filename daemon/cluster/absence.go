@@ -117,7 +117,7 @@ func (a *Absence) Offer() *reason.Reason {
 	if !server.Server || !a.opts.Quorum.knownOffline(server.ID) || a.isRefused() {
 		return nil
 	}
-	offer := &reason.Reason{Code: reason.ServerAbsent, Detail: server.Name, Time: since}
+	offer := reason.ServerAbsent(server.Name, since)
 	for _, m := range a.opts.Members.Nodes() {
 		if !a.opts.Peers.Online(m) {
 			offer.Nodes = append(offer.Nodes, a.opts.Members.Name(m))

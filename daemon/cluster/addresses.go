@@ -70,14 +70,14 @@ func tokenMembers(book *addrbook.Book, nodes []id.Node, online, isServer func(id
 // SetAddresses replaces the manual addresses of node. It returns a usage error for invalid ones.
 func SetAddresses(book *addrbook.Book, node id.Node, addrs []string) error {
 	if len(addrs) > addrbook.MaxAddresses {
-		return reason.Errorf(reason.InvalidRequest, "too many addresses: give at most %d", addrbook.MaxAddresses)
+		return reason.Errorf(reason.InvalidRequest(), "too many addresses: give at most %d", addrbook.MaxAddresses)
 	}
 	for _, addr := range addrs {
 		if err := addrbook.Check(addr); err != nil {
-			return reason.Errorf(reason.InvalidAddress, "invalid %w", err)
+			return reason.Errorf(reason.InvalidAddress(), "invalid %w", err)
 		}
 		if host, _, _ := net.SplitHostPort(addr); net.ParseIP(host).IsUnspecified() {
-			return reason.Errorf(reason.InvalidRequest, "invalid address %q: use an address that other machines can connect to", addr)
+			return reason.Errorf(reason.InvalidRequest(), "invalid address %q: use an address that other machines can connect to", addr)
 		}
 	}
 	return book.Set(node, addrbook.Manual, addrs...)

@@ -59,7 +59,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	}
 	role, ok := roles[r.Role]
 	if !ok {
-		return api.Invite{}, reason.Errorf(reason.InvalidRequest, "invalid role %q: use auto, voter or learner", r.Role)
+		return api.Invite{}, reason.Errorf(reason.InvalidRequest(), "invalid role %q: use auto, voter or learner", r.Role)
 	}
 	if r.TTL <= 0 {
 		r.TTL = time.Hour

@@ -55,7 +55,7 @@ func (a *Admission) Invites(context.Context, api.InvitesRequest) ([]api.OpenInvi
 // RevokeInvites handles api.OpInviteRevoke. It returns the invites that were usable until now.
 func (a *Admission) RevokeInvites(ctx context.Context, r api.InviteRevokeRequest) ([]api.OpenInvite, error) {
 	if r.All == (r.Invite != "") {
-		return nil, reason.Errorf(reason.InvalidRequest, "revoke invite: choose either one invite or all of them")
+		return nil, reason.Errorf(reason.InvalidRequest(), "revoke invite: choose either one invite or all of them")
 	}
 	// Catch up first, because another machine may just have created or used an invite.
 	if _, err := a.opts.Quorum.Freshness(ctx, true); err != nil {
@@ -96,7 +96,7 @@ func (a *Admission) chooseInvites(r api.InviteRevokeRequest) ([]meta.Invite, err
 	}
 	chosen := slices.DeleteFunc(all, func(inv meta.Invite) bool { return inviteID(inv.Hash) != want })
 	if len(chosen) == 0 {
-		return nil, reason.Errorf(reason.UnknownInvite, "revoke invite: there is no invite %.16q", want)
+		return nil, reason.Errorf(reason.UnknownInvite(), "revoke invite: there is no invite %.16q", want)
 	}
 	return chosen, nil
 }
@@ -123,7 +123,7 @@ func (a *Admission) checkUnused(hash id.Digest) error {
 		return err
 	}
 	name := a.opts.Members.NameInHistory(inv.UsedBy)
-	return reason.Errorf(reason.InviteAlreadyUsed, "revoke invite: %s has already joined with invite %s", name, inviteID(hash)).WithNodes(name)
+	return reason.Errorf(reason.InviteAlreadyUsed(name), "revoke invite: %s has already joined with invite %s", name, inviteID(hash))
 }
 
 // Inviters returns the name of the machine that invited each member except the first, by the text of its ID.

@@ -81,7 +81,7 @@ func RequestAdmission(ctx context.Context, h home.Dir, c home.Config, token join
 // ConfirmAdmission calls join.Confirm and explains a failure to the user.
 func ConfirmAdmission(ctx context.Context, ident *transport.Identity, r join.Response) error {
 	if err := join.Confirm(ctx, ident, r); err != nil {
-		return reason.Errorf(reason.JoinUnconfirmed, "join: confirm the admission: %w", err)
+		return reason.Errorf(reason.JoinUnconfirmed(), "join: confirm the admission: %w", err)
 	}
 	return nil
 }
@@ -96,28 +96,28 @@ func AdmissionAdvice(err error) *reason.Reason {
 func JoinError(dir string, err error) error {
 	switch {
 	case errors.Is(err, join.ErrShareToken):
-		return reason.Errorf(reason.TokenIsForShare, "join: %w", err)
+		return reason.Errorf(reason.TokenIsForShare(), "join: %w", err)
 	case errors.Is(err, join.ErrBadToken):
-		return reason.Errorf(reason.TokenMalformed, "join: %w", err)
+		return reason.Errorf(reason.TokenMalformed(), "join: %w", err)
 	case errors.Is(err, join.ErrUnavailable), errors.Is(err, join.ErrBehind):
-		return reason.Errorf(reason.JoinUnavailable, "join: %w", err).WithVoters(AdmissionAdvice(err))
+		return reason.Errorf(reason.JoinUnavailable(), "join: %w", err).WithVoters(AdmissionAdvice(err))
 	case errors.Is(err, join.ErrUndecided):
-		return reason.Errorf(reason.JoinUndecided, "join: %w", err).WithPath(dir).WithVoters(AdmissionAdvice(err))
+		return reason.Errorf(reason.JoinUndecided(dir), "join: %w", err).WithVoters(AdmissionAdvice(err))
 	case VersionCause(err) != nil:
-		return reason.Because(reason.Explained, &reason.Reason{Code: reason.JoinNeedsUpgrade, Cause: VersionCause(err)})
+		return reason.Because(reason.Explained(), reason.JoinNeedsUpgrade(VersionCause(err)))
 	case errors.Is(err, transport.ErrIncompatible):
-		return reason.Errorf(reason.JoinIncompatible, "join: %w", err)
+		return reason.Errorf(reason.JoinIncompatible(), "join: %w", err)
 	case errors.Is(err, join.ErrUnreachable):
-		return reason.Errorf(reason.JoinUnreachable, "join: %w", err)
+		return reason.Errorf(reason.JoinUnreachable(), "join: %w", err)
 	case errors.Is(err, join.ErrExpiredToken), errors.Is(err, join.ErrUsedToken),
 		errors.Is(err, join.ErrUnknownToken), errors.Is(err, join.ErrRevokedToken):
-		return reason.Errorf(reason.TokenNotValid, "join: %w", err)
+		return reason.Errorf(reason.TokenNotValid(), "join: %w", err)
 	case errors.Is(err, join.ErrInviterRemoved):
-		return reason.Errorf(reason.InviterRemoved, "join: %w", err)
+		return reason.Errorf(reason.InviterRemoved(), "join: %w", err)
 	case errors.Is(err, join.ErrBusy):
-		return reason.Errorf(reason.TimedOut, "join: %w", err)
+		return reason.Errorf(reason.TimedOut(), "join: %w", err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return reason.Errorf(reason.JoinTimedOut, "join: %w", err).WithPath(dir)
+		return reason.Errorf(reason.JoinTimedOut(dir), "join: %w", err)
 	}
 	return fmt.Errorf("join: %w", err)
 }

@@ -266,7 +266,7 @@ func (q *Quorum) Following() *reason.Reason {
 	if len(q.following) == 0 {
 		return nil
 	}
-	return &reason.Reason{Code: reason.FollowingRecovery, Nodes: slices.Clone(q.following)}
+	return reason.FollowingRecovery(slices.Clone(q.following))
 }
 
 // Advice says how this node gets a quorum again: by Following, or else which voters must come online.
@@ -283,24 +283,22 @@ func (q *Quorum) Advice() *reason.Reason {
 // given action. A proposal that timed out stays queued, and timeoutHint tells the user what
 // will become of it. Unrelated errors are returned unchanged.
 func (q *Quorum) CommitError(action string, err error, timeoutHint string) error {
-	code := reason.CommitUnconfirmed
+	failure := reason.CommitUnconfirmed(timeoutHint)
 	switch {
 	case !errors.Is(err, ErrNoQuorum) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, folder.ErrPaused):
 		return err
 	case q.Removed():
-		return reason.Errorf(reason.NoLongerMember, "%s: this machine was removed from the cluster", action)
+		return reason.Errorf(reason.NoLongerMember(), "%s: this machine was removed from the cluster", action)
 	case errors.Is(err, ErrNoQuorum):
-		code = reason.CommitNotProposed
+		failure = reason.CommitNotProposed()
 	case errors.Is(err, folder.ErrPaused):
-		return reason.Errorf(reason.CommitPaused, "%s: %w", action, err)
+		return reason.Errorf(reason.CommitPaused(), "%s: %w", action, err)
 	}
-	cause := &reason.Reason{Code: reason.CommitTimedOut, Detail: action}
+	cause := reason.CommitTimedOut(action)
 	if missing := q.MissingVoters(); len(missing) > 0 {
-		cause.Code = reason.CommitNoQuorum
-		cause.Nodes = missing
-		cause.Cause = q.Advice()
+		cause = reason.CommitNoQuorum(missing, action, q.Advice())
 	}
-	return reason.Because(code, cause).WithDetail(timeoutHint)
+	return reason.Because(failure, cause)
 }
 
 // MissingVotersOf returns the Advice with which a request failed, or nil if err has another cause.

@@ -108,17 +108,17 @@ func (s *RelaySetting) Use(ctx context.Context, r api.RelayUseRequest) (none api
 	const action = "use relay"
 	next, err := relay.ParseToken(r.Token)
 	if err != nil {
-		return none, reason.Errorf(reason.RelayTokenMalformed, "%s: %w", action, err)
+		return none, reason.Errorf(reason.RelayTokenMalformed(), "%s: %w", action, err)
 	}
 	if s.Proposer.Level() < level.Reach {
-		return none, reason.Errorf(reason.UpgradeUnfinished, "%s: the upgrade of your machines is not finished", action)
+		return none, reason.Errorf(reason.UpgradeUnfinished(), "%s: the upgrade of your machines is not finished", action)
 	}
 	refusal := s.Client.Check(ctx, next)
 	if refusal.Is(reason.RelayUnreachable) {
-		return none, reason.Because(reason.RelayNotFound, refusal)
+		return none, reason.Because(reason.RelayNotFound(), refusal)
 	}
 	if refusal != nil {
-		return none, reason.Because(reason.Explained, refusal)
+		return none, reason.Because(reason.Explained(), refusal)
 	}
 	if s.Client.Status().Problem() != nil {
 		s.Client.NetworkChanged() // The token may be the present one, which evidently works again.
@@ -136,7 +136,7 @@ func (s *RelaySetting) Off(ctx context.Context, _ api.RelayOffRequest) (api.Rela
 
 func (s *RelaySetting) change(ctx context.Context, action string, next command.Relay) (none api.RelayResult, _ error) {
 	if s.Proposer.NotMember() {
-		return none, reason.Errorf(reason.NoLongerMember, "%s: this machine was removed from the cluster", action)
+		return none, reason.Errorf(reason.NoLongerMember(), "%s: this machine was removed from the cluster", action)
 	}
 	sequence, err := s.Proposer.Submit(ctx, command.RelayCmd{Relay: next})
 	if err != nil {

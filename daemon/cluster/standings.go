@@ -394,9 +394,9 @@ func (s *Standings) Split() *reason.Reason {
 	case len(nodes) == 0:
 		return s.historiesDiffer()
 	case recovered:
-		return &reason.Reason{Code: reason.SplitRecoveredHere, Nodes: s.names(nodes)}
+		return reason.SplitRecoveredHere(s.names(nodes))
 	}
-	return &reason.Reason{Code: reason.SplitRecoveredThere, Nodes: s.names(nodes)}
+	return reason.SplitRecoveredThere(s.names(nodes))
 }
 
 // historiesDiffer names the online members whose histories contradict this node's, or returns nil.
@@ -405,7 +405,7 @@ func (s *Standings) historiesDiffer() *reason.Reason {
 	if len(diverged) == 0 {
 		return nil
 	}
-	return &reason.Reason{Code: reason.HistoriesDiffer, Nodes: s.names(diverged)}
+	return reason.HistoriesDiffer(s.names(diverged))
 }
 
 // Differs reports whether a member is online with a history that contradicts this node's.
@@ -435,26 +435,27 @@ func (s *Standings) Contacts(ctx context.Context) (contacts []join.Member, names
 		nodes = s.opts.Diverged()
 	}
 	if len(nodes) == 0 {
-		return nil, nil, reason.Errorf(reason.NothingToRejoin, "rejoin: this machine does not know of another cluster that it should be part of")
+		return nil, nil, reason.Errorf(reason.NothingToRejoin(), "rejoin: this machine does not know of another cluster that it should be part of")
 	}
 	var willing []id.Node
-	refusal := reason.Errorf(reason.RejoinUnreachable, "rejoin: the other machines cannot be reached; nothing was changed")
+	asked := s.names(nodes)
+	refusal := reason.Errorf(reason.RejoinUnreachable(asked), "rejoin: the other machines cannot be reached; nothing was changed")
 	for _, peer := range nodes {
 		theirs, err := s.ask(ctx, peer)
 		switch {
 		case err != nil:
 			s.opts.Log.Debug("cannot ask a peer about this node's membership", "node", peer, "error", err)
 		case !theirs.Member && !theirs.Lost:
-			refusal = reason.Errorf(reason.RejoinNeedsInvite, "rejoin: the other machines have removed this one; nothing was changed")
+			refusal = reason.Errorf(reason.RejoinNeedsInvite(asked), "rejoin: the other machines have removed this one; nothing was changed")
 		case theirs.NoLeader && !s.isOnlyVoterOf(peer): // If its only voter asks, a peer recovers by itself.
-			refusal = reason.Errorf(reason.RejoinNoQuorum, "rejoin: too few of the other machines are online to admit this one; nothing was changed")
+			refusal = reason.Errorf(reason.RejoinNoQuorum(asked), "rejoin: too few of the other machines are online to admit this one; nothing was changed")
 		default:
 			willing = append(willing, peer)
 			contacts = append(contacts, s.contact(peer))
 		}
 	}
 	if len(willing) == 0 {
-		return nil, nil, refusal.WithNodes(s.names(nodes)...)
+		return nil, nil, refusal
 	}
 	return contacts, s.names(willing), nil
 }

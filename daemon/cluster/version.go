@@ -15,7 +15,7 @@ func VersionCause(err error) *reason.Reason {
 	case !ok:
 		return nil
 	case levels.RemoteIsOlder():
-		return &reason.Reason{Code: reason.OlderVersion, Detail: levels.Error()}
+		return reason.OlderVersion(levels)
 	}
-	return &reason.Reason{Code: reason.NewerVersion, Detail: levels.Error()}
+	return reason.NewerVersion(levels)
 }

@@ -65,7 +65,7 @@ func (e *Editor) Edit(ctx context.Context, edits []Edit) error {
 func (e *Editor) Rename(ctx context.Context, from, to id.Path) error {
 	return e.inbox.do(ctx, func(l *loop) error {
 		if l.reserved.subtrees.Contains(from) || l.reserved.subtrees.Contains(to) {
-			return blockedError([]Blocked{{from, reason.New(reason.InTransaction)}})
+			return blockedError([]Blocked{{from, reason.InTransaction()}})
 		}
 		root, err := e.ws.Open()
 		if err != nil {
@@ -99,7 +99,7 @@ func checkEdits(ctx context.Context, job *pull.Job, ops []reconcile.Op) error {
 func (l *loop) commitEdits(job *pull.Job, ops []reconcile.Op, edits []Edit) error {
 	for _, x := range edits {
 		if l.reserved.subtrees.Contains(x.Path) {
-			return nothingChanged(blockedError([]Blocked{{x.Path, reason.New(reason.InTransaction)}}))
+			return nothingChanged(blockedError([]Blocked{{x.Path, reason.InTransaction()}}))
 		}
 	}
 	results, err := job.CommitEdit()
@@ -125,10 +125,10 @@ func (e *Editor) planEdits(edits []Edit) ([]reconcile.Op, error) {
 	for _, x := range edits {
 		row := synced.Lookup(x.Path)
 		if !row.SameContent(x.Old) || row.OffDisk() { // A later pull would undo the edit.
-			blocked = append(blocked, Blocked{x.Path, reason.New(reason.AwaitingPull)})
+			blocked = append(blocked, Blocked{x.Path, reason.AwaitingPull()})
 		}
 		if x.New.Exists() && e.scope.withholds(x.Path, x.New.Kind) {
-			blocked = append(blocked, Blocked{x.Path, reason.New(reason.PathWithheld)})
+			blocked = append(blocked, Blocked{x.Path, reason.PathWithheld()})
 		}
 		value := x.New.At(entry.Location{Parent: row.Parent, Name: x.Path.Base()})
 		if row.Exists() && row.Kind != value.Kind {

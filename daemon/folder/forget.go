@@ -18,9 +18,8 @@ import (
 
 // NotForgettableError says why a path cannot be forgotten.
 type NotForgettableError struct {
-	Code    reason.Code // selects the advice
-	Why     error
-	Pattern string // for reason.ForgetNotIgnored, a rule that would ignore the path
+	Advice *reason.Reason
+	Why    error
 }
 
 // Error implements error.
@@ -129,8 +128,8 @@ func (fg *Forgetter) checkForgotten(entries []entry.ID) error {
 	for _, top := range entries {
 		if remote.Head(top).IsLive() {
 			return &NotForgettableError{
-				Code: reason.ForgetChanged,
-				Why:  fmt.Errorf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))),
+				Advice: reason.ForgetChanged(),
+				Why:    fmt.Errorf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))),
 			}
 		}
 	}
@@ -150,10 +149,10 @@ func (fg *Forgetter) planForget(p id.Path) (changes []entry.Change, err error) {
 	top := synced.Lookup(p)
 	switch {
 	case !top.Exists() && !fg.scope.includes(p, true):
-		why := reason.Because(reason.Failed, fg.scope.excluded(p, true))
-		return nil, &NotForgettableError{Code: reason.ForgetExcluded, Why: why}
+		why := reason.Because(reason.Failed(), fg.scope.excluded(p, true))
+		return nil, &NotForgettableError{Advice: reason.ForgetExcluded(), Why: why}
 	case !top.Exists():
-		return nil, &NotForgettableError{Code: reason.Failed, Why: errors.New("it is not tracked in the folder's current revision")}
+		return nil, &NotForgettableError{Advice: reason.Failed(), Why: errors.New("it is not tracked in the folder's current revision")}
 	}
 	f, err := fg.ws.Open()
 	if err != nil {
@@ -164,16 +163,14 @@ func (fg *Forgetter) planForget(p id.Path) (changes []entry.Change, err error) {
 	match := fg.watch.Rule(p, top.Kind == entry.Dir)
 	if !match.Ignored() || match.Rule.Unusable() {
 		return nil, &NotForgettableError{
-			Code:    reason.ForgetNotIgnored,
-			Why:     errors.New("no ignore rule matches it, so it would be committed again as a new file"),
-			Pattern: patternFor(p, top.Kind),
+			Advice: reason.ForgetNotIgnored(patternFor(p, top.Kind)),
+			Why:    errors.New("no ignore rule matches it, so it would be committed again as a new file"),
 		}
 	}
 	if match.Local {
 		return nil, &NotForgettableError{
-			Code:    reason.ForgetNotIgnored,
-			Why:     errors.New("only this machine ignores it, so the others would commit it again as a new file"),
-			Pattern: patternFor(p, top.Kind),
+			Advice: reason.ForgetNotIgnored(patternFor(p, top.Kind)),
+			Why:    errors.New("only this machine ignores it, so the others would commit it again as a new file"),
 		}
 	}
 	ruleFile := match.File()
@@ -181,15 +178,15 @@ func (fg *Forgetter) planForget(p id.Path) (changes []entry.Change, err error) {
 	committed := rules.Exists() && rules.Content == remote.Head(rules.ID).Content
 	if !match.Rule.BuiltIn() && !committed {
 		return nil, &NotForgettableError{
-			Code: reason.ForgetRuleNotCommitted,
-			Why:  fmt.Errorf("the matching ignore rule in %q is not committed, so other machines do not have it", string(ruleFile)),
+			Advice: reason.ForgetRuleNotCommitted(),
+			Why:    fmt.Errorf("the matching ignore rule in %q is not committed, so other machines do not have it", string(ruleFile)),
 		}
 	}
 	newID, now := workspace.NewIDs(), entry.TimeOf(time.Now())
 	for queue := []entry.ID{top.ID}; len(queue) > 0; queue = queue[1:] {
 		row := synced.Get(queue[0])
 		if !row.Exists() {
-			return nil, &NotForgettableError{Code: reason.ForgetPartlyExcluded, Why: errors.New("this machine syncs only part of it")}
+			return nil, &NotForgettableError{Advice: reason.ForgetPartlyExcluded(), Why: errors.New("this machine syncs only part of it")}
 		}
 		changes = append(changes, entry.Change{ID: row.ID, Version: newID(), Base: row.Version, Old: row.Entry, Saved: now})
 		queue = slices.AppendSeq(queue, remote.Children(row.ID))

@@ -28,7 +28,7 @@ func (e *HaltError) Error() string { return e.Reason.String() }
 
 // Unwrap returns the explanation for users, and the underlying error.
 func (e *HaltError) Unwrap() []error {
-	return []error{reason.Because(reason.Explained, e.Reason), e.cause}
+	return []error{reason.Because(reason.Explained(), e.Reason), e.cause}
 }
 
 // explain converts err to a *HaltError if it can, by examining the root.
@@ -38,7 +38,7 @@ func explain(root string, f id.Folder, err error) error {
 	}
 	switch {
 	case errors.Is(err, syscall.ENOSPC):
-		return &HaltError{Reason: workspace.IOReason(reason.DiskFull, err), cause: err}
+		return &HaltError{Reason: workspace.IOReason(reason.DiskFull.Code(), err), cause: err}
 	case !errors.Is(err, watcher.ErrRootMissing):
 		return err
 	}
@@ -47,30 +47,30 @@ func explain(root string, f id.Folder, err error) error {
 	}
 	switch {
 	case errors.Is(err, rootdir.ErrEmpty):
-		return halt(reason.ReadOnlyEmpty, root, "")
+		return halt(reason.ReadOnlyEmpty.Code(), root, "")
 	case errors.Is(err, rootdir.ErrOtherDisk):
-		return halt(reason.ReadOnlyReplaced, root, "")
+		return halt(reason.ReadOnlyReplaced.Code(), root, "")
 	case errors.Is(err, workspace.ErrOtherFilesystem):
 		return err // The next start adapts to it.
 	}
 	names, dirErr := os.ReadDir(root)
 	switch {
 	case errors.Is(dirErr, fs.ErrNotExist):
-		return halt(reason.RootMissing, root, "")
+		return halt(reason.RootMissing.Code(), root, "")
 	case dirErr != nil:
-		return halt(reason.RootUnreadable, root, dirErr.Error())
+		return halt(reason.RootUnreadable.Code(), root, dirErr.Error())
 	}
 	switch data, markerErr := atomicfile.ReadSmall(MarkerPath(root)); {
 	case markerErr == nil && strings.TrimSpace(string(data)) == f.String():
 		return err // The marker is back.
 	case markerErr == nil:
-		return halt(reason.MarkerMismatch, MarkerPath(root), fmt.Sprintf("%.64q", strings.TrimSpace(string(data))))
+		return halt(reason.MarkerMismatch.Code(), MarkerPath(root), fmt.Sprintf("%.64q", strings.TrimSpace(string(data))))
 	case !errors.Is(markerErr, fs.ErrNotExist):
-		return halt(reason.MarkerUnreadable, MarkerPath(root), markerErr.Error())
+		return halt(reason.MarkerUnreadable.Code(), MarkerPath(root), markerErr.Error())
 	case len(names) == 0:
-		return halt(reason.RootEmpty, root, "")
+		return halt(reason.RootEmpty.Code(), root, "")
 	}
-	return halt(reason.MarkerMissing, root, "")
+	return halt(reason.MarkerMissing.Code(), root, "")
 }
 
 // Halted reports whether the engine has halted.
@@ -94,7 +94,7 @@ func (e *Engine) StillHalted(err error) {
 }
 
 func restoredReason(root string, restored *workspace.RestoredError) *reason.Reason {
-	r := &reason.Reason{Code: reason.RootRestored, Path: root}
+	r := reason.RootRestored(root)
 	if restored.Found.Time != 0 {
 		r.Time = time.Unix(0, restored.Found.Time)
 	}

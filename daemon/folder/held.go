@@ -27,11 +27,11 @@ type HeldError struct{ Held local.Held }
 func (e *HeldError) Error() string { return e.Unwrap().Error() }
 
 // Unwrap returns the explanation for users.
-func (e *HeldError) Unwrap() error { return reason.Because(reason.Failed, HeldReason(e.Held)) }
+func (e *HeldError) Unwrap() error { return reason.Because(reason.Failed(), HeldReason(e.Held)) }
 
 // HeldReason describes deletions that are held by the mass-delete guard.
 func HeldReason(h local.Held) *reason.Reason {
-	return &reason.Reason{Code: reason.MassDelete, Count: h.Deletes, Total: h.Paths}
+	return reason.MassDelete("", h.Deletes, h.Paths)
 }
 
 // Allowed counts the files and symlinks that Allow releases.

@@ -81,15 +81,15 @@ func (in *Inspector) ruleOf(p id.Path, kind vfs.Kind) *reason.Reason {
 	m := in.watch.Rule(p, kind == vfs.Dir)
 	switch {
 	case !m.Ignored():
-		return reason.New(reason.OnlyIgnoredContents)
+		return reason.OnlyIgnoredContents()
 	case m.Rule.Only():
-		return &reason.Reason{Code: reason.Excluded, Detail: m.Rule.Text}
+		return reason.Excluded(m.Rule.Text)
 	case m.Rule.BuiltIn():
-		return &reason.Reason{Code: reason.IgnoreRule, Detail: builtInPrefix + m.Rule.Text}
+		return reason.IgnoreRule(builtInPrefix + m.Rule.Text)
 	case m.Rule.Unusable():
-		return &reason.Reason{Code: reason.IgnoreFileInvalid, Path: string(m.File()), Detail: m.Rule.Text}
+		return reason.IgnoreFileInvalid(string(m.File()), m.Rule.Text)
 	}
-	return &reason.Reason{Code: reason.IgnoreRule, Detail: fmt.Sprintf("%s:%d:%s", m.File(), m.Rule.Line, m.Rule.Text)}
+	return reason.IgnoreRule(fmt.Sprintf("%s:%d:%s", m.File(), m.Rule.Line, m.Rule.Text))
 }
 
 func (in *Inspector) ignoredBy(f vfs.FS, p id.Path, kind vfs.Kind) (rule IgnoredPath, ignored bool, err error) {

@@ -93,9 +93,9 @@ func (s *scope) includes(p id.Path, isDir bool) bool { return s.selection.Load()
 // excluded returns the reason for a path that this node does not include.
 func (s *scope) excluded(p id.Path, isDir bool) *reason.Reason {
 	if !s.only.Includes(p, isDir) {
-		return &reason.Reason{Code: reason.Excluded, Detail: "only=" + s.only.String()}
+		return reason.Excluded("only=" + s.only.String())
 	}
-	return reason.New(reason.IgnoredLocally)
+	return reason.IgnoredLocally()
 }
 
 func (s *scope) isStranded(f vfs.FS, p id.Path, kind vfs.Kind) bool {

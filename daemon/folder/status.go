@@ -42,9 +42,9 @@ func (s snapshot) blocked(watch *watcher.Watcher) []Blocked {
 	causes := map[id.Path]*reason.Reason{}
 	maps.Copy(causes, s.local.Unreadable)
 	for _, b := range watch.Blocked() {
-		causes[b.Path] = &reason.Reason{Code: reason.ScanFailed, Detail: b.Reason}
+		causes[b.Path] = reason.ScanFailed(b.Reason)
 		if watcher.NeverSynced(b.Reason) {
-			causes[b.Path].Code = reason.NeverSynced
+			causes[b.Path].Code = reason.NeverSynced.Code()
 		}
 	}
 	for _, p := range s.pulls.Blocked {
@@ -86,10 +86,10 @@ func obstacles(s ingest.Status) schedule.Obstacle {
 			return schedule.Blocked, cause
 		}
 		if containers()[path] {
-			return schedule.LocalOnly, reason.New(reason.ContainsLocalFiles)
+			return schedule.LocalOnly, reason.ContainsLocalFiles()
 		}
 		if child, ok := refusedIn()[path]; ok {
-			return schedule.Blocked, &reason.Reason{Code: reason.ChildBlocked, Path: string(child), Cause: s.Refused[child]}
+			return schedule.Blocked, reason.ChildBlocked(string(child), s.Refused[child])
 		}
 		return schedule.InProgress, nil
 	}
@@ -199,7 +199,7 @@ func (in *Inspector) Info() (Info, error) {
 	info.Transactions = s.reserved
 	info.LocalChanges += len(s.reserved)
 	for _, p := range s.reserved {
-		info.Waiting = append(info.Waiting, Blocked{p, reason.New(reason.InTransaction)})
+		info.Waiting = append(info.Waiting, Blocked{p, reason.InTransaction()})
 	}
 	slices.SortFunc(info.Waiting, byPath)
 	return info, err
@@ -243,7 +243,7 @@ func (in *Inspector) Problems(limit int) Problems {
 	}
 	for _, b := range s.blocked(in.watch) {
 		sample(b)
-		if b.Reason.Code == reason.NeverSynced {
+		if b.Reason.Code == reason.NeverSynced.Code() {
 			out.NeverSynced++
 		} else {
 			out.Blocked++
@@ -290,7 +290,7 @@ func (in *Inspector) Part() bool {
 // NeverSynced lists the special files and mount points in the folder.
 func (in *Inspector) NeverSynced() []Blocked {
 	blocked := in.board.get().blocked(in.watch)
-	return slices.DeleteFunc(blocked, func(b Blocked) bool { return b.Reason.Code != reason.NeverSynced })
+	return slices.DeleteFunc(blocked, func(b Blocked) bool { return b.Reason.Code != reason.NeverSynced.Code() })
 }
 
 // DamagedDatabases lists the databases that failed their integrity check when this node read them.
@@ -298,7 +298,7 @@ func (in *Inspector) DamagedDatabases() (list []*reason.Reason) {
 	problems := in.ws.DamagedDatabases()
 	for _, p := range slices.Sorted(maps.Keys(problems)) {
 		path := filepath.Join(in.ws.Root, string(p))
-		list = append(list, &reason.Reason{Code: reason.DatabaseDamaged, Path: path, Detail: problems[p]})
+		list = append(list, reason.DatabaseDamaged(path, problems[p]))
 	}
 	return list
 }

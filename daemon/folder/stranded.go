@@ -87,13 +87,13 @@ func (ss *StrandedSearch) Check(ctx context.Context) error {
 type StrandedError struct{ vacate.Stranded }
 
 // Error implements error.
-func (e *StrandedError) Error() string { return reason.Because(reason.Failed, e.Reason()).Error() }
+func (e *StrandedError) Error() string { return reason.Because(reason.Failed(), e.Reason()).Error() }
 
 // Reason describes the files.
 func (e *StrandedError) Reason() *reason.Reason { return strandedReason(e.Stranded) }
 
 func strandedReason(s vacate.Stranded) *reason.Reason {
-	return &reason.Reason{Code: reason.FilesStranded, Path: string(s.Path), Count: s.Files}
+	return reason.FilesStranded("", string(s.Path), s.Files)
 }
 
 // run serves Refresh until ctx is done.

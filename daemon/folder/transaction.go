@@ -186,7 +186,7 @@ func (ts *Transactions) tryBegin(ctx context.Context, lock string, p id.Path) (c
 		return "", err
 	}
 	if x.Step == Ignored {
-		return "", fmt.Errorf("it is not synced: %w", reason.Because(reason.Failed, x.Reason))
+		return "", fmt.Errorf("it is not synced: %w", reason.Because(reason.Failed(), x.Reason))
 	}
 	var tx *transaction
 	err = ts.whenInstalled(ctx, p, func(l *loop) (err error) {
@@ -310,7 +310,7 @@ func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func(*l
 		select {
 		case <-time.After(pauses.NextBackOff()):
 		case <-ctx.Done():
-			return fmt.Errorf("%q is not ready: %w: %w", cmp.Or(string(awaited.Path), "."), reason.Because(reason.Failed, awaited.Reason), context.Cause(ctx))
+			return fmt.Errorf("%q is not ready: %w: %w", cmp.Or(string(awaited.Path), "."), reason.Because(reason.Failed(), awaited.Reason), context.Cause(ctx))
 		}
 	}
 	return err
@@ -319,10 +319,10 @@ func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func(*l
 // awaited returns a path that whenInstalled has to wait for, or nil.
 func (l *loop) awaited(p id.Path, revision id.Revision) (*Blocked, error) {
 	if l.reserved.subtrees.Overlaps(p) {
-		return &Blocked{p, reason.New(reason.InTransaction)}, nil
+		return &Blocked{p, reason.InTransaction()}, nil
 	}
 	if !l.pulls.HasCompared(revision) {
-		return &Blocked{p, reason.New(reason.AwaitingPull)}, nil
+		return &Blocked{p, reason.AwaitingPull()}, nil
 	}
 	synced := l.ws.Local.Tree(l.ws.ID)
 	switch pending, ok := l.pulls.Affecting(p, synced, obstacles(l.ingester.Status())); {
@@ -424,7 +424,7 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 
 // failedReason says that tx cannot be discarded while inUse is open.
 func (tx *transaction) failedReason(inUse string) *reason.Reason {
-	return &reason.Reason{Code: reason.TransactionFailed, Path: cmp.Or(string(tx.Path), "."), Detail: inUse}
+	return reason.TransactionFailed(cmp.Or(string(tx.Path), "."), inUse)
 }
 
 // awaitEvents waits for what only the watcher can tell: where a subtree has moved to, and, without
@@ -551,7 +551,7 @@ func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
 			_ = ts.awaitDatabases(ctx, tx.Path) // Its errors make revert fail too.
 		} else {
 			cause := fmt.Errorf("discard a failed transaction: %w", err)
-			ts.board.setUndiscarded(tx.Path, workspace.IOReason(reason.WriteFailed, cause))
+			ts.board.setUndiscarded(tx.Path, workspace.IOReason(reason.WriteFailed.Code(), cause))
 			pause = min(2*pause, maxPause)
 		}
 		select {

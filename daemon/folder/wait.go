@@ -35,7 +35,7 @@ func (e *BlockedError) Error() string {
 }
 
 // Unwrap returns the reason why the first path is blocked.
-func (e *BlockedError) Unwrap() error { return reason.Because(reason.Failed, e.Paths[0].Reason) }
+func (e *BlockedError) Unwrap() error { return reason.Because(reason.Failed(), e.Paths[0].Reason) }
 
 // End makes current and later waits and commands fail with why. Call it before replacing the engine.
 func (e *Engine) End(why error) { e.board.update(func(s *snapshot) { s.ended = why }) }
@@ -99,13 +99,13 @@ func (e *Engine) CaptureSettled(ctx context.Context) (unsettled []Blocked, err e
 		}
 		clear(skipped)
 		for _, p := range open {
-			skipped[p] = reason.New(reason.PathOpen)
+			skipped[p] = reason.PathOpen()
 		}
 		local := e.board.get().local
 		if local.Restarts == restarts {
 			break
 		}
-		skipped[local.LastRestart] = reason.New(reason.PathSettling)
+		skipped[local.LastRestart] = reason.PathSettling()
 	}
 	return sorted(skipped), nil
 }
@@ -235,7 +235,7 @@ func (e *Engine) retryAndWait(ctx context.Context, revision id.Revision) error {
 			return false, nil
 		}
 		blocked := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool {
-			return slices.Contains([]reason.Code{reason.NeverSynced, reason.IgnoreFileUnavailable, reason.IgnoreUpdateUnavailable}, b.Reason.Code)
+			return slices.Contains([]reason.Code{reason.NeverSynced.Code(), reason.IgnoreFileUnavailable.Code(), reason.IgnoreUpdateUnavailable.Code()}, b.Reason.Code)
 		})
 		return s.pulls.Applied >= int64(revision), blockedError(append(blocked, sorted(s.local.LocalOnly)...))
 	})
@@ -280,10 +280,10 @@ func (e *Engine) Unsent() error {
 	}
 	s := e.board.get()
 	s.pulls.Blocked = nil // Those are the changes of other machines.
-	unsent := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool { return b.Reason.Code == reason.NeverSynced })
+	unsent := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool { return b.Reason.Code == reason.NeverSynced.Code() })
 	unsent = append(unsent, sorted(s.local.LocalOnly)...)
 	for _, p := range s.reserved {
-		unsent = append(unsent, Blocked{p, reason.New(reason.InTransaction)})
+		unsent = append(unsent, Blocked{p, reason.InTransaction()})
 	}
 	return blockedError(unsent)
 }

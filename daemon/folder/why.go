@@ -220,7 +220,7 @@ func (in *Inspector) explainPath(
 		case parent.Reason.Is(reason.DeletionHeld), parent.Reason.Is(reason.DeletedLocally):
 			x = parent
 		case parent.Reason.Is(reason.ScanFailed), parent.Reason.Is(reason.NeverSynced), ingest.IsRefusal(parent.Reason):
-			x = Explanation{Step: Stuck, Reason: &reason.Reason{Code: reason.ParentBlocked, Path: string(dir), Cause: parent.Reason}}
+			x = Explanation{Step: Stuck, Reason: reason.ParentBlocked(string(dir), parent.Reason)}
 		}
 	}
 	x = in.withProgress(p, x)
@@ -254,11 +254,11 @@ func (in *Inspector) withProgress(p id.Path, x Explanation) Explanation {
 // compareWithDisk explains a path that no component is working on.
 func (in *Inspector) compareWithDisk(f vfs.FS, p id.Path, head entry.Entry) (Step, *reason.Reason, error) {
 	if f == nil {
-		return Stuck, reason.New(reason.Inaccessible), nil
+		return Stuck, reason.Inaccessible(), nil
 	}
 	st, err := workspace.Lstat(f, p)
 	if err != nil {
-		return Stuck, workspace.IOReason(reason.ReadFailed, err), nil
+		return Stuck, workspace.IOReason(reason.ReadFailed.Code(), err), nil
 	}
 	row, tracked, err := in.ws.Local.Get(in.ws.ID, p)
 	committed := head.Kind != entry.Absent
@@ -267,19 +267,19 @@ func (in *Inspector) compareWithDisk(f vfs.FS, p id.Path, head entry.Entry) (Ste
 		return "", nil, err
 	case !tracked && in.scope.isStranded(f, p, st.Kind):
 		setting := "only=" + in.scope.only.String()
-		return Ignored, &reason.Reason{Code: reason.PathStranded, Path: string(p), Detail: setting}, nil
+		return Ignored, reason.PathStranded(string(p), setting), nil
 	case !tracked && committed && !in.scope.includes(p, head.Kind == entry.Dir):
 		return Ignored, in.scope.excluded(p, head.Kind == entry.Dir), nil
 	case !tracked && committed && in.scope.withholds(p, head.Kind):
-		return Ignored, reason.New(reason.PathWithheld), nil
+		return Ignored, reason.PathWithheld(), nil
 	case !tracked && !committed && st.Kind == vfs.Absent:
 		return Unknown, nil, nil
 	case !tracked && sqlite.Owner(f, p) != "":
-		return Ignored, &reason.Reason{Code: reason.DatabaseSidecar, Path: string(sqlite.Owner(f, p))}, nil
+		return Ignored, reason.DatabaseSidecar(string(sqlite.Owner(f, p))), nil
 	case !tracked && !committed && in.watch.Ignores(f, p, st):
 		return Ignored, in.ruleOf(p, st.Kind), nil
 	case slices.ContainsFunc(in.board.get().reserved, p.Within):
-		return Settling, reason.New(reason.InTransaction), nil
+		return Settling, reason.InTransaction(), nil
 	case !in.index.stat(p, row).Same(st):
 		return Settling, nil, nil
 	case row.Equivalent(head) && !row.OffDisk():

@@ -67,8 +67,7 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 // emptyBuckets validates r, applies its defaults and divides its time range.
 func emptyBuckets(r api.ActivityRequest, first, now time.Time) ([]api.ActivityBucket, error) {
 	if r.Buckets < 0 || r.Buckets > api.MaxActivityBuckets {
-		return nil, reason.Errorf(reason.InvalidBucketCount, "invalid number of buckets %d", r.Buckets).
-			WithCount(api.MaxActivityBuckets)
+		return nil, reason.Errorf(reason.InvalidBucketCount(api.MaxActivityBuckets), "invalid number of buckets %d", r.Buckets)
 	}
 	if r.Until.IsZero() {
 		r.Until = now
@@ -81,7 +80,7 @@ func emptyBuckets(r api.ActivityRequest, first, now time.Time) ([]api.ActivityBu
 	}
 	// The upper limit keeps the range within a time.Duration.
 	if !r.Until.After(r.Since) || r.Until.After(r.Since.AddDate(200, 0, 0)) {
-		return nil, reason.Errorf(reason.InvalidTimeRange, "invalid time range from %s to %s", r.Since.Format(time.RFC3339), r.Until.Format(time.RFC3339))
+		return nil, reason.Errorf(reason.InvalidTimeRange(), "invalid time range from %s to %s", r.Since.Format(time.RFC3339), r.Until.Format(time.RFC3339))
 	}
 	buckets := make([]api.ActivityBucket, cmp.Or(r.Buckets, api.DefaultActivityBuckets))
 	width := r.Until.Sub(r.Since) / time.Duration(len(buckets))

@@ -25,7 +25,7 @@ func (l *Library) listCheckpoints() []checkpoint.Checkpoint {
 func (l *Library) HasCheckpoints() bool { return len(l.listCheckpoints()) > 0 }
 
 func unknownCheckpoint(name string) error {
-	return reason.Errorf(reason.UnknownCheckpoint, "this machine has no checkpoint %q, or it has expired", name)
+	return reason.Errorf(reason.UnknownCheckpoint(), "this machine has no checkpoint %q, or it has expired", name)
 }
 
 // openCheckpoint returns a reader of the named checkpoint, which keeps its content until release is called.
@@ -136,16 +136,16 @@ func (l *Library) checkpointFolders(name string) ([]api.CheckpointFolder, error)
 
 // causeCodes has the reason that describes each kind of action for which a checkpoint is taken.
 var causeCodes = map[meta.ActionKind]reason.Code{
-	meta.ActionPurge:         reason.CheckpointPurge,
-	meta.ActionPrune:         reason.CheckpointPrune,
-	meta.ActionFolderDestroy: reason.CheckpointDestroy,
-	meta.ActionKeeperResign:  reason.CheckpointKeeperEnd,
-	meta.ActionKeeperDrop:    reason.CheckpointKeeperEnd,
-	meta.ActionNodeRemove:    reason.CheckpointRemoved,
-	meta.ActionNodeReplace:   reason.CheckpointRemoved,
-	meta.ActionRecover:       reason.CheckpointRecover,
-	meta.ActionSnapshot:      reason.CheckpointSnapshot,
-	meta.ActionRejoin:        reason.CheckpointRejoin,
+	meta.ActionPurge:         reason.CheckpointPurge.Code(),
+	meta.ActionPrune:         reason.CheckpointPrune.Code(),
+	meta.ActionFolderDestroy: reason.CheckpointDestroy.Code(),
+	meta.ActionKeeperResign:  reason.CheckpointKeeperEnd.Code(),
+	meta.ActionKeeperDrop:    reason.CheckpointKeeperEnd.Code(),
+	meta.ActionNodeRemove:    reason.CheckpointRemoved.Code(),
+	meta.ActionNodeReplace:   reason.CheckpointRemoved.Code(),
+	meta.ActionRecover:       reason.CheckpointRecover.Code(),
+	meta.ActionSnapshot:      reason.CheckpointSnapshot.Code(),
+	meta.ActionRejoin:        reason.CheckpointRejoin.Code(),
 }
 
 // causesOf describes the actions of c, combining those that have the same description.
@@ -161,7 +161,7 @@ func causesOf(c checkpoint.Checkpoint) []api.CheckpointCause {
 		}
 	}
 	if c.Unlisted > 0 {
-		why := api.Message(reason.New(reason.CheckpointOther))
+		why := api.Message(reason.CheckpointOther())
 		causes = append(causes, api.CheckpointCause{Kind: "other", Why: why, Count: c.Unlisted})
 	}
 	return causes
@@ -174,7 +174,7 @@ func causeOf(a meta.Action) api.CheckpointCause {
 	}
 	code, ok := causeCodes[a.Kind]
 	if !ok {
-		code = reason.CheckpointOther
+		code = reason.CheckpointOther.Code()
 	}
 	why := &reason.Reason{Code: code, Nodes: []string{author}, Folder: a.FolderName, Path: string(a.Path)}
 	return api.CheckpointCause{Kind: string(a.Kind), Why: api.Message(why), Node: author, Folder: a.FolderName, Count: 1}

@@ -85,9 +85,9 @@ func (s *frozenSource) resolve(t api.Target) (meta.Folder, *folder.Engine, id.Pa
 		missing = fmt.Sprintf("folder that contains %s", t)
 	}
 	if s.checkpoint == "" {
-		return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder, "there is no %s", missing)
+		return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder(), "there is no %s", missing)
 	}
-	return meta.Folder{}, nil, "", reason.Errorf(reason.NotInCheckpoint, "checkpoint %s has no %s", s.checkpoint, missing)
+	return meta.Folder{}, nil, "", reason.Errorf(reason.NotInCheckpoint(), "checkpoint %s has no %s", s.checkpoint, missing)
 }
 
 // locate finds the folder whose directory contains path. If several have used that directory, it prefers
@@ -134,9 +134,9 @@ func (s *frozenSource) hasLeader() bool { return false }
 func (s *frozenSource) freshness(_ context.Context, linearizable bool) (api.Freshness, error) {
 	switch {
 	case linearizable && s.checkpoint != "":
-		return api.Freshness{}, reason.Errorf(reason.InvalidRequest, "a checkpoint never changes, so a read of it cannot be linearizable")
+		return api.Freshness{}, reason.Errorf(reason.InvalidRequest(), "a checkpoint never changes, so a read of it cannot be linearizable")
 	case linearizable:
-		return api.Freshness{}, reason.Errorf(reason.InvalidRequest, "this machine has stopped syncing, so a read cannot be linearizable")
+		return api.Freshness{}, reason.Errorf(reason.InvalidRequest(), "this machine has stopped syncing, so a read cannot be linearizable")
 	case s.checkpoint != "":
 		return api.Freshness{}, nil
 	}
@@ -145,8 +145,8 @@ func (s *frozenSource) freshness(_ context.Context, linearizable bool) (api.Fres
 
 func (s *frozenSource) unavailable(_ *meta.View, _ meta.Folder, _ meta.Commit, err error) error {
 	if s.checkpoint == "" {
-		return reason.Errorf(reason.ContentNotLocal, "the content is not stored on this machine: %w", err)
+		return reason.Errorf(reason.ContentNotLocal(), "the content is not stored on this machine: %w", err)
 	}
-	return reason.Errorf(reason.ContentNotInCheckpoint,
+	return reason.Errorf(reason.ContentNotInCheckpoint(),
 		"checkpoint %s lists this version, but its content was erased on this machine or never stored here, and no reachable machine has it", s.checkpoint)
 }

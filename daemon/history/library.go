@@ -116,7 +116,7 @@ func (l *Library) Show(ctx context.Context, r api.ShowRequest, emit func(api.Sho
 // Diff handles api.OpDiff.
 func (l *Library) Diff(ctx context.Context, r api.DiffRequest, emit func(api.DiffItem) error) error {
 	if r.Old.Checkpoint != r.New.Checkpoint {
-		return reason.Errorf(reason.InvalidRequest, "both sides of a diff must be in the same checkpoint")
+		return reason.Errorf(reason.InvalidRequest(), "both sides of a diff must be in the same checkpoint")
 	}
 	return l.read(r.Old.Checkpoint, func(s *reader) error { return s.diff(ctx, r, emit) })
 }
@@ -155,7 +155,7 @@ func (l *Library) read(name string, query func(*reader) error) error {
 	defer release()
 	err = query(s)
 	if revisions.MayBeErased(err) { // Its advice names commands that read the current history.
-		return reason.Errorf(reason.FailedInCheckpoint, "in checkpoint %s, %s", name, err.Error()).WithDetail(name)
+		return reason.Errorf(reason.FailedInCheckpoint(name), "in checkpoint %s, %s", name, err.Error())
 	}
 	return err
 }

@@ -32,7 +32,7 @@ func (s *Service) Committed(t api.Target, r api.Rev) (meta.Folder, meta.Version,
 			return f, meta.Version{}, 0, err
 		}
 		if at.Revision == 0 {
-			return f, meta.Version{}, 0, reason.Errorf(reason.NotInHistory, "folder %q has no revisions yet", f.Name).WithDetail(f.Name)
+			return f, meta.Version{}, 0, reason.Errorf(reason.NotInHistory(f.Name), "folder %q has no revisions yet", f.Name)
 		}
 		fixed = at.Revision
 	}

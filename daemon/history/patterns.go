@@ -38,7 +38,7 @@ func compilePatterns(list []api.RawPath) (out patterns, err error) {
 	for _, s := range list {
 		p, ok := compilePattern(string(s))
 		if !ok {
-			return nil, reason.Errorf(reason.InvalidRequest, "invalid pattern %q: use a glob such as *.go, docs/*.txt or **/old/*", string(s))
+			return nil, reason.Errorf(reason.InvalidRequest(), "invalid pattern %q: use a glob such as *.go, docs/*.txt or **/old/*", string(s))
 		}
 		out = append(out, p)
 	}

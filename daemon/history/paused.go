@@ -1,6 +1,8 @@
 package history
 
 import (
+	"time"
+
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -11,7 +13,7 @@ import (
 // reason.SourcesPaused for those of online members. It returns nil if there is none.
 func PauseOf(members *cluster.Members, network *peers.Presence, f id.Folder) *reason.Reason {
 	if network.PausedOn(members.Self(), f) {
-		return reason.New(reason.Paused)
+		return reason.Paused("", time.Time{})
 	}
 	var paused []string
 	for _, m := range members.Nodes() {
@@ -22,5 +24,5 @@ func PauseOf(members *cluster.Members, network *peers.Presence, f id.Folder) *re
 	if len(paused) == 0 {
 		return nil
 	}
-	return &reason.Reason{Code: reason.SourcesPaused, Nodes: paused}
+	return reason.SourcesPaused("", paused)
 }

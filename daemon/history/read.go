@@ -52,7 +52,7 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 		if withholding.Covers(x.Path, x.Entry.Kind) {
 			withheld++
 			if x.Path == p {
-				return reason.Because(reason.Explained, &reason.Reason{Code: reason.NotRestorable, Path: string(p)})
+				return reason.Because(reason.Explained(), reason.NotRestorable(string(p)))
 			}
 			return ctx.Err()
 		}
@@ -88,7 +88,7 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	}
 	info.Notice = revisions.NotePurged(info.Notice, purged, s.hasCheckpoints)
 	if withheld > 0 {
-		leftOut := api.Message(&reason.Reason{Code: reason.LeftOutOfTree, Count: withheld})
+		leftOut := api.Message(reason.LeftOutOfTree(withheld))
 		info.Notice = revisions.JoinNotices(info.Notice, leftOut)
 	}
 	if r.Lease {
@@ -153,7 +153,7 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		return err
 	}
 	if p == "" || x.Entry.Kind == entry.Dir {
-		return reason.Errorf(reason.NotAFile, "%s@%s is a directory", r.Target, r.Rev)
+		return reason.Errorf(reason.NotAFile(), "%s@%s is a directory", r.Target, r.Rev)
 	}
 	x.Entry = revisions.EntryAt(x, c.Revision)
 	if !ok || x.Entry.Kind == entry.Absent {

@@ -79,15 +79,15 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 	pause := PauseOf(s.members, s.peers, f.ID)
 	if pause.Is(reason.Paused) {
 		const text = "the content is not on this machine, which downloads nothing while %q is paused"
-		return reason.Errorf(reason.FolderPaused, text, f.Name).WithFolder(f.Name)
+		return reason.Errorf(reason.FolderPaused(f.Name), text, f.Name)
 	}
 	if pause != nil {
 		const text = "the content is not on this machine, and a machine that may have it has paused %q"
-		return reason.Errorf(reason.ContentOnPausedMachine, text, f.Name).WithFolder(f.Name).WithNodes(pause.Nodes...)
+		return reason.Errorf(reason.ContentOnPausedMachine(f.Name, pause.Nodes), text, f.Name)
 	}
 	if f.IsMirror() {
-		return reason.Errorf(reason.ContentAtOwner,
-			"the content is not on this machine, and the owner did not supply it").WithFolder(f.Name)
+		return reason.Errorf(reason.ContentAtOwner(f.Name),
+			"the content is not on this machine, and the owner did not supply it")
 	}
 	author := c.Node
 	isGuest, _ := v.Shares().IsGuest(author) // on error, fall back to a less specific hint
@@ -102,26 +102,23 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 			offline = append(offline, s.members.Name(k.Writer))
 		}
 	}
-	var code reason.Code
+	committer := s.members.Name(author)
+	var advice *reason.Reason
 	switch {
-	case len(offline) > 0:
-		code = reason.ContentOnOfflineKeeper
+	case len(offline) > 0: // Nothing is wrong with the chunks, so err would only distract.
+		return reason.Because(reason.ContentOnOfflineKeeper(offline, committer), reason.ContentUnavailable())
 	case slices.ContainsFunc(keepers, command.Keeper.IsBucket):
-		code = reason.ContentInBucket
+		advice = reason.ContentInBucket(committer)
 	case author == s.members.Self():
-		code = reason.AuthorIsSelf
+		advice = reason.AuthorIsSelf()
 	case !s.members.IsMember(author):
-		code = reason.AuthorRemoved
+		advice = reason.AuthorRemoved(committer)
 	case s.peers.Online(author):
-		code = reason.AuthorOnline
+		advice = reason.AuthorOnline(committer)
 	default:
-		code = reason.AuthorOffline
+		return reason.Because(reason.AuthorOffline(committer), reason.ContentUnavailable())
 	}
-	failure := reason.Errorf(code, "the content is not available on this machine or any reachable member: %w", err)
-	if code == reason.ContentOnOfflineKeeper || code == reason.AuthorOffline {
-		failure = reason.Because(code, reason.New(reason.ContentUnavailable)) // Nothing is wrong with the chunks.
-	}
-	return failure.WithDetail(s.members.Name(author)).WithNodes(offline...)
+	return reason.Errorf(advice, "the content is not available on this machine or any reachable member: %w", err)
 }
 
 // openRevision resolves PATH@REV. On success the caller must close the view.

@@ -38,7 +38,7 @@ func (s *reader) tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error)
 		}
 	}
 	if !found {
-		return nil, reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
+		return nil, reason.Errorf(reason.UnknownFolder(), "there is no folder %q", r.Folder)
 	}
 	slices.SortStableFunc(out, func(a, b api.Tag) int { return strings.Compare(a.Folder, b.Folder) })
 	return out, nil

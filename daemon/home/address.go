@@ -33,7 +33,7 @@ func bind(address string, anyPort bool) (l net.Listener, port string, err error)
 func (h Dir) Listen(c *Config, log *slog.Logger) (net.Listener, error) {
 	l, port, err := bind(c.Listen, c.AutoPort)
 	if err != nil {
-		return nil, reason.Errorf(reason.SettingUnusable,
+		return nil, reason.Errorf(reason.SettingUnusable(),
 			"listen on %q: %w; unless you can free that address, \"listen\" in config.toml needs another", c.Listen, err)
 	}
 	host, usual, _ := net.SplitHostPort(c.Listen) // bind has accepted it

@@ -81,7 +81,7 @@ func (h Dir) CheckFormat() error {
 func (h Dir) LoadConfig() (c Config, err error) {
 	data, err := atomicfile.ReadSmall(h.ConfigFile())
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, reason.Errorf(reason.HomeHasNoNode, "%w: %s", ErrNoNode, h)
+		return c, reason.Errorf(reason.HomeHasNoNode(), "%w: %s", ErrNoNode, h)
 	}
 	if err != nil {
 		return c, fmt.Errorf("read machine configuration: %w", err)
@@ -93,13 +93,13 @@ func (h Dir) LoadConfig() (c Config, err error) {
 	l, supported := level.OfFormat(stored.Version, floorVersion)
 	switch {
 	case stored.Version > floorVersion && !supported:
-		return c, reason.Errorf(reason.HomeTooNew, "%w: %s", ErrNewFormat, h)
+		return c, reason.Errorf(reason.HomeTooNew(), "%w: %s", ErrNewFormat, h)
 	case err != nil:
 		return c, fmt.Errorf("read machine configuration %s: %w", h.ConfigFile(), err)
 	case stored.Version == 0:
 		return c, fmt.Errorf("read machine configuration %s: the format version is missing", h.ConfigFile())
 	case !supported:
-		return c, reason.Errorf(reason.HomeTooOld, "%w: %s", ErrOldFormat, h)
+		return c, reason.Errorf(reason.HomeTooOld(), "%w: %s", ErrOldFormat, h)
 	}
 	stored.Level = l
 	return stored.Config, nil
@@ -195,7 +195,7 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	}
 	advertised, err := config.ParseAdvertise(advertise)
 	if err != nil {
-		return c, usageError(&reason.Reason{Code: reason.InvalidAdvertise, Detail: err.Error()})
+		return c, usageError(reason.InvalidAdvertise(err))
 	}
 	if listen == "" {
 		listen = ":" + defaultPort
@@ -206,7 +206,7 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 		_, err = net.LookupPort("tcp", port)
 	}
 	if err != nil {
-		return c, usageError(&reason.Reason{Code: reason.InvalidListen, Path: listen, Detail: err.Error()})
+		return c, usageError(reason.InvalidListen(listen, err))
 	}
 	if port == "0" {
 		// The system may give the same port to any other program while the daemon is not running.
@@ -214,7 +214,7 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	}
 	l, bound, err := bind(listen, c.AutoPort)
 	if err != nil {
-		return c, reason.Errorf(reason.ListenFailed, "listen on %q: %w", listen, err)
+		return c, reason.Errorf(reason.ListenFailed(), "listen on %q: %w", listen, err)
 	}
 	defer l.Close()
 	c.Name = name
@@ -242,5 +242,5 @@ func mergeOption(key, flag, file string) (string, error) {
 
 // usageError returns an ErrUsage with the given cause.
 func usageError(cause *reason.Reason) error {
-	return fmt.Errorf("%w: %w", ErrUsage, reason.Because(reason.InvalidRequest, cause))
+	return fmt.Errorf("%w: %w", ErrUsage, reason.Because(reason.InvalidRequest(), cause))
 }

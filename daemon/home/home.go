@@ -28,13 +28,13 @@ func (h Dir) Addresses() *addrbook.Book {
 // already contains a node or unrelated files.
 func (h Dir) Create() error {
 	if err := os.MkdirAll(string(h), 0o700); err != nil {
-		return reason.Errorf(reason.HomeNotCreated, "create home directory: %w", err)
+		return reason.Errorf(reason.HomeNotCreated(), "create home directory: %w", err)
 	}
 	if _, err := os.Lstat(h.ConfigFile()); err == nil {
 		if err := h.CheckFormat(); err != nil {
 			return err
 		}
-		return reason.Errorf(reason.HomeHasNode, "%s is already set up", h)
+		return reason.Errorf(reason.HomeHasNode(), "%s is already set up", h)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read home directory: %w", err)
 	}
@@ -73,9 +73,9 @@ func checkUnused(h Dir) error {
 		case wire.IsSocketFile(entry.Name()): // of a daemon that waits to be set up
 		case atomicfile.IsTemp(entry.Name()): // left by an interrupted attempt
 		case path == h.RestoreDir():
-			return reason.Errorf(reason.HomePartlyRestored, "%s contains a partly restored backup", h)
+			return reason.Errorf(reason.HomePartlyRestored(), "%s contains a partly restored backup", h)
 		default:
-			return reason.Errorf(reason.HomeNotEmpty, "%s is not empty (it contains %q)", h, entry.Name())
+			return reason.Errorf(reason.HomeNotEmpty(), "%s is not empty (it contains %q)", h, entry.Name())
 		}
 	}
 	return nil
@@ -103,7 +103,7 @@ func (h Dir) Lock() (release func(), err error) {
 		return nil, fmt.Errorf("lock home directory: %w", err)
 	}
 	if !locked {
-		return nil, reason.Errorf(reason.HomeLocked, "%w: %s", ErrLocked, h)
+		return nil, reason.Errorf(reason.HomeLocked(), "%w: %s", ErrLocked, h)
 	}
 	return func() { _ = l.Unlock() }, nil
 }

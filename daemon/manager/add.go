@@ -37,7 +37,7 @@ func (s *Service) FolderAdd(ctx context.Context, r api.FolderAddRequest) (api.Fo
 		return api.FolderAddResult{DryRun: r.DryRun}, err
 	}
 	if r.Mode != "" && !isListedValue(api.SettingMode, r.Mode) {
-		return api.FolderAddResult{DryRun: r.DryRun}, reason.Errorf(reason.InvalidRequest, "add folder: invalid mode %q: use both, send or receive", r.Mode)
+		return api.FolderAddResult{DryRun: r.DryRun}, reason.Errorf(reason.InvalidRequest(), "add folder: invalid mode %q: use both, send or receive", r.Mode)
 	}
 	if res, found, err := s.completePending(ctx, r, only); found || err != nil {
 		return res, err
@@ -52,11 +52,11 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	switch r.Prefer {
 	case "", "cluster", "mine", "both":
 	default:
-		return res, fmt.Errorf("add folder: %w", reason.Because(reason.InvalidRequest, &reason.Reason{Code: reason.InvalidPreference, Detail: r.Prefer}))
+		return res, fmt.Errorf("add folder: %w", reason.Because(reason.InvalidRequest(), reason.InvalidPreference(r.Prefer)))
 	}
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
-		return res, reason.Errorf(reason.DirectoryMissing, "add folder: %w", err)
+		return res, reason.Errorf(reason.DirectoryMissing(), "add folder: %w", err)
 	}
 	written := cmp.Or(r.Name, filepath.Base(root))
 	if spelling.FolderName(written) != spelling.FormerFolderName(written) {
@@ -64,7 +64,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	}
 	name := s.folders.NameFor(r.Name, root)
 	if err := id.CheckName(name); err != nil {
-		return res, reason.Errorf(reason.InvalidRequest, "add folder: %w", err)
+		return res, reason.Errorf(reason.InvalidRequest(), "add folder: %w", err)
 	}
 	release, err := s.manager.claimRoot(ctx, root)
 	if err != nil {
@@ -185,7 +185,7 @@ func parseOnly(patterns string) (string, error) {
 }
 
 func alreadyAddedError(name, root string) error {
-	return reason.Errorf(reason.FolderNameTaken, "add folder: %q is already on this machine, at %s", name, root)
+	return reason.Errorf(reason.FolderNameTaken(), "add folder: %q is already on this machine, at %s", name, root)
 }
 
 // findOrCreate returns the folder with the given name, creating it unless this is a dry run or
@@ -357,7 +357,7 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopte
 	defer cancel()
 	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) command.Command {
 		return command.CommitCmd{
-			Folder: f, Origin: command.OriginEdit, Message: api.Message(reason.New(reason.SavedBeforeJoining)),
+			Folder: f, Origin: command.OriginEdit, Message: api.Message(reason.SavedBeforeJoining()),
 			Changes: parts[i],
 		}
 	})
@@ -422,13 +422,11 @@ func needsPreferenceError(res api.FolderAddResult) error {
 	add(p.DeletedRemotely, "deleted in the cluster")
 	add(p.Outdated, "an older version")
 	if p.MayBeOutdated && p.Different.Count <= PlanLimit {
-		return reason.Errorf(reason.FilesMayBeOld,
+		return reason.Errorf(reason.FilesMayBeOld(),
 			"add folder: %d paths in %s are not in the history of folder %q; the history has been pruned, so they may be old versions or deleted files; nothing was changed",
-			p.Different.Count+p.LocalOnly.Count, res.Path, res.Name).
-			WithItems(paths)
+			p.Different.Count+p.LocalOnly.Count, res.Path, res.Name).WithItems(paths)
 	}
-	return reason.Errorf(reason.FilesDiffer,
+	return reason.Errorf(reason.FilesDiffer(),
 		"add folder: %d paths in %s differ from folder %q (%d equal, %d older, %d deleted in the cluster, %d only in the cluster, %d only here); nothing was changed",
-		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Outdated.Count, p.DeletedRemotely.Count, p.RemoteOnly.Count, p.LocalOnly.Count).
-		WithItems(paths)
+		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Outdated.Count, p.DeletedRemotely.Count, p.RemoteOnly.Count, p.LocalOnly.Count).WithItems(paths)
 }

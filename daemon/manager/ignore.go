@@ -17,7 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-var errIgnoreChanged = reason.Errorf(reason.IgnoreFileChanged, "%s has changed since you opened it", ignore.Name)
+var errIgnoreChanged = reason.Errorf(reason.IgnoreFileChanged(), "%s has changed since you opened it", ignore.Name)
 
 // IgnoreRules reads the ignore file in a folder's root.
 func (s *Service) IgnoreRules(_ context.Context, r api.IgnoreRulesRequest) (api.IgnoreRules, error) {
@@ -34,7 +34,7 @@ func (s *Service) IgnoreRules(_ context.Context, r api.IgnoreRulesRequest) (api.
 // engine then treats it like any other local change.
 func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest) (res api.IgnoreRules, err error) {
 	if err := ignore.Check([]byte(r.Text)); err != nil {
-		return res, reason.Errorf(reason.InvalidIgnoreRules, "invalid ignore rules: %w", err)
+		return res, reason.Errorf(reason.InvalidIgnoreRules(), "invalid ignore rules: %w", err)
 	}
 	root, err := s.openRoot("save ignore rules", r.Folder)
 	if err != nil {
@@ -78,7 +78,7 @@ func (s *Service) openRoot(action, name string) (vfs.FS, error) {
 		}
 		_ = root.Close()
 	}
-	return nil, reason.Errorf(reason.RootUnavailable, "%s of folder %q: %w", action, name, err).WithPath(e.Root())
+	return nil, reason.Errorf(reason.RootUnavailable(e.Root()), "%s of folder %q: %w", action, name, err)
 }
 
 func newIgnoreRules(text []byte) api.IgnoreRules {
@@ -93,7 +93,7 @@ func readIgnoreFile(root vfs.FS, name id.Path) (api.IgnoreRules, vfs.Stat, error
 		return none, st, err
 	}
 	if st.Kind != vfs.File {
-		return none, st, reason.Errorf(reason.IgnoreFileNotRegular, "%s is a %s", name, st.Kind)
+		return none, st, reason.Errorf(reason.IgnoreFileNotRegular(), "%s is a %s", name, st.Kind)
 	}
 	h, err := root.Open(name)
 	if err != nil {
@@ -105,9 +105,9 @@ func readIgnoreFile(root vfs.FS, name id.Path) (api.IgnoreRules, vfs.Stat, error
 	case err != nil:
 		return none, st, err
 	case len(text) > ignore.MaxBytes:
-		return none, st, reason.Errorf(reason.IgnoreFileTooLarge, "%s is larger than %d bytes", name, ignore.MaxBytes)
+		return none, st, reason.Errorf(reason.IgnoreFileTooLarge(), "%s is larger than %d bytes", name, ignore.MaxBytes)
 	case !utf8.Valid(text): // JSON would replace the invalid bytes
-		return none, st, reason.Errorf(reason.IgnoreFileNotText, "%s is not valid UTF-8", name)
+		return none, st, reason.Errorf(reason.IgnoreFileNotText(), "%s is not valid UTF-8", name)
 	}
 	return newIgnoreRules(text), st, nil
 }

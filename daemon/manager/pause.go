@@ -205,10 +205,10 @@ func (p *pauser) setAll(paused bool, until time.Time) error {
 func (s *Service) FolderPause(_ context.Context, r api.FolderPauseRequest) (api.FolderPauseResult, error) {
 	res := api.FolderPauseResult{Name: r.Name, Paused: r.Paused}
 	if r.ForSeconds < 0 || r.ForSeconds > maxPauseSeconds {
-		return res, reason.Errorf(reason.InvalidRequest, "a timed pause lasts between a second and a year")
+		return res, reason.Errorf(reason.InvalidRequest(), "a timed pause lasts between a second and a year")
 	}
 	if r.ForSeconds > 0 && !r.Paused {
-		return res, reason.Errorf(reason.InvalidRequest, "only a pause can be timed")
+		return res, reason.Errorf(reason.InvalidRequest(), "only a pause can be timed")
 	}
 	action := "resume"
 	if r.Paused {

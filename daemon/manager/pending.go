@@ -28,12 +28,12 @@ func (r *Registry) Pending() ([]mappings.Pending, error) { return mappings.LoadP
 // PendingReason says why p has not started yet.
 func PendingReason(p mappings.Pending) *reason.Reason {
 	if p.AwaitsQuorum {
-		return &reason.Reason{Code: reason.FolderAwaitsQuorum, Folder: p.Name}
+		return reason.FolderAwaitsQuorum(p.Name, nil)
 	}
 	if p.Error != "" {
-		return &reason.Reason{Code: reason.FolderPendingFailed, Folder: p.Name, Detail: p.Error}
+		return reason.FolderPendingFailed(p.Name, p.Error)
 	}
-	return &reason.Reason{Code: reason.FolderPending, Folder: p.Name}
+	return reason.FolderPending(p.Name)
 }
 
 // withPending adds the pending folders to a list of the cluster's folders.
@@ -63,7 +63,7 @@ func (r *Registry) checkNotPending(name, path string) error {
 		isWithin := within(path, p.Root) || within(resolveParent(path), p.Root)
 		containsPath := path != "" && isWithin
 		if p.Name == name || containsPath {
-			return reason.Errorf(reason.UnknownFolder, "folder %q has not started syncing yet", p.Name)
+			return reason.Errorf(reason.UnknownFolder(), "folder %q has not started syncing yet", p.Name)
 		}
 	}
 	return nil
@@ -91,14 +91,13 @@ func (s *Service) seemsNew(name string, set local.Settings) bool {
 }
 
 func alreadyPendingError(p mappings.Pending) error {
-	return reason.Errorf(reason.PendingAlready, "add folder: %q is already waiting to start at %s", p.Name, p.Root).
-		WithFolder(p.Name)
+	return reason.Errorf(reason.PendingAlready(p.Name), "add folder: %q is already waiting to start at %s", p.Name, p.Root)
 }
 
 // postponedResult describes a folder that waits for the given voters, which may be nil.
 func postponedResult(p mappings.Pending, voters *reason.Reason, dryRun bool) api.FolderAddResult {
 	res := api.FolderAddResult{Name: p.Name, Path: p.Root, Mode: p.Settings.Mode, DryRun: dryRun, Pending: true}
-	res.Cause = &reason.Reason{Code: reason.FolderAwaitsQuorum, Folder: p.Name, Cause: voters}
+	res.Cause = reason.FolderAwaitsQuorum(p.Name, voters)
 	res.Notice = api.Message(res.Cause)
 	if voters != nil {
 		res.Notice += "; " + api.Message(voters)
@@ -173,9 +172,9 @@ func (s *Service) tryPending(ctx context.Context, root string) (retry bool, err 
 			p.Error = ""
 			retry = true
 		case errors.Is(err, errNameTaken):
-			p.Error = api.ErrorText(reason.Errorf(reason.PendingNameTaken, "%w", err).WithFolder(p.Name))
+			p.Error = api.ErrorText(reason.Errorf(reason.PendingNameTaken(p.Name), "%w", err))
 		case res.Plan != nil && res.Plan.NeedsPreference: // a retry would read every file again
-			p.Error = api.ErrorText(reason.Errorf(reason.PendingFilesDiffer, "%w", err))
+			p.Error = api.ErrorText(reason.Errorf(reason.PendingFilesDiffer(), "%w", err))
 		default:
 			p.Error = api.ErrorText(err)
 			retry = true
@@ -275,8 +274,7 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 // merge merges p into the cluster's folder of the same name, or creates that.
 func (s *Service) merge(ctx context.Context, p mappings.Pending, dryRun bool) (none api.FolderAddResult, _ error) {
 	if _, err := s.folders.ByName(p.Name); err != nil && folder.Mode(p.Settings.Mode) == folder.ModeReceive {
-		return none, reason.Errorf(reason.PendingReceiveOnly, "%s is receive-only, but the cluster has no folder %q", p.Root, p.Name).
-			WithFolder(p.Name)
+		return none, reason.Errorf(reason.PendingReceiveOnly(p.Name), "%s is receive-only, but the cluster has no folder %q", p.Root, p.Name)
 	}
 	if !dryRun {
 		if err := removePreviousMarker(s.home, p); err != nil {

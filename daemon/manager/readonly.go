@@ -37,7 +37,7 @@ func (m *Manager) chooseDir(root, mode string, pending bool) (rootdir.Dir, error
 		return dir, nil
 	}
 	if folder.Mode(mode) != folder.ModeSend {
-		return dir, reason.Errorf(reason.DirectoryReadOnly, "add folder: Lockstep may not write to %s, so it can only send its files", root)
+		return dir, reason.Errorf(reason.DirectoryReadOnly(), "add folder: Lockstep may not write to %s, so it can only send its files", root)
 	}
 	return rootdir.ReadOnly(m.home, root), nil
 }
@@ -47,8 +47,7 @@ func checkMode(e *folder.Engine, name, mode string) error {
 	if !e.ReadOnly() || folder.Mode(mode) == folder.ModeSend {
 		return nil
 	}
-	return reason.Errorf(reason.FolderReadOnly, "set folder: %s was added as a read-only directory, so it can only send its files", e.Root()).
-		WithFolder(name)
+	return reason.Errorf(reason.FolderReadOnly(name), "set folder: %s was added as a read-only directory, so it can only send its files", e.Root())
 }
 
 // checkMounted fails if the directory of a pending folder seems to be a bare mount point.

@@ -21,7 +21,7 @@ func (r *Registry) ByName(name string) (meta.Folder, error) {
 		if err := r.checkNotPending(name, ""); err != nil {
 			return rec, err
 		}
-		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q", name)
+		err = reason.Errorf(reason.UnknownFolder(), "there is no folder %q", name)
 	}
 	return rec, err
 }
@@ -69,7 +69,7 @@ const replayTimeout = 8 * time.Second
 // synced on this node.
 func (r *Registry) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
 	if t.Checkpoint != "" {
-		return meta.Folder{}, nil, "", reason.Errorf(reason.InvalidRequest, "this operation cannot use a checkpoint")
+		return meta.Folder{}, nil, "", reason.Errorf(reason.InvalidRequest(), "this operation cannot use a checkpoint")
 	}
 	if t.Folder != "" {
 		rec, ok, err := r.lookup(t.Folder)
@@ -84,13 +84,12 @@ func (r *Registry) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, 
 			return rec, nil, "", err
 		}
 		if t.Local == "" {
-			return rec, nil, "", reason.Errorf(reason.FolderOrFileName, "there is no folder %q", t.Folder).
-				WithFolder(t.Folder).WithPath(string(t.Rel))
+			return rec, nil, "", reason.Errorf(reason.FolderOrFileName(t.Folder, string(t.Rel)), "there is no folder %q", t.Folder)
 		}
 	}
 	f, e, p, err := r.localTarget(string(t.Local))
 	if err != nil && t.Folder != "" && errors.Is(err, errNotInFolder) {
-		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local))
+		err = reason.Errorf(reason.UnknownFolder(), "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local))
 	}
 	return f, e, p, err
 }
@@ -116,7 +115,7 @@ func (r *Registry) localTarget(path string) (meta.Folder, *folder.Engine, id.Pat
 	if err := r.checkNotPending("", path); err != nil {
 		return meta.Folder{}, nil, "", err
 	}
-	return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder, "%s %w", path, errNotInFolder)
+	return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder(), "%s %w", path, errNotInFolder)
 }
 
 // PathIn returns the path that the absolute path has within the folder at root. It reports false if
@@ -161,7 +160,7 @@ func ParseRelative(rel string) (id.Path, error) {
 	}
 	p, err := id.ParsePath(rel)
 	if err != nil {
-		return "", reason.Errorf(reason.InvalidRequest, "%w", err)
+		return "", reason.Errorf(reason.InvalidRequest(), "%w", err)
 	}
 	return p, nil
 }

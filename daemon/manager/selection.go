@@ -83,7 +83,7 @@ func (m *Manager) widen(ctx context.Context, f id.Folder, p id.Path) (string, er
 func (r *Registry) ResolveHere(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
 	f, e, p, err := r.Resolve(t)
 	if err == nil && e == nil {
-		err = reason.Errorf(reason.UnknownFolder, "folder %q is not on this machine", f.Name)
+		err = reason.Errorf(reason.UnknownFolder(), "folder %q is not on this machine", f.Name)
 	}
 	return f, e, p, err
 }

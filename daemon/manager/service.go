@@ -153,7 +153,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		return res, s.manager.dismissRestored(rec.ID)
 	}
 	if e == nil && !r.Everywhere {
-		return res, reason.Errorf(reason.RemoveNotLocal, "remove folder: %q is not on this machine", r.Name)
+		return res, reason.Errorf(reason.RemoveNotLocal(), "remove folder: %q is not on this machine", r.Name)
 	}
 	if e != nil {
 		res.Path = e.Root()
@@ -187,7 +187,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		durable := !r.Everywhere && s.opts.Detach(ctx, rec.ID)
 		res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere, durable)
 		if errors.Is(err, errOnlyHistory) {
-			return res, reason.Errorf(reason.HistoryNotMoved, "remove folder: %w", err)
+			return res, reason.Errorf(reason.HistoryNotMoved(), "remove folder: %w", err)
 		} else if err != nil {
 			return res, fmt.Errorf("remove folder: %w", err)
 		}
@@ -204,7 +204,7 @@ func (s *Service) localFolder(action, name string) (meta.Folder, *folder.Engine,
 	}
 	e := s.folders.Engine(rec.ID)
 	if e == nil {
-		return rec, nil, reason.Errorf(reason.UnknownFolder, "%s: %q is not on this machine", action, name)
+		return rec, nil, reason.Errorf(reason.UnknownFolder(), "%s: %q is not on this machine", action, name)
 	}
 	return rec, e, nil
 }
@@ -221,7 +221,7 @@ func (s *Service) FolderMove(ctx context.Context, r api.FolderMoveRequest) (api.
 	res.Previous = e.Root()
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
-		return res, reason.Errorf(reason.DirectoryNotMoved, "%s: %w", action, err)
+		return res, reason.Errorf(reason.DirectoryNotMoved(), "%s: %w", action, err)
 	}
 	res.Path = root
 	if root == res.Previous {
@@ -229,7 +229,7 @@ func (s *Service) FolderMove(ctx context.Context, r api.FolderMoveRequest) (api.
 	}
 	if err := s.manager.move(ctx, rec.ID, root); err != nil {
 		if errors.Is(err, errNoMarker) {
-			return res, reason.Errorf(reason.WrongDirectory, "%s: %s is not the directory of folder %q: %w", action, root, r.Name, err)
+			return res, reason.Errorf(reason.WrongDirectory(), "%s: %s is not the directory of folder %q: %w", action, root, r.Name, err)
 		}
 		return res, fmt.Errorf("%s: %w", action, err)
 	}
@@ -306,7 +306,7 @@ func heldError(action, name string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, revert.ErrNothingHeld):
-		return reason.Errorf(reason.NothingHeld, "%s: nothing is held in folder %q", action, name)
+		return reason.Errorf(reason.NothingHeld(), "%s: nothing is held in folder %q", action, name)
 	case errors.Is(err, folder.ErrPaused):
 		return PausedError(action, name)
 	}
@@ -315,7 +315,7 @@ func heldError(action, name string, err error) error {
 
 // PausedError returns the error for an action attempted on a paused folder.
 func PausedError(action, name string) error {
-	return reason.Errorf(reason.FolderPaused, "%s: folder %q is paused on this machine", action, name).WithFolder(name)
+	return reason.Errorf(reason.FolderPaused(name), "%s: folder %q is paused on this machine", action, name)
 }
 
 // forgetTimeout is long because FolderForget first packs the file contents that history needs.
@@ -331,8 +331,7 @@ func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (
 	case e == nil:
 		return res, fmt.Errorf("folder %q is not on this machine; run this command on a machine that syncs it", f.Name)
 	case p == "":
-		return res, reason.Errorf(reason.ForgetWholeFolder, "forget %s: cannot forget the whole folder", f.Name).
-			WithFolder(f.Name)
+		return res, reason.Errorf(reason.ForgetWholeFolder(f.Name), "forget %s: cannot forget the whole folder", f.Name)
 	}
 	res.Folder = f.Name
 	res.Path, res.PathB64 = api.EncodePath(string(p))
@@ -382,7 +381,7 @@ func (s *Service) forget(ctx context.Context, f id.Folder, e *folder.Engine, wha
 	var queued *folder.QueuedError
 	switch {
 	case errors.As(err, &refused):
-		return reason.Errorf(refused.Code, "forget %s: %w", what, refused.Why).WithDetail(refused.Pattern)
+		return reason.Errorf(refused.Advice, "forget %s: %w", what, refused.Why)
 	case errors.As(err, &blocked):
 		return s.opts.WaitError(f, e, err)
 	case errors.As(err, &queued):
@@ -414,7 +413,7 @@ func (s *Service) Ignored(ctx context.Context, r api.IgnoredRequest, emit func(a
 		}
 	}
 	if !found {
-		return reason.Errorf(reason.UnknownFolder, "folder %q is not on this machine", r.Folder)
+		return reason.Errorf(reason.UnknownFolder(), "folder %q is not on this machine", r.Folder)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func isListedValue(key, value string) bool {
 
 func invalidValue(key, value string) error {
 	spec, _ := api.FindFolderSetting(key)
-	return reason.Errorf(reason.InvalidRequest, "set folder: invalid value %s=%q: use %s", key, value, spec.Values)
+	return reason.Errorf(reason.InvalidRequest(), "set folder: invalid value %s=%q: use %s", key, value, spec.Values)
 }
 
 // normalizeCopies also accepts an empty value, which restores the default.
@@ -72,7 +72,7 @@ func KeepsFull(db *local.DB, f id.Folder) bool {
 func normalizeOnly(v string) (string, error) {
 	o, err := ignore.ParseOnly(v)
 	if bad, ok := errors.AsType[*ignore.OnlyError](err); ok {
-		return "", reason.Errorf(reason.InvalidSetting, "only=%q: %w", v, err).WithDetail(bad.Hint)
+		return "", reason.Errorf(reason.InvalidSetting(bad.Hint), "only=%q: %w", v, err)
 	}
 	if o == nil {
 		return "*", err
@@ -100,8 +100,7 @@ func splitSettings(set map[string]string) (replicated, own map[string]string, er
 			for _, s := range api.FolderSettingSpecs() {
 				known = append(known, s.Key)
 			}
-			return nil, nil, reason.Errorf(reason.UnknownSetting, "set folder: unknown setting %q", key).
-				WithDetail(strings.Join(known, ", "))
+			return nil, nil, reason.Errorf(reason.UnknownSetting(known), "set folder: unknown setting %q", key)
 		}
 		value, err := normalize(spec, set[key])
 		if err != nil {
@@ -150,9 +149,9 @@ func showSettings(options map[string]string, own *local.Settings) (out []api.Fol
 // badPolicy converts a retention syntax error to a usage error.
 func badPolicy(text string, err error) error {
 	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
-		return reason.Errorf(reason.InvalidSetting, "retention=%q: %w", text, err).WithDetail(bad.Hint)
+		return reason.Errorf(reason.InvalidSetting(bad.Hint), "retention=%q: %w", text, err)
 	}
-	return reason.Errorf(reason.InvalidRequest, "retention=%q: %w", text, err)
+	return reason.Errorf(reason.InvalidRequest(), "retention=%q: %w", text, err)
 }
 
 // FolderSet changes settings. It validates all of them first, and commits the replicated ones
@@ -169,8 +168,7 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 	}
 	e := s.folders.Engine(rec.ID)
 	if len(own) > 0 && e == nil {
-		return res, reason.Errorf(reason.SettingsNotLocal, "set folder: %q is not on this machine, so it has no local settings", r.Name).
-			WithFolder(r.Name)
+		return res, reason.Errorf(reason.SettingsNotLocal(r.Name), "set folder: %q is not on this machine, so it has no local settings", r.Name)
 	}
 	if mode, ok := own[api.SettingMode]; ok {
 		if err := checkMode(e, r.Name, mode); err != nil {
@@ -178,7 +176,7 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 		}
 	}
 	if own[api.SettingPrivileged] == "true" && os.Geteuid() != 0 {
-		return res, reason.Errorf(reason.NeedsRoot, "set folder: privileged=true needs a daemon that runs as root")
+		return res, reason.Errorf(reason.NeedsRoot(), "set folder: privileged=true needs a daemon that runs as root")
 	}
 	if len(replicated) > 0 {
 		if err := s.setOptions(ctx, rec, replicated); err != nil {
@@ -196,8 +194,7 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 		}
 		if only, ok := own[api.SettingOnly]; ok {
 			if err := s.manager.waitReconciled(ctx, rec.ID); err != nil && only != "*" {
-				return res, reason.Errorf(reason.ExcludedNotStored, "set folder: only=%s is set, but the excluded files are not stored in history yet: %w", only, err).
-					WithFolder(r.Name)
+				return res, reason.Errorf(reason.ExcludedNotStored(r.Name), "set folder: only=%s is set, but the excluded files are not stored in history yet: %w", only, err)
 			}
 		}
 	}

@@ -47,7 +47,7 @@ func readSyncthingRules(root rootdir.Dir) (*syncthingRules, error) {
 	defer dir.Close()
 	translation, err := stignore.Translate(dir.FS(), runtime.GOOS)
 	if err != nil {
-		return nil, reason.Errorf(reason.StignoreUntranslatable, "add folder: cannot translate Syncthing's ignore rules in %s: %w", root.Path, err)
+		return nil, reason.Errorf(reason.StignoreUntranslatable(), "add folder: cannot translate Syncthing's ignore rules in %s: %w", root.Path, err)
 	}
 	if translation.Rules == 0 {
 		return nil, nil

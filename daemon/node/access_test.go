@@ -367,10 +367,10 @@ func TestLoginsAndLinksAreAdministered(t *testing.T) {
 		}
 	}
 	_, err = f.admin.Add(f.ctx, request)
-	wantCode(err, reason.ShareNameInUse)
+	wantCode(err, reason.ShareNameInUse.Code())
 	for _, r := range []api.ShareLinkRequest{{Target: target, UploadOnly: true}, {Target: api.Target{Folder: "docs", Rel: "pub/file"}}} {
 		_, err = f.admin.Link(f.ctx, r)
-		wantCode(err, reason.InvalidRequest)
+		wantCode(err, reason.InvalidRequest.Code())
 	}
 
 	a, err := f.shares.Link(secret)
@@ -393,5 +393,5 @@ func TestLoginsAndLinksAreAdministered(t *testing.T) {
 
 	f.baseURL = ""
 	_, err = f.admin.Link(f.ctx, api.ShareLinkRequest{Target: target})
-	wantCode(err, reason.GatewayOff)
+	wantCode(err, reason.GatewayOff.Code())
 }

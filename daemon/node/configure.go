@@ -34,7 +34,7 @@ func storeSettings(h home.Dir, changes ...config.Change) error {
 	}
 	for _, change := range changes {
 		if change.Level > present {
-			return reason.Errorf(reason.UpgradeUnfinished,
+			return reason.Errorf(reason.UpgradeUnfinished(),
 				"this setting is new, and can be changed when the upgrade of your machines is finished")
 		}
 	}
@@ -97,7 +97,7 @@ func (d *daemon) updateLive(changes []config.Change) error {
 	}
 	settings, err := loadSettings(d.home)
 	if err != nil {
-		return reason.Errorf(reason.SettingUnusable, "apply the settings: %w", err)
+		return reason.Errorf(reason.SettingUnusable(), "apply the settings: %w", err)
 	}
 	d.live.Update(settings)
 	return nil

@@ -25,7 +25,7 @@ func TestPairingNeedsATrustedSite(t *testing.T) {
 		_, err := f.admin.AddDevice(f.ctx, api.DeviceAddRequest{DryRun: true})
 		if trusted {
 			f.must(err)
-		} else if !hasFailureCode(err, reason.NoTrustedSite) {
+		} else if !hasFailureCode(err, reason.NoTrustedSite.Code()) {
 			t.Errorf("%q: got %v", url, err)
 		}
 	}
@@ -40,7 +40,7 @@ func TestOnlyTheNewestCodePairs(t *testing.T) {
 	f.must(err)
 	refuse := func(codes ...string) {
 		for _, code := range codes {
-			if _, _, err := f.admin.Pair(f.ctx, code); !hasFailureCode(err, reason.WrongPairingCode) {
+			if _, _, err := f.admin.Pair(f.ctx, code); !hasFailureCode(err, reason.WrongPairingCode.Code()) {
 				t.Errorf("%q: got %v", code, err)
 			}
 		}
@@ -81,7 +81,7 @@ func TestDeviceIsNotInvitedAsGuest(t *testing.T) {
 	f.device("phone", false)
 	f.addFolder("music")
 	_, err := f.admin.Add(f.ctx, api.ShareAddRequest{Folder: "music", Name: "phone"})
-	if !hasFailureCode(err, reason.DeviceExists) {
+	if !hasFailureCode(err, reason.DeviceExists.Code()) {
 		t.Errorf("got %v", err)
 	}
 }

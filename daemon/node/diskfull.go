@@ -25,7 +25,7 @@ func (d *daemon) serveWhileFull(ctx context.Context, cause error) {
 		return
 	}
 	detail, _, _ := strings.Cut(api.ErrorText(cause), "\n")
-	why := &reason.Reason{Code: reason.StoppedDiskFull, Path: string(d.home), Detail: detail}
+	why := reason.StoppedDiskFull(string(d.home), detail)
 	h := api.Handlers{}
 	for _, op := range api.Operations() {
 		h[op] = func(context.Context, *api.Call) error { return api.NewError(why) }
@@ -62,7 +62,7 @@ func (d *daemon) statusWhileFull(why *reason.Reason) (api.Status, error) {
 	}
 	for _, f := range mappings.List(d.home) {
 		st.Folders = append(st.Folders, api.FolderStatus{
-			Name: f.Name, ID: f.ID.String(), Path: f.Root, State: api.StateHalted, Cause: reason.New(reason.AwaitingRoom),
+			Name: f.Name, ID: f.ID.String(), Path: f.Root, State: api.StateHalted, Cause: reason.AwaitingRoom(),
 		})
 	}
 	slices.SortFunc(st.Folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })

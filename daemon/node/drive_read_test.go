@@ -68,7 +68,7 @@ func TestReadCacheOfAMember(t *testing.T) {
 	x.must(api.OpFolderPause.Call(x.ctx, x.stayer, api.FolderPauseRequest{Name: "docs", Paused: true}))
 	waitUntil(t, "a read that names the pause", func() bool {
 		err := read(note, 0, nil)
-		return api.DriveCode(err) == reason.DrivePaused && strings.Contains(api.ErrorText(err), "folder resume docs")
+		return api.DriveCode(err) == reason.DrivePaused.Code() && strings.Contains(api.ErrorText(err), "folder resume docs")
 	})
 	x.must(api.OpFolderPause.Call(x.ctx, x.stayer, api.FolderPauseRequest{Name: "docs"}))
 
@@ -76,7 +76,7 @@ func TestReadCacheOfAMember(t *testing.T) {
 	x.stopLeaver()
 	x.stopLeaver = startNode(t, x.ctx, other)
 	x.must(nil, read(film, 0, content[:1000]))
-	if err := read(note, 0, nil); api.DriveCode(err) != reason.DriveUnavailable {
+	if err := read(note, 0, nil); api.DriveCode(err) != reason.DriveUnavailable.Code() {
 		t.Errorf("offline: %v", err)
 	}
 

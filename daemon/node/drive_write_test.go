@@ -43,7 +43,7 @@ func TestSavesOfAMemberThatDoesNotSync(t *testing.T) {
 		return err
 	}
 	waitUntil(t, "the ignore file", func() bool { return stat(".lockstepignore") == nil })
-	waitUntil(t, "its rules", func() bool { return api.DriveCode(save("a.o", "1", 1)) == reason.DriveIgnored })
+	waitUntil(t, "its rules", func() bool { return api.DriveCode(save("a.o", "1", 1)) == reason.DriveIgnored.Code() })
 
 	stopVoter()
 	film := make([]byte, 1<<20)
@@ -57,7 +57,7 @@ func TestSavesOfAMemberThatDoesNotSync(t *testing.T) {
 	x.stopLeaver = startNode(t, x.ctx, other)
 	x.must(nil, save("note", "2", 1))
 	x.must(api.OpGC.Call(x.ctx, x.leaver, api.GCRequest{}))
-	if err := stat("broken"); api.DriveCode(err) != reason.DriveNotFound {
+	if err := stat("broken"); api.DriveCode(err) != reason.DriveNotFound.Code() {
 		t.Errorf("the incomplete save: %v", err)
 	}
 	hasNotice := func(code reason.Code) bool {
@@ -65,7 +65,7 @@ func TestSavesOfAMemberThatDoesNotSync(t *testing.T) {
 		x.must(nil, err)
 		return slices.ContainsFunc(st.NoticeReasons, func(r *reason.Reason) bool { return r.Is(code) })
 	}
-	if !hasNotice(reason.DriveSavesQueued) {
+	if !hasNotice(reason.DriveSavesQueued.Code()) {
 		t.Error("the status does not mention the queued saves")
 	}
 	if _, err := api.OpWait.Call(x.ctx, x.leaver, api.WaitRequest{Timeout: 200 * time.Millisecond}); err == nil {
@@ -77,7 +77,9 @@ func TestSavesOfAMemberThatDoesNotSync(t *testing.T) {
 	if err != nil || len(waited.Folders) != 1 || !waited.Folders[0].Unsubscribed {
 		t.Fatalf("the wait returned %+v, %v", waited, err)
 	}
-	waitUntil(t, "the end of the notices", func() bool { return !hasNotice(reason.DriveSavesQueued) && !hasNotice(reason.DriveSavesUncopied) })
+	waitUntil(t, "the end of the notices", func() bool {
+		return !hasNotice(reason.DriveSavesQueued.Code()) && !hasNotice(reason.DriveSavesUncopied.Code())
+	})
 	waitUntil(t, "the last save", func() bool {
 		text, _ := os.ReadFile(filepath.Join(x.stayer.root, "note"))
 		return string(text) == "2"
@@ -94,7 +96,7 @@ func TestSavesOfAMemberThatDoesNotSync(t *testing.T) {
 	x.wait(x.leaver)
 	x.expect(x.leaver, "note", "3")
 	x.set(x.leaver, "mode", "receive")
-	if err := save("note", "4", 1); api.DriveCode(err) != reason.DriveReadOnly {
+	if err := save("note", "4", 1); api.DriveCode(err) != reason.DriveReadOnly.Code() {
 		t.Errorf("while only receiving: %v", err)
 	}
 }

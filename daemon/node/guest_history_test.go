@@ -92,7 +92,7 @@ func TestExpiredGuestReportsUnsentChanges(t *testing.T) {
 	waitUntil(t, "the rule ends the block", func() bool { return g.tryWait() == nil })
 
 	owner.setShare(api.ShareSetRequest{Expires: time.Now().Add(2 * time.Second)})
-	g.await(reason.OwnerShareExpired)
+	g.await(reason.OwnerShareExpired.Code())
 	putFile(t, g.root, "plan", "edited")
 	waitUntil(t, "the edit is queued and reported", func() bool {
 		f := g.status().Folders[0]

@@ -80,7 +80,7 @@ func TestGuestFeedRespectsTheReserve(t *testing.T) {
 	}
 	reserve("900000 GiB")
 	owner.save(owner.root, "later")
-	g.expectStopped(reason.NoRoomForShare, "nearly full")
+	g.expectStopped(reason.NoRoomForShare.Code(), "nearly full")
 	if _, err := os.Lstat(filepath.Join(g.root, "later")); !errors.Is(err, os.ErrNotExist) || g.status().Folders[0].HeadRevision != head {
 		t.Errorf("the revision was applied: %v", err)
 	}
@@ -111,7 +111,7 @@ func TestGuestSaysThatTheOwnerIsOutOfSpace(t *testing.T) {
 	g.must(api.OpStatus.Call(g.ctx, g.client, api.StatusRequest{Linearizable: true}))
 
 	reserve("1 MiB")
-	g.await(reason.InSyncWithOwner)
+	g.await(reason.InSyncWithOwner.Code())
 	owner.settle()
 	wantFile(t, owner.root, "mine", "mine")
 }

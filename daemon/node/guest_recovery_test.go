@@ -123,7 +123,7 @@ func TestGuestCarriesOnWithASuccessor(t *testing.T) {
 	owner, g := loseGuestsFiles(t)
 	g.forgetKeys()
 	g.start()
-	g.expectStopped(reason.OwnerSuspended, "suspended")
+	g.expectStopped(reason.OwnerSuspended.Code(), "suspended")
 	owner.setShare(api.ShareSetRequest{Resume: true})
 	wantGuestsFilesBack(t, owner, g)
 	if got := g.settings().Grant.Members[0].Key; got != owner.n.self {
@@ -246,7 +246,7 @@ func TestReaderSaysThatTheOwnerHasNoRoomForLostContent(t *testing.T) {
 	}
 	owner.whileStopped(func() { configure("900000 GiB") })
 	g.start()
-	if g.await(reason.OwnerOutOfSpace).Folders[0].InSync {
+	if g.await(reason.OwnerOutOfSpace.Code()).Folders[0].InSync {
 		t.Error("the guest is in sync, although the owner lacks its content")
 	}
 
@@ -329,13 +329,13 @@ func TestRevokedGuestAcceptsNoSuccessor(t *testing.T) {
 	g.wait()
 	restore := owner.backUp()
 	g.must(api.OpShareRemove.Call(g.ctx, owner.n.api(), api.ShareRemoveRequest{Folder: "docs", Name: "friend"}))
-	g.expectStopped(reason.OwnerRevoked, "no longer shares")
+	g.expectStopped(reason.OwnerRevoked.Code(), "no longer shares")
 	g.stop()
 	restore()
 	owner.setShare(api.ShareSetRequest{Resume: true})
 	g.forgetKeys()
 	g.start()
-	g.expectStopped(reason.OwnerRevoked, "no longer shares")
+	g.expectStopped(reason.OwnerRevoked.Code(), "no longer shares")
 }
 
 func TestRemovedMemberCannotPassForASuccessor(t *testing.T) {

@@ -178,7 +178,7 @@ func TestGuestSyncsAndStopsWhenRevoked(t *testing.T) {
 	wantFile(t, owner.root, "mine", "mine")
 	g.wait()
 	wantFile(t, g.root, "theirs", "content of theirs")
-	st := g.await(reason.InSyncWithOwner)
+	st := g.await(reason.InSyncWithOwner.Code())
 	if f := st.Folders[0]; !f.InSync || f.Files != 3 || f.Replication != nil || len(st.Problems) > 0 || st.Cluster.Leader != "" {
 		t.Errorf("unexpected status: %+v", st)
 	}
@@ -195,12 +195,12 @@ func TestGuestSyncsAndStopsWhenRevoked(t *testing.T) {
 	wantText(t, newGuestFixture(t).accept(token), "already been used")
 
 	g.must(api.OpShareRemove.Call(g.ctx, owner.n.api(), api.ShareRemoveRequest{Folder: "docs", Name: "friend"}))
-	g.expectStopped(reason.OwnerRevoked, "no longer shares")
+	g.expectStopped(reason.OwnerRevoked.Code(), "no longer shares")
 	if testutil.Extended() {
 		owner.stop()
 		owner.stop = func() {}
 		g.restart()
-		g.expectStopped(reason.OwnerRevoked, "no longer shares")
+		g.expectStopped(reason.OwnerRevoked.Code(), "no longer shares")
 	}
 	wantFile(t, g.root, "theirs", "content of theirs")
 }
@@ -238,7 +238,7 @@ func TestGuestWorksOfflineAndResolvesByEditing(t *testing.T) {
 			g.must(api.OpUndo.Call(g.ctx, g.client, api.UndoRequest{Target: docs(""), DryRun: true, SaveFirst: true}, ignoreChange))
 		}
 		g.restart()
-		if st := g.await(reason.OwnerUnreachable); st.Folders[0].InSync || len(st.Problems) > 0 {
+		if st := g.await(reason.OwnerUnreachable.Code()); st.Folders[0].InSync || len(st.Problems) > 0 {
 			t.Errorf("without the owner: %+v", st)
 		}
 		_, err := api.OpWait.Call(g.ctx, g.client, api.WaitRequest{Timeout: 100 * time.Millisecond})
@@ -311,9 +311,9 @@ func TestGuestResumesWhenExtended(t *testing.T) {
 	g := newGuestFixture(t).join(owner.invite("friend", true))
 	g.wait()
 	owner.setShare(api.ShareSetRequest{Expires: time.Now().Add(5 * time.Second)})
-	g.await(reason.OwnerShareExpired)
+	g.await(reason.OwnerShareExpired.Code())
 	putFile(t, g.root, "meanwhile", "kept")
-	g.expectStopped(reason.OwnerShareExpired, "has expired")
+	g.expectStopped(reason.OwnerShareExpired.Code(), "has expired")
 	owner.setShare(api.ShareSetRequest{NeverExpires: true})
 	g.wait()
 	owner.settle()
@@ -482,7 +482,7 @@ func TestGuestStopsAtAnInvalidFeed(t *testing.T) {
 		return []protocol.Item{{Batch: &protocol.Batch{Cursor: protocol.Cursor{Revision: 1}, Versions: []protocol.Version{escape}}}}
 	})
 	g := newGuestFixture(t).join(token)
-	g.expectStopped(reason.OwnerSentInvalid, "not valid")
+	g.expectStopped(reason.OwnerSentInvalid.Code(), "not valid")
 	mended.Store(true)
 	g.wait()
 }

@@ -319,7 +319,7 @@ func (o *trap) sendInvalidRevisions() {
 		{cycle},
 	} {
 		head := o.publish(versions...)
-		o.guest.expectStopped(reason.OwnerSentInvalid, "not valid")
+		o.guest.expectStopped(reason.OwnerSentInvalid.Code(), "not valid")
 		o.mu.Lock()
 		o.revisions = o.revisions[:head-1]
 		o.mu.Unlock()

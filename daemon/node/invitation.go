@@ -12,9 +12,9 @@ func CheckInvitation(token string) error {
 	_, err := protocol.ParseToken(token)
 	switch {
 	case errors.Is(err, protocol.ErrJoinToken):
-		return reason.Errorf(reason.AcceptJoinToken, "accept share: %w", err)
+		return reason.Errorf(reason.AcceptJoinToken(), "accept share: %w", err)
 	case err != nil:
-		return reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+		return reason.Errorf(reason.InvalidRequest(), "accept share: %w", err)
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func TestLostVersionMayBeOnAMachineThatStoppedSyncing(t *testing.T) {
 	setPaused(t, desktop.api(), true)
 	content := saveLarge(t, filepath.Join(root, "film"), "only here")
 	_, err := waitDocs(ctx, laptop.api())
-	checkCause(t, err, reason.VersionNoRoom)
+	checkCause(t, err, reason.VersionNoRoom.Code())
 
 	unplugged := filepath.Join(t.TempDir(), "drive")
 	if err := os.Rename(root, unplugged); err != nil {

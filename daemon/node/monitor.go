@@ -50,7 +50,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 	if settings.MetricsListen != "" {
 		l, err := net.Listen("tcp", settings.MetricsListen)
 		if err != nil {
-			return reason.Errorf(reason.SettingUnusable, "use metrics_listen in config.toml: %w", err)
+			return reason.Errorf(reason.SettingUnusable(), "use metrics_listen in config.toml: %w", err)
 		}
 		d.log.Info("serving /metrics and /healthz", "address", l.Addr().String())
 		wg.Go(func() {
@@ -77,7 +77,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		case settings.UIListen == "":
 			d.log.Warn("continuing without the web UI", "error", err)
 		default:
-			return reason.Errorf(reason.SettingUnusable, "use ui_listen in config.toml: %w", err)
+			return reason.Errorf(reason.SettingUnusable(), "use ui_listen in config.toml: %w", err)
 		}
 	}
 	return run(ctx)

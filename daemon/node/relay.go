@@ -56,15 +56,15 @@ func (h RelayHome) dir() relay.Dir { return relay.Dir(home.Dir(h).Path(home.Rela
 func (h RelayHome) Serve(ctx context.Context, o RelayOptions) error {
 	listener, err := net.Listen("tcp", o.Listen)
 	if errors.Is(err, fs.ErrPermission) {
-		return reason.Errorf(reason.RelayPortPrivileged, "start the relay: %w", err)
+		return reason.Errorf(reason.RelayPortPrivileged(), "start the relay: %w", err)
 	}
 	if err != nil {
-		return reason.Errorf(reason.RelayCannotListen, "start the relay: %w", err)
+		return reason.Errorf(reason.RelayCannotListen(), "start the relay: %w", err)
 	}
 	defer listener.Close()
 	address := relayAddress(o.Advertise, listener.Addr().(*net.TCPAddr))
 	if err := relay.CheckAddress(address); err != nil {
-		return reason.Errorf(reason.InvalidRequest, "start the relay: %w", err)
+		return reason.Errorf(reason.InvalidRequest(), "start the relay: %w", err)
 	}
 	if err := h.dir().Prepare(address); err != nil {
 		return err
@@ -113,9 +113,9 @@ func (h RelayHome) Access() (RelayAccess, error) {
 	r, err := h.dir().Relay()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return RelayAccess{}, reason.Errorf(reason.NoRelayHere, "no relay has run in %s", h)
+		return RelayAccess{}, reason.Errorf(reason.NoRelayHere(), "no relay has run in %s", h)
 	case errors.Is(err, fs.ErrPermission):
-		return RelayAccess{}, reason.Errorf(reason.RelayOfOtherUser, "the relay in %s belongs to another user", h)
+		return RelayAccess{}, reason.Errorf(reason.RelayOfOtherUser(), "the relay in %s belongs to another user", h)
 	case err != nil:
 		return RelayAccess{}, err
 	}

@@ -105,7 +105,7 @@ func TestRelayTokenWorksWithoutQuorum(t *testing.T) {
 	}))
 	stopLaptop := startNode(t, f.ctx, laptop)
 	defer func() { stopLaptop() }()
-	f.await(laptop, reason.RelayRegistered)
+	f.await(laptop, reason.RelayRegistered.Code())
 	_, err = api.OpInvite.Call(f.ctx, api.NewClient(laptop), api.InviteRequest{}) // It has committed something.
 	f.must(err)
 	serverID, err := id.ParseNode(f.status(server).Node.ID)
@@ -114,7 +114,7 @@ func TestRelayTokenWorksWithoutQuorum(t *testing.T) {
 
 	rotated, err := f.home.Rotate()
 	f.must(err)
-	f.await(laptop, reason.RelayWrongSecret)
+	f.await(laptop, reason.RelayWrongSecret.Code())
 	if problems := render.Text(f.status(laptop).Problems...); !strings.Contains(problems, "has a new secret") {
 		t.Errorf("the problems are %q", problems)
 	}
@@ -134,9 +134,9 @@ func TestRelayTokenWorksWithoutQuorum(t *testing.T) {
 		t.Error("the stopped node has no advice")
 	}
 	stopLaptop = startNode(t, f.ctx, laptop)
-	f.await(laptop, reason.RelayRegistered)
+	f.await(laptop, reason.RelayRegistered.Code())
 	stopServer = startNode(t, f.ctx, server)
-	f.await(server, reason.RelayRegistered)
+	f.await(server, reason.RelayRegistered.Code())
 	encoded, err := json.Marshal(f.status(server))
 	f.must(err)
 	f.wantNoSecret("the status", encoded)

@@ -58,7 +58,7 @@ func (d *daemon) checkListeners(next config.Config) error {
 		}
 		l, err := net.Listen("tcp", net.JoinHostPort(host, port))
 		if err != nil {
-			return reason.Errorf(reason.SettingUnusable,
+			return reason.Errorf(reason.SettingUnusable(),
 				"%s is %q, which cannot be used: %w", listener.key, listener.next, err)
 		}
 		// Holding it shows whether two settings name the same port.

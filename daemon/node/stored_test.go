@@ -137,7 +137,7 @@ func TestLostVersionFailsOnlyItsOwnWait(t *testing.T) {
 		}
 		second := saveLarge(t, file, "second")
 		release()
-		checkCause(t, e.AwaitStored(ctx, receipt, reached.Revision, ""), reason.VersionOverwritten)
+		checkCause(t, e.AwaitStored(ctx, receipt, reached.Revision, ""), reason.VersionOverwritten.Code())
 		checkVersion(t, ctx, c, mustWaitDocs(t, ctx, c), second)
 	}
 }
@@ -150,7 +150,7 @@ func TestNoAcknowledgementWithoutRoom(t *testing.T) {
 	saveLarge(t, filepath.Join(root, "file"), "first")
 
 	_, err := waitDocs(ctx, c)
-	checkCause(t, err, reason.VersionNoRoom)
+	checkCause(t, err, reason.VersionNoRoom.Code())
 	_, err = api.OpTag.Call(ctx, c, api.TagRequest{Name: "safe", Target: docs(""), Rev: api.Rev{Kind: api.RevHead}})
 	if err == nil || !strings.Contains(err.Error(), "no room") {
 		t.Errorf("tagging: %v", err)

@@ -47,7 +47,7 @@ func (d *daemon) awaitSetUp(ctx context.Context) error {
 	defer done()
 	handlers := api.Handlers{}
 	for _, op := range api.Operations() {
-		handlers[op] = func(context.Context, *api.Call) error { return api.NewError(reason.New(reason.NotSetUp)) }
+		handlers[op] = func(context.Context, *api.Call) error { return api.NewError(reason.NotSetUp()) }
 	}
 	var oneAtATime sync.Mutex
 	api.OpSetUp.Handle(handlers, func(ctx context.Context, r api.SetUpRequest) (api.SetUpResult, error) {
@@ -89,7 +89,7 @@ func createNode(ctx context.Context, h home.Dir, r api.SetUpRequest) (err error)
 
 // refuseSetUp handles api.OpSetUp and api.OpSetUpRecover while there is a node.
 func refuseSetUp[Request, Result any](context.Context, Request) (none Result, _ error) {
-	return none, reason.Errorf(reason.InvalidRequest, "this machine is already set up")
+	return none, reason.Errorf(reason.InvalidRequest(), "this machine is already set up")
 }
 
 // leaveStopped handles api.OpLeave for a node that has halted, and so cannot tell the others or
@@ -101,7 +101,7 @@ func (d *daemon) leaveStopped(r api.LeaveRequest, restart func()) (api.LeaveResu
 		return res, err
 	}
 	if !r.Force {
-		return res, reason.Errorf(reason.LeaveCutOff, "leave: this machine has stopped syncing, so it cannot hand anything over")
+		return res, reason.Errorf(reason.LeaveCutOff(), "leave: this machine has stopped syncing, so it cannot hand anything over")
 	}
 	if r.DryRun {
 		return res, nil

@@ -360,8 +360,8 @@ func TestStatusJSONIncludesNoticeText(t *testing.T) {
 	handlers := api.Handlers{}
 	api.OpStatus.Handle(handlers, func(context.Context, api.StatusRequest) (api.Status, error) {
 		st := api.Status{
-			Cluster:       api.ClusterStatus{Halted: true, Reasons: []*reason.Reason{{Code: reason.StoppedPreparing, Detail: "its log is corrupt"}}},
-			NoticeReasons: []*reason.Reason{{Code: reason.ChunksRepaired, Count: 2}},
+			Cluster:       api.ClusterStatus{Halted: true, Reasons: []*reason.Reason{reason.StoppedPreparing("its log is corrupt")}},
+			NoticeReasons: []*reason.Reason{reason.ChunksRepaired(2)},
 		}
 		summary.CompleteStatus(&st, time.Now())
 		return st, nil

@@ -151,20 +151,20 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 		st.Reasons = []*reason.Reason{summary.Superseded(st.Superseded)}
 	case st.Removed:
 		removal := summary.Removal(st)
-		st.Reasons = []*reason.Reason{removal, {Code: reason.RemovalUnwanted, Nodes: removal.Nodes}}
+		st.Reasons = []*reason.Reason{removal, reason.RemovalUnwanted(removal.Nodes)}
 	case st.Split != nil:
 		st.Reasons = []*reason.Reason{st.Split}
 	case st.Following != nil:
 		st.Reasons = []*reason.Reason{st.Following}
 	case len(missing) > 0:
-		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
+		st.Reasons = []*reason.Reason{reason.VotersUnreachable(missing)}
 		if needed := summary.UpgradeNeeded(st); needed != nil {
 			st.Reasons = append(st.Reasons, needed)
 		} else if offer := c.Absence.Offer(); offer != nil {
 			st.Reasons = append(st.Reasons, offer)
 		} else if advice := summary.QuorumAdvice(st); advice != nil {
 			if c.Absence.ShouldWait() {
-				advice.Code = reason.VotersAwaited
+				advice.Code = reason.VotersAwaited.Code()
 			}
 			st.Reasons = append(st.Reasons, advice)
 		}
@@ -176,7 +176,7 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 	default:
 		st.Reasons = append(c.Notice(), c.copyNotices()...)
 		if arrived := c.Raft.Arriving(); st.Stale && arrived >= longCatchUp {
-			st.Reasons = append(st.Reasons, &reason.Reason{Code: reason.ReceivingLog, Bytes: arrived})
+			st.Reasons = append(st.Reasons, reason.ReceivingLog(arrived))
 		}
 	}
 	return st
@@ -203,13 +203,13 @@ func (c *ClusterReporter) member(rec command.NodeRecord) api.ClusterMember {
 	conn := api.Connection{Route: api.Route(link.Route.String()), RTTS: link.RTT.Seconds(), Cause: connectionCause(link.Err)}
 	switch {
 	case c.Members.SelfRemoved(): // it no longer dials
-		conn.Cause = reason.New(reason.NotRecognized)
+		conn.Cause = reason.NotRecognized()
 	case link.Route == transport.Direct && link.Outbound:
 		m.Address = link.Address
 	case link.Route == transport.Relayed:
 		conn.Via = cmp.Or(link.Relay, c.Members.Name(link.Via))
 	case link.Route == transport.Unreachable && conn.Cause == nil:
-		conn.Cause = reason.New(reason.Connecting)
+		conn.Cause = reason.Connecting()
 	}
 	conn.Error = render.Message(conn.Cause)
 	m.Connection = &conn

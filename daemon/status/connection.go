@@ -29,35 +29,35 @@ func connectionCause(err error) *reason.Reason {
 		return cause
 	}
 	if failed, ok := errors.AsType[*proxy.Error](err); ok {
-		return &reason.Reason{Code: reason.ProxyFailed, Detail: peers.DisplayText(failed.Proxy.Error())}
+		return reason.ProxyFailed(peers.DisplayText(failed.Proxy.Error()))
 	}
 	_, dns := errors.AsType[*net.DNSError](err)
 	netErr, isNet := errors.AsType[net.Error](err)
 	op, isOp := errors.AsType[*net.OpError](err)
-	code := reason.Other
+	code := reason.Other.Code()
 	switch {
 	case errors.Is(err, transport.ErrNoAddress):
-		code = reason.NoAddress
+		code = reason.NoAddress.Code()
 	case errors.Is(err, transport.ErrRefused):
-		code = reason.NotRecognized
+		code = reason.NotRecognized.Code()
 	case errors.Is(err, transport.ErrNotAtRelay):
-		code = reason.NotAtRelay
+		code = reason.NotAtRelay.Code()
 	case errors.Is(err, transport.ErrOwnAddress):
-		code = reason.OwnAddress
+		code = reason.OwnAddress.Code()
 	case errors.Is(err, transport.ErrWrongKey), errors.Is(err, transport.ErrBadPeer):
-		code = reason.WrongNode
+		code = reason.WrongNode.Code()
 	case isOp && op.Op == "remote error": // a TLS alert during the handshake
-		code = reason.Incompatible
+		code = reason.Incompatible.Code()
 	case dns:
-		code = reason.NameNotResolved
+		code = reason.NameNotResolved.Code()
 	case errors.Is(err, syscall.ECONNREFUSED):
-		code = reason.PortClosed
+		code = reason.PortClosed.Code()
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		code = reason.NoRoute
+		code = reason.NoRoute.Code()
 	case isNet && netErr.Timeout():
-		code = reason.NoResponse
+		code = reason.NoResponse.Code()
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		code = reason.ConnectionClosed
+		code = reason.ConnectionClosed.Code()
 	}
 	return &reason.Reason{Code: code, Detail: peers.DisplayText(err.Error())}
 }

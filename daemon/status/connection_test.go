@@ -19,17 +19,17 @@ import (
 
 func TestConnectionCause(t *testing.T) {
 	for want, err := range map[reason.Code]error{
-		reason.PortClosed:       &net.OpError{Err: syscall.ECONNREFUSED},
-		reason.NoRoute:          &net.OpError{Err: syscall.EHOSTUNREACH},
-		reason.NameNotResolved:  &net.OpError{Err: &net.DNSError{IsTimeout: true}},
-		reason.NoResponse:       context.DeadlineExceeded,
-		reason.ConnectionClosed: io.EOF,
-		reason.NotAtRelay:       transport.ErrNotAtRelay,
-		reason.OwnAddress:       errors.Join(transport.ErrOwnAddress, transport.ErrWrongKey),
-		reason.WrongNode:        transport.ErrWrongKey,
-		reason.Incompatible:     &net.OpError{Op: "remote error", Err: errors.New("tls: no application protocol")},
-		reason.NotRecognized:    transport.ErrRefused,
-		reason.Other:            errors.New("unusual"),
+		reason.PortClosed.Code():       &net.OpError{Err: syscall.ECONNREFUSED},
+		reason.NoRoute.Code():          &net.OpError{Err: syscall.EHOSTUNREACH},
+		reason.NameNotResolved.Code():  &net.OpError{Err: &net.DNSError{IsTimeout: true}},
+		reason.NoResponse.Code():       context.DeadlineExceeded,
+		reason.ConnectionClosed.Code(): io.EOF,
+		reason.NotAtRelay.Code():       transport.ErrNotAtRelay,
+		reason.OwnAddress.Code():       errors.Join(transport.ErrOwnAddress, transport.ErrWrongKey),
+		reason.WrongNode.Code():        transport.ErrWrongKey,
+		reason.Incompatible.Code():     &net.OpError{Op: "remote error", Err: errors.New("tls: no application protocol")},
+		reason.NotRecognized.Code():    transport.ErrRefused,
+		reason.Other.Code():            errors.New("unusual"),
 	} {
 		if got := connectionCause(fmt.Errorf("connect: %w", err)); got.Code != want {
 			t.Errorf("%v: got %s, want %s", err, got.Code, want)

@@ -25,9 +25,9 @@ func (c *ClusterReporter) copyNotices() (out []*reason.Reason) {
 		if slices.ContainsFunc(members, joined) {
 			continue
 		}
-		notice := &reason.Reason{Code: reason.CopyRefusedRelayed, Nodes: []string{original.Name}, Time: seen.Time}
+		notice := reason.CopyRefusedRelayed(original.Name, seen.Time)
 		if host, _, err := net.SplitHostPort(seen.Address); err == nil {
-			notice.Code = reason.CopyRefused
+			notice.Code = reason.CopyRefused.Code()
 			notice.Detail = host
 		}
 		out = append(out, notice)

@@ -29,7 +29,7 @@ func (d *DiskErrors) notice(now time.Time) *reason.Reason {
 	if e == nil || now.Sub(e.at) >= noticePeriod {
 		return nil
 	}
-	return &reason.Reason{Code: reason.DiskError, Time: e.at, Detail: fmt.Sprintf("%s: %v", e.message, e.err)}
+	return reason.DiskError(fmt.Sprintf("%s: %v", e.message, e.err), e.at)
 }
 
 // Handler returns a log handler that records I/O errors in d and forwards to next.

@@ -96,9 +96,9 @@ func (in *Interruptions) tick() {
 	in.gap = interruption{from: now.Add(-elapsed), to: now}
 	switch {
 	case slept >= minSuspension:
-		in.gap.code = reason.MachineSlept
+		in.gap.code = reason.MachineSlept.Code()
 	case elapsed >= minStall:
-		in.gap.code = reason.DaemonStarved
+		in.gap.code = reason.DaemonStarved.Code()
 	default:
 		return
 	}
@@ -110,8 +110,8 @@ func (in *Interruptions) noteResumed() {
 	in.tick()
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.gap.code != reason.MachineSlept && in.now().Sub(in.gap.to) <= signalWait {
-		in.gap.code = reason.DaemonSuspended
+	if in.gap.code != reason.MachineSlept.Code() && in.now().Sub(in.gap.to) <= signalWait {
+		in.gap.code = reason.DaemonSuspended.Code()
 		in.pause = in.gap
 	}
 }
@@ -122,7 +122,7 @@ func (in *Interruptions) refresh() {
 	in.mu.Lock()
 	gap := in.gap
 	in.mu.Unlock()
-	if gap.code == reason.DaemonStarved {
+	if gap.code == reason.DaemonStarved.Code() {
 		time.Sleep(min(signalWait, signalWait-in.now().Sub(gap.to)))
 	}
 }
@@ -146,7 +146,7 @@ func (in *Interruptions) observeCluster(leaderOnline bool, voters []api.ClusterM
 	switch {
 	case leaderOnline:
 		if now := in.now(); !in.isolatedSince.IsZero() && now.Sub(in.isolatedSince) >= minDisconnection {
-			in.disconnection = interruption{from: in.isolatedSince, to: now, code: reason.Disconnected, nodes: in.unreachable}
+			in.disconnection = interruption{from: in.isolatedSince, to: now, code: reason.Disconnected.Code(), nodes: in.unreachable}
 		}
 		in.hadLeader = true
 		in.isolatedSince = time.Time{}
@@ -194,14 +194,14 @@ func (in *Interruptions) reasons(list []api.FolderStatus) []*reason.Reason {
 	}
 	// Once the folders have been in sync, further work is unrelated to the interruption.
 	if !busy || !in.lastInSync.Before(last.to.Add(catchUpDelay)) {
-		return append(out, reason.New(reason.CaughtUp))
+		return append(out, reason.CaughtUp())
 	}
-	out = append(out, reason.New(reason.CatchingUp))
+	out = append(out, reason.CatchingUp())
 	if incoming > 0 {
-		out = append(out, &reason.Reason{Code: reason.Receiving, Count: incoming})
+		out = append(out, reason.Receiving(incoming))
 	}
 	if outgoing > 0 {
-		out = append(out, &reason.Reason{Code: reason.Ingesting, Count: outgoing})
+		out = append(out, reason.Ingesting(outgoing))
 	}
 	return out
 }

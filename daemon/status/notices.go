@@ -68,16 +68,16 @@ func (n *Notices) Storage() []*reason.Reason {
 		out = append(out, e.Inspect().DamagedDatabases()...)
 	}
 	if found, repaired := n.Raft.SnapshotCorruption(); !found.IsZero() {
-		code := reason.SnapshotCorrupt
+		code := reason.SnapshotCorrupt.Code()
 		if repaired {
-			code = reason.SnapshotReplaced
+			code = reason.SnapshotReplaced.Code()
 		}
 		out = append(out, &reason.Reason{Code: code, Time: found})
 	}
 	if err := n.Raft.SnapshotError(); err != nil {
-		code := reason.SnapshotFailed
+		code := reason.SnapshotFailed.Code()
 		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-			code = reason.SnapshotDiskFull
+			code = reason.SnapshotDiskFull.Code()
 		}
 		out = append(out, &reason.Reason{Code: code, Detail: err.Error()})
 	}
@@ -92,13 +92,13 @@ func (n *Notices) space() (out []*reason.Reason) {
 	for _, f := range all {
 		switch e, left := n.Folders.Engine(f.ID), n.Folders.HistoryLeft(f.ID); {
 		case left != "":
-			out = append(out, &reason.Reason{Code: reason.HistoryLeft, Folder: f.Name, Path: left})
+			out = append(out, reason.HistoryLeft(f.Name, left))
 		case e == nil || e.Halted():
 			if !f.Removed && n.Chunks.Verifier().CheckFolder(f.ID) != nil {
-				out = append(out, &reason.Reason{Code: reason.HistoryDetached, Folder: f.Name})
+				out = append(out, reason.HistoryDetached(f.Name))
 			}
 		case n.Chunks.For(f.ID).Space().Full:
-			out = append(out, &reason.Reason{Code: reason.HistoryDiskFull, Folder: f.Name})
+			out = append(out, reason.HistoryDiskFull(f.Name))
 		}
 	}
 	return out
@@ -120,7 +120,7 @@ func (n *Notices) historyInTheWay() (out []*reason.Reason) {
 		}
 		if chunks.IsImport(packs, diskSize) {
 			name := n.Folders.Name(state.Folder)
-			out = append(out, &reason.Reason{Code: reason.HistoryBlocksFiles, Folder: name, Bytes: packs})
+			out = append(out, reason.HistoryBlocksFiles(name, packs))
 		}
 	}
 	slices.SortFunc(out, func(a, b *reason.Reason) int { return strings.Compare(a.Folder, b.Folder) })
@@ -136,7 +136,7 @@ func (n *Notices) savedRefs() (out []*reason.Reason) {
 	for _, f := range all {
 		dirs, _ := gitrepo.WithSavedRefs(n.Local, f.ID)
 		for _, dir := range dirs {
-			out = append(out, &reason.Reason{Code: reason.GitRefsSaved, Folder: f.Name, Path: string(dir)})
+			out = append(out, reason.GitRefsSaved(f.Name, string(dir)))
 		}
 	}
 	return out
@@ -159,9 +159,9 @@ func quarantineNotices(dir home.Dir) (out []*reason.Reason) {
 		part string
 		code reason.Code
 	}{
-		{quarantine.PartLocal, reason.IndexQuarantined},
-		{quarantine.PartMappings, reason.LocationsQuarantined},
-		{quarantine.PartMeta, reason.MetadataQuarantined},
+		{quarantine.PartLocal, reason.IndexQuarantined.Code()},
+		{quarantine.PartMappings, reason.LocationsQuarantined.Code()},
+		{quarantine.PartMeta, reason.MetadataQuarantined.Code()},
 	} {
 		name := latest[p.part]
 		stamp := name[:min(len(name), len(quarantine.TimeFormat))]
@@ -182,7 +182,7 @@ func (n *Notices) Cluster() []*reason.Reason {
 		for _, r := range lost {
 			names = append(names, r.Name)
 		}
-		out = append(out, &reason.Reason{Code: reason.RecoveredWithout, Nodes: names})
+		out = append(out, reason.RecoveredWithout(names))
 	}
 	return out
 }
@@ -195,9 +195,9 @@ func (n *Notices) removedFolders() (out []*reason.Reason) {
 	removed := n.Folders.Removed()
 	for _, f := range all {
 		if r, ok := removed[f.ID]; ok && !f.Removed {
-			out = append(out, &reason.Reason{Code: reason.FolderRestored, Folder: f.Name, Path: r.Root})
+			out = append(out, reason.FolderRestored(f.Name, r.Root))
 		} else if ok && time.Since(r.At) < 24*time.Hour {
-			out = append(out, &reason.Reason{Code: reason.FolderRemoved, Folder: f.Name, Path: r.Root})
+			out = append(out, reason.FolderRemoved(f.Name, r.Root))
 		}
 	}
 	return out
@@ -209,11 +209,11 @@ func (n *Notices) rejoin() []*reason.Reason {
 		return nil
 	}
 	if r.Alone {
-		return []*reason.Reason{{Code: reason.RecoveredAlone, Time: r.At, Detail: r.Why}}
+		return []*reason.Reason{reason.RecoveredAlone(r.Why, r.At)}
 	}
-	out := []*reason.Reason{{Code: reason.Rejoined, Time: r.At, Detail: r.Why}}
+	out := []*reason.Reason{reason.Rejoined(r.Why, r.At)}
 	if n.Checkpoints.HasPermanent() {
-		out = append(out, reason.New(reason.VersionsArchived))
+		out = append(out, reason.VersionsArchived())
 	}
 	return out
 }
@@ -234,7 +234,7 @@ func (n *Notices) refusedMountSaves() (out []*reason.Reason) {
 	defer v.Close()
 	for _, r := range n.Refusals() {
 		f, _, _ := v.Folder(r.Folder) // Failures of the store are reported elsewhere.
-		out = append(out, &reason.Reason{Code: reason.DriveSavesRefused, Folder: f.Name, Detail: r.Reason})
+		out = append(out, reason.DriveSavesRefused(f.Name, r.Reason))
 	}
 	slices.SortFunc(out, func(a, b *reason.Reason) int { return strings.Compare(a.Folder, b.Folder) })
 	return out
@@ -252,5 +252,5 @@ func (n *Notices) refusedSaves() []*reason.Reason {
 	if _, err := os.Lstat(kept.Dir); err != nil {
 		return nil
 	}
-	return []*reason.Reason{{Code: reason.RefusedSavesKept, Path: kept.Dir, Count: kept.Versions}}
+	return []*reason.Reason{reason.RefusedSavesKept(kept.Dir, kept.Versions)}
 }

@@ -47,7 +47,7 @@ func describeReplication(
 	behind := make(map[reason.Code][]string)
 	var paused []string
 	for _, k := range r.Keepers {
-		if obstacle(k) == reason.KeepersPaused {
+		if obstacle(k) == reason.KeepersPaused.Code() {
 			paused = append(paused, name(k.Writer))
 		}
 	}
@@ -63,26 +63,26 @@ func describeReplication(
 		}
 		candidates++
 		switch code := obstacle(k); {
-		case k.Gone && code == reason.KeepersFull: // It has been replaced because it is full, and is not away.
+		case k.Gone && code == reason.KeepersFull.Code(): // It has been replaced because it is full, and is not away.
 			behind[code] = append(behind[code], k.Name)
 		case k.Gone:
-			behind[reason.KeepersGone] = append(behind[reason.KeepersGone], k.Name)
+			behind[reason.KeepersGone.Code()] = append(behind[reason.KeepersGone.Code()], k.Name)
 		case k.Active && k.Complete() >= r.Head:
 			complete = append(complete, k.Name)
 			if len(k.Missing) > 0 && k.Missing[0].Lost {
 				lacking = append(lacking, k.Name)
 			}
-		case k.NoRoom, k.Active && code == reason.KeepersFull:
-			behind[reason.KeepersFull] = append(behind[reason.KeepersFull], k.Name)
+		case k.NoRoom, k.Active && code == reason.KeepersFull.Code():
+			behind[reason.KeepersFull.Code()] = append(behind[reason.KeepersFull.Code()], k.Name)
 		case !k.Active:
 		case code != "":
 			behind[code] = append(behind[code], name(k.Writer))
 		case len(k.Missing) > 0 && len(paused) > 0: // A paused machine hands out nothing, and may well have them.
-			behind[reason.KeepersPaused] = append(behind[reason.KeepersPaused], paused...)
+			behind[reason.KeepersPaused.Code()] = append(behind[reason.KeepersPaused.Code()], paused...)
 		case len(k.Missing) > 0:
-			behind[reason.KeepersIncomplete] = append(behind[reason.KeepersIncomplete], k.Name)
+			behind[reason.KeepersIncomplete.Code()] = append(behind[reason.KeepersIncomplete.Code()], k.Name)
 		default:
-			behind[reason.KeepersCopying] = append(behind[reason.KeepersCopying], k.Name)
+			behind[reason.KeepersCopying.Code()] = append(behind[reason.KeepersCopying.Code()], k.Name)
 		}
 	}
 	slices.SortFunc(out.Keepers, func(a, b api.Keeper) int { return strings.Compare(a.Name, b.Name) })
@@ -90,18 +90,18 @@ func describeReplication(
 	out.UnderReplicated = len(complete) < r.Copies
 	if !out.UnderReplicated {
 		slices.Sort(complete)
-		out.Reasons = []*reason.Reason{{Code: reason.Replicated, Nodes: complete}}
+		out.Reasons = []*reason.Reason{reason.Replicated(complete)}
 		slices.Sort(lacking)
 		if len(lacking) > 0 {
-			out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.KeepersIncomplete, Folder: folder, Nodes: lacking})
+			out.Reasons = append(out.Reasons, reason.KeepersIncomplete(folder, lacking))
 		}
 		return out
 	}
-	out.Reasons = []*reason.Reason{{Code: reason.UnderReplicated, Revision: out.DurableRevision + 1, Count: len(complete), Total: r.Copies}}
+	out.Reasons = []*reason.Reason{reason.UnderReplicated(len(complete), r.Copies, out.DurableRevision+1)}
 	if candidates == 0 {
-		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.NoKeepers, Folder: folder})
+		out.Reasons = append(out.Reasons, reason.NoKeepers(folder))
 	} else if candidates < r.Copies {
-		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.TooFewKeepers, Folder: folder, Count: candidates})
+		out.Reasons = append(out.Reasons, reason.TooFewKeepers(folder, candidates))
 	}
 	for _, code := range slices.Sorted(maps.Keys(behind)) {
 		slices.Sort(behind[code])
@@ -114,7 +114,7 @@ func describeReplication(
 func noteSoleKeeper(r *api.Replication, state meta.Replication) {
 	hasRemote := slices.ContainsFunc(state.Records(), command.Keeper.IsBucket)
 	if !r.UnderReplicated && len(r.Keepers) == 1 && !hasRemote {
-		r.Reasons = slices.Insert(r.Reasons, 1, reason.New(reason.SoleKeeper))
+		r.Reasons = slices.Insert(r.Reasons, 1, reason.SoleKeeper())
 	}
 }
 
@@ -139,7 +139,7 @@ func (c *ClusterReporter) noteAbsentCandidates(v *meta.View, r *api.Replication,
 	}
 	if len(absent) > 0 {
 		slices.Sort(absent)
-		r.Reasons[i].Since = &reason.Reason{Code: reason.CandidatesAway, Nodes: absent}
+		r.Reasons[i].Since = reason.CandidatesAway(absent)
 	}
 	return nil
 }
@@ -149,15 +149,15 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 	out := describeReplication(folder, r, c.Members.Name, func(k command.Keeper) reason.Code {
 		switch {
 		case k.Writer != self && !c.connected(k.Writer):
-			return reason.KeepersOffline
+			return reason.KeepersOffline.Code()
 		case c.IsFullBucket(k):
-			return reason.KeepersFull
+			return reason.KeepersFull.Code()
 		case c.Peers.PausedOn(k.Writer, f):
-			return reason.KeepersPaused
+			return reason.KeepersPaused.Code()
 		case c.Keepers.Suspended(k.Writer, f):
-			return reason.KeepersHalted
+			return reason.KeepersHalted.Code()
 		case k.ID == self && failure != nil:
-			return reason.KeeperFailed
+			return reason.KeeperFailed.Code()
 		}
 		return ""
 	})
@@ -182,7 +182,7 @@ func describeUnstored(folder *meta.FolderView, r meta.Replication, failsHere boo
 	if !failsHere && !noneHasRoom(r) {
 		return nil, nil
 	}
-	out := &reason.Reason{Code: reason.VersionsUnstored}
+	out := reason.VersionsUnstored()
 	var first meta.Position
 	err := folder.Contents(r.Durable(1), r.Head, func(c meta.Content) error {
 		if r.Covered(c.Position, 1) {
@@ -252,7 +252,7 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 			}
 			causes := state.Reasons[1:]
 			if c := w.cluster.snapshot(); !c.HasQuorum {
-				causes = []*reason.Reason{{Code: reason.CannotCommit, Cause: summary.QuorumCause(c)}}
+				causes = []*reason.Reason{reason.CannotCommit(summary.QuorumCause(c))}
 			} else if n > planned {
 				causes = []*reason.Reason{unplanned(name, r, planned)}
 			}
@@ -292,9 +292,9 @@ func unplanned(folder string, r meta.Replication, planned int) *reason.Reason {
 			candidates++
 		}
 	}
-	code := reason.CopiesTooLow
+	code := reason.CopiesTooLow.Code()
 	if candidates < r.Copies {
-		code = reason.CopiesImpossible
+		code = reason.CopiesImpossible.Code()
 	}
 	return &reason.Reason{Code: code, Folder: folder, Count: planned, Total: r.Copies}
 }

@@ -14,7 +14,7 @@ import (
 func TestDescribeReplication(t *testing.T) {
 	a, b, offline := id.Node{'a'}, id.Node{'b'}, id.Node{'x'}
 	paused, full := id.Node{'p'}, id.Node{'f'}
-	obstacles := map[id.Node]reason.Code{offline: reason.KeepersOffline, paused: reason.KeepersPaused, full: reason.KeepersFull}
+	obstacles := map[id.Node]reason.Code{offline: reason.KeepersOffline.Code(), paused: reason.KeepersPaused.Code(), full: reason.KeepersFull.Code()}
 	const short = "history from revision 4 on has 1 of 2 confirmed copies; "
 	for _, c := range []struct {
 		name   string
@@ -94,7 +94,7 @@ func TestPausedSourceIsNoDamage(t *testing.T) {
 		{ID: receiver, Writer: receiver, Active: true, Watermark: 5, Missing: []command.Span{command.SpanOf(3, 4)}},
 		{ID: source, Writer: source, Active: true, Watermark: 5},
 	}}
-	obstacles := map[id.Node]reason.Code{source: reason.KeepersPaused}
+	obstacles := map[id.Node]reason.Code{source: reason.KeepersPaused.Code()}
 	state := describeReplication("docs", r, id.Node.Short, func(k command.Keeper) reason.Code { return obstacles[k.ID] })
 	if got := render.Text(state.Reasons...); strings.Contains(got, "verify") || !strings.Contains(got, "paused on") {
 		t.Errorf("got %q, want the pause as the cause", got)

@@ -174,7 +174,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	}
 	slices.SortFunc(st.Folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
 	if exit := r.Process.PreviousExit; exit != nil && uptime <= noticePeriod {
-		st.Node.Reasons = []*reason.Reason{exit, reason.New(reason.Recovering)}
+		st.Node.Reasons = []*reason.Reason{exit, reason.Recovering()}
 	} else {
 		st.Node.Reasons = r.Cluster.Interruptions.reasons(st.Folders)
 	}
@@ -307,7 +307,7 @@ func haltCause(err error) *reason.Reason {
 	if halt, ok := errors.AsType[*folder.HaltError](err); ok {
 		return halt.Reason
 	}
-	return &reason.Reason{Code: reason.Other, Detail: api.ErrorText(err)}
+	return reason.Other(api.ErrorText(err))
 }
 
 func blockedPaths(folderName string, list []folder.Blocked) (out []api.BlockedPath) {
@@ -320,7 +320,7 @@ func blockedPaths(folderName string, list []folder.Blocked) (out []api.BlockedPa
 }
 
 func notLocalError(folderName string) error {
-	return api.NewError(&reason.Reason{Code: reason.FolderNotLocal, Folder: folderName})
+	return api.NewError(reason.FolderNotLocal(folderName))
 }
 
 // Why handles api.OpWhy.
@@ -371,7 +371,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 			res.PeerReasons = append(res.PeerReasons, caveat)
 		}
 		if st.Share != nil && st.Share.IsOutOfTouch() {
-			res.PeerReasons = append(res.PeerReasons, &reason.Reason{Code: reason.HeadUnknown, Cause: st.Share.Cause})
+			res.PeerReasons = append(res.PeerReasons, reason.HeadUnknown(st.Share.Cause))
 		}
 	}
 	res.Waiting = waiting
@@ -413,13 +413,13 @@ func (r *Reporter) whyPath(
 	}
 	switch {
 	case !x.Author.IsZero():
-		w.Cause = &reason.Reason{Code: reason.CarriedSaveWaits, Nodes: []string{r.Cluster.Members.NameInHistory(x.Author)}, Cause: w.Cause}
+		w.Cause = reason.CarriedSaveWaits(r.Cluster.Members.NameInHistory(x.Author), w.Cause)
 	case x.Step == folder.Queued && st.Share != nil && st.Share.Cause != nil:
-		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: st.Share.Cause}
+		w.Cause = reason.CannotCommit(st.Share.Cause)
 	case x.Step == folder.Queued && st.Tentative != nil && !c.Removed:
-		w.Cause = &reason.Reason{Code: reason.PathAwaitsHistory, Cause: summary.QuorumReturn(c)}
+		w.Cause = reason.PathAwaitsHistory(summary.QuorumReturn(c))
 	case x.Step == folder.Queued && !c.HasQuorum:
-		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: summary.QuorumCause(c)}
+		w.Cause = reason.CannotCommit(summary.QuorumCause(c))
 	case x.Step == folder.Receiving && x.Head.Entry.Kind != entry.Absent:
 		w.Sources = r.Cluster.sources(rec.ID)
 	case x.Step == folder.Missing && st.Share != nil:

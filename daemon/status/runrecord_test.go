@@ -31,13 +31,13 @@ func TestRunRecord(t *testing.T) {
 		return r
 	}
 	start(nil) // never stopped
-	start(reason.New(reason.DaemonKilled)).Stop(nil)
+	start(reason.DaemonKilled()).Stop(nil)
 	start(nil).Stop(errors.New("no space\nleft " + strings.Repeat("\x01", 2000)))
-	r := start(&reason.Reason{Code: reason.DaemonFailed, Detail: "no space"})
+	r := start(reason.DaemonFailed("no space"))
 	if err := r.write(api.LastRun{Started: time.Now(), Boot: "another/1"}); err != nil {
 		t.Fatal(err)
 	}
-	start(reason.New(reason.DaemonLostPower))
+	start(reason.DaemonLostPower())
 	if st, err := os.Stat(api.LockPath(dir)); err != nil || st.Size() != recordSize {
 		t.Errorf("Stat = %v, %v; want a size of %d", st, err, recordSize)
 	}

@@ -26,10 +26,7 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 			guests[share.FolderName] = append(guests[share.FolderName], share.Name)
 		}
 		if isNearQuota(share.Share) {
-			st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{
-				Code: reason.GuestNearQuota, Folder: share.FolderName, Detail: share.Name,
-				Bytes: share.Used, TotalBytes: share.Quota,
-			})
+			st.NoticeReasons = append(st.NoticeReasons, reason.GuestNearQuota(share.FolderName, share.Name, share.Used, share.Quota))
 		}
 	}
 	for i := range st.Folders {
@@ -51,16 +48,14 @@ func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason
 		}
 		if share.Kind == command.ShareDevice { // Its page sends the owner here, so each gets its own command.
 			countedDevices[share.Device] = true
-			notices = append(notices, &reason.Reason{
-				Code: reason.DeviceSuspended, Folder: share.FolderName, Detail: share.Name, Count: 1,
-			})
+			notices = append(notices, reason.DeviceSuspended(share.FolderName, share.Name, 1))
 			continue
 		}
 		if share.Replaced { // See replacementNotices.
 			continue
 		}
 		if others == nil {
-			others = &reason.Reason{Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name}
+			others = reason.SharesSuspended(share.FolderName, share.Name)
 		}
 		others.Count++
 	}
@@ -81,11 +76,11 @@ func replacementNotices(v *meta.View, shares []cluster.Share, now time.Time) (no
 		notice := &reason.Reason{Folder: share.FolderName, Detail: share.Name}
 		tree := linkroot.Open(v, share.Share)
 		if path, ok := linkroot.Successor(tree, share.Share); ok {
-			notice.Code = reason.ShareDirectoryGone
+			notice.Code = reason.ShareDirectoryGone.Code()
 			notice.Path = api.DisplayPath(path)
 		} else if share.Replaced {
 			root, _ := linkroot.Find(v, tree, share.Share, share.Root)
-			notice.Code = reason.ShareReplaced
+			notice.Code = reason.ShareReplaced.Code()
 			notice.Path = api.DisplayPath(tree.Path(root.ID))
 		}
 		_ = tree.Close() // Failures of the store are reported elsewhere.
@@ -128,8 +123,8 @@ func guestAdvice(cause *reason.Reason) *reason.Reason {
 	switch {
 	case cause == nil:
 		return nil
-	case cause.Code == reason.NoPublicAddress: // Its message plays the matter down.
-		return &reason.Reason{Code: reason.GuestNeedsAddress, Cause: cause}
+	case cause.Code == reason.NoPublicAddress.Code(): // Its message plays the matter down.
+		return reason.GuestNeedsAddress(cause)
 	}
-	return &reason.Reason{Code: reason.GuestCannotReach, Cause: cause}
+	return reason.GuestCannotReach(cause)
 }

@@ -40,9 +40,9 @@ func (r *Reporter) tentative(e *folder.Engine, info folder.Info) *api.Tentative 
 	slices.Sort(t.Authors)
 	for _, w := range saves.Waiting {
 		switch w.Reason.Code {
-		case reason.EditedOnBothSides:
+		case reason.EditedOnBothSides.Code():
 			t.EditedOnBothSides++
-		case reason.ByFormerMachine:
+		case reason.ByFormerMachine.Code():
 			t.ByFormerMachines++
 		default:
 			t.GitDirectories++

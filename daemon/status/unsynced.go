@@ -49,7 +49,7 @@ func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error
 		return nil, err
 	}
 	if queued > 0 {
-		return &reason.Reason{Code: reason.DriveSavesQueued, Folder: r.Folders.Name(f), Count: queued}, nil
+		return reason.DriveSavesQueued(r.Folders.Name(f), queued), nil
 	}
 	v := r.Machine.View()
 	defer v.Close()
@@ -69,7 +69,7 @@ func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error
 	}
 	unkept, err := newestUnkept(v.In(f), self, copies)
 	if unkept > 0 {
-		notice = &reason.Reason{Code: reason.DriveSavesUncopied, Folder: rec.Name}
+		notice = reason.DriveSavesUncopied(rec.Name)
 	}
 	return notice, err
 }
@@ -145,13 +145,13 @@ func (w *Waiter) waitSent(ctx context.Context, f id.Folder) error {
 		}
 		name := w.folders.Name(f)
 		if rec.Restorable {
-			return waitFailed(name, &reason.Reason{Code: reason.DriveSavesRefused, Folder: name, Detail: "the folder has been removed"})
+			return waitFailed(name, reason.DriveSavesRefused(name, "the folder has been removed"))
 		}
 		err = ctxutil.Sleep(ctx, peerPollInterval)
 		if errors.Is(err, context.DeadlineExceeded) {
-			timeout := waitTimedOut(name, &reason.Reason{Code: reason.DriveSavesQueued, Folder: name, Count: queued})
+			timeout := waitTimedOut(name, reason.DriveSavesQueued(name, queued))
 			if c := w.cluster.snapshot(); !c.HasQuorum {
-				return timeout.WithHint("%s", render.Text(&reason.Reason{Code: reason.CannotCommit, Cause: summary.QuorumCause(c)}))
+				return timeout.WithHint("%s", render.Text(reason.CannotCommit(summary.QuorumCause(c))))
 			}
 			return timeout
 		}

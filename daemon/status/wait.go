@@ -238,7 +238,7 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	} else if connectivity.Split.Is(reason.HistoriesDiffer) {
 		out.Caveat = connectivity.Split
 	} else if _, known := w.cluster.leaderIndex(); !known {
-		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(connectivity)}
+		out.Caveat = reason.HeadUnknown(summary.QuorumCause(connectivity))
 	}
 	if copies > 0 {
 		if out.Replication, err = w.waitCopies(ctx, f, rev, copies); err != nil {
@@ -298,7 +298,7 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 				return dropped, err
 			}
 			slices.Sort(behindNames)
-			return dropped, waitTimedOut(w.folders.Name(f), &reason.Reason{Code: reason.PeersPending, Revision: uint64(rev), Nodes: behindNames})
+			return dropped, waitTimedOut(w.folders.Name(f), reason.PeersPending(behindNames, uint64(rev)))
 		case <-changed:
 		case <-time.After(peerPollInterval):
 		}
@@ -317,7 +317,7 @@ func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) 
 	case !syncs, state == api.SyncCurrent:
 		return true, nil
 	case st.Paused && !st.Halted:
-		return false, &reason.Reason{Code: reason.PeerPaused, Nodes: []string{name}}
+		return false, reason.PeerPaused(name)
 	case state == api.SyncBlocked && !revMayUnblock:
 		return false, summary.Obstacles(n)[0]
 	}
@@ -336,7 +336,7 @@ func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
 		return waitFailed(name, folder.HeldReason(held.Held)).WithPaths([]api.BlockedPath{{Folder: name, Reason: "held"}})
 	}
 	if blocked, ok := errors.AsType[*folder.BlockedError](err); ok {
-		cause := &reason.Reason{Code: reason.PathsBlocked, Count: len(blocked.Paths)}
+		cause := reason.PathsBlocked(len(blocked.Paths))
 		return waitFailed(name, cause).WithPaths(qualifiedPaths(name, blocked.Paths))
 	}
 	if stranded, ok := errors.AsType[*folder.StrandedError](err); ok {
@@ -367,7 +367,7 @@ func isExplained(err error) bool {
 		return true
 	}
 	failure, ok := errors.AsType[*reason.Error](err)
-	return ok && failure.Reason.Code != reason.Failed
+	return ok && failure.Reason.Code != reason.Failed.Code()
 }
 
 // adviseOnVoters says which machines to switch on, if err is a failure that a quorum may prevent.
@@ -401,7 +401,7 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 		return waitTimedOut(name, paused)
 	}
 	if t := st.Tentative; t != nil && t.Saves() > 0 {
-		return waitTimedOut(name, summary.AwaitingHistory(t.Saves(), c)).WithHint("%s", render.Hint(reason.New(reason.NotInHistoryYet)))
+		return waitTimedOut(name, summary.AwaitingHistory(t.Saves(), c)).WithHint("%s", render.Hint(reason.NotInHistoryYet()))
 	}
 	info, err := e.Inspect().Info()
 	if err != nil || !c.HasQuorum {
@@ -414,11 +414,11 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 }
 
 func waitFailed(name string, cause *reason.Reason) *api.Error {
-	return api.NewError(&reason.Reason{Code: reason.WaitFailed, Folder: name, Cause: cause.InFolder(name)})
+	return api.NewError(reason.WaitFailed(name, cause.InFolder(name)))
 }
 
 func waitTimedOut(name string, cause *reason.Reason) *api.Error {
-	return api.NewError(&reason.Reason{Code: reason.WaitTimedOut, Folder: name, Cause: cause})
+	return api.NewError(reason.WaitTimedOut(name, cause))
 }
 
 // qualifiedPaths is like blockedPaths but labels each path with its folder.

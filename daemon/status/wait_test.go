@@ -30,14 +30,14 @@ func TestPeerProgress(t *testing.T) {
 	}{
 		{peers.FolderState{Folder: id.Folder{2}}, true, ""},
 		{peers.FolderState{Folder: f, Applied: 5, Paused: true, NoSpace: 1}, true, ""},
-		{peers.FolderState{Folder: f, Applied: 5, Blocked: 1}, false, reason.PeerBlocked},
+		{peers.FolderState{Folder: f, Applied: 5, Blocked: 1}, false, reason.PeerBlocked.Code()},
 		{peers.FolderState{Folder: f, Applied: 4, Blocked: 1}, false, ""},
-		{peers.FolderState{Folder: f, Applied: 4, NoSpace: 1, Problems: peers.Problems{Blocked: 1}}, false, reason.PeerBlocked},
-		{peers.FolderState{Folder: f, Applied: 5, Halted: true}, false, reason.PeerHalted},
-		{peers.FolderState{Folder: f, Applied: 5, Problems: peers.Problems{Held: 60}}, false, reason.PeerHeld},
+		{peers.FolderState{Folder: f, Applied: 4, NoSpace: 1, Problems: peers.Problems{Blocked: 1}}, false, reason.PeerBlocked.Code()},
+		{peers.FolderState{Folder: f, Applied: 5, Halted: true}, false, reason.PeerHalted.Code()},
+		{peers.FolderState{Folder: f, Applied: 5, Problems: peers.Problems{Held: 60}}, false, reason.PeerHeld.Code()},
 		{peers.FolderState{Folder: f, Applied: 5, Problems: peers.Problems{NeverSynced: 1, Skipped: 1}}, true, ""},
-		{peers.FolderState{Folder: f, Applied: 4, Paused: true, NoSpace: 1}, false, reason.PeerPaused},
-		{peers.FolderState{Folder: f, Applied: 4, Halted: true}, false, reason.PeerHalted},
+		{peers.FolderState{Folder: f, Applied: 4, Paused: true, NoSpace: 1}, false, reason.PeerPaused.Code()},
+		{peers.FolderState{Folder: f, Applied: 4, Halted: true}, false, reason.PeerHalted.Code()},
 	} {
 		done, obstacle := peerProgress("b", peers.Heartbeat{Folders: []peers.FolderState{tt.state}}, f, 5)
 		var code reason.Code

@@ -21,7 +21,7 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 	w.cluster.Quorum.Poll(ctx, online) // An older heartbeat may lack a folder that a peer has just added.
 	nodes := w.syncing(f, online)
 	if len(nodes) == 0 {
-		return waitFailed(w.folders.Name(f), reason.New(reason.NoPeers))
+		return waitFailed(w.folders.Name(f), reason.NoPeers())
 	}
 	for {
 		// Saves travel through the log or directly, so the wait starts again if the leader changes.
@@ -50,7 +50,7 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 	}
 	failure := waitFailed(w.folders.Name(f), cause)
 	if offline := summary.Offline(*out); offline != nil {
-		hint := &reason.Reason{Code: reason.ReceiverNeeded, Cause: offline}
+		hint := reason.ReceiverNeeded(offline)
 		return failure.WithHint("%s", render.Text(hint))
 	}
 	return failure
@@ -58,7 +58,7 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 
 // reached names those of the awaited nodes that have this node's saves. If there are none, cause says why.
 func (w *Waiter) reached(f id.Folder, nodes []id.Node, dropped []string) (names []string, cause *reason.Reason) {
-	cause = reason.New(reason.NoPeers)
+	cause = reason.NoPeers()
 	for _, n := range w.syncing(f, nodes) {
 		name := w.cluster.Members.Name(n)
 		h, _ := w.cluster.Peers.Last(n)
@@ -66,7 +66,7 @@ func (w *Waiter) reached(f id.Folder, nodes []id.Node, dropped []string) (names 
 		switch skipped := st.Problems.Skipped; {
 		case slices.Contains(dropped, name):
 		case skipped > 0: // A send-only node keeps up without installing anything.
-			cause = &reason.Reason{Code: reason.PeerSkipped, Nodes: []string{name}, Count: skipped}
+			cause = reason.PeerSkipped([]string{name}, skipped)
 		default:
 			names = append(names, name)
 		}
@@ -114,7 +114,7 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 		Name: name, Revision: uint64(info.OnDisk), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped,
 		Unsettled:  qualifiedPaths(name, unsettled),
 		Unreported: connectivity.Unreported,
-		Caveat:     &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(connectivity)},
+		Caveat:     reason.HeadUnknown(summary.QuorumCause(connectivity)),
 	})
 	res.Disconnected = append(res.Disconnected, dropped...)
 	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.Inspect().NeverSynced())...)
@@ -151,8 +151,8 @@ func (w *Waiter) pathsWait(f id.Folder, peer string, saves peers.SaveState) erro
 			paths = append(paths, api.NewBlockedPath(x.Path, x.Reason))
 		}
 	}
-	cause := &reason.Reason{Code: reason.PathsWaitOnPeer, Nodes: []string{peer}, Count: saves.Waiting}
-	hint := &reason.Reason{Code: reason.RestFollows, Cause: summary.QuorumReturn(w.cluster.snapshot())}
+	cause := reason.PathsWaitOnPeer(peer, saves.Waiting)
+	hint := reason.RestFollows(summary.QuorumReturn(w.cluster.snapshot()))
 	return waitFailed(w.folders.Name(f), cause).WithPaths(paths).WithHint("%s", render.Text(hint))
 }
 
@@ -198,7 +198,7 @@ func (w *Waiter) waitTaken(ctx context.Context, f id.Folder, pending []id.Node) 
 				return nil, err
 			}
 			slices.Sort(behindNames)
-			return nil, waitTimedOut(w.folders.Name(f), &reason.Reason{Code: reason.SavesPending, Nodes: behindNames})
+			return nil, waitTimedOut(w.folders.Name(f), reason.SavesPending(behindNames))
 		case <-changed:
 		}
 	}
@@ -213,13 +213,13 @@ func exchangeProgress(name string, st peers.FolderState, state exchange.PeerStat
 	case st.Halted:
 		return false, summary.Obstacles(peerNode(name, true, st))[0]
 	case st.Paused:
-		code = reason.PeerPaused
+		code = reason.PeerPaused.Code()
 	case state.Obstacle == peers.QueueFull:
-		code = reason.PeerQueueFull
+		code = reason.PeerQueueFull.Code()
 	case state.Obstacle == peers.NoRoom, st.NoSpace > 0:
-		code = reason.PeerNoRoom
+		code = reason.PeerNoRoom.Code()
 	case state.Obstacle == peers.Untakeable:
-		code = reason.SavesNeedQuorum
+		code = reason.SavesNeedQuorum.Code()
 	default:
 		return false, nil
 	}

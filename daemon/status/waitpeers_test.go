@@ -18,11 +18,11 @@ func TestExchangeProgress(t *testing.T) {
 		{peer: exchange.PeerState{HasOurs: true, Installed: true}, done: true},
 		{peer: exchange.PeerState{HasOurs: true}},
 		{peer: exchange.PeerState{Installed: true}},
-		{peer: exchange.PeerState{Obstacle: peers.QueueFull}, obstacle: reason.PeerQueueFull},
-		{peer: exchange.PeerState{Obstacle: peers.NoRoom}, obstacle: reason.PeerNoRoom},
-		{peer: exchange.PeerState{Obstacle: peers.Untakeable}, obstacle: reason.SavesNeedQuorum},
-		{folder: peers.FolderState{Paused: true, NoSpace: 1}, obstacle: reason.PeerPaused},
-		{folder: peers.FolderState{Halted: true}, obstacle: reason.PeerHalted},
+		{peer: exchange.PeerState{Obstacle: peers.QueueFull}, obstacle: reason.PeerQueueFull.Code()},
+		{peer: exchange.PeerState{Obstacle: peers.NoRoom}, obstacle: reason.PeerNoRoom.Code()},
+		{peer: exchange.PeerState{Obstacle: peers.Untakeable}, obstacle: reason.SavesNeedQuorum.Code()},
+		{folder: peers.FolderState{Paused: true, NoSpace: 1}, obstacle: reason.PeerPaused.Code()},
+		{folder: peers.FolderState{Halted: true}, obstacle: reason.PeerHalted.Code()},
 	} {
 		done, obstacle := exchangeProgress("b", tt.folder, tt.peer)
 		var code reason.Code

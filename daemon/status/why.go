@@ -20,18 +20,18 @@ func pathOnPeers(path id.Path, rev uint64, nodes []api.FolderNode) (out []*reaso
 		for _, b := range n.Paths {
 			if p := id.Path(b.Path); p.Within(path) || path.Within(p) {
 				listed = true
-				out = append(out, &reason.Reason{Code: reason.PathOnPeer, Nodes: name, Path: b.Path, Detail: b.Reason})
+				out = append(out, reason.PathOnPeer(b.Path, name, b.Reason))
 			}
 		}
 		unlisted := n.Halted || n.Held > 0 || n.Blocked+n.NeverSynced+n.LocalOnly > len(n.Paths)
 		switch state := summary.StateAt(n, rev); {
 		case listed:
 		case state == api.SyncUnknown:
-			out = append(out, &reason.Reason{Code: reason.NodesUnknown, Nodes: name})
+			out = append(out, reason.NodesUnknown(name))
 		case state == api.SyncBlocked && unlisted:
-			out = append(out, &reason.Reason{Code: reason.PathUnconfirmed, Cause: summary.Obstacles(n)[0]})
+			out = append(out, reason.PathUnconfirmed(summary.Obstacles(n)[0]))
 		case n.AppliedRevision < rev:
-			out = append(out, &reason.Reason{Code: reason.NodesBehind, Nodes: name})
+			out = append(out, reason.NodesBehind(name))
 		}
 	}
 	return out
@@ -42,7 +42,7 @@ func pathOnPeers(path id.Path, rev uint64, nodes []api.FolderNode) (out []*reaso
 func skippingPeers(nodes []api.FolderNode) (out []*reason.Reason) {
 	for _, n := range nodes {
 		if !n.Self && n.Active() && n.Skipped > 0 {
-			out = append(out, &reason.Reason{Code: reason.PeerSkipped, Nodes: []string{n.Name}, Count: n.Skipped})
+			out = append(out, reason.PeerSkipped([]string{n.Name}, n.Skipped))
 		}
 	}
 	return out

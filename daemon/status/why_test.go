@@ -15,12 +15,12 @@ func TestPathOnPeers(t *testing.T) {
 		blocked int
 		want    reason.Code
 	}{
-		{"a/b", 5, 1, reason.PathOnPeer},
-		{"a/b/c", 5, 1, reason.PathOnPeer},
-		{"", 0, 1, reason.PathOnPeer},
+		{"a/b", 5, 1, reason.PathOnPeer.Code()},
+		{"a/b/c", 5, 1, reason.PathOnPeer.Code()},
+		{"", 0, 1, reason.PathOnPeer.Code()},
 		{"a/bc", 5, 1, ""},
-		{"a/bc", 6, 1, reason.NodesBehind},
-		{"a/bc", 5, 2, reason.PathUnconfirmed}, // the sample is incomplete
+		{"a/bc", 6, 1, reason.NodesBehind.Code()},
+		{"a/bc", 5, 2, reason.PathUnconfirmed.Code()}, // the sample is incomplete
 	} {
 		n := api.FolderNode{Online: true, AppliedRevision: 5, Blocked: tt.blocked, Paths: []api.BlockedPath{{Path: "a/b"}}}
 		var got reason.Code

@@ -115,7 +115,7 @@ func (r Record) Describe() api.Mount {
 		m.Cause = r.problem()
 	case r.isStale():
 		m.State = api.MountStale
-		m.Cause = &reason.Reason{Code: reason.MountStale, Path: m.Path}
+		m.Cause = reason.MountStale(m.Path)
 	}
 	unsavedDirs := []string{filepath.Join(r.SpoolDir(), UnsavedName)}
 	if m.State != api.MountActive { // Until then, the other files are in use.

@@ -40,8 +40,8 @@ func must(t *testing.T, err error) {
 func TestProblemIsReportedUntilCleared(t *testing.T) {
 	home := t.TempDir()
 	c := claim(t, home, t.TempDir())
-	short := &reason.Reason{Code: reason.DriveUnavailable, Path: "film"}
-	long := &reason.Reason{Code: reason.DriveUnavailable, Path: strings.Repeat("long/", 10000)}
+	short := reason.DriveUnavailable("film")
+	long := reason.DriveUnavailable(strings.Repeat("long/", 10000))
 	for _, problem := range []*reason.Reason{short, long, short, nil} {
 		for _, want := range []bool{true, false} {
 			if changed, err := c.SetProblem(problem); err != nil || changed != want {
@@ -72,7 +72,7 @@ func TestUnsavedFilesOutliveTheirMount(t *testing.T) {
 	st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}}
 	summary.AddMounts(&st, mounts.List(home))
 	for _, problems := range [][]*reason.Reason{st.Problems, summary.Problems(st, time.Now())} {
-		if len(problems) != 1 || problems[0].Code != reason.MountUnsaved || problems[0].Path != filepath.Dir(work) {
+		if len(problems) != 1 || problems[0].Code != reason.MountUnsaved.Code() || problems[0].Path != filepath.Dir(work) {
 			t.Errorf("problems: %v", problems)
 		}
 	}
@@ -103,7 +103,7 @@ func TestFailedSaveIsReportedUntilItsDataIsDeleted(t *testing.T) {
 		kept := filepath.Join(c.SpoolDir(), dir, "work")
 		must(t, os.Mkdir(filepath.Dir(kept), 0o700))
 		must(t, os.WriteFile(kept, []byte("work"), 0o600))
-		_, err := c.SetProblem(&reason.Reason{Code: reason.MountNotSaved, Path: "work", Detail: kept})
+		_, err := c.SetProblem(reason.MountNotSaved("work", kept, nil))
 		must(t, err)
 		m := c.Describe()
 		if m.Unsaved != 1 || m.Cause == nil {
@@ -148,7 +148,7 @@ func TestIgnoredFilesAreKeptButAreNoProblem(t *testing.T) {
 		t.Fatalf("the mounts are %+v, and the problems %v", st.Mounts, st.Problems)
 	}
 	kept := summary.Kept(st.Mounts[0])
-	if len(kept) != 1 || kept[0].Code != reason.MountIgnored || kept[0].Count != 2 || kept[0].Path != filepath.Dir(top) {
+	if len(kept) != 1 || kept[0].Code != reason.MountIgnored.Code() || kept[0].Count != 2 || kept[0].Path != filepath.Dir(top) {
 		t.Errorf("got %+v", st.Mounts[0])
 	}
 }
@@ -173,11 +173,11 @@ func TestTrashPassesToTheNextMount(t *testing.T) {
 }
 
 func TestWritesToMappedMemoryAreProblems(t *testing.T) {
-	for _, code := range []reason.Code{reason.MountIncomplete, reason.MountWriteLost} {
+	for _, code := range []reason.Code{reason.MountIncomplete.Code(), reason.MountWriteLost.Code()} {
 		home := t.TempDir()
 		c := claim(t, home, t.TempDir())
 		problem := &reason.Reason{Code: code, Folder: "docs", Path: "big"}
-		if code == reason.MountIncomplete {
+		if code == reason.MountIncomplete.Code() {
 			problem.Detail = spool(t, c, mounts.UnsavedName, "big.incomplete")
 		}
 		_, err := c.SetProblem(problem)

@@ -1,30 +1,51 @@
 package reason
 
 // Failures of a drive that file systems and HTTP have names for. Each has Path.
-const (
-	DriveNotFound     Code = "drive_not_found"
-	DriveExists       Code = "drive_exists"
-	DriveNotDirectory Code = "drive_not_directory"
-	DriveIsDirectory  Code = "drive_is_directory"
-	DriveNotEmpty     Code = "drive_not_empty"
+var (
+	DriveNotFound     = define1("drive_not_found", path, Message{Text: "{path} does not exist"})
+	DriveExists       = define1("drive_exists", path, Message{Text: "{path} already exists"})
+	DriveNotDirectory = define1("drive_not_directory", path, Message{Text: "{path} is not a directory"})
+	DriveIsDirectory  = define1("drive_is_directory", path, Message{Text: "{path} is a directory"})
+	DriveNotEmpty     = define1("drive_not_empty", path, Message{Text: "the directory {path} is not empty"})
 	// DriveTooMany means that one commit cannot delete or copy a tree. Count is the limit.
-	DriveTooMany Code = "drive_too_many"
+	DriveTooMany = define2("drive_too_many", path, count, Message{
+		Text:   "changing {path} would delete or create more than {count} entries at once",
+		Advice: "delete or copy the directory in parts",
+	})
 	// DriveInvalidPath is also for moving a directory into itself.
-	DriveInvalidPath Code = "drive_invalid_path"
-	DriveReadOnly    Code = "drive_read_only"
+	DriveInvalidPath = define1("drive_invalid_path", path, Message{Text: "{path} is not a valid path for this change"})
+	DriveReadOnly    = define1("drive_read_only", path, Message{
+		Text: "{path} cannot be changed, because the folder is read-only here",
+	})
 	// DriveIgnored means that the folder's rules keep a new path out of history.
-	DriveIgnored Code = "drive_ignored"
-	DriveNoSpace Code = "drive_no_space"
+	DriveIgnored = define1("drive_ignored", path, Message{
+		Text: "{path} cannot be saved, because the folder's rules ignore it",
+	})
+	DriveNoSpace = define1("drive_no_space", path, Message{
+		Text:   "{path} cannot be saved, because the disk that has the home directory is full",
+		Advice: "free some space and save it again",
+	})
 	// DriveSavesRefused has Folder and Detail instead. It is a notice, not the failure of a request.
-	DriveSavesRefused Code = "drive_saves_refused"
+	DriveSavesRefused = define2("drive_saves_refused", folder, text("why"), Message{
+		Text:   "changes made through a mount of {folder} are only on this machine, because the cluster refuses them: {why}",
+		Advice: "they are kept and sent again; if the folder was removed, restore it",
+	})
 	// DriveSavesQueued and DriveSavesUncopied are notices too, about a Folder that this machine does not sync.
 	// The first has Count. The second means that no other keeper has the content of committed saves.
-	DriveSavesQueued   Code = "drive_saves_queued"
-	DriveSavesUncopied Code = "drive_saves_uncopied"
+	DriveSavesQueued = define2("drive_saves_queued", folder, count, Message{
+		Text: "changes made through a mount of {folder} are waiting to be sent ({count} in the queue)",
+	})
+	DriveSavesUncopied = define1("drive_saves_uncopied", folder, Message{
+		Text:   "changes made through a mount of {folder} have not been copied to another keeper yet",
+		Advice: "keep this machine online until they are",
+	})
 	// DriveUnavailable means that content is neither on this machine nor reachable.
-	DriveUnavailable Code = "drive_unavailable"
+	DriveUnavailable = define1("drive_unavailable", path, Message{
+		Text:   "{path} cannot be read, because no machine that has it can be reached",
+		Advice: "turn on a machine that syncs the folder, or check the network",
+	})
 	// DrivePaused replaces DriveUnavailable if a pause is in the way. Its Cause is a Paused or a SourcesPaused.
-	DrivePaused Code = "drive_paused"
+	DrivePaused = define1("drive_paused", path, Message{Text: "{path} cannot be read: {cause}", Advice: "{cause:hint}"})
 	// DrivePurged means that a version has been purged since it was opened.
-	DrivePurged Code = "drive_purged"
+	DrivePurged = define1("drive_purged", path, Message{Text: "the content of {path} was purged"})
 )

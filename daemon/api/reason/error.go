@@ -23,15 +23,17 @@ type Item struct {
 	Note    string
 }
 
-// Errorf returns an Error with the given code. It formats like fmt.Errorf.
-func Errorf(code Code, format string, args ...any) *Error {
-	return &Error{Reason: Reason{Code: code}, err: fmt.Errorf(format, args...)}
+// Errorf returns an Error whose class and advice are those of r. It formats its text like fmt.Errorf.
+func Errorf(r *Reason, format string, args ...any) *Error {
+	return &Error{Reason: *r, err: fmt.Errorf(format, args...)}
 }
 
-// Because returns an Error with the given code that has no text of its own. Users see the message
-// of cause, even if the error has been wrapped.
-func Because(code Code, cause *Reason) *Error {
-	return &Error{Reason: Reason{Code: code, Cause: cause}}
+// Because is like Errorf, but the Error has no text of its own. Users see the message of cause, even
+// if the error has been wrapped.
+func Because(r, cause *Reason) *Error {
+	e := &Error{Reason: *r}
+	e.Reason.Cause = cause
+	return e
 }
 
 // Error says what went wrong, without advice.
@@ -44,41 +46,6 @@ func (e *Error) Error() string {
 
 // Unwrap returns the error that Errorf formatted, or nil for the result of Because.
 func (e *Error) Unwrap() error { return e.err }
-
-// WithFolder returns a copy of e whose advice names the given folder.
-func (e *Error) WithFolder(name string) *Error {
-	c := *e
-	c.Reason.Folder = name
-	return &c
-}
-
-// WithPath returns a copy of e whose advice names the given path.
-func (e *Error) WithPath(path string) *Error {
-	c := *e
-	c.Reason.Path = path
-	return &c
-}
-
-// WithNodes returns a copy of e whose advice names the given nodes.
-func (e *Error) WithNodes(names ...string) *Error {
-	c := *e
-	c.Reason.Nodes = names
-	return &c
-}
-
-// WithCount returns a copy of e whose advice includes the given number.
-func (e *Error) WithCount(n int) *Error {
-	c := *e
-	c.Reason.Count = n
-	return &c
-}
-
-// WithDetail returns a copy of e whose advice includes the given text.
-func (e *Error) WithDetail(detail string) *Error {
-	c := *e
-	c.Reason.Detail = detail
-	return &c
-}
 
 // WithVoters returns a copy of e, a result of Errorf, whose advice says which machines to switch on.
 // voters is as in Reason.MissingVoters, and may be nil.

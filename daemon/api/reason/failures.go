@@ -1,580 +1,674 @@
 package reason
 
-// The codes in this file are for an Error. Their advice may name commands and flags.
-
 // Failures that have no advice of their own.
 var (
-	Failed         = failure("failed", ClassFailed, "")
-	InvalidRequest = failure("invalid_request", ClassUsage, "")
-	TimedOut       = failure("timed_out", ClassTimeout, "")
+	Failed         = define("failed", Message{})
+	InvalidRequest = define("invalid_request", Message{Class: ClassUsage})
+	TimedOut       = define("timed_out", Message{Class: ClassTimeout})
 	// Explained takes the advice of its Cause.
-	Explained = failure("explained", ClassFailed, "{cause:hint}")
+	Explained = define("explained", Message{Advice: "{cause:hint}"})
 )
 
 // Failures of commands that read or rewind history.
 var (
-	InvalidBucketCount = failure("invalid_bucket_count", ClassUsage,
-		"use a number from 1 to {count:plain}")
-	InvalidSampleSize = failure("invalid_sample_size", ClassUsage,
-		"use a number from 0 to {count:plain}")
-	InvalidTimeRange = failure("invalid_time_range", ClassUsage,
-		"choose a start before the end, and at most 200 years before it")
-	InvalidCursor = failure("invalid_cursor", ClassUsage,
-		"start again without a cursor")
-	UnknownAlert = failure("unknown_alert", ClassFailed,
-		"see `lockstep alerts`")
-	UnknownConflict = failure("unknown_conflict", ClassFailed,
-		"see `lockstep conflicts --all`")
-	ConflictNotResolvable = failure("conflict_not_resolvable", ClassFailed,
-		"see `lockstep conflicts show {detail:plain}`")
-	ConflictChanged = failure("conflict_changed", ClassFailed,
-		"review it again with `lockstep conflicts show {detail:plain}`")
-	EditUnavailable = failure("edit_unavailable", ClassFailed,
-		"try again later, name fewer paths, or use `lockstep restore` to copy what is available")
-	EditNeedsMachine = failure("edit_needs_machine", ClassFailed,
-		"the folder's history is stored on {nodes}; try again when {nodes:any} can be reached, "+
-			"or use `lockstep restore` to copy what is available")
-	NotInHistory = failure("not_in_history", ClassFailed,
-		"see `lockstep log {detail:plain}`")
-	ContentPurged = failure("content_purged", ClassFailed,
-		"see `lockstep history purge --list {folder}`")
-	UnknownSave = failure("unknown_save", ClassFailed,
-		"it may be queued on another machine, or another machine committed the same change first; "+
-			"see `lockstep log {folder}`")
-	UnknownCheckpoint = failure("unknown_checkpoint", ClassFailed,
-		"see `lockstep history checkpoints`; each machine has its own")
-	NotInCheckpoint = failure("not_in_checkpoint", ClassFailed,
-		"`lockstep history checkpoints` shows the folders of each")
-	FailedInCheckpoint = failure("failed_in_checkpoint", ClassFailed,
-		"see `lockstep log FOLDER --checkpoint {detail:plain}`, or try another from `lockstep history checkpoints`")
-	MayBeInCheckpoint = failure("may_be_in_checkpoint", ClassFailed,
-		"if it was erased recently, this machine may still have it: see `lockstep history checkpoints`")
-	ContentNotInCheckpoint = failure("content_not_in_checkpoint", ClassFailed,
-		"run `lockstep history checkpoints` on your other machines")
-	ContentNotLocal = failure("content_not_local", ClassFailed,
-		"this machine has stopped syncing and cannot fetch it; see `lockstep status`")
-	NotAFile = failure("not_a_file", ClassFailed,
-		"specify a file, or use `lockstep restore` for a directory")
-	UnknownRevisionName = failure("unknown_revision_name", ClassFailed,
-		"see `lockstep history tags {folder}`; a revision is a number, head, head~N, a tag, or a time such as \"2h ago\"")
-	AmbiguousTime = failure("ambiguous_time", ClassFailed,
-		"choose one of these revisions by number")
-	PathNeverTracked = failure("path_never_tracked", ClassFailed,
-		"check that path, which is shown relative to the folder's root; `lockstep ls {folder}` lists what is there")
-	RollbackNotSent = failure("rollback_not_sent", ClassFailed,
-		"roll it back on a machine that sends changes to this folder")
-	RollbackParentChanged = failure("rollback_parent_changed", ClassFailed,
-		"roll back {path:argument} instead")
-	RollbackIncomplete = failure("rollback_incomplete", ClassFailed,
-		"roll back the other paths individually, or use `lockstep restore` to recover what is available")
-	TagOnPath = failure("tag_on_path", ClassUsage,
-		"omit the path {path}")
-	TagRefused = failure("tag_refused", ClassFailed,
-		"see `lockstep history tags {folder}`")
-	TagExists = failure("tag_exists", ClassFailed,
-		"choose another name, or run `lockstep history tag --delete {detail:plain} {folder}` first")
-	DeletionNotCommitted = failure("deletion_not_committed", ClassFailed,
-		"see `lockstep why {path:plain}`; to undo held or local-only deletions, run `lockstep folder revert {folder}`")
-	NotDeleted = failure("not_deleted", ClassFailed,
-		"`lockstep undo {path:plain}` takes back its last change; "+
-			"for an earlier version, see `lockstep log {path:plain}` and use `lockstep restore` or `lockstep rollback`")
-	UndeleteObstructed = failure("undelete_obstructed", ClassFailed,
-		"move that file away, or get a copy with `lockstep restore`")
+	InvalidBucketCount = define1("invalid_bucket_count", count, Message{
+		Class:  ClassUsage,
+		Advice: "use a number from 1 to {count:plain}",
+	})
+	InvalidSampleSize = define1("invalid_sample_size", count, Message{
+		Class:  ClassUsage,
+		Advice: "use a number from 0 to {count:plain}",
+	})
+	InvalidTimeRange = define("invalid_time_range", Message{
+		Class:  ClassUsage,
+		Advice: "choose a start before the end, and at most 200 years before it",
+	})
+	InvalidCursor         = define("invalid_cursor", Message{Class: ClassUsage, Advice: "start again without a cursor"})
+	UnknownAlert          = define("unknown_alert", Message{Advice: "see `lockstep alerts`"})
+	UnknownConflict       = define("unknown_conflict", Message{Advice: "see `lockstep conflicts --all`"})
+	ConflictNotResolvable = define1("conflict_not_resolvable", text("conflict"), Message{
+		Advice: "see `lockstep conflicts show {conflict:plain}`",
+	})
+	ConflictChanged = define1("conflict_changed", text("conflict"), Message{
+		Advice: "review it again with `lockstep conflicts show {conflict:plain}`",
+	})
+	EditUnavailable = define("edit_unavailable", Message{
+		Advice: "try again later, name fewer paths, or use `lockstep restore` to copy what is available",
+	})
+	EditNeedsMachine = define1("edit_needs_machine", nodes, Message{
+		Advice: "the folder's history is stored on {nodes}; try again when {nodes:any} can be reached, " +
+			"or use `lockstep restore` to copy what is available",
+	})
+	NotInHistory  = define1("not_in_history", text("target"), Message{Advice: "see `lockstep log {target:plain}`"})
+	ContentPurged = define1("content_purged", folder, Message{Advice: "see `lockstep history purge --list {folder}`"})
+	UnknownSave   = define1("unknown_save", folder, Message{
+		Advice: "it may be queued on another machine, or another machine committed the same change first; " +
+			"see `lockstep log {folder}`",
+	})
+	UnknownCheckpoint = define("unknown_checkpoint", Message{
+		Advice: "see `lockstep history checkpoints`; each machine has its own",
+	})
+	NotInCheckpoint    = define("not_in_checkpoint", Message{Advice: "`lockstep history checkpoints` shows the folders of each"})
+	FailedInCheckpoint = define1("failed_in_checkpoint", text("checkpoint"), Message{
+		Advice: "see `lockstep log FOLDER --checkpoint {checkpoint:plain}`, or try another from `lockstep history checkpoints`",
+	})
+	MayBeInCheckpoint = define("may_be_in_checkpoint", Message{
+		Advice: "if it was erased recently, this machine may still have it: see `lockstep history checkpoints`",
+	})
+	ContentNotInCheckpoint = define("content_not_in_checkpoint", Message{
+		Advice: "run `lockstep history checkpoints` on your other machines",
+	})
+	ContentNotLocal = define("content_not_local", Message{
+		Advice: "this machine has stopped syncing and cannot fetch it; see `lockstep status`",
+	})
+	NotAFile            = define("not_a_file", Message{Advice: "specify a file, or use `lockstep restore` for a directory"})
+	UnknownRevisionName = define1("unknown_revision_name", folder, Message{
+		Advice: "see `lockstep history tags {folder}`; a revision is a number, head, head~N, a tag, or a time such as \"2h ago\"",
+	})
+	AmbiguousTime    = define("ambiguous_time", Message{Advice: "choose one of these revisions by number"})
+	PathNeverTracked = define1("path_never_tracked", folder, Message{
+		Advice: "check that path, which is shown relative to the folder's root; `lockstep ls {folder}` lists what is there",
+	})
+	RollbackNotSent = define("rollback_not_sent", Message{
+		Advice: "roll it back on a machine that sends changes to this folder",
+	})
+	RollbackParentChanged = define1("rollback_parent_changed", path, Message{Advice: "roll back {path:argument} instead"})
+	RollbackIncomplete    = define("rollback_incomplete", Message{
+		Advice: "roll back the other paths individually, or use `lockstep restore` to recover what is available",
+	})
+	TagOnPath  = define1("tag_on_path", path, Message{Class: ClassUsage, Advice: "omit the path {path}"})
+	TagRefused = define1("tag_refused", folder, Message{Advice: "see `lockstep history tags {folder}`"})
+	TagExists  = define2("tag_exists", folder, text("tag"), Message{
+		Advice: "choose another name, or run `lockstep history tag --delete {tag:plain} {folder}` first",
+	})
+	DeletionNotCommitted = define2("deletion_not_committed", folder, path, Message{
+		Advice: "see `lockstep why {path:plain}`; to undo held or local-only deletions, run `lockstep folder revert {folder}`",
+	})
+	NotDeleted = define1("not_deleted", path, Message{
+		Advice: "`lockstep undo {path:plain}` takes back its last change; " +
+			"for an earlier version, see `lockstep log {path:plain}` and use `lockstep restore` or `lockstep rollback`",
+	})
+	UndeleteObstructed = define("undelete_obstructed", Message{
+		Advice: "move that file away, or get a copy with `lockstep restore`",
+	})
 	// The Detail of UndoTooLarge is PATH@REV before the change.
-	UndoTooLarge = failure("undo_too_large", ClassFailed,
-		"undo one subdirectory at a time, or run `lockstep rollback {detail:plain}`, "+
-			"which also takes back later changes")
-	PathWasDeleted = failure("path_was_deleted", ClassFailed,
-		"the previous version is {detail:argument}")
-	PathIsGone = failure("path_is_gone", ClassFailed,
-		"see `lockstep log {detail:plain}`")
-	PathHadOtherName = failure("path_had_other_name", ClassFailed,
-		"use its earlier name, {detail:argument}")
-	RollbackRenamed = failure("rollback_renamed", ClassFailed,
-		"roll back {detail:argument} to restore it under that name")
-	RollbackPreviewStale = failure("rollback_preview_stale", ClassFailed,
-		"nothing was rolled back; preview the rollback again")
-	ContentOnOfflineKeeper = failure("content_on_offline_keeper", ClassFailed,
-		"{detail:plain} committed this version, but it may now be stored only on a keeper; "+
-			"start {nodes:or} and try again")
-	ContentInBucket = failure("content_in_bucket", ClassFailed,
-		"{detail:plain} committed this version, but it may now be stored only in a backup; see `lockstep backup ls`")
-	AuthorRemoved = failure("author_removed", ClassFailed,
-		"{detail:plain} committed this version but is no longer a member")
-	AuthorIsSelf = failure("author_is_self", ClassFailed,
-		"this machine committed this version; run `lockstep history verify` to check for corruption")
-	AuthorOnline = failure("author_online", ClassFailed,
-		"{detail:plain} committed this version and is online; try again shortly, or run the command on that machine")
-	AuthorOffline = failure("author_offline", ClassFailed,
-		"{detail:plain} committed this version; start that machine and try again")
-
-	ContentOnPausedMachine = failure("content_on_paused_machine", ClassFailed,
-		"run `lockstep folder resume {folder}` on {nodes:or} and try again")
+	UndoTooLarge = define1("undo_too_large", text("target"), Message{
+		Advice: "undo one subdirectory at a time, or run `lockstep rollback {target:plain}`, " +
+			"which also takes back later changes",
+	})
+	PathWasDeleted   = define1("path_was_deleted", text("target"), Message{Advice: "the previous version is {target:argument}"})
+	PathIsGone       = define1("path_is_gone", text("target"), Message{Advice: "see `lockstep log {target:plain}`"})
+	PathHadOtherName = define1("path_had_other_name", text("target"), Message{
+		Advice: "use its earlier name, {target:argument}",
+	})
+	RollbackRenamed = define1("rollback_renamed", text("target"), Message{
+		Advice: "roll back {target:argument} to restore it under that name",
+	})
+	RollbackPreviewStale = define("rollback_preview_stale", Message{
+		Advice: "nothing was rolled back; preview the rollback again",
+	})
+	ContentOnOfflineKeeper = define2("content_on_offline_keeper", nodes, text("committer"), Message{
+		Advice: "{committer:plain} committed this version, but it may now be stored only on a keeper; " +
+			"start {nodes:or} and try again",
+	})
+	ContentInBucket = define1("content_in_bucket", text("committer"), Message{
+		Advice: "{committer:plain} committed this version, but it may now be stored only in a backup; see `lockstep backup ls`",
+	})
+	AuthorRemoved = define1("author_removed", text("committer"), Message{
+		Advice: "{committer:plain} committed this version but is no longer a member",
+	})
+	AuthorIsSelf = define("author_is_self", Message{
+		Advice: "this machine committed this version; run `lockstep history verify` to check for corruption",
+	})
+	AuthorOnline = define1("author_online", text("committer"), Message{
+		Advice: "{committer:plain} committed this version and is online; try again shortly, or run the command on that machine",
+	})
+	AuthorOffline = define1("author_offline", text("committer"), Message{
+		Advice: "{committer:plain} committed this version; start that machine and try again",
+	})
+	ContentOnPausedMachine = define2("content_on_paused_machine", folder, nodes, Message{
+		Advice: "run `lockstep folder resume {folder}` on {nodes:or} and try again",
+	})
 )
 
 // Failures of setting up the web site on the sync port.
 var (
-	PublicHostInvalid = failure("public_host_invalid", ClassUsage,
-		"give a name such as files.example.com, which you can get from a dynamic DNS service; "+
-			"for your home network only, run `lockstep public on --lan`")
-	PublicAddressUnconfirmed = failure("public_address_unconfirmed", ClassUsage,
-		"use a name from a dynamic DNS service, which follows your address when it changes, "+
-			"or pass --fixed-address if it never does")
-	PublicTermsNotAccepted = failure("public_terms_not_accepted", ClassUsage,
-		"read {detail:plain} and pass --agree-tos")
+	PublicHostInvalid = define("public_host_invalid", Message{
+		Class: ClassUsage,
+		Advice: "give a name such as files.example.com, which you can get from a dynamic DNS service; " +
+			"for your home network only, run `lockstep public on --lan`",
+	})
+	PublicAddressUnconfirmed = define("public_address_unconfirmed", Message{
+		Class: ClassUsage,
+		Advice: "use a name from a dynamic DNS service, which follows your address when it changes, " +
+			"or pass --fixed-address if it never does",
+	})
+	PublicTermsNotAccepted = define1("public_terms_not_accepted", text("url"), Message{
+		Class:  ClassUsage,
+		Advice: "read {url:plain} and pass --agree-tos",
+	})
 )
 
 // Failures of commands that prune, purge, verify, back up or use a bucket.
 var (
-	DataUnreadable = failure("data_unreadable", ClassFailed,
-		"try again, or run `lockstep history verify` to find the unreadable data")
-	ChunkListMissing = failure("chunk_list_missing", ClassFailed,
-		"it will be repaired automatically from any member that has it ({detail:plain}); "+
-			"if none does, run `lockstep history gc --accept-loss`")
-	HistoryBeingRead = failure("history_being_read", ClassFailed,
-		"try again when the restore, cat, bisect or backup on that machine has finished")
-	HolderUnresponsive = failure("holder_unresponsive", ClassFailed,
-		"start that machine or, if it is gone for good, run `lockstep machine rm {nodes:plain}` first")
-	RepairPossible = failure("repair_possible", ClassFailed,
-		"it will be repaired automatically; try again in a minute")
-	StoreQuarantined = failure("store_quarantined", ClassFailed,
-		"remove {path:plain} once you no longer need anything from it")
-	LogNotCaughtUp = failure("log_not_caught_up", ClassTimeout,
-		"try again when `lockstep status` shows that it is in sync")
-	FolderNotCompared = failure("folder_not_compared", ClassFailed,
-		"try again when `lockstep status {folder}` shows that it is in sync")
-	PruneNotLocal = failure("prune_not_local", ClassFailed,
-		"apply its retention policy on a machine that syncs it")
-	TrialPolicy = failure("trial_policy", ClassUsage,
-		"set it first with `lockstep folder set {folder} retention={detail:plain}`")
-	PurgeWholeFolder = failure("purge_whole_folder", ClassUsage,
-		"name a path in it, or run `lockstep folder rm {folder} --everywhere` and then `lockstep folder destroy "+
-			"{folder}`")
-	PurgeNoHistory = failure("purge_no_history", ClassFailed,
-		"see `lockstep ls --deleted -R {folder}`")
-	PurgeStillExists = failure("purge_still_exists", ClassFailed,
-		"delete it or move it out of the folder first, or use --keep-current to purge only earlier content")
-	PurgeCopyExists = failure("purge_copy_exists", ClassFailed,
-		"purge that path instead")
-	CheckpointsChanged = failure("checkpoints_changed", ClassFailed,
-		"nothing was dropped; look at `lockstep history checkpoints` and try again")
-	PurgePreviewStale = failure("purge_preview_stale", ClassFailed,
-		"nothing was purged; try again")
-	UnknownRemovedFolder = failure("unknown_removed_folder", ClassFailed,
-		"see `lockstep folder ls --removed`")
-	AmbiguousRemovedFolder = failure("ambiguous_removed_folder", ClassFailed,
-		"use an ID from `lockstep folder ls --removed`")
-	RestoredNameTaken = failure("restored_name_taken", ClassFailed,
-		"choose a new name with --as")
-	RemotesNotReady = failure("remotes_not_ready", ClassTimeout,
-		"see `lockstep status`")
-	RemoteExists = failure("remote_exists", ClassFailed,
-		"choose another, or run `lockstep backup rm {detail:plain}` first")
-	TooManyRemotes = failure("too_many_remotes", ClassFailed,
-		"add this one on another machine")
-	UnknownRemote = failure("unknown_remote", ClassFailed,
-		"run the command on the machine that `lockstep backup ls` shows")
-	RemoteHasOnlyCopy = failure("remote_has_only_copy", ClassFailed,
-		"run `lockstep folder set {folder} history=full` and `lockstep wait {folder} --copies 2` on a machine with "+
-			"enough space, or use --force")
-	BackupTestFailed = failure("backup_test_failed", ClassFailed,
-		"try again when `lockstep backup ls` shows that the backup is current")
-	RecoverWrongKey = failure("recover_wrong_key", ClassFailed,
-		"use the key that was shown when this backup was added")
-	RecoverUnreachable = failure("recover_unreachable", ClassFailed,
-		"check the network and the address of the server, and try again")
-	RecoverDenied = failure("recover_denied", ClassFailed,
-		"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; if they only allow reading, add --read-only")
-	RecoverNoBucket = failure("recover_no_bucket", ClassFailed,
-		"check the name of the bucket and the address of its server")
-	RecoverBucketChanged = failure("recover_bucket_changed", ClassFailed,
-		"its cluster wrote it during the download; join that cluster, or add --read-only")
-	RecoverNotFound = failure("recover_not_found", ClassFailed,
-		"check the location, and that its disk is plugged in")
-	BackupIsInside = failure("backup_is_inside", ClassFailed,
-		"choose that directory instead")
-	RecoverTooEarly = failure("recover_too_early", ClassFailed,
-		"give --before a later time; --list shows all snapshots")
-	RecoverNoDirectory = failure("recover_no_directory", ClassFailed,
-		"choose a directory for the folders with --to")
-	RecoverClusterExists = failure("recover_cluster_exists", ClassFailed,
-		"on one of them, run `lockstep recover` if the server is lost, and then `lockstep invite`; "+
-			"or switch them off to recover from the backup anyway, or add --read-only to test the recovery")
-	BucketOfOtherCluster = failure("bucket_of_other_cluster", ClassFailed,
-		"choose another location, or recover that cluster with `lockstep backup recover`")
-	BucketProfileInvalid = failure("bucket_profile_invalid", ClassFailed,
-		"check AWS_PROFILE and the ~/.aws files of the daemon's user")
-	BucketEmpty = failure("bucket_empty", ClassFailed,
-		"check the URL, and give a recovery key only for a location that is already in use")
-	RemoteMisplaced = failure("remote_misplaced", ClassFailed,
-		"choose a directory on another disk")
-	DirectoryUnusable = failure("directory_unusable", ClassFailed,
-		"check that the disk is plugged in and has room, and that the directory exists and may be written")
-	NoRoomForRemote = failure("no_room_for_remote", ClassFailed,
-		"free some space there or raise its quota, and try again")
-	BucketUnusable = failure("bucket_unusable", ClassFailed,
-		"check the URL, --endpoint and --region")
-	RescueFailed = failure("rescue_failed", ClassFailed,
-		"the backup is unchanged; try again, or keep it and back up elsewhere with `lockstep backup add NAME LOCATION`")
+	DataUnreadable = define("data_unreadable", Message{
+		Advice: "try again, or run `lockstep history verify` to find the unreadable data",
+	})
+	ChunkListMissing = define1("chunk_list_missing", text("peers"), Message{
+		Advice: "it will be repaired automatically from any member that has it ({peers:plain}); " +
+			"if none does, run `lockstep history gc --accept-loss`",
+	})
+	HistoryBeingRead = define("history_being_read", Message{
+		Advice: "try again when the restore, cat, bisect or backup on that machine has finished",
+	})
+	HolderUnresponsive = define1("holder_unresponsive", node, Message{
+		Advice: "start that machine or, if it is gone for good, run `lockstep machine rm {node:plain}` first",
+	})
+	RepairPossible   = define("repair_possible", Message{Advice: "it will be repaired automatically; try again in a minute"})
+	StoreQuarantined = define1("store_quarantined", path, Message{
+		Advice: "remove {path:plain} once you no longer need anything from it",
+	})
+	LogNotCaughtUp = define("log_not_caught_up", Message{
+		Class:  ClassTimeout,
+		Advice: "try again when `lockstep status` shows that it is in sync",
+	})
+	FolderNotCompared = define1("folder_not_compared", folder, Message{
+		Advice: "try again when `lockstep status {folder}` shows that it is in sync",
+	})
+	PruneNotLocal = define("prune_not_local", Message{Advice: "apply its retention policy on a machine that syncs it"})
+	TrialPolicy   = define2("trial_policy", folder, text("policy"), Message{
+		Class:  ClassUsage,
+		Advice: "set it first with `lockstep folder set {folder} retention={policy:plain}`",
+	})
+	PurgeWholeFolder = define1("purge_whole_folder", folder, Message{
+		Class: ClassUsage,
+		Advice: "name a path in it, or run `lockstep folder rm {folder} --everywhere` and then `lockstep folder destroy " +
+			"{folder}`",
+	})
+	PurgeNoHistory   = define1("purge_no_history", folder, Message{Advice: "see `lockstep ls --deleted -R {folder}`"})
+	PurgeStillExists = define("purge_still_exists", Message{
+		Advice: "delete it or move it out of the folder first, or use --keep-current to purge only earlier content",
+	})
+	PurgeCopyExists    = define("purge_copy_exists", Message{Advice: "purge that path instead"})
+	CheckpointsChanged = define("checkpoints_changed", Message{
+		Advice: "nothing was dropped; look at `lockstep history checkpoints` and try again",
+	})
+	PurgePreviewStale      = define("purge_preview_stale", Message{Advice: "nothing was purged; try again"})
+	UnknownRemovedFolder   = define("unknown_removed_folder", Message{Advice: "see `lockstep folder ls --removed`"})
+	AmbiguousRemovedFolder = define("ambiguous_removed_folder", Message{
+		Advice: "use an ID from `lockstep folder ls --removed`",
+	})
+	RestoredNameTaken = define("restored_name_taken", Message{Advice: "choose a new name with --as"})
+	RemotesNotReady   = define("remotes_not_ready", Message{Class: ClassTimeout, Advice: "see `lockstep status`"})
+	RemoteExists      = define1("remote_exists", text("backup"), Message{
+		Advice: "choose another, or run `lockstep backup rm {backup:plain}` first",
+	})
+	TooManyRemotes    = define("too_many_remotes", Message{Advice: "add this one on another machine"})
+	UnknownRemote     = define("unknown_remote", Message{Advice: "run the command on the machine that `lockstep backup ls` shows"})
+	RemoteHasOnlyCopy = define1("remote_has_only_copy", folder, Message{
+		Advice: "run `lockstep folder set {folder} history=full` and `lockstep wait {folder} --copies 2` on a machine with " +
+			"enough space, or use --force",
+	})
+	BackupTestFailed = define("backup_test_failed", Message{
+		Advice: "try again when `lockstep backup ls` shows that the backup is current",
+	})
+	RecoverWrongKey    = define("recover_wrong_key", Message{Advice: "use the key that was shown when this backup was added"})
+	RecoverUnreachable = define("recover_unreachable", Message{
+		Advice: "check the network and the address of the server, and try again",
+	})
+	RecoverDenied = define("recover_denied", Message{
+		Advice: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; if they only allow reading, add --read-only",
+	})
+	RecoverNoBucket = define("recover_no_bucket", Message{
+		Advice: "check the name of the bucket and the address of its server",
+	})
+	RecoverBucketChanged = define("recover_bucket_changed", Message{
+		Advice: "its cluster wrote it during the download; join that cluster, or add --read-only",
+	})
+	RecoverNotFound      = define("recover_not_found", Message{Advice: "check the location, and that its disk is plugged in"})
+	BackupIsInside       = define("backup_is_inside", Message{Advice: "choose that directory instead"})
+	RecoverTooEarly      = define("recover_too_early", Message{Advice: "give --before a later time; --list shows all snapshots"})
+	RecoverNoDirectory   = define("recover_no_directory", Message{Advice: "choose a directory for the folders with --to"})
+	RecoverClusterExists = define("recover_cluster_exists", Message{
+		Advice: "on one of them, run `lockstep recover` if the server is lost, and then `lockstep invite`; " +
+			"or switch them off to recover from the backup anyway, or add --read-only to test the recovery",
+	})
+	BucketOfOtherCluster = define("bucket_of_other_cluster", Message{
+		Advice: "choose another location, or recover that cluster with `lockstep backup recover`",
+	})
+	BucketProfileInvalid = define("bucket_profile_invalid", Message{
+		Advice: "check AWS_PROFILE and the ~/.aws files of the daemon's user",
+	})
+	BucketEmpty = define("bucket_empty", Message{
+		Advice: "check the URL, and give a recovery key only for a location that is already in use",
+	})
+	RemoteMisplaced   = define("remote_misplaced", Message{Advice: "choose a directory on another disk"})
+	DirectoryUnusable = define("directory_unusable", Message{
+		Advice: "check that the disk is plugged in and has room, and that the directory exists and may be written",
+	})
+	NoRoomForRemote = define("no_room_for_remote", Message{Advice: "free some space there or raise its quota, and try again"})
+	BucketUnusable  = define("bucket_unusable", Message{Advice: "check the URL, --endpoint and --region"})
+	RescueFailed    = define("rescue_failed", Message{
+		Advice: "the backup is unchanged; try again, or keep it and back up elsewhere with `lockstep backup add NAME LOCATION`",
+	})
 )
 
 // Failures of commands that add, configure or change a folder.
 var (
-	UnknownFolder = failure("unknown_folder", ClassFailed,
-		"see `lockstep folder ls`")
-	DirectoryMissing = failure("directory_missing", ClassFailed,
-		"create the directory first, or use `lockstep up PATH`, which creates it; --name selects the folder to sync")
-	FolderNameTaken = failure("folder_name_taken", ClassFailed,
-		"see `lockstep folder ls`; choose another name with --name")
-	FilesMayBeOld = failure("files_may_be_old", ClassFailed,
-		"move outdated files away, then choose --prefer cluster (your versions go to history), "+
-			"mine (yours win) or both (create conflict copies); files that exist only here are synced in each case")
-	FilesDiffer = failure("files_differ", ClassFailed,
-		"if this is the right directory, choose --prefer cluster (your versions go to history), "+
-			"mine (the cluster's stay in history) or both (create conflict copies)")
-	IgnoreFileChanged = failure("ignore_file_changed", ClassFailed,
-		"load it again and repeat your edit")
-	InvalidIgnoreRules = failure("invalid_ignore_rules", ClassUsage,
-		"correct the rules and save them again")
-	RootUnavailable = failure("root_unavailable", ClassFailed,
-		"check that {path:plain} is available")
-	StignoreUntranslatable = failure("stignore_untranslatable", ClassFailed,
-		"nothing was synced; correct or remove that rule, and add the folder again")
-	IgnoreFileNotRegular = failure("ignore_file_not_regular", ClassFailed,
-		"remove it, or replace it with a regular file")
-	IgnoreFileTooLarge = failure("ignore_file_too_large", ClassFailed,
-		"shorten it in a text editor")
-	IgnoreFileNotText = failure("ignore_file_not_text", ClassFailed,
-		"change it in a text editor")
-	RemoveNotLocal = failure("remove_not_local", ClassFailed,
-		"use --everywhere to remove it from all machines")
-	HistoryNotMoved = failure("history_not_moved", ClassFailed,
-		"free space there, wait until another machine or a backup has the history, "+
-			"or use --everywhere if no machine needs the folder")
-	DirectoryNotMoved = failure("directory_not_moved", ClassFailed,
-		"move the directory first; this command only records its new location")
-	WrongDirectory = failure("wrong_directory", ClassFailed,
-		"move the hidden .lockstep directory too; "+
-			"to sync a different directory, use `lockstep folder rm` and `lockstep folder add`")
-	DirectoryReadOnly = failure("directory_read_only", ClassFailed,
-		"repeat the command with --mode send to add it as send-only, or make it writable")
-	FolderReadOnly = failure("folder_read_only", ClassFailed,
-		"if it is writable now, run `lockstep folder rm {folder}` and add it again")
-	NothingHeld = failure("nothing_held", ClassFailed,
-		"see `lockstep status`")
-	FolderPaused = failure("folder_paused", ClassFailed,
-		"resume it with `lockstep folder resume {folder}`")
-	ForgetWholeFolder = failure("forget_whole_folder", ClassFailed,
-		"`lockstep folder rm {folder}` stops syncing it here")
-	UnknownSetting = failure("unknown_setting", ClassUsage,
-		"valid settings are {detail:plain}")
-	SettingsNotLocal = failure("settings_not_local", ClassFailed,
-		"add it with `lockstep folder add PATH --name {folder}`")
-	NeedsRoot = failure("needs_root", ClassFailed,
-		"run this machine as root, or leave the setting off to sync everything except owners and privileged attributes")
-	ExcludedNotStored = failure("excluded_not_stored", ClassFailed,
-		"do not delete excluded files until `lockstep status` shows that folder {folder:quoted} is syncing again")
-	NotHeldElsewhere = failure("not_held_elsewhere", ClassFailed,
-		"sync the whole folder on another machine first, or run `lockstep folder set {folder} history=full` there")
-	HolderUnavailable = failure("holder_unavailable", ClassFailed,
-		"try again when `lockstep status` shows that {folder} is syncing there")
-	HolderBehind = failure("holder_behind", ClassFailed,
-		"try again when `lockstep status` shows that the history of {folder} is stored there")
-	FewerCopies = failure("fewer_copies", ClassFailed,
-		"add a machine or a backup first, or accept that with --yes")
-	SendOnlySelection = failure("send_only_selection", ClassFailed,
-		"run `lockstep folder set {folder} mode=both` first")
-	FreeUnfinished = failure("free_unfinished", ClassFailed,
-		"nothing was lost; run `lockstep folder free` again to finish")
-	InvalidSetting = failure("invalid_setting", ClassUsage,
-		"{detail:worded}")
-	FolderOrFileName = failure("folder_or_file_name", ClassFailed,
-		"see `lockstep folder ls`; for a file of that name, write `./{folder}:{path}`")
-	PendingFilesDiffer = failure("pending_files_differ", ClassFailed,
-		"if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; "+
-			"otherwise give it another --name")
-	PendingAlready = failure("pending_already", ClassFailed,
-		"to add it differently, run `lockstep folder rm {folder}` first")
-	PendingNameTaken = failure("pending_name_taken", ClassFailed,
-		"adding the directory again merges the two; to keep them apart, give it another --name")
-	PendingReceiveOnly = failure("pending_receive_only", ClassFailed,
-		"to send its files, run `lockstep folder rm {folder}` and add it again")
-	ForgetChanged = failure("forget_changed", ClassFailed,
-		"try again with that path")
-	ForgetExcluded = failure("forget_excluded", ClassFailed,
-		"run the command on a machine that syncs it")
-	ForgetPartlyExcluded = failure("forget_partly_excluded", ClassFailed,
-		"run the command on a machine that syncs all of it")
-	ForgetNotIgnored = failure("forget_not_ignored", ClassFailed,
-		"add the line {detail:plain} to .lockstepignore at the folder's root first")
-	ForgetRuleNotCommitted = failure("forget_rule_not_committed", ClassFailed,
-		"wait for that file to sync, then try again")
-	TransactionNotBegun = failure("transaction_not_begun", ClassFailed,
-		"the command was not run")
-	TransactionTimedOut = failure("transaction_timed_out", ClassTimeout,
-		"the command was not run; try a longer --timeout")
-	WaitTimedOut = declare(Failure{
-		Code: "wait_timed_out", Class: ClassTimeout,
-		Message: "timed out waiting for folder \"{folder}\": {cause:it}",
+	UnknownFolder    = define("unknown_folder", Message{Advice: "see `lockstep folder ls`"})
+	DirectoryMissing = define("directory_missing", Message{
+		Advice: "create the directory first, or use `lockstep up PATH`, which creates it; --name selects the folder to sync",
+	})
+	FolderNameTaken = define("folder_name_taken", Message{Advice: "see `lockstep folder ls`; choose another name with --name"})
+	FilesMayBeOld   = define("files_may_be_old", Message{
+		Advice: "move outdated files away, then choose --prefer cluster (your versions go to history), " +
+			"mine (yours win) or both (create conflict copies); files that exist only here are synced in each case",
+	})
+	FilesDiffer = define("files_differ", Message{
+		Advice: "if this is the right directory, choose --prefer cluster (your versions go to history), " +
+			"mine (the cluster's stay in history) or both (create conflict copies)",
+	})
+	IgnoreFileChanged  = define("ignore_file_changed", Message{Advice: "load it again and repeat your edit"})
+	InvalidIgnoreRules = define("invalid_ignore_rules", Message{
+		Class:  ClassUsage,
+		Advice: "correct the rules and save them again",
+	})
+	RootUnavailable        = define1("root_unavailable", path, Message{Advice: "check that {path:plain} is available"})
+	StignoreUntranslatable = define("stignore_untranslatable", Message{
+		Advice: "nothing was synced; correct or remove that rule, and add the folder again",
+	})
+	IgnoreFileNotRegular = define("ignore_file_not_regular", Message{Advice: "remove it, or replace it with a regular file"})
+	IgnoreFileTooLarge   = define("ignore_file_too_large", Message{Advice: "shorten it in a text editor"})
+	IgnoreFileNotText    = define("ignore_file_not_text", Message{Advice: "change it in a text editor"})
+	RemoveNotLocal       = define("remove_not_local", Message{Advice: "use --everywhere to remove it from all machines"})
+	HistoryNotMoved      = define("history_not_moved", Message{
+		Advice: "free space there, wait until another machine or a backup has the history, " +
+			"or use --everywhere if no machine needs the folder",
+	})
+	DirectoryNotMoved = define("directory_not_moved", Message{
+		Advice: "move the directory first; this command only records its new location",
+	})
+	WrongDirectory = define("wrong_directory", Message{
+		Advice: "move the hidden .lockstep directory too; " +
+			"to sync a different directory, use `lockstep folder rm` and `lockstep folder add`",
+	})
+	DirectoryReadOnly = define("directory_read_only", Message{
+		Advice: "repeat the command with --mode send to add it as send-only, or make it writable",
+	})
+	FolderReadOnly = define1("folder_read_only", folder, Message{
+		Advice: "if it is writable now, run `lockstep folder rm {folder}` and add it again",
+	})
+	NothingHeld       = define("nothing_held", Message{Advice: "see `lockstep status`"})
+	FolderPaused      = define1("folder_paused", folder, Message{Advice: "resume it with `lockstep folder resume {folder}`"})
+	ForgetWholeFolder = define1("forget_whole_folder", folder, Message{
+		Advice: "`lockstep folder rm {folder}` stops syncing it here",
+	})
+	UnknownSetting = define1("unknown_setting", list("settings"), Message{
+		Class:  ClassUsage,
+		Advice: "valid settings are {settings:plain}",
+	})
+	SettingsNotLocal = define1("settings_not_local", folder, Message{
+		Advice: "add it with `lockstep folder add PATH --name {folder}`",
+	})
+	NeedsRoot = define("needs_root", Message{
+		Advice: "run this machine as root, or leave the setting off to sync everything except owners and privileged attributes",
+	})
+	ExcludedNotStored = define1("excluded_not_stored", folder, Message{
+		Advice: "do not delete excluded files until `lockstep status` shows that folder {folder:quoted} is syncing again",
+	})
+	NotHeldElsewhere = define1("not_held_elsewhere", folder, Message{
+		Advice: "sync the whole folder on another machine first, or run `lockstep folder set {folder} history=full` there",
+	})
+	HolderUnavailable = define1("holder_unavailable", folder, Message{
+		Advice: "try again when `lockstep status` shows that {folder} is syncing there",
+	})
+	HolderBehind = define1("holder_behind", folder, Message{
+		Advice: "try again when `lockstep status` shows that the history of {folder} is stored there",
+	})
+	FewerCopies       = define("fewer_copies", Message{Advice: "add a machine or a backup first, or accept that with --yes"})
+	SendOnlySelection = define1("send_only_selection", folder, Message{
+		Advice: "run `lockstep folder set {folder} mode=both` first",
+	})
+	FreeUnfinished   = define("free_unfinished", Message{Advice: "nothing was lost; run `lockstep folder free` again to finish"})
+	InvalidSetting   = define1("invalid_setting", text("advice"), Message{Class: ClassUsage, Advice: "{advice:worded}"})
+	FolderOrFileName = define2("folder_or_file_name", folder, path, Message{
+		Advice: "see `lockstep folder ls`; for a file of that name, write `./{folder}:{path}`",
+	})
+	PendingFilesDiffer = define("pending_files_differ", Message{
+		Advice: "if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; " +
+			"otherwise give it another --name",
+	})
+	PendingAlready = define1("pending_already", folder, Message{
+		Advice: "to add it differently, run `lockstep folder rm {folder}` first",
+	})
+	PendingNameTaken = define1("pending_name_taken", folder, Message{
+		Advice: "adding the directory again merges the two; to keep them apart, give it another --name",
+	})
+	PendingReceiveOnly = define1("pending_receive_only", folder, Message{
+		Advice: "to send its files, run `lockstep folder rm {folder}` and add it again",
+	})
+	ForgetChanged        = define("forget_changed", Message{Advice: "try again with that path"})
+	ForgetExcluded       = define("forget_excluded", Message{Advice: "run the command on a machine that syncs it"})
+	ForgetPartlyExcluded = define("forget_partly_excluded", Message{
+		Advice: "run the command on a machine that syncs all of it",
+	})
+	ForgetNotIgnored = define1("forget_not_ignored", text("rule"), Message{
+		Advice: "add the line {rule:plain} to .lockstepignore at the folder's root first",
+	})
+	ForgetRuleNotCommitted = define("forget_rule_not_committed", Message{Advice: "wait for that file to sync, then try again"})
+	TransactionNotBegun    = define("transaction_not_begun", Message{Advice: "the command was not run"})
+	TransactionTimedOut    = define("transaction_timed_out", Message{
+		Class:  ClassTimeout,
+		Advice: "the command was not run; try a longer --timeout",
+	})
+	WaitTimedOut = define2("wait_timed_out", folder, cause, Message{
+		Class: ClassTimeout,
+		Text:  "timed out waiting for folder \"{folder}\": {cause:it}",
 	})
 )
 
 // Failures of commands that join a cluster or change its members.
 var (
-	InvalidAddress = failure("invalid_address", ClassUsage,
-		"for example, nas.example.com:7417 or [2001:db8::1]:7417")
-	JoinUnconfirmed = failure("join_unconfirmed", ClassFailed,
-		"to finish, run the same command or `lockstep service daemon` before the token expires")
-	JoinUnavailable = declare(Failure{
-		Code: "join_unavailable", Class: ClassNoQuorum, Retry: true,
+	InvalidAddress = define("invalid_address", Message{
+		Class:  ClassUsage,
+		Advice: "for example, nas.example.com:7417 or [2001:db8::1]:7417",
+	})
+	JoinUnconfirmed = define("join_unconfirmed", Message{
+		Advice: "to finish, run the same command or `lockstep service daemon` before the token expires",
+	})
+	JoinUnavailable = define("join_unavailable", Message{
+		Class:  ClassNoQuorum,
 		Advice: "nothing was changed and the token is still valid",
+		Retry:  true,
 	})
-	JoinUndecided = failure("join_undecided", ClassNoQuorum,
-		"this machine will be admitted when enough machines are online, unless the token expires first; "+
-			"to finish, run the same command again with the same home directory ({path:plain})")
-	CopyNotAdmitted = declare(Failure{
-		Code: "copy_not_admitted", Class: ClassNoQuorum,
-		Message: "the other machines cannot be reached, or too few of them are online to admit this one",
-		Advice:  "your files are untouched; run the command again when they are on",
+	JoinUndecided = define1("join_undecided", path, Message{
+		Class: ClassNoQuorum,
+		Advice: "this machine will be admitted when enough machines are online, unless the token expires first; " +
+			"to finish, run the same command again with the same home directory ({path:plain})",
 	})
-	JoinIncompatible = failure("join_incompatible", ClassFailed,
-		"install the same version of Lockstep on every machine")
-	JoinUnreachable = failure("join_unreachable", ClassFailed,
-		"this machine must be able to connect to one member; "+
-			"check that it is running and that its firewall allows the port; "+
-			"if it is a cloud server or behind port forwarding, "+
-			"run `lockstep machine set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; "+
-			"if only this machine accepts connections, "+
-			"run `lockstep up` here and its join command on the other machine")
-	TokenNotValid = failure("token_not_valid", ClassFailed,
-		"a token works once and then expires; run `lockstep invite` on the other machine to get a new one")
-	InviterRemoved = failure("inviter_removed", ClassFailed,
-		"run `lockstep invite` on a machine that is still in the cluster (`lockstep machine ls`)")
-	JoinTimedOut = failure("join_timed_out", ClassTimeout,
-		"the machine may have been admitted; "+
-			"to finish, run the same command again with the same home directory ({path:plain})")
-	AlreadyJoining = failure("already_joining", ClassFailed,
-		"see `lockstep status`")
-	InAnotherCluster = failure("in_another_cluster", ClassFailed,
-		"to add the other machine to this cluster, run `lockstep invite` here and join there; "+
-			"to move this machine, first remove the other members with `lockstep machine rm`, "+
-			"or with `lockstep recover` if they are gone; to be in both clusters, use a different --home")
-	JoinFolderExists = failure("join_folder_exists", ClassFailed,
-		"to merge it, run the command again with that path; otherwise run `lockstep folder rm {folder}` first")
-	CommitPaused = failure("commit_paused", ClassFailed,
-		"resume it with `lockstep folder resume {folder}`")
-	UnknownMember = failure("unknown_member", ClassFailed,
-		"the other members are {detail:plain}")
-	NodeChangeRefused = failure("node_change_refused", ClassFailed,
-		"see `lockstep machine ls`")
-	AmbiguousNode = failure("ambiguous_node", ClassUsage,
-		"choose one by its ID, or by a longer prefix of it")
-	NotLeader = failure("not_leader", ClassFailed,
-		"run this command on the leader, {nodes:plain}")
-	LeadNotTransferred = failure("lead_not_transferred", ClassFailed,
-		"see `lockstep machine ls`, and try again")
-	RecoveryNotNeeded = failure("recovery_not_needed", ClassFailed,
-		"to remove a lost machine, run `lockstep machine rm NAME`; if a stolen machine prevents that, add --remove-others")
-	AlreadyRecovered = failure("already_recovered", ClassFailed,
-		"leave both machines on for a minute; if the lost machine was stolen, run `lockstep machine rm NAME` on "+
-			"{nodes}; only if {nodes} itself was stolen, "+
-			"run `lockstep recover --i-know-the-others-are-gone --remove-others` here")
-	RecoveryBehind = failure("recovery_behind", ClassFailed,
-		"nothing was changed; try again, or recover on {nodes:plain} instead")
-	NothingToRecover = failure("nothing_to_recover", ClassFailed,
-		"run it on another machine")
-	UnknownInvite = failure("unknown_invite", ClassFailed,
-		"`lockstep invite ls` lists the unused ones")
-	InviteAlreadyUsed = failure("invite_already_used", ClassFailed,
-		"to shut that machine out, run `lockstep machine rm {nodes:plain}`")
-	NothingToRejoin = failure("nothing_to_rejoin", ClassFailed,
-		"see `lockstep status`; if it was removed or has removed the others, "+
-			"run `lockstep machine join TOKEN` with a new invite")
-	RejoinUnreachable = failure("rejoin_unreachable", ClassFailed,
-		"try again when this machine can connect to {nodes:or}")
-	RejoinNoQuorum = failure("rejoin_no_quorum", ClassNoQuorum,
-		"switch more of them on; or, to continue with this machine's history, run `lockstep machine rejoin` on {nodes:all}")
-	RejoinNeedsInvite = failure("rejoin_needs_invite", ClassFailed,
-		"run `lockstep invite` on {nodes:or} and `lockstep machine join TOKEN` here, which keeps your files and edits")
-	RemoveSelf = failure("remove_self", ClassUsage,
-		"run this command on another machine, or `lockstep machine leave` here")
-	LeaveCutOff = failure("leave_cut_off", ClassFailed,
-		"try again when `lockstep status` shows it in sync with them, or use --force to leave without telling them")
-	LeaveUnsent = failure("leave_unsent", ClassFailed,
-		"see `lockstep status`, or use --force to leave anyway; the changes then stay only in the files here")
-	NodeHasOnlyCopy = failure("node_has_only_copy", ClassFailed,
-		"another machine must be online and have the whole folder, which `lockstep status` shows; "+
-			"there, run `lockstep folder keep PATH` if it has freed a directory, "+
-			"or `lockstep folder set FOLDER mode=both` if it is send-only; "+
-			"or use --force, which deletes no files and leaves the history on the machines that store it")
-	LeaveLastMachine = failure("leave_last_machine", ClassFailed,
-		"add another machine with `lockstep invite` first, or use --force to end the cluster; "+
-			"your files stay where they are")
-	NodeHasOnlyHistory = failure("node_has_only_history", ClassFailed,
-		"try again while {nodes:plain} and the other keepers are online (a keeper needs history=full, "+
-			"or history=auto without only=), or use --force to remove it anyway and lose those versions")
-	StillVoter = failure("still_voter", ClassTimeout,
-		"try again in a few seconds; `lockstep machine ls` shows the voters")
-	OnlyServerLeads = failure("only_server_leads", ClassFailed,
-		"to let the others add to history while it is off, first run `lockstep machine set {nodes:plain} server=false`")
-	StillCommitting = failure("still_committing", ClassFailed,
-		"run `lockstep folder pause` on it and try again, or use --force to remove it anyway")
-	NoReplacementVoter = failure("no_replacement_voter", ClassFailed,
-		"start another machine, or let one vote with `lockstep machine set NAME vote=auto`; see `lockstep machine ls`")
-	UpgradeTooEarly = failure("upgrade_too_early", ClassFailed,
-		"start the new version on {nodes:any} first; nothing was changed")
-	UpgradeUnfinished = failure("upgrade_unfinished", ClassFailed,
-		"run `lockstep machine upgrade finish`, which first says what that means for your other machines")
-	TokenMalformed = failure("token_malformed", ClassFailed,
-		"copy the whole token that `lockstep invite` printed")
-	TokenIsForShare = failure("token_is_for_share", ClassFailed,
-		"accept it with `lockstep share accept TOKEN PATH`")
-	NoLongerMember = failure("no_longer_member", ClassFailed,
-		"your files are untouched, but changes made here are no longer synced")
-	CommitNotProposed = declare(Failure{
-		Code: "commit_not_proposed", Class: ClassNoQuorum, Retry: true,
+	CopyNotAdmitted = define1("copy_not_admitted", cause, Message{
+		Class:  ClassNoQuorum,
+		Text:   "the other machines cannot be reached, or too few of them are online to admit this one",
+		Advice: "your files are untouched; run the command again when they are on",
+	})
+	JoinIncompatible = define("join_incompatible", Message{Advice: "install the same version of Lockstep on every machine"})
+	JoinUnreachable  = define("join_unreachable", Message{
+		Advice: "this machine must be able to connect to one member; " +
+			"check that it is running and that its firewall allows the port; " +
+			"if it is a cloud server or behind port forwarding, " +
+			"run `lockstep machine set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; " +
+			"if only this machine accepts connections, " +
+			"run `lockstep up` here and its join command on the other machine",
+	})
+	TokenNotValid = define("token_not_valid", Message{
+		Advice: "a token works once and then expires; run `lockstep invite` on the other machine to get a new one",
+	})
+	InviterRemoved = define("inviter_removed", Message{
+		Advice: "run `lockstep invite` on a machine that is still in the cluster (`lockstep machine ls`)",
+	})
+	JoinTimedOut = define1("join_timed_out", path, Message{
+		Class: ClassTimeout,
+		Advice: "the machine may have been admitted; " +
+			"to finish, run the same command again with the same home directory ({path:plain})",
+	})
+	AlreadyJoining   = define("already_joining", Message{Advice: "see `lockstep status`"})
+	InAnotherCluster = define("in_another_cluster", Message{
+		Advice: "to add the other machine to this cluster, run `lockstep invite` here and join there; " +
+			"to move this machine, first remove the other members with `lockstep machine rm`, " +
+			"or with `lockstep recover` if they are gone; to be in both clusters, use a different --home",
+	})
+	JoinFolderExists = define1("join_folder_exists", folder, Message{
+		Advice: "to merge it, run the command again with that path; otherwise run `lockstep folder rm {folder}` first",
+	})
+	CommitPaused      = define("commit_paused", Message{Advice: "resume it with `lockstep folder resume {folder}`"})
+	UnknownMember     = define1("unknown_member", list("members"), Message{Advice: "the other members are {members:plain}"})
+	NodeChangeRefused = define("node_change_refused", Message{Advice: "see `lockstep machine ls`"})
+	AmbiguousNode     = define("ambiguous_node", Message{
+		Class:  ClassUsage,
+		Advice: "choose one by its ID, or by a longer prefix of it",
+	})
+	NotLeader          = define1("not_leader", node, Message{Advice: "run this command on the leader, {node:plain}"})
+	LeadNotTransferred = define("lead_not_transferred", Message{Advice: "see `lockstep machine ls`, and try again"})
+	RecoveryNotNeeded  = define("recovery_not_needed", Message{
+		Advice: "to remove a lost machine, run `lockstep machine rm NAME`; if a stolen machine prevents that, add --remove-others",
+	})
+	AlreadyRecovered = define1("already_recovered", node, Message{
+		Advice: "leave both machines on for a minute; if the lost machine was stolen, run `lockstep machine rm NAME` on " +
+			"{node}; only if {node} itself was stolen, " +
+			"run `lockstep recover --i-know-the-others-are-gone --remove-others` here",
+	})
+	RecoveryBehind = define1("recovery_behind", node, Message{
+		Advice: "nothing was changed; try again, or recover on {node:plain} instead",
+	})
+	NothingToRecover  = define("nothing_to_recover", Message{Advice: "run it on another machine"})
+	UnknownInvite     = define("unknown_invite", Message{Advice: "`lockstep invite ls` lists the unused ones"})
+	InviteAlreadyUsed = define1("invite_already_used", node, Message{
+		Advice: "to shut that machine out, run `lockstep machine rm {node:plain}`",
+	})
+	NothingToRejoin = define("nothing_to_rejoin", Message{
+		Advice: "see `lockstep status`; if it was removed or has removed the others, " +
+			"run `lockstep machine join TOKEN` with a new invite",
+	})
+	RejoinUnreachable = define1("rejoin_unreachable", nodes, Message{Advice: "try again when this machine can connect to {nodes:or}"})
+	RejoinNoQuorum    = define1("rejoin_no_quorum", nodes, Message{
+		Class:  ClassNoQuorum,
+		Advice: "switch more of them on; or, to continue with this machine's history, run `lockstep machine rejoin` on {nodes:all}",
+	})
+	RejoinNeedsInvite = define1("rejoin_needs_invite", nodes, Message{
+		Advice: "run `lockstep invite` on {nodes:or} and `lockstep machine join TOKEN` here, which keeps your files and edits",
+	})
+	RemoveSelf = define("remove_self", Message{
+		Class:  ClassUsage,
+		Advice: "run this command on another machine, or `lockstep machine leave` here",
+	})
+	LeaveCutOff = define("leave_cut_off", Message{
+		Advice: "try again when `lockstep status` shows it in sync with them, or use --force to leave without telling them",
+	})
+	LeaveUnsent = define("leave_unsent", Message{
+		Advice: "see `lockstep status`, or use --force to leave anyway; the changes then stay only in the files here",
+	})
+	NodeHasOnlyCopy = define("node_has_only_copy", Message{
+		Advice: "another machine must be online and have the whole folder, which `lockstep status` shows; " +
+			"there, run `lockstep folder keep PATH` if it has freed a directory, " +
+			"or `lockstep folder set FOLDER mode=both` if it is send-only; " +
+			"or use --force, which deletes no files and leaves the history on the machines that store it",
+	})
+	LeaveLastMachine = define("leave_last_machine", Message{
+		Advice: "add another machine with `lockstep invite` first, or use --force to end the cluster; " +
+			"your files stay where they are",
+	})
+	NodeHasOnlyHistory = define1("node_has_only_history", node, Message{
+		Advice: "try again while {node:plain} and the other keepers are online (a keeper needs history=full, " +
+			"or history=auto without only=), or use --force to remove it anyway and lose those versions",
+	})
+	StillVoter = define("still_voter", Message{
+		Class:  ClassTimeout,
+		Advice: "try again in a few seconds; `lockstep machine ls` shows the voters",
+	})
+	OnlyServerLeads = define1("only_server_leads", node, Message{
+		Advice: "to let the others add to history while it is off, first run `lockstep machine set {node:plain} server=false`",
+	})
+	StillCommitting = define("still_committing", Message{
+		Advice: "run `lockstep folder pause` on it and try again, or use --force to remove it anyway",
+	})
+	NoReplacementVoter = define("no_replacement_voter", Message{
+		Advice: "start another machine, or let one vote with `lockstep machine set NAME vote=auto`; see `lockstep machine ls`",
+	})
+	UpgradeTooEarly = define1("upgrade_too_early", nodes, Message{
+		Advice: "start the new version on {nodes:any} first; nothing was changed",
+	})
+	UpgradeUnfinished = define("upgrade_unfinished", Message{
+		Advice: "run `lockstep machine upgrade finish`, which first says what that means for your other machines",
+	})
+	TokenMalformed  = define("token_malformed", Message{Advice: "copy the whole token that `lockstep invite` printed"})
+	TokenIsForShare = define("token_is_for_share", Message{Advice: "accept it with `lockstep share accept TOKEN PATH`"})
+	NoLongerMember  = define("no_longer_member", Message{
+		Advice: "your files are untouched, but changes made here are no longer synced",
+	})
+	CommitNotProposed = define("commit_not_proposed", Message{
+		Class:  ClassNoQuorum,
 		Advice: "nothing was changed",
+		Retry:  true,
 	})
-	CommitUnconfirmed = failure("commit_unconfirmed", ClassNoQuorum,
-		"{detail:plain}; see `lockstep machine ls`")
-	NodeRepairing = failure("node_repairing", ClassNoQuorum,
-		"see `lockstep status` for progress")
-	NodeStopped = failure("node_stopped", ClassFailed,
-		"see `lockstep status` for progress")
+	CommitUnconfirmed = define1("commit_unconfirmed", text("advice"), Message{
+		Class:  ClassNoQuorum,
+		Advice: "{advice:plain}; see `lockstep machine ls`",
+	})
+	NodeRepairing = define("node_repairing", Message{Class: ClassNoQuorum, Advice: "see `lockstep status` for progress"})
+	NodeStopped   = define("node_stopped", Message{Advice: "see `lockstep status` for progress"})
 )
 
 // Failures of commands for a folder that someone else shares.
 var (
-	AcceptRefused = failure("accept_refused", ClassFailed,
-		"ask the owner for a new invitation")
-	AcceptUnreachable = failure("accept_unreachable", ClassFailed,
-		"one of the owner's machines must be running, and reachable from this network; the invitation is still valid")
-	AcceptUndecided = failure("accept_undecided", ClassFailed,
-		"run the same command again")
-	OnlyOwner     = failure("only_owner", ClassFailed, "")
-	GuestReadOnly = failure("guest_read_only", ClassFailed,
-		"ask the owner for write access, or get a copy with `lockstep restore`")
-	ContentAtOwner = failure("content_at_owner", ClassFailed,
-		"only the owner's machines have this version; see `lockstep status {folder}`")
+	AcceptRefused     = define("accept_refused", Message{Advice: "ask the owner for a new invitation"})
+	AcceptUnreachable = define("accept_unreachable", Message{
+		Advice: "one of the owner's machines must be running, and reachable from this network; the invitation is still valid",
+	})
+	AcceptUndecided = define("accept_undecided", Message{Advice: "run the same command again"})
+	OnlyOwner       = define("only_owner", Message{})
+	GuestReadOnly   = define("guest_read_only", Message{
+		Advice: "ask the owner for write access, or get a copy with `lockstep restore`",
+	})
+	ContentAtOwner = define1("content_at_owner", folder, Message{
+		Advice: "only the owner's machines have this version; see `lockstep status {folder}`",
+	})
 )
 
 // Failures to set up a home directory, or to reach its daemon.
 var (
-	HomeHasNoNode = failure("home_has_no_node", ClassFailed,
-		"run `lockstep up` to create a cluster or `lockstep up --join TOKEN` to join one")
-	HomeTooOld = failure("home_too_old", ClassFailed,
-		"convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew")
-	HomeTooNew = failure("home_too_new", ClassFailed,
-		"install the version that last used it, or a later one; nothing was changed")
-	HomeNotCreated = failure("home_not_created", ClassFailed,
-		"choose another one with --home")
-	HomeHasNode = failure("home_has_node", ClassFailed,
-		"run `lockstep service daemon`, or choose another directory with --home")
-	HomePartlyRestored = failure("home_partly_restored", ClassFailed,
-		"run `lockstep backup recover` again, or remove the directory")
-	HomeNotEmpty = failure("home_not_empty", ClassFailed,
-		"choose an empty or new directory with --home")
-	HomeLocked = failure("home_locked", ClassFailed,
-		"stop it first, or choose another directory with --home")
-	LocationsUnreadable = failure("locations_unreadable", ClassFailed,
-		"if it is corrupt, remove it and run `lockstep folder add` for each folder (your files are not affected)")
-	SettingUnusable = failure("setting_unusable", ClassFailed,
-		"change it with `lockstep config set KEY VALUE` or `lockstep config unset KEY`")
-	ListenFailed = failure("listen_failed", ClassFailed,
-		"choose another address with --listen")
-	HomeMissing = failure("home_missing", ClassFailed,
-		"set it up with `lockstep up PATH`")
-	DaemonNotRunning = failure("daemon_not_running", ClassFailed,
-		"start it with `lockstep up --detach`, or as a service with `lockstep service install`")
-	DaemonUnresponsive = failure("daemon_unresponsive", ClassTimeout,
-		"run `lockstep status` to check that enough machines are online")
-	// NotSetUp is the answer of a daemon whose machine belongs to no cluster.
-	NotSetUp = declare(Failure{
-		Code: "not_set_up", Class: ClassNotRunning,
-		Message: "this machine is not set up yet",
-		Advice:  "run `lockstep ui` or `lockstep up PATH`",
+	HomeHasNoNode = define("home_has_no_node", Message{
+		Advice: "run `lockstep up` to create a cluster or `lockstep up --join TOKEN` to join one",
 	})
-	UIOff = failure("ui_off", ClassFailed,
-		"run `lockstep config unset ui_listen` and `lockstep restart`")
+	HomeTooOld = define("home_too_old", Message{
+		Advice: "convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew",
+	})
+	HomeTooNew = define("home_too_new", Message{
+		Advice: "install the version that last used it, or a later one; nothing was changed",
+	})
+	HomeNotCreated = define("home_not_created", Message{Advice: "choose another one with --home"})
+	HomeHasNode    = define("home_has_node", Message{
+		Advice: "run `lockstep service daemon`, or choose another directory with --home",
+	})
+	HomePartlyRestored = define("home_partly_restored", Message{
+		Advice: "run `lockstep backup recover` again, or remove the directory",
+	})
+	HomeNotEmpty        = define("home_not_empty", Message{Advice: "choose an empty or new directory with --home"})
+	HomeLocked          = define("home_locked", Message{Advice: "stop it first, or choose another directory with --home"})
+	LocationsUnreadable = define("locations_unreadable", Message{
+		Advice: "if it is corrupt, remove it and run `lockstep folder add` for each folder (your files are not affected)",
+	})
+	SettingUnusable = define("setting_unusable", Message{
+		Advice: "change it with `lockstep config set KEY VALUE` or `lockstep config unset KEY`",
+	})
+	ListenFailed     = define("listen_failed", Message{Advice: "choose another address with --listen"})
+	HomeMissing      = define("home_missing", Message{Advice: "set it up with `lockstep up PATH`"})
+	DaemonNotRunning = define("daemon_not_running", Message{
+		Advice: "start it with `lockstep up --detach`, or as a service with `lockstep service install`",
+	})
+	DaemonUnresponsive = define("daemon_unresponsive", Message{
+		Class:  ClassTimeout,
+		Advice: "run `lockstep status` to check that enough machines are online",
+	})
+	// NotSetUp is the answer of a daemon whose machine belongs to no cluster.
+	NotSetUp = define("not_set_up", Message{
+		Class:  ClassNotRunning,
+		Text:   "this machine is not set up yet",
+		Advice: "run `lockstep ui` or `lockstep up PATH`",
+	})
+	UIOff = define("ui_off", Message{Advice: "run `lockstep config unset ui_listen` and `lockstep restart`"})
 )
 
 // Failures of commands that run or use a relay.
 var (
-	RelayTokenMalformed = failure("relay_token_malformed", ClassUsage,
-		"copy the whole line that `lockstep relay token` prints on the relay")
-	RelayNotFound = failure("relay_not_found", ClassFailed,
-		"check that the relay is running and that its firewall lets that TCP port in; "+
-			"if the address is wrong, start the relay with --advertise and use its new token")
-	RelayPortPrivileged = failure("relay_port_privileged", ClassFailed,
-		"run `sudo systemctl enable --now lockstep-relay` if you installed a package, "+
-			"or use --listen :8443, which is enough for syncing but not for links")
-	RelayCannotListen = failure("relay_cannot_listen", ClassFailed,
-		"choose another HOST:PORT with --listen; if the relay is already running, see `lockstep relay token`")
-	NoRelayHere = failure("no_relay_here", ClassFailed,
-		"run this where `lockstep relay serve` runs, as the same user and with the same --home")
-	RelayOfOtherUser = failure("relay_of_other_user", ClassFailed,
-		"run the command again with sudo")
+	RelayTokenMalformed = define("relay_token_malformed", Message{
+		Class:  ClassUsage,
+		Advice: "copy the whole line that `lockstep relay token` prints on the relay",
+	})
+	RelayNotFound = define("relay_not_found", Message{
+		Advice: "check that the relay is running and that its firewall lets that TCP port in; " +
+			"if the address is wrong, start the relay with --advertise and use its new token",
+	})
+	RelayPortPrivileged = define("relay_port_privileged", Message{
+		Advice: "run `sudo systemctl enable --now lockstep-relay` if you installed a package, " +
+			"or use --listen :8443, which is enough for syncing but not for links",
+	})
+	RelayCannotListen = define("relay_cannot_listen", Message{
+		Advice: "choose another HOST:PORT with --listen; if the relay is already running, see `lockstep relay token`",
+	})
+	NoRelayHere = define("no_relay_here", Message{
+		Advice: "run this where `lockstep relay serve` runs, as the same user and with the same --home",
+	})
+	RelayOfOtherUser = define("relay_of_other_user", Message{Advice: "run the command again with sudo"})
 )
 
 // Failures of commands that create, change or accept shares.
 var (
-	ShareHasFiles = failure("share_has_files", ClassFailed,
-		"choose a new directory, or use --yes to allow that; the invitation is still valid")
-	ShareInPlace = declare(Failure{
-		Code: "share_in_place", Class: ClassFailed,
-		Message: "that directory is already the shared folder {folder}",
+	ShareHasFiles = define("share_has_files", Message{
+		Advice: "choose a new directory, or use --yes to allow that; the invitation is still valid",
+	})
+	ShareInPlace = define1("share_in_place", folder, Message{
+		Text: "that directory is already the shared folder {folder}",
 		Advice: "choose another directory, or run `lockstep folder rm {folder}` and accept again; " +
 			"your files stay, and if the invitation is for the same folder, only your own changes are sent",
 	})
-	ShareUnsent = failure("share_unsent", ClassFailed,
-		"see `lockstep status`, or use --force to stop anyway; your files stay either way")
-	AcceptJoinToken = failure("accept_join_token", ClassUsage,
-		"ask the owner for an invitation from `lockstep share add`, or if the machines are all yours, "+
-			"use `lockstep up --join`")
-	NoSuchGuest = failure("no_such_guest", ClassFailed,
-		"see `lockstep share ls`")
-	GuestNameTaken = failure("guest_name_taken", ClassFailed,
-		"choose another name")
+	ShareUnsent = define("share_unsent", Message{
+		Advice: "see `lockstep status`, or use --force to stop anyway; your files stay either way",
+	})
+	AcceptJoinToken = define("accept_join_token", Message{
+		Class: ClassUsage,
+		Advice: "ask the owner for an invitation from `lockstep share add`, or if the machines are all yours, " +
+			"use `lockstep up --join`",
+	})
+	NoSuchGuest    = define("no_such_guest", Message{Advice: "see `lockstep share ls`"})
+	GuestNameTaken = define("guest_name_taken", Message{Advice: "choose another name"})
 	// The Detail of GuestExists and ShareNameInUse is the name.
-	GuestExists = failure("guest_exists", ClassFailed,
-		"each machine needs its own name; "+
-			"to change this guest's rights, run `lockstep share set {folder} {detail:plain}`, or to invite it again, "+
-			"run `lockstep share rm {folder} {detail:plain}` first")
-	ShareNameInUse = failure("share_name_in_use", ClassFailed,
-		"choose another name, or first run `lockstep share rm {folder} {detail:plain}`")
-	GatewayOff = declare(Failure{
-		Code: "gateway_off", Class: ClassFailed,
-		Message: "none of your machines serves links and WebDAV logins now",
+	GuestExists = define2("guest_exists", folder, text("share"), Message{
+		Advice: "each machine needs its own name; " +
+			"to change this guest's rights, run `lockstep share set {folder} {share:plain}`, or to invite it again, " +
+			"run `lockstep share rm {folder} {share:plain}` first",
+	})
+	ShareNameInUse = define2("share_name_in_use", folder, text("share"), Message{
+		Advice: "choose another name, or first run `lockstep share rm {folder} {share:plain}`",
+	})
+	GatewayOff = define("gateway_off", Message{
+		Text: "none of your machines serves links and WebDAV logins now",
 		Advice: "on one that stays on, run `lockstep public on HOST`, or `lockstep public on --lan` for your " +
 			"home network only; if you have done so, see `lockstep public status` there",
 	})
-	GatewayUnknown = declare(Failure{
-		Code: "gateway_unknown", Class: ClassFailed,
-		Message: "this machine does not serve links and WebDAV logins, " +
+	GatewayUnknown = define("gateway_unknown", Message{
+		Text: "this machine does not serve links and WebDAV logins, " +
 			"and cannot make them for another one until the upgrade is finished",
 		Advice: "use a machine that serves them, or run `lockstep public on HOST` here, " +
 			"or `lockstep public on --lan` for your home network only",
 	})
-	NoUploadDirectory = failure("no_upload_directory", ClassFailed,
-		"create that directory first; if it exists, `lockstep why {detail:plain}` says why it does not sync")
+	NoUploadDirectory = define1("no_upload_directory", text("target"), Message{
+		Advice: "create that directory first; if it exists, `lockstep why {target:plain}` says why it does not sync",
+	})
 	// The Detail of GuestNeedsFolder is the guest's name.
-	GuestNeedsFolder = failure("guest_needs_folder", ClassUsage,
-		"add --webdav to share only that directory, which then opens in a browser; "+
-			"or share all of the folder with `lockstep share add {folder} {detail:plain}`")
-	NoTrustedSite = failure("no_trusted_site", ClassFailed,
-		"on a machine that stays on, run `lockstep public on HOST`; without a public name, "+
-			"a login from `lockstep share add FOLDER NAME --webdav` opens one folder on your home network")
-	DeviceExists = failure("device_exists", ClassFailed,
-		"to change its folders, run `lockstep device rm {detail:plain}`, which also ends its links, "+
-			"and pair it again; otherwise choose another name")
-	NoSuchDevice = failure("no_such_device", ClassFailed,
-		"see `lockstep device ls`")
-	DeviceRightsFixed = failure("device_rights_fixed", ClassFailed,
-		"to choose other rights, run `lockstep device rm NAME` and pair it again")
-	WrongPairingCode = failure("wrong_pairing_code", ClassFailed,
-		"for a new one, run `lockstep device add NAME` on one of your machines")
-	TooManyLinks = failure("too_many_links", ClassFailed,
-		"on one of your machines, revoke some with `lockstep share rm FOLDER NAME`")
-	LinkTooEarly = failure("link_too_early", ClassFailed,
-		"check the path, and try again after `lockstep wait {folder}`")
+	GuestNeedsFolder = define2("guest_needs_folder", folder, text("share"), Message{
+		Class: ClassUsage,
+		Advice: "add --webdav to share only that directory, which then opens in a browser; " +
+			"or share all of the folder with `lockstep share add {folder} {share:plain}`",
+	})
+	NoTrustedSite = define("no_trusted_site", Message{
+		Advice: "on a machine that stays on, run `lockstep public on HOST`; without a public name, " +
+			"a login from `lockstep share add FOLDER NAME --webdav` opens one folder on your home network",
+	})
+	DeviceExists = define1("device_exists", text("device"), Message{
+		Advice: "to change its folders, run `lockstep device rm {device:plain}`, which also ends its links, " +
+			"and pair it again; otherwise choose another name",
+	})
+	NoSuchDevice      = define("no_such_device", Message{Advice: "see `lockstep device ls`"})
+	DeviceRightsFixed = define("device_rights_fixed", Message{
+		Advice: "to choose other rights, run `lockstep device rm NAME` and pair it again",
+	})
+	WrongPairingCode = define("wrong_pairing_code", Message{
+		Advice: "for a new one, run `lockstep device add NAME` on one of your machines",
+	})
+	TooManyLinks = define("too_many_links", Message{
+		Advice: "on one of your machines, revoke some with `lockstep share rm FOLDER NAME`",
+	})
+	LinkTooEarly = define1("link_too_early", folder, Message{
+		Advice: "check the path, and try again after `lockstep wait {folder}`",
+	})
 )

@@ -1,45 +1,175 @@
 package reason
 
+const useRelay = "run `lockstep relay serve` on a rented server and point the name at that"
+
+const forward443 = "in the router's settings, forward external TCP port 443 to {detail}, port {count:plain}"
+
+const setRecord = "at your DNS provider, set the name's only A record to "
+
+const dynamicDNS = ", and allow a few minutes; if that address changes, turn on dynamic DNS in the router"
+
 // Why there is no certificate.
-const (
-	ValidationSkipped Code = "validation_skipped" // Cause (one of the reasons below)
-	NotReached        Code = "not_reached"        // the Cause of ValidationFailed if none of those is known
+var (
+	// cause: one of the reasons below.
+	ValidationSkipped = define1("validation_skipped", cause, Message{
+		Text:   "{cause}",
+		Advice: "{cause:hint}; then try again (if nothing has changed, the certificate authority is asked anyway)",
+	})
+	// the Cause of ValidationFailed if none of those is known
+	NotReached = define("not_reached", Message{
+		Text: "the certificate authority could not reach this machine",
+		Advice: "check that the name has the address of your router or relay, and that port 443 there leads to " +
+			"this machine's sync port; then run `lockstep public on HOST` again",
+	})
 )
 
 // Why visitors cannot reach a machine's web site. Detail is the address that its name leads to, unless noted.
-const (
-	NameNotFound    Code = "name_not_found"     // Detail (the name), Cause (a remedy)
-	NameNotChecked  Code = "name_not_checked"   // Detail (the name)
-	NameElsewhere   Code = "name_elsewhere"     // Cause (a remedy)
-	NameNotPublic   Code = "name_not_public"    // Cause (a remedy)
-	NameOutdated    Code = "name_outdated"      // Detail (the address that the authority tried)
-	WebPortClosed   Code = "web_port_closed"    // Cause (a remedy)
-	PortOrNameWrong Code = "port_or_name_wrong" // Cause (a remedy)
-	OtherDevice     Code = "other_device"       // Cause (a remedy)
-	ClosedOutside   Code = "closed_outside"
-	IPv6Unreachable Code = "ipv6_unreachable"
-	IPv6Only        Code = "ipv6_only"          // Cause (a remedy)
-	BehindCarrier   Code = "behind_carrier_nat" // Detail (the router's address)
-	BehindTwoNATs   Code = "behind_double_nat"  // Detail (the router's address), Cause (a remedy)
-	BehindOtherNAT  Code = "behind_other_nat"   // Cause (a remedy)
-	RelaySkipsNode  Code = "relay_skips_node"   // Detail (this node's ID)
-	RelayPortClosed Code = "relay_port_closed"
-	LocalNameWrong  Code = "local_name_wrong"
-	NoHairpin       Code = "no_hairpin"
-	ClosedInside    Code = "closed_inside" // Cause (a remedy)
+var (
+	// cause: a remedy.
+	NameNotFound = define2("name_not_found", text("host"), cause, Message{
+		Text:   "the name {host} has no address",
+		Advice: "check its spelling; {cause:hint}",
+	})
+	NameNotChecked = define1("name_not_checked", text("host"), Message{
+		Text:   "this machine cannot look up {host}, so it cannot tell where the name leads",
+		Advice: "check its internet connection and the name's DNS records",
+	})
+	// cause: a remedy.
+	NameElsewhere = define2("name_elsewhere", text("address"), cause, Message{
+		Text: "the name leads to {address}, but {cause}",
+	})
+	// cause: a remedy.
+	NameNotPublic = define2("name_not_public", text("address"), cause, Message{
+		Text: "the name leads to {address}, which cannot be reached from the internet",
+	})
+	// address: the address that the authority tried.
+	NameOutdated = define1("name_outdated", text("address"), Message{
+		Text:   "the certificate authority tried {address}, which is not where the name leads from here",
+		Advice: "check the name's records at your DNS provider; if you have just changed them, wait a few minutes",
+	})
+	// cause: a remedy.
+	WebPortClosed = define2("web_port_closed", text("address"), cause, Message{
+		Text: "the name is right, but port 443 of {address} is closed, {cause}",
+	})
+	// cause: a remedy.
+	PortOrNameWrong = define2("port_or_name_wrong", text("address"), cause, Message{
+		Text: "port 443 of {address} does not lead to this machine; " +
+			"the cause may be a closed port, a wrong name or carrier-grade NAT",
+		Advice: "{cause:hint}; if you have, look up the internet address on the router's status page; " +
+			"if that starts with 10, 100.64 to 100.127, 172.16 to 172.31 or 192.168, " + useRelay +
+			"; if it is any other than {address}, point the name at it",
+	})
+	// cause: a remedy.
+	OtherDevice = define2("other_device", text("address"), cause, Message{
+		Text:   "another device or program answers on port 443 of {address}, such as the router's own page",
+		Advice: "if the name should lead there, move that service to another port; then {cause:hint}",
+	})
+	ClosedOutside = define1("closed_outside", text("address"), Message{
+		Text:   "port 443 of {address} leads to this machine from here, but not from the internet",
+		Advice: "allow it from all countries in the router and any firewall; if the provider blocks it, " + useRelay,
+	})
+	IPv6Unreachable = define1("ipv6_unreachable", text("address"), Message{
+		Text:   "the name also has the IPv6 address {address}, where port 443 does not lead to this machine",
+		Advice: "delete the name's AAAA record at your DNS provider, and turn off IPv6 updates in dynamic DNS",
+	})
+	// cause: a remedy.
+	IPv6Only = define2("ipv6_only", text("address"), cause, Message{
+		Text:   "the name has only the IPv6 address {address}, where port 443 does not lead to this machine",
+		Advice: "delete its AAAA record; {cause:hint}",
+	})
+	BehindCarrier = define1("behind_carrier_nat", text("address"), Message{
+		Text: "no port can be forwarded, because the internet provider shares one public address among its " +
+			"customers (carrier-grade NAT; the router has {address})",
+		Advice: "ask the provider for a public IPv4 address, or " + useRelay,
+	})
+	// cause: a remedy.
+	BehindTwoNATs = define2("behind_double_nat", text("address"), cause, Message{
+		Text:   "the router is behind another router or the provider's NAT (double NAT; it has {address})",
+		Advice: "{cause:hint}, and in the outer router's, to {address}, port 443; if that one is not yours, " + useRelay,
+	})
+	// cause: a remedy.
+	BehindOtherNAT = define1("behind_other_nat", cause, Message{
+		Text: "the router reports no public address, so it is offline, or behind another router or carrier-grade NAT",
+		Advice: "if you have two routers, make the outer one forward TCP port 443 to this one, and then, " +
+			"{cause:hint}; otherwise ask the provider for a public IPv4 address, or " + useRelay,
+	})
+	// machine: this node's ID.
+	RelaySkipsNode = define1("relay_skips_node", text("machine"), Message{
+		Text:   "the name leads to the relay, which does not pass visitors to this machine",
+		Advice: "on the relay, run `lockstep relay web {machine}`; if you have, see `lockstep relay status` here",
+	})
+	RelayPortClosed = define1("relay_port_closed", text("address"), Message{
+		Text:   "the name leads to the relay, but port 443 of {address} does not answer",
+		Advice: "start the relay with `lockstep relay serve --listen :443`, and allow that port in its firewall",
+	})
+	LocalNameWrong = define1("local_name_wrong", text("address"), Message{
+		Text:   "on this network, the name has the private address {address}, where port 443 does not lead to Lockstep",
+		Advice: "remove that address from the local DNS server, the hosts file or the name's records",
+	})
+	NoHairpin = define1("no_hairpin", text("address"), Message{
+		Text: "links open from the internet but not from this network, because the router does not pass " +
+			"connections to {address} back inside (no hairpin NAT)",
+		Advice: "turn on \"NAT loopback\" or \"NAT reflection\" in the router's settings; " +
+			"if it has neither, use mobile data at home, or " + useRelay,
+	})
+	// cause: a remedy.
+	ClosedInside = define2("closed_inside", text("address"), cause, Message{
+		Text: "port 443 of {address} does not lead to this machine from here; " +
+			"only a try from outside can tell whether it is closed or the router lacks hairpin NAT",
+		Advice: "open a link over mobile data; if that works, turn on \"NAT loopback\" in the router; " +
+			"if not, check that the router's status page shows {address}, and {cause:hint}",
+	})
 )
 
 // Remedies for those. The ones that forward a port have Detail (this machine's address) and Count (its port).
-const (
-	PointNameAt     Code = "point_name_at" // Detail (an address)
-	PointNameHome   Code = "point_name_home"
-	PointNameRelay  Code = "point_name_relay" // Detail (the relay's address)
-	ForwardOrMap    Code = "forward_or_map"
-	ForwardByHand   Code = "forward_by_hand"
-	ForwardRefused  Code = "forward_refused" // Cause (RouterRefused)
-	ForwardBlocked  Code = "forward_blocked"
-	RedirectPort    Code = "redirect_port"
-	OpenFirewall    Code = "open_firewall"
-	NoDefaultRoute  Code = "no_default_route"
-	ListenElsewhere Code = "listen_elsewhere" // Detail (the address that this machine listens on), Count
+var (
+	PointNameAt = define1("point_name_at", text("address"), Message{
+		Text:   "this network's public address is {address}",
+		Advice: setRecord + "{address}" + dynamicDNS,
+	})
+	PointNameHome = define("point_name_home", Message{
+		Text:   "this network's public address is unknown",
+		Advice: setRecord + "the internet address on the router's status page" + dynamicDNS,
+	})
+	PointNameRelay = define1("point_name_relay", text("address"), Message{
+		Text:   "the relay's address is {address}",
+		Advice: setRecord + "the relay's address, {address}, and allow a few minutes",
+	})
+	ForwardOrMap = define2("forward_or_map", text("address"), count, Message{
+		Text:   "and the router has not been asked to forward it",
+		Advice: forward443 + ", or repeat `lockstep public on` with the name and --map-port to ask the router for that",
+	})
+	ForwardByHand = define2("forward_by_hand", text("address"), count, Message{
+		Text:   "and the router does not forward it by itself",
+		Advice: forward443,
+	})
+	// cause: RouterRefused.
+	ForwardRefused = define3("forward_refused", text("address"), count, cause, Message{
+		Text:   "and {cause}",
+		Advice: forward443,
+	})
+	ForwardBlocked = define1("forward_blocked", count, Message{
+		Text:   "although the router has agreed to forward it",
+		Advice: "allow TCP port {count:plain} in this machine's firewall; if the provider blocks port 443, " + useRelay,
+	})
+	RedirectPort = define2("redirect_port", text("address"), count, Message{
+		Text: "because this machine listens on port {count:plain}",
+		Advice: "redirect TCP port 443 to port {count:plain} in this machine's firewall, and allow both (on Linux, " +
+			"until it restarts: " +
+			"`sudo iptables -t nat -A PREROUTING -d {address} -p tcp --dport 443 -j DNAT --to {address}:{count:plain}` and " +
+			"`sudo iptables -t nat -A OUTPUT -d {address} -p tcp --dport 443 -j DNAT --to {address}:{count:plain}`)",
+	})
+	OpenFirewall = define("open_firewall", Message{
+		Text:   "although this machine listens there",
+		Advice: "allow TCP port 443 in the firewalls of this machine and its provider",
+	})
+	NoDefaultRoute = define("no_default_route", Message{
+		Text:   "because this machine has no IPv4 route",
+		Advice: "connect it to the router",
+	})
+	// address: the address that this machine listens on.
+	ListenElsewhere = define2("listen_elsewhere", text("address"), count, Message{
+		Text:   "because this machine listens only on {address}",
+		Advice: "run `lockstep config set listen 0.0.0.0:{count:plain}` and `lockstep restart`",
+	})
 )

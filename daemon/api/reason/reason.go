@@ -1,12 +1,18 @@
 // Package reason defines the machine-readable explanations that the control API
 // returns: what a folder is doing, why a path is blocked, why a wait failed.
 //
-// Programs make decisions on a reason's code and data. Package render turns a
-// reason into a sentence for people. To add a reason, declare its code here and
-// give it a message there.
+// Each kind of reason is declared once, in the file for its topic, with its code, its parameters, its wording and
+// its advice. The declaration gives a function that makes the reason from its data:
 //
-// A component reports a failed request as an [Error], whose code selects the
-// advice and the exit status. Each such [Failure] is declared in failures.go.
+//	// In this package:
+//	TagDeleted = define1("tag_deleted", text("tag"), Message{Text: "the tag {tag:quoted} was deleted"})
+//
+//	// Elsewhere:
+//	r := reason.TagDeleted("v1")
+//	if r.Is(reason.TagDeleted) { ... }
+//
+// Programs decide on a reason's code and data. Package render turns it into a sentence for people.
+// A component reports a failed request as an [Error], whose reason selects the advice and the exit status.
 package reason
 
 import (
@@ -15,12 +21,12 @@ import (
 	"time"
 )
 
-// Code identifies a kind of reason. Codes are part of the API, so their values
-// must not change. The comment beside each code lists the fields that it uses.
+// Code identifies a kind of reason in JSON. A code that is stored, sent to peers or named in the
+// reference must not change.
 type Code string
 
-// Reason is a code with the data needed to describe it. Reasons are shared
-// between goroutines and must not be modified once they are published.
+// Reason is a code with the data needed to describe it, in the form that is stored and sent. Make one with the
+// function for its kind. Reasons are shared between goroutines and must not be modified once they are published.
 type Reason struct {
 	Code Code `json:"code"`
 
@@ -36,7 +42,7 @@ type Reason struct {
 	Rate       int64     `json:"rate,omitempty"` // bytes per second
 	Seconds    int64     `json:"seconds,omitempty"`
 	Time       time.Time `json:"time,omitzero"`
-	// Detail is free text, such as an error from the operating system.
+	// Detail holds the parameter that has no field of its own, such as an error or a URL. The declaration names it.
 	Detail string `json:"detail,omitempty"`
 	// Cause is the underlying reason.
 	Cause *Reason `json:"cause,omitempty"`
@@ -44,15 +50,20 @@ type Reason struct {
 	Since *Reason `json:"since,omitempty"`
 }
 
-// New returns a reason that has no data.
+// New returns a reason that has no data. It is for a code that was stored, or has come from a peer.
 func New(code Code) *Reason { return &Reason{Code: code} }
 
-// Is reports whether r or one of its causes has the given code. r may be nil.
-func (r *Reason) Is(code Code) bool {
+// Is reports whether r or one of its causes is of any of the given kinds. r may be nil.
+func (r *Reason) Is(kinds ...Kind) bool {
 	if r == nil {
 		return false
 	}
-	return r.Code == code || r.Cause.Is(code)
+	for _, kind := range kinds {
+		if r.Code == kind.Code() {
+			return true
+		}
+	}
+	return r.Cause.Is(kinds...)
 }
 
 // String returns the code and the data for a developer, such as
@@ -87,7 +98,7 @@ func (r *Reason) InFolder(name string) *Reason {
 // a StartSomeVoters, or a FollowingRecovery if they are no longer needed.
 func (r *Reason) MissingVoters() *Reason {
 	for ; r != nil; r = r.Cause {
-		if r.Code == StartVoters || r.Code == StartSomeVoters || r.Code == FollowingRecovery {
+		if r.Code == StartVoters.Code() || r.Code == StartSomeVoters.Code() || r.Code == FollowingRecovery.Code() {
 			return r
 		}
 	}

@@ -1,49 +1,164 @@
 package reason
 
+const textStoredCopy = "{bytes} is a stored copy of the current files of {folder}"
+
+const afterCheckpoint = "the space is freed when this machine's checkpoint expires, by default after a week"
+
+const textInTheWay = "the history of {folder} takes {bytes} of the full disk"
+
+const afterHandover = "when `lockstep status` says that it is stored there and no longer here, run `lockstep history gc --now`, " +
+	"which also gives up this machine's copy of erased history"
+
+const hintSecondCopy = "for a second copy, add a backup disk or a bucket with `lockstep backup add`"
+
 // What takes space on this machine, and what would free it. All have Folder and Bytes.
-const (
-	SpaceReflinked    Code = "space_reflinked"
-	SpaceOlder        Code = "space_older"
-	SpaceCached       Code = "space_cached"
-	SpaceCopy         Code = "space_copy"
-	SpaceCopyAuto     Code = "space_copy_auto"   // Nodes (the remaining keepers)
-	SpaceCopyPinned   Code = "space_copy_pinned" // Nodes (the other keepers)
-	SpaceCopyServer   Code = "space_copy_server" // Nodes (the machine to mark)
-	SpaceCopyUpgrade  Code = "space_copy_upgrade"
-	SpaceCopyReflink  Code = "space_copy_reflink"
-	SpaceCopyHandover Code = "space_copy_handover" // Nodes (the successors)
-	SpaceLeave        Code = "space_leave"         // Nodes (the other candidates)
-	SpaceLeaveFewer   Code = "space_leave_fewer"   // Nodes, Count (the copies that remain)
-	SpaceNowhereElse  Code = "space_nowhere_else"
-	SpaceAwaited      Code = "space_awaited"
-	SpaceAwaitsRoom   Code = "space_awaits_room"
-	SpaceLow          Code = "space_low"       // Bytes is what must be freed.
-	SpaceTooSmall     Code = "space_too_small" // Bytes is the size of the current files.
+var (
+	SpaceReflinked = define("space_reflinked", Message{
+		Text: "{bytes} of {folder} is stored as reflinks, which take no extra space until the files change; " +
+			"they protect against overwriting, but not against a damaged disk",
+	})
+	SpaceOlder = define("space_older", Message{
+		Text: "older versions of {folder} take {bytes}",
+		Advice: "to keep them for a shorter time, see `lockstep folder retention --help`, " +
+			"and to erase one file's, `lockstep history purge --help`; " + afterCheckpoint,
+	})
+	SpaceCached = define("space_cached", Message{
+		Text: "this machine leaves the history of {folder} to others, but still has {bytes} of it",
+		Advice: "once they have it, `lockstep history gc` frees what this machine does not need for undo, " +
+			"and `lockstep history gc --now` also what checkpoints hold; " +
+			"to keep less, lower cache_size with `lockstep config set`",
+	})
+	SpaceCopy = define("space_copy", Message{
+		Text: textStoredCopy + ", from which they can be restored if they are overwritten",
+	})
+	// nodes: the remaining keepers.
+	SpaceCopyAuto = define1("space_copy_auto", nodes, Message{
+		Text: textStoredCopy,
+		Advice: "to leave it and the older versions to {nodes}, run `lockstep folder set {folder} copies=auto`; " +
+			afterCheckpoint,
+	})
+	// nodes: the other keepers.
+	SpaceCopyPinned = define1("space_copy_pinned", nodes, Message{
+		Text: textStoredCopy,
+		Advice: "to leave it and the older versions to {nodes}, run `lockstep folder set {folder} history=auto`; " +
+			afterCheckpoint,
+	})
+	// node: the machine to mark.
+	SpaceCopyServer = define1("space_copy_server", node, Message{
+		Text: textStoredCopy,
+		Advice: "if {node} stays on, it can store that instead: run `lockstep machine set {node:plain} server=true`, " +
+			"then look at `lockstep status --space` again",
+	})
+	SpaceCopyUpgrade = define("space_copy_upgrade", Message{
+		Text: textStoredCopy,
+		Advice: "a machine that stays on can store that instead: upgrade all machines, run `lockstep machine upgrade finish`, " +
+			"then look at `lockstep status --space` again",
+	})
+	SpaceCopyReflink = define("space_copy_reflink", Message{
+		Text:   textStoredCopy,
+		Advice: "to let it share its space with the large files, upgrade all machines and run `lockstep machine upgrade finish`",
+	})
+	// nodes: the successors.
+	SpaceCopyHandover = define1("space_copy_handover", nodes, Message{
+		Text:   textStoredCopy + ", which is being handed over to {nodes}",
+		Advice: afterCheckpoint,
+	})
+	// nodes: the other candidates.
+	SpaceLeave = define1("space_leave", nodes, Message{
+		Text:   textInTheWay,
+		Advice: "to leave it to {nodes}, run `lockstep folder set {folder} history=thin`; " + afterHandover,
+	})
+	// count: the copies that remain.
+	SpaceLeaveFewer = define2("space_leave_fewer", nodes, count, Message{
+		Text: textInTheWay,
+		Advice: "to leave it to {nodes} and accept fewer copies, " +
+			"run `lockstep folder set {folder} history=thin copies={count:plain}`; " + afterHandover,
+	})
+	SpaceNowhereElse = define("space_nowhere_else", Message{
+		Text:   textInTheWay + ", and no other machine can store it",
+		Advice: "sync the whole folder on a machine with more room, then look at `lockstep status --space` again",
+	})
+	SpaceAwaited    = define("space_awaited", Message{Text: "{bytes} of {folder} has yet to arrive, and is not counted"})
+	SpaceAwaitsRoom = define2("space_awaits_room", folder, bytes, Message{
+		Text:   "{bytes} of {folder} has not arrived, because the disk has no room for it",
+		Advice: "free that much, or sync only some paths with `lockstep folder set {folder} only=PATTERNS`",
+	})
+	// Bytes is what must be freed.
+	SpaceLow = define2("space_low", folder, bytes, Message{
+		Text: "this machine has no room for more history of {folder} from other machines, nor for uploads, " +
+			"because less than twice free_space_reserve is free",
+		Advice: "free at least {bytes} plus the size of what is to be stored, " +
+			"or lower that setting with `lockstep config set`",
+	})
+	// Bytes is the size of the current files.
+	SpaceTooSmall = define2("space_too_small", folder, bytes, Message{
+		Text:   "this machine has no room for the whole history of {folder}",
+		Advice: "free some space; a copy of the current files takes up to {bytes}",
+	})
 )
 
 // What would be lost with a machine.
-const (
-	LosesNothing    Code = "loses_nothing"
-	LosesEverything Code = "loses_everything" // There is no other copy of anything.
-	LosesFiles      Code = "loses_files"      // Count, Bytes
-	LosesVersions   Code = "loses_versions"   // Count, Bytes
-	LosesUnsent     Code = "loses_unsent"
+var (
+	LosesNothing = define("loses_nothing", Message{Text: "nothing that has synced"})
+	// There is no other copy of anything.
+	LosesEverything = define("loses_everything", Message{Text: "all files and their history"})
+	LosesFiles      = define2("loses_files", count, bytes, Message{
+		Text:     "at most {count} current files ({bytes})",
+		Singular: "at most 1 current file ({bytes})",
+	})
+	LosesVersions = define2("loses_versions", count, bytes, Message{
+		Text:     "at most {count} older versions ({bytes})",
+		Singular: "at most 1 older version ({bytes})",
+	})
+	LosesUnsent = define("loses_unsent", Message{Text: "any changes that it has not sent yet"})
 	// LossNeedsRemote follows the others if more would be lost without the remotes in Nodes.
-	LossNeedsRemote Code = "loss_needs_remote"
+	LossNeedsRemote = define1("loss_needs_remote", nodes, Message{
+		Text:     "as long as you have the backups {nodes} and their recovery keys",
+		Singular: "as long as you have the backup {nodes} and its recovery key",
+	})
 	// LossIsBound explains why LosesFiles and LosesVersions are upper bounds.
-	LossIsBound Code = "loss_is_bound"
+	LossIsBound = define("loss_is_bound", Message{
+		Text: "less may be lost, because only confirmed copies count here, " +
+			"and other machines may have more in their caches",
+	})
 	// SoleKeeper follows Replicated if one machine stores a folder's history.
-	SoleKeeper Code = "sole_keeper"
+	SoleKeeper = define("sole_keeper", Message{
+		Text:   "losing that machine could lose older versions, and files that no other machine has",
+		Advice: hintSecondCopy,
+	})
 )
 
 // What a folder will need on this machine. TotalBytes is the room that there is.
-const (
-	NeedsNothing   Code = "needs_nothing"
-	NeedsFiles     Code = "needs_files"       // Bytes, TotalBytes
-	NeedsCopy      Code = "needs_copy"        // Bytes, TotalBytes
-	NeedsBoth      Code = "needs_both"        // Bytes, TotalBytes
-	NeedsMeanwhile Code = "needs_meanwhile"   // Bytes, Nodes (the expected keepers)
-	FilesDoNotFit  Code = "files_do_not_fit"  // Bytes, TotalBytes
-	CopyFillsDisk  Code = "copy_fills_disk"   // Bytes, TotalBytes
-	CopyDoesNotFit Code = "copy_does_not_fit" // Bytes
+var (
+	NeedsNothing = define("needs_nothing", Message{
+		Text: "this machine needs almost no more space for the folder's current files",
+	})
+	NeedsFiles = define2("needs_files", bytes, totalBytes, Message{
+		Text: "this machine needs about {bytes} for the files, and has room for {total_bytes}",
+	})
+	NeedsCopy = define2("needs_copy", bytes, totalBytes, Message{
+		Text: "this machine needs up to {bytes} more to store the files' history, and has room for {total_bytes}",
+	})
+	NeedsBoth = define2("needs_both", bytes, totalBytes, Message{
+		Text: "this machine needs up to {bytes} for the files and their history, and has room for {total_bytes}",
+	})
+	// nodes: the expected keepers.
+	NeedsMeanwhile = define2("needs_meanwhile", nodes, bytes, Message{
+		Text: "their history is expected to be stored on {nodes}; " +
+			"this machine may also use up to {bytes} for it, if it can spare that, usually for no more than a week",
+	})
+	FilesDoNotFit = define2("files_do_not_fit", bytes, totalBytes, Message{
+		Text:   "the files do not fit: they need about {bytes}, and this disk has room for {total_bytes}",
+		Advice: "free some space, choose another disk, or sync only some paths (`--only`)",
+	})
+	CopyFillsDisk = define2("copy_fills_disk", bytes, totalBytes, Message{
+		Text: "the files' history needs up to {bytes} more, but beyond {total_bytes} this machine stops storing " +
+			"the history of other machines' changes, and refuses uploads",
+		Advice: "free some space, or lower free_space_reserve with `lockstep config set`",
+	})
+	CopyDoesNotFit = define1("copy_does_not_fit", bytes, Message{
+		Text: "the files will sync, but their history needs up to {bytes} more, which this machine cannot spare; " +
+			"a file that you overwrite can then be restored only if another machine or a backup has stored it",
+		Advice: "`lockstep status` will say whether one has",
+	})
 )

@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
@@ -18,7 +19,7 @@ const (
 	FixSettings      = "correct that line with `lockstep config set KEY VALUE` or `lockstep config unset KEY`; " +
 		"`lockstep config --sample` shows every key"
 	FixScanOften      = "run `lockstep config set scan_interval 1m` and `lockstep restart`"
-	FixListen         = "run `lockstep config set listen 0.0.0.0:7417` and `lockstep restart`"
+	FixListen         = reason.AdviceListen
 	FixHomeUnreadable = "run the command as the user who owns %s, or select another home directory with --home"
 	FixHomeOnNetwork  = "stop the daemon, move the home directory to a local disk, and pass the new path with --home"
 	FixLowSpace       = "free some space; `lockstep status` lists any blocked paths"

@@ -1,9 +1,8 @@
 // Package render turns reason codes into English for clients of the control API.
 //
-// Each code has one entry in a table, or is a [reason.Failure] that brings its own
-// wording. Nothing else in the daemon names a command or a flag. The functions do
-// no I/O and return plain text, which the caller escapes for a terminal or for
-// HTML. Like Go errors, messages start in lower case and have no final period.
+// It fills in the templates of each [reason.Message]. Outside these two packages, only
+// the declarations of settings name a command or a flag in the daemon. The functions do
+// no I/O and return plain text, which the caller escapes for a terminal or for HTML.
 package render
 
 import (
@@ -37,13 +36,13 @@ func Message(r *reason.Reason) string {
 	if r == nil {
 		return ""
 	}
-	m, ok := messages[r.Code]
+	m, ok := r.Code.Message()
 	if !ok {
 		return string(r.Code)
 	}
-	template := m.text
-	if m.one != "" && cmp.Or(r.Count, len(r.Nodes)) == 1 {
-		template = m.one
+	template := m.Text
+	if m.Singular != "" && cmp.Or(r.Count, len(r.Nodes)) == 1 {
+		template = m.Singular
 	}
 	if r.Since != nil {
 		return expand(template, r) + " (" + Message(r.Since) + ")"
@@ -58,8 +57,8 @@ func Hint(r *reason.Reason) string {
 		if r.Since != nil {
 			return Hint(r.Since)
 		}
-		if hint := messages[r.Code].hint; hint != "" {
-			return expand(hint, r)
+		if m, _ := r.Code.Message(); m.Advice != "" {
+			return expand(m.Advice, r)
 		}
 	}
 	return ""
@@ -68,23 +67,23 @@ func Hint(r *reason.Reason) string {
 // Advice returns the advice for e. Unlike Hint, it does not fall back on the
 // advice for the cause. If e is due to missing voters, it ends with how to do without them.
 func Advice(e *reason.Error) string {
-	m := messages[e.Reason.Code]
-	advice := expand(m.hint, &e.Reason)
+	m, _ := e.Reason.Code.Message()
+	advice := expand(m.Advice, &e.Reason)
 	voters := e.Reason.MissingVoters()
 	if voters == nil {
-		if m.retry {
+		if m.Retry {
 			advice += "; try again when enough machines are online"
 		}
 		return advice
 	}
 	if voters.Is(reason.FollowingRecovery) {
-		if m.retry {
+		if m.Retry {
 			advice = joinClauses(advice, "try again in a minute")
 		}
 		return joinClauses(Message(voters), advice)
 	}
 	start := startVoters(voters)
-	if m.retry {
+	if m.Retry {
 		start += " and try again"
 	}
 	where := ""
@@ -106,7 +105,7 @@ func WithVoters(advice string, voters *reason.Reason) string {
 
 func startVoters(voters *reason.Reason) string {
 	switch {
-	case voters.Code == reason.StartVoters, voters.Count == len(voters.Nodes):
+	case voters.Code == reason.StartVoters.Code(), voters.Count == len(voters.Nodes):
 		return expand("switch on or reconnect {nodes:all}", voters)
 	case voters.Count == 1:
 		return expand("switch on or reconnect {nodes:any}", voters)

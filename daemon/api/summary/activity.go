@@ -6,25 +6,25 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 // and not in a banner. Other alerts can get there too; see api.Alert.Activity.
 func IsActivity(r *reason.Reason) bool {
 	switch r.Code {
-	case reason.FolderProblem: // The notice comes from an accepted share.
+	case reason.FolderProblem.Code(): // The notice comes from an accepted share.
 		return IsActivity(r.Cause)
 	// Access that a machine has granted. If that machine is removed, the access is suspended, with a notice of its own.
-	case reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded, reason.DeviceAdded:
+	case reason.FolderShared.Code(), reason.LoginAdded.Code(), reason.LinkAdded.Code(), reason.AccessAdded.Code(), reason.DeviceAdded.Code():
 		return true
 	// Ordinary changes to the household's machines and folders.
-	case reason.MachineLeft, reason.MachineRemoved, reason.LeftToServer, reason.HistoryLeft,
-		reason.FolderRemoved, reason.FolderRestored:
+	case reason.MachineLeft.Code(), reason.MachineRemoved.Code(), reason.LeftToServer.Code(), reason.HistoryLeft.Code(),
+		reason.FolderRemoved.Code(), reason.FolderRestored.Code():
 		return true
 	// What a finished recovery leaves behind.
-	case reason.Rejoined, reason.VersionsArchived, reason.RecoveredAlone, reason.RecoveredWithout, reason.KeyReplaced,
-		reason.FormerIdentity, reason.WentBackInTime, reason.LogLost, reason.SavesLeftOut, reason.AccessNarrowed:
+	case reason.Rejoined.Code(), reason.VersionsArchived.Code(), reason.RecoveredAlone.Code(), reason.RecoveredWithout.Code(), reason.KeyReplaced.Code(),
+		reason.FormerIdentity.Code(), reason.WentBackInTime.Code(), reason.LogLost.Code(), reason.SavesLeftOut.Code(), reason.AccessNarrowed.Code():
 		return true
 	// Damage that Lockstep has dealt with.
-	case reason.IndexQuarantined, reason.LocationsQuarantined, reason.MetadataQuarantined, reason.ChunksRepaired,
-		reason.SnapshotReplaced:
+	case reason.IndexQuarantined.Code(), reason.LocationsQuarantined.Code(), reason.MetadataQuarantined.Code(), reason.ChunksRepaired.Code(),
+		reason.SnapshotReplaced.Code():
 		return true
 	// Work that ends by itself.
-	case reason.FolderPending, reason.ReceivingLog, reason.PurgePending:
+	case reason.FolderPending.Code(), reason.ReceivingLog.Code(), reason.PurgePending.Code():
 		return true
 	}
 	return false

@@ -89,14 +89,14 @@ func CompleteWhy(w *api.WhyResult, now time.Time) {
 // CompleteRemaining fills in the fields of r that are derived from its other fields.
 func CompleteRemaining(r *api.Remaining) {
 	var delaying []string
-	code := reason.ContentRemains
+	code := reason.ContentRemains.Code()
 	for i, h := range r.Holders {
 		r.Holders[i].Summary = render.Message(h.Cause)
 		if h.State != api.HolderErasing && !slices.Contains(delaying, h.Machine) {
 			delaying = append(delaying, h.Machine)
 		}
 		if h.State != api.HolderErasing && h.Bucket {
-			code = reason.ContentRemainsInBucket
+			code = reason.ContentRemainsInBucket.Code()
 		}
 	}
 	if len(delaying) > 0 {
@@ -125,7 +125,7 @@ func completeReplication(r *api.Replication) {
 	switch {
 	case r == nil:
 	case isSavingFirstCopy(r):
-		shown := []*reason.Reason{reason.New(reason.SavingHistory)}
+		shown := []*reason.Reason{reason.SavingHistory()}
 		for _, cause := range r.Reasons {
 			if isAboutAbsentKeepers(cause) {
 				shown = append(shown, cause)
@@ -147,9 +147,9 @@ func isSavingFirstCopy(r *api.Replication) bool {
 	copying := false
 	for _, cause := range r.Reasons {
 		switch {
-		case cause.Code == reason.KeepersCopying:
+		case cause.Code == reason.KeepersCopying.Code():
 			copying = true
-		case cause.Code == reason.UnderReplicated, cause.Code == reason.TooFewKeepers, isAboutAbsentKeepers(cause):
+		case cause.Code == reason.UnderReplicated.Code(), cause.Code == reason.TooFewKeepers.Code(), isAboutAbsentKeepers(cause):
 		default:
 			return false
 		}

@@ -15,12 +15,12 @@ func TestSavingHistory(t *testing.T) {
 		causes []reason.Code
 		saving bool
 	}{
-		{0, []reason.Code{reason.TooFewKeepers, reason.KeepersCopying}, true},
-		{0, []reason.Code{reason.TooFewKeepers}, false},
-		{0, []reason.Code{reason.KeepersCopying, reason.KeepersFull}, false},
-		{1, []reason.Code{reason.KeepersCopying}, false},
+		{0, []reason.Code{reason.TooFewKeepers.Code(), reason.KeepersCopying.Code()}, true},
+		{0, []reason.Code{reason.TooFewKeepers.Code()}, false},
+		{0, []reason.Code{reason.KeepersCopying.Code(), reason.KeepersFull.Code()}, false},
+		{1, []reason.Code{reason.KeepersCopying.Code()}, false},
 	} {
-		r := api.Replication{CompleteCopies: c.copies, Reasons: []*reason.Reason{reason.New(reason.UnderReplicated)}}
+		r := api.Replication{CompleteCopies: c.copies, Reasons: []*reason.Reason{reason.UnderReplicated(0, 0, 0)}}
 		for _, code := range c.causes {
 			r.Reasons = append(r.Reasons, &reason.Reason{Code: code, Nodes: []string{"a"}})
 		}
@@ -34,9 +34,9 @@ func TestSavingHistory(t *testing.T) {
 func TestSavingHistoryWhileAKeeperIsOffline(t *testing.T) {
 	t.Parallel()
 	r := api.Replication{Reasons: []*reason.Reason{
-		reason.New(reason.UnderReplicated),
-		{Code: reason.KeepersCopying, Nodes: []string{"laptop"}},
-		{Code: reason.KeepersOffline, Nodes: []string{"desktop"}},
+		reason.UnderReplicated(0, 0, 0),
+		reason.KeepersCopying([]string{"laptop"}),
+		reason.KeepersOffline([]string{"desktop"}),
 	}}
 	completeReplication(&r)
 	if want := `saving history…; copying resumes when "desktop" is online`; r.Summary != want {
@@ -53,13 +53,13 @@ func TestWhenAFullKeeperIsAProblem(t *testing.T) {
 		other    reason.Code
 		problem  bool
 	}{
-		{"another holds everything", true, 1, reason.UnderReplicated, false},
-		{"another is storing the last save", true, 0, reason.KeepersCopying, false},
-		{"the other is behind and offline", true, 0, reason.KeepersOffline, true},
-		{"the user wants two", false, 1, reason.UnderReplicated, true},
+		{"another holds everything", true, 1, reason.UnderReplicated.Code(), false},
+		{"another is storing the last save", true, 0, reason.KeepersCopying.Code(), false},
+		{"the other is behind and offline", true, 0, reason.KeepersOffline.Code(), true},
+		{"the user wants two", false, 1, reason.UnderReplicated.Code(), true},
 	} {
 		r := api.Replication{Copies: 2, Auto: c.auto, CompleteCopies: c.complete}
-		r.Reasons = []*reason.Reason{reason.New(c.other), reason.New(reason.KeepersFull)}
+		r.Reasons = []*reason.Reason{reason.New(c.other), reason.KeepersFull(nil)}
 		if got := folderProblems(api.FolderStatus{Replication: &r}, time.Now()); (len(got) > 0) != c.problem {
 			t.Errorf("%s: got %v", c.name, got)
 		}

@@ -15,21 +15,21 @@ func guestActivity(f api.FolderStatus, now time.Time) (out reasonList) {
 	switch {
 	case f.State == api.StatePaused:
 	case f.Share.Cause != nil && sendableChanges(f) > 0:
-		out.add(reason.Reason{Code: reason.ChangesQueued, Count: sendableChanges(f), Cause: f.Share.Cause})
+		out.add(*reason.ChangesQueued(sendableChanges(f), f.Share.Cause))
 		return out
 	case f.Share.Cause != nil:
 		return reasonList{f.Share.Cause}
 	case f.Share.State != api.LinkConnected && !isReceiving:
-		out.addNodes(reason.AwaitingOwner, owner)
+		out.addNodes(reason.AwaitingOwner.Code(), owner)
 		return out
 	}
 	out = activity(f, api.ClusterStatus{HasQuorum: true}, now)
 	for i, r := range out {
 		switch {
-		case r.Code == reason.InSyncAlone:
-			out[i] = &reason.Reason{Code: reason.InSyncWithOwner, Nodes: owner, Revision: r.Revision}
-		case r.Code == reason.Ingesting && f.QueuedSaves > 0:
-			out[i] = &reason.Reason{Code: reason.SendingToOwner, Count: r.Count}
+		case r.Code == reason.InSyncAlone.Code():
+			out[i] = reason.InSyncWithOwner(owner, r.Revision)
+		case r.Code == reason.Ingesting.Code() && f.QueuedSaves > 0:
+			out[i] = reason.SendingToOwner(r.Count)
 		}
 	}
 	return out
@@ -45,10 +45,10 @@ func isReader(f api.FolderStatus) bool {
 
 // readerCodes has a reader's wording for the changes of a receive-only machine.
 var readerCodes = map[reason.Code]reason.Code{
-	reason.CreatedLocally:     reason.CreatedByReader,
-	reason.ChangedLocally:     reason.ChangedByReader,
-	reason.DeletedLocally:     reason.DeletedByReader,
-	reason.ContainsLocalFiles: reason.ContainsReaderFiles,
+	reason.CreatedLocally.Code():     reason.CreatedByReader.Code(),
+	reason.ChangedLocally.Code():     reason.ChangedByReader.Code(),
+	reason.DeletedLocally.Code():     reason.DeletedByReader.Code(),
+	reason.ContainsLocalFiles.Code(): reason.ContainsReaderFiles.Code(),
 }
 
 // PathCause returns the reason to show for a path of f. That is cause, which may be nil, unless a

@@ -28,11 +28,11 @@ func StateAt(n api.FolderNode, rev uint64) api.SyncState {
 func Obstacles(n api.FolderNode) []*reason.Reason {
 	var out reasonList
 	if n.Halted {
-		out.add(reason.Reason{Code: reason.PeerHalted, Nodes: []string{n.Name}, Detail: n.Error})
+		out.add(*reason.PeerHalted(n.Name, n.Error))
 	}
-	out.addOnNode(reason.PeerBlocked, n.Name, n.Blocked)
-	out.addOnNode(reason.PeerHeld, n.Name, n.Held)
-	out.addOnNode(reason.PeerLocalOnly, n.Name, n.LocalOnly)
+	out.addOnNode(reason.PeerBlocked.Code(), n.Name, n.Blocked)
+	out.addOnNode(reason.PeerHeld.Code(), n.Name, n.Held)
+	out.addOnNode(reason.PeerLocalOnly.Code(), n.Name, n.LocalOnly)
 	return out
 }
 
@@ -42,7 +42,7 @@ func nodeProblems(n api.FolderNode) (out reasonList) {
 		return nil
 	}
 	out = Obstacles(n)
-	out.addOnNode(reason.PeerNeverSynced, n.Name, n.NeverSynced)
+	out.addOnNode(reason.PeerNeverSynced.Code(), n.Name, n.NeverSynced)
 	return out
 }
 
@@ -67,7 +67,7 @@ func unsentStranded(f api.FolderStatus) int {
 
 func neverSyncedPaths(f api.FolderStatus) (n int) {
 	for _, b := range f.Blocked {
-		if b.Cause != nil && b.Cause.Code == reason.NeverSynced {
+		if b.Cause != nil && b.Cause.Code == reason.NeverSynced.Code() {
 			n++
 		}
 	}
@@ -83,16 +83,16 @@ func SyncVerdict(rev uint64, nodes []api.FolderNode, unreported []string) *reaso
 		active[state] = active[state] || n.Active()
 	}
 	total := len(nodes) + len(unreported)
-	code := reason.InSync
+	code := reason.InSync.Code()
 	switch {
 	case active[api.SyncBlocked]:
-		code = reason.OutOfSync
+		code = reason.OutOfSync.Code()
 	case active[api.SyncBehind] || active[api.SyncUnknown]:
-		code = reason.Propagating
+		code = reason.Propagating.Code()
 	case slices.ContainsFunc(nodes, func(n api.FolderNode) bool { return n.Self && n.Skipped > 0 }):
-		return reason.New(reason.AllCommitted)
+		return reason.AllCommitted()
 	case total == 1:
-		return &reason.Reason{Code: reason.InSyncAlone, Revision: rev}
+		return reason.InSyncAlone(rev)
 	}
 	return &reason.Reason{Code: code, Revision: rev, Count: CountReached(rev, nodes), Total: total}
 }
@@ -112,7 +112,7 @@ func CountReached(rev uint64, nodes []api.FolderNode) (count int) {
 // IsInSync reports whether verdict, which is the first reason of a folder's summary, says that the
 // folder is in sync.
 func IsInSync(verdict *reason.Reason) bool {
-	return slices.ContainsFunc([]reason.Code{reason.InSync, reason.InSyncAlone, reason.InSyncWithOwner, reason.AllCommitted}, verdict.Is)
+	return verdict.Is(reason.InSync, reason.InSyncAlone, reason.InSyncWithOwner, reason.AllCommitted)
 }
 
 // HeadUnknown returns why newer revisions than this node knows of may exist, or nil if it is up to
@@ -124,9 +124,9 @@ func HeadUnknown(c api.ClusterStatus) *reason.Reason {
 	case c.Split.Is(reason.SplitRecoveredHere), c.Split.Is(reason.HistoriesDiffer):
 		return c.Split
 	case !c.HasQuorum || c.Removed:
-		return &reason.Reason{Code: reason.HeadUnknown, Cause: QuorumCause(c)}
+		return reason.HeadUnknown(QuorumCause(c))
 	case c.Stale:
-		return reason.New(reason.AwaitingLog)
+		return reason.AwaitingLog()
 	}
 	return UpgradeNeeded(c)
 }
@@ -145,7 +145,7 @@ func Offline(f api.WaitFolder) *reason.Reason {
 	if len(names) == 0 {
 		return nil
 	}
-	return &reason.Reason{Code: reason.NodesOffline, Nodes: names}
+	return reason.NodesOffline(names)
 }
 
 func offlineNames(nodes []api.FolderNode, unreported []string) []string {
@@ -175,21 +175,21 @@ func peerProgress(rev uint64, nodes []api.FolderNode, c api.ClusterStatus, now t
 		case state == api.SyncBehind:
 			behind = append(behind, n.Name)
 		case n.Skipped > 0:
-			details.addOnNode(reason.PeerSkipped, n.Name, n.Skipped)
+			details.addOnNode(reason.PeerSkipped.Code(), n.Name, n.Skipped)
 		case n.Partial:
 			partial = append(partial, n.Name)
 		}
 	}
-	out.addNodes(reason.PausedOnNodes, paused)
-	out.addNodes(reason.NodesBehind, behind)
-	out.addNodes(reason.NodesUnknown, unknown)
+	out.addNodes(reason.PausedOnNodes.Code(), paused)
+	out.addNodes(reason.NodesBehind.Code(), behind)
+	out.addNodes(reason.NodesUnknown.Code(), unknown)
 	offline := offlineNames(nodes, c.Unreported)
 	if len(offline) == 1 {
 		out.add(offlineNode(offline[0], lastSeen(c, offline[0]), now))
 	} else {
-		out.addNodes(reason.NodesOffline, offline)
+		out.addNodes(reason.NodesOffline.Code(), offline)
 	}
-	out.addNodes(reason.NodesPartial, partial)
+	out.addNodes(reason.NodesPartial.Code(), partial)
 	return append(out, details...)
 }
 

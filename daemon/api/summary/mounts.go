@@ -13,7 +13,7 @@ func Kept(m api.Mount) (out []*reason.Reason) {
 		out = append(out, unsaved(m))
 	}
 	if m.Ignored > 0 {
-		out = append(out, &reason.Reason{Code: reason.MountIgnored, Folder: m.Folder, Count: m.Ignored, Path: m.IgnoredDir})
+		out = append(out, reason.MountIgnored(m.Folder, m.IgnoredDir, m.Ignored))
 	}
 	return out
 }
@@ -23,7 +23,7 @@ func unsaved(m api.Mount) *reason.Reason {
 	if m.Unsaved == 0 {
 		return nil
 	}
-	return &reason.Reason{Code: reason.MountUnsaved, Folder: m.Folder, Count: m.Unsaved, Path: m.UnsavedDir}
+	return reason.MountUnsaved(m.Folder, m.UnsavedDir, m.Unsaved)
 }
 
 // AddMounts adds mounts and their problems to a status that is otherwise complete.

@@ -22,7 +22,7 @@ func Folder(f api.FolderStatus, c api.ClusterStatus, now time.Time) []*reason.Re
 	if f.State == api.StateHalted {
 		out := reasonList{haltReason(f)}
 		if f.Share != nil {
-			out.addCount(reason.NotSentToOwner, f.Name, sendableChanges(f))
+			out.addCount(reason.NotSentToOwner.Code(), f.Name, sendableChanges(f))
 		}
 		return append(out, peerProblems(f.Nodes)...)
 	}
@@ -82,7 +82,7 @@ func (l *reasonList) addOnNode(code reason.Code, node string, n int) {
 // addTimeLeft adds an estimate if the rate, in bytes per second, is known.
 func (l *reasonList) addTimeLeft(bytes, rate int64) {
 	if rate > 0 {
-		l.add(reason.Reason{Code: reason.TimeLeft, Seconds: bytes / rate, Rate: rate})
+		l.add(*reason.TimeLeft(rate, bytes/rate))
 	}
 }
 
@@ -98,39 +98,39 @@ func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reaso
 	switch {
 	case f.State == api.StatePaused:
 		out = append(out, f.Pause.Reason(f.Name))
-		out.addCount(reason.Uncommitted, f.Name, changes)
+		out.addCount(reason.Uncommitted.Code(), f.Name, changes)
 	case c.Superseded != "":
-		out.add(reason.Reason{Code: reason.FolderSuperseded})
+		out.add(*reason.FolderSuperseded())
 	case c.Split.Is(reason.SplitRecoveredHere):
-		out.add(reason.Reason{Code: reason.FolderSplit, Nodes: c.Split.Nodes})
+		out.add(*reason.FolderSplit(c.Split.Nodes))
 	case c.Split.Is(reason.HistoriesDiffer):
 		out.add(*c.Split)
 	case upgrade != nil && f.State == api.StateOffline && !c.Removed:
 		out.add(*upgrade)
-		out.addCount(reason.Uncommitted, f.Name, changes)
+		out.addCount(reason.Uncommitted.Code(), f.Name, changes)
 	case f.Tentative != nil && !c.Removed:
 		out = tentativeActivity(f, c)
 	case cannotCommit && changes <= 0:
-		out.add(reason.Reason{Code: reason.CannotCommit, Cause: QuorumCause(c)})
+		out.add(*reason.CannotCommit(QuorumCause(c)))
 	case c.Removed:
-		out.add(reason.Reason{Code: reason.ChangesStranded, Count: changes, Cause: QuorumCause(c)})
+		out.add(*reason.ChangesStranded(changes, QuorumCause(c)))
 	case f.State == api.StateOffline:
-		out.add(reason.Reason{Code: reason.ChangesQueued, Count: changes, Cause: QuorumCause(c)})
+		out.add(*reason.ChangesQueued(changes, QuorumCause(c)))
 	case f.State == api.StateScanning:
-		out.add(reason.Reason{Code: reason.Scanning})
+		out.add(*reason.Scanning())
 		if f.PendingFiles > len(f.Blocked) {
 			out = append(out, receiving(f, c)...)
 		}
 	case f.PendingFiles > len(f.Blocked):
 		out = receiving(f, c)
-		out.addCount(reason.Ingesting, f.Name, changes)
+		out.addCount(reason.Ingesting.Code(), f.Name, changes)
 	case changes > 0:
-		out.addCount(reason.Ingesting, f.Name, changes)
+		out.addCount(reason.Ingesting.Code(), f.Name, changes)
 	case len(f.Transactions) > 0: // See conditions.
 	case f.AppliedRevision < f.HeadRevision:
-		out.add(reason.Reason{Code: reason.Applying, Revision: f.HeadRevision})
+		out.add(*reason.Applying(f.HeadRevision))
 	case c.Stale:
-		out.add(reason.Reason{Code: reason.AwaitingLog})
+		out.add(*reason.AwaitingLog())
 	case upgrade != nil:
 		out.add(*upgrade)
 	default:
@@ -144,24 +144,24 @@ func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 	if len(f.Lost) > 0 {
 		// The bytes that are left include lost ones, so there is no progress to report.
 		out.add(lostReason(f))
-		out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked)-len(f.Lost))
+		out.addCount(reason.Receiving.Code(), f.Name, f.PendingFiles-len(f.Blocked)-len(f.Lost))
 		return out
 	}
-	out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked))
+	out.addCount(reason.Receiving.Code(), f.Name, f.PendingFiles-len(f.Blocked))
 	if len(f.AwaitingClose) > 0 {
-		out.add(reason.Reason{Code: reason.AwaitingClose, Path: f.AwaitingClose[0]})
+		out.add(*reason.AwaitingClose(f.AwaitingClose[0]))
 		if len(f.AwaitingClose) >= f.PendingFiles-len(f.Blocked) {
 			return out // Nothing is being downloaded.
 		}
 	}
 	if f.PendingBytes > 0 {
-		out.add(reason.Reason{Code: reason.BytesLeft, Bytes: f.PendingBytes})
+		out.add(*reason.BytesLeft(f.PendingBytes))
 		out.addTimeLeft(f.PendingBytes, f.ReceiveRate)
 	}
 	if paused := PausedSources(f); paused != nil {
 		return append(out, paused)
 	}
-	out.addNodes(reason.Sources, f.Sources)
+	out.addNodes(reason.Sources.Code(), f.Sources)
 	if len(f.Sources) == 0 && !slices.ContainsFunc(f.Nodes, func(n api.FolderNode) bool { return n.Online && !n.Self }) {
 		var offline []string
 		for _, m := range c.Nodes {
@@ -169,13 +169,13 @@ func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 				offline = append(offline, m.Name)
 			}
 		}
-		out.addNodes(reason.NoSources, offline)
+		out.addNodes(reason.NoSources.Code(), offline)
 	}
 	return out
 }
 
 func lostReason(f api.FolderStatus) reason.Reason {
-	return reason.Reason{Code: reason.NewestLost, Folder: f.Name, Path: f.Lost[0].Path, Count: len(f.Lost)}
+	return *reason.NewestLost(f.Name, f.Lost[0].Path, len(f.Lost))
 }
 
 // PausedSources names the paused machines that the downloads of f may wait for. It returns nil if there are
@@ -192,44 +192,44 @@ func PausedSources(f api.FolderStatus) *reason.Reason {
 	if len(paused) == 0 || downloads <= 0 || othersDeliver {
 		return nil
 	}
-	return &reason.Reason{Code: reason.SourcesPaused, Nodes: paused, Folder: f.Name}
+	return reason.SourcesPaused(f.Name, paused)
 }
 
 func offlineNode(name string, seen *time.Time, now time.Time) reason.Reason {
 	if seen == nil {
-		return reason.Reason{Code: reason.NodesOffline, Nodes: []string{name}}
+		return *reason.NodesOffline([]string{name})
 	}
-	return reason.Reason{Code: reason.NodeLastSeen, Nodes: []string{name}, Seconds: int64(now.Sub(*seen).Seconds())}
+	return *reason.NodeLastSeen(name, int64(now.Sub(*seen).Seconds()))
 }
 
 // conditions returns what the user should know regardless of the folder's activity.
 func conditions(f api.FolderStatus) (out reasonList) {
 	for _, p := range f.Transactions {
-		out.add(reason.Reason{Code: reason.TransactionOpen, Path: p})
+		out.add(*reason.TransactionOpen(p))
 	}
-	out.addCount(reason.DeletionsHeld, f.Name, heldDeletions(f))
+	out.addCount(reason.DeletionsHeld.Code(), f.Name, heldDeletions(f))
 	out.addCount(localOnlyCode(f), f.Name, len(f.LocalOnly))
-	out.addCount(reason.RemoteChangesSkipped, f.Name, f.Skipped)
-	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked)-neverSyncedPaths(f))
-	out.addCount(reason.PathsNeverSynced, f.Name, neverSyncedPaths(f))
+	out.addCount(reason.RemoteChangesSkipped.Code(), f.Name, f.Skipped)
+	out.addCount(reason.PathsBlocked.Code(), f.Name, len(f.Blocked)-neverSyncedPaths(f))
+	out.addCount(reason.PathsNeverSynced.Code(), f.Name, neverSyncedPaths(f))
 	if slices.ContainsFunc(f.Blocked, func(b api.BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
-		out.add(reason.Reason{Code: reason.SpaceNeeded})
+		out.add(*reason.SpaceNeeded())
 	}
 	if f.Stranded != nil {
 		out.add(strandedReason(f))
 	}
-	out.addCount(reason.StillSynced, f.Name, f.StillSynced)
-	out.addCount(reason.IgnoredHere, f.Name, f.IgnoredHere)
-	out.addCount(reason.PathsWithheld, f.Name, f.Withheld)
-	out.addCount(reason.Unwatched, f.Name, f.Unwatched)
+	out.addCount(reason.StillSynced.Code(), f.Name, f.StillSynced)
+	out.addCount(reason.IgnoredHere.Code(), f.Name, f.IgnoredHere)
+	out.addCount(reason.PathsWithheld.Code(), f.Name, f.Withheld)
+	out.addCount(reason.Unwatched.Code(), f.Name, f.Unwatched)
 	if !f.EventsLost.IsZero() {
-		code := reason.Rescanned
+		code := reason.Rescanned.Code()
 		if f.Rescanning {
-			code = reason.Rescanning
+			code = reason.Rescanning.Code()
 		}
 		out.add(reason.Reason{Code: code, Time: f.EventsLost})
 	}
-	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
+	out.addCount(reason.ConflictsOpen.Code(), f.Name, f.ConflictsOpen)
 	return out
 }
 
@@ -246,15 +246,15 @@ func ReceivingLog(c api.ClusterStatus) *reason.Reason {
 // QuorumCause explains why a cluster without a quorum cannot commit.
 func QuorumCause(c api.ClusterStatus) *reason.Reason {
 	if c.Removed {
-		return reason.New(reason.NodeRemoved)
+		return reason.NodeRemoved(nil)
 	}
 	if c.Following != nil {
 		return c.Following
 	}
 	if _, offline := splitVoters(c); len(offline) > 0 {
-		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
+		return reason.NodesOffline(offline)
 	}
-	return reason.New(reason.NoLeader)
+	return reason.NoLeader()
 }
 
 // QuorumAdvice says how many of which voters must come online to form a quorum. It returns nil if
@@ -274,9 +274,9 @@ func VotersNeeded(online int, offline []string) *reason.Reason {
 	case need <= 0 || len(offline) == 0:
 		return nil
 	case need == len(offline):
-		return &reason.Reason{Code: reason.StartVoters, Nodes: offline, Count: need}
+		return reason.StartVoters(offline, need)
 	}
-	return &reason.Reason{Code: reason.StartSomeVoters, Nodes: offline, Count: need}
+	return reason.StartSomeVoters(offline, need)
 }
 
 // Tolerance reports how many more voters can fail before commits stop. It
@@ -287,24 +287,24 @@ func Tolerance(c api.ClusterStatus) *reason.Reason {
 	margin := (voters-1)/2 - len(offline)
 	switch {
 	case c.Removed:
-		return reason.New(reason.NodeRemoved)
+		return reason.NodeRemoved(nil)
 	case c.Halted:
-		return reason.New(reason.NodeHalted)
+		return reason.NodeHalted()
 	case voters == 0:
 		return nil
 	case c.Following != nil:
-		return reason.New(reason.NoLeader)
+		return reason.NoLeader()
 	case !c.HasQuorum:
-		return reason.New(reason.NoQuorum)
+		return reason.NoQuorum()
 	case margin < 0:
 		// Raft has not yet noticed that these voters are gone.
-		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
+		return reason.NodesOffline(offline)
 	case voters == 1 && slices.ContainsFunc(c.Nodes, isVotingServer):
-		return &reason.Reason{Code: reason.ServerRequired, Nodes: online}
+		return reason.ServerRequired(online)
 	case margin == 0:
-		return &reason.Reason{Code: reason.VotersRequired, Nodes: online}
+		return reason.VotersRequired(online)
 	}
-	return &reason.Reason{Code: reason.FaultTolerant, Count: margin, Total: len(online)}
+	return reason.FaultTolerant(margin, len(online))
 }
 
 func isVotingServer(m api.ClusterMember) bool { return m.Server && m.Role == "voter" }
@@ -328,11 +328,11 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	case c.Removed:
 		out = append(out, Removal(c))
 	case c.Halted && len(c.Reasons) > 0:
-		out.add(reason.Reason{Code: reason.Halted, Cause: c.Reasons[0]})
+		out.add(*reason.Halted(c.Reasons[0]))
 	case c.Following != nil:
 		out = append(out, c.Following)
 	default:
-		out.add(reason.Reason{Code: reason.NoQuorum})
+		out.add(*reason.NoQuorum())
 	}
 	if pause := PauseWithoutFolders(st); pause != nil {
 		out = append(out, pause)
@@ -343,7 +343,7 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	if site := st.Node.Public; site != nil && site.Problem != nil {
 		out = append(out, site.Problem)
 	}
-	out.addCount(reason.Corruption, "", st.Scrub.Problems)
+	out.addCount(reason.Corruption.Code(), "", st.Scrub.Problems)
 	for _, r := range st.NoticeReasons {
 		if r.Is(reason.HistoryFillsDisk) || r.Is(reason.HistoryCrowdsDisk) {
 			out = append(out, r)
@@ -351,7 +351,7 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	}
 	for _, a := range st.Alerts {
 		if a.Urgent {
-			out.add(reason.Reason{Code: reason.UrgentAlert, Folder: a.Cause.Folder, Cause: a.Cause})
+			out.add(*reason.UrgentAlert(a.Cause.Folder, a.Cause))
 		}
 	}
 	for _, r := range st.LostRemotes {
@@ -369,7 +369,7 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	}
 	for _, f := range st.Folders {
 		for _, cause := range folderProblems(f, now) {
-			out.add(reason.Reason{Code: reason.FolderProblem, Folder: f.Name, Cause: cause})
+			out.add(*reason.FolderProblem(f.Name, cause))
 		}
 	}
 	out = append(out, mountProblems(st.Mounts)...)
@@ -396,9 +396,9 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 		out = append(out, f.Share.Cause)
 	}
 	if f.Tentative != nil && f.Tentative.Full {
-		out.add(reason.Reason{Code: reason.ExchangeFull})
+		out.add(*reason.ExchangeFull())
 	}
-	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
+	out.addCount(reason.PathsBlocked.Code(), f.Name, len(f.Blocked))
 	for _, b := range f.Blocked {
 		if b.Cause.Is(reason.TransactionFailed) { // The user's edits are at risk, so a count is not enough.
 			out = append(out, b.Cause)
@@ -411,18 +411,18 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 		out.add(strandedReason(f))
 	}
 	for _, h := range f.Held {
-		out.add(reason.Reason{Code: reason.DeletionsHeld, Folder: f.Name, Count: h.Deletes})
+		out.add(*reason.DeletionsHeld(f.Name, h.Deletes))
 	}
 	out.addCount(localOnlyCode(f), f.Name, len(f.LocalOnly))
-	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
+	out.addCount(reason.ConflictsOpen.Code(), f.Name, f.ConflictsOpen)
 	if f.Replication != nil {
 		for _, r := range f.Replication.Reasons {
 			switch r.Code {
-			case reason.KeepersFull:
+			case reason.KeepersFull.Code():
 				if !oneCopySuffices(f.Replication) {
 					out = append(out, r)
 				}
-			case reason.KeepersGone, reason.KeeperFailed, reason.VersionsUnstored:
+			case reason.KeepersGone.Code(), reason.KeeperFailed.Code(), reason.VersionsUnstored.Code():
 				out = append(out, r)
 			}
 		}
@@ -445,14 +445,14 @@ func oneCopySuffices(r *api.Replication) bool {
 }
 
 func strandedReason(f api.FolderStatus) reason.Reason {
-	return reason.Reason{Code: reason.FilesStranded, Folder: f.Name, Path: f.Stranded.Path, Count: f.Stranded.Files}
+	return *reason.FilesStranded(f.Name, f.Stranded.Path, f.Stranded.Files)
 }
 
 func haltReason(f api.FolderStatus) *reason.Reason {
 	if f.Share != nil && f.Share.State == api.LinkStopped && f.Share.Cause != nil {
 		return f.Share.Cause
 	}
-	return &reason.Reason{Code: reason.Halted, Cause: causeOrText(f.Cause, f.Error)}
+	return reason.Halted(causeOrText(f.Cause, f.Error))
 }
 
 // causeOrText returns cause if it is set. Otherwise it wraps text, which describes a
@@ -461,7 +461,7 @@ func causeOrText(cause *reason.Reason, text string) *reason.Reason {
 	if cause != nil || text == "" {
 		return cause
 	}
-	return &reason.Reason{Code: reason.Other, Detail: text}
+	return reason.Other(text)
 }
 
 func heldDeletions(f api.FolderStatus) (n int) {
@@ -474,12 +474,12 @@ func heldDeletions(f api.FolderStatus) (n int) {
 // localOnlyCode returns the reason that the folder's local-only changes are not committed.
 func localOnlyCode(f api.FolderStatus) reason.Code {
 	if f.Mode == "receive" && isReader(f) {
-		return reason.ReadOnlyShareChanges
+		return reason.ReadOnlyShareChanges.Code()
 	}
 	if f.Mode == "receive" {
-		return reason.LocalOnlyChanges
+		return reason.LocalOnlyChanges.Code()
 	}
-	return reason.SuspectFiles
+	return reason.SuspectFiles.Code()
 }
 
 // lag returns how long the member has been behind without making progress.
@@ -491,7 +491,7 @@ func lag(n api.FolderNode, now time.Time) time.Duration {
 }
 
 func stalled(n api.FolderNode, now time.Time) reason.Reason {
-	return reason.Reason{Code: reason.NodeStalled, Nodes: []string{n.Name}, Seconds: int64(lag(n, now).Seconds())}
+	return *reason.NodeStalled(n.Name, int64(lag(n, now).Seconds()))
 }
 
 func splitVoters(c api.ClusterStatus) (online, offline []string) {
@@ -521,23 +521,23 @@ func RemoteProblem(r api.Remote) *reason.Reason {
 	if r.Cause == nil {
 		return nil
 	}
-	return &reason.Reason{Code: reason.RemoteProblem, Detail: r.Name, Nodes: []string{r.Writer}, Cause: r.Cause}
+	return reason.RemoteProblem(r.Writer, r.Name, r.Cause)
 }
 
 // LostRemote returns the reason for a backup that has stopped because its writer was lost.
 func LostRemote(r api.LostRemote) *reason.Reason {
-	return &reason.Reason{Code: reason.RemoteWriterLost, Detail: r.Name, Nodes: []string{r.Writer}}
+	return reason.RemoteWriterLost(r.Writer, r.Name)
 }
 
 // Superseded returns the reason for a cluster that was replaced by a recovery from the named remote.
 func Superseded(remote string) *reason.Reason {
-	return &reason.Reason{Code: reason.ClusterSuperseded, Detail: remote}
+	return reason.ClusterSuperseded(remote)
 }
 
 // Removal returns the reason for a node that was removed, which names who did it if that is known.
 func Removal(c api.ClusterStatus) *reason.Reason {
 	if c.RemovedBy == "" {
-		return reason.New(reason.NodeRemoved)
+		return reason.NodeRemoved(nil)
 	}
-	return &reason.Reason{Code: reason.NodeRemoved, Nodes: []string{c.RemovedBy}}
+	return reason.NodeRemoved([]string{c.RemovedBy})
 }

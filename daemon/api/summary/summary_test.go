@@ -64,7 +64,7 @@ func TestSummaryText(t *testing.T) {
 			f.EventsLost, f.Rescanning, f.LocalChanges = lost, true, 12
 		},
 		"applying revision 42; 1 path is blocked; 1 special file or mount point is never synced; a disk is full; free some space and syncing will resume": func(f *api.FolderStatus) {
-			f.AppliedRevision, f.Blocked = 41, []api.BlockedPath{{Cause: reason.New(reason.NeverSynced)}, {Cause: reason.New(reason.DiskFull)}}
+			f.AppliedRevision, f.Blocked = 41, []api.BlockedPath{{Cause: reason.NeverSynced()}, {Cause: reason.DiskFull("")}}
 		},
 		`revision 42 has reached 1 of 2 machines; "c" has been behind for 2 h`: func(f *api.FolderStatus) {
 			f.Nodes = []api.FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true, BehindSince: &seen}}
@@ -227,7 +227,7 @@ func TestProblems(t *testing.T) {
 func TestReceivingWithoutSources(t *testing.T) {
 	c := api.ClusterStatus{Nodes: []api.ClusterMember{{Name: "a", Online: true}, {Name: "relay", Online: true}, {Name: "laptop"}}}
 	got := receiving(api.FolderStatus{PendingFiles: 1, Nodes: []api.FolderNode{{Name: "a", Online: true, Self: true}}}, c)
-	if last := got[len(got)-1]; last.Code != reason.NoSources || !slices.Equal(last.Nodes, []string{"laptop"}) {
+	if last := got[len(got)-1]; last.Code != reason.NoSources.Code() || !slices.Equal(last.Nodes, []string{"laptop"}) {
 		t.Errorf("last reason = %+v", last)
 	}
 }

@@ -54,12 +54,12 @@ func tentativeActivity(f api.FolderStatus, c api.ClusterStatus) (out reasonList)
 	t := f.Tentative
 	switch {
 	case t.Scanning:
-		out.add(reason.Reason{Code: reason.Scanning})
+		out.add(*reason.Scanning())
 	case f.PendingFiles > len(f.Blocked):
 		out = receiving(f, c)
-		out.addCount(reason.Ingesting, f.Name, t.Unsaved)
+		out.addCount(reason.Ingesting.Code(), f.Name, t.Unsaved)
 	case t.Unsaved > 0:
-		out.addCount(reason.Ingesting, f.Name, t.Unsaved)
+		out.addCount(reason.Ingesting.Code(), f.Name, t.Unsaved)
 	default:
 		out = exchanges(f)
 	}
@@ -70,14 +70,14 @@ func tentativeActivity(f api.FolderStatus, c api.ClusterStatus) (out reasonList)
 		}
 	}
 	if t.Full {
-		out.add(reason.Reason{Code: reason.ExchangeFull})
+		out.add(*reason.ExchangeFull())
 	}
-	out.addCount(reason.BothSidesWait, f.Name, t.EditedOnBothSides)
-	out.addCount(reason.GitDirectoriesWait, f.Name, t.GitDirectories)
-	out.addCount(reason.FormerMachinesWait, f.Name, t.ByFormerMachines)
+	out.addCount(reason.BothSidesWait.Code(), f.Name, t.EditedOnBothSides)
+	out.addCount(reason.GitDirectoriesWait.Code(), f.Name, t.GitDirectories)
+	out.addCount(reason.FormerMachinesWait.Code(), f.Name, t.ByFormerMachines)
 	for _, p := range t.Peers {
 		if p.Waiting > t.WaitingPaths() { // Otherwise they are most likely the paths that wait here.
-			out.addOnNode(reason.PathsWaitOnPeer, p.Name, p.Waiting)
+			out.addOnNode(reason.PathsWaitOnPeer.Code(), p.Name, p.Waiting)
 		}
 	}
 	return out
@@ -99,9 +99,9 @@ func exchanges(f api.FolderStatus) (out reasonList) {
 			exchanging = append(exchanging, p.Name)
 		}
 	}
-	out.addNodes(reason.Exchanging, exchanging)
-	out.addNodes(reason.SomeFilesDiffer, differing)
-	out.addNodes(reason.SyncedWith, synced)
+	out.addNodes(reason.Exchanging.Code(), exchanging)
+	out.addNodes(reason.SomeFilesDiffer.Code(), differing)
+	out.addNodes(reason.SyncedWith.Code(), synced)
 	return out
 }
 
@@ -115,9 +115,9 @@ func differs(f api.FolderStatus, p api.TentativePeer) bool {
 // AwaitingHistory says when a number of saves, which may be zero, will be added to history.
 func AwaitingHistory(saves int, c api.ClusterStatus) *reason.Reason {
 	if saves == 0 {
-		return &reason.Reason{Code: reason.NewSavesAwaitHistory, Cause: QuorumReturn(c)}
+		return reason.NewSavesAwaitHistory(QuorumReturn(c))
 	}
-	return &reason.Reason{Code: reason.SavesAwaitHistory, Count: saves, Cause: QuorumReturn(c)}
+	return reason.SavesAwaitHistory(saves, QuorumReturn(c))
 }
 
 // QuorumReturn says what has to happen for a cluster to have a quorum again.
@@ -125,9 +125,9 @@ func QuorumReturn(c api.ClusterStatus) *reason.Reason {
 	advice := QuorumAdvice(c)
 	switch {
 	case advice == nil:
-		return reason.New(reason.MachinesAgree)
-	case advice.Code == reason.StartVoters:
-		return &reason.Reason{Code: reason.VotersBack, Nodes: advice.Nodes, Count: advice.Count}
+		return reason.MachinesAgree()
+	case advice.Code == reason.StartVoters.Code():
+		return reason.VotersBack(advice.Nodes, advice.Count)
 	}
-	return &reason.Reason{Code: reason.SomeVotersBack, Nodes: advice.Nodes, Count: advice.Count}
+	return reason.SomeVotersBack(advice.Nodes, advice.Count)
 }

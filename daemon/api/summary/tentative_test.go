@@ -71,7 +71,7 @@ func TestNeverFalselySyncedWith(t *testing.T) {
 		{func(f folder) { f.Tentative.Peers[0].Waiting = 2 }, `2 paths are not updated on "laptop"`},
 		{func(f folder) { f.Tentative.Full = true }, "nothing is lost"},
 		{func(f folder) {
-			f.Tentative.Peers[0] = api.TentativePeer{Name: "laptop", Cause: &reason.Reason{Code: reason.PeerPaused, Nodes: []string{"laptop"}}}
+			f.Tentative.Peers[0] = api.TentativePeer{Name: "laptop", Cause: reason.PeerPaused("laptop")}
 		}, "paused on"},
 	} {
 		st := syncedWithLaptop()

@@ -13,7 +13,7 @@ func transfers(all []api.Transfer) (out reasonList) {
 	for _, t := range all[:min(len(all), maxTransfers)] {
 		r := reason.Reason{Code: transferCode(t), Path: t.Path, Nodes: []string{t.Node}}
 		if t.Deleted {
-			r.Since = reason.New(reason.FileDeleted)
+			r.Since = reason.FileDeleted()
 		}
 		out.add(r)
 	}
@@ -23,11 +23,11 @@ func transfers(all []api.Transfer) (out reasonList) {
 func transferCode(t api.Transfer) reason.Code {
 	switch {
 	case t.Sending && t.History:
-		return reason.SendingHistory
+		return reason.SendingHistory.Code()
 	case t.Sending:
-		return reason.SendingFile
+		return reason.SendingFile.Code()
 	case t.History:
-		return reason.FetchingHistory
+		return reason.FetchingHistory.Code()
 	}
-	return reason.FetchingFile
+	return reason.FetchingFile.Code()
 }

@@ -20,9 +20,9 @@ func UpgradeNeeded(c api.ClusterStatus) *reason.Reason {
 	}
 	switch {
 	case len(newer) > 0:
-		return &reason.Reason{Code: reason.UpgradeThisNode, Nodes: newer}
+		return reason.UpgradeThisNode(newer)
 	case len(older) > 0:
-		return &reason.Reason{Code: reason.UpgradeOtherNodes, Nodes: older}
+		return reason.UpgradeOtherNodes(older)
 	}
 	return nil
 }

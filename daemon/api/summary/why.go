@@ -1,7 +1,6 @@
 package summary
 
 import (
-	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -24,16 +23,16 @@ func Path(w api.WhyPath, now time.Time) []*reason.Reason {
 			out.add(offlineNode(h.Name, h.LastSeen, now))
 		}
 		if h.Paused {
-			out.addNodes(reason.PausedOnNodes, []string{h.Name})
+			out.addNodes(reason.PausedOnNodes.Code(), []string{h.Name})
 		}
 	}
-	if w.SizeBytes > 0 && step.Code != reason.PathStaged {
-		out.add(reason.Reason{Code: reason.BytesDone, Bytes: w.DoneBytes, TotalBytes: w.SizeBytes})
+	if w.SizeBytes > 0 && step.Code != reason.PathStaged.Code() {
+		out.add(*reason.BytesDone(w.DoneBytes, w.SizeBytes))
 		out.addTimeLeft(w.SizeBytes-w.DoneBytes, w.Rate)
 	}
-	out.addNodes(reason.Sources, w.Sources)
+	out.addNodes(reason.Sources.Code(), w.Sources)
 	if w.Since != nil {
-		out.add(reason.Reason{Code: reason.Elapsed, Seconds: int64(now.Sub(*w.Since).Seconds())})
+		out.add(*reason.Elapsed(int64(now.Sub(*w.Since).Seconds())))
 	}
 	return out
 }
@@ -46,61 +45,59 @@ func stepReason(w api.WhyPath) *reason.Reason {
 	case "in_sync", "unknown":
 		switch {
 		case w.Kind == "absent":
-			return version(reason.PathDeleted)
+			return version(reason.PathDeleted.Code())
 		case w.Step == "unknown":
-			return reason.New(reason.PathUnknown)
+			return reason.PathUnknown()
 		case len(w.PeerReasons) > 0 && w.Kind == "":
-			return reason.New(reason.PathUnchanged)
+			return reason.PathUnchanged()
 		case len(w.PeerReasons) > 0:
-			return version(reason.PathHere)
+			return version(reason.PathHere.Code())
 		case w.Kind == "":
-			return reason.New(reason.PathInSync)
+			return reason.PathInSync()
 		}
-		return version(reason.PathCurrent)
+		return version(reason.PathCurrent.Code())
 	case "open":
-		return reason.New(reason.PathOpen)
+		return reason.PathOpen()
 	case "settling":
-		return reason.New(reason.PathSettling)
+		return reason.PathSettling()
 	case "hashing":
 		if w.SizeBytes == 0 {
-			return reason.New(reason.PathHashed)
+			return reason.PathHashed()
 		}
-		return reason.New(reason.PathHashing)
+		return reason.PathHashing()
 	case "queued":
-		return reason.New(reason.PathQueued)
+		return reason.PathQueued()
 	case "missing":
 		if len(w.Holders) == 0 {
-			return reason.New(reason.ContentUnavailable)
+			return reason.ContentUnavailable()
 		}
-		r := reason.New(reason.PathMissing)
+		r := reason.PathMissing()
 		for _, h := range w.Holders {
 			r.Nodes = append(r.Nodes, h.Name)
 		}
 		return r
 	case "receiving":
 		if w.Kind == "absent" {
-			return version(reason.PathDeleting)
+			return version(reason.PathDeleting.Code())
 		}
-		return version(reason.PathReceiving)
+		return version(reason.PathReceiving.Code())
 	case "staging":
 		if w.DoneBytes == w.SizeBytes {
-			return version(reason.PathStaged)
+			return version(reason.PathStaged.Code())
 		}
-		return version(reason.PathStaging)
+		return version(reason.PathStaging.Code())
 	case "ignored":
-		return &reason.Reason{Code: reason.PathIgnored, Cause: causeOrText(w.Cause, w.Reason)}
+		return reason.PathIgnored(causeOrText(w.Cause, w.Reason))
 	case "blocked":
 		if onlyWaits(w.Cause) {
-			return &reason.Reason{Code: reason.PathWaiting, Cause: w.Cause}
+			return reason.PathWaiting(w.Cause)
 		}
-		return &reason.Reason{Code: reason.PathBlocked, Cause: causeOrText(w.Cause, w.Reason)}
+		return reason.PathBlocked(causeOrText(w.Cause, w.Reason))
 	}
-	return &reason.Reason{Code: reason.Other, Detail: w.Step}
+	return reason.Other(w.Step)
 }
 
 // onlyWaits reports whether cause, which may be nil, ends by itself when there is a quorum.
 func onlyWaits(cause *reason.Reason) bool {
-	return slices.ContainsFunc([]reason.Code{
-		reason.EditedOnBothSides, reason.ByFormerMachine, reason.InGitDirectory, reason.InGitWorkTree, reason.CarriedSaveWaits,
-	}, cause.Is)
+	return cause.Is(reason.EditedOnBothSides, reason.ByFormerMachine, reason.InGitDirectory, reason.InGitWorkTree, reason.CarriedSaveWaits)
 }

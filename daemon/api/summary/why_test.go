@@ -24,10 +24,10 @@ func TestExplain(t *testing.T) {
 			Step: "unknown",
 		},
 		"waiting: it was changed on more than one machine, so it stays as it is on each until enough machines are back": {
-			Step: "blocked", Cause: reason.New(reason.EditedOnBothSides),
+			Step: "blocked", Cause: reason.EditedOnBothSides(),
 		},
 		`waiting: this machine has a save of it from "b", but another machine has changed this Git directory, which is updated when enough machines are back`: {
-			Step: "blocked", Cause: &reason.Reason{Code: reason.CarriedSaveWaits, Nodes: []string{"b"}, Cause: reason.New(reason.InGitDirectory)},
+			Step: "blocked", Cause: reason.CarriedSaveWaits("b", reason.InGitDirectory()),
 		},
 		"the change is queued; this started 3 min ago": {
 			Step: "queued", Since: &ago,

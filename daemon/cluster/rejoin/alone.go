@@ -24,7 +24,7 @@ import (
 
 // recoverAlone makes this node the only member of the cluster.
 func (n *stoppedNode) recoverAlone(c *cluster.FatalError) error {
-	n.setStatus(&reason.Reason{Code: reason.StoppedRecovering, Detail: c.Reason})
+	n.setStatus(reason.StoppedRecovering(c.Reason))
 	n.releaseStores()
 	if err := BeginRecover(n.home, c); err != nil {
 		return err

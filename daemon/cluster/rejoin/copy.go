@@ -69,7 +69,7 @@ func (n *stoppedNode) haltAsCopy(ctx context.Context, c *cluster.FatalError) err
 	if err := n.recordCopy(c); err != nil {
 		return err
 	}
-	n.setStatus(&reason.Reason{Code: reason.StoppedDuplicate, Detail: c.Reason})
+	n.setStatus(reason.StoppedDuplicate(c.Reason))
 	<-ctx.Done()
 	return nil
 }
@@ -94,11 +94,11 @@ func (n *stoppedNode) Rejoin(ctx context.Context, r api.RejoinRequest) (res api.
 	case n.remedy != cluster.Halt:
 		return res, n.Why()
 	case n.joiner.switched:
-		return res, reason.Errorf(reason.AlreadyJoining, "rejoin: this machine is already joining a cluster")
+		return res, reason.Errorf(reason.AlreadyJoining(), "rejoin: this machine is already joining a cluster")
 	case r.TakeOver && r.Name != "":
-		return res, reason.Errorf(reason.InvalidRequest, "rejoin: a machine that takes over keeps the name of its original")
+		return res, reason.Errorf(reason.InvalidRequest(), "rejoin: a machine that takes over keeps the name of its original")
 	case r.Resume && r != (api.RejoinRequest{Resume: true}):
-		return res, reason.Errorf(reason.InvalidRequest, "rejoin: a machine that resumes keeps its name and replaces no other")
+		return res, reason.Errorf(reason.InvalidRequest(), "rejoin: a machine that resumes keeps its name and replaces no other")
 	case r.Resume:
 		res, err = n.resume(ctx)
 	case r.TakeOver:
@@ -135,7 +135,7 @@ func (n *stoppedNode) joinAsNewMachine(ctx context.Context, name string) (none a
 func (n *stoppedNode) checkNewName(name string) error {
 	if name != "" {
 		if err := id.CheckName(name); err != nil {
-			return reason.Errorf(reason.InvalidRequest, "rejoin: %w", err)
+			return reason.Errorf(reason.InvalidRequest(), "rejoin: %w", err)
 		}
 	}
 	settings, err := config.Load(string(n.home))
@@ -143,7 +143,7 @@ func (n *stoppedNode) checkNewName(name string) error {
 		return err
 	}
 	if settings.Name != "" && settings.Name != name {
-		return reason.Errorf(reason.SettingUnusable,
+		return reason.Errorf(reason.SettingUnusable(),
 			"rejoin: %s sets \"name\" to %q", n.home.SettingsFile(), settings.Name)
 	}
 	return nil
@@ -269,16 +269,16 @@ func awaitAdmission(ctx context.Context, next *transport.Identity, admit admitFu
 // explainRefusal tells the user why a copy was not admitted.
 func (n *stoppedNode) explainRefusal(err error) error {
 	n.log.Warn("the cluster did not admit this copy", "error", err)
-	why := &reason.Reason{Code: reason.CopyNotAdmitted, Cause: cluster.AdmissionAdvice(err)}
+	why := reason.CopyNotAdmitted(cluster.AdmissionAdvice(err))
 	switch {
 	case errors.Is(err, join.ErrOriginalRunning):
-		why = &reason.Reason{Code: reason.CopyOriginalRunning, Nodes: []string{n.cfg.Name}}
+		why = reason.CopyOriginalRunning(n.cfg.Name)
 	case errors.Is(err, join.ErrRemoved):
-		why = &reason.Reason{Code: reason.CopyNotMember}
+		why = reason.CopyNotMember()
 	case errors.Is(err, join.ErrBadRequest), errors.Is(err, transport.ErrIncompatible):
 		return cluster.JoinError(string(n.home), err)
 	}
-	return reason.Because(reason.Explained, why)
+	return reason.Because(reason.Explained(), why)
 }
 
 // dropOriginalsRoles forgets what belongs to the original alone: its buckets, which must have one

@@ -29,7 +29,7 @@ import (
 // giveWay makes the only voter continue the history in witnessDir, merged with its own. Nothing records that this
 // has begun: after a crash or a failure the node starts with its old history, and meets the witness again.
 func (n *stoppedNode) giveWay(c *cluster.FatalError) error {
-	n.setStatus(&reason.Reason{Code: reason.StoppedGivingWay, Detail: c.Reason, Nodes: []string{c.Witness}})
+	n.setStatus(reason.StoppedGivingWay(c.Witness, c.Reason))
 	return n.withResumption(func(r *resumption) error {
 		err := r.withWitness(c.Witness)
 		if err == nil {
@@ -155,7 +155,7 @@ func (r *resumption) withOwnState() (err error) {
 		if err := r.db.ShorterHistory(end); err != nil {
 			return nil, err
 		}
-		return st, r.skipTo(next, end, []*reason.Reason{{Code: reason.LogLost, Time: time.Now()}})
+		return st, r.skipTo(next, end, []*reason.Reason{reason.LogLost(time.Now())})
 	}
 	return r.resume(raftnode.Successor{Prepare: prepare})
 }
@@ -309,12 +309,12 @@ func namesRevisions(cmd command.Command) bool {
 
 // describe returns the alerts for having given way to a witness.
 func (r *resumption) describe(witness string, absorbed meta.Absorbed) []*reason.Reason {
-	news := []*reason.Reason{{Code: reason.WentBackInTime, Detail: witness, Time: time.Now()}}
+	news := []*reason.Reason{reason.WentBackInTime(witness, time.Now())}
 	if len(absorbed.LeftOut) > 0 {
-		news = append(news, &reason.Reason{Code: reason.SavesLeftOut, Nodes: absorbed.LeftOut})
+		news = append(news, reason.SavesLeftOut(absorbed.LeftOut))
 	}
 	if len(absorbed.Dropped) > 0 {
-		news = append(news, &reason.Reason{Code: reason.AccessNotKept, Nodes: absorbed.Dropped})
+		news = append(news, reason.AccessNotKept(absorbed.Dropped))
 	}
 	return append(news, describeNarrowing(absorbed.Narrowed, r.folderNames)...)
 }

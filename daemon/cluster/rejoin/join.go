@@ -170,7 +170,7 @@ func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResu
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.switched {
-		return none, reason.Errorf(reason.AlreadyJoining, "join: this machine is already joining a cluster")
+		return none, reason.Errorf(reason.AlreadyJoining(), "join: this machine is already joining a cluster")
 	}
 	var a joinAttempt
 	if a.token, err = join.ParseToken(r.Token); err != nil {
@@ -187,12 +187,12 @@ func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResu
 	}
 	if a.token.Cluster == a.cfg.Cluster {
 		if r.DryRun {
-			return none, reason.Errorf(reason.InvalidRequest, "join: a dry run requires a token for another cluster")
+			return none, reason.Errorf(reason.InvalidRequest(), "join: a dry run requires a token for another cluster")
 		}
 		return j.returnToCluster(ctx, a, r)
 	}
 	if others := a.peerNames(a.ident.ID()); len(others) > 0 {
-		return none, reason.Errorf(reason.InAnotherCluster, "join: this machine is in another cluster, with %s; nothing was changed", strings.Join(others, ", "))
+		return none, reason.Errorf(reason.InAnotherCluster(), "join: this machine is in another cluster, with %s; nothing was changed", strings.Join(others, ", "))
 	}
 	return j.joinAsNew(ctx, a, r)
 }
@@ -320,7 +320,7 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 // selectFolder applies the name and preference in r to the folder at r.Path.
 func selectFolder(pending []mappings.Pending, r api.FolderAddRequest) error {
 	if _, err := ignore.ParseOnly(r.Only); err != nil {
-		return reason.Errorf(reason.InvalidRequest, "join: %w; nothing was changed", err)
+		return reason.Errorf(reason.InvalidRequest(), "join: %w; nothing was changed", err)
 	}
 	root, _ := filepath.EvalSymlinks(string(r.Path)) // a missing directory matches no folder
 	for i, p := range pending {
@@ -333,8 +333,7 @@ func selectFolder(pending []mappings.Pending, r api.FolderAddRequest) error {
 				pending[i].Settings.Mode = ""
 			}
 		} else if p.Name == r.Name {
-			return reason.Errorf(reason.JoinFolderExists, "join: this machine already has a folder %q at %s; nothing was changed", p.Name, p.Root).
-				WithFolder(p.Name)
+			return reason.Errorf(reason.JoinFolderExists(p.Name), "join: this machine already has a folder %q at %s; nothing was changed", p.Name, p.Root)
 		}
 	}
 	return nil

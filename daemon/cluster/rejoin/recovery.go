@@ -54,7 +54,7 @@ func Pending(h home.Dir) *cluster.FatalError {
 	}
 	if detail, ok := pendingRecover(h); ok {
 		detail, removeOthers := strings.CutSuffix(detail, removeOthersLine)
-		detail = cmp.Or(detail, api.Message(reason.New(reason.RecoverRequested)))
+		detail = cmp.Or(detail, api.Message(reason.RecoverRequested()))
 		return &cluster.FatalError{Remedy: cluster.Recover, Reason: detail, RemoveOthers: removeOthers}
 	}
 	return nil
@@ -137,7 +137,7 @@ func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode,
 	if n.releaseStores == nil {
 		n.releaseStores = func() {}
 	}
-	n.status = &reason.Reason{Code: reason.StoppedPreparing, Detail: c.Reason}
+	n.status = reason.StoppedPreparing(c.Reason)
 	if err = n.load(); err != nil {
 		o.Log.Warn("cannot read the stores of the stopped node", "error", err)
 	}
@@ -221,7 +221,7 @@ func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 	case cluster.Recover:
 		return n.recoverAlone(c)
 	case cluster.Suspend:
-		n.setStatus(&reason.Reason{Code: reason.StoppedBadEntry, Detail: c.Reason})
+		n.setStatus(reason.StoppedBadEntry(c.Reason))
 		<-ctx.Done()
 		return nil
 	}
@@ -280,11 +280,10 @@ func (n *stoppedNode) Status(context.Context, api.StatusRequest) (api.Status, er
 // Why returns the error for unavailable commands. Its code marks the failure as temporary
 // unless the node is halted.
 func (n *stoppedNode) Why() error {
-	code := reason.NodeRepairing
 	if n.remedy == cluster.Halt || n.remedy == cluster.Suspend {
-		code = reason.NodeStopped
+		return reason.Because(reason.NodeStopped(), n.notice())
 	}
-	return reason.Because(code, n.notice())
+	return reason.Because(reason.NodeRepairing(), n.notice())
 }
 
 // Recover handles api.OpRecover.
@@ -301,7 +300,7 @@ func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.Reco
 	if r.DryRun {
 		return res, nil
 	}
-	n.request(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested)), RemoveOthers: res.OthersRemoved})
+	n.request(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.RecoverRequested()), RemoveOthers: res.OthersRemoved})
 	return res, nil
 }
 
@@ -321,8 +320,7 @@ func (n *stoppedNode) NodeSet(_ context.Context, r api.NodeSetRequest) (none api
 			return res, cluster.SetAddresses(n.addresses, rec.ID, *r.Addresses)
 		}
 	}
-	return none, reason.Errorf(reason.UnknownMember, "configure machine: no member is named %q", r.Name).
-		WithDetail(strings.Join(n.peerNames(n.self), ", "))
+	return none, reason.Errorf(reason.UnknownMember(n.peerNames(n.self)), "configure machine: no member is named %q", r.Name)
 }
 
 // request switches to another remedy, unless one has already been requested.

@@ -44,7 +44,7 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	if err != nil {
 		return err
 	}
-	n.setStatus(&reason.Reason{Code: reason.StoppedRejoining, Detail: c.Reason})
+	n.setStatus(reason.StoppedRejoining(c.Reason))
 	for {
 		var r join.Response
 		next, err = withNewKey(n.home, next, func(next *transport.Identity) (err error) {
@@ -64,13 +64,13 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		case errors.Is(err, errTurnNotRecorded):
 			return err // The rejoin could not be finished in this home directory either.
 		case errors.Is(err, join.ErrRemoved):
-			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
+			n.setStatus(reason.StoppedRemoved(c.Reason))
 		case errors.Is(err, errNoAnswer) && errors.Is(err, transport.ErrIncompatible):
-			n.setStatus(&reason.Reason{Code: reason.StoppedIncompatible, Detail: c.Reason, Cause: cluster.VersionCause(err)})
+			n.setStatus(reason.StoppedIncompatible(c.Reason, cluster.VersionCause(err)))
 		case errors.Is(err, errNoAnswer) && !errors.Is(err, errRecovererSilent):
-			n.setStatus(&reason.Reason{Code: reason.StoppedUnreachable, Detail: c.Reason, Nodes: n.peerNames(n.self)})
+			n.setStatus(reason.StoppedUnreachable(n.peerNames(n.self), c.Reason))
 		default:
-			n.setStatus(&reason.Reason{Code: reason.StoppedAwaitingAdmission, Detail: c.Reason, Nodes: n.peerNames(n.self)})
+			n.setStatus(reason.StoppedAwaitingAdmission(n.peerNames(n.self), c.Reason))
 		}
 		select {
 		case <-ctx.Done():

@@ -126,14 +126,14 @@ func (r Restrictor) findMissing(carried carriedRestrictions) (none meta.Narrowin
 // describeNarrowing returns the alerts that tell the user of n.
 func describeNarrowing(n meta.Narrowing, folderNames map[id.Folder]string) (alerts []*reason.Reason) {
 	if len(n.Names) > 0 {
-		alerts = append(alerts, &reason.Reason{Code: reason.AccessNarrowed, Nodes: n.Names})
+		alerts = append(alerts, reason.AccessNarrowed(n.Names))
 	}
 	if len(n.Doubtful) > 0 {
-		alerts = append(alerts, &reason.Reason{Code: reason.AccessInDoubt, Nodes: n.Doubtful})
+		alerts = append(alerts, reason.AccessInDoubt(n.Doubtful))
 	}
 	for _, p := range n.Purges {
 		if name, exists := folderNames[p.Folder]; exists {
-			alerts = append(alerts, &reason.Reason{Code: reason.PurgeNotRepeated, Folder: name, Path: string(p.Path), Time: p.Time})
+			alerts = append(alerts, reason.PurgeNotRepeated(name, string(p.Path), p.Time))
 		}
 	}
 	return alerts

@@ -17,12 +17,12 @@ import (
 // Rejoin handles api.OpRejoin on a running node, which then leaves its side of a split for the other.
 func (j *Joiner) Rejoin(ctx context.Context, r api.RejoinRequest) (none api.RejoinResult, _ error) {
 	if r != (api.RejoinRequest{}) {
-		return none, reason.Errorf(reason.InvalidRequest, "rejoin: this machine has not halted as a copy of another; run this on the copy")
+		return none, reason.Errorf(reason.InvalidRequest(), "rejoin: this machine has not halted as a copy of another; run this on the copy")
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.switched {
-		return none, reason.Errorf(reason.AlreadyJoining, "rejoin: this machine is already joining a cluster")
+		return none, reason.Errorf(reason.AlreadyJoining(), "rejoin: this machine is already joining a cluster")
 	}
 	contacts, names, err := j.otherSide(ctx)
 	if err != nil {

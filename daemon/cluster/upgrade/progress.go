@@ -92,13 +92,13 @@ func describe(present level.Level, members []member, c countdown) *reason.Reason
 	}
 	switch {
 	case len(leftOut) > 0:
-		return &reason.Reason{Code: reason.UpgradeLeftOut, Nodes: leftOut}
+		return reason.UpgradeLeftOut(leftOut)
 	case newest == present:
 		return nil
 	case len(older) > 0:
-		return &reason.Reason{Code: reason.UpgradeAwaitsOlder, Nodes: older}
+		return reason.UpgradeAwaitsOlder(older)
 	case len(unheard) > 0:
-		return &reason.Reason{Code: reason.UpgradeAwaitsUnheard, Nodes: unheard}
+		return reason.UpgradeAwaitsUnheard(unheard)
 	}
-	return &reason.Reason{Code: reason.UpgradeGracePeriod, Count: c.daysLeft()}
+	return reason.UpgradeGracePeriod(c.daysLeft())
 }

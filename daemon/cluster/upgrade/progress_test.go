@@ -42,10 +42,10 @@ func TestDescribe(t *testing.T) {
 		present, laptop level.Level
 		want            *reason.Reason
 	}{
-		{old, old, &reason.Reason{Code: reason.UpgradeAwaitsOlder, Nodes: laptop}},
-		{old, 0, &reason.Reason{Code: reason.UpgradeAwaitsUnheard, Nodes: laptop}},
-		{old, newer, &reason.Reason{Code: reason.UpgradeGracePeriod, Count: 7}},
-		{newer, old, &reason.Reason{Code: reason.UpgradeLeftOut, Nodes: laptop}},
+		{old, old, reason.UpgradeAwaitsOlder(laptop)},
+		{old, 0, reason.UpgradeAwaitsUnheard(laptop)},
+		{old, newer, reason.UpgradeGracePeriod(7)},
+		{newer, old, reason.UpgradeLeftOut(laptop)},
 		{newer, 0, nil},
 		{newer, newer, nil},
 	} {

@@ -209,8 +209,8 @@ func (s *Service) Finish(ctx context.Context, r api.UpgradeFinishRequest) (api.U
 		}
 	}
 	if needed := s.votersNeeded(ready); len(needed) > 0 {
-		return res, reason.Errorf(reason.UpgradeTooEarly,
-			"%s: too few upgraded machines are online to record changes without the others", action).WithNodes(needed...)
+		return res, reason.Errorf(reason.UpgradeTooEarly(needed),
+			"%s: too few upgraded machines are online to record changes without the others", action)
 	}
 	if r.DryRun {
 		return res, nil

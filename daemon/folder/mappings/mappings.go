@@ -137,7 +137,7 @@ func restore(h home.Dir, db *local.DB, log *slog.Logger) error {
 	}
 	m, err := read(h)
 	if err != nil && !initialized {
-		return reason.Errorf(reason.LocationsUnreadable, "read %s: %w", h.Path(home.MappingsFile), err)
+		return reason.Errorf(reason.LocationsUnreadable(), "read %s: %w", h.Path(home.MappingsFile), err)
 	}
 	if err != nil {
 		log.Warn("cannot read folders.json; rewriting it", "path", h.Path(home.MappingsFile), "error", err)

@@ -31,11 +31,11 @@ func (j *Job) prepareDatabases(ctx context.Context, f vfs.FS) {
 		}
 		switch {
 		case errors.Is(err, sqlite.ErrBusy), errors.Is(err, vfs.ErrBusy):
-			t.fail(failure(materialize.Busy, reason.DatabaseOpen))
+			t.fail(failure(materialize.Busy, reason.DatabaseOpen.Code()))
 		case errors.Is(err, chunks.ErrMissing):
-			t.fail(failure(materialize.Missing, reason.ContentUnavailable))
+			t.fail(failure(materialize.Missing, reason.ContentUnavailable.Code()))
 		case err != nil:
-			t.fail(ioFailure(reason.WriteFailed, err))
+			t.fail(ioFailure(reason.WriteFailed.Code(), err))
 		case t.Kind != reconcile.Move && t.Old.HasOverlay():
 			t.fail(raced) // Reading it again shows whether its log had more than the row.
 		}

@@ -26,9 +26,9 @@ func (j *Job) CheckEdit(ctx context.Context) ([]materialize.Result, error) {
 		st, statErr := workspace.Lstat(f, t.Path)
 		switch err := errors.Join(j.staged.Err(i), statErr); {
 		case errors.Is(err, materialize.ErrMissing):
-			t.fail(failure(materialize.Missing, reason.ContentUnavailable))
+			t.fail(failure(materialize.Missing, reason.ContentUnavailable.Code()))
 		case err != nil:
-			t.fail(ioFailure(reason.StageFailed, err))
+			t.fail(ioFailure(reason.StageFailed.Code(), err))
 		case st.Kind != expect.Kind, st.Kind != vfs.Dir && st.Kind != vfs.Absent && !st.Same(expect):
 			t.fail(raced)
 		}

@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	stale = failure(materialize.Stale, reason.ChangedDuringPull)
-	raced = failure(materialize.Raced, reason.ChangedDuringPull)
+	stale = failure(materialize.Stale, reason.ChangedDuringPull.Code())
+	raced = failure(materialize.Raced, reason.ChangedDuringPull.Code())
 )
 
 func failure(s materialize.State, code reason.Code) materialize.Result {
@@ -33,7 +33,7 @@ func ioFailure(code reason.Code, err error) materialize.Result {
 		err = pathErr.Err
 	}
 	if workspace.IsDiskFull(err) || errors.As(err, new(*materialize.NoSpaceError)) {
-		return materialize.Result{State: materialize.NoSpace, Reason: workspace.IOReason(reason.DiskFull, err)}
+		return materialize.Result{State: materialize.NoSpace, Reason: workspace.IOReason(reason.DiskFull.Code(), err)}
 	}
 	return materialize.Result{State: materialize.Blocked, Reason: workspace.IOReason(code, err)}
 }
@@ -60,13 +60,13 @@ func (t *task) withReason(r materialize.Result) materialize.Result {
 	}
 	switch r.State {
 	case materialize.Raced:
-		r.Reason = reason.New(reason.ChangedDuringPull)
+		r.Reason = reason.ChangedDuringPull()
 	case materialize.Busy:
-		r.Reason = reason.New(reason.FileBusy)
+		r.Reason = reason.FileBusy()
 	case materialize.Missing:
 		r.Reason = reason.New(t.missingCode())
 	default:
-		return ioFailure(reason.WriteFailed, r.Err)
+		return ioFailure(reason.WriteFailed.Code(), r.Err)
 	}
 	return r
 }
@@ -75,21 +75,21 @@ func (t *task) withReason(r materialize.Result) materialize.Result {
 func (t *task) missingCode() reason.Code {
 	switch {
 	case t.New.Name != ignore.Name:
-		return reason.ContentUnavailable
+		return reason.ContentUnavailable.Code()
 	case t.previous().Old.Exists():
-		return reason.IgnoreUpdateUnavailable
+		return reason.IgnoreUpdateUnavailable.Code()
 	}
-	return reason.IgnoreFileUnavailable
+	return reason.IgnoreFileUnavailable.Code()
 }
 
 // unstorable returns why the filesystem cannot hold the result of t, or nil if it can.
 func unstorable(c vfs.Capabilities, t *task) *reason.Reason {
 	if c.NoSymlinks && t.New.Kind == entry.Symlink && t.writes() {
-		return reason.New(reason.SymlinkUnsupported)
+		return reason.SymlinkUnsupported()
 	}
 	needsName := t.New.Name != t.Old.Name || t.Old.OffDisk()
 	if err := c.CheckName(t.New.Name); err != nil && needsName {
-		return &reason.Reason{Code: reason.NameUnsupported, Detail: err.Error()}
+		return reason.NameUnsupported(err)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (j *Job) resolveFailures() error {
 func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 	if p.opts.HasOnlyIgnored(f, t.Path) && !workspace.RemoveCaches(f, t.Path) {
 		if install := t.partner; install != nil {
-			install.Result = failure(materialize.Blocked, reason.IgnoredFilesInWay)
+			install.Result = failure(materialize.Blocked, reason.IgnoredFilesInWay.Code())
 			install.partner = nil
 		}
 		t.Result = materialize.Result{State: materialize.Done}
@@ -133,14 +133,14 @@ func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 		return
 	}
 	if p.opts.ReceiveOnly {
-		t.fail(failure(materialize.Busy, reason.ContainsLocalFiles))
+		t.fail(failure(materialize.Busy, reason.ContainsLocalFiles.Code()))
 		return
 	}
-	t.fail(failure(materialize.Busy, reason.DirectoryNotEmpty))
+	t.fail(failure(materialize.Busy, reason.DirectoryNotEmpty.Code()))
 	names, _ := f.ReadDir(t.Path) // The general reason will do after an error.
 	for _, name := range names {
 		child := t.Path.Join(name)
-		cause := &reason.Reason{Code: reason.NeverSynced}
+		cause := reason.NeverSynced()
 		switch st, err := f.Lstat(child); {
 		case st.Kind == vfs.Other:
 			cause.Detail = "FIFOs, sockets and devices are never synced"
@@ -149,7 +149,7 @@ func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 		default:
 			continue
 		}
-		t.fail(materialize.Result{State: materialize.Blocked, Reason: &reason.Reason{Code: reason.ChildBlocked, Path: string(child), Cause: cause}})
+		t.fail(materialize.Result{State: materialize.Blocked, Reason: reason.ChildBlocked(string(child), cause)})
 		return
 	}
 }
@@ -161,26 +161,26 @@ func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
 		case errors.Is(err, fs.ErrPermission), errors.Is(err, vfs.ErrMount):
 			return inaccessible(f, path)
 		case st.Kind == vfs.Other:
-			return reason.New(reason.SpecialFileInWay)
+			return reason.SpecialFileInWay()
 		case st.Kind != vfs.Absent && !t.Old.Exists() && p.excludes(path, st):
-			return reason.New(reason.ExcludedFilesInWay)
+			return reason.ExcludedFilesInWay()
 		case t.State == materialize.Blocked && t.changesDirMode() && belongsToOther(f, st):
-			return &reason.Reason{Code: reason.NotOwner, Detail: fmt.Sprintf("%03o", vfs.WithoutSetID(t.New.Mode))}
+			return reason.NotOwner(fmt.Sprintf("%03o", vfs.WithoutSetID(t.New.Mode)))
 		}
 	}
 	if t.Kind != reconcile.Move && t.previous().Old.Stat.Kind != vfs.Absent {
 		return nil
 	}
 	if alias, _ := vfs.AliasOf(f, t.Path); alias != "" {
-		return &reason.Reason{Code: reason.NameCollision, Path: string(alias)}
+		return reason.NameCollision(string(alias))
 	}
 	// A scan adopts a directory that is in the place of a new one.
 	adoptable := t.Kind == reconcile.Install && t.New.Kind == entry.Dir
 	if st, _ := f.Lstat(t.Path); st.Kind == vfs.Dir && !adoptable && p.opts.HasOnlyIgnored(f, t.Path) {
-		return reason.New(reason.IgnoredFilesInWay)
+		return reason.IgnoredFilesInWay()
 	}
 	if p.meetsIgnored(f, t) {
-		return reason.New(reason.IgnoredPathInWay)
+		return reason.IgnoredPathInWay()
 	}
 	return nil
 }
@@ -189,8 +189,8 @@ func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
 func inaccessible(f vfs.FS, path id.Path) *reason.Reason {
 	for dir := path.Dir(); dir != ""; dir = dir.Dir() {
 		if st, err := f.Lstat(dir); err == nil && st.Kind == vfs.Dir && st.Mode&0o100 == 0 {
-			return &reason.Reason{Code: reason.ParentMode, Path: string(dir), Detail: fmt.Sprintf("%03o", st.Mode)}
+			return reason.ParentMode(string(dir), fmt.Sprintf("%03o", st.Mode))
 		}
 	}
-	return reason.New(reason.Inaccessible)
+	return reason.Inaccessible()
 }

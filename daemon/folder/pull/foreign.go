@@ -25,7 +25,7 @@ var errRefused = errors.New("the move is not allowed")
 func (p *Puller) moveCheck(t *task) func(vfs.FS) error {
 	return func(f vfs.FS) error {
 		if p.changesLocalRepository(gitrepo.NewFinder(f), t) {
-			t.refusal = reason.New(reason.InLocalRepository)
+			t.refusal = reason.InLocalRepository()
 			return errRefused
 		}
 		c := watcher.Change{From: t.From, To: t.Path, Rules: map[id.Path]*ignore.Rules{}, Hostile: true}
@@ -57,9 +57,9 @@ func (p *Puller) exposure(f vfs.FS, c watcher.Change) (*reason.Reason, error) {
 		return nil, err
 	}
 	if len(c.Rules) > 0 {
-		return &reason.Reason{Code: reason.RulesExposeIgnored, Path: string(exposed)}, nil
+		return reason.RulesExposeIgnored(string(exposed)), nil
 	}
-	return &reason.Reason{Code: reason.RenameExposesIgnored, Path: string(exposed)}, nil
+	return reason.RenameExposesIgnored(string(exposed)), nil
 }
 
 // changesLocalRepository reports whether t would let an owner who is not trusted change a Git directory.
@@ -86,7 +86,7 @@ func (j *Job) checkForeign() error {
 		switch dir := t.Path.Dir(); {
 		case !t.pending():
 		case j.puller.changesLocalRepository(repositories, t):
-			t.fail(failure(materialize.Blocked, reason.InLocalRepository))
+			t.fail(failure(materialize.Blocked, reason.InLocalRepository.Code()))
 		case !j.changesRules(t) || isVacant(f, dir):
 		case changing.Overlaps(dir): // Two changes can expose what neither does alone.
 			t.fail(stale)
@@ -127,7 +127,7 @@ func (j *Job) checkRules(f vfs.FS, item int) {
 			return // The executor reports it.
 		}
 		if rules, err = watcher.RulesOf(f, j.staged.Path(item)); err != nil {
-			t.fail(ioFailure(reason.StageFailed, err))
+			t.fail(ioFailure(reason.StageFailed.Code(), err))
 			return
 		}
 	}

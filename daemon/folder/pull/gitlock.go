@@ -38,7 +38,7 @@ func (t *task) gitLocks() (locks []id.Path) {
 func checkGitLocks(f vfs.FS, locks []id.Path) (materialize.Result, bool) {
 	for _, lock := range locks {
 		if st, err := f.Lstat(lock); err == nil && st.Kind == vfs.File {
-			r := materialize.Result{State: materialize.Busy, Reason: &reason.Reason{Code: reason.GitLocked, Path: string(lock)}}
+			r := materialize.Result{State: materialize.Busy, Reason: reason.GitLocked(string(lock))}
 			if time.Since(st.MTime.Time()).Abs() > staleLockAge {
 				r.State = materialize.Blocked
 			}

@@ -68,7 +68,7 @@ func isCopy(f vfs.FS, path id.Path, st vfs.Stat, e entry.Entry) bool {
 func (p *Puller) checkExposure(f vfs.FS, t *task, c watcher.Change) {
 	why, err := p.exposure(f, c)
 	if err != nil {
-		t.fail(ioFailure(reason.StageFailed, err))
+		t.fail(ioFailure(reason.StageFailed.Code(), err))
 	} else if why != nil {
 		t.fail(materialize.Result{State: materialize.Blocked, Reason: why})
 	}

@@ -141,22 +141,22 @@ func TestFailures(t *testing.T) {
 		state    materialize.State
 		code     reason.Code
 	}{
-		"edited":        {"a=1", "a=2", write("a"), "a", materialize.Raced, reason.ChangedDuringPull},
-		"name taken":    {"", "d/ d/e/ d/e/x=1", write("d"), "d", materialize.Raced, reason.ChangedDuringPull},
-		"target taken":  {"a=1", "b=1@a", write("b"), "b", materialize.Raced, reason.ChangedDuringPull},
-		"child edited":  {"d/ d/x=1", "d=2", write("d/x"), "d/x", materialize.Raced, reason.ChangedDuringPull},
-		"child moved":   {"d/ d/x=1", "d=2", func(n *node) error { return n.user.Rename("d/x", "y", vfs.NoReplace) }, "d/x", materialize.Raced, reason.ChangedDuringPull},
-		"child added":   {"d/ d/e/", "", write("d/e/x"), "d/e", materialize.Busy, reason.DirectoryNotEmpty},
-		"open":          {"a=1", "a/ a/x=2", func(n *node) error { _, err := n.user.OpenWriter("a"); return err }, "a", materialize.Busy, reason.FileBusy},
-		"ignored child": {"d/ d/x=1", "d=2", write("d/ignored"), "d", materialize.Blocked, reason.IgnoredFilesInWay},
-		"special child": {"d/", "", func(n *node) error { return n.user.MakeOther("d/x") }, "d", materialize.Blocked, reason.ChildBlocked},
-		"special file":  {"", "a=1", func(n *node) error { return n.user.MakeOther("a") }, "a", materialize.Blocked, reason.SpecialFileInWay},
-		"locked parent": {"d/:600", "d/:600 d/x=1", deny, "d/x", materialize.Blocked, reason.ParentMode},
-		"collision":     {"d/", "d/ D/ D/x=1", nil, "D", materialize.Blocked, reason.NameCollision},
-		"new collision": {"", "d/ d/X=1 d/x=2", nil, "d/x", materialize.Blocked, reason.NameCollision},
-		"missing":       {"", "d/ d/x=missing d/y=1", nil, "d/x", materialize.Missing, reason.ContentUnavailable},
-		"too large":     {"", "d/ d/y=1 d/x=" + strings.Repeat("x", 9000), nil, "d/x", materialize.NoSpace, reason.DiskFull},
-		"I/O error":     {"", "d/ d/x=1", func(n *node) error { n.disk.Fail(memfs.OpCreate, ".lockstep/tmp/*/*/x", 1, syscall.EIO); return nil }, "d/x", materialize.Blocked, reason.WriteFailed},
+		"edited":        {"a=1", "a=2", write("a"), "a", materialize.Raced, reason.ChangedDuringPull.Code()},
+		"name taken":    {"", "d/ d/e/ d/e/x=1", write("d"), "d", materialize.Raced, reason.ChangedDuringPull.Code()},
+		"target taken":  {"a=1", "b=1@a", write("b"), "b", materialize.Raced, reason.ChangedDuringPull.Code()},
+		"child edited":  {"d/ d/x=1", "d=2", write("d/x"), "d/x", materialize.Raced, reason.ChangedDuringPull.Code()},
+		"child moved":   {"d/ d/x=1", "d=2", func(n *node) error { return n.user.Rename("d/x", "y", vfs.NoReplace) }, "d/x", materialize.Raced, reason.ChangedDuringPull.Code()},
+		"child added":   {"d/ d/e/", "", write("d/e/x"), "d/e", materialize.Busy, reason.DirectoryNotEmpty.Code()},
+		"open":          {"a=1", "a/ a/x=2", func(n *node) error { _, err := n.user.OpenWriter("a"); return err }, "a", materialize.Busy, reason.FileBusy.Code()},
+		"ignored child": {"d/ d/x=1", "d=2", write("d/ignored"), "d", materialize.Blocked, reason.IgnoredFilesInWay.Code()},
+		"special child": {"d/", "", func(n *node) error { return n.user.MakeOther("d/x") }, "d", materialize.Blocked, reason.ChildBlocked.Code()},
+		"special file":  {"", "a=1", func(n *node) error { return n.user.MakeOther("a") }, "a", materialize.Blocked, reason.SpecialFileInWay.Code()},
+		"locked parent": {"d/:600", "d/:600 d/x=1", deny, "d/x", materialize.Blocked, reason.ParentMode.Code()},
+		"collision":     {"d/", "d/ D/ D/x=1", nil, "D", materialize.Blocked, reason.NameCollision.Code()},
+		"new collision": {"", "d/ d/X=1 d/x=2", nil, "d/x", materialize.Blocked, reason.NameCollision.Code()},
+		"missing":       {"", "d/ d/x=missing d/y=1", nil, "d/x", materialize.Missing, reason.ContentUnavailable.Code()},
+		"too large":     {"", "d/ d/y=1 d/x=" + strings.Repeat("x", 9000), nil, "d/x", materialize.NoSpace, reason.DiskFull.Code()},
+		"I/O error":     {"", "d/ d/x=1", func(n *node) error { n.disk.Fail(memfs.OpCreate, ".lockstep/tmp/*/*/x", 1, syscall.EIO); return nil }, "d/x", materialize.Blocked, reason.WriteFailed.Code()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, memfs.Options{FoldCase: true, Capacity: 8000}, tc.from)

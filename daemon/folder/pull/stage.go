@@ -139,7 +139,7 @@ func (p *Puller) Stage(ctx context.Context, ops []reconcile.Op, logIndex uint64)
 		if ctx.Err() != nil {
 			t.fail(stale)
 		} else if err != nil && t.pending() {
-			t.fail(ioFailure(reason.StageFailed, err))
+			t.fail(ioFailure(reason.StageFailed.Code(), err))
 		}
 	}
 	return j
@@ -245,7 +245,7 @@ func (j *Job) checkDisk(f vfs.FS) {
 		refusal := unstorable(j.ws.Capabilities(), t)
 		switch err := t.Path.Check(); {
 		case err != nil && t.Kind != reconcile.Untrack:
-			t.fail(ioFailure(reason.WriteFailed, err))
+			t.fail(ioFailure(reason.WriteFailed.Code(), err))
 		case refusal != nil:
 			t.fail(materialize.Result{State: materialize.Blocked, Reason: refusal})
 		case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir:
@@ -253,7 +253,7 @@ func (j *Job) checkDisk(f vfs.FS) {
 		case !t.writes():
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {
-				t.fail(ioFailure(reason.WriteFailed, err))
+				t.fail(ioFailure(reason.WriteFailed.Code(), err))
 			} else if !st.Same(expect) {
 				t.fail(raced)
 			}
@@ -305,7 +305,7 @@ func (j *Job) packOld(ctx context.Context, f vfs.FS, selected func(*task) bool) 
 			err = errors.Join(ws.Chunks.Files().Rescue(ctx, t.Old.File, h), h.Close())
 		}
 		if err != nil && !workspace.IsGone(err) && !errors.Is(err, chunks.ErrChanged) && !errors.Is(err, vfs.ErrNotSupported) {
-			t.fail(ioFailure(reason.WriteFailed, err))
+			t.fail(ioFailure(reason.WriteFailed.Code(), err))
 		}
 	}
 	return ws.Chunks.Sync(ctx)
@@ -354,7 +354,7 @@ func (j *Job) shed(err error) bool {
 		keep = len(writers) / 2
 	}
 	for _, t := range writers[keep:] {
-		t.fail(ioFailure(reason.StageFailed, err))
+		t.fail(ioFailure(reason.StageFailed.Code(), err))
 	}
 	return len(writers) > 0
 }

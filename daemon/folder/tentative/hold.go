@@ -182,7 +182,7 @@ func (h *holds) inWorkTrees(remote *history.Tree, b batch, onDisk gitrepo.WorkTr
 }
 
 func (h *holds) holdWorkTree(root id.Path) {
-	h.repositories[root.Join(".git")] = reason.InGitWorkTree
+	h.repositories[root.Join(".git")] = reason.InGitWorkTree.Code()
 	h.workTrees = append(h.workTrees, root)
 }
 
@@ -198,7 +198,7 @@ func (h *holds) inGitDirectory(x touch, p id.Path, kind entry.Kind) {
 	if !x.carried || h.checkedOut[repository] {
 		return
 	}
-	h.repositories[repository] = reason.InGitDirectory
+	h.repositories[repository] = reason.InGitDirectory.Code()
 	if kind == entry.Dir || !gitrepo.IsHeadFile(repository, p) {
 		return
 	}
@@ -231,9 +231,9 @@ func (h *holds) report(synced reconcile.Synced, remote *history.Tree) (list []Wa
 			continue
 		}
 		if h.byFormer[e] {
-			codes[p] = reason.ByFormerMachine
+			codes[p] = reason.ByFormerMachine.Code()
 		} else if codes[p] == "" {
-			codes[p] = reason.EditedOnBothSides
+			codes[p] = reason.EditedOnBothSides.Code()
 		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(codes)) {

@@ -331,7 +331,7 @@ func IsDiskFull(err error) bool {
 // IOReason describes err with the given code, or with DiskFull if that applies.
 func IOReason(code reason.Code, err error) *reason.Reason {
 	if IsDiskFull(err) {
-		code = reason.DiskFull
+		code = reason.DiskFull.Code()
 	}
 	return &reason.Reason{Code: code, Detail: err.Error()}
 }

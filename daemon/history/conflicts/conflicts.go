@@ -132,7 +132,7 @@ func (s *Service) List(ctx context.Context, r api.ConflictsRequest, emit func(ap
 		}
 	}
 	if !found {
-		return reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
+		return reason.Errorf(reason.UnknownFolder(), "there is no folder %q", r.Folder)
 	}
 	return nil
 }
@@ -204,7 +204,7 @@ func (s *Service) find(r api.ConflictRequest) (meta.Folder, meta.Conflict, error
 	}
 	x, ok, err := v.In(f.ID).Conflict(r.Number)
 	if err == nil && !ok {
-		err = reason.Errorf(reason.UnknownConflict, "there is no conflict %s", r.ID())
+		err = reason.Errorf(reason.UnknownConflict(), "there is no conflict %s", r.ID())
 	}
 	return f, x, err
 }
@@ -286,7 +286,7 @@ func (s *Service) Resolve(
 ) (res api.ResolveResult, err error) {
 	keep, ok := keepChoices[r.Keep]
 	if !ok || (keep == command.KeepWith) != (r.With != nil) {
-		return res, reason.Errorf(reason.InvalidRequest,
+		return res, reason.Errorf(reason.InvalidRequest(),
 			"resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
 	}
 	f, x, err := s.findOpen(r.ConflictRequest)
@@ -320,7 +320,7 @@ func (s *Service) Resolve(
 		return res, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return res, reason.Errorf(reason.ConflictNotResolvable, "%s: %s", op, out.Reason).WithDetail(r.ID())
+		return res, reason.Errorf(reason.ConflictNotResolvable(r.ID()), "%s: %s", op, out.Reason)
 	}
 	v := s.views.Committed()
 	defer v.Close()
@@ -347,13 +347,11 @@ func (s *Service) findOpen(r api.ConflictRequest) (meta.Folder, meta.Conflict, e
 func (s *Service) checkOpen(v *meta.View, x meta.Conflict, r api.ConflictRequest) error {
 	switch x.State {
 	case meta.ConflictResolved:
-		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: already resolved by %s at revision %s: %s",
-			r.ID(), s.members.NameInHistory(x.ResolvedBy), revisions.Label(v.In(x.Folder), x.ResolvedAt), x.Resolution).
-			WithDetail(r.ID())
+		return reason.Errorf(reason.ConflictNotResolvable(r.ID()), "resolve %s: already resolved by %s at revision %s: %s",
+			r.ID(), s.members.NameInHistory(x.ResolvedBy), revisions.Label(v.In(x.Folder), x.ResolvedAt), x.Resolution)
 	case meta.ConflictAutomatic:
-		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically",
-			r.ID()).
-			WithDetail(r.ID())
+		return reason.Errorf(reason.ConflictNotResolvable(r.ID()), "resolve %s: the conflict was resolved automatically",
+			r.ID())
 	}
 	return nil
 }
@@ -425,7 +423,7 @@ func shownRevision(folder *meta.FolderView, r api.ResolveRequest, n uint64) (id.
 		}
 	}
 	const message = "resolve %s: saves have been added to history since you viewed the conflict"
-	return 0, reason.Errorf(reason.ConflictChanged, message, r.ID()).WithDetail(r.ID())
+	return 0, reason.Errorf(reason.ConflictChanged(r.ID()), message, r.ID())
 }
 
 // baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
@@ -455,11 +453,10 @@ func (s *Service) baseCommit(
 			return c, err
 		}
 		if r.Strict || commit.Node != s.self {
-			return c, reason.Errorf(reason.ConflictChanged,
+			return c, reason.Errorf(reason.ConflictChanged(r.ID()),
 				"resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
 				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node),
-				revisions.Label(folder, at.Revision)).
-				WithDetail(r.ID())
+				revisions.Label(folder, at.Revision))
 		}
 		c = head
 	}
@@ -472,7 +469,7 @@ func (s *Service) storeReplacement(
 	ctx context.Context, by author.Author, w api.WithFile, r io.Reader,
 ) (out entry.Entry, err error) {
 	if w.Size < 0 {
-		return out, reason.Errorf(reason.InvalidRequest, "invalid file size %d", w.Size)
+		return out, reason.Errorf(reason.InvalidRequest(), "invalid file size %d", w.Size)
 	}
 	spool, err := os.CreateTemp(string(s.home), ".given-*")
 	if err != nil {

@@ -155,12 +155,12 @@ func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd command.Res
 	hasCopy := !x.Hidden && x.CopyPath != ""
 	keepsOther := cmd.Keep == command.KeepLoser || cmd.Keep == command.KeepBoth
 	refuse := func(why string) error {
-		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: %s", r.ID(), why).WithDetail(r.ID())
+		return reason.Errorf(reason.ConflictNotResolvable(r.ID()), "resolve %s: %s", r.ID(), why)
 	}
 	switch {
 	case !hasCopy && f.IsMirror():
 		const message = "resolve %s: only the owner can resolve a conflict that has no copy"
-		return nil, reason.Errorf(reason.OnlyOwner, message, r.ID())
+		return nil, reason.Errorf(reason.OnlyOwner(), message, r.ID())
 	case keepsOther && other.Purged:
 		return nil, refuse("the other version was purged; keep the current one")
 	case isInside(x.CopyPath, x.Path), isInside(x.Path, x.CopyPath):

@@ -63,7 +63,7 @@ func parseID(text string) (parsed [16]byte, err error) {
 	}
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(parsed) {
-		return parsed, reason.Errorf(reason.InvalidRequest, "%.40q is not the ID of an entry or a version", text)
+		return parsed, reason.Errorf(reason.InvalidRequest(), "%.40q is not the ID of an entry or a version", text)
 	}
 	return [16]byte(b), nil
 }

@@ -56,7 +56,7 @@ func (c *ignoreChecker) load(ctx context.Context, f id.Folder, files []ignoreFil
 	set := new(ignore.Set)
 	for _, file := range files {
 		parsed, err := c.rulesOf(ctx, f, file.version)
-		if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Reason.Code == reason.DriveUnavailable {
+		if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Reason.Code == reason.DriveUnavailable.Code() {
 			return nil, refusedAt(reason.DriveUnavailable, file.dir.Join(ignore.Name))
 		}
 		if err != nil {

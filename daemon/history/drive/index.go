@@ -66,7 +66,7 @@ func lastOfEachDay(
 ) ([]meta.Commit, error) {
 	zone, err := time.LoadLocation(zoneName)
 	if err != nil {
-		return nil, reason.Errorf(reason.InvalidRequest, "unknown time zone %q", zoneName)
+		return nil, reason.Errorf(reason.InvalidRequest(), "unknown time zone %q", zoneName)
 	}
 	var commits []meta.Commit
 	for last := head; last.Revision > after; {

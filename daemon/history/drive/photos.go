@@ -38,7 +38,7 @@ func (r *Reader) PhotoFor(ctx context.Context, owner string, f id.Folder, file a
 	case api.PhotoTaken:
 		photo.Taken, err = r.photos.Taken(ctx, image)
 	default:
-		err = reason.Errorf(reason.InvalidRequest, "%.40q is not a part of a photo", want)
+		err = reason.Errorf(reason.InvalidRequest(), "%.40q is not a part of a photo", want)
 	}
 	if errors.Is(err, thumbnail.ErrNone) {
 		return api.DrivePhoto{Refusal: err.Error()}, nil

@@ -94,7 +94,7 @@ func (p *changePlanner) decide() error {
 	case api.DriveRemove:
 		return p.removePath()
 	}
-	return reason.Errorf(reason.InvalidRequest, "%.40q is not a kind of change", p.Action)
+	return reason.Errorf(reason.InvalidRequest(), "%.40q is not a kind of change", p.Action)
 }
 
 // changeRoot accepts attributes, because programs that copy a tree set them. History has none for the root.
@@ -356,6 +356,5 @@ func (p *changePlanner) remove(x entry.Version) error {
 }
 
 func (p *changePlanner) tooMany() error {
-	return reason.Errorf(reason.DriveTooMany, "one change can cover at most %d entries", command.MaxChanges).
-		WithPath(string(p.path)).WithCount(command.MaxChanges)
+	return reason.Errorf(reason.DriveTooMany(string(p.path), command.MaxChanges), "one change can cover at most %d entries", command.MaxChanges)
 }

@@ -25,7 +25,7 @@ func TestTreeLargerThanACommitCanOnlyBeMoved(t *testing.T) {
 		{Action: api.DriveRemove, Path: tree, Recursive: true},
 		{Action: api.DriveRename, From: "d", Path: tree, Recursive: true},
 	} {
-		if _, err := fx.do(change); api.DriveCode(err) != reason.DriveTooMany {
+		if _, err := fx.do(change); api.DriveCode(err) != reason.DriveTooMany.Code() {
 			t.Errorf("%+v: got %v", change, err)
 		}
 	}

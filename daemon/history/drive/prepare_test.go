@@ -24,7 +24,7 @@ func TestWatchKeepsTheTopIgnoreFileLoaded(t *testing.T) {
 		read := func(context.Context, id.Folder, api.DriveEntry, int64, int64, io.Writer) error {
 			attempts.Add(1)
 			if !connected.Load() {
-				return reason.Errorf(reason.DriveUnavailable, "no machine is connected")
+				return reason.Errorf(reason.DriveUnavailable(""), "no machine is connected")
 			}
 			fetched.Add(1)
 			return nil

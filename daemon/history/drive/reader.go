@@ -102,7 +102,7 @@ func lengthWithin(file api.DriveEntry, offset, length int64) int64 {
 
 func (r *Reader) read(ctx context.Context, f id.Folder, file api.DriveEntry, path string, offset, length int64, w io.Writer) error {
 	if offset < 0 || length < 0 {
-		return reason.Errorf(reason.InvalidRequest, "the offset and length of a read must not be negative")
+		return reason.Errorf(reason.InvalidRequest(), "the offset and length of a read must not be negative")
 	}
 	content, err := r.contentOf(f, file, path)
 	if err != nil {
@@ -116,9 +116,9 @@ func (r *Reader) fetch(ctx context.Context, file ondemand.File, path string, off
 	err := r.fetcher.Read(ctx, file, offset, offset+length, w)
 	if errors.Is(err, ondemand.ErrUnavailable) {
 		if pause := r.opts.Pause(file.Epoch.Folder); pause != nil {
-			return reason.Because(reason.DrivePaused, pause).WithPath(path)
+			return reason.Because(reason.DrivePaused(path), pause)
 		}
-		return reason.Errorf(reason.DriveUnavailable, "cannot read %q: %w", path, err).WithPath(path)
+		return reason.Errorf(reason.DriveUnavailable(path), "cannot read %q: %w", path, err)
 	}
 	return err
 }
@@ -128,9 +128,9 @@ func (r *Reader) fetch(ctx context.Context, file ondemand.File, path string, off
 func (r *Reader) contentOf(f id.Folder, file api.DriveEntry, path string) (ondemand.File, error) {
 	switch {
 	case file.Kind == api.DriveDirectory:
-		return ondemand.File{}, reason.Errorf(reason.DriveIsDirectory, "%q is a directory", path).WithPath(path)
+		return ondemand.File{}, reason.Errorf(reason.DriveIsDirectory(path), "%q is a directory", path)
 	case file.Kind != api.DriveFile:
-		return ondemand.File{}, reason.Errorf(reason.InvalidRequest, "%q is not a file", path)
+		return ondemand.File{}, reason.Errorf(reason.InvalidRequest(), "%q is not a file", path)
 	}
 	e, version, err := ParseIDs(file)
 	if err != nil {
@@ -143,7 +143,7 @@ func (r *Reader) contentOf(f id.Folder, file api.DriveEntry, path string) (ondem
 		return ondemand.File{}, err
 	}
 	if !exists || folder.Removed {
-		return ondemand.File{}, reason.Errorf(reason.UnknownFolder, "the folder of %q has been removed", path)
+		return ondemand.File{}, reason.Errorf(reason.UnknownFolder(), "the folder of %q has been removed", path)
 	}
 	content := ondemand.File{
 		File:  chunks.File{Size: file.Size, Content: file.Hash, Manifest: file.Manifest},
@@ -160,7 +160,7 @@ func (r *Reader) contentOf(f id.Folder, file api.DriveEntry, path string) (ondem
 			continue
 		}
 		if x.Purged {
-			return content, reason.Errorf(reason.DrivePurged, "the content of %q was purged", path).WithPath(path)
+			return content, reason.Errorf(reason.DrivePurged(path), "the content of %q was purged", path)
 		}
 		r.noteUnpurged(key)
 		return content, nil

@@ -71,7 +71,7 @@ func (t *Trees) Stat(_ context.Context, r api.DriveStatRequest) (result api.Driv
 // List implements api.OpDriveList. The cost of a page does not depend on the pages before it.
 func (t *Trees) List(ctx context.Context, r api.DriveListRequest) (api.DrivePage, error) {
 	if r.Limit < 0 {
-		return api.DrivePage{}, reason.Errorf(reason.InvalidRequest, "the limit of a listing must not be negative")
+		return api.DrivePage{}, reason.Errorf(reason.InvalidRequest(), "the limit of a listing must not be negative")
 	}
 	limit := r.Limit
 	if limit == 0 || limit > api.MaxListLimit {
@@ -135,7 +135,7 @@ func isMissingRevision(err error) bool {
 		return false
 	}
 	switch failure.Reason.Code {
-	case reason.NotInHistory, reason.UnknownRevisionName, reason.UnknownSave, reason.AmbiguousTime:
+	case reason.NotInHistory.Code(), reason.UnknownRevisionName.Code(), reason.UnknownSave.Code(), reason.AmbiguousTime.Code():
 		return true
 	}
 	return false
@@ -191,6 +191,7 @@ func (t visibleTree) find(p id.Path) (entry.Version, error) {
 	return x.Version, nil
 }
 
-func refusedAt(code reason.Code, p id.Path) error {
-	return reason.Because(code, &reason.Reason{Code: code, Path: string(p)}).WithPath(string(p))
+// refusedAt returns a failure with one of the reason.Drive codes.
+func refusedAt(kind reason.Func1[string], p id.Path) error {
+	return reason.Because(kind(string(p)), kind(string(p)))
 }

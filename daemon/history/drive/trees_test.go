@@ -151,12 +151,12 @@ func TestTreesReadEveryRetainedRevision(t *testing.T) {
 	}
 
 	for _, p := range []api.RawPath{"d", "moved/b", "moved/../moved", "/moved", ".lockstep"} {
-		fx.expectRefusal(api.Rev{}, p, reason.DriveNotFound)
+		fx.expectRefusal(api.Rev{}, p, reason.DriveNotFound.Code())
 	}
-	fx.expectRefusal(api.Rev{}, "moved/a/x", reason.DriveNotDirectory)
+	fx.expectRefusal(api.Rev{}, "moved/a/x", reason.DriveNotDirectory.Code())
 	tooEarly := api.Rev{Kind: api.RevTime, Time: first.Add(-time.Hour)}
 	for _, rev := range []api.Rev{revisionNumber(0), revisionNumber(2), revisionNumber(4), tooEarly, {Kind: api.RevTag, Text: "none"}} {
-		fx.expectRefusal(rev, "", reason.DriveNotFound)
+		fx.expectRefusal(rev, "", reason.DriveNotFound.Code())
 	}
 }
 
@@ -170,7 +170,7 @@ func TestTreesHideWhatAGuestWithholds(t *testing.T) {
 	for _, rev := range []api.Rev{{}, revisionNumber(2)} {
 		fx.expectNames(rev, "", "plain")
 		for _, p := range []api.RawPath{"link", ".git", ".git/config", "bare/refs"} {
-			fx.expectRefusal(rev, p, reason.DriveNotFound)
+			fx.expectRefusal(rev, p, reason.DriveNotFound.Code())
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestUploadIsCompleteOrFails(t *testing.T) {
 	}
 	dir.Reserve = math.MaxInt64 / 4
 	_, err := receiveUpload(dir, zeros(1), 1, -1)
-	if api.DriveCode(explainNoSpace(err, "f")) != reason.DriveNoSpace {
+	if api.DriveCode(explainNoSpace(err, "f")) != reason.DriveNoSpace.Code() {
 		t.Errorf("with a full disk: %v", err)
 	}
 }

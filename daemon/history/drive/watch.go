@@ -140,7 +140,7 @@ func (w *watcher) position(v *meta.View, queued id.Sequence) (watchPosition, err
 		return watchPosition{}, err
 	}
 	if f.Removed {
-		return watchPosition{}, reason.Errorf(reason.UnknownFolder, "folder %q has been removed", f.Name)
+		return watchPosition{}, reason.Errorf(reason.UnknownFolder(), "folder %q has been removed", f.Name)
 	}
 	head, err := v.In(w.folder).Head()
 	if err != nil {

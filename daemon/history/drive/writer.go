@@ -258,7 +258,7 @@ func (w *Writer) storeAndQueue(ctx context.Context, r changeRequest, data io.Rea
 
 func explainNoSpace(err error, p id.Path) error {
 	if errors.Is(err, ErrOverRoom) {
-		return reason.Errorf(reason.DriveNoSpace, "%w", err).WithPath(string(p))
+		return reason.Errorf(reason.DriveNoSpace(string(p)), "%w", err)
 	}
 	if errors.Is(err, spool.ErrNoSpace) || workspace.IsDiskFull(err) {
 		return refusedAt(reason.DriveNoSpace, p)

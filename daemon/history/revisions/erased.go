@@ -11,9 +11,8 @@ import (
 
 // PurgedError reports that the content of x, in the folder with the given name, was purged.
 func PurgedError(folder string, x meta.Version) error {
-	return reason.Errorf(reason.ContentPurged, "the content of %s at revision %d was purged",
-		api.DisplayPath(x.Path), x.Revision).
-		WithFolder(folder)
+	return reason.Errorf(reason.ContentPurged(folder), "the content of %s at revision %d was purged",
+		api.DisplayPath(x.Path), x.Revision)
 }
 
 // NotePurged adds the number of skipped files to a notice, and that a checkpoint may still have them.
@@ -23,7 +22,7 @@ func NotePurged(notice string, files int, hasCheckpoints func() bool) string {
 	}
 	notice = JoinNotices(notice, fmt.Sprintf("files skipped because their content was purged: %d", files))
 	if hasCheckpoints() {
-		notice = JoinNotices(notice, api.Message(reason.New(reason.CheckpointsExist)))
+		notice = JoinNotices(notice, api.Message(reason.CheckpointsExist()))
 	}
 	return notice
 }
@@ -31,7 +30,7 @@ func NotePurged(notice string, files int, hasCheckpoints func() bool) string {
 // PointToCheckpoints adds to err that a checkpoint may have what the current history lacks, if that is so.
 func PointToCheckpoints(err error, hasCheckpoints func() bool) error {
 	if MayBeErased(err) && hasCheckpoints() {
-		return reason.Errorf(reason.MayBeInCheckpoint, "%w", err)
+		return reason.Errorf(reason.MayBeInCheckpoint(), "%w", err)
 	}
 	return err
 }
@@ -43,8 +42,8 @@ func MayBeErased(err error) bool {
 		return false
 	}
 	switch failure.Reason.Code {
-	case reason.ContentPurged, reason.NotInHistory, reason.PathNeverTracked, reason.UnknownRevisionName,
-		reason.UnknownFolder, reason.FolderOrFileName:
+	case reason.ContentPurged.Code(), reason.NotInHistory.Code(), reason.PathNeverTracked.Code(), reason.UnknownRevisionName.Code(),
+		reason.UnknownFolder.Code(), reason.FolderOrFileName.Code():
 		return true
 	}
 	return false

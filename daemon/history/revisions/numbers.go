@@ -39,9 +39,8 @@ func LookupSave(folder *meta.FolderView, f meta.Folder, n uint64) (found id.Revi
 		return errStop
 	})
 	if err == nil {
-		err = reason.Errorf(reason.UnknownSave, "folder %q has no save %s on this machine",
-			f.Name, api.FormatRevision(n)).
-			WithFolder(f.Name)
+		err = reason.Errorf(reason.UnknownSave(f.Name), "folder %q has no save %s on this machine",
+			f.Name, api.FormatRevision(n))
 	}
 	return found, ignoreStop(err)
 }

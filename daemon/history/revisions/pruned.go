@@ -39,9 +39,8 @@ func substitute(
 	if before == 0 {
 		near = fmt.Sprintf("the oldest retained revision is %d", after)
 	}
-	return 0, "", reason.Errorf(reason.NotInHistory, "revision %d of folder %q was pruned by its retention policy; %s",
-		pruned, f.Name, near).
-		WithDetail(f.Name)
+	return 0, "", reason.Errorf(reason.NotInHistory(f.Name), "revision %d of folder %q was pruned by its retention policy; %s",
+		pruned, f.Name, near)
 }
 
 // sameAt returns whichever of before and after has the version of p that the pruned revision

@@ -36,9 +36,8 @@ func (s Resolver) Resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (Re
 	case err != nil:
 	case r.Kind == api.RevTime:
 		if err = c.includeLateSaves(v, f.ID, r.Time); err == nil && c.Revision == 0 {
-			err = reason.Errorf(reason.NotInHistory, "%s@%s: %s is before the folder's first revision",
-				f.Name, r.Text, r.Time.Format(time.DateTime)).
-				WithDetail(f.Name)
+			err = reason.Errorf(reason.NotInHistory(f.Name), "%s@%s: %s is before the folder's first revision",
+				f.Name, r.Text, r.Time.Format(time.DateTime))
 		}
 	case r.Kind == api.RevNumber && api.IsQueued(r.Number):
 		err = c.followSave(v)
@@ -112,18 +111,16 @@ func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, e
 			return head, err
 		}
 		if !ok {
-			return head, reason.Errorf(reason.UnknownRevisionName, "folder %q has no tag %q", f.Name, r.Text).
-				WithFolder(f.Name)
+			return head, reason.Errorf(reason.UnknownRevisionName(f.Name), "folder %q has no tag %q", f.Name, r.Text)
 		}
 		want = t.Revision
 	default:
-		return head, reason.Errorf(reason.InvalidRequest, "revision %q: unknown kind %q", r.Text, string(r.Kind))
+		return head, reason.Errorf(reason.InvalidRequest(), "revision %q: unknown kind %q", r.Text, string(r.Kind))
 	}
 	c, ok, err := folder.Commit(want)
 	if err == nil && !ok && r.Kind != api.RevTime {
-		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s",
-			f.Name, r.Text, Label(folder, head.Revision)).
-			WithDetail(f.Name)
+		err = reason.Errorf(reason.NotInHistory(f.Name), "folder %q has no revision %s; the latest is %s",
+			f.Name, r.Text, Label(folder, head.Revision))
 	}
 	return c, err
 }
@@ -164,7 +161,7 @@ func (s Resolver) ambiguousTimeError(
 			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.NodeName(c.Node), x.reason),
 		})
 	}
-	return reason.Errorf(reason.AmbiguousTime,
+	return reason.Errorf(reason.AmbiguousTime(),
 		"%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
 		r.Text, f.Name).WithItems(paths)
 }
@@ -184,9 +181,9 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		}
 		author := s.NodeName(c.Node)
 		if x.To != "" {
-			return reason.Errorf(reason.PathIsGone,
+			return reason.Errorf(reason.PathIsGone(name),
 				"%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s",
-				name, at, f.Name, api.DisplayPath(x.To), Label(folder, x.Revision), author).WithDetail(name)
+				name, at, f.Name, api.DisplayPath(x.To), Label(folder, x.Revision), author)
 		}
 		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s",
 			name, at, Label(folder, x.Revision), author)
@@ -199,9 +196,9 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 			return errors.Join(notFound, err)
 		}
 		if old.Entry.Kind == entry.Absent {
-			return reason.Errorf(reason.PathIsGone, "%w", notFound).WithDetail(name)
+			return reason.Errorf(reason.PathIsGone(name), "%w", notFound)
 		}
-		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + Label(folder, retained))
+		return reason.Errorf(reason.PathWasDeleted(name+"@"+Label(folder, retained)), "%w", notFound)
 	}
 	var first meta.Version
 	err = folder.History(p, func(x meta.Version) error { first = x; return nil })
@@ -218,16 +215,14 @@ func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		return err
 	}
 	if prev != "" {
-		return reason.Errorf(reason.PathHadOtherName, "%w", notFound).
-			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(prev), at))
+		return reason.Errorf(reason.PathHadOtherName(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(prev), at)), "%w", notFound)
 	}
-	return reason.Errorf(reason.NotInHistory, "%w", notFound).WithDetail(name)
+	return reason.Errorf(reason.NotInHistory(name), "%w", notFound)
 }
 
 // NoHistoryError reports that no revision of f has the path p.
 func NoHistoryError(f meta.Folder, p id.Path) error {
-	return reason.Errorf(reason.PathNeverTracked, "folder %q has no history of %q", f.Name, string(p)).
-		WithFolder(f.Name)
+	return reason.Errorf(reason.PathNeverTracked(f.Name), "folder %q has no history of %q", f.Name, string(p))
 }
 
 // LastKind returns the kind that p had when it last existed, or entry.Absent if it never did.

@@ -70,10 +70,10 @@ func (s *Service) editFailure(f id.Folder, err error) error {
 	lacksContent := ok && blocked.Paths[0].Reason.Is(reason.ContentUnavailable)
 	if lacksContent {
 		if names := s.offlineKeepers(f); len(names) > 0 {
-			return reason.Errorf(reason.EditNeedsMachine, "%w", err).WithNodes(names...)
+			return reason.Errorf(reason.EditNeedsMachine(names), "%w", err)
 		}
 	}
-	return reason.Errorf(reason.EditUnavailable, "%w", err)
+	return reason.Errorf(reason.EditUnavailable(), "%w", err)
 }
 
 // offlineKeepers returns the sorted names of the unreachable machines that store the history of f.

@@ -204,5 +204,5 @@ func (g *guestLimits) report() (count uint64, notice string) {
 	if len(names) > maxNamedPaths {
 		list += ", ..."
 	}
-	return uint64(len(names)), api.Message(&reason.Reason{Code: reason.LeftToOwner, Count: len(names), Detail: list})
+	return uint64(len(names)), api.Message(reason.LeftToOwner(list, len(names)))
 }

@@ -14,7 +14,7 @@ func warnIfRulesChange(warning *string, p id.Path, now, next entry.Entry) {
 	isIgnoreFile := p.Base() == ignore.Name && now.Kind == entry.File
 	keepsRules := next.Kind == entry.File && next.Hash == now.Hash
 	if *warning == "" && isIgnoreFile && !keepsRules {
-		*warning = api.Message(&reason.Reason{Code: reason.IgnoreFileReverted, Path: string(p)})
+		*warning = api.Message(reason.IgnoreFileReverted(string(p)))
 	}
 }
 

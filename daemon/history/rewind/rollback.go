@@ -112,7 +112,7 @@ func (s *Service) rollback(
 		return res, err
 	}
 	if diverted && !r.DryRun {
-		return res, reason.Errorf(reason.RollbackNotSent, "%s", target.Notice)
+		return res, reason.Errorf(reason.RollbackNotSent(), "%s", target.Notice)
 	}
 	// No machine could sync a head whose content is lost.
 	if err := s.checker.CheckRestorable(ctx, v, f, source, target.Revision, head.Revision); err != nil {
@@ -216,7 +216,7 @@ func (s *Service) rollBackLocally(
 	res.Changes = uint64(len(edits))
 	res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
 	if e.Inspect().HeldDeletes() > 0 {
-		res.Notice = revisions.JoinNotices(res.Notice, api.Message(&reason.Reason{Code: reason.RollbackHeld, Folder: f.Name}))
+		res.Notice = revisions.JoinNotices(res.Notice, api.Message(reason.RollbackHeld(f.Name)))
 	}
 	return err
 }
@@ -244,9 +244,8 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 		return p, nil
 	}
 	if now.Entry.Kind == entry.Dir {
-		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s",
-			api.DisplayPath(p), api.DisplayPath(old), revisions.Label(folder, target)).
-			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(old), revisions.Label(folder, target)))
+		return p, reason.Errorf(reason.RollbackRenamed(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(old), revisions.Label(folder, target))), "the directory %s was named %s at revision %s",
+			api.DisplayPath(p), api.DisplayPath(old), revisions.Label(folder, target))
 	}
 	return old, nil
 }
@@ -261,11 +260,11 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 	if api.IsQueued(number) {
 		i := slices.IndexFunc(folder.Queued(), func(c meta.Commit) bool { return revisions.SaveID(c) == number })
 		if i < 0 { // Other nodes' changes may now precede it.
-			return reason.Errorf(reason.RollbackPreviewStale, "queued saves have been committed since your preview")
+			return reason.Errorf(reason.RollbackPreviewStale(), "queued saves have been committed since your preview")
 		}
 		seen = folder.Queued()[i].Revision
 	} else if seen > revisions.CommittedUpTo(folder, head) {
-		return reason.Errorf(reason.RollbackPreviewStale, "folder %q has no revision %d", f.Name, seen)
+		return reason.Errorf(reason.RollbackPreviewStale(), "folder %q has no revision %d", f.Name, seen)
 	}
 	x, err := revisions.LastChange(folder, p, seen, head)
 	if err != nil {
@@ -274,7 +273,7 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 	if x.Revision == 0 {
 		return nil
 	}
-	return reason.Errorf(reason.RollbackPreviewStale, "%s changed in revision %s, after your preview at revision %s",
+	return reason.Errorf(reason.RollbackPreviewStale(), "%s changed in revision %s, after your preview at revision %s",
 		api.DisplayPath(x.Path), revisions.Label(folder, x.Revision), revisions.Label(folder, seen))
 }
 
@@ -393,9 +392,8 @@ func rollbackParents(
 				return err
 			}
 		default:
-			return reason.Errorf(reason.RollbackParentChanged, "roll back %s: %s is now a %s",
-				api.DisplayPath(p), api.DisplayPath(p[:i]), now.Entry.Kind).
-				WithPath(api.DisplayPath(p[:i]))
+			return reason.Errorf(reason.RollbackParentChanged(api.DisplayPath(p[:i])), "roll back %s: %s is now a %s",
+				api.DisplayPath(p), api.DisplayPath(p[:i]), now.Entry.Kind)
 		}
 	}
 	return nil

@@ -37,7 +37,7 @@ func (s *Service) OnBehalfOf(share meta.Share, commit CommitFunc) *Service {
 			return meta.Folder{}, nil, "", err
 		}
 		if f.ID != share.Folder {
-			return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder, "there is no folder %q", t.Folder)
+			return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder(), "there is no folder %q", t.Folder)
 		}
 		return f, nil, p, nil
 	}
@@ -59,7 +59,7 @@ func (s *Service) authorOf(f meta.Folder, e *folder.Engine) (author.Author, erro
 }
 
 func errTooManyForShare() error {
-	return reason.Errorf(reason.UndoTooLarge, "a share can restore at most %d entries at a time", command.MaxChanges)
+	return reason.Errorf(reason.UndoTooLarge(""), "a share can restore at most %d entries at a time", command.MaxChanges)
 }
 
 // save commits changes that were planned on head.
@@ -165,7 +165,7 @@ func (t *editTranslator) locate(p id.Path) entry.Location {
 	}
 	parent, exists := t.tree.Child(t.locate(dir))
 	if !exists {
-		t.tree.Fail(reason.Errorf(reason.RollbackParentChanged, "%s has no directory", api.DisplayPath(p)))
+		t.tree.Fail(reason.Errorf(reason.RollbackParentChanged(""), "%s has no directory", api.DisplayPath(p)))
 	}
 	return entry.Location{Parent: parent, Name: p.Base()}
 }

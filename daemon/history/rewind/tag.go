@@ -31,10 +31,10 @@ func (s *Service) Tag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
 func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
 	var none api.Tag
 	if err := id.CheckName(r.Name); err != nil {
-		return none, reason.Errorf(reason.InvalidRequest, "tag: %w", err)
+		return none, reason.Errorf(reason.InvalidRequest(), "tag: %w", err)
 	}
 	if r.Name == "head" || strings.Trim(r.Name, "0123456789") == "" {
-		return none, reason.Errorf(reason.InvalidRequest, "invalid tag name %q: it would be mistaken for a revision",
+		return none, reason.Errorf(reason.InvalidRequest(), "invalid tag name %q: it would be mistaken for a revision",
 			r.Name)
 	}
 	f, e, p, err := s.resolveTarget(r.Target)
@@ -42,8 +42,7 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 		return none, err
 	}
 	if p != "" {
-		return none, reason.Errorf(reason.TagOnPath, "tag %s: only a whole folder can be tagged", r.Name).
-			WithPath(api.DisplayPath(p))
+		return none, reason.Errorf(reason.TagOnPath(api.DisplayPath(p)), "tag %s: only a whole folder can be tagged", r.Name)
 	}
 	by, err := s.authors.Of(f, e)
 	if err != nil {
@@ -84,7 +83,7 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 		return none, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return none, reason.Errorf(reason.TagRefused, "tag: %s", out.Reason).WithFolder(f.Name)
+		return none, reason.Errorf(reason.TagRefused(f.Name), "tag: %s", out.Reason)
 	}
 	if r.Remove {
 		return tag, nil
@@ -116,13 +115,12 @@ func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *command.TagCm
 	case err != nil:
 		return api.Tag{}, err
 	case r.Remove && !ok:
-		return api.Tag{}, reason.Errorf(reason.TagRefused, "folder %q has no tag %q", f.Name, r.Name).WithFolder(f.Name)
+		return api.Tag{}, reason.Errorf(reason.TagRefused(f.Name), "folder %q has no tag %q", f.Name, r.Name)
 	case r.Remove:
 		return s.resolver.DescribeTag(folder, f, old)
 	case ok:
-		return api.Tag{}, reason.Errorf(reason.TagExists, "folder %q already has a tag %q, at revision %d",
-			f.Name, r.Name, old.Revision).
-			WithDetail(r.Name).WithFolder(f.Name)
+		return api.Tag{}, reason.Errorf(reason.TagExists(f.Name, r.Name), "folder %q already has a tag %q, at revision %d",
+			f.Name, r.Name, old.Revision)
 	}
 	c, err := s.resolver.Resolve(v, f, "", r.Rev)
 	if err == nil && c.Revision == 0 {

@@ -395,11 +395,10 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 		case err != nil:
 			return err
 		case local == nil && u.root != "":
-			return reason.Errorf(reason.DeletionNotCommitted,
-				"%s is missing on this machine, but no deletion has been committed", name).
-				WithPath(name).WithFolder(u.res.Folder)
+			return reason.Errorf(reason.DeletionNotCommitted(u.res.Folder, name),
+				"%s is missing on this machine, but no deletion has been committed", name)
 		case x.Entry.Kind != entry.Dir:
-			return reason.Errorf(reason.NotDeleted, "%s is not deleted", name).WithPath(name)
+			return reason.Errorf(reason.NotDeleted(name), "%s is not deleted", name)
 		}
 		return nil
 	}
@@ -407,11 +406,10 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 	case u.target == "" || len(u.paths) > 0:
 		return nil
 	case u.res.Occupied > 0:
-		return reason.Errorf(reason.UndeleteObstructed,
+		return reason.Errorf(reason.UndeleteObstructed(),
 			"undelete %s: another file is in its place or in that of a parent directory", name)
 	case u.res.Older > 0, u.res.Skipped > 0:
 		return nil
 	}
-	return reason.Errorf(reason.NotInHistory, "undelete %s: it was forgotten, or its last version was pruned", name).
-		WithDetail(name)
+	return reason.Errorf(reason.NotInHistory(name), "undelete %s: it was forgotten, or its last version was pruned", name)
 }

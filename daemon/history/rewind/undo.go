@@ -196,8 +196,7 @@ func (s *Service) selectUndo(u undoSelector, e *folder.Engine, p id.Path, r api.
 			return nil, err
 		}
 		if commit.Revision == 0 {
-			return nil, reason.Errorf(reason.NotInHistory, "folder %q had no revision at that time", u.folder.Name).
-				WithDetail(u.folder.Name)
+			return nil, reason.Errorf(reason.NotInHistory(u.folder.Name), "folder %q had no revision at that time", u.folder.Name)
 		}
 		return u.revision(p, commit.Revision)
 	}
@@ -219,9 +218,8 @@ func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
 	name := u.name(p)
 	isDir := p == "" || now.Entry.Kind == entry.Dir
 	if isDir && e.Inspect().HeldDeletes() > 0 {
-		return reason.Errorf(reason.DeletionNotCommitted,
-			"folder %q has held deletions, which are not in its history yet", u.folder.Name).
-			WithPath(name).WithFolder(u.folder.Name)
+		return reason.Errorf(reason.DeletionNotCommitted(u.folder.Name, name),
+			"folder %q has held deletions, which are not in its history yet", u.folder.Name)
 	}
 	rel := filepath.FromSlash(string(p))
 	belongsOnDisk := now.Entry.Exists() && filepath.IsLocal(rel) &&
@@ -230,9 +228,8 @@ func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
 		return nil
 	}
 	if _, err := os.Lstat(filepath.Join(e.Root(), rel)); errors.Is(err, fs.ErrNotExist) {
-		return reason.Errorf(reason.DeletionNotCommitted,
-			"%s is missing on this machine, but its history has no deletion", name).
-			WithPath(name).WithFolder(u.folder.Name)
+		return reason.Errorf(reason.DeletionNotCommitted(u.folder.Name, name),
+			"%s is missing on this machine, but its history has no deletion", name)
 	}
 	return nil
 }
@@ -243,13 +240,11 @@ func erasedError(f meta.Folder, skipped []api.RollbackChange, undone uint64) err
 	for _, c := range skipped {
 		switch c.Why {
 		case api.SkipPurged:
-			return reason.Errorf(reason.ContentPurged,
-				"nothing was undone: the content that %s had before revision %s was purged", c.Path, revision).
-				WithFolder(f.Name)
+			return reason.Errorf(reason.ContentPurged(f.Name),
+				"nothing was undone: the content that %s had before revision %s was purged", c.Path, revision)
 		case api.SkipPruned:
-			return reason.Errorf(reason.NotInHistory,
-				"nothing was undone: the version of %s before revision %s was pruned by the retention policy", c.Path, revision).
-				WithDetail(f.Name + ":" + c.Path)
+			return reason.Errorf(reason.NotInHistory(f.Name+":"+c.Path),
+				"nothing was undone: the version of %s before revision %s was pruned by the retention policy", c.Path, revision)
 		}
 	}
 	return nil
@@ -308,7 +303,7 @@ func (s *Service) undoLocally(
 	res.Local = true
 	res.OnDisk = true
 	if e.Inspect().HeldDeletes() > 0 {
-		res.Notice = api.Message(&reason.Reason{Code: reason.RollbackHeld, Folder: f.Name})
+		res.Notice = api.Message(reason.RollbackHeld(f.Name))
 	}
 	return nil
 }
@@ -319,8 +314,7 @@ func (s *Service) commitUndo(ctx context.Context, by author.Author, cmd command.
 	case err != nil:
 		return err
 	case out.Reason == meta.ReasonStale:
-		return reason.Errorf(reason.NotInHistory, "nothing was undone, because the same files have just changed again").
-			WithDetail(res.Folder)
+		return reason.Errorf(reason.NotInHistory(res.Folder), "nothing was undone, because the same files have just changed again")
 	case out.Kind == meta.Refused:
 		return fmt.Errorf("undo revision %d: %s", res.Undone, out.Reason)
 	}

@@ -41,7 +41,7 @@ type termSet uint64
 func Compile(text string) (Query, error) {
 	words := strings.FieldsFunc(fold(text), func(r rune) bool { return unicode.IsSpace(r) || r == '/' })
 	if len(text) > maxBytes || len(words) > maxTerms {
-		return Query{}, reason.Errorf(reason.InvalidRequest, "the search is too long; use fewer words")
+		return Query{}, reason.Errorf(reason.InvalidRequest(), "the search is too long; use fewer words")
 	}
 	var q Query
 	for _, word := range words {

@@ -71,7 +71,7 @@ func causeOf(err error) *reason.Reason {
 	if known, ok := errors.AsType[*routerError](err); ok {
 		return known.cause
 	}
-	return reason.New(reason.RouterSilent)
+	return reason.RouterSilent()
 }
 
 // lease is a mapping that a router has granted.
@@ -103,7 +103,7 @@ func newLease(ctx context.Context, r router, way route, ports []uint16) (*lease,
 			return nil, err
 		}
 		if granted == 0 || lifetime <= 0 {
-			return nil, failure(reason.RouterRefused, "it granted an empty mapping")
+			return nil, failure(reason.RouterRefused.Code(), "it granted an empty mapping")
 		}
 		lifetime = min(lifetime, leaseTime)
 		return &lease{

@@ -53,7 +53,7 @@ func (m *Mapper) attempt(ctx context.Context, p *mapping) error {
 func (m *Mapper) request(ctx context.Context, p *mapping) error {
 	listen := m.opts.Listen.Addr().Unmap()
 	if listen.IsLoopback() {
-		return failure(reason.MappingWrongInterface, listen.String())
+		return failure(reason.MappingWrongInterface.Code(), listen.String())
 	}
 	way, err := m.findRoute()
 	if err != nil {
@@ -63,13 +63,13 @@ func (m *Mapper) request(ctx context.Context, p *mapping) error {
 		m.leaveNetwork(ctx, p, way)
 	}
 	if IsPublicIP(way.local) {
-		return failure(reason.MappingUnneeded, way.local.String())
+		return failure(reason.MappingUnneeded.Code(), way.local.String())
 	}
 	if !listen.IsUnspecified() && listen != way.local {
-		return failure(reason.MappingWrongInterface, listen.String())
+		return failure(reason.MappingWrongInterface.Code(), listen.String())
 	}
 	if !way.gateway.IsValid() {
-		return failure(reason.RouterSilent, "")
+		return failure(reason.RouterSilent.Code(), "")
 	}
 	if p.lease != nil && p.renew(ctx, p.lease.router, way) == nil {
 		return nil

@@ -70,7 +70,7 @@ func natpmpError(err error) error {
 		return fmt.Errorf("send a NAT-PMP request: %w", err)
 	}
 	if code == natpmpNetworkFailure {
-		return failure(reason.RouterNotPublic, "")
+		return failure(reason.RouterNotPublic.Code(), "")
 	}
-	return failure(reason.RouterRefused, fmt.Sprintf("NAT-PMP error %d", code))
+	return failure(reason.RouterRefused.Code(), fmt.Sprintf("NAT-PMP error %d", code))
 }

@@ -78,7 +78,7 @@ func New(o Options) *Mapper {
 		refreshes:      make(chan chan struct{}),
 		findRoute:      defaultRoute,
 		findRouters:    []func(context.Context, route, uint16) (router, error){findNATPMP, findUPnP},
-		status:         api.PortMapping{State: api.MappingPending, Cause: reason.New(reason.MappingPending)},
+		status:         api.PortMapping{State: api.MappingPending, Cause: reason.MappingPending()},
 	}
 	m.sync.obtain = m.obtain
 	m.web.obtain = m.obtainWeb
@@ -193,7 +193,7 @@ func (m *Mapper) publish(err error) {
 	switch {
 	case err == nil:
 		next.State = api.MappingActive
-		next.Cause = &reason.Reason{Code: reason.PortMapped, Detail: next.Address}
+		next.Cause = reason.PortMapped(next.Address)
 	case causeOf(err).Is(reason.MappingUnneeded):
 		next.State = api.MappingUnneeded
 		next.Cause = causeOf(err)

@@ -144,7 +144,7 @@ func TestPermanentLease(t *testing.T) {
 		o := newOddRouter(t)
 		o.onlyPermanent = true
 		m, stop := o.start("[::]:7417")
-		check(t, m, reason.PortMapped, true)
+		check(t, m, reason.PortMapped.Code(), true)
 		stop()
 		if o.writes != 1 || o.lease != "" {
 			t.Errorf("%d mappings were added, and one with the lease %q remains", o.writes, o.lease)
@@ -163,16 +163,16 @@ func TestRenewalAndExpiry(t *testing.T) {
 			}
 			o.off = true
 		})
-		o.after(leaseTime/4, func() { check(t, m, reason.RouterSilent, true) })
+		o.after(leaseTime/4, func() { check(t, m, reason.RouterSilent.Code(), true) })
 		o.after(leaseTime, func() {
-			check(t, m, reason.RouterSilent, false)
+			check(t, m, reason.RouterSilent.Code(), false)
 			o.off = false
 		})
 		o.after(maxInterval, func() {
-			check(t, m, reason.PortMapped, true)
+			check(t, m, reason.PortMapped.Code(), true)
 			o.ip = "100.64.0.9"
 		})
-		o.after(maxInterval, func() { check(t, m, reason.CarrierNAT, false) })
+		o.after(maxInterval, func() { check(t, m, reason.CarrierNAT.Code(), false) })
 	})
 }
 
@@ -181,16 +181,16 @@ func TestUselessAnswers(t *testing.T) {
 		change func(*oddRouter)
 		want   reason.Code
 	}{
-		"carrier-grade NAT": {func(o *oddRouter) { o.ip = "100.127.0.1" }, reason.CarrierNAT},
-		"double NAT":        {func(o *oddRouter) { o.ip = "192.168.0.2" }, reason.DoubleNAT},
-		"no address":        {func(o *oddRouter) { o.ip = "" }, reason.RouterNotPublic},
-		"loopback":          {func(o *oddRouter) { o.ip = "127.0.0.1" }, reason.RouterNotPublic},
-		"multicast":         {func(o *oddRouter) { o.ip = "224.0.0.1" }, reason.RouterNotPublic},
-		"host name":         {func(o *oddRouter) { o.ip = "evil.example" }, reason.RouterNotPublic},
-		"redirect":          {func(o *oddRouter) { o.redirect = "http://127.0.0.1:7418/" }, reason.RouterSilent},
-		"foreign control":   {func(o *oddRouter) { o.description = description("http://127.0.0.1:7418/") }, reason.RouterSilent},
-		"huge description":  {func(o *oddRouter) { o.description = strings.Repeat(" ", maxAnswer) + o.description }, reason.RouterSilent},
-		"no service":        {func(o *oddRouter) { o.description = "<root/>" }, reason.RouterSilent},
+		"carrier-grade NAT": {func(o *oddRouter) { o.ip = "100.127.0.1" }, reason.CarrierNAT.Code()},
+		"double NAT":        {func(o *oddRouter) { o.ip = "192.168.0.2" }, reason.DoubleNAT.Code()},
+		"no address":        {func(o *oddRouter) { o.ip = "" }, reason.RouterNotPublic.Code()},
+		"loopback":          {func(o *oddRouter) { o.ip = "127.0.0.1" }, reason.RouterNotPublic.Code()},
+		"multicast":         {func(o *oddRouter) { o.ip = "224.0.0.1" }, reason.RouterNotPublic.Code()},
+		"host name":         {func(o *oddRouter) { o.ip = "evil.example" }, reason.RouterNotPublic.Code()},
+		"redirect":          {func(o *oddRouter) { o.redirect = "http://127.0.0.1:7418/" }, reason.RouterSilent.Code()},
+		"foreign control":   {func(o *oddRouter) { o.description = description("http://127.0.0.1:7418/") }, reason.RouterSilent.Code()},
+		"huge description":  {func(o *oddRouter) { o.description = strings.Repeat(" ", maxAnswer) + o.description }, reason.RouterSilent.Code()},
+		"no service":        {func(o *oddRouter) { o.description = "<root/>" }, reason.RouterSilent.Code()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -212,21 +212,21 @@ func TestListeningElsewhere(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m, stop := newOddRouter(t).start(listen)
 			defer stop()
-			check(t, m, reason.MappingWrongInterface, false)
+			check(t, m, reason.MappingWrongInterface.Code(), false)
 		})
 	}
 }
 
 func TestAdvice(t *testing.T) {
 	private := []string{"192.168.1.2:7417", "100.100.1.1:7417", "[2001:db8::1]:7417", "nas:7417", "nas.local:7417"}
-	failed := &api.PortMapping{State: api.MappingFailed, Cause: reason.New(reason.CarrierNAT)}
+	failed := &api.PortMapping{State: api.MappingFailed, Cause: reason.CarrierNAT("")}
 	for _, tt := range []struct {
 		mapping   *api.PortMapping
 		listen    string
 		addresses []string
 		want      *reason.Reason
 	}{
-		{nil, "[::]:7417", private, reason.New(reason.NoPublicAddress)},
+		{nil, "[::]:7417", private, reason.NoPublicAddress()},
 		{nil, "127.0.0.1:7417", private, nil},
 		{nil, "[::]:7417", []string{"192.168.1.2:7417", "203.0.113.7:7417"}, nil},
 		{nil, "[::]:7417", []string{"nas.example.org:7417"}, nil},

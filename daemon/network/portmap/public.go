@@ -36,11 +36,11 @@ func checkExternalIP(ip netip.Addr) error {
 	case IsPublicIP(ip):
 		return nil
 	case within(carrierRanges, ip):
-		return failure(reason.CarrierNAT, ip.String())
+		return failure(reason.CarrierNAT.Code(), ip.String())
 	case ip.Is4() && ip.IsPrivate():
-		return failure(reason.DoubleNAT, ip.String())
+		return failure(reason.DoubleNAT.Code(), ip.String())
 	}
-	return failure(reason.RouterNotPublic, "")
+	return failure(reason.RouterNotPublic.Code(), "")
 }
 
 // IsPublic reports whether a host:port can probably be reached from any network. An IPv6 address
@@ -72,5 +72,5 @@ func Advice(mapping *api.PortMapping, listen string, addresses []string) *reason
 	if bound, err := netip.ParseAddrPort(listen); err != nil || bound.Addr().IsLoopback() {
 		return nil
 	}
-	return reason.New(reason.NoPublicAddress)
+	return reason.NoPublicAddress()
 }

@@ -237,7 +237,7 @@ func faultCode(err error) int {
 // upnpError classifies an error of the library, whose text may quote a whole answer.
 func upnpError(err error) error {
 	if code := faultCode(err); code != 0 {
-		return failure(reason.RouterRefused, fmt.Sprintf("UPnP error %d", code))
+		return failure(reason.RouterRefused.Code(), fmt.Sprintf("UPnP error %d", code))
 	}
 	return fmt.Errorf("send a UPnP request: %.200q", err.Error())
 }

@@ -66,7 +66,7 @@ func (m *Mapper) maintainWeb(ctx context.Context) (settled bool) {
 	m.web.notBefore = time.Time{}
 	err := m.attempt(ctx, &m.web.mapping)
 	if err == nil {
-		m.publishWeb(&reason.Reason{Code: reason.PortMapped, Detail: m.web.lease.external.String()})
+		m.publishWeb(reason.PortMapped(m.web.lease.external.String()))
 		return true
 	}
 	if causeOf(err).Is(reason.RouterRefused) {
@@ -110,7 +110,7 @@ func (m *Mapper) obtainWeb(ctx context.Context, r router, way route) (*lease, er
 		// Syncing should not wait while the next protocol is tried. Its own attempt follows, and reports a failure.
 		_ = m.sync.renew(ctx, held.router, way)
 	}
-	return nil, failure(reason.RouterRefused, "it offers another one in place of 443")
+	return nil, failure(reason.RouterRefused.Code(), "it offers another one in place of 443")
 }
 
 // Survey describes this machine's way to the internet over IPv4.
@@ -128,7 +128,7 @@ type Survey struct {
 // Survey asks the router for its address. It changes nothing there, and so ignores Options.Enabled.
 func (m *Mapper) Survey(ctx context.Context) Survey {
 	m.mu.Lock()
-	s := Survey{Mapping: m.webCause, Obstacle: reason.New(reason.RouterSilent)}
+	s := Survey{Mapping: m.webCause, Obstacle: reason.RouterSilent()}
 	m.mu.Unlock()
 	way, err := m.findRoute()
 	if err != nil {
@@ -144,7 +144,7 @@ func (m *Mapper) externalIP(ctx context.Context, way route) (netip.Addr, *reason
 	if IsPublicIP(way.local) {
 		return way.local, nil
 	}
-	obstacle := reason.New(reason.RouterSilent)
+	obstacle := reason.RouterSilent()
 	if !way.gateway.IsValid() || m.opts.Listen.Addr().Unmap().IsLoopback() {
 		return netip.Addr{}, obstacle
 	}
@@ -161,9 +161,9 @@ func (m *Mapper) externalIP(ctx context.Context, way route) (netip.Addr, *reason
 			return ip, nil
 		}
 		switch cause := causeOf(err); cause.Code {
-		case reason.CarrierNAT, reason.DoubleNAT:
+		case reason.CarrierNAT.Code(), reason.DoubleNAT.Code():
 			return netip.Addr{}, cause
-		case reason.RouterNotPublic: // The other protocol may name the address.
+		case reason.RouterNotPublic.Code(): // The other protocol may name the address.
 			obstacle = cause
 		}
 	}

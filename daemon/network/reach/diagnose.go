@@ -66,13 +66,13 @@ func (f Facts) deadEnd(r Record) *reason.Reason {
 	case r.Answer == ThisNode:
 		return nil
 	case f.isRelay(r) && r.Answer == Stranger:
-		return &reason.Reason{Code: reason.RelaySkipsNode, Detail: f.Self.String()}
+		return reason.RelaySkipsNode(f.Self.String())
 	case f.isRelay(r), !portmap.IsPublicIP(r.IP):
 		return nil
 	case f.Router.Obstacle.Is(reason.CarrierNAT):
 		return f.behindNAT(r)
 	case f.Router.External.IsValid() && f.Router.External != r.IP:
-		return about(reason.NameElsewhere, r, f.nameRemedy())
+		return about(reason.NameElsewhere.Code(), r, f.nameRemedy())
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (f Facts) Failure(p Problem) *reason.Reason {
 	}
 	// With split DNS, the authority's address is the only true one. Otherwise, one of the two is out of date.
 	if !known && r.IP.Is4() && slices.ContainsFunc(f.Records, isPublic) {
-		return about(reason.NameOutdated, r, nil)
+		return about(reason.NameOutdated.Code(), r, nil)
 	}
 	if cause := f.deadEnd(r); cause != nil {
 		return cause
@@ -108,19 +108,19 @@ func (f Facts) Failure(p Problem) *reason.Reason {
 	case r.IP.Is6():
 		return f.brokenIPv6(r)
 	case f.isRelay(r):
-		return about(reason.RelayPortClosed, r, nil)
+		return about(reason.RelayPortClosed.Code(), r, nil)
 	case !isPublic(r):
 		return f.notPublic(r)
 	case r.Answer == ThisNode && got != wrongAnswer:
-		return about(reason.ClosedOutside, r, nil)
+		return about(reason.ClosedOutside.Code(), r, nil)
 	case f.behindNAT(r) != nil:
 		return f.behindNAT(r)
 	case got == wrongAnswer:
-		return about(reason.OtherDevice, r, f.portRemedy())
+		return about(reason.OtherDevice.Code(), r, f.portRemedy())
 	case !f.Router.External.IsValid():
-		return about(reason.PortOrNameWrong, r, f.portRemedy())
+		return about(reason.PortOrNameWrong.Code(), r, f.portRemedy())
 	}
-	return about(reason.WebPortClosed, r, f.portRemedy())
+	return about(reason.WebPortClosed.Code(), r, f.portRemedy())
 }
 
 // validated returns the address that the authority tried, and whether it is among the records. If tried is invalid,
@@ -141,7 +141,7 @@ func (f Facts) validated(tried netip.Addr) (_ Record, known bool) {
 // Warning returns why some or all visitors may be unable to reach a site that has its certificate, or nil.
 func (f Facts) Warning() *reason.Reason {
 	if f.LookupFailed {
-		return &reason.Reason{Code: reason.NameNotChecked, Detail: f.Host}
+		return reason.NameNotChecked(f.Host)
 	}
 	if len(f.Records) == 0 {
 		return f.notFound()
@@ -164,19 +164,19 @@ func (f Facts) unanswered(r Record) *reason.Reason {
 	case r.IP.Is6():
 		return f.brokenIPv6(r)
 	case f.isRelay(r):
-		return about(reason.RelayPortClosed, r, nil)
+		return about(reason.RelayPortClosed.Code(), r, nil)
 	case !isPublic(r):
-		return about(reason.LocalNameWrong, r, nil)
+		return about(reason.LocalNameWrong.Code(), r, nil)
 	case r.IP == f.Router.Local && f.Challenged:
 		return nil // There is no router, and a firewall's redirect often skips the machine's own connections.
 	case f.Challenged:
-		return about(reason.NoHairpin, r, nil)
+		return about(reason.NoHairpin.Code(), r, nil)
 	}
-	return about(reason.ClosedInside, r, f.portRemedy())
+	return about(reason.ClosedInside.Code(), r, f.portRemedy())
 }
 
 func (f Facts) notFound() *reason.Reason {
-	return &reason.Reason{Code: reason.NameNotFound, Detail: f.Host, Cause: f.nameRemedy()}
+	return reason.NameNotFound(f.Host, f.nameRemedy())
 }
 
 func (f Facts) notPublic(r Record) *reason.Reason {
@@ -184,14 +184,14 @@ func (f Facts) notPublic(r Record) *reason.Reason {
 	if f.Router.Obstacle.Is(reason.CarrierNAT) || f.Router.Obstacle.Is(reason.RouterNotPublic) {
 		return f.behindNAT(r)
 	}
-	return about(reason.NameNotPublic, r, f.nameRemedy())
+	return about(reason.NameNotPublic.Code(), r, f.nameRemedy())
 }
 
 func (f Facts) brokenIPv6(r Record) *reason.Reason {
 	if len(f.Records) > 0 && f.Records[0].IP.Is6() {
-		return about(reason.IPv6Only, r, f.nameRemedy())
+		return about(reason.IPv6Only.Code(), r, f.nameRemedy())
 	}
-	return about(reason.IPv6Unreachable, r, nil)
+	return about(reason.IPv6Unreachable.Code(), r, nil)
 }
 
 // behindNAT returns a reason if the router says that it has no public address, and otherwise nil.
@@ -201,49 +201,49 @@ func (f Facts) behindNAT(r Record) *reason.Reason {
 	case obstacle == nil, obstacle.Is(reason.RouterSilent):
 		return nil
 	case len(f.Relay) > 0:
-		return about(reason.NameElsewhere, r, f.nameRemedy())
+		return about(reason.NameElsewhere.Code(), r, f.nameRemedy())
 	case obstacle.Is(reason.CarrierNAT):
-		return &reason.Reason{Code: reason.BehindCarrier, Detail: obstacle.Detail}
+		return reason.BehindCarrier(obstacle.Detail)
 	case obstacle.Is(reason.DoubleNAT):
-		return &reason.Reason{Code: reason.BehindTwoNATs, Detail: obstacle.Detail, Cause: f.portRemedy()}
+		return reason.BehindTwoNATs(obstacle.Detail, f.portRemedy())
 	}
-	return about(reason.BehindOtherNAT, r, f.portRemedy())
+	return about(reason.BehindOtherNAT.Code(), r, f.portRemedy())
 }
 
 // nameRemedy says where the name should lead.
 func (f Facts) nameRemedy() *reason.Reason {
 	switch {
 	case len(f.Relay) > 0 && !f.Router.Mapping.Is(reason.PortMapped):
-		return &reason.Reason{Code: reason.PointNameRelay, Detail: f.Relay[0].String()}
+		return reason.PointNameRelay(f.Relay[0].String())
 	case f.Router.External.IsValid():
-		return &reason.Reason{Code: reason.PointNameAt, Detail: f.Router.External.String()}
+		return reason.PointNameAt(f.Router.External.String())
 	case f.Router.Obstacle.Is(reason.CarrierNAT):
-		return &reason.Reason{Code: reason.BehindCarrier, Detail: f.Router.Obstacle.Detail}
+		return reason.BehindCarrier(f.Router.Obstacle.Detail)
 	}
-	return reason.New(reason.PointNameHome)
+	return reason.PointNameHome()
 }
 
 // portRemedy says how to make port 443 lead to the sync port.
 func (f Facts) portRemedy() *reason.Reason {
 	local := f.Router.Local
-	remedy := &reason.Reason{Code: reason.ForwardByHand, Detail: local.String(), Count: int(f.Listen.Port())}
+	remedy := reason.ForwardByHand(local.String(), int(f.Listen.Port()))
 	switch bound := f.Listen.Addr().Unmap(); {
 	case !bound.IsUnspecified() && bound != local:
-		remedy.Code = reason.ListenElsewhere
+		remedy.Code = reason.ListenElsewhere.Code()
 		remedy.Detail = bound.String()
 	case !local.IsValid():
-		return &reason.Reason{Code: reason.NoDefaultRoute}
+		return reason.NoDefaultRoute()
 	case local == f.Router.External && remedy.Count == portmap.WebPort:
-		remedy.Code = reason.OpenFirewall
+		remedy.Code = reason.OpenFirewall.Code()
 	case local == f.Router.External:
-		remedy.Code = reason.RedirectPort
+		remedy.Code = reason.RedirectPort.Code()
 	case f.Router.Mapping.Is(reason.PortMapped):
-		remedy.Code = reason.ForwardBlocked
+		remedy.Code = reason.ForwardBlocked.Code()
 	case f.Router.Mapping.Is(reason.RouterRefused):
-		remedy.Code = reason.ForwardRefused
+		remedy.Code = reason.ForwardRefused.Code()
 		remedy.Cause = f.Router.Mapping
 	case f.Router.Mapping == nil && f.Router.External.IsValid(): // so the router speaks one of the protocols
-		remedy.Code = reason.ForwardOrMap
+		remedy.Code = reason.ForwardOrMap.Code()
 	}
 	return remedy
 }

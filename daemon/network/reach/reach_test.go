@@ -54,9 +54,9 @@ func home(changes ...change) Facts {
 
 var (
 	works   = leadsTo(homeIP, ThisNode)
-	carrier = router(reason.CarrierNAT, "100.64.0.9")
-	double  = router(reason.DoubleNAT, "192.168.0.2")
-	silent  = router(reason.RouterSilent, "")
+	carrier = router(reason.CarrierNAT.Code(), "100.64.0.9")
+	double  = router(reason.DoubleNAT.Code(), "192.168.0.2")
+	silent  = router(reason.RouterSilent.Code(), "")
 )
 
 func TestSetUpsThatMayWorkAreTried(t *testing.T) {
@@ -90,30 +90,30 @@ func TestDiagnosis(t *testing.T) {
 		want   reason.Code
 		says   string
 	}{
-		{before, home(noRecords), reason.NameNotFound, "A record to " + homeIP},
-		{before, home(leadsTo(otherIP, Stranger)), reason.NameElsewhere, "A record to " + homeIP},
-		{before, home(carrier), reason.BehindCarrier, "relay serve"},
-		{before, home(carrier, withRelay), reason.NameElsewhere, otherIP},
-		{before, home(withRelay, leadsTo(otherIP, Stranger)), reason.RelaySkipsNode, "relay web"},
+		{before, home(noRecords), reason.NameNotFound.Code(), "A record to " + homeIP},
+		{before, home(leadsTo(otherIP, Stranger)), reason.NameElsewhere.Code(), "A record to " + homeIP},
+		{before, home(carrier), reason.BehindCarrier.Code(), "relay serve"},
+		{before, home(carrier, withRelay), reason.NameElsewhere.Code(), otherIP},
+		{before, home(withRelay, leadsTo(otherIP, Stranger)), reason.RelaySkipsNode.Code(), "relay web"},
 
-		{timeout, home(), reason.WebPortClosed, "--map-port"},
-		{timeout, home(leadsTo(homeIP, Stranger)), reason.WebPortClosed, forward},
-		{timeout, home(leadsTo(lanIP, ThisNode)), reason.WebPortClosed, forward},
-		{timeout, home(mapping(reason.RouterRefused)), reason.WebPortClosed, forward},
-		{timeout, home(mapping(reason.PortMapped)), reason.WebPortClosed, "7417 in this machine's firewall"},
-		{timeout, home(rented), reason.WebPortClosed, "redirect"},
-		{timeout, home(onLoopback), reason.WebPortClosed, "0.0.0.0:7417"},
-		{timeout, home(silent), reason.PortOrNameWrong, forward},
-		{timeout, home(double), reason.BehindTwoNATs, "192.168.0.2, port 443"},
-		{timeout, home(works), reason.ClosedOutside, "provider"},
-		{failed("connection", otherIP+": refused"), home(works), reason.NameOutdated, otherIP},
-		{failed("connection", v6+": refused"), home(withAAAA), reason.IPv6Unreachable, "AAAA"},
-		{failed("connection", ""), home(works, withAAAA), reason.IPv6Unreachable, v6},
-		{failed("connection", ""), home(noRecords, withAAAA), reason.IPv6Only, homeIP},
-		{failed("connection", ""), home(withRelay, leadsTo(otherIP, Nobody)), reason.RelayPortClosed, ":443"},
-		{failed("tls", homeIP+": remote error"), home(), reason.OtherDevice, forward},
-		{failed("dns", "no valid A records"), home(leadsTo(lanIP, Nobody)), reason.NameNotPublic, homeIP},
-		{failed("dns", ""), home(carrier, leadsTo("100.64.0.9", Nobody)), reason.BehindCarrier, ""},
+		{timeout, home(), reason.WebPortClosed.Code(), "--map-port"},
+		{timeout, home(leadsTo(homeIP, Stranger)), reason.WebPortClosed.Code(), forward},
+		{timeout, home(leadsTo(lanIP, ThisNode)), reason.WebPortClosed.Code(), forward},
+		{timeout, home(mapping(reason.RouterRefused.Code())), reason.WebPortClosed.Code(), forward},
+		{timeout, home(mapping(reason.PortMapped.Code())), reason.WebPortClosed.Code(), "7417 in this machine's firewall"},
+		{timeout, home(rented), reason.WebPortClosed.Code(), "redirect"},
+		{timeout, home(onLoopback), reason.WebPortClosed.Code(), "0.0.0.0:7417"},
+		{timeout, home(silent), reason.PortOrNameWrong.Code(), forward},
+		{timeout, home(double), reason.BehindTwoNATs.Code(), "192.168.0.2, port 443"},
+		{timeout, home(works), reason.ClosedOutside.Code(), "provider"},
+		{failed("connection", otherIP+": refused"), home(works), reason.NameOutdated.Code(), otherIP},
+		{failed("connection", v6+": refused"), home(withAAAA), reason.IPv6Unreachable.Code(), "AAAA"},
+		{failed("connection", ""), home(works, withAAAA), reason.IPv6Unreachable.Code(), v6},
+		{failed("connection", ""), home(noRecords, withAAAA), reason.IPv6Only.Code(), homeIP},
+		{failed("connection", ""), home(withRelay, leadsTo(otherIP, Nobody)), reason.RelayPortClosed.Code(), ":443"},
+		{failed("tls", homeIP+": remote error"), home(), reason.OtherDevice.Code(), forward},
+		{failed("dns", "no valid A records"), home(leadsTo(lanIP, Nobody)), reason.NameNotPublic.Code(), homeIP},
+		{failed("dns", ""), home(carrier, leadsTo("100.64.0.9", Nobody)), reason.BehindCarrier.Code(), ""},
 		{failed("dns", "SERVFAIL looking up CAA"), home(), "", ""},
 		{failed("rateLimited", ""), home(), "", ""},
 		{failed("unauthorized", "the account is deactivated"), home(), "", ""},
@@ -121,12 +121,12 @@ func TestDiagnosis(t *testing.T) {
 		{after, home(works), "", ""},
 		{after, home(works, withAAAA), "", ""},
 		{after, home(rented, challenged), "", ""},
-		{after, home(works, withAAAA, withIPv6), reason.IPv6Unreachable, v6},
-		{after, home(challenged), reason.NoHairpin, "NAT loopback"},
-		{after, home(), reason.ClosedInside, forward},
-		{after, home(challenged, leadsTo(otherIP, Nobody)), reason.NameElsewhere, "dynamic DNS"},
-		{after, home(leadsTo(lanIP, Nobody)), reason.LocalNameWrong, lanIP},
-		{after, home(noResolver), reason.NameNotChecked, ""},
+		{after, home(works, withAAAA, withIPv6), reason.IPv6Unreachable.Code(), v6},
+		{after, home(challenged), reason.NoHairpin.Code(), "NAT loopback"},
+		{after, home(), reason.ClosedInside.Code(), forward},
+		{after, home(challenged, leadsTo(otherIP, Nobody)), reason.NameElsewhere.Code(), "dynamic DNS"},
+		{after, home(leadsTo(lanIP, Nobody)), reason.LocalNameWrong.Code(), lanIP},
+		{after, home(noResolver), reason.NameNotChecked.Code(), ""},
 	} {
 		got := tt.decide(tt.facts)
 		var code reason.Code

@@ -86,7 +86,7 @@ func (c *Client) Use(r command.Relay) {
 			return false
 		}
 		c.relay = r
-		c.state = clientState{code: reason.RelayConnecting}
+		c.state = clientState{code: reason.RelayConnecting.Code()}
 		c.restart()
 		return true
 	})
@@ -108,7 +108,7 @@ func (c *Client) Status() *api.RelayStatus {
 	}
 	st := &api.RelayStatus{
 		Address:    c.relay.Address,
-		Registered: c.state.code == reason.RelayRegistered,
+		Registered: c.state.code == reason.RelayRegistered.Code(),
 		Web:        c.state.web == c.opts.Identity.ID(),
 		Cause:      c.state.cause(c.relay),
 	}
@@ -225,7 +225,7 @@ func (c *Client) serve(ctx context.Context, r command.Relay, conn net.Conn) erro
 		switch m.kind {
 		case kindAccepted:
 			signal(reports)
-			if c.setState(ctx, clientState{code: reason.RelayRegistered, web: m.body}) {
+			if c.setState(ctx, clientState{code: reason.RelayRegistered.Code(), web: m.body}) {
 				_ = ctxutil.Sleep(ctx, reportGap)
 			}
 		case kindSyncCall, kindWebCall:

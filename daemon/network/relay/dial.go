@@ -59,16 +59,16 @@ func introduce(ctx context.Context, identity *transport.Identity, r command.Rela
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	verdict, err := receive(conn, stepTimeout)
 	if err == nil && verdict.kind == kindAccepted {
-		return conn, clientState{code: reason.RelayRegistered, web: verdict.body}
+		return conn, clientState{code: reason.RelayRegistered.Code(), web: verdict.body}
 	}
 	_ = conn.Close()
 	switch {
 	case err != nil:
 		return nil, stateAfter(err)
 	case verdict.kind == kindWrongSecret:
-		return nil, clientState{code: reason.RelayWrongSecret}
+		return nil, clientState{code: reason.RelayWrongSecret.Code()}
 	case verdict.kind == kindFull:
-		return nil, clientState{code: reason.RelayFull}
+		return nil, clientState{code: reason.RelayFull.Code()}
 	}
 	return nil, stateAfter(errUnexpected)
 }
@@ -77,13 +77,13 @@ func introduce(ctx context.Context, identity *transport.Identity, r command.Rela
 func stateAfter(err error) clientState {
 	for _, foreign := range []error{transport.ErrWrongKey, transport.ErrBadPeer, transport.ErrIncompatible} {
 		if errors.Is(err, foreign) {
-			return clientState{code: reason.RelayWrongKey}
+			return clientState{code: reason.RelayWrongKey.Code()}
 		}
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) {
-		return clientState{code: reason.RelayUnreachable, detail: "the connection was lost"}
+		return clientState{code: reason.RelayUnreachable.Code(), detail: "the connection was lost"}
 	}
-	return clientState{code: reason.RelayUnreachable, detail: printable(err.Error())}
+	return clientState{code: reason.RelayUnreachable.Code(), detail: printable(err.Error())}
 }
 
 // printable makes an error safe to show. One from a handshake can quote a certificate.

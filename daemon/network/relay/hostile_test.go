@@ -57,7 +57,7 @@ func TestImpostorGetsNoSecret(t *testing.T) {
 	if _, err := transport.AcceptKey(t.Context(), h.acceptRaw(), newKey(t), transport.ProtoRelay); err == nil {
 		t.Error("the node finished a handshake with another key")
 	}
-	h.node.await(reason.RelayWrongKey)
+	h.node.await(reason.RelayWrongKey.Code())
 }
 
 func TestCallBacksAreBounded(t *testing.T) {
@@ -83,7 +83,7 @@ func TestRelayCannotWriteToTheTerminal(t *testing.T) {
 	text := strings.Repeat("\x1b[2J\n\u202erun `evil`", 100)
 	_, err := io.WriteString(control, text)
 	must(t, err)
-	h.node.await(reason.RelayUnreachable)
+	h.node.await(reason.RelayUnreachable.Code())
 	for _, shown := range []string{h.node.Status().Cause.Detail, stateAfter(errors.New(text)).detail} {
 		if strings.ContainsAny(shown, "\x1b\n\u202e`") || len(shown) > maxDetail {
 			t.Errorf("the node shows %q", shown)

@@ -80,7 +80,7 @@ func TestRemovedMachineWithTheSecret(t *testing.T) {
 	f := startRelay(t, l)
 	server, thief := f.node(), f.node()
 	f.setWeb(server)
-	startNode(t, f.relay).await(reason.RelayFull)
+	startNode(t, f.relay).await(reason.RelayFull.Code())
 	f.connect(server, server.name(), member)
 	f.connect(server, thief.name(), browser)
 
@@ -98,13 +98,13 @@ func TestRemovedMachineWithTheSecret(t *testing.T) {
 	must(t, f.dir.Rotate())
 	wantClosed(t, own.caller)
 	wantClosed(t, own.node)
-	thief.await(reason.RelayWrongSecret)
+	thief.await(reason.RelayWrongSecret.Code())
 	wantClosed(t, f.call(thief.name(), member))
 
 	rotated, err := f.dir.Relay()
 	must(t, err)
 	server.Use(rotated)
-	server.await(reason.RelayRegistered)
+	server.await(reason.RelayRegistered.Code())
 	f.connect(server, "files.example", browser)
 }
 
@@ -154,7 +154,7 @@ func TestNodeReturns(t *testing.T) {
 	f := startRelay(t, defaultLimits)
 	n := f.node()
 	f.stop()
-	n.await(reason.RelayUnreachable)
+	n.await(reason.RelayUnreachable.Code())
 	f.start(f.relay.Address, defaultLimits)
 	next(t, n.retries)
 	open := f.connect(n, n.name(), member)

@@ -77,9 +77,9 @@ func (s *Service) findMember(action, name string) (command.NodeRecord, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return command.NodeRecord{}, reason.Errorf(reason.NodeChangeRefused, "%s: there is no machine %q", action, name)
+		return command.NodeRecord{}, reason.Errorf(reason.NodeChangeRefused(), "%s: there is no machine %q", action, name)
 	}
-	return command.NodeRecord{}, reason.Errorf(reason.AmbiguousNode,
+	return command.NodeRecord{}, reason.Errorf(reason.AmbiguousNode(),
 		"%s: %q matches the IDs of %d machines", action, name, len(found))
 }
 
@@ -94,7 +94,7 @@ func (s *Service) commit(ctx context.Context, action string, cmd command.NodeCmd
 	case out.Kind == meta.Refused && out.Reason == meta.ReasonProposedSince:
 		return stillCommittingError(action, s.opts.Members.Name(cmd.Record.ID))
 	case out.Kind == meta.Refused:
-		return reason.Errorf(reason.NodeChangeRefused, "%s: %s", action, out.Reason)
+		return reason.Errorf(reason.NodeChangeRefused(), "%s: %s", action, out.Reason)
 	}
 	return s.opts.Members.Refresh()
 }
@@ -107,11 +107,9 @@ func (s *Service) NodeLead(ctx context.Context, r api.NodeLeadRequest) (api.Node
 	case leader.IsZero():
 		return none, s.opts.Quorum.CommitError(action, cluster.ErrNoQuorum, "")
 	case leader != s.opts.Members.Self():
-		return none, reason.Errorf(reason.NotLeader, "%s: this machine is not the leader", action).
-			WithNodes(s.opts.Members.Name(leader))
+		return none, reason.Errorf(reason.NotLeader(s.opts.Members.Name(leader)), "%s: this machine is not the leader", action)
 	case slices.Equal(s.servers(), []id.Node{leader}):
-		return none, reason.Errorf(reason.OnlyServerLeads, "%s: this machine is the only server, so no other votes", action).
-			WithNodes(s.opts.Members.Name(leader))
+		return none, reason.Errorf(reason.OnlyServerLeads(s.opts.Members.Name(leader)), "%s: this machine is the only server, so no other votes", action)
 	}
 	target, err := s.chooseLeader(action, r.To)
 	if err != nil {
@@ -124,7 +122,7 @@ func (s *Service) NodeLead(ctx context.Context, r api.NodeLeadRequest) (api.Node
 		return none, err
 	}
 	if !leads {
-		return none, reason.Errorf(reason.LeadNotTransferred, "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout)
+		return none, reason.Errorf(reason.LeadNotTransferred(), "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout)
 	}
 	return api.NodeLeadResult{Leader: s.opts.Members.Name(target), ID: target.String()}, nil
 }
@@ -164,7 +162,7 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 		case rec.ID == s.opts.Members.Self():
 			return target, fmt.Errorf("%s: %s is already the leader", action, rec.Name)
 		case !s.opts.Quorum.IsVoter(rec.ID) || !s.opts.Peers.Online(rec.ID):
-			return target, reason.Errorf(reason.NodeChangeRefused, "%s: %s is not an online voter", action, rec.Name)
+			return target, reason.Errorf(reason.NodeChangeRefused(), "%s: %s is not an online voter", action, rec.Name)
 		}
 		return rec.ID, nil
 	}
@@ -177,7 +175,7 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 		}
 	}
 	if target.IsZero() {
-		return target, reason.Errorf(reason.NodeChangeRefused, "%s: no other voter is online", action)
+		return target, reason.Errorf(reason.NodeChangeRefused(), "%s: no other voter is online", action)
 	}
 	return target, nil
 }

@@ -61,8 +61,7 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 	res.Last = alone
 	res.CutOff = !alone && !s.reachesOthers(ctx)
 	if res.CutOff && !r.Force {
-		return reason.Errorf(reason.LeaveCutOff, "%s: too few of the other machines are online", action).
-			WithVoters(s.opts.Quorum.Advice())
+		return reason.Errorf(reason.LeaveCutOff(), "%s: too few of the other machines are online", action).WithVoters(s.opts.Quorum.Advice())
 	}
 	var unsettled []api.BlockedPath
 	res.Unsent, unsettled, err = s.sendChanges(ctx)
@@ -94,7 +93,7 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 
 // unsentError explains why the given folders keep this node from leaving.
 func unsentError(folders []string, unsettled []api.BlockedPath) error {
-	err := reason.Errorf(reason.LeaveUnsent, "leave: this machine may have changes in %s that it has not sent", strings.Join(folders, ", "))
+	err := reason.Errorf(reason.LeaveUnsent(), "leave: this machine may have changes in %s that it has not sent", strings.Join(folders, ", "))
 	if len(unsettled) == 0 {
 		return err
 	}

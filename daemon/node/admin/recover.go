@@ -67,10 +67,10 @@ func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none ap
 	removeOthers := !trustsOthers || r.Quorum.Removed()
 	switch {
 	case r.Quorum.LogEmpty():
-		return none, reason.Errorf(reason.NothingToRecover,
+		return none, reason.Errorf(reason.NothingToRecover(),
 			"recover: this machine has not received any cluster data yet")
 	case r.Raft.Status().HasQuorum && !removeOthers: // a hostile member may be the leader
-		return none, reason.Errorf(reason.RecoveryNotNeeded,
+		return none, reason.Errorf(reason.RecoveryNotNeeded(),
 			"recover: the cluster has a quorum and does not need recovery")
 	}
 	res, err := r.describe(followers, removeOthers)
@@ -87,7 +87,7 @@ func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none ap
 	if err := r.saveLostRemotes(res.LostRemotes); err != nil {
 		return none, err
 	}
-	why := api.Message(reason.New(reason.RecoverRequested))
+	why := api.Message(reason.RecoverRequested())
 	r.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: why, RemoveOthers: removeOthers})
 	return res, nil
 }
@@ -98,8 +98,8 @@ func (r *Recovery) refuseSecondRecovery(ctx context.Context) error {
 	if err != nil || name == "" {
 		return err
 	}
-	return reason.Errorf(reason.AlreadyRecovered,
-		"recover: the cluster was already recovered on %q, and this machine is about to rejoin it", name).WithNodes(name)
+	return reason.Errorf(reason.AlreadyRecovered(name),
+		"recover: the cluster was already recovered on %q, and this machine is about to rejoin it", name)
 }
 
 // lostFolders names the folders that neither this node nor a follower syncs or stores.
@@ -155,8 +155,8 @@ func (r *Recovery) gather(ctx context.Context) ([]id.Node, error) {
 			}
 			if err != nil {
 				name := r.Members.Name(m)
-				return nil, reason.Errorf(reason.RecoveryBehind,
-					"recover: take the newer history of %s: %w", name, err).WithNodes(name)
+				return nil, reason.Errorf(reason.RecoveryBehind(name),
+					"recover: take the newer history of %s: %w", name, err)
 			}
 		}
 		if r.Machine.AppliedIndex() == before {
@@ -281,14 +281,14 @@ func (r *Recovery) RemoveRemote(ctx context.Context, req api.RemoteRemoveRequest
 // Reconnect handles api.OpRemoteReconnect.
 func (r *Recovery) Reconnect(ctx context.Context, req api.RemoteAddRequest) (none api.RemoteAddResult, _ error) {
 	if req.Key == "" {
-		return none, reason.Errorf(reason.InvalidRequest, "reconnect backup: the recovery key is required")
+		return none, reason.Errorf(reason.InvalidRequest(), "reconnect backup: the recovery key is required")
 	}
 	lost, err := r.isLost(req.Name)
 	if err != nil {
 		return none, err
 	}
 	if !lost {
-		return none, reason.Errorf(reason.InvalidRequest, "reconnect backup: no lost machine made %q", req.Name)
+		return none, reason.Errorf(reason.InvalidRequest(), "reconnect backup: no lost machine made %q", req.Name)
 	}
 	return r.continueLost(ctx, req)
 }

@@ -18,16 +18,16 @@ func relayAdvice(h home.Dir, current *api.RelayStatus, losesWeb bool, names ...s
 	// A thief may have switched the owner's relay off, or replaced it.
 	for _, address := range alerts.DroppedRelays(h) {
 		if current == nil || address != current.Address {
-			add(reason.RelaySecretKnown, address)
-			add(reason.RelayWebKept, address)
+			add(reason.RelaySecretKnown.Code(), address)
+			add(reason.RelayWebKept.Code(), address)
 		}
 	}
 	if current == nil {
 		return advice
 	}
-	add(reason.RelaySecretKnown, current.Address)
+	add(reason.RelaySecretKnown.Code(), current.Address)
 	if losesWeb || !current.Registered {
-		add(reason.RelayWebKept, current.Address)
+		add(reason.RelayWebKept.Code(), current.Address)
 	}
 	return advice
 }

@@ -71,7 +71,7 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 	rec, err := s.findMember(action, r.Name)
 	if isLost && err == nil {
 		if rec.ID != lost.ID {
-			return none, reason.Errorf(reason.AmbiguousNode, "%s: %q is both the member %s and the machine %s, which a recovery excluded",
+			return none, reason.Errorf(reason.AmbiguousNode(), "%s: %q is both the member %s and the machine %s, which a recovery excluded",
 				action, r.Name, rec.ID.Short(), lost.ID.Short())
 		}
 		// The key was admitted again. The first removal deletes only the record of its loss.
@@ -95,7 +95,7 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 	res := api.NodeRemoveResult{Name: rec.Name, ID: rec.ID.String(), Voter: s.opts.Quorum.IsVoter(rec.ID), DryRun: r.DryRun}
 	res.PublicURL = rec.PublicURL
 	if rec.ID == s.opts.Members.Self() {
-		return none, reason.Errorf(reason.RemoveSelf, "%s: %s cannot remove itself", action, rec.Name)
+		return none, reason.Errorf(reason.RemoveSelf(), "%s: %s cannot remove itself", action, rec.Name)
 	}
 	// Catch up first, so that the checks see the member's latest commits.
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil && !r.DryRun {
@@ -215,9 +215,9 @@ func (s *Service) checkFiles(
 		return names, nil
 	}
 	if len(s.opts.Members.Nodes()) == 0 {
-		return nil, reason.Errorf(reason.LeaveLastMachine, "%s: %s is the last machine, so it has the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
+		return nil, reason.Errorf(reason.LeaveLastMachine(), "%s: %s is the last machine, so it has the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
 	}
-	return nil, reason.Errorf(reason.NodeHasOnlyCopy, "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
+	return nil, reason.Errorf(reason.NodeHasOnlyCopy(), "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
 }
 
 // checkHistory is like checkFiles for the versions in history. It waits for the other keepers first.
@@ -241,8 +241,7 @@ func (s *Service) checkHistory(
 	if cause == nil {
 		cause = errors.New("no other online keeper could copy them")
 	}
-	return nil, reason.Errorf(reason.NodeHasOnlyHistory, "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause).
-		WithNodes(rec.Name)
+	return nil, reason.Errorf(reason.NodeHasOnlyHistory(rec.Name), "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause)
 }
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.
@@ -253,7 +252,7 @@ func (s *Service) demote(ctx context.Context, action string, rec command.NodeRec
 	if !s.opts.Quorum.IsVoter(rec.ID) {
 		return nil
 	}
-	return reason.Errorf(reason.StillVoter, "%s: the machine is still a voter", action)
+	return reason.Errorf(reason.StillVoter(), "%s: the machine is still a voter", action)
 }
 
 // findLost looks up a member that a recovery dropped, by name or ID prefix.
@@ -384,7 +383,7 @@ func (s *Service) remainingStates(ctx context.Context, without ...id.Node) []pee
 }
 
 func stillCommittingError(action, name string) error {
-	return reason.Errorf(reason.StillCommitting, "%s: %s is still committing changes that no other machine has stored", action, name)
+	return reason.Errorf(reason.StillCommitting(), "%s: %s is still committing changes that no other machine has stored", action, name)
 }
 
 // proposals returns the number of a member's folder proposals that the cluster has committed.

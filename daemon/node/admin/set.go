@@ -25,15 +25,15 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 		roles := []command.Role{command.RoleVoter, command.RoleAuto, command.RoleLearner}
 		i := slices.IndexFunc(roles, func(role command.Role) bool { return role.Vote() == r.Vote })
 		if i < 0 {
-			return none, reason.Errorf(reason.InvalidRequest, "invalid vote %q: use always, auto or never", r.Vote)
+			return none, reason.Errorf(reason.InvalidRequest(), "invalid vote %q: use always, auto or never", r.Vote)
 		}
 		role = roles[i]
 	}
 	if !slices.Contains([]string{"", "true", "false"}, r.Server) {
-		return none, reason.Errorf(reason.InvalidRequest, "invalid server %q: use true or false", r.Server)
+		return none, reason.Errorf(reason.InvalidRequest(), "invalid server %q: use true or false", r.Server)
 	}
 	if r.OnlyServer && r.Server != "true" {
-		return none, reason.Errorf(reason.InvalidRequest, "only a server can replace the other servers")
+		return none, reason.Errorf(reason.InvalidRequest(), "only a server can replace the other servers")
 	}
 	// Set the addresses first, because they may restore the quorum that the vote needs.
 	if r.Addresses != nil {
@@ -177,7 +177,7 @@ func (s *Service) hasSuccessor(node id.Node) bool {
 }
 
 func (s *Service) noSuccessorError(action, name string) error {
-	return reason.Errorf(reason.NoReplacementVoter, "%s: no online machine can replace %s as a voter", action, name)
+	return reason.Errorf(reason.NoReplacementVoter(), "%s: no online machine can replace %s as a voter", action, name)
 }
 
 // voterNames returns the sorted names of the voters.

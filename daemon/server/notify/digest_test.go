@@ -91,7 +91,7 @@ func TestNewsWaitsForLoginAndIsShownOnce(t *testing.T) {
 	l.loggedOut = true
 	l.docs.ConflictsOpen = 3
 	l.docs.Held = []api.Held{{Deletes: 60, Since: l.now}}
-	l.alerts = []api.Alert{{ID: 1, Cause: reason.New(reason.MachineJoined)}}
+	l.alerts = []api.Alert{{ID: 1, Cause: &reason.Reason{Code: reason.MachineJoined.Code()}}}
 	l.expect(time.Hour)
 	l.loggedOut = false
 	l.expect(time.Hour, "in conflict, too")
@@ -118,19 +118,19 @@ func TestOnlyDangerInterruptsThePause(t *testing.T) {
 		cause := &reason.Reason{Code: code, Nodes: []string{by}}
 		l.alerts = append(l.alerts, api.Alert{ID: uint64(len(l.alerts)), Cause: cause, Activity: by == "laptop"})
 	}
-	add(reason.TagDeleted, "laptop")
+	add(reason.TagDeleted.Code(), "laptop")
 	l.expect(time.Minute)
-	add(reason.TagDeleted, "nas")
+	add(reason.TagDeleted.Code(), "nas")
 	l.expect(time.Minute, "nas")
-	add(reason.TagDeleted, "pc")
-	add(reason.FilesRewritten, "nas")
+	add(reason.TagDeleted.Code(), "pc")
+	add(reason.FilesRewritten.Code(), "nas")
 	l.expect(time.Minute, "at risk")
 	l.expect(time.Hour, "pc")
 }
 
 func TestFullDiskIsShownOncePerEpisode(t *testing.T) {
 	l := newLaptop(t)
-	full := []api.BlockedPath{{Path: "a", Cause: reason.New(reason.DiskFull)}}
+	full := []api.BlockedPath{{Path: "a", Cause: reason.DiskFull("")}}
 	l.docs.Blocked = full
 	l.expect(time.Hour, "/folders/docs/space")
 	l.restart(day)
@@ -138,7 +138,7 @@ func TestFullDiskIsShownOncePerEpisode(t *testing.T) {
 	l.expect(time.Minute)
 	l.docs.Blocked = full
 	l.expect(time.Hour)
-	l.docs.Blocked = []api.BlockedPath{{Path: "a", Cause: reason.New(reason.Other)}}
+	l.docs.Blocked = []api.BlockedPath{{Path: "a", Cause: reason.Other("")}}
 	l.expect(time.Hour)
 	l.docs.Blocked = full
 	l.expect(time.Hour, "no room")

@@ -36,7 +36,7 @@ type event struct {
 }
 
 func exitEvent(err error) event {
-	return event{Message: "the daemon has stopped: " + api.ErrorText(err), Cause: &reason.Reason{Code: reason.Other, Detail: api.ErrorText(err)}}
+	return event{Message: "the daemon has stopped: " + api.ErrorText(err), Cause: reason.Other(api.ErrorText(err))}
 }
 
 // conflictMark separates the conflicts of a folder that were reported from newer ones. Numbers
@@ -88,11 +88,11 @@ func newAlerts(alerts []api.Alert, reported []uint64) (events []event, next []ui
 func conditions(st api.Status) (out []event) {
 	for _, p := range st.Problems {
 		switch p.Code {
-		case reason.Halted, reason.NodeRemoved, reason.ClusterSuperseded, reason.Corruption, reason.FolderPendingFailed,
-			reason.SplitRecoveredHere, reason.SplitRecoveredThere, reason.UpgradeThisNode, reason.UpgradeOtherNodes, reason.HistoryFillsDisk, reason.HistoryCrowdsDisk,
-			reason.MountUnsaved, reason.MountIncomplete, reason.MountWriteLost:
+		case reason.Halted.Code(), reason.NodeRemoved.Code(), reason.ClusterSuperseded.Code(), reason.Corruption.Code(), reason.FolderPendingFailed.Code(),
+			reason.SplitRecoveredHere.Code(), reason.SplitRecoveredThere.Code(), reason.UpgradeThisNode.Code(), reason.UpgradeOtherNodes.Code(), reason.HistoryFillsDisk.Code(), reason.HistoryCrowdsDisk.Code(),
+			reason.MountUnsaved.Code(), reason.MountIncomplete.Code(), reason.MountWriteLost.Code():
 			out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: p})
-		case reason.FolderProblem:
+		case reason.FolderProblem.Code():
 			c := p.Cause
 			needsUser := c.Is(reason.Halted) || c.Is(reason.DeletionsHeld) || c.Is(reason.SuspectFiles) || c.Is(reason.FilesStranded) ||
 				c.Is(reason.NewestLost)
@@ -146,7 +146,7 @@ func (t *tracker) update(st api.Status, now time.Time) map[kind][]event {
 			state.since = now
 		}
 		k, delay := kindError, errorDelay
-		if key.code == reason.DeletionsHeld || e.Cause.Cause.Is(reason.RootRestored) {
+		if key.code == reason.DeletionsHeld.Code() || e.Cause.Cause.Is(reason.RootRestored) {
 			k, delay = kindHeld, 0
 		}
 		if !state.reported && now.Sub(state.since) >= delay {

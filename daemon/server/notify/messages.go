@@ -99,7 +99,7 @@ func conflictItem(folders []api.FolderStatus, e event) item {
 // alertItem gives dangers a topic of their own, so that they do not wait for the pause after lesser alerts.
 func alertItem(a api.Alert) item {
 	news := item{topic: topicAlert, text: render.Message(a.Cause) + ".", page: homePage}
-	if a.Urgent || hasCode(a.Cause, reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles) {
+	if a.Urgent || hasCode(a.Cause, reason.FilesRewritten.Code(), reason.GuestDeletedFiles.Code(), reason.MountDeletedFiles.Code()) {
 		news.topic = topicDanger
 	}
 	return news
@@ -126,11 +126,11 @@ func conditionItems(st api.Status) (out []item) {
 		switch {
 		case e.Cause.Is(reason.DeletionsHeld): // See folderItems.
 			continue
-		case hasCode(e.Cause, reason.DiskFull, reason.StoppedDiskFull, reason.SnapshotDiskFull, reason.HistoryDiskFull):
+		case hasCode(e.Cause, reason.DiskFull.Code(), reason.StoppedDiskFull.Code(), reason.SnapshotDiskFull.Code(), reason.HistoryDiskFull.Code()):
 			// One disk causes several of these, in every folder.
 			c = item{topic: topicDisk, key: "disk_full", page: spacePage(st, e.Folder), delay: errorDelay}
 			c.text = "This machine has no room for new files or versions. Free up some space, and syncing continues."
-		case hasCode(e.Cause, reason.HistoryFillsDisk, reason.HistoryCrowdsDisk):
+		case hasCode(e.Cause, reason.HistoryFillsDisk.Code(), reason.HistoryCrowdsDisk.Code()):
 			c.topic = topicDisk
 			c.key = "disk_low"
 			c.text = describe("", e.Cause)
@@ -162,7 +162,7 @@ func folderItems(f api.FolderStatus) (out []item) {
 	if f.Share != nil && f.Share.State == api.LinkStopped && f.Share.Cause != nil {
 		out = append(out, item{
 			topic: topicStopped, text: describe(folder, f.Share.Cause), page: page,
-			key: string(reason.Halted) + "/" + f.Name, delay: stoppedDelay,
+			key: string(reason.Halted.Code()) + "/" + f.Name, delay: stoppedDelay,
 		})
 	}
 	return out

@@ -45,7 +45,7 @@ func TestAlertsAreReportedOnce(t *testing.T) {
 	for _, ids := range [][]uint64{{1, 2}, {1, 2}, nil, {2}, {2, 3}} {
 		var st api.Status
 		for _, id := range ids {
-			st.Alerts = append(st.Alerts, api.Alert{ID: id, Cause: reason.New(reason.HistoryPurged)})
+			st.Alerts = append(st.Alerts, api.Alert{ID: id, Cause: reason.HistoryPurged("", 0)})
 		}
 		restarted := New(dir, args, time.Minute, slog.New(slog.DiscardHandler))
 		restarted.check(t.Context(), st)
@@ -63,15 +63,15 @@ func TestErrorsAreReportedOncePerCause(t *testing.T) {
 		blocked []reason.Code
 		want    int
 	}{
-		{"brief error", []reason.Code{reason.Other, reason.NeverSynced}, 0},
-		{"special file", []reason.Code{reason.NeverSynced}, 0},
-		{"new error", []reason.Code{reason.Other}, 0},
-		{"lasting error", []reason.Code{reason.Other, reason.Other}, 2},
-		{"another cause", []reason.Code{reason.Other, reason.DiskFull}, 0},
-		{"it lasts", []reason.Code{reason.Other, reason.DiskFull}, 1},
+		{"brief error", []reason.Code{reason.Other.Code(), reason.NeverSynced.Code()}, 0},
+		{"special file", []reason.Code{reason.NeverSynced.Code()}, 0},
+		{"new error", []reason.Code{reason.Other.Code()}, 0},
+		{"lasting error", []reason.Code{reason.Other.Code(), reason.Other.Code()}, 2},
+		{"another cause", []reason.Code{reason.Other.Code(), reason.DiskFull.Code()}, 0},
+		{"it lasts", []reason.Code{reason.Other.Code(), reason.DiskFull.Code()}, 1},
 		{"cleared", nil, 0},
-		{"returned", []reason.Code{reason.Other}, 0},
-		{"it lasts again", []reason.Code{reason.Other}, 1},
+		{"returned", []reason.Code{reason.Other.Code()}, 0},
+		{"it lasts again", []reason.Code{reason.Other.Code()}, 1},
 	} {
 		f := api.FolderStatus{Name: "docs", State: api.StatePaused}
 		for _, code := range step.blocked {

@@ -27,7 +27,7 @@ func (c caller) list(ctx context.Context, r api.ListRequest) (api.ListPage, erro
 	})
 	page := api.ListPage{Folder: r.Target.Folder}
 	page.Path, page.PathB64 = api.EncodePath(string(r.Target.Rel))
-	if api.DriveCode(err) == reason.DriveNotDirectory { // As in history, a file lists itself.
+	if api.DriveCode(err) == reason.DriveNotDirectory.Code() { // As in history, a file lists itself.
 		request := api.DriveStatRequest{DriveTree: api.DriveTree{Folder: r.Target.Folder}, Path: r.Target.Rel}
 		file, err := api.OpDriveStat.Call(ctx, c.Node, request)
 		page.List = []api.ListEntry{listEntryOf(string(r.Target.Rel), file)}

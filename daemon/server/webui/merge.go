@@ -69,11 +69,11 @@ func (h handlers) merge(ctx context.Context, r mergeRequest) (api.ResolveResult,
 	text := draft.Text
 	switch {
 	case draft.State == merge.Unavailable:
-		return api.ResolveResult{}, reason.Errorf(reason.ConflictNotResolvable, "cannot merge %s: %s", r.ID(), draft.Note).WithDetail(r.ID())
+		return api.ResolveResult{}, reason.Errorf(reason.ConflictNotResolvable(r.ID()), "cannot merge %s: %s", r.ID(), draft.Note)
 	case r.Text != nil:
 		text = restoreLineEndings(*r.Text, draft.Text)
 	case draft.State == merge.Overlapping:
-		return api.ResolveResult{}, reason.Errorf(reason.ConflictNotResolvable, "cannot merge %s: the edits overlap", r.ID()).WithDetail(r.ID())
+		return api.ResolveResult{}, reason.Errorf(reason.ConflictNotResolvable(r.ID()), "cannot merge %s: the edits overlap", r.ID())
 	}
 	return api.OpConflictResolve.Call(ctx, h.node, merge.Request(r.ConflictRequest, r.IfUnchangedSince, text), bytes.NewReader(text))
 }

@@ -108,7 +108,7 @@ func refusal(ctx context.Context, err error, wrong string) *apiError {
 	switch {
 	case errors.Is(err, access.ErrSuspended):
 		paused := newError(http.StatusUnauthorized, "this access is paused, and has not been resumed yet", "")
-		paused.body.Cause = reason.New(reason.OwnerSuspended)
+		paused.body.Cause = reason.OwnerSuspended()
 		return paused
 	case errors.Is(err, access.ErrEnded):
 		return newError(http.StatusUnauthorized, "this access has expired or was withdrawn", "")

@@ -53,7 +53,7 @@ var staticTypes = map[string]string{
 }
 
 // ErrOff answers a request to sign in if there is no Server.
-var ErrOff = reason.Errorf(reason.UIOff, "the web UI is off")
+var ErrOff = reason.Errorf(reason.UIOff(), "the web UI is off")
 
 // Options configures a Server.
 type Options struct {

@@ -42,7 +42,7 @@ type plan struct {
 func (r *router) accept(ctx context.Context, req api.ShareAcceptRequest) (api.ShareAcceptResult, error) {
 	token, err := protocol.ParseToken(req.Token)
 	if err != nil {
-		return api.ShareAcceptResult{}, reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+		return api.ShareAcceptResult{}, reason.Errorf(reason.InvalidRequest(), "accept share: %w", err)
 	}
 	if _, err := api.OpStatus.Call(ctx, r.own, api.StatusRequest{}); api.IsNotSetUp(err) {
 		return api.ShareAcceptResult{}, err
@@ -62,7 +62,7 @@ func (r *router) accept(ctx context.Context, req api.ShareAcceptRequest) (api.Sh
 	}
 	// The invitation's rights do not matter: the owner can allow writing at any time, and would then get the files.
 	if res.Existing > 0 && !req.SendExisting {
-		return res, reason.Errorf(reason.ShareHasFiles, "accept share: %s already has files, which the owner could receive", p.root)
+		return res, reason.Errorf(reason.ShareHasFiles(), "accept share: %s already has files, which the owner could receive", p.root)
 	}
 
 	if p.replaces != nil {
@@ -140,7 +140,7 @@ func (sn snapshot) revokedAt(root string) (*share, error) {
 		if err == nil && settings.Refused == protocol.Revoked {
 			return s, nil
 		}
-		return nil, reason.Because(reason.Explained, &reason.Reason{Code: reason.ShareInPlace, Folder: s.name})
+		return nil, reason.Because(reason.Explained(), reason.ShareInPlace(s.name))
 	}
 	return nil, nil
 }
@@ -152,10 +152,10 @@ func chooseName(wanted string, token protocol.Token, taken []string) (string, er
 	}
 	if wanted != "" {
 		if err := id.CheckName(wanted); err != nil {
-			return "", reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+			return "", reason.Errorf(reason.InvalidRequest(), "accept share: %w", err)
 		}
 		if slices.Contains(taken, wanted) {
-			return "", reason.Errorf(reason.FolderNameTaken, "accept share: there is already a folder %q", wanted)
+			return "", reason.Errorf(reason.FolderNameTaken(), "accept share: there is already a folder %q", wanted)
 		}
 		return wanted, nil
 	}

@@ -65,8 +65,8 @@ func TestFailureKeepsOnlyAKeyThatMayBeAccepted(t *testing.T) {
 	for _, step := range []struct {
 		code  reason.Code
 		homes int
-	}{{reason.AcceptUnreachable, 0}, {reason.AcceptUndecided, 1}, {reason.AcceptUnreachable, 1}} {
-		w.refusal = reason.Errorf(step.code, "refused")
+	}{{reason.AcceptUnreachable.Code(), 0}, {reason.AcceptUndecided.Code(), 1}, {reason.AcceptUnreachable.Code(), 1}} {
+		w.refusal = reason.Errorf(reason.New(step.code), "refused")
 		_, err := w.accept(r)
 		homes, _ := os.ReadDir(w.home.Path(home.SharesDir))
 		_, statErr := os.Lstat(string(w.path("new")))

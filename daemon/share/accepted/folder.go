@@ -50,7 +50,7 @@ func (f sharedFolder) remove(ctx context.Context, req api.FolderRemoveRequest) (
 	set := f.router.set
 	res := api.FolderRemoveResult{Name: s.name, ID: s.folder.String(), Path: s.path(), DryRun: req.DryRun}
 	if req.Everywhere {
-		return res, reason.Errorf(reason.OnlyOwner, "folder %q is shared with this machine, and only the owner can remove it from all machines", s.name)
+		return res, reason.Errorf(reason.OnlyOwner(), "folder %q is shared with this machine, and only the owner can remove it from all machines", s.name)
 	}
 	if !req.Force {
 		if err := s.checkAllSent(ctx); err != nil {
@@ -65,7 +65,7 @@ func (f sharedFolder) remove(ctx context.Context, req api.FolderRemoveRequest) (
 	set.changeMu.Lock()
 	defer set.changeMu.Unlock()
 	if set.snapshot().named(s.name) != s {
-		return res, reason.Errorf(reason.UnknownFolder, "there is no folder %q", s.name)
+		return res, reason.Errorf(reason.UnknownFolder(), "there is no folder %q", s.name)
 	}
 	var err error
 	res.Archive, err = set.giveUp(s)
@@ -108,10 +108,10 @@ func (s *share) checkAllSent(ctx context.Context) error {
 	f := r.folder
 	unknown := !r.answered || r.node.Cluster.Halted
 	if unknown {
-		return reason.Errorf(reason.ShareUnsent, "remove folder: %q is not syncing, and may have changes that its owner does not have", s.name)
+		return reason.Errorf(reason.ShareUnsent(), "remove folder: %q is not syncing, and may have changes that its owner does not have", s.name)
 	}
 	if f.QueuedSaves > 0 || f.LocalChanges > len(f.LocalOnly) {
-		return reason.Errorf(reason.ShareUnsent, "remove folder: %q has changes that its owner does not have yet", s.name)
+		return reason.Errorf(reason.ShareUnsent(), "remove folder: %q has changes that its owner does not have yet", s.name)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package accepted
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -46,5 +45,5 @@ func listShares[T any](ctx context.Context, shares []*share, emit func(T) error,
 	if len(failures) == 0 {
 		return nil
 	}
-	return api.NewError(&reason.Reason{Code: reason.SharesLeftOut, Detail: strings.Join(failures, ", ")})
+	return api.NewError(reason.SharesLeftOut(failures))
 }

@@ -111,7 +111,7 @@ func checkApart(root string, others []place) error {
 // directories that are missing, innermost first.
 func realPath(path string) (resolved string, missing []string, err error) {
 	if !filepath.IsAbs(path) {
-		return "", nil, reason.Errorf(reason.InvalidRequest, "%q is not an absolute path", path)
+		return "", nil, reason.Errorf(reason.InvalidRequest(), "%q is not an absolute path", path)
 	}
 	path = filepath.Clean(path)
 	_, err = os.Lstat(path)
@@ -153,7 +153,7 @@ func (r *router) join(ctx context.Context, req api.JoinRequest) (api.JoinResult,
 
 func (sn snapshot) checkNameFree(action, name string) error {
 	if s := sn.named(name); s != nil {
-		return reason.Errorf(reason.FolderNameTaken, "%s: %q is the name of the shared folder at %s", action, name, s.path())
+		return reason.Errorf(reason.FolderNameTaken(), "%s: %q is the name of the shared folder at %s", action, name, s.path())
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func (r *router) shareOf(ctx context.Context, now snapshot, targets []api.Target
 	for i, t := range targets {
 		s := r.resolve(ctx, now, t)
 		if i > 0 && s != found {
-			return nil, reason.Errorf(reason.InvalidRequest, "a folder that someone else shares cannot be compared with another folder")
+			return nil, reason.Errorf(reason.InvalidRequest(), "a folder that someone else shares cannot be compared with another folder")
 		}
 		found = s
 	}

@@ -271,7 +271,7 @@ func (s *share) Do(ctx context.Context, c *api.Call) error {
 	}
 	err := s.node.Do(ctx, c)
 	if api.CodeOf(err) == api.CodeNotRunning { // That would be taken to mean the machine's daemon.
-		return s.failure(reason.New(reason.ShareUnresponsive))
+		return s.failure(reason.ShareUnresponsive())
 	}
 	return err
 }
@@ -291,7 +291,7 @@ func (s *share) awaitStart(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timeout.C:
-			return s.failure(reason.New(reason.ShareUnresponsive))
+			return s.failure(reason.ShareUnresponsive())
 		case <-seen.over:
 		}
 	}
@@ -299,16 +299,16 @@ func (s *share) awaitStart(ctx context.Context) error {
 
 // failure returns the error for a call that the node cannot answer.
 func (s *share) failure(cause *reason.Reason) error {
-	return api.NewError(&reason.Reason{Code: reason.FolderProblem, Folder: s.name, Cause: cause})
+	return api.NewError(reason.FolderProblem(s.name, cause))
 }
 
 // cause explains why a node in this state has not answered. It is nil if it is merely starting.
 func (st state) cause() *reason.Reason {
 	switch {
 	case st.phase == down:
-		return &reason.Reason{Code: reason.ShareProcessFailed, Detail: api.ErrorText(st.err)}
+		return reason.ShareProcessFailed(api.ErrorText(st.err))
 	case st.phase == starting && time.Since(st.since) < hangTimeout:
 		return nil
 	}
-	return reason.New(reason.ShareUnresponsive)
+	return reason.ShareUnresponsive()
 }

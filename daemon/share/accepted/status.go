@@ -212,12 +212,12 @@ func (o overview) merge() api.Status {
 		st.Scrub.Problems += r.node.Scrub.Problems
 		st.Scrub.Found = append(st.Scrub.Found, r.node.Scrub.Found...)
 		for _, notice := range r.node.NoticeReasons {
-			st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{Code: reason.FolderProblem, Folder: r.share.name, Cause: notice})
+			st.NoticeReasons = append(st.NoticeReasons, reason.FolderProblem(r.share.name, notice))
 		}
 		if i := slices.Index(st.Unsubscribed, r.share.name); i >= 0 {
 			st.Unsubscribed = slices.Delete(st.Unsubscribed, i, i+1)
 			delete(st.UnsubscribedTitles, r.share.name)
-			st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{Code: reason.ShareHidesFolder, Folder: r.share.name})
+			st.NoticeReasons = append(st.NoticeReasons, reason.ShareHidesFolder(r.share.name))
 		}
 	}
 	slices.SortStableFunc(st.Folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })

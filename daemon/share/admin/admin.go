@@ -76,7 +76,7 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 		return s.addLogin(ctx, r)
 	}
 	if r.UploadOnly {
-		return none, reason.Errorf(reason.InvalidRequest, "%s: only a WebDAV login or a link can be limited to uploads", action)
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: only a WebDAV login or a link can be limited to uploads", action)
 	}
 	return s.invite(ctx, action, r)
 }
@@ -89,8 +89,7 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 		return none, err
 	}
 	if r.Path != "" {
-		return none, reason.Errorf(reason.GuestNeedsFolder, "%s: a guest that syncs gets a whole folder", action).
-			WithFolder(r.Folder).WithDetail(name)
+		return none, reason.Errorf(reason.GuestNeedsFolder(r.Folder, name), "%s: a guest that syncs gets a whole folder", action)
 	}
 	if err := s.checkLimits(action, r.Quota, r.Expires); err != nil {
 		return none, err
@@ -103,8 +102,7 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 		return none, nameInUse(action, folder.Name, earlier)
 	}
 	if exists && !earlier.Guest.IsZero() {
-		return none, reason.Errorf(reason.GuestExists, "%s: %s has already accepted an invitation to %s", action, name, folder.Name).
-			WithFolder(folder.Name).WithDetail(name)
+		return none, reason.Errorf(reason.GuestExists(folder.Name, name), "%s: %s has already accepted an invitation to %s", action, name, folder.Name)
 	}
 	// The user most likely wants to give the device another folder, and it has no use for an invitation.
 	_, isDevice, err := s.deviceCalled(name)
@@ -112,7 +110,7 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 		return none, err
 	}
 	if isDevice {
-		return none, reason.Errorf(reason.DeviceExists, "%s: %s is one of your devices", action, name).WithDetail(name)
+		return none, reason.Errorf(reason.DeviceExists(name), "%s: %s is one of your devices", action, name)
 	}
 	token := protocol.Token{
 		Secret: protocol.NewSecret(), Folder: folder.Name, Owner: s.opts.Members.Name(s.opts.Members.Self()),
@@ -137,7 +135,7 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 	}
 	invitation := api.ShareInvitation{Guest: s.describe(folder.Name, share), Token: token.String(), Replaced: exists}
 	if onlyLoopback(token.Members) {
-		invitation.Cause = reason.New(reason.GuestOnlyLoopback)
+		invitation.Cause = reason.GuestOnlyLoopback()
 	}
 	return invitation, nil
 }
@@ -146,7 +144,7 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 // works as well without.
 func (s *Service) names(action, written string) (name, label string, _ error) {
 	if err := sharename.Check(written); err != nil {
-		return "", "", reason.Errorf(reason.InvalidRequest, "%s: invalid %w", action, err)
+		return "", "", reason.Errorf(reason.InvalidRequest(), "%s: invalid %w", action, err)
 	}
 	name = sharename.Plain(written)
 	label = strings.TrimSpace(written)
@@ -157,7 +155,7 @@ func (s *Service) names(action, written string) (name, label string, _ error) {
 }
 
 func hooksNeedWriter(action string) error {
-	return reason.Errorf(reason.InvalidRequest, "%s: only a read-write guest or login can be allowed hooks", action)
+	return reason.Errorf(reason.InvalidRequest(), "%s: only a read-write guest or login can be allowed hooks", action)
 }
 
 // onlyLoopback reports whether no address of the members can be reached from another machine.
@@ -177,7 +175,7 @@ func onlyLoopback(members []protocol.Contact) bool {
 func (s *Service) Set(ctx context.Context, r api.ShareSetRequest) (api.ChangedShare, error) {
 	const action = "change share"
 	if r.NeverExpires && !r.Expires.IsZero() {
-		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest, "%s: a share cannot both expire and never expire", action)
+		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest(), "%s: a share cannot both expire and never expire", action)
 	}
 	cmd := setCommand(r)
 	if err := s.checkLimits(action, cmd.Quota, cmd.Expires); err != nil {
@@ -217,7 +215,7 @@ func (s *Service) Revoke(ctx context.Context, r api.ShareRevokeRequest) (none ap
 	const action = "revoke share"
 	raw, err := hex.DecodeString(r.ID)
 	if err != nil || len(raw) != len(command.ShareID{}) {
-		return none, reason.Errorf(reason.InvalidRequest, "%s: invalid ID %q", action, r.ID)
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: invalid ID %q", action, r.ID)
 	}
 	cmd := command.ShareCmd{Op: command.ShareRevoke, ID: command.ShareID(raw)}
 	share, err := s.get(cmd.ID)
@@ -269,10 +267,10 @@ func (s *Service) current() ([]cluster.Share, error) {
 
 func (s *Service) checkLimits(action string, quota int64, expires time.Time) error {
 	if quota < 0 {
-		return reason.Errorf(reason.InvalidRequest, "%s: a quota cannot be negative", action)
+		return reason.Errorf(reason.InvalidRequest(), "%s: a quota cannot be negative", action)
 	}
 	if !expires.IsZero() && !expires.After(s.opts.Quorum.LeaderTime()) {
-		return reason.Errorf(reason.InvalidRequest, "%s: the share would have expired already; choose a time in the future", action)
+		return reason.Errorf(reason.InvalidRequest(), "%s: the share would have expired already; choose a time in the future", action)
 	}
 	return nil
 }
@@ -305,10 +303,10 @@ func (s *Service) change(
 		return api.ChangedShare{}, err
 	}
 	if !exists {
-		return api.ChangedShare{}, reason.Errorf(reason.NoSuchGuest, "%s: %s is not shared with %q", action, folder.Name, guest)
+		return api.ChangedShare{}, reason.Errorf(reason.NoSuchGuest(), "%s: %s is not shared with %q", action, folder.Name, guest)
 	}
 	if cmd.Write && share.Kind == command.ShareLink && !share.UploadOnly {
-		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest, "%s: a link that shows files cannot change them; make an upload-only link or a login", action)
+		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest(), "%s: a link that shows files cannot change them; make an upload-only link or a login", action)
 	}
 	neverChangesFiles := share.Kind == command.ShareLink || share.UploadOnly
 	if cmd.AllowHooks && neverChangesFiles {
@@ -433,14 +431,14 @@ func (s *Service) commit(ctx context.Context, action string, cmd command.ShareCm
 func refusal(action string, cmd command.ShareCmd, why string) error {
 	switch why {
 	case meta.ReasonNameTaken:
-		return reason.Errorf(reason.GuestNameTaken,
+		return reason.Errorf(reason.GuestNameTaken(),
 			"%s: one of your machines or guests is already called %s", action, cmd.Name)
 	case meta.ReasonUnknownInvite:
 		return wrongCode()
 	case meta.ReasonTooManyLinks:
-		return reason.Errorf(reason.TooManyLinks, "%s: this device already has %d links", action, meta.MaxDeviceLinks)
+		return reason.Errorf(reason.TooManyLinks(), "%s: this device already has %d links", action, meta.MaxDeviceLinks)
 	case meta.ReasonFixedRights:
-		return reason.Errorf(reason.DeviceRightsFixed, "%s: %s", action, why)
+		return reason.Errorf(reason.DeviceRightsFixed(), "%s: %s", action, why)
 	}
 	return fmt.Errorf("%s: %s", action, why)
 }

@@ -21,15 +21,14 @@ import (
 func (s *Service) AddDevice(ctx context.Context, r api.DeviceAddRequest) (none api.Pairing, _ error) {
 	const action = "add device"
 	if s.opts.Proposer.Level() < level.Devices {
-		return none, reason.Errorf(reason.UpgradeUnfinished, "%s: the upgrade of your machines is not finished", action)
+		return none, reason.Errorf(reason.UpgradeUnfinished(), "%s: the upgrade of your machines is not finished", action)
 	}
 	earlier, exists, err := s.findDevice(ctx, r.Name)
 	if err != nil {
 		return none, err
 	}
 	if exists && earlier.PairBy.IsZero() {
-		return none, reason.Errorf(reason.DeviceExists, "%s: %s is already paired", action, earlier.Name).
-			WithDetail(earlier.Name)
+		return none, reason.Errorf(reason.DeviceExists(earlier.Name), "%s: %s is already paired", action, earlier.Name)
 	}
 	at, err := s.pairingSite(action)
 	if err != nil {
@@ -72,12 +71,12 @@ func (s *Service) pairingSite(action string) (site.Site, error) {
 		return site.Site{}, err
 	}
 	if len(sites) == 0 {
-		return site.Site{}, reason.Errorf(reason.NoTrustedSite,
+		return site.Site{}, reason.Errorf(reason.NoTrustedSite(),
 			"%s: none of your machines serves your files to browsers now", action)
 	}
 	i := slices.IndexFunc(sites, site.Site.CanPair)
 	if i < 0 {
-		return site.Site{}, reason.Errorf(reason.NoTrustedSite,
+		return site.Site{}, reason.Errorf(reason.NoTrustedSite(),
 			"%s: pairing needs a certificate that browsers trust, and %s has none", action, sites[0].URL)
 	}
 	return sites[i], nil
@@ -90,7 +89,7 @@ func (s *Service) deviceCommand(action string, r api.DeviceAddRequest, code stri
 		return cmd, err
 	}
 	if len(r.Folders) == 0 {
-		return cmd, reason.Errorf(reason.InvalidRequest, "%s: choose at least one folder", action)
+		return cmd, reason.Errorf(reason.InvalidRequest(), "%s: choose at least one folder", action)
 	}
 	for _, wanted := range r.Folders {
 		folder, err := s.opts.Folders.ByName(wanted.Name)
@@ -144,7 +143,7 @@ func (s *Service) waitingFor(code id.Digest) (meta.Share, error) {
 }
 
 func wrongCode() error {
-	return reason.Errorf(reason.WrongPairingCode, "that code is wrong, has been used, or has expired")
+	return reason.Errorf(reason.WrongPairingCode(), "that code is wrong, has been used, or has expired")
 }
 
 // DeviceLink is Link for a device. maker is its share of the folder in r.Target. The request may be hostile.
@@ -154,10 +153,10 @@ func (s *Service) DeviceLink(ctx context.Context, maker meta.Share, r api.ShareL
 	folder, err := s.opts.Folders.ByName(r.Target.Folder)
 	isPlain := r.Target == api.Target{Folder: r.Target.Folder, Rel: r.Target.Rel}
 	if err != nil || !isPlain || folder.ID != maker.Folder {
-		return api.ShareLink{}, reason.Errorf(reason.InvalidRequest, "make link: this device has no such folder")
+		return api.ShareLink{}, reason.Errorf(reason.InvalidRequest(), "make link: this device has no such folder")
 	}
 	if r.UploadOnly && !maker.Write {
-		return api.ShareLink{}, reason.Errorf(reason.InvalidRequest, "make link: this device can only read that folder")
+		return api.ShareLink{}, reason.Errorf(reason.InvalidRequest(), "make link: this device can only read that folder")
 	}
 	return s.link(ctx, r, maker.ID)
 }
@@ -170,7 +169,7 @@ func (s *Service) RemoveDevice(ctx context.Context, r api.DeviceRemoveRequest) (
 		return api.RemovedDevice{}, err
 	}
 	if !exists {
-		return api.RemovedDevice{}, reason.Errorf(reason.NoSuchDevice, "%s: no device is called %q", action, r.Name)
+		return api.RemovedDevice{}, reason.Errorf(reason.NoSuchDevice(), "%s: no device is called %q", action, r.Name)
 	}
 	if _, err := s.commit(ctx, action, command.ShareCmd{Op: command.DeviceRevoke, ID: found.id}); err != nil {
 		return api.RemovedDevice{}, err

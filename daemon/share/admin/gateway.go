@@ -34,9 +34,9 @@ func randomText() string { return strings.ToLower(rand.Text()) }
 // noSite explains that no site was found.
 func (s *Service) noSite() *reason.Reason {
 	if s.opts.Proposer.Level() < level.Reach { // Other machines cannot publish theirs.
-		return reason.New(reason.GatewayUnknown)
+		return reason.GatewayUnknown()
 	}
-	return reason.New(reason.GatewayOff)
+	return reason.GatewayOff()
 }
 
 // chooseSite returns the site for a new link or login. It catches up first, because another machine may just
@@ -51,7 +51,7 @@ func (s *Service) chooseSite(ctx context.Context) (site.Site, error) {
 	}
 	if !found {
 		cause := s.noSite()
-		return site.Site{}, reason.Because(cause.Code, cause)
+		return site.Site{}, reason.Because(cause, cause)
 	}
 	return best, nil
 }
@@ -129,12 +129,11 @@ func (s *Service) loginRoot(ctx context.Context, action string, target api.Targe
 	_, root, _, err := s.opts.Resolve(target, api.Rev{})
 	switch {
 	case isMissing(err):
-		return root, reason.Errorf(reason.NoUploadDirectory, "%s: there is no directory %s", action, target).
-			WithDetail(target.String())
+		return root, reason.Errorf(reason.NoUploadDirectory(target.String()), "%s: there is no directory %s", action, target)
 	case err != nil:
 		return root, err
 	case root.Entry.Kind != entry.Dir:
-		return root, reason.Errorf(reason.InvalidRequest,
+		return root, reason.Errorf(reason.InvalidRequest(),
 			"%s: %s is not a directory; to share one file, make a link", action, target)
 	}
 	return root, nil
@@ -182,19 +181,17 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker comman
 	folder, root, revision, err := s.opts.Resolve(r.Target, r.Rev)
 	switch {
 	case isMissing(err) && r.UploadOnly:
-		return none, reason.Errorf(reason.NoUploadDirectory, "%s: there is no directory %s", action, r.Target).
-			WithDetail(r.Target.String())
+		return none, reason.Errorf(reason.NoUploadDirectory(r.Target.String()), "%s: there is no directory %s", action, r.Target)
 	case isMissing(err) && !flushed:
-		return none, reason.Errorf(reason.LinkTooEarly, "%s: %s has not synced", action, r.Target).
-			WithFolder(folder.Name)
+		return none, reason.Errorf(reason.LinkTooEarly(folder.Name), "%s: %s has not synced", action, r.Target)
 	case err != nil:
 		return none, err
 	case root.Entry.Kind == entry.Symlink:
-		return none, reason.Errorf(reason.InvalidRequest, "%s: %s is a symlink; name the file or directory that it leads to", action, r.Target)
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: %s is a symlink; name the file or directory that it leads to", action, r.Target)
 	case root.Purged:
-		return none, reason.Errorf(reason.InvalidRequest, "%s: the content of %s has been purged", action, r.Target)
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: the content of %s has been purged", action, r.Target)
 	case r.UploadOnly && root.Entry.Kind != entry.Dir:
-		return none, reason.Errorf(reason.InvalidRequest, "%s: %s is a file; name a directory to receive the uploads", action, r.Target)
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: %s is a file; name a directory to receive the uploads", action, r.Target)
 	}
 	cmd := s.linkCommand(r, root, revision)
 	cmd.Maker = maker
@@ -212,7 +209,7 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker comman
 	serving := s.opts.Sites.Await(ctx, at, content)
 	if !flushed && !r.UploadOnly && !content.Past {
 		title := spelling.Title(folder.Name, folder.Directory())
-		serving.Warn(&reason.Reason{Code: reason.LinkLacksChanges, Folder: folder.Name, Title: title})
+		serving.Warn(reason.LinkLacksChanges(folder.Name, title))
 	}
 	isFile := root.Entry.Kind == entry.File
 	return api.ShareLink{Guest: link, Serving: serving, URL: at.URL + "/link/" + secret + "/", File: isFile}, nil
@@ -258,13 +255,13 @@ func (s *Service) linkCommand(r api.ShareLinkRequest, root meta.Version, revisio
 func checkLinkRequest(action string, r api.ShareLinkRequest) error {
 	switch {
 	case r.NeverExpires && !r.Expires.IsZero():
-		return reason.Errorf(reason.InvalidRequest, "%s: a link cannot both expire and never expire", action)
+		return reason.Errorf(reason.InvalidRequest(), "%s: a link cannot both expire and never expire", action)
 	case r.NoQuota && r.Quota != 0:
-		return reason.Errorf(reason.InvalidRequest, "%s: a link cannot both have a quota and have none", action)
+		return reason.Errorf(reason.InvalidRequest(), "%s: a link cannot both have a quota and have none", action)
 	case r.UploadOnly && r.Rev != (api.Rev{}):
-		return reason.Errorf(reason.InvalidRequest, "%s: a revision cannot receive files; leave out @%s", action, r.Rev)
+		return reason.Errorf(reason.InvalidRequest(), "%s: a revision cannot receive files; leave out @%s", action, r.Rev)
 	case r.Quota != 0 && !r.UploadOnly:
-		return reason.Errorf(reason.InvalidRequest, "%s: a quota limits uploads, so it needs an upload-only link", action)
+		return reason.Errorf(reason.InvalidRequest(), "%s: a quota limits uploads, so it needs an upload-only link", action)
 	}
 	return nil
 }
@@ -297,8 +294,7 @@ func (s *Service) addWithSecret(
 }
 
 func nameInUse(action, folder string, by meta.Share) error {
-	return reason.Errorf(reason.ShareNameInUse, "%s: %s already has a %s called %s", action, folder, kinds[by.Kind], by.Name).
-		WithFolder(folder).WithDetail(by.Name)
+	return reason.Errorf(reason.ShareNameInUse(folder, by.Name), "%s: %s already has a %s called %s", action, folder, kinds[by.Kind], by.Name)
 }
 
 // describeRoot adds what a link or login shows.

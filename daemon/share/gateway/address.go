@@ -31,22 +31,22 @@ func (e Endpoint) hasCertificate() bool { return e.CertFile != "" || e.KeyFile !
 // check returns why it would be unsafe to serve e on address, or nil.
 func (o Options) check(e Endpoint, address *net.TCPAddr) *reason.Reason {
 	if slices.Contains(o.UIPorts, strconv.Itoa(address.Port)) {
-		return &reason.Reason{Code: reason.WebDAVSharesOrigin, Detail: e.Listen}
+		return reason.WebDAVSharesOrigin(e.Listen)
 	}
 	public, err := url.Parse(e.PublicURL)
 	if err != nil {
-		return &reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()}
+		return reason.WebDAVCannotListen(err)
 	}
 	if o.isOriginOfUI(e, public) {
-		return &reason.Reason{Code: reason.WebDAVSharesOrigin, Detail: e.PublicURL}
+		return reason.WebDAVSharesOrigin(e.PublicURL)
 	}
 	if public.Scheme == "http" && !isLoopback(public.Hostname()) {
-		return &reason.Reason{Code: reason.WebDAVNotEncrypted, Detail: e.PublicURL}
+		return reason.WebDAVNotEncrypted(e.PublicURL)
 	}
 	hasProxy := public.Scheme == "https" && e.Proxy.IsValid()
 	encrypted := e.hasCertificate() || hasProxy
 	if !encrypted && !address.IP.IsLoopback() {
-		return &reason.Reason{Code: reason.WebDAVNotEncrypted, Detail: e.Listen}
+		return reason.WebDAVNotEncrypted(e.Listen)
 	}
 	return nil
 }

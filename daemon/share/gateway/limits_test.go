@@ -24,14 +24,14 @@ func TestUnsafeSettingsAreRefused(t *testing.T) {
 		{Endpoint{Listen: "[::1]:7420", PublicURL: "http://localhost:8000/"}, "", ""},
 		{Endpoint{Listen: ":7420", CertFile: "c", KeyFile: "k"}, "", ""},
 		{Endpoint{Listen: ":7420", PublicURL: "https://a.example/", Proxy: proxy}, "https://a.example:8443/", ""},
-		{Endpoint{Listen: ":7420", PublicURL: "https://a.example/"}, "", reason.WebDAVNotEncrypted},
-		{Endpoint{Listen: ":7420", Proxy: proxy}, "", reason.WebDAVNotEncrypted},
-		{Endpoint{Listen: ":7420"}, "", reason.WebDAVNotEncrypted},
-		{Endpoint{Listen: "192.168.1.2:7420", PublicURL: "http://localhost:8000/"}, "", reason.WebDAVNotEncrypted},
-		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://a.example/"}, "", reason.WebDAVNotEncrypted},
-		{Endpoint{Listen: "127.0.0.1:7418"}, "", reason.WebDAVSharesOrigin},
-		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://localhost:7418/"}, "", reason.WebDAVSharesOrigin},
-		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "https://a.example/"}, "https://a.example/ui/", reason.WebDAVSharesOrigin},
+		{Endpoint{Listen: ":7420", PublicURL: "https://a.example/"}, "", reason.WebDAVNotEncrypted.Code()},
+		{Endpoint{Listen: ":7420", Proxy: proxy}, "", reason.WebDAVNotEncrypted.Code()},
+		{Endpoint{Listen: ":7420"}, "", reason.WebDAVNotEncrypted.Code()},
+		{Endpoint{Listen: "192.168.1.2:7420", PublicURL: "http://localhost:8000/"}, "", reason.WebDAVNotEncrypted.Code()},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://a.example/"}, "", reason.WebDAVNotEncrypted.Code()},
+		{Endpoint{Listen: "127.0.0.1:7418"}, "", reason.WebDAVSharesOrigin.Code()},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "http://localhost:7418/"}, "", reason.WebDAVSharesOrigin.Code()},
+		{Endpoint{Listen: "127.0.0.1:7420", PublicURL: "https://a.example/"}, "https://a.example/ui/", reason.WebDAVSharesOrigin.Code()},
 	} {
 		opts := Options{UIURL: tt.uiURL, UIPorts: []string{"7418"}}
 		address, err := net.ResolveTCPAddr("tcp", tt.Listen)

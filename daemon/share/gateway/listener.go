@@ -34,7 +34,7 @@ func (s *Server) Listen(e Endpoint) *Listener {
 func (l *Listener) open() *reason.Reason {
 	address, err := net.ResolveTCPAddr("tcp", l.Listen)
 	if err != nil {
-		return &reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()}
+		return reason.WebDAVCannotListen(err)
 	}
 	if refusal := l.server.opts.check(l.Endpoint, address); refusal != nil {
 		return refusal
@@ -43,7 +43,7 @@ func (l *Listener) open() *reason.Reason {
 	if l.hasCertificate() {
 		l.certificate, err = openCertificate(l.CertFile, l.KeyFile, l.server.opts.Log)
 		if err != nil {
-			return &reason.Reason{Code: reason.WebDAVBadCertificate, Detail: err.Error()}
+			return reason.WebDAVBadCertificate(err)
 		}
 		config = &tls.Config{
 			MinVersion: tls.VersionTLS12, NextProtos: []string{ProtocolHTTP},
@@ -52,7 +52,7 @@ func (l *Listener) open() *reason.Reason {
 	}
 	socket, err := net.ListenTCP("tcp", address)
 	if err != nil {
-		return &reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()}
+		return reason.WebDAVCannotListen(err)
 	}
 	l.url = l.baseURL(l.certificate)
 	l.socket = limitedListener{Listener: socket, config: config}
@@ -94,7 +94,7 @@ func (l *Listener) Serve(ctx context.Context) {
 		defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 		err := server.Serve(l.socket)
 		if ctx.Err() == nil {
-			l.failure.Store(&reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()})
+			l.failure.Store(reason.WebDAVCannotListen(err))
 		}
 		_ = server.Close() // it can only report that the listener is closed
 		l.budget.connections.Wait()

@@ -52,11 +52,11 @@ func Accept(ctx context.Context, o AcceptOptions) (Settings, error) {
 	}
 	token, err := protocol.ParseToken(o.Token)
 	if err != nil {
-		return Settings{}, reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+		return Settings{}, reason.Errorf(reason.InvalidRequest(), "accept share: %w", err)
 	}
 	name := cmp.Or(o.Name, id.MakeName(token.Folder, "shared"))
 	if err := id.CheckName(name); err != nil {
-		return Settings{}, reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+		return Settings{}, reason.Errorf(reason.InvalidRequest(), "accept share: %w", err)
 	}
 	h := home.Dir(o.Home)
 	identity, err := createHome(h)
@@ -66,7 +66,7 @@ func Accept(ctx context.Context, o AcceptOptions) (Settings, error) {
 	folder := manager.FirstFolder{Home: h, ID: folderOf(identity), Name: name, Only: strings.Join(o.Only, ",")}
 	folder.Root, err = createDirectory(o.Path)
 	if err != nil {
-		return Settings{}, reason.Errorf(reason.DirectoryMissing, "accept share: %w", err)
+		return Settings{}, reason.Errorf(reason.DirectoryMissing(), "accept share: %w", err)
 	}
 	if err := folder.Check(ctx); err != nil {
 		return Settings{}, fmt.Errorf("accept share: %w", err)
@@ -81,7 +81,7 @@ func Accept(ctx context.Context, o AcceptOptions) (Settings, error) {
 		Grant: grant, Invited: token.Members, LastContact: time.Now(),
 	}
 	if err := finishHome(folder, s); err != nil {
-		return Settings{}, reason.Errorf(reason.AcceptUndecided, "accept share: %w", err)
+		return Settings{}, reason.Errorf(reason.AcceptUndecided(), "accept share: %w", err)
 	}
 	return s, nil
 }
@@ -89,7 +89,7 @@ func Accept(ctx context.Context, o AcceptOptions) (Settings, error) {
 // IsUndecided reports whether the owner may have accepted the key although Accept has returned err.
 func IsUndecided(err error) bool {
 	failure, ok := errors.AsType[*reason.Error](err)
-	return ok && failure.Reason.Code == reason.AcceptUndecided
+	return ok && failure.Reason.Code == reason.AcceptUndecided.Code()
 }
 
 // createHome returns the key in h, and creates both if necessary.
@@ -179,13 +179,13 @@ func redeem(
 	}
 	switch {
 	case undecided:
-		return protocol.Grant{}, reason.Errorf(reason.AcceptUndecided, "accept share: the owner's machines did not confirm the invitation; too few of them may be online")
+		return protocol.Grant{}, reason.Errorf(reason.AcceptUndecided(), "accept share: the owner's machines did not confirm the invitation; too few of them may be online")
 	case unknown:
 		return protocol.Grant{}, invitationError(protocol.UnknownGuest)
 	case errors.Is(dialErr, protocol.ErrIncompatible):
-		return protocol.Grant{}, reason.Errorf(reason.Failed, "accept share: %w", protocol.ErrIncompatible)
+		return protocol.Grant{}, reason.Errorf(reason.Failed(), "accept share: %w", protocol.ErrIncompatible)
 	}
-	return protocol.Grant{}, reason.Errorf(reason.AcceptUnreachable, "accept share: %w (tried %s)", protocol.ErrUnreachable, addressesOf(token.Members))
+	return protocol.Grant{}, reason.Errorf(reason.AcceptUnreachable(), "accept share: %w (tried %s)", protocol.ErrUnreachable, addressesOf(token.Members))
 }
 
 func dial(ctx context.Context, identity *transport.Identity, contacts []protocol.Contact) (*protocol.Client, error) {
@@ -224,7 +224,7 @@ func invitationError(code protocol.Code) error {
 		why = "the owner has suspended this share"
 	default:
 	}
-	return reason.Errorf(reason.AcceptRefused, "accept share: %s", why)
+	return reason.Errorf(reason.AcceptRefused(), "accept share: %s", why)
 }
 
 func addressesOf(contacts []protocol.Contact) string {

@@ -104,7 +104,7 @@ func guestAccess(op *api.Operation) string {
 		return "writers, and readers preview"
 	case errors.Is(forWriter, errPerformed):
 		return "writers"
-	case api.DriveCode(forWriter) == reason.DriveReadOnly:
+	case api.DriveCode(forWriter) == reason.DriveReadOnly.Code():
 		return "nobody: read-only drive"
 	}
 	_, action, _ := strings.Cut(forWriter.Error(), "only the owner can ")

@@ -64,12 +64,12 @@ func (s service) refuse(_ context.Context, c *api.Call) error {
 }
 
 func refuseDriveChange(_ context.Context, c api.DriveChange, _ io.Reader) (api.DriveEntry, error) {
-	return api.DriveEntry{}, api.NewError(&reason.Reason{Code: reason.DriveReadOnly, Path: string(c.Path)})
+	return api.DriveEntry{}, api.NewError(reason.DriveReadOnly(string(c.Path)))
 }
 
 func (s service) onlyOwner(action string) error {
 	now := s.share.Settings()
-	return reason.Errorf(reason.OnlyOwner, "folder %q is shared by %q, and only the owner can %s", now.Name, now.Grant.Owner, action)
+	return reason.Errorf(reason.OnlyOwner(), "folder %q is shared by %q, and only the owner can %s", now.Name, now.Grant.Owner, action)
 }
 
 func (s service) edit(ctx context.Context, c *api.Call) error {
@@ -77,9 +77,9 @@ func (s service) edit(ctx context.Context, c *api.Call) error {
 	switch {
 	case c.Op.IsPreview != nil && c.Op.IsPreview(c.Request):
 	case now.isStopped():
-		return reason.Because(reason.Explained, now.cause())
+		return reason.Because(reason.Explained(), now.cause())
 	case !now.Grant.Write:
-		return reason.Errorf(reason.GuestReadOnly, "nothing was changed, because %q shares folder %q read-only", now.Grant.Owner, now.Name)
+		return reason.Errorf(reason.GuestReadOnly(), "nothing was changed, because %q shares folder %q read-only", now.Grant.Owner, now.Name)
 	}
 	return s.member.Do(ctx, c)
 }
@@ -115,10 +115,10 @@ func (s service) wait(ctx context.Context, r api.WaitRequest) (api.WaitResult, e
 	}
 	now, err := s.share.ask(ctx, func(now state) bool { return now.standing == current || now.isStopped() })
 	if now.isStopped() {
-		return api.WaitResult{}, waitError(reason.WaitFailed, now)
+		return api.WaitResult{}, waitError(reason.WaitFailed.Code(), now)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return api.WaitResult{}, waitError(reason.WaitTimedOut, now)
+		return api.WaitResult{}, waitError(reason.WaitTimedOut.Code(), now)
 	}
 	if err != nil {
 		return api.WaitResult{}, err
@@ -128,7 +128,7 @@ func (s service) wait(ctx context.Context, r api.WaitRequest) (api.WaitResult, e
 	defer stop()
 	res, err := api.OpWait.Call(ctx, s.member, api.WaitRequest{Folder: r.Folder})
 	if now := s.share.get(); now.isStopped() {
-		return api.WaitResult{}, waitError(reason.WaitFailed, now)
+		return api.WaitResult{}, waitError(reason.WaitFailed.Code(), now)
 	}
 	for i := range res.Folders {
 		res.Folders[i].Owner = now.Grant.Owner
@@ -140,7 +140,7 @@ func (s service) wait(ctx context.Context, r api.WaitRequest) (api.WaitResult, e
 func waitError(code reason.Code, now state) error {
 	cause := now.cause()
 	if cause == nil {
-		cause = &reason.Reason{Code: reason.AwaitingOwner, Nodes: []string{now.Grant.Owner}}
+		cause = reason.AwaitingOwner(now.Grant.Owner)
 	}
 	return api.NewError(&reason.Reason{Code: code, Folder: now.Name, Cause: cause})
 }

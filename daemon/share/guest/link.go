@@ -161,7 +161,7 @@ func (l *Link) attempt(ctx context.Context) error {
 	l.tried = nil
 	l.worked = false
 	l.takeRequests()
-	if l.share.get().failure == reason.NoRoomForShare && l.lacksRoom() {
+	if l.share.get().failure == reason.NoRoomForShare.Code() && l.lacksRoom() {
 		return errNoRoom
 	}
 	failure := protocol.ErrUnreachable
@@ -228,7 +228,7 @@ func (l *Link) conclude(failure error) error {
 	}
 	before := l.share.get()
 	refused := before.Refused
-	cause := reason.OwnerUnreachable
+	cause := reason.OwnerUnreachable.Code()
 	refusal, isRefused := errors.AsType[*protocol.Refusal](failure)
 	switch {
 	case isRefused:
@@ -236,13 +236,13 @@ func (l *Link) conclude(failure error) error {
 	case isInvalid(failure):
 		refused = protocol.Invalid
 	case errors.Is(failure, errNoRoom):
-		cause = reason.NoRoomForShare
+		cause = reason.NoRoomForShare.Code()
 	case errors.Is(failure, transfer.ErrNoSpace):
-		cause = reason.OwnerOutOfSpace
+		cause = reason.OwnerOutOfSpace.Code()
 	case errors.Is(failure, protocol.ErrIncompatible):
-		cause = reason.OwnerIncompatible
+		cause = reason.OwnerIncompatible.Code()
 	case errors.Is(failure, protocol.ErrUnavailable):
-		cause = reason.OwnerUnavailable
+		cause = reason.OwnerUnavailable.Code()
 	}
 	if refused != before.Refused {
 		l.opts.Log.Warn("the share has stopped; its files stay", "error", failure)
@@ -293,7 +293,7 @@ func (l *Link) disconnected() {
 	}
 	l.share.update(func(s *state) {
 		if s.standing == cutOff {
-			s.failure = reason.OwnerUnavailable
+			s.failure = reason.OwnerUnavailable.Code()
 		}
 		s.client = nil
 		s.standing = unconfirmed

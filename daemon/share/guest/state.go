@@ -48,11 +48,11 @@ type state struct {
 
 // refusalReasons explains the refusals that have wording of their own.
 var refusalReasons = map[protocol.Code]reason.Code{
-	protocol.Revoked:   reason.OwnerRevoked,
-	protocol.Expired:   reason.OwnerShareExpired,
-	protocol.Suspended: reason.OwnerSuspended,
-	protocol.Invalid:   reason.OwnerSentInvalid,
-	protocol.Diverged:  reason.OwnerKeepsDiverging,
+	protocol.Revoked:   reason.OwnerRevoked.Code(),
+	protocol.Expired:   reason.OwnerShareExpired.Code(),
+	protocol.Suspended: reason.OwnerSuspended.Code(),
+	protocol.Invalid:   reason.OwnerSentInvalid.Code(),
+	protocol.Diverged:  reason.OwnerKeepsDiverging.Code(),
 }
 
 // link returns the state of the link, and the code of its cause if it has one.
@@ -62,13 +62,13 @@ func (s state) link() (api.LinkState, reason.Code) {
 	}
 	switch {
 	case s.Refused != "":
-		return api.LinkStopped, reason.OwnerRefuses
-	case s.failure == reason.OwnerIncompatible, s.failure == reason.NoRoomForShare:
+		return api.LinkStopped, reason.OwnerRefuses.Code()
+	case s.failure == reason.OwnerIncompatible.Code(), s.failure == reason.NoRoomForShare.Code():
 		return api.LinkStopped, s.failure
 	case s.failure != "":
 		return api.LinkOffline, s.failure
 	case s.standing == cutOff:
-		return api.LinkOffline, reason.OwnerUnavailable
+		return api.LinkOffline, reason.OwnerUnavailable.Code()
 	case s.standing == current && !s.reading:
 		return api.LinkConnected, ""
 	}
@@ -207,7 +207,7 @@ func (s *Share) Status() api.AcceptedShare {
 	out.AllowHooks = now.Grant.AllowHooks
 	out.State, _ = now.link()
 	if out.Cause == nil && now.ownerIsFull {
-		out.Cause = &reason.Reason{Code: reason.OwnerOutOfSpace, Folder: now.Name, Nodes: []string{now.Grant.Owner}}
+		out.Cause = reason.OwnerOutOfSpace(now.Name, now.Grant.Owner)
 	}
 	if now.client != nil {
 		out.LastContact = time.Now()
@@ -302,7 +302,7 @@ func (s *Share) Confirm(ctx context.Context) error {
 		return err
 	}
 	if cause := now.cause(); cause != nil {
-		return reason.Because(reason.Explained, cause)
+		return reason.Because(reason.Explained(), cause)
 	}
 	return nil
 }

@@ -66,8 +66,8 @@ func (s state) quotaNews(holdups Holdups) quotaNews {
 		return quotaNews{}
 	}
 	news := quotaNews{to: s.client, quota: s.Grant.Quota, condition: protocol.Fine}
-	refusedForQuota := s.saveRefusal == protocol.OverQuota && holdups.Has(reason.OwnerRefused)
-	if refusedForQuota || holdups.Has(reason.ExceedsQuota) {
+	refusedForQuota := s.saveRefusal == protocol.OverQuota && holdups.Has(reason.OwnerRefused.Code())
+	if refusedForQuota || holdups.Has(reason.ExceedsQuota.Code()) {
 		news.condition = protocol.NeedsQuota
 	}
 	return news

@@ -158,7 +158,7 @@ func (s *Server) Notice() *reason.Reason {
 	if !slices.ContainsFunc(shares, isActive) {
 		return nil
 	}
-	return reason.New(reason.SiteLapsed)
+	return reason.SiteLapsed()
 }
 
 // checkServing fails if this machine serves no guests at all.

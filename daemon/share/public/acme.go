@@ -101,7 +101,7 @@ func (a authority) describe(ctx context.Context) (acme.DirectoryMeta, error) {
 	defer cancel()
 	directory, err := a.client().GetDirectory(ctx)
 	if err != nil {
-		return acme.DirectoryMeta{}, reason.Because(reason.Explained, explain(err))
+		return acme.DirectoryMeta{}, reason.Because(reason.Explained(), explain(err))
 	}
 	if directory.Meta == nil {
 		return acme.DirectoryMeta{}, nil
@@ -212,18 +212,18 @@ func explain(err error) *reason.Reason {
 	}
 	problem, answered := errors.AsType[acme.Problem](err)
 	if !answered {
-		return &reason.Reason{Code: reason.AuthorityUnreachable, Detail: shorten(err.Error())}
+		return reason.AuthorityUnreachable(shorten(err.Error()))
 	}
-	why := &reason.Reason{Code: reason.AuthorityRefused, Detail: shorten(problem.Detail)}
+	why := reason.AuthorityRefused(shorten(problem.Detail))
 	switch problem.Type {
 	case acme.ProblemTypeRateLimited:
-		why.Code = reason.AuthorityRateLimit
+		why.Code = reason.AuthorityRateLimit.Code()
 		why.Time = retryTime(problem.Detail)
 	case acme.ProblemTypeCAA:
-		why.Code = reason.AuthorityForbidden
+		why.Code = reason.AuthorityForbidden.Code()
 	case acme.ProblemTypeConnection, acme.ProblemTypeDNS, acme.ProblemTypeTLS, acme.ProblemTypeUnauthorized:
-		why.Code = reason.ValidationFailed
-		why.Cause = reason.New(reason.NotReached)
+		why.Code = reason.ValidationFailed.Code()
+		why.Cause = reason.NotReached()
 	}
 	return why
 }

@@ -66,7 +66,7 @@ func (a *approach) object(ctx context.Context, host string) *reason.Reason {
 	if obstacle == nil || a.objection == previous {
 		return nil
 	}
-	return &reason.Reason{Code: reason.ValidationSkipped, Cause: obstacle}
+	return reason.ValidationSkipped(obstacle)
 }
 
 // explain returns the reason for a failed order, with the cause on the way here if there is one.
@@ -79,7 +79,7 @@ func (a *approach) explain(ctx context.Context, host string, err error) *reason.
 	if cause == nil {
 		return explain(err)
 	}
-	return &reason.Reason{Code: reason.ValidationFailed, Detail: shorten(problem.Detail), Cause: cause}
+	return reason.ValidationFailed(shorten(problem.Detail), cause)
 }
 
 // checked returns status with a warning if its name does not lead here now.

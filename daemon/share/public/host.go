@@ -18,7 +18,7 @@ var hostNames = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.VerifyDNSLen
 
 // parseHost returns the name or IP address for a certificate, given what a user has typed or pasted.
 func parseHost(typed string) (string, error) {
-	invalid := reason.Errorf(reason.PublicHostInvalid, "%q is not a host name", typed)
+	invalid := reason.Errorf(reason.PublicHostInvalid(), "%q is not a host name", typed)
 	text := strings.TrimSpace(typed)
 	if isAddress(text) {
 		text = origin(text, httpsPort)
@@ -35,7 +35,7 @@ func parseHost(typed string) (string, error) {
 		return "", invalid
 	}
 	if port := u.Port(); port != "" && port != strconv.Itoa(httpsPort) {
-		return "", reason.Errorf(reason.PublicHostInvalid, "certificates can be had only on port 443, not %s", port)
+		return "", reason.Errorf(reason.PublicHostInvalid(), "certificates can be had only on port 443, not %s", port)
 	}
 	if ip, err := netip.ParseAddr(u.Hostname()); err == nil {
 		return ip.Unmap().WithZone("").String(), nil

@@ -61,7 +61,7 @@ func setProxy(e *gateway.Endpoint, address string) (err error) {
 		address = "127.0.0.1"
 	}
 	if e.Proxy, err = config.ParseProxy(address); err != nil {
-		return reason.Errorf(reason.InvalidRequest, "%w", err)
+		return reason.Errorf(reason.InvalidRequest(), "%w", err)
 	}
 	listenHost := "" // all interfaces
 	if e.Proxy.IsSingleIP() && e.Proxy.Addr().IsLoopback() {
@@ -87,7 +87,7 @@ func splitSite(typed string) (host, port string, err error) {
 	isOrigin := err == nil && u.Scheme == "https" && u.User == nil && u.RequestURI() == "/"
 	hasBadPort := isOrigin && u.Port() != "" && !config.IsAddress("host:"+u.Port())
 	if !isOrigin || hasBadPort {
-		return "", "", reason.Errorf(reason.PublicHostInvalid,
+		return "", "", reason.Errorf(reason.PublicHostInvalid(),
 			"%q is neither a host name nor an https address without a path", typed)
 	}
 	host, err = parseHost(u.Hostname())
@@ -97,18 +97,18 @@ func splitSite(typed string) (host, port string, err error) {
 // checkCertificate refuses a certificate that browsers would refuse for host, whoever has signed it.
 func checkCertificate(certFile, keyFile, host string, now time.Time) error {
 	if !filepath.IsAbs(certFile) || !filepath.IsAbs(keyFile) {
-		return reason.Errorf(reason.InvalidRequest, "the certificate and its key need full paths")
+		return reason.Errorf(reason.InvalidRequest(), "the certificate and its key need full paths")
 	}
 	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
-		return reason.Errorf(reason.Failed, "the certificate and its key cannot be used: %w", err)
+		return reason.Errorf(reason.Failed(), "the certificate and its key cannot be used: %w", err)
 	}
 	leaf := pair.Leaf
 	if now.After(leaf.NotAfter) {
-		return reason.Errorf(reason.Failed, "the certificate expired on %s", leaf.NotAfter.Local().Format(time.DateOnly))
+		return reason.Errorf(reason.Failed(), "the certificate expired on %s", leaf.NotAfter.Local().Format(time.DateOnly))
 	}
 	if now.Before(leaf.NotBefore) {
-		return reason.Errorf(reason.Failed,
+		return reason.Errorf(reason.Failed(),
 			"the certificate is not valid until %s", leaf.NotBefore.Local().Format(time.DateTime))
 	}
 	if leaf.VerifyHostname(host) != nil {
@@ -116,7 +116,7 @@ func checkCertificate(certFile, keyFile, host string, now time.Time) error {
 		for _, address := range leaf.IPAddresses {
 			names = append(names, address.String())
 		}
-		return reason.Errorf(reason.Failed,
+		return reason.Errorf(reason.Failed(),
 			"the certificate is not for %s, but for %s", host, cmp.Or(strings.Join(names, ", "), "no name"))
 	}
 	return nil
@@ -160,7 +160,7 @@ func (s *Service) switchOwn(ctx context.Context, e gateway.Endpoint, save func()
 			next = s.opts.Gateway.Listen(e)
 		}
 		if failure := next.Failure(); failure != nil {
-			return reason.Because(reason.Explained, failure)
+			return reason.Because(reason.Explained(), failure)
 		}
 	}
 	if err := save(); err != nil {
@@ -195,16 +195,14 @@ func (s *Service) ownStatus() *api.PublicStatus {
 		status.Fingerprint = fingerprint(pair)
 		status.Expires = pair.Leaf.NotAfter
 		if status.Problem == nil && time.Now().After(status.Expires) {
-			status.Problem = &reason.Reason{
-				Code: reason.WebDAVCertificateExpired, Path: l.CertFile, Time: status.Expires,
-			}
+			status.Problem = reason.WebDAVCertificateExpired(l.CertFile, status.Expires)
 		}
 	}
 	if status.Problem != nil {
 		status.Message = render.Text(status.Problem)
 		return status
 	}
-	serving := &reason.Reason{Code: reason.SiteOnInternet, Detail: status.URL}
+	serving := reason.SiteOnInternet(status.URL)
 	status.Message = render.Text(serving, api.AudienceLimit(status.URL))
 	return status
 }

@@ -128,8 +128,8 @@ func TestStatusFollowsTheRelay(t *testing.T) {
 		{true, nil, "lockstep public on a.example"},
 		{true, &api.RelayStatus{Registered: true, Web: true}, "are served"},
 		{true, &api.RelayStatus{Registered: true}, "lockstep relay web"},
-		{true, &api.RelayStatus{Cause: reason.New(reason.RelayConnecting)}, "are served"},
-		{true, &api.RelayStatus{Cause: reason.New(reason.RelayWrongSecret)}, "lockstep relay token"},
+		{true, &api.RelayStatus{Cause: reason.RelayConnecting("")}, "are served"},
+		{true, &api.RelayStatus{Cause: reason.RelayWrongSecret("")}, "lockstep relay token"},
 	} {
 		s := &Service{opts: Options{RelayStatus: func() *api.RelayStatus { return tt.relay }}}
 		served := internet{Host: "a.example", Relayed: tt.relayed, Certificate: pair}
@@ -183,7 +183,7 @@ func TestFailedRenewalsAreReportedAndSpacedOut(t *testing.T) {
 		var attempts []time.Time
 		for at := s.Internet.Renews; at.Before(now.Add(lifetime)); at = s.Internet.Renews {
 			attempts = append(attempts, at)
-			s.Internet = s.Internet.failed(reason.New(reason.AuthorityRefused), at)
+			s.Internet = s.Internet.failed(reason.AuthorityRefused(""), at)
 			if !s.problem(at).Is(reason.SiteNotRenewed) {
 				t.Fatalf("%v: the problem is %v", lifetime, s.problem(at))
 			}

@@ -40,7 +40,7 @@ func (i internet) failed(why *reason.Reason, now time.Time) internet {
 	for range i.Failures {
 		pause = min(2*pause, longestPause)
 	}
-	if why.Code == reason.AuthorityRateLimit {
+	if why.Code == reason.AuthorityRateLimit.Code() {
 		pause = max(pause, time.Hour, why.Time.Sub(now))
 	}
 	i.Failures++

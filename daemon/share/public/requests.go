@@ -53,25 +53,25 @@ func checkRequest(r api.PublicOnRequest) error {
 	isOnlyOwn := r == api.PublicOnRequest{Host: r.Host, Cert: r.Cert, Key: r.Key, Proxy: r.Proxy, Listen: r.Listen}
 	switch {
 	case r.LAN && !isOnlyLAN:
-		return reason.Errorf(reason.InvalidRequest, "the local network needs no host name, certificate or proxy")
+		return reason.Errorf(reason.InvalidRequest(), "the local network needs no host name, certificate or proxy")
 	case !r.LAN && r.Host == "":
-		return reason.Errorf(reason.PublicHostInvalid, "the host name is missing")
+		return reason.Errorf(reason.PublicHostInvalid(), "the host name is missing")
 	case isOwn(r) && !isOnlyOwn:
-		return reason.Errorf(reason.InvalidRequest,
+		return reason.Errorf(reason.InvalidRequest(),
 			"with your own certificate or proxy, Lockstep asks neither a certificate authority nor the router")
 	case (r.Cert == "") != (r.Key == ""):
-		return reason.Errorf(reason.InvalidRequest, "give both the certificate and its key")
+		return reason.Errorf(reason.InvalidRequest(), "give both the certificate and its key")
 	case r.Listen != "" && !isOwn(r):
-		return reason.Errorf(reason.InvalidRequest, "an address to listen on is only for your own certificate or proxy")
+		return reason.Errorf(reason.InvalidRequest(), "an address to listen on is only for your own certificate or proxy")
 	case r.Listen != "" && !config.IsAddress(r.Listen):
-		return reason.Errorf(reason.InvalidRequest,
+		return reason.Errorf(reason.InvalidRequest(),
 			`cannot listen on %q: use HOST:PORT, such as "127.0.0.1:7420"`, r.Listen)
 	case r.ACMEDirectory != "" && !strings.HasPrefix(r.ACMEDirectory, "https://"):
-		return reason.Errorf(reason.InvalidRequest, "the ACME directory must be an https URL")
+		return reason.Errorf(reason.InvalidRequest(), "the ACME directory must be an https URL")
 	case r.ACMERoot != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(r.ACMERoot)):
-		return reason.Errorf(reason.InvalidRequest, "the ACME root has no certificate in PEM format")
+		return reason.Errorf(reason.InvalidRequest(), "the ACME root has no certificate in PEM format")
 	case r.Email != "" && !isEmail(r.Email):
-		return reason.Errorf(reason.InvalidRequest, "%q is not an email address", r.Email)
+		return reason.Errorf(reason.InvalidRequest(), "%q is not an email address", r.Email)
 	}
 	return nil
 }
@@ -99,10 +99,10 @@ func (i internet) amended(host string, r api.PublicOnRequest) internet {
 func (s *Service) checkHost(site internet) error {
 	isPublic := strings.ContainsAny(site.Host, ".:") && certmagic.SubjectQualifiesForPublicCert(site.Host)
 	if !isPublic && site.Authority.Directory == certmagic.LetsEncryptProductionCA {
-		return reason.Errorf(reason.PublicHostInvalid, "%s cannot be reached from the internet", site.Host)
+		return reason.Errorf(reason.PublicHostInvalid(), "%s cannot be reached from the internet", site.Host)
 	}
 	if s.opts.Gateway.IsOriginOfUI(origin(site.Host, httpsPort)) {
-		return reason.Errorf(reason.Failed, "%s belongs to the web interface, so links need another name", site.Host)
+		return reason.Errorf(reason.Failed(), "%s belongs to the web interface, so links need another name", site.Host)
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (s *Service) On(ctx context.Context, r api.PublicOnRequest) (api.PublicStat
 func (s *Service) onLAN(st state) (_ state, err error) {
 	address := s.opts.lanAddress()
 	if !address.IsValid() {
-		return st, reason.Because(reason.Explained, reason.New(reason.SiteWithoutLAN))
+		return st, reason.Because(reason.Explained(), reason.SiteWithoutLAN())
 	}
 	st.Mode = api.PublicLAN
 	st.SelfSigned, err = selfSigned(st.SelfSigned, address, time.Now())
@@ -187,11 +187,11 @@ func (s *Service) onInternet(ctx context.Context, r api.PublicOnRequest, st stat
 	case err != nil:
 		return st, err
 	case plan.NeedsFixedAddress:
-		return st, reason.Errorf(reason.PublicAddressUnconfirmed,
+		return st, reason.Errorf(reason.PublicAddressUnconfirmed(),
 			"whoever gets the address %s after you could take over every link and login", site.Host)
 	case plan.NeedsTerms:
-		return st, reason.Errorf(reason.PublicTermsNotAccepted,
-			"the certificate authority's terms have not been accepted").WithDetail(plan.TermsURL)
+		return st, reason.Errorf(reason.PublicTermsNotAccepted(plan.TermsURL),
+			"the certificate authority's terms have not been accepted")
 	}
 	s.agreed.Store(site.Terms)
 	wasMapping := st.Mode == api.PublicInternet && st.Internet.MapPort
@@ -202,7 +202,7 @@ func (s *Service) onInternet(ctx context.Context, r api.PublicOnRequest, st stat
 	var why *reason.Reason
 	if !isFresh {
 		if objection := s.approach.object(ctx, site.Host); objection != nil {
-			return st, reason.Because(reason.Explained, objection)
+			return st, reason.Because(reason.Explained(), objection)
 		}
 		site, why = s.certify(ctx, site)
 	}
@@ -210,7 +210,7 @@ func (s *Service) onInternet(ctx context.Context, r api.PublicOnRequest, st stat
 		return st, errors.New("the request for a certificate was interrupted")
 	}
 	if why != nil {
-		return st, reason.Because(reason.Explained, why)
+		return st, reason.Because(reason.Explained(), why)
 	}
 	st.Mode = api.PublicInternet
 	st.Internet = site

@@ -49,10 +49,10 @@ func (s *Service) syncPortStatus() api.PublicStatus {
 		status.Fingerprint = fingerprint(&pair.Certificate)
 		status.Expires = pair.Leaf.NotAfter
 	}
-	condition := &reason.Reason{Code: reason.SiteOff, Detail: current.url}
+	condition := reason.SiteOff(current.url)
 	switch {
 	case current.Mode == api.PublicInternet:
-		condition.Code = reason.SiteOnInternet
+		condition.Code = reason.SiteOnInternet.Code()
 		status.Host = current.Internet.Host
 		status.ACMEDirectory = current.Internet.Authority.Directory
 		status.Relayed = current.Internet.Relayed
@@ -60,9 +60,9 @@ func (s *Service) syncPortStatus() api.PublicStatus {
 		status.Renews = current.Internet.Renews
 		status.Problem = cmp.Or(s.CutOff(), status.Problem)
 	case current.Mode == api.PublicLAN && s.opts.Listen.Addr().IsLoopback():
-		condition.Code = reason.SiteOnLoopback
+		condition.Code = reason.SiteOnLoopback.Code()
 	case current.Mode == api.PublicLAN:
-		condition.Code = reason.SiteOnLAN
+		condition.Code = reason.SiteOnLAN.Code()
 	}
 	status.Message = api.NewError(cmp.Or(status.Problem, condition)).Error()
 	return status
@@ -78,7 +78,7 @@ func (s *Service) CutOff() *reason.Reason {
 	if cause == nil {
 		return nil
 	}
-	return &reason.Reason{Code: reason.SiteCutOff, Detail: current.url, Cause: cause}
+	return reason.SiteCutOff(current.url, cause)
 }
 
 // relayObstacle returns why a site that depends on the relay gets no visitors from it, or nil.
@@ -89,9 +89,9 @@ func (o Options) relayObstacle(site internet) *reason.Reason {
 	relay := o.RelayStatus()
 	switch {
 	case relay == nil:
-		return &reason.Reason{Code: reason.SiteRelayOff, Detail: site.Host}
+		return reason.SiteRelayOff(site.Host)
 	case relay.Registered && !relay.Web: // as after a rejoin, which gives this machine a new key
-		return &reason.Reason{Code: reason.RelaySkipsNode, Detail: o.Self.String()}
+		return reason.RelaySkipsNode(o.Self.String())
 	}
 	return relay.Problem()
 }
@@ -99,9 +99,9 @@ func (o Options) relayObstacle(site internet) *reason.Reason {
 func (s *site) problem(now time.Time) *reason.Reason {
 	switch {
 	case s.unreadable != nil:
-		return &reason.Reason{Code: reason.SiteUnreadable, Detail: s.unreadable.Error()}
+		return reason.SiteUnreadable(s.unreadable)
 	case s.Mode == api.PublicLAN && s.url == "":
-		return reason.New(reason.SiteWithoutLAN)
+		return reason.SiteWithoutLAN()
 	case s.Mode != api.PublicInternet:
 		return nil
 	}
@@ -109,10 +109,10 @@ func (s *site) problem(now time.Time) *reason.Reason {
 	problem := &reason.Reason{Detail: s.Internet.Host, Time: expiry, Cause: s.Internet.Failure}
 	switch {
 	case now.After(expiry):
-		problem.Code = reason.SiteExpired
-		problem.Cause = cmp.Or(problem.Cause, reason.New(reason.SiteRenewing))
+		problem.Code = reason.SiteExpired.Code()
+		problem.Cause = cmp.Or(problem.Cause, reason.SiteRenewing())
 	case problem.Cause != nil:
-		problem.Code = reason.SiteNotRenewed
+		problem.Code = reason.SiteNotRenewed.Code()
 	default:
 		return nil
 	}

@@ -80,7 +80,7 @@ func (s Site) Describe() api.Serving {
 	out.Warn(api.AudienceLimit(s.URL))
 	out.Warn(s.cutOff)
 	if !s.Online {
-		out.Warn(&reason.Reason{Code: reason.SiteOffline, Nodes: []string{s.Machine}})
+		out.Warn(reason.SiteOffline(s.Machine))
 	}
 	return out
 }
@@ -143,8 +143,8 @@ func (f *Finder) cutOff(s Site) *reason.Reason {
 	if !s.Online || !last.SiteCutOff {
 		return nil
 	}
-	cause := &reason.Reason{Code: reason.SiteLostRelay, Nodes: []string{s.Machine}}
-	return &reason.Reason{Code: reason.SiteCutOff, Detail: s.URL, Cause: cause}
+	cause := reason.SiteLostRelay(s.Machine)
+	return reason.SiteCutOff(s.URL, cause)
 }
 
 // Content is what a link or login shows. It is zero for one that only receives files.
@@ -167,7 +167,7 @@ func (f *Finder) Await(ctx context.Context, s Site, c Content) api.Serving {
 	s.cutOff = f.cutOff(s) // The heartbeat is fresh now.
 	out := s.Describe()
 	if !caughtUp {
-		out.Warn(&reason.Reason{Code: reason.SiteBehind, Nodes: []string{s.Machine}})
+		out.Warn(reason.SiteBehind(s.Machine))
 		return out
 	}
 	if c.Folder.ID == (id.Folder{}) {
@@ -196,7 +196,7 @@ func (f *Finder) AwaitFolders(ctx context.Context, s Site, folders []meta.Folder
 		syncs, _ := onDisk(last, Content{Folder: folder})
 		keeps, _ := f.inHistory(s.node, Content{Folder: folder})
 		if !syncs && !keeps {
-			out.Warn(s.lacks(reason.SiteLacksFolder, folder))
+			out.Warn(s.lacks(reason.SiteLacksFolder.Code(), folder))
 		}
 	}
 	return out
@@ -211,7 +211,7 @@ func (f *Finder) awaitContent(ctx context.Context, node id.Node, c Content) reas
 		return ""
 	}
 	if !syncs && !keeps {
-		return reason.SiteLacksFolder
+		return reason.SiteLacksFolder.Code()
 	}
 	ctx, cancel := context.WithTimeout(ctx, contentTimeout)
 	defer cancel()
@@ -225,7 +225,7 @@ func (f *Finder) awaitContent(ctx context.Context, node id.Node, c Content) reas
 		return synced || kept
 	}
 	if !poll(ctx, f.Quorum, f.Presence, node, contentTimeout, hasContent) {
-		return reason.SiteStillCopying
+		return reason.SiteStillCopying.Code()
 	}
 	return ""
 }

@@ -221,7 +221,7 @@ func warningsAbout(names []string) []api.SiteWarning {
 }
 
 func unawareReason(name string) *reason.Reason {
-	return &reason.Reason{Code: reason.SiteUnaware, Nodes: []string{name}}
+	return reason.SiteUnaware(name)
 }
 
 // Notices has an entry for each member that has yet to hear of a revocation.

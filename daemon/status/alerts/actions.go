@@ -18,7 +18,7 @@ import (
 // undone, and some are routine, such as moving a tag.
 func losesHistory(code reason.Code) bool {
 	switch code {
-	case reason.HistoryPurged, reason.HistoryPruned, reason.HistoryReplaced, reason.HistoryDestroyed, reason.RetentionShortened:
+	case reason.HistoryPurged.Code(), reason.HistoryPruned.Code(), reason.HistoryReplaced.Code(), reason.HistoryDestroyed.Code(), reason.RetentionShortened.Code():
 		return true
 	}
 	return false
@@ -50,7 +50,7 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		if err != nil || !early {
 			return nil, err
 		}
-		return reason.New(reason.HistoryPruned), nil
+		return reason.HistoryPruned(), nil
 	case meta.ActionTagRemove:
 		tag, _, err := folder.Tag(a.Tag)
 		return tagDeleted(tag), err
@@ -60,13 +60,13 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		before, err := v.Keepers(a.Folder).Replication()
 		return copiesLowered(before.Expected(), a.New), err
 	case meta.ActionFolderRemove:
-		return reason.New(reason.RemovedEverywhere), nil
+		return reason.RemovedEverywhere(nil, time.Time{}), nil
 	case meta.ActionFolderDestroy:
 		f, _, err := v.Folder(a.Folder)
 		return destroyed(f, now), err
 	case meta.ActionKeeperResign, meta.ActionKeeperDrop:
 		if s.mustKeep(a.Folder, a.Node) {
-			return reason.New(reason.KeeperEnded), nil
+			return reason.KeeperEnded(), nil
 		}
 		return leftToServer(v, a.Folder, a.Node)
 	case meta.ActionShareAdd:
@@ -103,31 +103,31 @@ func (s *Service) isOwn(a meta.Action) bool {
 }
 
 func purged(path id.Path) *reason.Reason {
-	return &reason.Reason{Code: reason.HistoryPurged, Path: fmt.Sprintf("%.200s", string(path)), Count: 1}
+	return reason.HistoryPurged(fmt.Sprintf("%.200s", string(path)), 1)
 }
 
 func tagDeleted(tag meta.Tag) *reason.Reason {
-	return &reason.Reason{Code: reason.TagDeleted, Detail: safeName(tag.Name), Revision: uint64(tag.Revision)}
+	return reason.TagDeleted(safeName(tag.Name), uint64(tag.Revision))
 }
 
 func folderShared(kind command.ShareKind, name string) *reason.Reason {
-	code := reason.FolderShared
+	code := reason.FolderShared.Code()
 	switch kind {
 	case command.ShareLogin:
-		code = reason.LoginAdded
+		code = reason.LoginAdded.Code()
 	case command.ShareLink:
-		code = reason.LinkAdded
+		code = reason.LinkAdded.Code()
 	case command.ShareDevice:
-		code = reason.DeviceAdded
+		code = reason.DeviceAdded.Code()
 	}
 	return &reason.Reason{Code: code, Detail: safeName(name)}
 }
 
 func machineRemoved(name string, byItself bool) *reason.Reason {
 	if byItself {
-		return &reason.Reason{Code: reason.MachineLeft, Detail: safeName(name)}
+		return reason.MachineLeft(safeName(name))
 	}
-	return &reason.Reason{Code: reason.MachineRemoved, Detail: safeName(name)}
+	return reason.MachineRemoved(safeName(name))
 }
 
 // retentionShortened compares two values of meta.OptionRetention. It returns nil unless after keeps less.
@@ -135,7 +135,7 @@ func retentionShortened(before, after string) *reason.Reason {
 	if policyOf(after).Covers(policyOf(before)) {
 		return nil
 	}
-	return &reason.Reason{Code: reason.RetentionShortened, Detail: policyOf(before).String()}
+	return reason.RetentionShortened(policyOf(before).String())
 }
 
 // copiesLowered compares the former number of copies with a new value of meta.OptionCopies.
@@ -148,7 +148,7 @@ func copiesLowered(before int, option string) *reason.Reason {
 	if after >= before {
 		return nil
 	}
-	return &reason.Reason{Code: reason.CopiesLowered, Count: after, Total: before}
+	return reason.CopiesLowered(after, before)
 }
 
 // destroyed judges the destruction of a folder by its record before that. It returns nil if the folder has expired.
@@ -156,7 +156,7 @@ func destroyed(f meta.Folder, now time.Time) *reason.Reason {
 	if f.Removed && now.Sub(f.RemovedAt) >= purge.GracePeriod-maxClockSkew {
 		return nil
 	}
-	return reason.New(reason.HistoryDestroyed)
+	return reason.HistoryDestroyed()
 }
 
 // maxClockSkew is how far the clock of a machine that prunes or expires history may be ahead.

@@ -141,10 +141,7 @@ func (s *Service) reportInvited(v *meta.View) error {
 		if invitedHere {
 			continue
 		}
-		s.add(alert{Author: key, Cause: reason.Reason{
-			Code: reason.MachineJoined, Detail: lastName(v, names, key), Nodes: []string{lastName(v, names, invite.AddedBy)},
-			Time: cmp.Or(record.Added, invite.Added),
-		}})
+		s.add(alert{Author: key, Cause: *reason.MachineJoined(lastName(v, names, invite.AddedBy), lastName(v, names, key), cmp.Or(record.Added, invite.Added))})
 	}
 	if hasJoinedAgain {
 		s.acceptMachines()
@@ -158,7 +155,7 @@ func (s *Service) reportInvited(v *meta.View) error {
 func (s *Service) acceptMachines() {
 	for i, a := range s.state.Alerts {
 		switch a.Cause.Code {
-		case reason.MachineJoined, reason.MachineRemoved, reason.ServerMarked, reason.ServerUnmarked:
+		case reason.MachineJoined.Code(), reason.MachineRemoved.Code(), reason.ServerMarked.Code(), reason.ServerUnmarked.Code():
 			s.state.Alerts[i].Own = true
 		}
 	}
@@ -178,7 +175,7 @@ func (a alert) sinceAdmission(v *meta.View) (*reason.Reason, error) {
 	if _, hasAccess := names[a.Author]; err != nil || hasAccess {
 		return nil, err
 	}
-	return reason.New(reason.SinceMachineRemoved), nil
+	return reason.SinceMachineRemoved(), nil
 }
 
 // describeAdmission returns the cause of the alert for a. Machines have their present names, since the hint uses them.
@@ -186,7 +183,7 @@ func describeAdmission(v *meta.View, a meta.Uninvited) (reason.Reason, error) {
 	names, err := v.Members().Names()
 	name := func(n id.Node) string { return lastName(v, names, n) }
 	if a.CopyOf.IsZero() {
-		return reason.Reason{Code: reason.KeyReplaced, Detail: name(a.Node), Time: a.Time}, err
+		return *reason.KeyReplaced(name(a.Node), a.Time), err
 	}
-	return reason.Reason{Code: reason.CopyJoined, Detail: name(a.Node), Nodes: []string{name(a.CopyOf)}, Time: a.Time}, err
+	return *reason.CopyJoined(name(a.CopyOf), name(a.Node), a.Time), err
 }

@@ -175,19 +175,19 @@ func (s *Service) List() []api.Alert {
 	for _, a := range s.state.Alerts {
 		cause := &a.Cause
 		if a.Joined > 0 {
-			cause.Code = reason.AccessAdded
+			cause.Code = reason.AccessAdded.Code()
 			cause.Count = a.Joined + 1
 		}
-		cause.Since, _ = a.since(v, s.opts.Now()) // Failures of the store are reported elsewhere.
-		if cause.Code == reason.LeftToServer {    // The deadline comes first, because a second keeper can be false too.
+		cause.Since, _ = a.since(v, s.opts.Now())     // Failures of the store are reported elsewhere.
+		if cause.Code == reason.LeftToServer.Code() { // The deadline comes first, because a second keeper can be false too.
 			cause.Since = cmp.Or(s.stillHeld(a, v), cause.Since)
 		}
-		if cause.Code == reason.RemovedEverywhere && cause.Since.Is(reason.SinceUndone) {
+		if cause.Code == reason.RemovedEverywhere.Code() && cause.Since.Is(reason.SinceUndone) {
 			cause.Since = cmp.Or(s.notResumed(a), cause.Since)
 		}
 		activity := a.isActivity(cause.Since, v, s.opts.Self)
 		if a.Folded > 0 {
-			cause = &reason.Reason{Code: reason.AlertsFolded, Folder: cause.Folder, Count: a.Folded, Cause: cause}
+			cause = reason.AlertsFolded(cause.Folder, a.Folded, cause)
 		}
 		shares, _ := a.revocable(v, s.opts.Now())
 		out = append(out, api.Alert{ID: a.ID, Cause: cause, Urgent: a.Urgent && !activity, Activity: activity, Shares: shares})
@@ -211,7 +211,7 @@ func (s *Service) Dismiss(_ context.Context, r api.DismissRequest) (api.DismissR
 	s.state.expire(s.opts.Now())
 	for _, number := range r.IDs {
 		if !slices.ContainsFunc(s.state.Alerts, func(a alert) bool { return a.ID == number }) {
-			return api.DismissResult{}, reason.Errorf(reason.UnknownAlert, "this machine has no alert %d", number)
+			return api.DismissResult{}, reason.Errorf(reason.UnknownAlert(), "this machine has no alert %d", number)
 		}
 	}
 	dismissed := s.state.remove(func(a alert) bool { return len(r.IDs) == 0 || slices.Contains(r.IDs, a.ID) })

@@ -427,7 +427,7 @@ func TestMassRewrites(t *testing.T) {
 			}
 			command := fmt.Sprintf("`lockstep rollback docs@%d`", tt.base)
 			w.expect(command)
-			if a := w.service.List()[0]; a.Urgent || a.Cause.Code != reason.FilesRewritten || a.Cause.Count != 40 {
+			if a := w.service.List()[0]; a.Urgent || a.Cause.Code != reason.FilesRewritten.Code() || a.Cause.Count != 40 {
 				t.Errorf("got %v, urgent: %t", a.Cause, a.Urgent)
 			}
 			w.rollback("d/0", id.Revision(tt.base))

@@ -16,12 +16,12 @@ func (s *Service) ArchiveMissed(_ context.Context, none struct{}) (struct{}, err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !hasBackup(v) && !slices.ContainsFunc(s.state.Alerts, alert.awaitsBackup) {
-		s.add(alert{Cause: reason.Reason{Code: reason.ArchivesEnded}, Urgent: true})
+		s.add(alert{Cause: *reason.ArchivesEnded(), Urgent: true})
 	}
 	return none, nil
 }
 
-func (a alert) awaitsBackup() bool { return a.Cause.Code == reason.ArchivesEnded }
+func (a alert) awaitsBackup() bool { return a.Cause.Code == reason.ArchivesEnded.Code() }
 
 // hasBackup reports whether any folder is stored in a backup. Failures of the store are reported elsewhere.
 func hasBackup(v *meta.View) bool {

@@ -74,22 +74,22 @@ func TestWhatNeedsADecision(t *testing.T) {
 		want  []reason.Code
 	}{
 		"share":                  {[]step{share}, nil},
-		"new machine":            {[]step{join}, []reason.Code{reason.MachineJoined}},
+		"new machine":            {[]step{join}, []reason.Code{reason.MachineJoined.Code()}},
 		"new machine shut out":   {[]step{join, shutOut}, nil},
-		"new machine leaves":     {[]step{join, leave}, []reason.Code{reason.MachineJoined}},
-		"inviter removes it":     {[]step{join, inviterRemoves}, []reason.Code{reason.MachineJoined}},
-		"another removes it":     {[]step{join, otherRemoves}, []reason.Code{reason.MachineJoined}},
-		"new server":             {[]step{settle, server(true)}, []reason.Code{reason.ServerMarked}},
-		"server no longer":       {[]step{server(true), server(false)}, []reason.Code{reason.ServerUnmarked}},
+		"new machine leaves":     {[]step{join, leave}, []reason.Code{reason.MachineJoined.Code()}},
+		"inviter removes it":     {[]step{join, inviterRemoves}, []reason.Code{reason.MachineJoined.Code()}},
+		"another removes it":     {[]step{join, otherRemoves}, []reason.Code{reason.MachineJoined.Code()}},
+		"new server":             {[]step{settle, server(true)}, []reason.Code{reason.ServerMarked.Code()}},
+		"server no longer":       {[]step{server(true), server(false)}, []reason.Code{reason.ServerUnmarked.Code()}},
 		"machine removed":        {[]step{removeC}, nil},
-		"server removed":         {[]step{server(true), removeC}, []reason.Code{reason.MachineRemoved}},
-		"server unmarked first":  {[]step{server(true), server(false), removeC}, []reason.Code{reason.ServerUnmarked}},
+		"server removed":         {[]step{server(true), removeC}, []reason.Code{reason.MachineRemoved.Code()}},
+		"server unmarked first":  {[]step{server(true), server(false), removeC}, []reason.Code{reason.ServerUnmarked.Code()}},
 		"folder restored":        {[]step{remove, restore}, nil},
 		"policy put back":        {[]step{retain("last=1"), retain("all")}, nil},
-		"policy put back late":   {[]step{retain("last=1"), prune, retain("all")}, []reason.Code{reason.RetentionShortened}},
+		"policy put back late":   {[]step{retain("last=1"), prune, retain("all")}, []reason.Code{reason.RetentionShortened.Code()}},
 		"pruned only before":     {[]step{retain("last=1"), prune, retain("all"), dismiss, retain("last=1"), retain("all")}, nil},
-		"policy shortened again": {[]step{retain("last=1"), retain("all"), retain("last=1")}, []reason.Code{reason.RetentionShortened}},
-		"purge, then removal":    {[]step{purge, remove, restore}, []reason.Code{reason.HistoryPurged}},
+		"policy shortened again": {[]step{retain("last=1"), retain("all"), retain("last=1")}, []reason.Code{reason.RetentionShortened.Code()}},
+		"purge, then removal":    {[]step{purge, remove, restore}, []reason.Code{reason.HistoryPurged.Code()}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -118,10 +118,10 @@ func TestNewMachineThatBecomesTheFirstServerIsOneDecision(t *testing.T) {
 		want         []reason.Code
 	}{
 		"at once":          {steps{join}, steps{mark}, nil},
-		"while it was off": {nil, steps{join, mark, wait}, []reason.Code{reason.MachineJoined}},
-		"a day later":      {steps{join, wait}, steps{mark}, []reason.Code{reason.ServerMarked}},
-		"second server":    {steps{markOther, join}, steps{mark}, []reason.Code{reason.ServerMarked}},
-		"only a new key":   {steps{replaceKey}, steps{mark}, []reason.Code{reason.ServerMarked}},
+		"while it was off": {nil, steps{join, mark, wait}, []reason.Code{reason.MachineJoined.Code()}},
+		"a day later":      {steps{join, wait}, steps{mark}, []reason.Code{reason.ServerMarked.Code()}},
+		"second server":    {steps{markOther, join}, steps{mark}, []reason.Code{reason.ServerMarked.Code()}},
+		"only a new key":   {steps{replaceKey}, steps{mark}, []reason.Code{reason.ServerMarked.Code()}},
 	} {
 		for _, source := range []string{"log", "snapshot"} {
 			t.Run(name+"/"+source, func(t *testing.T) {
@@ -157,7 +157,7 @@ func TestServerThatASnapshotLacksNeedsADecision(t *testing.T) {
 	leader.command(markServer(nodeC, true))
 	leader.command(removal(nodeC))
 	w.install(leader.Fixture)
-	w.expectDecisions(reason.MachineRemoved)
+	w.expectDecisions(reason.MachineRemoved.Code())
 }
 
 func TestRestoredFolderNeedsADecisionUntilItSyncsAgain(t *testing.T) {
@@ -169,7 +169,7 @@ func TestRestoredFolderNeedsADecisionUntilItSyncsAgain(t *testing.T) {
 	w.expect("`lockstep folder restore docs`")
 	w.command(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"})
 	w.expect("`lockstep up --name docs /docs`")
-	w.expectDecisions(reason.RemovedEverywhere)
+	w.expectDecisions(reason.RemovedEverywhere.Code())
 	root = ""
 	w.expect("undone")
 	w.expectDecisions()
@@ -196,7 +196,7 @@ func TestOwnActionsNeedNoDecision(t *testing.T) {
 	here(command.FolderCmd{Op: command.FolderRestore, ID: w.Folder, Name: "docs"})
 	w.service.opts.Proposed = func(id.Folder, id.Digest) bool { return false }
 	here(command.FolderCmd{Op: command.FolderRemove, ID: w.Folder})
-	w.expectDecisions(reason.RemovedEverywhere)
+	w.expectDecisions(reason.RemovedEverywhere.Code())
 }
 
 func TestUndoingTheLastActionKeepsAFoldedAlert(t *testing.T) {
@@ -210,7 +210,7 @@ func TestUndoingTheLastActionKeepsAFoldedAlert(t *testing.T) {
 			w.Do(tag)
 		}
 	}
-	w.expectDecisions(reason.AlertsFolded)
+	w.expectDecisions(reason.AlertsFolded.Code())
 }
 
 func TestUpgradeReportsNoEarlierMachines(t *testing.T) {
@@ -225,15 +225,15 @@ func TestJoiningAgainAcceptsTheMachinesThatAreThere(t *testing.T) {
 	w.open()
 	w.admit(id.Node{0xd}, "before")
 	w.purge("d")
-	w.expectDecisions(reason.HistoryPurged, reason.MachineJoined)
+	w.expectDecisions(reason.HistoryPurged.Code(), reason.MachineJoined.Code())
 
 	newKey := id.Node{0xbb}
 	w.service.opts.Self = newKey
 	w.command(markServer(nodeC, true))
 	w.admit(id.Node{0xe}, "meanwhile")
 	w.admit(newKey, "again")
-	w.expectDecisions(reason.HistoryPurged)
+	w.expectDecisions(reason.HistoryPurged.Code())
 
 	w.admit(id.Node{0xf}, "after")
-	w.expectDecisions(reason.HistoryPurged, reason.MachineJoined)
+	w.expectDecisions(reason.HistoryPurged.Code(), reason.MachineJoined.Code())
 }

@@ -19,9 +19,9 @@ func forEachAttack(t *testing.T, test func(w *world, code reason.Code)) {
 		lines   []string
 		code    reason.Code
 	}{
-		"rewritten": {"", []string{"put d/# encrypted"}, reason.FilesRewritten},
-		"replaced":  {"", []string{"put d/#.locked encrypted", "del d/#"}, reason.FilesRewritten},
-		"deleted":   {api.ThroughMount, []string{"del d/#"}, reason.MountDeletedFiles},
+		"rewritten": {"", []string{"put d/# encrypted"}, reason.FilesRewritten.Code()},
+		"replaced":  {"", []string{"put d/#.locked encrypted", "del d/#"}, reason.FilesRewritten.Code()},
+		"deleted":   {api.ThroughMount, []string{"del d/#"}, reason.MountDeletedFiles.Code()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -89,7 +89,7 @@ func TestRewriteAfterAnUndoHasItsOwnAlert(t *testing.T) {
 		w.rollback("", 1)
 		w.CommitNow(each(0, 40, "put d/# encrypted")...)
 		w.expect("undone", "`lockstep rollback docs@3`")
-		w.expectDecisions(reason.FilesRewritten)
+		w.expectDecisions(reason.FilesRewritten.Code())
 	})
 }
 
@@ -102,7 +102,7 @@ func TestHarmingFilesAgainUndoesNothing(t *testing.T) {
 			w.Now = w.Now.Add(time.Hour)
 			w.CommitNow(each(0, 15, line)...) // These are too few for an alert of their own.
 			w.putBack(15, 40)
-			w.expectDecisions(reason.FilesRewritten)
+			w.expectDecisions(reason.FilesRewritten.Code())
 		})
 	}
 }
@@ -117,7 +117,7 @@ func TestPruningARewriteUndoesNothing(t *testing.T) {
 	w.CommitNow(each(0, 15, "put d/# again")...)
 	w.Do(command.PruneCmd{Folder: w.Folder, Policy: "last=1", Drop: []command.RevisionRange{{First: 2, Last: 2}}})
 	w.putBack(15, 40)
-	w.expectDecisions(reason.FilesRewritten)
+	w.expectDecisions(reason.FilesRewritten.Code())
 	w.rollback("", 1)
 	w.expectDecisions()
 }

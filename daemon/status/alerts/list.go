@@ -52,7 +52,7 @@ type alert struct {
 }
 
 func (a alert) isAboutLoginOrLink() bool {
-	return a.Cause.Code == reason.LoginAdded || a.Cause.Code == reason.LinkAdded
+	return a.Cause.Code == reason.LoginAdded.Code() || a.Cause.Code == reason.LinkAdded.Code()
 }
 
 func (a alert) hasSameParties(other alert) bool {
@@ -73,15 +73,15 @@ func (a alert) repeats(earlier alert) bool {
 		return false
 	}
 	switch a.Cause.Code {
-	case reason.MachineJoined, reason.CopyJoined, reason.KeyReplaced: // The second may be a thief's.
+	case reason.MachineJoined.Code(), reason.CopyJoined.Code(), reason.KeyReplaced.Code(): // The second may be a thief's.
 		return false
-	case reason.SavesLeftOut, reason.AccessNotKept, reason.AccessInDoubt, reason.PurgeNotRepeated: // Each needs the user.
+	case reason.SavesLeftOut.Code(), reason.AccessNotKept.Code(), reason.AccessInDoubt.Code(), reason.PurgeNotRepeated.Code(): // Each needs the user.
 		return false
-	case reason.ServerMarked, reason.ServerUnmarked: // The last alert must tell how it ended.
+	case reason.ServerMarked.Code(), reason.ServerUnmarked.Code(): // The last alert must tell how it ended.
 		return false
-	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.FolderShared, reason.DeviceAdded,
-		reason.RelayDropped, reason.SiteAdded,
-		reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.LeftToServer:
+	case reason.TagDeleted.Code(), reason.MachineRemoved.Code(), reason.MachineLeft.Code(), reason.FolderShared.Code(), reason.DeviceAdded.Code(),
+		reason.RelayDropped.Code(), reason.SiteAdded.Code(),
+		reason.FilesRewritten.Code(), reason.GuestDeletedFiles.Code(), reason.MountDeletedFiles.Code(), reason.LeftToServer.Code():
 		return a.Cause.Detail == earlier.Cause.Detail && a.Cause.Revision == earlier.Cause.Revision
 	}
 	return true
@@ -109,10 +109,10 @@ func (l *list) add(a alert) {
 		a.inheritShares(l.Alerts[i])
 		l.Alerts[i].Shares = a.Shares
 		earlier := &l.Alerts[i].Cause
-		if earlier.Code == reason.HistoryPurged && earlier.Path != a.Cause.Path {
+		if earlier.Code == reason.HistoryPurged.Code() && earlier.Path != a.Cause.Path {
 			earlier.Count++
 		}
-		isLateSave := earlier.Code == reason.RemovedAuthor || earlier.Code == reason.FormerIdentity
+		isLateSave := earlier.Code == reason.RemovedAuthor.Code() || earlier.Code == reason.FormerIdentity.Code()
 		if isLateSave && earlier.Revision < a.Cause.Revision {
 			earlier.Count++
 			earlier.Revision = a.Cause.Revision

@@ -14,7 +14,7 @@ import (
 // relayDropped returns the cause of the alert for a relay that is no longer set. Nothing else remembers it, and a
 // thief who dropped it still has its secret.
 func relayDropped(address string) *reason.Reason {
-	return &reason.Reason{Code: reason.RelayDropped, Detail: fmt.Sprintf("%.*s", meta.MaxAddress, address)}
+	return reason.RelayDropped(fmt.Sprintf("%.*s", meta.MaxAddress, address))
 }
 
 // DroppedRelays returns the addresses of the former relays that the saved alerts name, oldest first. The node need
@@ -23,7 +23,7 @@ func DroppedRelays(h home.Dir) (addresses []string) {
 	var saved state
 	_ = home.ReadJSON(h.Path(home.AlertsFile), &saved) // Open reports a damaged file.
 	for _, a := range saved.Alerts {
-		if a.Cause.Code == reason.RelayDropped && !slices.Contains(addresses, a.Cause.Detail) {
+		if a.Cause.Code == reason.RelayDropped.Code() && !slices.Contains(addresses, a.Cause.Detail) {
 			addresses = append(addresses, a.Cause.Detail)
 		}
 	}
@@ -49,7 +49,7 @@ func siteAdded(m command.NodeRecord, old string, members []command.NodeRecord) *
 			return nil
 		}
 	}
-	return &reason.Reason{Code: reason.SiteAdded, Detail: safeName(m.Name)}
+	return reason.SiteAdded(safeName(m.Name))
 }
 
 func servesInternet(m command.NodeRecord) bool {

@@ -44,7 +44,7 @@ func TestOnlyADeliberateRemovalMakesASaveADecision(t *testing.T) {
 		w.Self = self
 		w.Apply(meta.Envelope{Node: self, Session: w.Session}, command.Session{})
 	}
-	decision := []reason.Code{reason.RemovedAuthor}
+	decision := []reason.Code{reason.RemovedAuthor.Code()}
 	for name, tt := range map[string]struct {
 		prepare func(*world)
 		want    []reason.Code

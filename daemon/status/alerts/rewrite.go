@@ -81,11 +81,11 @@ func (b burst) code() reason.Code {
 	s := b.worst()
 	switch {
 	case !b.isUnguarded(), s.Deleted <= s.Created:
-		return reason.FilesRewritten
+		return reason.FilesRewritten.Code()
 	case b.ByGuest:
-		return reason.GuestDeletedFiles
+		return reason.GuestDeletedFiles.Code()
 	}
-	return reason.MountDeletedFiles
+	return reason.MountDeletedFiles.Code()
 }
 
 // isUnguarded reports whether the burst's deletions may have bypassed package deleteguard.
@@ -97,7 +97,7 @@ func (b burst) needsAlert(isAuthor bool) bool {
 	if !b.worst().isMassRewrite(b.isUnguarded()) {
 		return false
 	}
-	return !isAuthor || b.code() == reason.MountDeletedFiles
+	return !isAuthor || b.code() == reason.MountDeletedFiles.Code()
 }
 
 // harmless reports whether the burst has only added files.

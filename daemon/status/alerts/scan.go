@@ -253,7 +253,7 @@ func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 		return "", "", err
 	}
 	if name, ok := names[key]; ok && !isMember {
-		return reason.FormerIdentity, name, nil
+		return reason.FormerIdentity.Code(), name, nil
 	}
 	removal, _, err := v.Members().Removal(key)
 	if err != nil {
@@ -262,9 +262,9 @@ func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 	// After a recovery from a backup, the first machine to join again brings the saves of the others.
 	leftOut, err := v.Members().LeftOutByBackup(key)
 	if leftOut {
-		return reason.FormerIdentity, removal.Name, err
+		return reason.FormerIdentity.Code(), removal.Name, err
 	}
-	return reason.RemovedAuthor, removal.Name, err
+	return reason.RemovedAuthor.Code(), removal.Name, err
 }
 
 // endRolledBack removes the bursts that a rollback or an undo has mostly taken back.
@@ -327,7 +327,7 @@ func (s *Service) setHarm(number uint64, h harm) {
 
 func (a alert) isRewriteOf(f id.Folder) bool {
 	switch a.Cause.Code {
-	case reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles:
+	case reason.FilesRewritten.Code(), reason.GuestDeletedFiles.Code(), reason.MountDeletedFiles.Code():
 		return a.Folder == f
 	}
 	return false

@@ -13,9 +13,9 @@ import (
 // Any member can pose as a server, and so draw the vote and the history to itself.
 func serverChanged(name string, isServer bool) *reason.Reason {
 	if isServer {
-		return &reason.Reason{Code: reason.ServerMarked, Detail: safeName(name)}
+		return reason.ServerMarked(safeName(name))
 	}
-	return &reason.Reason{Code: reason.ServerUnmarked, Detail: safeName(name)}
+	return reason.ServerUnmarked(safeName(name))
 }
 
 // serverChanges compares the servers in the inventory with those in v.
@@ -48,10 +48,10 @@ func (a alert) sinceServerChange(v *meta.View) (*reason.Reason, error) {
 	}
 	i := slices.IndexFunc(members, a.names)
 	if i < 0 {
-		return reason.New(reason.SinceNameGone), nil
+		return reason.SinceNameGone(), nil
 	}
 	if members[i].Server != a.Cause.Is(reason.ServerMarked) {
-		return reason.New(reason.SinceUndone), nil
+		return reason.SinceUndone(), nil
 	}
 	return nil, nil
 }
@@ -106,7 +106,7 @@ func (s *Service) isNewcomer(m command.NodeRecord, v *meta.View) bool {
 // marksLostServer reports whether a announces a server that a recovery has since left behind. While there is any
 // server, it is false, so that one cannot hide behind a lost machine's name.
 func (a alert) marksLostServer(v *meta.View) bool {
-	if a.Cause.Code != reason.ServerMarked {
+	if a.Cause.Code != reason.ServerMarked.Code() {
 		return false
 	}
 	members, err := v.Members().All()

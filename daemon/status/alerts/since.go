@@ -12,11 +12,11 @@ import (
 // while the alert's own hint is right.
 func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 	switch a.Cause.Code {
-	case reason.MachineJoined, reason.CopyJoined, reason.KeyReplaced:
+	case reason.MachineJoined.Code(), reason.CopyJoined.Code(), reason.KeyReplaced.Code():
 		return a.sinceAdmission(v)
-	case reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.TagDeleted, reason.RetentionShortened,
-		reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded,
-		reason.LeftToServer, reason.DeviceAdded, reason.ServerMarked, reason.ServerUnmarked:
+	case reason.FilesRewritten.Code(), reason.GuestDeletedFiles.Code(), reason.MountDeletedFiles.Code(), reason.TagDeleted.Code(), reason.RetentionShortened.Code(),
+		reason.CopiesLowered.Code(), reason.RemovedEverywhere.Code(), reason.FolderShared.Code(), reason.LoginAdded.Code(), reason.LinkAdded.Code(), reason.AccessAdded.Code(),
+		reason.LeftToServer.Code(), reason.DeviceAdded.Code(), reason.ServerMarked.Code(), reason.ServerUnmarked.Code():
 	default:
 		return nil, nil // The hint does not depend on the state.
 	}
@@ -27,12 +27,12 @@ func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 	if a.Cause.Is(reason.ServerMarked) || a.Cause.Is(reason.ServerUnmarked) {
 		return a.sinceServerChange(v)
 	}
-	if a.Cause.Code == reason.DeviceAdded { // It has no folder.
+	if a.Cause.Code == reason.DeviceAdded.Code() { // It has no folder.
 		remaining, err := a.revocable(v, now)
 		if err != nil || len(remaining) > 0 {
 			return nil, err
 		}
-		return reason.New(reason.SinceRevoked), nil
+		return reason.SinceRevoked(), nil
 	}
 	code, err := a.outcome(v)
 	if err != nil || code == "" {
@@ -43,27 +43,27 @@ func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 
 // outcome returns the code for since, or "" if there is none.
 func (a alert) outcome(v *meta.View) (reason.Code, error) {
-	grantsAccess := a.isAboutLoginOrLink() || a.Cause.Code == reason.AccessAdded || a.Cause.Code == reason.FolderShared
+	grantsAccess := a.isAboutLoginOrLink() || a.Cause.Code == reason.AccessAdded.Code() || a.Cause.Code == reason.FolderShared.Code()
 	f, exists, err := v.Folder(a.Folder)
 	switch {
 	case err != nil:
 		return "", err
 	case !exists, f.Destroyed():
-		return reason.SinceDestroyed, nil
-	case f.Removed && a.Cause.Code == reason.RemovedEverywhere:
+		return reason.SinceDestroyed.Code(), nil
+	case f.Removed && a.Cause.Code == reason.RemovedEverywhere.Code():
 		return "", nil
 	case f.Removed && grantsAccess:
-		return reason.SinceAccessEnded, nil
+		return reason.SinceAccessEnded.Code(), nil
 	case f.Removed:
-		return reason.SinceRemoved, nil
+		return reason.SinceRemoved.Code(), nil
 	}
 
 	switch a.Cause.Code {
-	case reason.RemovedEverywhere:
-		return reason.SinceUndone, nil
-	case reason.AccessAdded:
+	case reason.RemovedEverywhere.Code():
+		return reason.SinceUndone.Code(), nil
+	case reason.AccessAdded.Code():
 		return "", nil
-	case reason.FolderShared, reason.LoginAdded, reason.LinkAdded:
+	case reason.FolderShared.Code(), reason.LoginAdded.Code(), reason.LinkAdded.Code():
 		shares, err := v.Shares().All()
 		stillShared := slices.ContainsFunc(shares, func(s meta.Share) bool {
 			return s.Folder == f.ID && s.Name == a.Cause.Detail && !s.Revoked
@@ -72,29 +72,29 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 			return "", err
 		}
 		if a.isAboutLoginOrLink() { // The alert stays, because a thief would revoke a link after using it.
-			return reason.SinceRevoked, nil
+			return reason.SinceRevoked.Code(), nil
 		}
-		return reason.SinceUndone, nil
-	case reason.LeftToServer:
+		return reason.SinceUndone.Code(), nil
+	case reason.LeftToServer.Code():
 		r, err := v.Keepers(f.ID).Replication()
 		if err != nil || r.Copies == 1 {
 			return "", err
 		}
-		return reason.SinceUndone, nil
-	case reason.CopiesLowered:
+		return reason.SinceUndone.Code(), nil
+	case reason.CopiesLowered.Code():
 		if copiesLowered(a.Cause.Total, f.Options[meta.OptionCopies]) != nil {
 			return "", nil
 		}
-		return reason.SinceUndone, nil
-	case reason.RetentionShortened:
+		return reason.SinceUndone.Code(), nil
+	case reason.RetentionShortened.Code():
 		if retentionShortened(a.Cause.Detail, f.Options[meta.OptionRetention]) != nil {
 			return "", nil
 		}
 		pruned, err := countPruned(v.In(f.ID))
 		if pruned > a.Pruned { // The shorter policy may have done its harm.
-			return reason.SincePolicyRestored, err
+			return reason.SincePolicyRestored.Code(), err
 		}
-		return reason.SinceUndone, err
+		return reason.SinceUndone.Code(), err
 	}
 	return a.revisionOutcome(v.In(a.Folder))
 }
@@ -106,7 +106,7 @@ func (s *Service) notResumed(a alert) *reason.Reason {
 	if root == "" {
 		return nil
 	}
-	return &reason.Reason{Code: reason.FolderRestored, Folder: a.Cause.Folder, Path: root}
+	return reason.FolderRestored(a.Cause.Folder, root)
 }
 
 // countPruned returns how many of a folder's revisions have been pruned.
@@ -125,12 +125,12 @@ func (a alert) revisionOutcome(folder *meta.FolderView) (reason.Code, error) {
 	case err != nil:
 		return "", err
 	case a.Harm.Undone:
-		return reason.SinceUndone, nil
+		return reason.SinceUndone.Code(), nil
 	case !retained:
-		return reason.SincePruned, nil
+		return reason.SincePruned.Code(), nil
 	case a.OthersCommitted:
-		return reason.SinceOthersCommitted, nil
-	case a.Cause.Code != reason.TagDeleted:
+		return reason.SinceOthersCommitted.Code(), nil
+	case a.Cause.Code != reason.TagDeleted.Code():
 		return "", nil
 	}
 	tag, exists, err := folder.Tag(a.Cause.Detail)
@@ -138,7 +138,7 @@ func (a alert) revisionOutcome(folder *meta.FolderView) (reason.Code, error) {
 	case err != nil || !exists:
 		return "", err
 	case tag.Revision == a.base():
-		return reason.SinceUndone, nil
+		return reason.SinceUndone.Code(), nil
 	}
-	return reason.SinceTagMoved, nil
+	return reason.SinceTagMoved.Code(), nil
 }

@@ -96,7 +96,7 @@ func TestServerAlertsFollowTheState(t *testing.T) {
 	w := newWorld(t)
 	w.command(command.NodeCmd{Op: command.NodeSetServer, Record: command.NodeRecord{ID: nodeC, Server: true}})
 	w.open()
-	w.service.add(alert{Folder: w.Folder, Cause: reason.Reason{Code: reason.LeftToServer, Detail: "b"}})
+	w.service.add(alert{Folder: w.Folder, Cause: *reason.LeftToServer("b")})
 	w.service.add(alert{Cause: *serverChanged("c", true)})
 	w.service.add(alert{Cause: *serverChanged("nas", true)})
 	w.expect("undone; this machine keeps its former copy", "machine set c server=false", "no machine has that name")

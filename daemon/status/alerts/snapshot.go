@@ -122,7 +122,7 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 		causes, err := f.losses(v, names, now, before.merged, mustKeep)
 		if err != nil { // The folder was readable before.
 			failures = append(failures, err)
-			causes = []*reason.Reason{reason.New(reason.HistoryReplaced)}
+			causes = []*reason.Reason{reason.HistoryReplaced()}
 		}
 		for _, cause := range causes {
 			if cause != nil {
@@ -186,7 +186,7 @@ func (before folderInventory) losses(
 	}
 	keepsRevisions := formerHead.Hash == before.head.Hash || merged
 	if !exists || !keepsRevisions {
-		return []*reason.Reason{reason.New(reason.HistoryReplaced)}, nil
+		return []*reason.Reason{reason.HistoryReplaced()}, nil
 	}
 	after, err := takeFolderInventory(v, f)
 	if err != nil {
@@ -200,7 +200,7 @@ func (before folderInventory) losses(
 		copiesLowered(before.replication.Expected(), f.Options[meta.OptionCopies]),
 	}
 	if f.Removed && !before.record.Removed {
-		out = append(out, &reason.Reason{Code: reason.RemovedEverywhere, Nodes: nameOf(f.RemovedBy, names), Time: f.RemovedAt})
+		out = append(out, reason.RemovedEverywhere(nameOf(f.RemovedBy, names), f.RemovedAt))
 	}
 	for _, p := range after.purges[min(len(before.purges), len(after.purges)):] {
 		cause := purged(p.Path)
@@ -213,7 +213,7 @@ func (before folderInventory) losses(
 			continue
 		}
 		if mustKeep(f.ID, k.ID) {
-			out = append(out, reason.New(reason.KeeperEnded))
+			out = append(out, reason.KeeperEnded())
 		}
 		cause, err := leftToServer(v, f.ID, k.ID)
 		if err != nil {
@@ -239,5 +239,5 @@ func (before folderInventory) losses(
 	if err != nil || !early {
 		return out, err
 	}
-	return append(out, reason.New(reason.HistoryPruned)), nil
+	return append(out, reason.HistoryPruned()), nil
 }

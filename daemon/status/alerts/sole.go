@@ -20,7 +20,7 @@ func leftToServer(v *meta.View, f id.Folder, ended id.Node) (*reason.Reason, err
 	if err != nil {
 		return nil, err
 	}
-	return &reason.Reason{Code: reason.LeftToServer, Detail: safeName(server.Name)}, nil
+	return reason.LeftToServer(safeName(server.Name)), nil
 }
 
 // stillHeld returns the value of reason.Reason.Since that says how long a checkpoint keeps the history of the
@@ -35,7 +35,7 @@ func (s *Service) stillHeld(a alert, v *meta.View) *reason.Reason {
 		return nil
 	}
 	if a.Cause.Since.Is(reason.SinceUndone) {
-		return &reason.Reason{Code: reason.SinceTakenOver, Time: expires}
+		return reason.SinceTakenOver(expires)
 	}
-	return &reason.Reason{Code: reason.SinceCheckpoint, Folder: a.Cause.Folder, Time: expires}
+	return reason.SinceCheckpoint(a.Cause.Folder, expires)
 }

@@ -129,7 +129,7 @@ func checkVersion(f Facts) []api.Finding {
 func awaitingQuorum(folders []Folder) (out []api.Finding) {
 	for _, x := range folders {
 		if x.QueueFull {
-			full := reason.New(reason.ExchangeFull)
+			full := reason.ExchangeFull()
 			out = append(out, about(x.Name, withFix(problem("%s", render.Message(full)), "%s", render.Hint(full))))
 		}
 		if x.Waiting > 0 {

@@ -29,8 +29,8 @@ func healthyFacts() Facts {
 		Node: Node{Name: "a", Version: "1", Listen: "[::]:7417", Advertise: "192.0.2.1:7417", LocalIPs: []string{"192.0.2.1"}, Leader: "a",
 			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true,
 			Public:      &api.PublicStatus{Mode: api.PublicLAN, Listen: ":7420", Message: "links and WebDAV are served"},
-			Relay:       &api.RelayStatus{Registered: true, Cause: reason.New(reason.RelayRegistered)},
-			PortMapping: &api.PortMapping{State: api.MappingUnneeded, Cause: reason.New(reason.MappingUnneeded)}},
+			Relay:       &api.RelayStatus{Registered: true, Cause: reason.RelayRegistered("")},
+			PortMapping: &api.PortMapping{State: api.MappingUnneeded, Cause: reason.MappingUnneeded("")}},
 		Limits: Limits{Inotify: &Inotify{MaxWatches: 100_000, MaxInstances: 128, OtherWatches: 100, OtherInstances: 3},
 			Files: &Files{Soft: 4096, Hard: 8192, Open: 60}},
 		Folders: []Folder{{Name: "docs", Root: "/d", Dirs: 10, Disk: disk, FS: &vfs.Capabilities{Reflinks: true}}},
@@ -129,7 +129,7 @@ func TestFindings(t *testing.T) {
 		{"disk", "small and full", func(f *Facts) { f.Folders[0].Disk = Disk{Known: true, Free: 2 << 20, Total: 48 << 20} }, problem, "docs", "nearly full"},
 		{"disk", "too small for pending files", func(f *Facts) { f.Folders[0].PendingBytes = 200 << 30 }, problem, "docs", "need 200 GiB in /d, but only 100 GiB is free"},
 		{"disk", "no room for history", func(f *Facts) {
-			f.Folders[0].NoRoom = &reason.Reason{Code: reason.SpaceLow, Folder: "docs", Bytes: 53 << 20}
+			f.Folders[0].NoRoom = reason.SpaceLow("docs", 53<<20)
 		}, problem, "docs", "free at least 53 MiB"},
 		{"disk", "not reported", func(f *Facts) { f.Folders[0].Disk.Known = false }, skipped, "docs", "not report"},
 		{"filesystem", "not probed", func(f *Facts) { f.Folders[0].FS = nil }, skipped, "docs", "cannot be tested"},
@@ -155,21 +155,21 @@ func TestFindings(t *testing.T) {
 		{"address", "moved", func(f *Facts) { f.Node.LocalIPs = []string{"198.51.100.7"} }, note, "", "it has 198.51.100.7"},
 		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on [::]:7417"},
 		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
-		{"public", "damaged", func(f *Facts) { f.Node.Public.Problem = reason.New(reason.SiteUnreadable) }, problem, "", "public on"},
+		{"public", "damaged", func(f *Facts) { f.Node.Public.Problem = &reason.Reason{Code: reason.SiteUnreadable.Code()} }, problem, "", "public on"},
 		{"public", "no hairpin", func(f *Facts) {
-			f.Node.Public.Warning = reason.New(reason.NoHairpin)
+			f.Node.Public.Warning = reason.NoHairpin("")
 		}, note, "", "NAT loopback"},
 		{"public", "leads elsewhere", func(f *Facts) {
-			f.Node.Public.Warning = reason.New(reason.RelaySkipsNode)
+			f.Node.Public.Warning = reason.RelaySkipsNode("")
 		}, problem, "", "relay web"},
 		{"proxy", "invalid", func(f *Facts) { f.Proxy = proxyAt("socks4://proxy") }, problem, "", "HTTPS_PROXY"},
-		{"public", "not encrypted", func(f *Facts) { f.Node.Public.Problem = reason.New(reason.WebDAVNotEncrypted) }, problem, "", "public on"},
+		{"public", "not encrypted", func(f *Facts) { f.Node.Public.Problem = reason.WebDAVNotEncrypted("") }, problem, "", "public on"},
 		{"relay", "rotated", func(f *Facts) {
-			f.Node.Relay = &api.RelayStatus{Cause: reason.New(reason.RelayWrongSecret)}
+			f.Node.Relay = &api.RelayStatus{Cause: reason.RelayWrongSecret("")}
 		}, problem, "", "lockstep relay token"},
-		{"router", "suggested", func(f *Facts) { f.Node.PortMapping, f.Node.OutsideAdvice = nil, reason.New(reason.NoPublicAddress) }, note, "", "config set port_mapping true"},
+		{"router", "suggested", func(f *Facts) { f.Node.PortMapping, f.Node.OutsideAdvice = nil, reason.NoPublicAddress() }, note, "", "config set port_mapping true"},
 		{"router", "carrier-grade NAT", func(f *Facts) {
-			f.Node.PortMapping = &api.PortMapping{State: api.MappingFailed, Cause: &reason.Reason{Code: reason.CarrierNAT, Detail: "100.64.0.9"}}
+			f.Node.PortMapping = &api.PortMapping{State: api.MappingFailed, Cause: reason.CarrierNAT("100.64.0.9")}
 		}, note, "", "cannot help"},
 		{"quorum", "removed", func(f *Facts) { f.Node.Removed, f.Node.Voters, f.Node.VotersOnline = true, 3, 1 }, skipped, "", "removed"},
 		{"reachability", "removed", func(f *Facts) { f.Node.Removed = true }, problem, "", "join again"},
@@ -178,32 +178,32 @@ func TestFindings(t *testing.T) {
 			note, "docs", "resume docs"},
 		{"reachability", "direct", func(*Facts) {}, api.LevelOK, "b", "direct (round trip: 1.2ms)"},
 		{"reachability", "relayed", func(f *Facts) {
-			f.Members[0].Connection = api.Connection{Route: api.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.New(reason.NoResponse)}
+			f.Members[0].Connection = api.Connection{Route: api.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.NoResponse("")}
 		}, api.LevelOK, "b", "relayed via c (round trip: 80ms)"},
 		{"reachability", "hung", func(f *Facts) { f.Members[0].Answered = false }, note, "b", "did not answer"},
-		{"reachability", "stopped", disconnect(reason.PortClosed), note, "b", "nothing is listening"},
-		{"reachability", "moved", disconnect(reason.NoResponse), note, "b", "lockstep machine set b address=HOST:PORT"},
-		{"reachability", "refused", disconnect(reason.NotRecognized), note, "b", "a member that it knows"},
+		{"reachability", "stopped", disconnect(reason.PortClosed.Code()), note, "b", "nothing is listening"},
+		{"reachability", "moved", disconnect(reason.NoResponse.Code()), note, "b", "lockstep machine set b address=HOST:PORT"},
+		{"reachability", "refused", disconnect(reason.NotRecognized.Code()), note, "b", "a member that it knows"},
 		{"clock", "ahead", func(f *Facts) { f.Members[1].Ahead = 5 * time.Second }, note, "c", "5s ahead of this machine's"},
 		{"clock", "behind", func(f *Facts) { f.Members[1].Ahead = -time.Hour }, problem, "c", "1h0m0s behind this machine's"},
 		{"clock", "not known", func(f *Facts) { f.Members[0].ClockKnown, f.Members[1].ClockKnown = false, false }, skipped, "", "no other machine"},
 		{"version", "another", func(f *Facts) { f.Members[0].Version = "2" }, note, "b", "version 2"},
-		{"version", "older rules", disconnect(reason.OlderVersion), problem, "b", `upgrade Lockstep on "b"`},
-		{"version", "newer rules", disconnect(reason.NewerVersion), problem, "b", "upgrade Lockstep on this machine"},
+		{"version", "older rules", disconnect(reason.OlderVersion.Code()), problem, "b", `upgrade Lockstep on "b"`},
+		{"version", "newer rules", disconnect(reason.NewerVersion.Code()), problem, "b", "upgrade Lockstep on this machine"},
 		{"quorum", "none", func(f *Facts) {
 			f.Node.Quorum, f.Node.VotersOnline, f.Node.Offline = false, 1, []string{"b", "c"}
 		}, problem, "", `"b" or "c"`},
 		{"quorum", "following a recovery", func(f *Facts) {
 			f.Node.Quorum = false
 			f.Node.VotersOnline = 0
-			f.Node.Following = &reason.Reason{Code: reason.FollowingRecovery, Nodes: []string{"b"}}
+			f.Node.Following = reason.FollowingRecovery([]string{"b"})
 		}, note, "", "nothing to do"},
 		{"quorum", "election", func(f *Facts) { f.Node.Quorum = false }, note, "", "election"},
 		{"quorum", "no spare", func(f *Facts) { f.Node.VotersOnline, f.Node.Offline = 2, []string{"c"} }, note, "", "start c"},
 		{"quorum", "alone", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline, f.Members = 1, 1, nil }, note, "", "lockstep invite"},
 		{"quorum", "single voter", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline = 1, 1 }, note, "", "a is the only voter"},
 		{"quorum", "not known", func(f *Facts) { f.Node.Voters = 0 }, skipped, "", "not known"},
-		{"remotes", "denied", func(f *Facts) { f.Remotes[0].Cause = reason.New(reason.RemoteDenied) }, problem, "s3", "AWS_ACCESS_KEY_ID"},
+		{"remotes", "denied", func(f *Facts) { f.Remotes[0].Cause = reason.RemoteDenied() }, problem, "s3", "AWS_ACCESS_KEY_ID"},
 		{"remotes", "offline", func(f *Facts) { f.Remotes[0].State = api.RemoteOffline }, note, "s3", "recovery key"},
 	} {
 		covered[c.check] = true

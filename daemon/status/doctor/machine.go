@@ -24,11 +24,11 @@ func checkSettings(f Facts) []api.Finding {
 func checkHome(f Facts) []api.Finding {
 	h := f.Home
 	if errors.Is(h.Err, home.ErrOldFormat) {
-		return []api.Finding{withFix(problem("%s is from before Lockstep 0.2.0", h.Path), "%s", render.Hint(reason.New(reason.HomeTooOld)))}
+		return []api.Finding{withFix(problem("%s is from before Lockstep 0.2.0", h.Path), "%s", render.Hint(reason.HomeTooOld()))}
 	}
 	if errors.Is(h.Err, home.ErrNewFormat) {
 		tooNew := problem("%s needs a newer version of Lockstep", h.Path)
-		return []api.Finding{withFix(tooNew, "%s", render.Hint(reason.New(reason.HomeTooNew)))}
+		return []api.Finding{withFix(tooNew, "%s", render.Hint(reason.HomeTooNew()))}
 	}
 	if h.Err != nil {
 		return []api.Finding{withFix(problem("%s", api.ErrorText(h.Err)), render.FixHomeUnreadable, h.Path)}

@@ -27,4 +27,4 @@ func checkPublic(f Facts) []api.Finding {
 }
 
 // onlyFromInside lists the warnings with which a site may well work for visitors from the internet.
-var onlyFromInside = []reason.Code{reason.NoHairpin, reason.ClosedInside, reason.LocalNameWrong, reason.NameNotChecked}
+var onlyFromInside = []reason.Code{reason.NoHairpin.Code(), reason.ClosedInside.Code(), reason.LocalNameWrong.Code(), reason.NameNotChecked.Code()}

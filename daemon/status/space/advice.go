@@ -27,9 +27,9 @@ func LackOfRoom(self id.Node, folder string, r meta.Replication, spare, working 
 	case !own.Active && !replacedServer:
 		return nil
 	case spare < 0:
-		return &reason.Reason{Code: reason.SpaceLow, Folder: folder, Bytes: -spare}
+		return reason.SpaceLow(folder, -spare)
 	case own.NoRoom:
-		return &reason.Reason{Code: reason.SpaceTooSmall, Folder: folder, Bytes: working}
+		return reason.SpaceTooSmall(folder, working)
 	}
 	return nil
 }
@@ -65,27 +65,27 @@ func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
 		}
 	}
 	if a.diskFull && used.Awaited > 0 {
-		advice = append(advice, &reason.Reason{Code: reason.SpaceAwaitsRoom, Folder: used.Name, Bytes: used.Awaited})
+		advice = append(advice, reason.SpaceAwaitsRoom(used.Name, used.Awaited))
 	} else {
-		add(used.Awaited, reason.New(reason.SpaceAwaited))
+		add(used.Awaited, reason.SpaceAwaited())
 	}
 	if lack := LackOfRoom(a.self, used.Name, a.replication, a.spare, used.Working); lack != nil {
 		advice = append(advice, lack)
 	}
-	add(used.Reflinked, reason.New(reason.SpaceReflinked))
+	add(used.Reflinked, reason.SpaceReflinked())
 	if a.crowded {
 		add(stored, a.makeWay())
 		if a.replication.Keeper(a.self).Active && used.StoredOlder >= stored/minShare {
-			add(used.StoredOlder, reason.New(reason.SpaceOlder))
+			add(used.StoredOlder, reason.SpaceOlder())
 		}
 		return advice
 	}
 	if !a.replication.Keeper(a.self).Active {
-		add(stored, reason.New(reason.SpaceCached))
+		add(stored, reason.SpaceCached())
 		return advice
 	}
 	add(used.StoredCurrent, a.aboutCopy())
-	add(used.StoredOlder, reason.New(reason.SpaceOlder))
+	add(used.StoredOlder, reason.SpaceOlder())
 	return advice
 }
 
@@ -108,25 +108,25 @@ func (a adviser) makeWay() *reason.Reason {
 	slices.Sort(others)
 	switch {
 	case !hasMachine:
-		return reason.New(reason.SpaceNowhereElse)
+		return reason.SpaceNowhereElse()
 	case len(others) < r.Copies:
-		return &reason.Reason{Code: reason.SpaceLeaveFewer, Nodes: others, Count: len(others)}
+		return reason.SpaceLeaveFewer(others, len(others))
 	case r.Keeper(a.self).Active:
-		return &reason.Reason{Code: reason.SpaceLeave, Nodes: others}
+		return reason.SpaceLeave(others)
 	}
-	return reason.New(reason.SpaceCached)
+	return reason.SpaceCached()
 }
 
 // aboutCopy tries out ever larger changes, and offers the first that would relieve this machine.
 func (a adviser) aboutCopy() *reason.Reason {
 	r := a.replication
 	if others := a.successors(r); others != nil {
-		return &reason.Reason{Code: reason.SpaceCopyHandover, Nodes: others}
+		return reason.SpaceCopyHandover(others)
 	}
 	if own := r.Keeper(a.self); own.Offer == command.OfferFull {
 		own.Offer = command.OfferAuto
 		if others := a.successors(with(r, own)); others != nil {
-			return &reason.Reason{Code: reason.SpaceCopyPinned, Nodes: others}
+			return reason.SpaceCopyPinned(others)
 		}
 	}
 	r.Auto = true
@@ -134,17 +134,17 @@ func (a adviser) aboutCopy() *reason.Reason {
 		return a.aboutUpgrade(r)
 	}
 	if others := a.successors(r); others != nil {
-		return &reason.Reason{Code: reason.SpaceCopyAuto, Nodes: others}
+		return reason.SpaceCopyAuto(others)
 	}
 	if server, ok := a.possibleServer(r); ok {
-		return &reason.Reason{Code: reason.SpaceCopyServer, Nodes: []string{a.name(server)}}
+		return reason.SpaceCopyServer(a.name(server))
 	}
-	return reason.New(reason.SpaceCopy)
+	return reason.SpaceCopy()
 }
 
 func (a adviser) aboutUpgrade(r meta.Replication) *reason.Reason {
 	if a.afterUpgrade.Reflinks && a.largeFiles {
-		return reason.New(reason.SpaceCopyReflink)
+		return reason.SpaceCopyReflink()
 	}
 	// The others do not describe their disks yet, so suppose that they are like this one.
 	for _, k := range r.Keepers {
@@ -154,9 +154,9 @@ func (a adviser) aboutUpgrade(r meta.Replication) *reason.Reason {
 		}
 	}
 	if _, ok := a.possibleServer(r); ok {
-		return reason.New(reason.SpaceCopyUpgrade)
+		return reason.SpaceCopyUpgrade()
 	}
-	return reason.New(reason.SpaceCopy)
+	return reason.SpaceCopy()
 }
 
 // possibleServer returns the machine with the largest disk that, as the first server, would relieve this one.

@@ -39,11 +39,11 @@ type Estimator struct {
 func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out api.FolderEstimate, err error) {
 	only, err := ignore.ParseOnly(r.Only)
 	if err != nil {
-		return out, reason.Errorf(reason.InvalidRequest, "estimate space: %w", err)
+		return out, reason.Errorf(reason.InvalidRequest(), "estimate space: %w", err)
 	}
 	dir, base, exists, err := openNearest(string(r.Path))
 	if err != nil {
-		return out, reason.Errorf(reason.DirectoryMissing, "estimate space: %w", err)
+		return out, reason.Errorf(reason.DirectoryMissing(), "estimate space: %w", err)
 	}
 	defer dir.Close()
 	free, total, err := dir.Space()
@@ -111,7 +111,7 @@ func (e *Estimator) readFolder(ctx context.Context, name string, files *survey) 
 		return e.newFolder(), nil
 	}
 	if e.Folders.Engine(f.ID) != nil {
-		return meta.Replication{}, reason.Errorf(reason.FolderNameTaken, "%q is already on this machine", name)
+		return meta.Replication{}, reason.Errorf(reason.FolderNameTaken(), "%q is already on this machine", name)
 	}
 	r, err := v.Keepers(f.ID).Replication()
 	if err != nil {
@@ -198,27 +198,27 @@ func (p plan) estimate() api.FolderEstimate {
 	}
 	switch {
 	case !out.FilesFit:
-		say(reason.FilesDoNotFit, out.Download, out.Room)
+		say(reason.FilesDoNotFit.Code(), out.Download, out.Room)
 	case out.HistoryFits && p.current.all+p.older < minBytes:
 		return out
 	case out.Download == 0 && out.History == 0:
-		say(reason.NeedsNothing, 0, 0)
+		say(reason.NeedsNothing.Code(), 0, 0)
 	case out.History == 0:
-		say(reason.NeedsFiles, out.Download, out.Room)
+		say(reason.NeedsFiles.Code(), out.Download, out.Room)
 	case !out.HistoryFits && storedAtFirst:
-		say(reason.CopyFillsDisk, out.History, historyRoom)
+		say(reason.CopyFillsDisk.Code(), out.History, historyRoom)
 	case !out.HistoryFits:
 		if out.Download > 0 {
-			say(reason.NeedsFiles, out.Download, out.Room)
+			say(reason.NeedsFiles.Code(), out.Download, out.Room)
 		}
-		say(reason.CopyDoesNotFit, out.History, historyRoom)
+		say(reason.CopyDoesNotFit.Code(), out.History, historyRoom)
 	case out.Download == 0:
-		say(reason.NeedsCopy, out.History, historyRoom)
+		say(reason.NeedsCopy.Code(), out.History, historyRoom)
 	default:
-		say(reason.NeedsBoth, out.Download+out.History, out.Download+historyRoom)
+		say(reason.NeedsBoth.Code(), out.Download+out.History, out.Download+historyRoom)
 	}
 	if others != nil && out.FilesFit && p.added >= minBytes {
-		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.NeedsMeanwhile, Nodes: others, Bytes: p.added})
+		out.Reasons = append(out.Reasons, reason.NeedsMeanwhile(others, p.added))
 	}
 	out.Summary = render.Text(out.Reasons...)
 	return out

@@ -182,20 +182,20 @@ func isLost(r meta.Replication, p meta.Position) bool {
 // describeLoss fills in what follows from the counts of l. alone is true if there is no other machine or remote.
 func describeLoss(l api.Loss, alone bool) api.Loss {
 	if l.Files > 0 {
-		l.Reasons = append(l.Reasons, &reason.Reason{Code: reason.LosesFiles, Count: l.Files, Bytes: l.FileBytes})
+		l.Reasons = append(l.Reasons, reason.LosesFiles(l.Files, l.FileBytes))
 	}
 	if l.Versions > 0 {
-		versions := &reason.Reason{Code: reason.LosesVersions, Count: l.Versions, Bytes: l.VersionBytes}
+		versions := reason.LosesVersions(l.Versions, l.VersionBytes)
 		l.Reasons = append(l.Reasons, versions)
 	}
 	l.AtMost = len(l.Reasons) > 0 && !alone
 	switch {
 	case alone:
-		l.Reasons = []*reason.Reason{reason.New(reason.LosesEverything)}
+		l.Reasons = []*reason.Reason{reason.LosesEverything()}
 	case l.Unsent:
-		l.Reasons = append(l.Reasons, reason.New(reason.LosesUnsent))
+		l.Reasons = append(l.Reasons, reason.LosesUnsent())
 	case len(l.Reasons) == 0:
-		l.Reasons = []*reason.Reason{reason.New(reason.LosesNothing)}
+		l.Reasons = []*reason.Reason{reason.LosesNothing()}
 	}
 	var parts []string
 	for _, r := range l.Reasons {
@@ -203,7 +203,7 @@ func describeLoss(l api.Loss, alone bool) api.Loss {
 	}
 	l.Summary = strings.Join(parts, ", and ")
 	if len(l.NeedsRemotes) > 0 {
-		condition := &reason.Reason{Code: reason.LossNeedsRemote, Nodes: l.NeedsRemotes}
+		condition := reason.LossNeedsRemote(l.NeedsRemotes)
 		l.Reasons = append(l.Reasons, condition)
 		l.Summary += ", " + render.Message(condition)
 	}

@@ -87,7 +87,7 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 		return out, err
 	}
 	if slices.ContainsFunc(out.Losses, func(l api.Loss) bool { return l.AtMost }) {
-		out.LossNotice = render.Text(reason.New(reason.LossIsBound))
+		out.LossNotice = render.Text(reason.LossIsBound())
 	}
 	return out, nil
 }

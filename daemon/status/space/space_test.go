@@ -35,7 +35,7 @@ func besideServer() adviser {
 
 func checkCodes(t *testing.T, name string, got []*reason.Reason, want ...reason.Code) {
 	t.Helper()
-	if !slices.EqualFunc(got, want, (*reason.Reason).Is) {
+	if !slices.EqualFunc(got, want, func(r *reason.Reason, code reason.Code) bool { return r.Is(code) }) {
 		t.Errorf("%s: got %v, want %v", name, got, want)
 	}
 }
@@ -49,32 +49,32 @@ func TestAdviceOffersOnlyWhatHelps(t *testing.T) {
 		checkCodes(t, name, a.advise(photos), want)
 	}
 	type state = *meta.Replication
-	check("existing folder", reason.SpaceCopyAuto, func(*adviser, state) {})
-	check("already auto", reason.SpaceCopyHandover, func(_ *adviser, r state) { r.Auto = true })
-	check("handed over", reason.SpaceCached, func(_ *adviser, r state) { r.Keepers[0].Active = false })
-	check("large disk", reason.SpaceCopy, func(_ *adviser, r state) { r.Keepers[0].Costly = false })
-	check("full server", reason.SpaceCopy, func(_ *adviser, r state) { r.Keepers[1].NoRoom = true })
-	check("on the server", reason.SpaceCopy, func(a *adviser, _ state) { a.self = nas })
-	check("no server", reason.SpaceCopyServer, func(_ *adviser, r state) { r.Servers = nil })
-	check("alone", reason.SpaceCopy, func(_ *adviser, r state) {
+	check("existing folder", reason.SpaceCopyAuto.Code(), func(*adviser, state) {})
+	check("already auto", reason.SpaceCopyHandover.Code(), func(_ *adviser, r state) { r.Auto = true })
+	check("handed over", reason.SpaceCached.Code(), func(_ *adviser, r state) { r.Keepers[0].Active = false })
+	check("large disk", reason.SpaceCopy.Code(), func(_ *adviser, r state) { r.Keepers[0].Costly = false })
+	check("full server", reason.SpaceCopy.Code(), func(_ *adviser, r state) { r.Keepers[1].NoRoom = true })
+	check("on the server", reason.SpaceCopy.Code(), func(a *adviser, _ state) { a.self = nas })
+	check("no server", reason.SpaceCopyServer.Code(), func(_ *adviser, r state) { r.Servers = nil })
+	check("alone", reason.SpaceCopy.Code(), func(_ *adviser, r state) {
 		r.Servers = nil
 		r.Keepers = r.Keepers[:1]
 	})
-	check("crowded", reason.SpaceLeaveFewer, func(a *adviser, _ state) { a.crowded = true })
-	check("crowded, with enough others", reason.SpaceLeave, func(a *adviser, r state) {
+	check("crowded", reason.SpaceLeaveFewer.Code(), func(a *adviser, _ state) { a.crowded = true })
+	check("crowded, with enough others", reason.SpaceLeave.Code(), func(a *adviser, r state) {
 		a.crowded = true
 		r.Copies = 1
 	})
-	check("crowded everywhere", reason.SpaceNowhereElse, func(a *adviser, r state) {
+	check("crowded everywhere", reason.SpaceNowhereElse.Code(), func(a *adviser, r state) {
 		a.crowded = true
 		r.Keepers[1].NoRoom = true
 	})
-	check("history=full", reason.SpaceCopyPinned, func(_ *adviser, r state) {
+	check("history=full", reason.SpaceCopyPinned.Code(), func(_ *adviser, r state) {
 		r.Auto = true
 		r.Keepers[0].Offer = command.OfferFull
 	})
 	for disk, want := range map[command.Disk]reason.Code{
-		{}: reason.SpaceCopy, {Costly: true}: reason.SpaceCopyUpgrade, {Reflinks: true}: reason.SpaceCopyReflink,
+		{}: reason.SpaceCopy.Code(), {Costly: true}: reason.SpaceCopyUpgrade.Code(), {Reflinks: true}: reason.SpaceCopyReflink.Code(),
 	} {
 		check("before the upgrade", want, func(a *adviser, r state) {
 			r.Servers = nil
@@ -83,7 +83,7 @@ func TestAdviceOffersOnlyWhatHelps(t *testing.T) {
 		})
 	}
 	edited := api.FolderSpace{Local: 50 * mib, Reflinked: 50 * mib, StoredOlder: 90 * mib}
-	checkCodes(t, "mostly old", besideServer().advise(edited), reason.SpaceReflinked, reason.SpaceOlder)
+	checkCodes(t, "mostly old", besideServer().advise(edited), reason.SpaceReflinked.Code(), reason.SpaceOlder.Code())
 }
 
 func TestEstimate(t *testing.T) {
@@ -100,23 +100,23 @@ func TestEstimate(t *testing.T) {
 			t.Errorf("%s: the history needs %d bytes, want %d", name, got.History, history)
 		}
 	}
-	check("second keeper", func(*plan) {}, 100*mib, reason.NeedsBoth)
-	check("beside a server", func(p *plan) { p.replication.Auto = true }, 0, reason.NeedsFiles)
-	check("reflinks", func(p *plan) { p.reflinks = true }, mib, reason.NeedsBoth)
-	check("some paths", func(p *plan) { p.partial = true }, 0, reason.NeedsFiles)
-	check("files are here", func(p *plan) { p.download = 0 }, 100*mib, reason.NeedsCopy)
-	check("small disk", func(p *plan) { p.room.Files = mib }, 100*mib, reason.FilesDoNotFit)
-	check("long history", func(p *plan) { p.older = 150 * mib }, 250*mib, reason.NeedsFiles, reason.CopyDoesNotFit)
+	check("second keeper", func(*plan) {}, 100*mib, reason.NeedsBoth.Code())
+	check("beside a server", func(p *plan) { p.replication.Auto = true }, 0, reason.NeedsFiles.Code())
+	check("reflinks", func(p *plan) { p.reflinks = true }, mib, reason.NeedsBoth.Code())
+	check("some paths", func(p *plan) { p.partial = true }, 0, reason.NeedsFiles.Code())
+	check("files are here", func(p *plan) { p.download = 0 }, 100*mib, reason.NeedsCopy.Code())
+	check("small disk", func(p *plan) { p.room.Files = mib }, 100*mib, reason.FilesDoNotFit.Code())
+	check("long history", func(p *plan) { p.older = 150 * mib }, 250*mib, reason.NeedsFiles.Code(), reason.CopyDoesNotFit.Code())
 	check("no room for later versions", func(p *plan) {
 		p.download = 0
 		p.room.Spare = 86 * mib
-	}, 100*mib, reason.CopyFillsDisk)
-	check("no room to receive", func(p *plan) { p.room.Spare = 0 }, 100*mib, reason.NeedsFiles, reason.CopyDoesNotFit)
+	}, 100*mib, reason.CopyFillsDisk.Code())
+	check("no room to receive", func(p *plan) { p.room.Spare = 0 }, 100*mib, reason.NeedsFiles.Code(), reason.CopyDoesNotFit.Code())
 	check("files for the server", func(p *plan) {
 		p.replication.Auto = true
 		p.download = 0
 		p.added = 100 * mib
-	}, 0, reason.NeedsNothing, reason.NeedsMeanwhile)
+	}, 0, reason.NeedsNothing.Code(), reason.NeedsMeanwhile.Code())
 }
 
 // editedOnce is a folder with one file, which had 10 bytes at revision 1 and has 20 at revision 2.
@@ -197,14 +197,14 @@ func TestSurveyLeavesOutIgnoredAndPresentFiles(t *testing.T) {
 func TestAdviceAboutFullDisks(t *testing.T) {
 	a := besideServer()
 	a.spare = -53 * mib
-	checkCodes(t, "keeper", a.advise(api.FolderSpace{}), reason.SpaceLow)
+	checkCodes(t, "keeper", a.advise(api.FolderSpace{}), reason.SpaceLow.Code())
 	a.replication.Keepers = []command.Keeper{{ID: nas, Writer: nas, NoRoom: true}}
 	a.diskFull = true
-	checkCodes(t, "laptop", a.advise(api.FolderSpace{Awaited: mib}), reason.SpaceAwaitsRoom)
+	checkCodes(t, "laptop", a.advise(api.FolderSpace{Awaited: mib}), reason.SpaceAwaitsRoom.Code())
 	a.self = nas
-	checkCodes(t, "replaced server", a.advise(api.FolderSpace{}), reason.SpaceLow)
+	checkCodes(t, "replaced server", a.advise(api.FolderSpace{}), reason.SpaceLow.Code())
 	a.spare = mib
-	checkCodes(t, "emptied server", a.advise(api.FolderSpace{}), reason.SpaceTooSmall)
+	checkCodes(t, "emptied server", a.advise(api.FolderSpace{}), reason.SpaceTooSmall.Code())
 }
 
 func TestLossesThatInvolveARemote(t *testing.T) {
@@ -218,10 +218,10 @@ func TestLossesThatInvolveARemote(t *testing.T) {
 		return describeLoss(all[0].loss, false).Reasons, describeLoss(all[2].loss, false).Reasons
 	}
 	server, remote := predict(usb, caughtUp(nas))
-	checkCodes(t, "server with a backup", server, reason.LosesNothing, reason.LossNeedsRemote)
-	checkCodes(t, "its backup", remote, reason.LosesNothing)
+	checkCodes(t, "server with a backup", server, reason.LosesNothing.Code(), reason.LossNeedsRemote.Code())
+	checkCodes(t, "its backup", remote, reason.LosesNothing.Code())
 	server, _ = predict(usb, caughtUp(nas), caughtUp(laptop))
-	checkCodes(t, "two machines", server, reason.LosesNothing)
+	checkCodes(t, "two machines", server, reason.LosesNothing.Code())
 	_, remote = predict(usb)
-	checkCodes(t, "only copy", remote, reason.LosesFiles, reason.LosesVersions)
+	checkCodes(t, "only copy", remote, reason.LosesFiles.Code(), reason.LosesVersions.Code())
 }

@@ -102,10 +102,10 @@ func interruptedRecovery(h home.Dir, url string) (note recoveryNote, found bool)
 // After an interruption, the next call starts over or, if the node exists, calls o.WriteFiles again.
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	if err := remote.NewConfig(o.Remote).Access().Location.Validate(); err != nil {
-		return RestoreResult{}, reason.Errorf(reason.InvalidRequest, "recover: %w", err)
+		return RestoreResult{}, reason.Errorf(reason.InvalidRequest(), "recover: %w", err)
 	}
 	if o.To != "" && manager.IsInside(o.To, o.Home) {
-		return RestoreResult{}, reason.Errorf(reason.InvalidRequest, "recover: the folders must be outside Lockstep's home directory %s", o.Home)
+		return RestoreResult{}, reason.Errorf(reason.InvalidRequest(), "recover: the folders must be outside Lockstep's home directory %s", o.Home)
 	}
 	h := home.Dir(o.Home)
 	note, interrupted := interruptedRecovery(h, remote.NewConfig(o.Remote).URL)
@@ -155,12 +155,12 @@ func recoverError(url string, err error) error {
 		return wrong
 	}
 	if early, ok := errors.AsType[*bucket.TooEarlyError](err); ok {
-		return reason.Errorf(reason.RecoverTooEarly, "recover from %s: %w; its snapshots are from %s", url, err, listTimes(early.Times))
+		return reason.Errorf(reason.RecoverTooEarly(), "recover from %s: %w; its snapshots are from %s", url, err, listTimes(early.Times))
 	}
 	if errors.Is(err, backend.ErrOtherStore) {
 		err = bucket.ErrWrongKey
 	}
-	for cause, code := range map[error]reason.Code{
+	for cause, kind := range map[error]reason.Func0{
 		backend.ErrUnplugged:   reason.RecoverNotFound,
 		backend.ErrNoDirectory: reason.RecoverNotFound,
 		backend.ErrLogin:       reason.RemoteLoginFailed,
@@ -174,11 +174,11 @@ func recoverError(url string, err error) error {
 		bucket.ErrNotFound:     reason.RecoverNotFound,
 	} {
 		if errors.Is(err, cause) {
-			return reason.Errorf(code, "recover from %s: %w", url, err)
+			return reason.Errorf(kind(), "recover from %s: %w", url, err)
 		}
 	}
 	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Unwrap() != nil { // Its advice stays a separate hint.
-		return reason.Errorf(failure.Reason.Code, "recover from %s: %w", url, failure.Unwrap())
+		return reason.Errorf(&failure.Reason, "recover from %s: %w", url, failure.Unwrap())
 	}
 	return fmt.Errorf("recover from %s: %w", url, err)
 }
@@ -285,7 +285,7 @@ func (r *restoreJob) planFolders(v *meta.View, paths map[string]string) error {
 		}
 		root, err := r.createRoot(f, paths[f.Name])
 		if err != nil {
-			return reason.Errorf(reason.RecoverNoDirectory, "folder %s: %w", f.Name, err)
+			return reason.Errorf(reason.RecoverNoDirectory(), "folder %s: %w", f.Name, err)
 		}
 		t, err := v.In(f.ID).Totals()
 		r.folders = append(r.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: root})
@@ -338,7 +338,7 @@ func (r *restoreJob) checkTakeOver(ctx context.Context, v *meta.View, access buc
 	}
 	others := slices.DeleteFunc(nodes, func(n command.NodeRecord) bool { return n.ID == ident.ID() })
 	if names := reachable(ctx, ident, owner.Cluster, others); len(names) > 0 {
-		return reason.Errorf(reason.RecoverClusterExists, "some of your machines still work (%s)", strings.Join(names, ", "))
+		return reason.Errorf(reason.RecoverClusterExists(), "some of your machines still work (%s)", strings.Join(names, ", "))
 	}
 	_, err = bucket.Claim(ctx, access, owner) // The owner stays the same.
 	return err

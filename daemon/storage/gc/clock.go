@@ -205,10 +205,5 @@ func (c *Clock) safeNow(now time.Time) (at time.Time, notice string) {
 	if !k.Time.Before(at) {
 		return at, ""
 	}
-	return k.Time, api.Message(&reason.Reason{
-		Code:    reason.ClockAhead,
-		Count:   int(at.Sub(k.Time) / (24 * time.Hour)),
-		Seconds: int64((clockWait - k.Waited).Round(time.Minute).Seconds()),
-		Time:    k.Time,
-	})
+	return k.Time, api.Message(reason.ClockAhead(int(at.Sub(k.Time)/(24*time.Hour)), int64((clockWait - k.Waited).Round(time.Minute).Seconds()), k.Time))
 }

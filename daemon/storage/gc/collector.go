@@ -198,7 +198,7 @@ func (c *Collector) freeSpace(
 	markIncomplete := errors.Is(err, chunks.ErrIncompleteMark)
 	if markIncomplete && len(lost) == 0 {
 		// The mark failed without a manifest being known to be lost, so there is no loss to accept.
-		return res, reason.Errorf(reason.DataUnreadable, "%w", err)
+		return res, reason.Errorf(reason.DataUnreadable(), "%w", err)
 	}
 	if err != nil && !markIncomplete {
 		return res, err
@@ -218,8 +218,7 @@ func (c *Collector) freeSpace(
 	if len(affected) > maxNamed {
 		versions += " and others"
 	}
-	return res, reason.Errorf(reason.ChunkListMissing, "nothing can be freed: the chunk list of %s is missing on this machine, so the chunks in use cannot be determined", versions).
-		WithDetail(c.repairer.PeerSummary())
+	return res, reason.Errorf(reason.ChunkListMissing(c.repairer.PeerSummary()), "nothing can be freed: the chunk list of %s is missing on this machine, so the chunks in use cannot be determined", versions)
 }
 
 // collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the
@@ -341,7 +340,7 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 			if read.Unsure {
 				format = "nothing was freed: %s is reading the history of %s and is too far behind to know whether it was pruned"
 			}
-			return reason.Errorf(reason.HistoryBeingRead, format, c.members.Name(m), source)
+			return reason.Errorf(reason.HistoryBeingRead(), format, c.members.Name(m), source)
 		})
 	}
 	return g.Wait()
@@ -396,11 +395,10 @@ func (c *Collector) confirmUnrecoverable(ctx context.Context, lost []id.Digest) 
 			}
 			has, err := c.requests.Has(ctx, m.ID, want)
 			if err != nil {
-				return reason.Errorf(reason.HolderUnresponsive, "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err).
-					WithNodes(m.Name)
+				return reason.Errorf(reason.HolderUnresponsive(m.Name), "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err)
 			}
 			if slices.Contains(has, true) {
-				return reason.Errorf(reason.RepairPossible, "nothing was discarded: %s has some of the missing data", m.Name)
+				return reason.Errorf(reason.RepairPossible(), "nothing was discarded: %s has some of the missing data", m.Name)
 			}
 		}
 	}

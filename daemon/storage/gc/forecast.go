@@ -162,9 +162,9 @@ func (d historyDisk) warning() *reason.Reason {
 		return nil
 	case d.growth*forecastHorizon.Seconds() > float64(d.Free):
 		left := float64(d.Free) / d.growth
-		return &reason.Reason{Code: reason.HistoryFillsDisk, Bytes: d.Free, Seconds: int64(left)}
+		return reason.HistoryFillsDisk(d.Free, int64(left))
 	case d.Packs > d.Free:
-		return &reason.Reason{Code: reason.HistoryCrowdsDisk, Bytes: d.Free, TotalBytes: d.Packs}
+		return reason.HistoryCrowdsDisk(d.Free, d.Packs)
 	}
 	return nil
 }

@@ -24,9 +24,9 @@ func TestForecast(t *testing.T) {
 		"small disk":             {total: 49, free: 2, daily: []int64{10, 20, 30}},
 		"full of something else": {total: 500, free: 20, daily: []int64{10, 10, 10}},
 		"slow growth":            {total: 500, free: 20, daily: []int64{10, 11, 12}},
-		"fast growth":            {total: 500, free: 20, daily: []int64{10, 12, 14}, want: reason.HistoryFillsDisk},
+		"fast growth":            {total: 500, free: 20, daily: []int64{10, 12, 14}, want: reason.HistoryFillsDisk.Code()},
 		"growth that has ended":  {total: 500, free: 20, daily: []int64{0, 19, 19, 19, 19, 19, 19, 19, 19}},
-		"large history":          {total: 500, free: 20, daily: []int64{21}, want: reason.HistoryCrowdsDisk},
+		"large history":          {total: 500, free: 20, daily: []int64{21}, want: reason.HistoryCrowdsDisk.Code()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := chunks.PackDir{Total: c.total * gib, Free: c.free * gib}

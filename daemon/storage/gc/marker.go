@@ -69,13 +69,12 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 	const op = "collect garbage"
 	quarantined, err := os.ReadDir(mk.home.QuarantineDir())
 	if err == nil && len(quarantined) > 0 {
-		return reason.Errorf(reason.StoreQuarantined, "%s: a corrupt store was quarantined and may hold the only references to some versions", op).
-			WithPath(mk.home.QuarantineDir())
+		return reason.Errorf(reason.StoreQuarantined(mk.home.QuarantineDir()), "%s: a corrupt store was quarantined and may hold the only references to some versions", op)
 	}
 	wait, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := mk.waitReady(wait); err != nil {
-		return reason.Errorf(reason.LogNotCaughtUp, "%s: this machine has not caught up with the cluster's log yet", op)
+		return reason.Errorf(reason.LogNotCaughtUp(), "%s: this machine has not caught up with the cluster's log yet", op)
 	}
 	v := mk.machine.View()
 	defer v.Close()
@@ -92,8 +91,7 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 			return err
 		}
 		if !ok || m.Diverged || m.NeedsReindex {
-			return reason.Errorf(reason.FolderNotCompared, "%s: the folder at %s has not been compared with its history yet", op, m.Root).
-				WithFolder(f.Name)
+			return reason.Errorf(reason.FolderNotCompared(f.Name), "%s: the folder at %s has not been compared with its history yet", op, m.Root)
 		}
 	}
 	return nil

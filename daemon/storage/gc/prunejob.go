@@ -143,9 +143,9 @@ func policyOf(f meta.Folder) string {
 // policyError converts an error from retention.Parse into a usage error with a hint.
 func policyError(text string, err error) error {
 	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
-		return reason.Errorf(reason.InvalidSetting, "retention=%q: %w", text, err).WithDetail(bad.Hint)
+		return reason.Errorf(reason.InvalidSetting(bad.Hint), "retention=%q: %w", text, err)
 	}
-	return reason.Errorf(reason.InvalidRequest, "retention=%q: %w", text, err)
+	return reason.Errorf(reason.InvalidRequest(), "retention=%q: %w", text, err)
 }
 
 // loadHistory fills in h.Times, h.Saved, h.Guests and h.Pins.
@@ -279,7 +279,7 @@ func (job *pruneJob) engine() (*folder.Engine, error) {
 	if e := job.pruner.folders.Engine(job.folder.ID); e != nil {
 		return e, nil
 	}
-	return nil, reason.Errorf(reason.PruneNotLocal, "folder %q is not on this machine", job.folder.Name)
+	return nil, reason.Errorf(reason.PruneNotLocal(), "folder %q is not on this machine", job.folder.Name)
 }
 
 // submit commits c. The command names the planned policy, so it is refused if the policy has

@@ -71,8 +71,7 @@ func NewPruner(o PrunerOptions) *Pruner {
 // it prunes immediately. With r.Each it emits a verdict for every revision.
 func (p *Pruner) Retention(ctx context.Context, r api.RetentionRequest, emit func(api.RevisionDecision) error) (api.RetentionResult, error) {
 	if r.Apply && r.Policy != "" {
-		return api.RetentionResult{}, reason.Errorf(reason.TrialPolicy, "retention: a trial policy cannot be applied").
-			WithFolder(r.Folder).WithDetail(r.Policy)
+		return api.RetentionResult{}, reason.Errorf(reason.TrialPolicy(r.Folder, r.Policy), "retention: a trial policy cannot be applied")
 	}
 	rec, err := p.folders.ByName(r.Folder)
 	if err != nil {

@@ -74,7 +74,7 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 		}
 	}
 	if r.Folder != "" && len(out.Folders) == 0 {
-		return out, reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
+		return out, reason.Errorf(reason.UnknownFolder(), "there is no folder %q", r.Folder)
 	}
 	out.Checkpoints = len(u.checkpoints.List())
 	// The report is needed most when something is wrong, so a damaged checkpoint does not prevent it.

@@ -75,24 +75,21 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 		}
 	}
 	if len(machines) == 0 {
-		return nil, reason.Errorf(reason.NotHeldElsewhere, "no other machine stores the history of %s", f.Name).WithFolder(f.Name)
+		return nil, reason.Errorf(reason.NotHeldElsewhere(f.Name), "no other machine stores the history of %s", f.Name)
 	}
 	if len(available) == 0 {
-		return nil, reason.Errorf(reason.HolderUnavailable, "no other machine that stores %s is online and syncing (%s)", f.Name, strings.Join(machines, ", ")).
-			WithFolder(f.Name)
+		return nil, reason.Errorf(reason.HolderUnavailable(f.Name), "no other machine that stores %s is online and syncing (%s)", f.Name, strings.Join(machines, ", "))
 	}
 	hasOtherKeeper := slices.ContainsFunc(asked, func(k command.Keeper) bool { return k.Active })
 	if r.SoleServer == s.self && !hasOtherKeeper { // Waiting would not help.
-		return nil, reason.Errorf(reason.NotHeldElsewhere, "only this machine stores the history of %s", f.Name).
-			WithFolder(f.Name)
+		return nil, reason.Errorf(reason.NotHeldElsewhere(f.Name), "only this machine stores the history of %s", f.Name)
 	}
 	confirmed, err := w.confirmHolders(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
 	if !confirmed {
-		return nil, reason.Errorf(reason.HolderBehind, "no other machine has confirmed that it holds all of %s (asked %s)", f.Name, strings.Join(available, ", ")).
-			WithFolder(f.Name)
+		return nil, reason.Errorf(reason.HolderBehind(f.Name), "no other machine has confirmed that it holds all of %s (asked %s)", f.Name, strings.Join(available, ", "))
 	}
 	return w, nil
 }
@@ -212,8 +209,7 @@ func (w *Withdrawal) checkHolders() error {
 	if w.refreshHolders() {
 		return nil
 	}
-	return reason.Errorf(reason.NotHeldElsewhere, "the other machines have just stopped storing the history of %s", w.folder.Name).
-		WithFolder(w.folder.Name)
+	return reason.Errorf(reason.NotHeldElsewhere(w.folder.Name), "the other machines have just stopped storing the history of %s", w.folder.Name)
 }
 
 // Abort takes back Begin, even if ctx is done.

@@ -79,7 +79,7 @@ func (s *Service) resolve(verb string, t api.Target) (target, error) {
 		return target{}, err
 	}
 	if info.Mode == folder.ModeSend {
-		return target{}, reason.Errorf(reason.SendOnlySelection, "%s: this machine only sends, so it cannot get files back", action).WithFolder(f.Name)
+		return target{}, reason.Errorf(reason.SendOnlySelection(f.Name), "%s: this machine only sends, so it cannot get files back", action)
 	}
 	return target{folder: f, engine: e, path: p, action: action}, nil
 }
@@ -95,7 +95,7 @@ func (s *Service) checkExists(t target) error {
 	}
 	x, _, err := folder.At(t.path, head.Revision)
 	if err == nil && x.Entry.Kind == entry.Absent {
-		err = reason.Errorf(reason.Failed, "%s: the folder has no synced file or directory of that name", t.action)
+		err = reason.Errorf(reason.Failed(), "%s: the folder has no synced file or directory of that name", t.action)
 	}
 	return err
 }
@@ -103,7 +103,7 @@ func (s *Service) checkExists(t target) error {
 // explain adds the action and advice to an error from changing a selection.
 func (t target) explain(err error) error {
 	if bad, ok := errors.AsType[*ignore.OnlyError](err); ok {
-		return reason.Errorf(reason.InvalidSetting, "%s: %s", t.action, bad.Why).WithDetail(bad.Hint)
+		return reason.Errorf(reason.InvalidSetting(bad.Hint), "%s: %s", t.action, bad.Why)
 	}
 	return fmt.Errorf("%s: %w", t.action, err)
 }
@@ -182,7 +182,7 @@ func (s *Service) Free(ctx context.Context, r api.FolderFreeRequest) (res api.Fo
 	res = plan.result(removed)
 	res.HistoryBytes, err = s.removeHistory(ctx, plan)
 	if err != nil {
-		return res, reason.Errorf(reason.FreeUnfinished, "%s: the files were removed, but their history is still on this machine: %w", t.action, err)
+		return res, reason.Errorf(reason.FreeUnfinished(), "%s: the files were removed, but their history is still on this machine: %w", t.action, err)
 	}
 	return res, nil
 }
@@ -284,7 +284,7 @@ func (s *Service) selectVersions(plan *freeing) error {
 		return err
 	}
 	for _, example := range unheld {
-		return s.unchanged(plan.target, reason.Errorf(reason.HolderBehind, "no other machine has stored %q", string(example)).WithFolder(plan.folder.Name))
+		return s.unchanged(plan.target, reason.Errorf(reason.HolderBehind(plan.folder.Name), "no other machine has stored %q", string(example)))
 	}
 	return nil
 }
@@ -302,7 +302,7 @@ func (p *freeing) checkCopies(r api.FolderFreeRequest) error {
 	if r.AcceptFewerCopies || len(holders) >= p.withdrawal.Copies {
 		return nil
 	}
-	return reason.Errorf(reason.FewerCopies, "%s: nothing was removed, because that would leave %d of %d copies of the folder's history (on %s)",
+	return reason.Errorf(reason.FewerCopies(), "%s: nothing was removed, because that would leave %d of %d copies of the folder's history (on %s)",
 		p.action, len(holders), p.withdrawal.Copies, strings.Join(holders, ", "))
 }
 
@@ -316,7 +316,7 @@ func (s *Service) removeFiles(ctx context.Context, plan *freeing) (vacate.Report
 	}
 	removed, err := s.opts.Manager.Vacate(ctx, plan.folder.ID, plan.engine, plan.only, plan.files)
 	if err != nil {
-		return removed, reason.Errorf(reason.FreeUnfinished, "%s: %w", plan.action, err)
+		return removed, reason.Errorf(reason.FreeUnfinished(), "%s: %w", plan.action, err)
 	}
 	return removed, nil
 }

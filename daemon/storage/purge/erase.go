@@ -97,7 +97,7 @@ func (e *eraser) step(ctx context.Context, all []meta.Folder) time.Duration {
 	}
 	waited := time.Since(e.since)
 	if waited > patience || errors.Is(err, errArchived) {
-		previous := e.notice.Swap(&reason.Reason{Code: reason.PurgePending, Detail: api.ErrorText(err)})
+		previous := e.notice.Swap(reason.PurgePending(api.ErrorText(err)))
 		if previous == nil {
 			e.opts.Log.Warn("cannot erase all purged data yet", "error", err)
 		}

@@ -39,28 +39,28 @@ func remaining(stores []store, f id.Folder, number uint64, now time.Time) api.Re
 func (s store) describe(progress peers.FolderErasure, number uint64, now time.Time) api.Holder {
 	h := api.Holder{Name: cmp.Or(s.bucket, s.machine), Bucket: s.bucket != "", Machine: s.machine, State: api.HolderErasing}
 	known := progress.Known >= number
-	code := reason.HolderErasing
+	code := reason.HolderErasing.Code()
 	switch {
 	case !s.reachable:
 		h.State = api.HolderOffline
-		code = reason.HolderOffline
+		code = reason.HolderOffline.Code()
 		if known && progress.Until.After(now) {
 			h.Until = progress.Until
-			code = reason.HolderOfflineUntil
+			code = reason.HolderOfflineUntil.Code()
 		} else if !known && s.report.Delay > 0 {
-			code = reason.HolderOfflineThenHolds
+			code = reason.HolderOfflineThenHolds.Code()
 		}
 	case known && progress.Held:
 		h.State = api.HolderHolding
 		h.Until = progress.Until
-		code = reason.HolderHolds
+		code = reason.HolderHolds.Code()
 		if h.Until.IsZero() {
-			code = reason.HolderHoldsForever
+			code = reason.HolderHoldsForever.Code()
 		}
 	case !known && !s.self && s.report.Delay > 0:
 		h.State = api.HolderHolding
 		h.Until = now.Add(s.report.Delay).Round(0)
-		code = reason.HolderWillHold
+		code = reason.HolderWillHold.Code()
 	}
 	name := h.Name
 	if h.Bucket {

@@ -95,7 +95,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 		return res, err
 	}
 	if p == "" {
-		return res, reason.Errorf(reason.PurgeWholeFolder, "purge: %s is a whole folder", r.Target).WithFolder(f.Name)
+		return res, reason.Errorf(reason.PurgeWholeFolder(f.Name), "purge: %s is a whole folder", r.Target)
 	}
 	if err := s.catchUp(ctx, "purge", f.ID, e); err != nil {
 		return res, err
@@ -110,18 +110,17 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if _, known, err := folder.At(p, ^id.Revision(0)); err != nil {
 		return res, err
 	} else if !known && pruned.Revisions == 0 {
-		return res, reason.Errorf(reason.PurgeNoHistory, "purge: %q has no history in folder %q", string(p), f.Name).
-			WithFolder(f.Name)
+		return res, reason.Errorf(reason.PurgeNoHistory(f.Name), "purge: %q has no history in folder %q", string(p), f.Name)
 	}
 	plan, err := folder.PlanPurge(p)
 	if err != nil {
 		return res, err
 	}
 	if len(plan.Current) > 0 && !r.KeepCurrent {
-		return res, reason.Errorf(reason.PurgeStillExists, "purge: %q still exists", string(plan.Current[0]))
+		return res, reason.Errorf(reason.PurgeStillExists(), "purge: %q still exists", string(plan.Current[0]))
 	}
 	if len(plan.Versions) == 0 && len(plan.Elsewhere) > 0 {
-		return res, reason.Errorf(reason.PurgeCopyExists, "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0]))
+		return res, reason.Errorf(reason.PurgeCopyExists(), "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0]))
 	}
 	selected, onlyHeld, err := s.selectVersions(v, f.ID, p, plan)
 	if err != nil {
@@ -130,7 +129,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	res = describe(f, p, plan, onlyHeld)
 	res.Plan = planHash(selected, res.CheckpointVersions)
 	if r.Plan != "" && r.Plan != res.Plan {
-		return res, reason.Errorf(reason.PurgePreviewStale, "purge: %q has changed since the preview", string(p))
+		return res, reason.Errorf(reason.PurgePreviewStale(), "purge: %q has changed since the preview", string(p))
 	}
 	res.DryRun = r.DryRun
 	if res.Remaining, err = s.forecast(f.ID); err != nil {

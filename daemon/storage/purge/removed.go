@@ -71,11 +71,11 @@ func (s *Service) findRemoved(ctx context.Context, action string, r api.RemovedF
 	case err != nil:
 		return f, res, err
 	case len(all) == 0 && destroyed && len(s.opts.Checkpoints.List()) > 0:
-		return f, res, reason.Errorf(reason.MayBeInCheckpoint, "%s: the folder %q was destroyed", action, r.Name)
+		return f, res, reason.Errorf(reason.MayBeInCheckpoint(), "%s: the folder %q was destroyed", action, r.Name)
 	case len(all) == 0:
-		return f, res, reason.Errorf(reason.UnknownRemovedFolder, "%s: there is no removed folder %q", action, r.Name)
+		return f, res, reason.Errorf(reason.UnknownRemovedFolder(), "%s: there is no removed folder %q", action, r.Name)
 	case len(all) > 1:
-		return f, res, reason.Errorf(reason.AmbiguousRemovedFolder, "%s: %d removed folders are named %q", action, len(all), r.Name)
+		return f, res, reason.Errorf(reason.AmbiguousRemovedFolder(), "%s: %d removed folders are named %q", action, len(all), r.Name)
 	}
 	res, err = s.describeRemoved(v, all[0])
 	res.DryRun = r.DryRun
@@ -92,10 +92,10 @@ func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest)
 	res.Name = cmp.Or(r.As, f.Name)
 	res.Title = spelling.Title(res.Name, res.Title) // It may not fit the new name.
 	if err := id.CheckName(res.Name); err != nil {
-		return res, reason.Errorf(reason.InvalidRequest, "%s: %w", action, err)
+		return res, reason.Errorf(reason.InvalidRequest(), "%s: %w", action, err)
 	}
 	if _, err := s.opts.Folders.ByName(res.Name); err == nil {
-		return res, reason.Errorf(reason.RestoredNameTaken, "%s: another folder is named %q", action, res.Name)
+		return res, reason.Errorf(reason.RestoredNameTaken(), "%s: another folder is named %q", action, res.Name)
 	}
 	if r.DryRun {
 		return res, nil

@@ -110,9 +110,9 @@ func (s *Service) stores(v *meta.View) ([]store, error) {
 		online := self || s.opts.Peers.Online(m.ID)
 		all = append(all, store{machine: m.Name, self: self, reachable: online, report: r.Own})
 		for _, b := range r.Buckets {
-			answers := b.Problem == "" || b.Problem == reason.RemoteFull
+			answers := b.Problem == "" || b.Problem == reason.RemoteFull.Code()
 			bucket := store{machine: m.Name, bucket: b.Name, reachable: online && answers, report: b.Erasure}
-			if b.Problem == reason.RemoteTakenOver {
+			if b.Problem == reason.RemoteTakenOver.Code() {
 				unwritten[b.ID] = bucket
 				continue
 			}

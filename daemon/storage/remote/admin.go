@@ -40,7 +40,7 @@ func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Conte
 		defer func() { s.admin <- run }()
 		return fn(ctx, run)
 	case <-ctx.Done():
-		return reason.Errorf(reason.RemotesNotReady, "the machine is not ready to change its backups")
+		return reason.Errorf(reason.RemotesNotReady(), "the machine is not ready to change its backups")
 	}
 }
 
@@ -92,13 +92,13 @@ func (s *Service) add(
 ) (res api.RemoteAddResult, err error) {
 	c := NewConfig(req)
 	if err := id.CheckName(c.Name); err != nil {
-		return res, reason.Errorf(reason.InvalidRequest, "add backup: %w", err)
+		return res, reason.Errorf(reason.InvalidRequest(), "add backup: %w", err)
 	}
 	if err := s.bucketOptions(c).Location.Validate(); err != nil {
-		return res, reason.Errorf(reason.InvalidRequest, "add backup: %w", err)
+		return res, reason.Errorf(reason.InvalidRequest(), "add backup: %w", err)
 	}
 	if (c.AccessKey == "") != (c.SecretKey == "") {
-		return res, reason.Errorf(reason.InvalidRequest, "add backup: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
+		return res, reason.Errorf(reason.InvalidRequest(), "add backup: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
 	}
 	if err := s.checkLocation(c); err != nil {
 		return res, err
@@ -131,7 +131,7 @@ func (s *Service) add(
 // checkLocation returns the reason why c cannot be used on this machine.
 func (s *Service) checkLocation(c Config) error {
 	if backend.KindOf(c.URL) != backend.S3 && s.opts.Proposer.Level() < level.Household {
-		return reason.Errorf(reason.UpgradeUnfinished,
+		return reason.Errorf(reason.UpgradeUnfinished(),
 			"this kind of backup is new, and starts when the upgrade of your machines is finished")
 	}
 	if !c.isDirectory() {
@@ -142,7 +142,7 @@ func (s *Service) checkLocation(c Config) error {
 		return err
 	}
 	if err := manager.CheckOutside(s.opts.Home, c.URL, folders); err != nil {
-		return reason.Errorf(reason.RemoteMisplaced, "add backup: %w", err)
+		return reason.Errorf(reason.RemoteMisplaced(), "add backup: %w", err)
 	}
 	return nil
 }
@@ -166,10 +166,9 @@ func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 	case replacesCredentials, movesDisk:
 		return nil // That needs no quorum.
 	case old != nil:
-		return reason.Errorf(reason.RemoteExists, "backup %s (%s) already has this name or recovery key", old.Name, old.URL).
-			WithDetail(old.Name)
+		return reason.Errorf(reason.RemoteExists(old.Name), "backup %s (%s) already has this name or recovery key", old.Name, old.URL)
 	case len(s.all()) >= peers.MaxRemotes:
-		return reason.Errorf(reason.TooManyRemotes, "a machine can make at most %d backups", peers.MaxRemotes)
+		return reason.Errorf(reason.TooManyRemotes(), "a machine can make at most %d backups", peers.MaxRemotes)
 	}
 	return s.awaitMetadata(ctx, "add the backup") // Outdated metadata must not replace the bucket's.
 }
@@ -200,7 +199,7 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued u
 		return "created", bucket.Create(ctx, s.bucketOptions(*c), owner)
 	}
 	claimed, err := bucket.Claim(ctx, s.bucketOptions(*c), owner)
-	if old != nil && old.URL == c.URL && old.Endpoint == c.Endpoint && codeOf(err) == reason.RemoteGone {
+	if old != nil && old.URL == c.URL && old.Endpoint == c.Endpoint && codeOf(err) == reason.RemoteGone.Code() {
 		return action, bucket.Create(ctx, s.bucketOptions(*c), owner)
 	}
 	c.ID = claimed.ID
@@ -217,23 +216,23 @@ func connectError(c Config, err error) error {
 	code := codeOf(err)
 	switch {
 	case errors.Is(err, backend.ErrExists):
-		return reason.Because(reason.Explained, reason.New(reason.RemoteInUse))
+		return reason.Because(reason.Explained(), reason.RemoteInUse())
 	case errors.Is(err, backend.ErrOtherStore):
-		code = reason.RemoteWrongKey
+		code = reason.RemoteWrongKey.Code()
 	case errors.Is(err, bucket.ErrOtherCluster):
-		code = reason.BucketOfOtherCluster
+		code = reason.BucketOfOtherCluster.Code()
 	case errors.Is(err, backend.ErrProfile):
-		code = reason.BucketProfileInvalid
-	case code == reason.RemoteGone:
-		code = reason.BucketEmpty
-	case code == reason.RemoteFull:
-		code = reason.NoRoomForRemote
-	case code == reason.RemoteFailed && backend.KindOf(c.URL) != backend.S3:
-		code = reason.DirectoryUnusable
-	case code == reason.RemoteFailed, code == reason.RemoteCorrupt:
-		code = reason.BucketUnusable
+		code = reason.BucketProfileInvalid.Code()
+	case code == reason.RemoteGone.Code():
+		code = reason.BucketEmpty.Code()
+	case code == reason.RemoteFull.Code():
+		code = reason.NoRoomForRemote.Code()
+	case code == reason.RemoteFailed.Code() && backend.KindOf(c.URL) != backend.S3:
+		code = reason.DirectoryUnusable.Code()
+	case code == reason.RemoteFailed.Code(), code == reason.RemoteCorrupt.Code():
+		code = reason.BucketUnusable.Code()
 	}
-	return reason.Errorf(code, "add %s: %w", c.URL, err)
+	return reason.Errorf(reason.New(code), "add %s: %w", c.URL, err)
 }
 
 // RemoteRemove handles api.OpRemoteRemove.
@@ -249,7 +248,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 			}
 		}
 		if r == nil {
-			return reason.Errorf(reason.UnknownRemote, "this machine has no backup %q", req.Name)
+			return reason.Errorf(reason.UnknownRemote(), "this machine has no backup %q", req.Name)
 		}
 		res.Name = r.Name
 		res.URL = r.URL
@@ -297,8 +296,7 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
 			r.opts.Keepers.Flush(ctx, f.ID)
 			if !successor || ctxutil.Sleep(ctx, time.Second) != nil {
-				return reason.Errorf(reason.RemoteHasOnlyCopy, "backup %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
-					WithFolder(f.Name)
+				return reason.Errorf(reason.RemoteHasOnlyCopy(f.Name), "backup %s has the only confirmed copy of some versions in %s", r.Name, f.Name)
 			}
 		}
 		if err != nil {

@@ -208,7 +208,7 @@ func testAhead(t *testing.T, p *prefix) {
 	a.start()
 	a.save("diverged", kib)
 	call(a, api.OpGC, api.GCRequest{})
-	a.awaitFailure(reason.RemoteAhead)
+	a.awaitFailure(reason.RemoteAhead.Code())
 	a.awaitNoCopy()
 	_, err := try(a, api.OpRemoteAdd, p.request(""))
 	mustFail(t, err, bucket.ErrAhead)
@@ -227,7 +227,7 @@ func testSuperseded(t *testing.T, p *prefix) {
 	superseded := func() bool { return strings.Contains(a.status().Cluster.Notice, "recovered from backup "+remoteName) }
 
 	a.start()
-	a.awaitFailure(reason.RemoteTakenOver)
+	a.awaitFailure(reason.RemoteTakenOver.Code())
 	if !superseded() {
 		t.Fatalf("the cluster reports %+v", a.status().Cluster)
 	}
@@ -336,7 +336,7 @@ func testEmptied(t *testing.T, p *prefix) {
 	if res, _ := a.verify(api.VerifyRequest{}); res.Unrepaired == 0 {
 		t.Fatalf("the verification reports %+v", res)
 	}
-	a.awaitFailure(reason.RemoteGone)
+	a.awaitFailure(reason.RemoteGone.Code())
 	a.awaitNoCopy()
 
 	p.add(a, "", "updated")

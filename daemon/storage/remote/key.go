@@ -15,7 +15,7 @@ func (s *Service) UnconfirmedKey(_ context.Context, req api.RemoteKeyRequest) (n
 		return none, err
 	}
 	if !r.KeyUnconfirmed {
-		return none, reason.Errorf(reason.InvalidRequest, "the recovery key of %s is stored, and is not shown again", r.Name)
+		return none, reason.Errorf(reason.InvalidRequest(), "the recovery key of %s is stored, and is not shown again", r.Name)
 	}
 	sameDisk := r.isDirectory() && s.sharesDisk(r.URL)
 	return api.RemoteKeyResult{Name: r.Name, URL: r.URL, Endpoint: r.Endpoint, Key: r.Key, SameDisk: sameDisk}, nil
@@ -30,7 +30,7 @@ func (s *Service) ConfirmKey(ctx context.Context, req api.RemoteConfirmKeyReques
 			return err
 		}
 		if !r.hasKey(req.Key) {
-			return reason.Errorf(reason.RecoverWrongKey, "confirm the key of %s: %w", r.Name, bucket.ErrWrongKey)
+			return reason.Errorf(reason.RecoverWrongKey(), "confirm the key of %s: %w", r.Name, bucket.ErrWrongKey)
 		}
 		if !r.KeyUnconfirmed {
 			return nil
@@ -46,7 +46,7 @@ func (s *Service) ConfirmKey(ctx context.Context, req api.RemoteConfirmKeyReques
 func (s *Service) named(name string) (*remote, error) {
 	r := s.find(func(r *remote) bool { return r.Name == name })
 	if r == nil {
-		return nil, reason.Errorf(reason.UnknownRemote, "this machine has no backup %q", name)
+		return nil, reason.Errorf(reason.UnknownRemote(), "this machine has no backup %q", name)
 	}
 	return r, nil
 }

@@ -83,7 +83,7 @@ func TestUnreachableBucketHoldsNothingUp(t *testing.T) {
 	call(a, api.OpGC, api.GCRequest{})
 	a.checkReads(old, current)
 
-	got := a.awaitFailure(reason.RemoteUnreachable)
+	got := a.awaitFailure(reason.RemoteUnreachable.Code())
 	if got.URL != config.URL || got.Behind != current.revision || got.Cause.Detail == "" {
 		t.Errorf("the status is %+v, with the cause %+v", got, got.Cause)
 	}

@@ -28,7 +28,7 @@ func (s *Service) TakeOver(ctx context.Context, req api.RemoteAddRequest) (api.R
 	}
 	rescued, snapshot, err := s.rescue(ctx, NewConfig(req))
 	if err != nil {
-		return res, reason.Errorf(reason.RescueFailed, "save the newer files of backup %s: %w", req.Name, err)
+		return res, reason.Errorf(reason.RescueFailed(), "save the newer files of backup %s: %w", req.Name, err)
 	}
 	res, err = s.add(ctx, req, snapshot)
 	res.Rescued = rescued

@@ -33,10 +33,10 @@ func (s *Service) Test(ctx context.Context, req api.RemoteTestRequest) (api.Remo
 		return res, err
 	}
 	if !r.hasKey(req.Key) {
-		return res, reason.Errorf(reason.RecoverWrongKey, "test backup %s: %w", r.Name, bucket.ErrWrongKey)
+		return res, reason.Errorf(reason.RecoverWrongKey(), "test backup %s: %w", r.Name, bucket.ErrWrongKey)
 	}
 	if err := s.restoreSample(ctx, r.Config, &res); err != nil {
-		return res, reason.Errorf(reason.BackupTestFailed, "test backup %s: %w", r.Name, err)
+		return res, reason.Errorf(reason.BackupTestFailed(), "test backup %s: %w", r.Name, err)
 	}
 	if r.KeyUnconfirmed {
 		_, err = s.ConfirmKey(ctx, api.RemoteConfirmKeyRequest(req))

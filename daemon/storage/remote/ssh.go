@@ -30,10 +30,10 @@ func PrepareSSH(ctx context.Context, h home.Dir, r api.RemoteSSHRequest) (res ap
 		if res.FormerHostKey, err = formerHostKey(h, r.URL, res.HostKey); err != nil {
 			return res, err
 		}
-	} else if codeOf(err) == reason.RemoteFailed {
+	} else if codeOf(err) == reason.RemoteFailed.Code() {
 		return res, err
 	} else if !errors.Is(err, backend.ErrLogin) {
-		return res, reason.Errorf(codeOf(err), "connect to %s: %w", r.URL, err)
+		return res, reason.Errorf(reason.New(codeOf(err)), "connect to %s: %w", r.URL, err)
 	}
 	res.SSHKey = h.Path(home.SSHKeyFile)
 	key, err := loadOrCreateKey(res.SSHKey)

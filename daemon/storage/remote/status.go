@@ -21,31 +21,31 @@ func codeOf(err error) reason.Code {
 	case err == nil:
 		return ""
 	case errors.Is(err, backend.ErrUnreachable):
-		return reason.RemoteUnreachable
+		return reason.RemoteUnreachable.Code()
 	case errors.Is(err, backend.ErrDenied), errors.Is(err, backend.ErrProfile):
-		return reason.RemoteDenied
+		return reason.RemoteDenied.Code()
 	case errors.Is(err, backend.ErrUnplugged):
-		return reason.RemoteUnplugged
+		return reason.RemoteUnplugged.Code()
 	case errors.Is(err, backend.ErrFull):
-		return reason.RemoteFull
+		return reason.RemoteFull.Code()
 	case errors.Is(err, backend.ErrLogin):
-		return reason.RemoteLoginFailed
+		return reason.RemoteLoginFailed.Code()
 	case errors.Is(err, backend.ErrHostUnknown):
-		return reason.RemoteHostUnknown
+		return reason.RemoteHostUnknown.Code()
 	case errors.Is(err, backend.ErrHostChanged):
-		return reason.RemoteHostChanged
+		return reason.RemoteHostChanged.Code()
 	case errors.Is(err, bucket.ErrWrongKey):
-		return reason.RemoteWrongKey
+		return reason.RemoteWrongKey.Code()
 	case errors.Is(err, bucket.ErrAhead):
-		return reason.RemoteAhead
+		return reason.RemoteAhead.Code()
 	case isGone(err):
-		return reason.RemoteGone
+		return reason.RemoteGone.Code()
 	case errors.Is(err, bucket.ErrCorrupt):
-		return reason.RemoteCorrupt
+		return reason.RemoteCorrupt.Code()
 	case errors.Is(err, bucket.ErrNotOwner), errors.Is(err, errClaimed):
-		return reason.RemoteTakenOver
+		return reason.RemoteTakenOver.Code()
 	}
-	return reason.RemoteFailed
+	return reason.RemoteFailed.Code()
 }
 
 // States describes this node's remotes for its heartbeat. It does not wait for them.
@@ -103,7 +103,7 @@ func (s *Service) Down() (out []id.Node) {
 
 // IsFull reports whether k is a bucket that its writer reports as full.
 func (s *Service) IsFull(k command.Keeper) bool {
-	isFull := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == reason.RemoteFull }
+	isFull := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == reason.RemoteFull.Code() }
 	return k.IsBucket() && slices.ContainsFunc(s.statesOf(k.Writer), isFull)
 }
 
@@ -169,11 +169,11 @@ func (s *Service) List() (out []api.Remote, err error) {
 			r.State = api.RemoteCurrent
 			r.Bytes = st.Bytes
 			r.Saved = st.Saved
-			if st.Problem == reason.RemoteUnplugged && st.Removable {
+			if st.Problem == reason.RemoteUnplugged.Code() && st.Removable {
 				r.State = api.RemoteUnplugged
-			} else if st.Problem == reason.RemoteFull {
+			} else if st.Problem == reason.RemoteFull.Code() {
 				r.State = api.RemoteFailed
-				r.Cause = &reason.Reason{Code: reason.RemoteFull, Nodes: []string{r.Writer}, Time: st.NewestCopy}
+				r.Cause = reason.RemoteFull(r.Writer, st.NewestCopy)
 			} else if st.Problem != "" {
 				r.State = api.RemoteFailed
 				r.Cause = reason.New(st.Problem)

@@ -113,7 +113,7 @@ func (u *uploader) checkNotPaused() error {
 		return nil
 	}
 	name := u.Folders.Name(u.folder)
-	return reason.Errorf(reason.FolderPaused, "upload the history of %q: %w", name, peers.ErrPaused).WithFolder(name)
+	return reason.Errorf(reason.FolderPaused(name), "upload the history of %q: %w", name, peers.ErrPaused)
 }
 
 func objectOf(w peers.Want) bucket.Object { return bucket.Object{Kind: w.Kind, ID: w.ID} }

@@ -85,7 +85,7 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 		} else if err != nil {
 			found = append(found, api.VerifyProblem{
 				Message: "it cannot be checked: " + err.Error(),
-				Note:    api.Message(reason.New(reason.RemoteUnchecked)),
+				Note:    api.Message(reason.RemoteUnchecked()),
 			})
 		} else {
 			res.Remotes++

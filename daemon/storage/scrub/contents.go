@@ -198,7 +198,7 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if count > 1 {
 		files += fmt.Sprintf(" and %d more", count-1)
 	}
-	return reason.Errorf(reason.RollbackIncomplete, "roll back %s: no member has the content of %s at revision %d; nothing was rolled back",
+	return reason.Errorf(reason.RollbackIncomplete(), "roll back %s: no member has the content of %s at revision %d; nothing was rolled back",
 		path, files, target)
 }
 

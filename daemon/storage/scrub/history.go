@@ -45,7 +45,7 @@ func (v *verification) checkHistory(ctx context.Context, f meta.Folder) (err err
 func (v *verification) repairHistory(ctx context.Context) (note string) {
 	const manualFix = "; if the problem persists, stop the daemon, move HOME/meta elsewhere and restart to rebuild it from the other members"
 	if !v.repair {
-		return api.Message(reason.New(reason.HistoryRepairable)) + manualFix
+		return api.Message(reason.HistoryRepairable()) + manualFix
 	}
 	if !v.rejoin {
 		if blocker := v.scrubber.rejoinBlocker(ctx); blocker != "" {
@@ -53,7 +53,7 @@ func (v *verification) repairHistory(ctx context.Context) (note string) {
 		}
 		v.rejoin = true
 	}
-	return api.Message(reason.New(reason.HistoryRefetching))
+	return api.Message(reason.HistoryRefetching())
 }
 
 // rejoinBlocker returns the reason why the node must not rejoin, or "". The other voters need a

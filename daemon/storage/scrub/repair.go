@@ -240,16 +240,16 @@ func (r *Repairer) Notice() *reason.Reason {
 	defer r.mu.Unlock()
 	switch {
 	case r.missing > 0:
-		notice := &reason.Reason{Code: reason.ChunksMissing, Count: r.missing, Total: r.missing + r.recovered}
+		notice := reason.ChunksMissing(r.missing, r.missing+r.recovered)
 		if len(r.affected) > 0 {
-			notice = &reason.Reason{Code: reason.VersionsAffected, Detail: strings.Join(r.affected, ", "), Cause: notice}
+			notice = reason.VersionsAffected(r.affected, notice)
 		}
 		if r.blocksGC {
-			notice = &reason.Reason{Code: reason.GCBlocked, Cause: notice}
+			notice = reason.GCBlocked(notice)
 		}
 		return notice
 	case r.recovered > 0:
-		return &reason.Reason{Code: reason.ChunksRepaired, Count: r.recovered}
+		return reason.ChunksRepaired(r.recovered)
 	}
 	return nil
 }

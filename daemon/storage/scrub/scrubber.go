@@ -320,7 +320,7 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 			return v.res, err
 		}
 		if !ok || s.folders.Engine(f.ID) == nil {
-			return v.res, reason.Errorf(reason.UnknownFolder, "verify: folder %q is not on this machine", r.Folder)
+			return v.res, reason.Errorf(reason.UnknownFolder(), "verify: folder %q is not on this machine", r.Folder)
 		}
 		v.only = &f
 	}
@@ -334,7 +334,7 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 	case s.running <- struct{}{}:
 	default:
 		if !preempted {
-			return v.res, fmt.Errorf("verify: %w", reason.Because(reason.Failed, reason.New(reason.VerifyRunning)))
+			return v.res, fmt.Errorf("verify: %w", reason.Because(reason.Failed(), reason.VerifyRunning()))
 		}
 		select {
 		case s.running <- struct{}{}:

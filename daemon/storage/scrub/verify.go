@@ -260,7 +260,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 			p := api.VerifyProblem{Part: api.PartFile, Folder: f.Name, Message: d.Reason, Repaired: v.repair && d.RepairErr == nil}
 			p.Path, p.PathB64 = api.EncodePath(string(d.Path))
 			if d.MaybeEdited {
-				p.Message = api.Message(reason.New(reason.CorruptOrEdited))
+				p.Message = api.Message(reason.CorruptOrEdited())
 			}
 			switch {
 			case p.Repaired && d.MovedTo != "":
@@ -382,7 +382,7 @@ func (v *verification) checkIndex(ctx context.Context) error {
 func (v *verification) reportCorruptStore(err error) error {
 	return v.report(api.VerifyProblem{
 		Part: api.PartIndex, Message: fmt.Sprintf("a database on this machine is corrupt: %v", err),
-		Note: api.Message(reason.New(reason.DatabaseRebuilding)),
+		Note: api.Message(reason.DatabaseRebuilding()),
 	})
 }
 

@@ -10,12 +10,13 @@ import (
 	"testing"
 )
 
-const renderPackage = "daemon/api/render"
+const (
+	reasonPackage = "daemon/api/reason"
+	renderPackage = "daemon/api/render"
+)
 
-// declarationFiles declare failures and settings together with the words that users read about them.
-var declarationFiles = []string{
-	"daemon/api/reason/failures.go", "daemon/api/settings.go", "daemon/home/config/settings.go",
-}
+// declarationFiles declare settings together with the words that users read about them.
+var declarationFiles = []string{"daemon/api/settings.go", "daemon/home/config/settings.go"}
 
 // components report failures with a code of package reason, which selects the advice.
 var components = []string{
@@ -59,7 +60,7 @@ func TestNamesCommand(t *testing.T) {
 func TestOnlyRenderNamesCommands(t *testing.T) {
 	t.Parallel()
 	for _, s := range sources(t) {
-		hasWording := s.pkg == renderPackage || slices.Contains(declarationFiles, s.path)
+		hasWording := s.pkg == reasonPackage || s.pkg == renderPackage || slices.Contains(declarationFiles, s.path)
 		if s.test || !within(s.pkg, "daemon") || hasWording {
 			continue
 		}
@@ -74,7 +75,7 @@ func TestOnlyRenderNamesCommands(t *testing.T) {
 			}
 			if namesCommand(text) {
 				t.Errorf("%v: %s names a command or a flag: return a reason code, and put the words in %s or %v",
-					s.fset.Position(lit.Pos()), lit.Value, renderPackage, declarationFiles)
+					s.fset.Position(lit.Pos()), lit.Value, reasonPackage, declarationFiles)
 			}
 		}
 	}

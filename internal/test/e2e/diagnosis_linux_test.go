@@ -87,7 +87,7 @@ func (s *homeSite) checkMapped(ports ...string) {
 }
 
 func (s *homeSite) syncPort() string {
-	_, port, _ := strings.Cut(s.waitMapping(s.nas, reason.PortMapped).Address, ":")
+	_, port, _ := strings.Cut(s.waitMapping(s.nas, reason.PortMapped.Code()).Address, ":")
 	return port
 }
 
@@ -103,7 +103,7 @@ func TestWebPortIsMapped(t *testing.T) {
 		s.checkMapped(usual)
 
 		s.setName(homeSiteName, s.home.address)
-		s.succeeds(reason.NoHairpin)
+		s.succeeds(reason.NoHairpin.Code())
 		s.checkMapped(usual, "443")
 
 		s.router.stop()
@@ -136,7 +136,7 @@ func TestWebPortIsMappedOnRequest(t *testing.T) {
 	s.router.start()
 	s.fails("is closed", forwardAdvice, "--map-port")
 	s.checkMapped()
-	s.succeeds(reason.NoHairpin, "--map-port")
+	s.succeeds(reason.NoHairpin.Code(), "--map-port")
 	s.checkMapped("443")
 
 	must(t, s.nas.Stop(s.ctx))
@@ -146,7 +146,7 @@ func TestWebPortIsMappedOnRequest(t *testing.T) {
 
 	s.warns("", "public", "off")
 	s.checkMapped()
-	s.succeeds(reason.ClosedInside) // with the certificate from before
+	s.succeeds(reason.ClosedInside.Code()) // with the certificate from before
 	s.checkMapped()
 }
 
@@ -180,10 +180,10 @@ func TestDiagnosisOfTheName(t *testing.T) {
 
 	s.setAddress(s.home.router, 77)
 	s.removeForward()
-	s.warns(reason.NameElsewhere, "public", "status")
+	s.warns(reason.NameElsewhere.Code(), "public", "status")
 	s.home.address = "11.77.0.77"
 	s.setName(homeSiteName, s.home.address)
-	s.warns(reason.ClosedInside, "public", "status")
+	s.warns(reason.ClosedInside.Code(), "public", "status")
 	s.home.forward(s.nas, true)
 	s.warns("", "public", "status")
 }
@@ -202,7 +202,7 @@ func TestDiagnosisBehindASilentRouter(t *testing.T) {
 
 	s.removeForward()
 	s.home.forward(s.nas, false)
-	s.succeeds(reason.NoHairpin)
+	s.succeeds(reason.NoHairpin.Code())
 	s.removeForward()
 	s.home.forward(s.nas, true)
 	s.warns("", "public", "status")
@@ -266,6 +266,6 @@ func TestDiagnosisBehindAnotherNAT(t *testing.T) {
 		s.run(outer, "nft", `table ip nat { chain in {
 			type nat hook prerouting priority dstnat; iifname "eth0" tcp dport 443 dnat to 192.168.0.2:443;
 		}; }`)
-		s.succeeds(reason.NoHairpin)
+		s.succeeds(reason.NoHairpin.Code())
 	})
 }

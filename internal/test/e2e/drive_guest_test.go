@@ -35,7 +35,7 @@ func TestDriveOfAnAcceptedShare(t *testing.T) {
 		t.Fatalf("list: %+v, %v", page, err)
 	}
 	_, err = api.OpDriveStat.Call(ctx, daemon, api.DriveStatRequest{DriveTree: api.DriveTree{Folder: "theirs"}, Path: "HEAD"})
-	if api.DriveCode(err) != reason.DriveNotFound {
+	if api.DriveCode(err) != reason.DriveNotFound.Code() {
 		t.Errorf("stat of a withheld file: %v", err)
 	}
 
@@ -47,7 +47,7 @@ func TestDriveOfAnAcceptedShare(t *testing.T) {
 	}
 
 	save := api.DriveChange{Folder: "theirs", Action: api.DriveSave, Path: "new", Size: int64(len(film))}
-	if _, err := api.OpDriveChange.Call(ctx, daemon, save, bytes.NewReader(film)); api.DriveCode(err) != reason.DriveReadOnly {
+	if _, err := api.OpDriveChange.Call(ctx, daemon, save, bytes.NewReader(film)); api.DriveCode(err) != reason.DriveReadOnly.Code() {
 		t.Errorf("save: %v", err)
 	}
 

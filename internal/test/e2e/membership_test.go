@@ -267,7 +267,7 @@ func TestRefusalWithoutLeaderIsNotRemoval(t *testing.T) {
 	var out string
 	must(t, harness.Until(ctx, "a refusal and no quorum", func() error {
 		r, err := c.Run(ctx, "status", "--json")
-		if out = r.Stdout; err == nil && (!strings.Contains(out, string(reason.NotRecognized)) || decode[api.Status](t, out).Cluster.HasQuorum) {
+		if out = r.Stdout; err == nil && (!strings.Contains(out, string(reason.NotRecognized.Code())) || decode[api.Status](t, out).Cluster.HasQuorum) {
 			err = errors.New(out)
 		}
 		return err

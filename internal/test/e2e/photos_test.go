@@ -72,7 +72,7 @@ func TestThumbnailsLastUntilAPurge(t *testing.T) {
 	must(t, err)
 	must(t, viewer.Start(ctx))
 	expectCached(0)
-	if err := thumbnail(secret); api.DriveCode(err) != reason.DrivePurged {
+	if err := thumbnail(secret); api.DriveCode(err) != reason.DrivePurged.Code() {
 		t.Errorf("after the purge: %v", err)
 	}
 

@@ -152,7 +152,7 @@ func TestPortMapping(t *testing.T) {
 		laptop := w.hostBehindNAT("laptop")
 		router.start()
 		w.start(nas)
-		mapping := w.waitMapping(nas, reason.PortMapped)
+		mapping := w.waitMapping(nas, reason.PortMapped.Code())
 		w.join(laptop, nas)
 		w.checkSync("after joining", nas, laptop)
 		if mapping.Protocol != protocol || !strings.HasPrefix(mapping.Address, "11.77.0.10:") {
@@ -173,12 +173,12 @@ func TestPortMapping(t *testing.T) {
 
 		router.stop()
 		lockstep(t, w.ctx, nas.Node, 0, "doctor") // makes the daemon ask now
-		if got := w.waitMapping(nas, reason.RouterSilent); got.Address != mapping.Address {
+		if got := w.waitMapping(nas, reason.RouterSilent.Code()); got.Address != mapping.Address {
 			t.Errorf("the address did not outlast the router's restart: %+v", got)
 		}
 		w.checkSays(nas, "doctor", "no router answers")
 		router.start()
-		w.waitMapping(nas, reason.PortMapped)
+		w.waitMapping(nas, reason.PortMapped.Code())
 		must(t, laptop.Stop(w.ctx)) // its connection may have survived
 		must(t, laptop.Start(w.ctx))
 		w.checkSync("after the router restarted", nas, laptop)
@@ -192,7 +192,7 @@ func TestPortMappingIsRenewed(t *testing.T) {
 		nas, router := w.hostAtHome("nas", protocol)
 		router.start()
 		w.create(nas, "init")
-		w.waitMapping(nas, reason.PortMapped)
+		w.waitMapping(nas, reason.PortMapped.Code())
 		router.stop()
 		router.start()
 		for !router.forwards("192.168.1.2") {
@@ -208,7 +208,7 @@ func TestPortMappingFollowsTheNetwork(t *testing.T) {
 		server := w.host("server")
 		router.start()
 		w.start(server, nas)
-		first := w.waitMapping(nas, reason.PortMapped).Address
+		first := w.waitMapping(nas, reason.PortMapped.Code()).Address
 		eventually(t, w.ctx, "the address to be announced", func() bool { return w.knows(server, first) })
 
 		w.ip(nas.namespace, "addr flush dev eth0 scope global")
@@ -217,7 +217,7 @@ func TestPortMappingFollowsTheNetwork(t *testing.T) {
 		eventually(t, w.ctx, "a mapping to the new address", func() bool { return router.forwards("192.168.1.3") })
 		var second string
 		eventually(t, w.ctx, "the new address to be announced", func() bool {
-			second = w.waitMapping(nas, reason.PortMapped).Address
+			second = w.waitMapping(nas, reason.PortMapped.Code()).Address
 			return w.knows(server, second)
 		})
 
@@ -236,7 +236,7 @@ func TestPortMappingAvoidsATakenPort(t *testing.T) {
 		nas, router := w.hostAtHome("nas", protocol)
 		router.start()
 		w.create(nas, "init")
-		usual := netip.MustParseAddrPort(w.waitMapping(nas, reason.PortMapped).Address)
+		usual := netip.MustParseAddrPort(w.waitMapping(nas, reason.PortMapped.Code()).Address)
 		must(t, nas.Stop(w.ctx))
 
 		router.stop()
@@ -246,7 +246,7 @@ func TestPortMappingAvoidsATakenPort(t *testing.T) {
 		router.start()
 		eventually(t, w.ctx, "the other device's mapping", func() bool { return router.forwards("192.168.1.99") })
 		must(t, nas.Start(w.ctx))
-		if got := w.waitMapping(nas, reason.PortMapped); got.Address == usual.String() {
+		if got := w.waitMapping(nas, reason.PortMapped.Code()); got.Address == usual.String() {
 			t.Errorf("mapped the taken port: %+v", got)
 		}
 		if !router.forwards("192.168.1.2") {
@@ -268,7 +268,7 @@ func TestPortMappingBehindCarrierNAT(t *testing.T) {
 		router.start()
 		w.create(nas, "init")
 		// Depending on the protocol and its version, miniupnpd reports such an address or none.
-		if got := w.waitMapping(nas, reason.CarrierNAT, reason.RouterNotPublic); got.Address != "" || router.forwards("192.168.1.2") {
+		if got := w.waitMapping(nas, reason.CarrierNAT.Code(), reason.RouterNotPublic.Code()); got.Address != "" || router.forwards("192.168.1.2") {
 			t.Errorf("a useless port was mapped: %+v", got)
 		}
 		w.checkSays(nas, "doctor", "carrier-grade NAT")

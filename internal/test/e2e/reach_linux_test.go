@@ -276,9 +276,9 @@ func TestReachAfterInterruptions(t *testing.T) {
 			return false
 		})
 	}
-	waitCause(reason.NotAtRelay)
+	waitCause(reason.NotAtRelay.Code())
 	w.relay.stop()
-	waitCause(reason.OwnAddress)
+	waitCause(reason.OwnAddress.Code())
 }
 
 func TestReachWarnsOfLinksThatAreCutOff(t *testing.T) {
@@ -291,7 +291,7 @@ func TestReachWarnsOfLinksThatAreCutOff(t *testing.T) {
 		t.Helper()
 		for _, h := range []netHost{w.nas, w.laptop} {
 			out := w.command(h, "share", "link", w.status(h).Folders[0].Name, "--json")
-			if strings.Contains(out, string(reason.SiteCutOff)) != want {
+			if strings.Contains(out, string(reason.SiteCutOff.Code())) != want {
 				t.Errorf("cut off is %v, but %s prints %s", want, h.Name, out)
 			}
 		}

@@ -50,7 +50,7 @@ func TestStaleHomeRejoins(t *testing.T) {
 			writeFile(t, old, "new", []byte("created offline"))
 			must(t, old.Start(ctx))
 			if tt.back == 0 { // The only voter keeps its key, and takes back what it has forgotten.
-				waitAlert(t, ctx, old, reason.WentBackInTime)
+				waitAlert(t, ctx, old, reason.WentBackInTime.Code())
 			} else {
 				waitNotice(t, ctx, old, "old copy")
 			}
@@ -97,7 +97,7 @@ func TestForkedHistory(t *testing.T) {
 	must(t, a.Stop(ctx))
 	must(t, a.Start(ctx))
 	must(t, b.Start(ctx))
-	waitAlert(t, ctx, a, reason.WentBackInTime)
+	waitAlert(t, ctx, a, reason.WentBackInTime.Code())
 	waitIdle(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
 	got := contents(t, a)

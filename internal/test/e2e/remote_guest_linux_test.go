@@ -59,7 +59,7 @@ func TestRemoteRecoveryElsewhereKeepsGuestsFiles(t *testing.T) {
 
 	t.Log("the former machine does not let the guest believe that it is in sync")
 	must(t, s.owner.Start(r.ctx))
-	r.await(s.owner, reason.RemoteTakenOver)
+	r.await(s.owner, reason.RemoteTakenOver.Code())
 	if _, err := api.OpWait.Call(r.ctx, s.guest.Client(), api.WaitRequest{Timeout: 10 * time.Second}); err == nil {
 		t.Error("the guest is in sync with a superseded machine")
 	}

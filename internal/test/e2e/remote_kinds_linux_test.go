@@ -222,7 +222,7 @@ func (k *kindTest) checkUnplugging(t *testing.T, unplug, plug func() error) {
 	k.run(a, k.addCommand("--stays-attached")...)
 	k.run(a, "wait", folderName, "--copies", "2")
 	must(t, harness.Until(k.ctx, "the disk to be ejected", unplug))
-	k.await(a, reason.RemoteUnplugged)
+	k.await(a, reason.RemoteUnplugged.Code())
 	lockstep(t, k.ctx, a, 5, "status", "--check")
 }
 

@@ -354,7 +354,7 @@ func TestRevokingDuringTransfers(t *testing.T) {
 }
 
 func isRevoked(f api.FolderStatus) bool {
-	return f.Share != nil && f.Share.Cause != nil && f.Share.Cause.Code == reason.OwnerRevoked
+	return f.Share != nil && f.Share.Cause != nil && f.Share.Cause.Code == reason.OwnerRevoked.Code()
 }
 
 // waitGuest waits until the guest's status of the folder satisfies ok.

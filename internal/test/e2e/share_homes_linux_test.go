@@ -26,7 +26,7 @@ func TestShareBetweenTwoHomes(t *testing.T) {
 	must(t, nas.Stop(w.ctx))
 	router.start()
 	must(t, nas.Start(w.ctx))
-	w.waitMapping(nas, reason.PortMapped)
+	w.waitMapping(nas, reason.PortMapped.Code())
 	token, advice := invite("friend")
 	if strings.Contains(advice, warning) {
 		t.Errorf("needless warning: %s", advice)

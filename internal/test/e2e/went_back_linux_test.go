@@ -247,10 +247,10 @@ func TestRestoredServerGivesWay(t *testing.T) {
 			if got := versions(t, h.ctx, h.server, "night.jpg")[0].Node; got != "phone" {
 				t.Errorf("the upload is now by %q", got)
 			}
-			if got := waitAlert(t, h.ctx, h.server, reason.WentBackInTime).Detail; got != witness.Name {
+			if got := waitAlert(t, h.ctx, h.server, reason.WentBackInTime.Code()).Detail; got != witness.Name {
 				t.Errorf("the alert names the witness %q", got)
 			}
-			waitAlert(t, h.ctx, h.server, reason.SavesLeftOut)
+			waitAlert(t, h.ctx, h.server, reason.SavesLeftOut.Code())
 		})
 	}
 }
@@ -395,7 +395,7 @@ func TestServerOutlivesTheEndOfItsLog(t *testing.T) {
 			}
 
 			h.start(h.server)
-			waitAlert(t, h.ctx, h.server, reason.LogLost)
+			waitAlert(t, h.ctx, h.server, reason.LogLost.Code())
 			h.save(h.server, "night", "night")
 			h.upload(h.phone, "night.jpg", "night")
 			h.start(laptop)
@@ -488,7 +488,7 @@ func TestRejoinKeepsRevocations(t *testing.T) {
 	}
 	waitRoles(t, h.ctx, h.server, map[string]string{"nas": "voter", laptop.Name: "learner"})
 	h.upload(h.phone, "photo", "photo") // The recovery's suspension does not carry over.
-	if got := waitAlert(t, h.ctx, laptop, reason.AccessNarrowed).Nodes; !slices.Equal(got, []string{thief.Name, "lowered", "stolen"}) {
+	if got := waitAlert(t, h.ctx, laptop, reason.AccessNarrowed.Code()).Nodes; !slices.Equal(got, []string{thief.Name, "lowered", "stolen"}) {
 		t.Errorf("the alert names %v", got)
 	}
 }
@@ -506,7 +506,7 @@ func TestJoinKeepsRemovals(t *testing.T) {
 	h.start(h.server)
 	h.run(laptop, "join", strings.TrimSpace(h.run(h.server, "invite")))
 
-	if got := waitAlert(t, h.ctx, laptop, reason.AccessNarrowed).Nodes; !slices.Equal(got, []string{thief.Name}) {
+	if got := waitAlert(t, h.ctx, laptop, reason.AccessNarrowed.Code()).Nodes; !slices.Equal(got, []string{thief.Name}) {
 		t.Errorf("the alert names %v", got)
 	}
 	waitRoles(t, h.ctx, h.server, map[string]string{"nas": "voter", laptop.Name: "learner"})

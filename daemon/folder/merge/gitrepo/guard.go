@@ -273,12 +273,12 @@ func (g *Guard) recordCheck(dir id.Path, err error) {
 	if g.failures[dir] == nil {
 		g.opts.Workspace.Log.Warn("a Git repository is not updated until its concurrent changes can be merged", "path", string(dir), "error", err)
 	}
-	cause := workspace.IOReason(reason.Other, err)
+	cause := workspace.IOReason(reason.Other.Code(), err)
 	cause.Detail = api.ErrorText(err) // The detail of reason.Other is shown as it is.
 	if errors.Is(err, chunks.ErrMissing) {
-		cause = reason.New(reason.ContentUnavailable)
+		cause = reason.ContentUnavailable()
 	}
-	g.failures[dir] = &reason.Reason{Code: reason.GitCheckFailed, Path: string(dir), Cause: cause}
+	g.failures[dir] = reason.GitCheckFailed(string(dir), cause)
 }
 
 // check repairs and releases a repository, unless it has had local changes since r was copied.

@@ -369,7 +369,7 @@ func (q *Queue) Finish(job Job, results []materialize.Result) {
 		it.clearFailure()
 		if result.State != materialize.Done && result.State != materialize.Stale {
 			it.failure = result.State
-			it.cause = cmp.Or(result.Reason, reason.New(reason.AwaitingPull))
+			it.cause = cmp.Or(result.Reason, reason.AwaitingPull())
 		}
 		q.index(it)
 		switch {

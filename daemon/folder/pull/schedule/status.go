@@ -129,10 +129,10 @@ func (q *Queue) Affecting(p id.Path, synced reconcile.Synced, obstacle Obstacle)
 }
 
 var (
-	inTransaction  = reason.New(reason.InTransaction)
-	awaitingPull   = reason.New(reason.AwaitingPull)
-	awaitingCommit = reason.New(reason.AwaitingCommit)
-	sendOnly       = reason.New(reason.SendOnly)
+	inTransaction  = reason.InTransaction()
+	awaitingPull   = reason.AwaitingPull()
+	awaitingCommit = reason.AwaitingCommit()
+	sendOnly       = reason.SendOnly()
 	failureClasses = map[materialize.State]Class{materialize.Missing: Missing, materialize.NoSpace: NoSpace, materialize.Blocked: Blocked}
 )
 
@@ -173,11 +173,11 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 	case root == it || !needsUser:
 	case it.stage == forgottenEntries:
 		p.Class = Blocked
-		p.Reason = because(reason.IgnoreFileBlocked)
+		p.Reason = because(reason.IgnoreFileBlocked.Code())
 	case it.path().Below(root.path()):
-		p.Reason = because(reason.ParentBlocked)
+		p.Reason = because(reason.ParentBlocked.Code())
 	case root.path().Below(it.path()):
-		p.Reason = because(reason.ChildBlocked)
+		p.Reason = because(reason.ChildBlocked.Code())
 	}
 	return p
 }

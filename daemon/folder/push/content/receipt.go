@@ -28,7 +28,7 @@ func (e *UnstoredError) Error() string { return e.Reason.String() }
 // Unwrap returns the explanation for users, and the underlying error. That is
 // context.DeadlineExceeded if waiting longer might have helped.
 func (e *UnstoredError) Unwrap() []error {
-	return []error{reason.Because(reason.Explained, e.Reason), e.cause}
+	return []error{reason.Because(reason.Explained(), e.Reason), e.cause}
 }
 
 // unstored describes the obstacle, which may be nil, that kept the file at p from being stored.
@@ -36,13 +36,13 @@ func unstored(p id.Path, obstacle, cause error) *UnstoredError {
 	r := &reason.Reason{Path: string(p)}
 	switch {
 	case obstacle == nil, errors.Is(obstacle, errLeftToKeepers):
-		r.Code = reason.VersionPending
+		r.Code = reason.VersionPending.Code()
 	case errors.Is(obstacle, chunks.ErrChanged):
-		r.Code = reason.VersionOverwritten
+		r.Code = reason.VersionOverwritten.Code()
 	case workspace.IsDiskFull(obstacle):
-		r.Code = reason.VersionNoRoom
+		r.Code = reason.VersionNoRoom.Code()
 	default:
-		r.Code = reason.VersionNotStored
+		r.Code = reason.VersionNotStored.Code()
 		r.Detail = obstacle.Error()
 	}
 	return &UnstoredError{Reason: r, cause: cause}

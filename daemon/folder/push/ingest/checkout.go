@@ -60,7 +60,7 @@ func (in *Ingester) holdCheckouts(f vfs.FS, candidates map[id.Path]*item) (held 
 		switch {
 		case awaited.lockAge >= lockReportedAfter:
 			if !isReported {
-				in.setState(it, parked, &reason.Reason{Code: reason.GitLocked, Path: string(awaited.lock)})
+				in.setState(it, parked, reason.GitLocked(string(awaited.lock)))
 			}
 			held[path] = true
 		case isReported:

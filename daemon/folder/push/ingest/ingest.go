@@ -325,11 +325,11 @@ func (in *Ingester) finishReading(r *reading, large bool) {
 		it.state = unread
 		it.reading = nil
 	case changed && r.database && time.Since(in.unstable[r.Path]) > busyAfter:
-		in.setState(it, parked, reason.New(reason.DatabaseBusy))
+		in.setState(it, parked, reason.DatabaseBusy())
 	case succeeded || changed:
 		it.state = ready
 	default:
-		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, r.err))
+		in.setState(it, parked, workspace.IOReason(reason.ReadFailed.Code(), r.err))
 	}
 }
 

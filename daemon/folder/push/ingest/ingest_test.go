@@ -32,7 +32,7 @@ func withFolder(t *testing.T, tree string, test func(*testing.T, *foldertest.Fol
 
 func checkParked(t *testing.T, got map[id.Path]*reason.Reason, want map[id.Path]reason.Code) {
 	t.Helper()
-	if !maps.EqualFunc(got, want, (*reason.Reason).Is) {
+	if !maps.EqualFunc(got, want, func(r *reason.Reason, code reason.Code) bool { return r.Is(code) }) {
 		t.Fatalf("the status lists %v, want %v", got, want)
 	}
 }
@@ -335,7 +335,7 @@ func TestHeldDeletionWaitsWhileOtherChangesContinue(t *testing.T) {
 		f.Edit("rm d; write g=new; mv h moved")
 		f.Sync()
 		f.Expect("edit g=new, move h moved=3")
-		checkParked(t, f.Ingester.Status().Held, map[id.Path]reason.Code{"d": reason.DeletionHeld})
+		checkParked(t, f.Ingester.Status().Held, map[id.Path]reason.Code{"d": reason.DeletionHeld.Code()})
 
 		verdict = ingest.Verdict{Message: "allowed"}
 		f.Ingester.Retry()
@@ -357,9 +357,9 @@ func TestReceiveOnlyReportsChangesWithoutCommitting(t *testing.T) {
 		f.Sync()
 		f.Expect()
 		checkParked(t, f.Ingester.Status().LocalOnly, map[id.Path]reason.Code{
-			"changed": reason.ChangedLocally,
-			"created": reason.CreatedLocally,
-			"deleted": reason.DeletedLocally,
+			"changed": reason.ChangedLocally.Code(),
+			"created": reason.CreatedLocally.Code(),
+			"deleted": reason.DeletedLocally.Code(),
 		})
 	})
 }

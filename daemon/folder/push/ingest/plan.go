@@ -31,14 +31,14 @@ const (
 )
 
 var parkedCauses = map[reconcile.Reason]*reason.Reason{
-	reconcile.DeleteHeld:     reason.New(reason.DeletionHeld),
-	reconcile.CreatedLocally: reason.New(reason.CreatedLocally),
-	reconcile.ChangedLocally: reason.New(reason.ChangedLocally),
-	reconcile.DeletedLocally: reason.New(reason.DeletedLocally),
-	reconcile.Private:        reason.New(reason.PrivateEdit),
-	reconcile.Forbidden:      reason.New(reason.GuestMayNotChange),
-	reconcile.OverQuota:      reason.New(reason.ExceedsQuota),
-	reconcile.OwnerRefused:   reason.New(reason.OwnerRefused),
+	reconcile.DeleteHeld:     reason.DeletionHeld(),
+	reconcile.CreatedLocally: reason.CreatedLocally(),
+	reconcile.ChangedLocally: reason.ChangedLocally(),
+	reconcile.DeletedLocally: reason.DeletedLocally(),
+	reconcile.Private:        reason.PrivateEdit(),
+	reconcile.Forbidden:      reason.GuestMayNotChange(),
+	reconcile.OverQuota:      reason.ExceedsQuota(),
+	reconcile.OwnerRefused:   reason.OwnerRefused(),
 }
 
 // Deadline returns when Plan is due, or zero if it is not.
@@ -363,7 +363,7 @@ func (p *pass) advanceItem(it *item) {
 		in.drop(it)
 		in.admit(it.next)
 	case readErr != nil:
-		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, readErr))
+		in.setState(it, parked, workspace.IOReason(reason.ReadFailed.Code(), readErr))
 	case wait == 0:
 		if st.Kind != it.Stat.Kind { // It may have been renamed.
 			in.noteRestart(it)

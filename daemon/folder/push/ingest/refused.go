@@ -17,8 +17,8 @@ func IsRefusal(cause *reason.Reason) bool {
 }
 
 var (
-	hookCause    = reason.New(reason.HookNotAllowed)
-	sidecarCause = reason.New(reason.NamedLikeSidecar)
+	hookCause    = reason.HookNotAllowed()
+	sidecarCause = reason.NamedLikeSidecar()
 )
 
 // parkedCause is like parkedCauses, but tells apart the forbidden paths that have a remedy of their own.

@@ -190,7 +190,7 @@ func (p *Proposer) attempt(ctx context.Context, env meta.Envelope, body command.
 // retrying, because that is the only way to learn that the node has been admitted.
 func (p *Proposer) checkMembership(out meta.Outcome) {
 	if out.Kind == meta.Refused && out.Reason == meta.ReasonNotMember && !p.notMember.Swap(true) {
-		p.log.Error("changes are not being synced because this node is not a member of the cluster", "reason", reason.New(reason.NodeRemoved))
+		p.log.Error("changes are not being synced because this node is not a member of the cluster", "reason", reason.NodeRemoved(nil))
 	}
 }
 
@@ -402,7 +402,7 @@ func (p *Proposer) Level() level.Level { return p.opts.Level() }
 // a level is never lowered, and whoever receives the command, however indirectly, has taken on that level.
 func (p *Proposer) encode(cmd command.Command) (command.Body, error) {
 	if command.Requires(cmd) > p.Level() {
-		return command.Body{}, reason.Errorf(reason.UpgradeUnfinished,
+		return command.Body{}, reason.Errorf(reason.UpgradeUnfinished(),
 			"this feature is new, and starts when the upgrade of your machines is finished")
 	}
 	return command.Encode(cmd)

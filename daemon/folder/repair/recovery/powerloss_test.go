@@ -323,8 +323,8 @@ func TestRenamedFileStaysHeld(t *testing.T) {
 // was intended.
 func TestSuspiciousFileWaitsForUser(t *testing.T) {
 	for code, content := range map[reason.Code]string{
-		reason.EmptyAfterPowerLoss: "",
-		reason.ZerosAfterPowerLoss: "\x00\x00\x00",
+		reason.EmptyAfterPowerLoss.Code(): "",
+		reason.ZerosAfterPowerLoss.Code(): "\x00\x00\x00",
 	} {
 		hold := func(f *folder) {
 			f.Edit("write f=" + content + "; fsync f")

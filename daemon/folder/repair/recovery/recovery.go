@@ -256,9 +256,9 @@ func (g *Guard) Hold(_ id.Path, st vfs.Stat) *reason.Reason {
 	case !held || modified != st.MTime.UnixNano():
 		return nil
 	case st.Size == 0:
-		return reason.New(reason.EmptyAfterPowerLoss)
+		return reason.EmptyAfterPowerLoss()
 	}
-	return reason.New(reason.ZerosAfterPowerLoss)
+	return reason.ZerosAfterPowerLoss()
 }
 
 // Release stops holding files. The caller must have them examined again.

@@ -59,7 +59,7 @@ func (a *Access) findTitle(v *meta.View, folder meta.Folder) (title string, err 
 	return title, err
 }
 
-func isNotFound(err error) bool { return codeOf(err) == reason.DriveNotFound }
+func isNotFound(err error) bool { return codeOf(err) == reason.DriveNotFound.Code() }
 
 // Stat describes a file or a directory.
 func (a *Access) Stat(_ context.Context, p id.Path) (e api.DriveEntry, err error) {

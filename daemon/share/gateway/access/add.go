@@ -96,7 +96,7 @@ func (a *Access) AddDirectories(ctx context.Context, names []string) error {
 			return err
 		}
 		_, err = a.commit(ctx, api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(next)}, nil)
-		if err != nil && codeOf(err) != reason.DriveExists { // Another file of the same directory may be faster.
+		if err != nil && codeOf(err) != reason.DriveExists.Code() { // Another file of the same directory may be faster.
 			return err
 		}
 	}

@@ -46,7 +46,7 @@ func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 		return *existing, nil
 	}
 	saved, err := a.commit(ctx, c, data)
-	mayHaveRaced := a.share.UploadOnly && c.Action == api.DriveMakeDirectory && codeOf(err) == reason.DriveExists
+	mayHaveRaced := a.share.UploadOnly && c.Action == api.DriveMakeDirectory && codeOf(err) == reason.DriveExists.Code()
 	if mayHaveRaced {
 		err = a.look(func(s *sight) (err error) {
 			existing, err = s.checkUpload(c)

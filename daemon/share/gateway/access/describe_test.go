@@ -8,13 +8,13 @@ import (
 )
 
 func TestProblemsNameOnlyOwnFolders(t *testing.T) {
-	halted := &reason.Reason{Code: reason.Halted, Path: "/home/me/private"}
+	halted := &reason.Reason{Code: reason.Halted.Code(), Path: "/home/me/private"}
 	got := problemsIn([]*reason.Reason{
-		{Code: reason.FolderProblem, Folder: "taxes", Cause: halted},
-		{Code: reason.UrgentAlert, Folder: "taxes"},
-		{Code: reason.FolderProblem, Folder: "docs", Cause: halted},
-		{Code: reason.FolderProblem, Folder: "docs", Cause: reason.New(reason.PathsBlocked)},
-		{Code: reason.Corruption, Detail: "taxes"},
+		reason.FolderProblem("taxes", halted),
+		reason.UrgentAlert("taxes", nil),
+		reason.FolderProblem("docs", halted),
+		reason.FolderProblem("docs", reason.PathsBlocked(0)),
+		&reason.Reason{Code: reason.Corruption.Code(), Detail: "taxes"},
 	}, []Folder{{Name: "docs"}})
 	want := []Problem{
 		{Message: "docs is not in sync on all of your computers.", Hint: hintOpenOnComputer},

@@ -76,47 +76,47 @@ var (
 var errInternal = &publicError{http.StatusInternalServerError, "Something went wrong on the server."}
 
 var driveErrors = map[reason.Code]*publicError{
-	reason.DriveNotFound:     {http.StatusNotFound, "There is no such file or folder."},
-	reason.DriveExists:       {http.StatusPreconditionFailed, "This name is in use."},
-	reason.DriveNotDirectory: {http.StatusConflict, "This path has a file where a folder is needed."},
-	reason.DriveIsDirectory:  {http.StatusMethodNotAllowed, "This path has a folder where a file is needed."},
-	reason.DriveNotEmpty:     {http.StatusConflict, "The folder is not empty."},
-	reason.DriveTooMany:      {http.StatusForbidden, "One request can delete or copy at most 20,000 files and folders. Do it in parts."},
-	reason.DriveInvalidPath:  {http.StatusBadRequest, "This name or path cannot be used."},
-	reason.DriveReadOnly:     {http.StatusForbidden, "This login or link may not change files."},
-	reason.DriveIgnored:      {http.StatusForbidden, "This name, or one inside this folder, is set to be ignored, so nothing was saved."},
-	reason.DriveNoSpace:      {http.StatusInsufficientStorage, "The server does not have enough free space."},
-	reason.DrivePaused:       {http.StatusServiceUnavailable, "The file cannot be read while syncing is paused."},
-	reason.DriveUnavailable:  {http.StatusServiceUnavailable, "The file is on a machine that cannot be reached. Try again later."},
-	reason.InvalidRequest:    errInvalid,
-	reason.DrivePurged:       errPurged,
+	reason.DriveNotFound.Code():     {http.StatusNotFound, "There is no such file or folder."},
+	reason.DriveExists.Code():       {http.StatusPreconditionFailed, "This name is in use."},
+	reason.DriveNotDirectory.Code(): {http.StatusConflict, "This path has a file where a folder is needed."},
+	reason.DriveIsDirectory.Code():  {http.StatusMethodNotAllowed, "This path has a folder where a file is needed."},
+	reason.DriveNotEmpty.Code():     {http.StatusConflict, "The folder is not empty."},
+	reason.DriveTooMany.Code():      {http.StatusForbidden, "One request can delete or copy at most 20,000 files and folders. Do it in parts."},
+	reason.DriveInvalidPath.Code():  {http.StatusBadRequest, "This name or path cannot be used."},
+	reason.DriveReadOnly.Code():     {http.StatusForbidden, "This login or link may not change files."},
+	reason.DriveIgnored.Code():      {http.StatusForbidden, "This name, or one inside this folder, is set to be ignored, so nothing was saved."},
+	reason.DriveNoSpace.Code():      {http.StatusInsufficientStorage, "The server does not have enough free space."},
+	reason.DrivePaused.Code():       {http.StatusServiceUnavailable, "The file cannot be read while syncing is paused."},
+	reason.DriveUnavailable.Code():  {http.StatusServiceUnavailable, "The file is on a machine that cannot be reached. Try again later."},
+	reason.InvalidRequest.Code():    errInvalid,
+	reason.DrivePurged.Code():       errPurged,
 }
 
 // sessionErrors replaces texts that name commands, and may name machines or local paths.
 var sessionErrors = map[reason.Code]*publicError{
-	reason.InvalidCursor:         errInvalid,
-	reason.InvalidSampleSize:     errInvalid,
-	reason.UnknownFolder:         errNoFolder,
-	reason.FolderOrFileName:      errNoFolder,
-	reason.NotInHistory:          errNotInHistory,
-	reason.UnknownRevisionName:   errNotInHistory,
-	reason.UnknownSave:           errNotInHistory,
-	reason.RollbackIncomplete:    errNotInHistory,
-	reason.ContentPurged:         errPurged,
-	reason.UndeleteObstructed:    errObstructed,
-	reason.RollbackParentChanged: errObstructed,
-	reason.PathNeverTracked:      driveErrors[reason.DriveNotFound],
-	reason.PathWasDeleted:        errPathGone,
-	reason.PathIsGone:            errPathGone,
-	reason.PathHadOtherName:      {http.StatusNotFound, "This file or folder had another name at that time."},
-	reason.AmbiguousTime:         {http.StatusBadRequest, "Several versions match this time. Choose one of them."},
-	reason.NotDeleted:            {http.StatusConflict, "This file is not deleted."},
-	reason.RollbackPreviewStale:  {http.StatusConflict, "The files have changed since your preview. Try again."},
-	reason.RollbackRenamed:       {http.StatusConflict, "The folder has been renamed since. Undo that first."},
-	reason.RollbackNotSent:       {http.StatusConflict, "This version became a conflict copy. Open that instead."},
-	reason.NoUploadDirectory:     driveErrors[reason.DriveNotFound],
-	reason.TooManyLinks:          {http.StatusForbidden, "This device has too many links. Revoke one first."},
-	reason.UndoTooLarge: {
+	reason.InvalidCursor.Code():         errInvalid,
+	reason.InvalidSampleSize.Code():     errInvalid,
+	reason.UnknownFolder.Code():         errNoFolder,
+	reason.FolderOrFileName.Code():      errNoFolder,
+	reason.NotInHistory.Code():          errNotInHistory,
+	reason.UnknownRevisionName.Code():   errNotInHistory,
+	reason.UnknownSave.Code():           errNotInHistory,
+	reason.RollbackIncomplete.Code():    errNotInHistory,
+	reason.ContentPurged.Code():         errPurged,
+	reason.UndeleteObstructed.Code():    errObstructed,
+	reason.RollbackParentChanged.Code(): errObstructed,
+	reason.PathNeverTracked.Code():      driveErrors[reason.DriveNotFound.Code()],
+	reason.PathWasDeleted.Code():        errPathGone,
+	reason.PathIsGone.Code():            errPathGone,
+	reason.PathHadOtherName.Code():      {http.StatusNotFound, "This file or folder had another name at that time."},
+	reason.AmbiguousTime.Code():         {http.StatusBadRequest, "Several versions match this time. Choose one of them."},
+	reason.NotDeleted.Code():            {http.StatusConflict, "This file is not deleted."},
+	reason.RollbackPreviewStale.Code():  {http.StatusConflict, "The files have changed since your preview. Try again."},
+	reason.RollbackRenamed.Code():       {http.StatusConflict, "The folder has been renamed since. Undo that first."},
+	reason.RollbackNotSent.Code():       {http.StatusConflict, "This version became a conflict copy. Open that instead."},
+	reason.NoUploadDirectory.Code():     driveErrors[reason.DriveNotFound.Code()],
+	reason.TooManyLinks.Code():          {http.StatusForbidden, "This device has too many links. Revoke one first."},
+	reason.UndoTooLarge.Code(): {
 		http.StatusForbidden, "This is too much to restore at once from here. Do it in parts, or on a computer.",
 	},
 }
@@ -183,8 +183,8 @@ func codeOf(err error) reason.Code {
 }
 
 // pathError returns a failure with one of the reason.Drive codes.
-func pathError(code reason.Code, p id.Path) error {
-	return reason.Errorf(code, "%.200q: %s", string(p), driveErrors[code].text).WithPath(string(p))
+func pathError(kind reason.Func1[string], p id.Path) error {
+	return reason.Errorf(kind(string(p)), "%.200q: %s", string(p), driveErrors[kind.Code()].text)
 }
 
 // fromRefusal translates what a guest would be told. It returns other errors unchanged.

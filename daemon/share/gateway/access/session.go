@@ -35,7 +35,7 @@ func (s *Shares) SignIn(user, password string) (token string, _ error) {
 // expired fails with ErrDenied.
 func (s *Shares) Pair(ctx context.Context, code string) (token, name string, _ error) {
 	token, name, err := s.opts.Admin().Pair(ctx, code)
-	if codeOf(err) == reason.WrongPairingCode {
+	if codeOf(err) == reason.WrongPairingCode.Code() {
 		return "", "", ErrDenied
 	}
 	if err != nil {

@@ -53,13 +53,13 @@ func (c *call) put(target *api.DriveEntry) error {
 	body := &upload{body: c.r.Body, atEnd: c.checkMatchAgain}
 	saved, err := c.login.Change(c.r.Context(), change, body)
 	mayNotCreate := target == nil && access.IsProtected(err)
-	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored)
+	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored.Code())
 	switch {
 	case body.failure != nil:
 		return body.failure
 	case isUnwanted && isDesktopMetadata(c.path):
 		return c.dropUpload()
-	case hasCode(err, reason.DriveExists) && change.Exclusive:
+	case hasCode(err, reason.DriveExists.Code()) && change.Exclusive:
 		return errPrecondition
 	case isMissing(err):
 		return errNoParent
@@ -132,7 +132,7 @@ func (c *call) mkcol(target *api.DriveEntry) error {
 		return err
 	}
 	err := c.change(api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(c.path)})
-	if hasCode(err, reason.DriveExists) {
+	if hasCode(err, reason.DriveExists.Code()) {
 		return errExists
 	}
 	if isMissing(err) {
@@ -204,7 +204,7 @@ func (c *call) copyOrMove(source *api.DriveEntry) error {
 		return err
 	}
 	err = c.change(change)
-	if hasCode(err, reason.DriveExists) {
+	if hasCode(err, reason.DriveExists.Code()) {
 		return errPrecondition
 	}
 	if isMissing(err) {

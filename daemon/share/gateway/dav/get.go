@@ -15,7 +15,7 @@ import (
 
 func (c *call) get() error {
 	content, file, err := c.open()
-	if hasCode(err, reason.DriveIsDirectory) {
+	if hasCode(err, reason.DriveIsDirectory.Code()) {
 		http.Error(c.w, "This is a WebDAV folder. Open its address in a file manager or a WebDAV app.", http.StatusOK)
 		return nil
 	}

@@ -238,7 +238,7 @@ func (c *call) find(path id.Path) (*api.DriveEntry, error) {
 }
 
 func isMissing(err error) bool {
-	return hasCode(err, reason.DriveNotFound) || hasCode(err, reason.DriveNotDirectory)
+	return hasCode(err, reason.DriveNotFound.Code()) || hasCode(err, reason.DriveNotDirectory.Code())
 }
 
 func hasCode(err error, code reason.Code) bool {

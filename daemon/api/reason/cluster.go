@@ -1,0 +1,380 @@
+package reason
+
+// The state of other nodes.
+var (
+	NodesOffline = define1("nodes_offline", nodes, Message{Text: "{nodes} are offline", Singular: "{nodes} is offline"})
+	NodeLastSeen = define2("node_last_seen", node, seconds, Message{Text: "{node} is offline (last seen {seconds} ago)"})
+	NodesBehind  = define1("nodes_behind", nodes, Message{Text: "{nodes} are behind", Singular: "{nodes} is behind"})
+	NodeStalled  = define2("node_stalled", node, seconds, Message{Text: "{node} has been behind for {seconds}"})
+	NodesUnknown = define1("nodes_unknown", nodes, Message{
+		Text:     "{nodes} have not reported their state yet",
+		Singular: "{nodes} has not reported its state yet",
+	})
+	NodesPartial = define1("nodes_partial", nodes, Message{
+		Text:     "{nodes} sync only part of the folder",
+		Singular: "{nodes} syncs only part of the folder",
+	})
+	PeerSkipped = define2("peer_skipped", nodes, count, Message{
+		Text:     "{nodes} is send-only and has skipped {count} changes",
+		Singular: "{nodes} is send-only and has skipped 1 change",
+	})
+	PeerHeld = define2("peer_held", nodes, count, Message{
+		Text:     "{count} deletions are held for approval on {nodes}",
+		Singular: "1 deletion is held for approval on {nodes}",
+		Advice:   "run `lockstep status` there for details",
+	})
+	PeerLocalOnly = define2("peer_local_only", nodes, count, Message{
+		Text:     "{count} changes exist only on {nodes}",
+		Singular: "1 change exists only on {nodes}",
+		Advice:   "run `lockstep status` there for details",
+	})
+	PeerNeverSynced = define2("peer_never_synced", nodes, count, Message{
+		Text:     "{count} special files or mount points on {nodes} are never synced",
+		Singular: "1 special file or mount point on {nodes} is never synced",
+	})
+	PausedOnNodes = define1("paused_on_nodes", nodes, Message{Text: "syncing is paused on {nodes}"})
+)
+
+// Causes of a missing direct connection. Detail is the underlying error.
+var (
+	Connecting      = define("connecting", Message{Text: "the first attempt to connect is still running"})
+	NoAddress       = define1("no_address", text("error"), Message{Text: "no address is known for it"})
+	NameNotResolved = define1("name_not_resolved", text("error"), Message{Text: "its host name cannot be resolved"})
+	NoRoute         = define1("no_route", text("error"), Message{Text: "there is no network route to its address"})
+	NoResponse      = define1("no_response", text("error"), Message{Text: "nothing answers at its address"})
+	ProxyFailed     = define1("proxy_failed", text("error"), Message{
+		Text: "it answers neither directly nor through the proxy ({error})",
+	})
+	PortClosed       = define1("port_closed", text("error"), Message{Text: "nothing is listening on its port"})
+	ConnectionClosed = define1("connection_closed", text("error"), Message{Text: "the connection was closed"})
+	NotAtRelay       = define1("not_at_relay", text("error"), Message{Text: "it answers neither directly nor through the relay"})
+	OwnAddress       = define1("own_address", text("error"), Message{
+		Text: "it is off or on another network; here, its address is this machine's own",
+	})
+	WrongNode    = define1("wrong_node", text("error"), Message{Text: "a different machine or program answers at its address"})
+	Incompatible = define1("incompatible", text("error"), Message{
+		Text: "an incompatible version of Lockstep or another program answers at its address",
+	})
+	OlderVersion = define1("older_version", failure, Message{
+		Text:   "it runs an older version of Lockstep that cannot sync with this one",
+		Advice: "upgrade Lockstep on that machine",
+	})
+	NewerVersion = define1("newer_version", failure, Message{
+		Text:   "it runs a newer version of Lockstep that cannot sync with this one",
+		Advice: "upgrade Lockstep on this machine",
+	})
+	NotRecognized = define("not_recognized", Message{
+		Text: "it does not recognize this machine as a member; if it has just recovered the cluster, wait a minute",
+	})
+)
+
+// The ability of the cluster to commit.
+var (
+	FaultTolerant = define2("fault_tolerant", count, total, Message{
+		Text: "any {count} of the {total} machines that order changes can fail",
+	})
+	VotersRequired = define1("voters_required", nodes, Message{Text: "commits require {nodes} to be online"})
+	ServerRequired = define1("server_required", nodes, Message{Text: "history needs only the server {nodes} to be online"})
+	NoQuorum       = define("no_quorum", Message{
+		Text:   "too few machines are online",
+		Advice: "machines that reach each other keep syncing, and their saves are added to history when enough are back",
+	})
+	StartVoters = define2("start_voters", nodes, count, Message{
+		Text:   "to add to history again, {voters:start}",
+		Advice: "{voters:gone}",
+	})
+	StartSomeVoters = define2("start_some_voters", nodes, count, Message{
+		Text:   "to add to history again, {voters:start}",
+		Advice: "{voters:gone}",
+	})
+	// like those two, while a recovery is not advisable
+	VotersAwaited = define2("voters_awaited", nodes, count, Message{Text: "to add to history again, {voters:start}"})
+	HeadUnknown   = define1("head_unknown", cause, Message{
+		Text: "this machine cannot check for newer revisions because {cause}",
+	})
+	NoLeader = define("no_leader", Message{Text: "this machine cannot reach the rest of the cluster"})
+	// nodes: the one that removed it; optional.
+	NodeRemoved = define1("node_removed", nodes, Message{
+		Text:     "this machine was removed from the cluster",
+		Singular: "this machine was removed from the cluster by {nodes}",
+		Advice:   "its files remain on disk but are no longer synced; to sync again, run `lockstep machine join TOKEN` with a new invite",
+	})
+	NodeHalted = define("node_halted", Message{Text: "this machine is halted"})
+)
+
+// Problems that fail "status --check", in addition to NoQuorum and NodeRemoved.
+var (
+	FolderProblem = define2("folder_problem", folder, cause, Message{Text: "{folder}: {cause}"})
+	Corruption    = define1("corruption", count, Message{
+		Text:     "{count} corrupt items have not been repaired",
+		Singular: "1 corrupt item has not been repaired",
+		Advice:   "run `lockstep history verify --repair`",
+	})
+)
+
+// Recent interruptions of this node.
+var (
+	DaemonFailed = define1("daemon_failed", text("error"), Message{
+		Text: "the previous daemon stopped with an error: {error:worded}",
+	})
+	DaemonLostPower = define("daemon_lost_power", Message{
+		Text: "the previous daemon was interrupted by a power loss or a disconnected disk",
+	})
+	DaemonKilled    = define("daemon_killed", Message{Text: "the previous daemon was killed or crashed"})
+	Recovering      = define("recovering", Message{Text: "interrupted work is recovered automatically and all files are rescanned"})
+	MachineSlept    = define2("machine_slept", seconds, at, Message{Text: "this machine slept for {seconds} until {time}"})
+	DaemonSuspended = define2("daemon_suspended", seconds, at, Message{
+		Text: "this daemon was suspended for {seconds} until {time}",
+	})
+	DaemonStarved = define2("daemon_starved", seconds, at, Message{
+		Text: "this daemon got no CPU time for {seconds} until {time}",
+	})
+	Disconnected = define3("disconnected", nodes, seconds, at, Message{
+		Text: "{nodes} could not be reached for {seconds} until {time}",
+	})
+	CatchingUp = define("catching_up", Message{Text: "this machine is catching up"})
+	CaughtUp   = define("caught_up", Message{Text: "this machine has caught up"})
+)
+
+// Notices about the cluster, in addition to NodeRemoved.
+var (
+	VotersUnreachable = define1("voters_unreachable", nodes, Message{
+		Text: "saves stay queued while this machine cannot reach {nodes}",
+	})
+	Rejoined = define2("rejoined", text("why"), at, Message{
+		Text: "this machine rejoined the others at {time:date} because {why:plain}; its files and edits were kept",
+	})
+	VersionsArchived = define("versions_archived", Message{
+		Text: "old versions that only this machine had are kept in a checkpoint; see `lockstep history checkpoints`",
+	})
+	// nodes: all that are unreachable.
+	ServerAbsent = define2("server_absent", text("server"), at, Message{
+		Text: "the server {server:quoted} has been out of reach since {time:date}, " +
+			"and this machine cannot reach {nodes:any}",
+		Singular: "the server {server:quoted} has been out of reach since {time:date}",
+		Advice: "this machine may merely be away, and then there is nothing to do; " +
+			"if the server is gone for good, run `lockstep recover` to carry on without it",
+	})
+	RecoveredAlone = define2("recovered_alone", text("why"), at, Message{
+		Text: "this machine carried on alone at {time:date} because {why:plain}",
+	})
+	FollowingRecovery = define1("following_recovery", nodes, Message{
+		Text:   "Lockstep was recovered on {nodes}, and this machine is about to rejoin the others",
+		Advice: "there is nothing to do, and your files and edits are kept",
+	})
+	RecoveredWithout = define1("recovered_without", nodes, Message{
+		Text: "Lockstep carried on without {nodes:plain}",
+		Advice: "a machine that comes back rejoins by itself, or `lockstep status` says how to bring it back; " +
+			"to keep it out, run `lockstep machine rm NAME`; " +
+			"if you recovered from a backup, it must join as a new machine instead",
+	})
+	FolderRestored = define2("folder_restored", folder, path, Message{
+		Text:   "folder {folder:quoted} was restored, but is not synced on this machine",
+		Advice: "resume with `lockstep up --name {folder} {path}`, or dismiss this with `lockstep folder rm {folder}`",
+	})
+	PurgePending = define1("purge_pending", text("error"), Message{
+		Text: "this machine has not erased all purged data yet, and keeps trying: {error:worded}",
+	})
+	FolderRemoved = define2("folder_removed", folder, path, Message{
+		Text: "folder {folder:quoted} was removed from Lockstep on all machines; its files remain at {path:plain}",
+	})
+	FolderPending      = define1("folder_pending", folder, Message{Text: "folder {folder:quoted} is being merged into the cluster"})
+	FolderAwaitsQuorum = define2("folder_awaits_quorum", folder, cause, Message{
+		Text: "folder {folder:quoted} will start syncing when enough machines are back",
+	})
+	FolderPendingFailed = define2("folder_pending_failed", folder, text("error"), Message{
+		Text:   "folder {folder:quoted} has not synced yet: {error:worded}",
+		Advice: "finish with `lockstep folder add PATH`, or stop syncing it with `lockstep folder rm {folder}`",
+	})
+)
+
+// Where purged content remains. Detail names the machine or bucket.
+var (
+	ContentRemains = define1("content_remains", nodes, Message{
+		Text:   "the content is not erased everywhere yet",
+		Advice: "if this was not intended, get the content back with `lockstep history checkpoints` on {nodes:all}; " + hintEraseNow,
+	})
+	ContentRemainsInBucket = define1("content_remains_in_bucket", nodes, Message{
+		Text: "the content is not erased everywhere yet",
+		Advice: "if this was not intended, get the content back with `lockstep history checkpoints` on {nodes:all}, " +
+			"or from a backup with `lockstep backup recover --before`; " + hintEraseNow,
+	})
+	HolderErasing  = define1("holder_erasing", text("holder"), Message{Text: "{holder} erases it in the background"})
+	HolderHolds    = define2("holder_holds", text("holder"), at, Message{Text: "{holder} keeps it until {time:date}"})
+	HolderWillHold = define2("holder_will_hold", text("holder"), at, Message{
+		Text: "{holder} may keep it until about {time:date}",
+	})
+	HolderHoldsForever = define1("holder_holds_forever", text("holder"), Message{
+		Text: "{holder} keeps it in a checkpoint that does not expire",
+	})
+	HolderOffline = define1("holder_offline", text("holder"), Message{
+		Text: "{holder} is offline, and has not confirmed that it is erased",
+	})
+	HolderOfflineUntil = define2("holder_offline_until", text("holder"), at, Message{
+		Text: "{holder} is offline, and keeps it at least until {time:date}",
+	})
+	HolderOfflineThenHolds = define2("holder_offline_then_holds", text("holder"), seconds, Message{
+		Text: "{holder} is offline, and keeps it for {seconds} after it returns",
+	})
+)
+
+// The state of a node that has stopped syncing. Detail says why it stopped.
+var (
+	StoppedPreparing = define1("stopped_preparing", text("why"), Message{
+		Text: "this machine stopped: {why:plain}. It is preparing to repair its state",
+	})
+	StoppedRecovering = define1("stopped_recovering", text("why"), Message{
+		Text: "this machine stopped: {why:plain}. It is recovering the cluster from its own data",
+	})
+	// node: the witness.
+	StoppedGivingWay = define2("stopped_giving_way", node, text("why"), Message{
+		Text: "this machine stopped: {why:plain}. It is taking the newer history of {node}. Your files and changes are safe",
+	})
+	StoppedRejoining = define1("stopped_rejoining", text("why"), Message{
+		Text: "this machine stopped: {why:plain}. It is rejoining the cluster. Your files and queued changes are safe",
+	})
+	StoppedAwaitingAdmission = define2("stopped_awaiting_admission", nodes, text("why"), Message{
+		Text: "this machine stopped: {why:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe",
+	})
+	StoppedUnreachable = define2("stopped_unreachable", nodes, text("why"), Message{
+		Text: "this machine stopped: {why:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +
+			"If the others are behind NAT, forward a port to one and run `lockstep machine set NAME address=HOST:PORT` here. If they were replaced, run `lockstep machine join TOKEN` with a new invite",
+	})
+	// cause: optional.
+	StoppedIncompatible = define2("stopped_incompatible", text("why"), cause, Message{
+		Text: "this machine stopped: {why:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine",
+	})
+	StoppedRemoved = define1("stopped_removed", text("why"), Message{
+		Text: "this machine stopped: {why:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep machine join TOKEN` with a new invite",
+	})
+	StoppedDiskFull = define2("stopped_disk_full", path, text("error"), Message{
+		Text:   "this machine has stopped syncing because a disk is full: {error:plain}",
+		Advice: "free some space on the disk that holds {path:plain}, and syncing resumes by itself; your files and history are safe",
+	})
+	StoppedBadEntry = define1("stopped_bad_entry", text("why"), Message{
+		Text: "this machine stopped: {why:plain}. Your files are untouched, and its history and checkpoints can still be read. " +
+			"Install the version of Lockstep that the other machines run, and restart it. If they run this one, a machine is faulty or hostile: " +
+			"set up a new cluster, and run `lockstep machine join TOKEN` here",
+	})
+	StoppedDuplicate = define1("stopped_duplicate", text("why"), Message{
+		Text: "this machine stopped: {why:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep machine rejoin --name NAME`. If the other machine is gone for good, run `lockstep machine rejoin --take-over`. If this machine was never copied, run `lockstep machine rejoin --resume`",
+	})
+)
+
+// Copies of a machine. The first two are notices on the other machines, and the rest say why a halted
+// copy cannot rejoin.
+var (
+	CopyRefused = define3("copy_refused", nodes, text("address"), at, Message{
+		Text:   "a copy of {nodes} at {address:plain} was refused at {time:date}, and does not sync",
+		Advice: "to sync it as a new machine, run `lockstep machine rejoin --name NAME` on the copy",
+	})
+	CopyRefusedRelayed = define2("copy_refused_relayed", node, at, Message{
+		Text:   "a copy of {node} was refused at {time:date}, and does not sync",
+		Advice: "to sync it as a new machine, run `lockstep machine rejoin --name NAME` on the copy",
+	})
+	CopyOriginalRunning = define1("copy_original_running", node, Message{
+		Text:   "this machine cannot carry on under its name, because the other {node} is still running",
+		Advice: "switch that machine off first, or keep both with `lockstep machine rejoin --name NAME`",
+	})
+	CopyNotMember = define("copy_not_member", Message{
+		Text:   "this machine's key is no longer a member of the cluster",
+		Advice: "run `lockstep invite` on another machine, and `lockstep machine join TOKEN` here; your files are kept",
+	})
+)
+
+// An upgrade is under way. None of these fails "status --check".
+var (
+	UpgradeAwaitsOlder = define1("upgrade_awaits_older", nodes, Message{
+		Text:     "{nodes:all} run an older version; syncing continues, and new features wait until they are upgraded",
+		Singular: "{nodes:all} runs an older version; syncing continues, and new features wait until it is upgraded",
+	})
+	UpgradeAwaitsUnheard = define1("upgrade_awaits_unheard", nodes, Message{
+		Text:     "new features wait until {nodes:all} have been online with this version",
+		Singular: "new features wait until {nodes:all} has been online with this version",
+	})
+	// count: days left.
+	UpgradeGracePeriod = define1("upgrade_grace_period", count, Message{
+		Text: "all machines are upgraded; new features start in about {count} days, " +
+			"and until then you can go back to the previous version",
+		Singular: "all machines are upgraded; new features start within a day, " +
+			"and until then you can go back to the previous version",
+		Advice: "to start them now, run `lockstep machine upgrade finish`",
+	})
+	UpgradeLeftOut = define1("upgrade_left_out", nodes, Message{
+		Text:   "{nodes:all} last ran a version that is now too old to sync",
+		Advice: "upgrade Lockstep there; changes made meanwhile are kept",
+	})
+)
+
+// Machines cannot sync because they have no level in common. The first two fail "status --check".
+var (
+	// nodes: the newer ones.
+	UpgradeThisNode = define1("upgrade_this_node", nodes, Message{
+		Text:     "not syncing with {nodes}, which run a newer version of Lockstep",
+		Singular: "not syncing with {nodes}, which runs a newer version of Lockstep",
+		Advice:   "upgrade Lockstep on this machine",
+	})
+	// nodes: the older ones.
+	UpgradeOtherNodes = define1("upgrade_other_nodes", nodes, Message{
+		Text:     "not syncing with {nodes}, which run an older version of Lockstep",
+		Singular: "not syncing with {nodes}, which runs an older version of Lockstep",
+		Advice:   "upgrade Lockstep on {nodes:all}",
+	})
+	// cause: OlderVersion or NewerVersion.
+	JoinNeedsUpgrade = define1("join_needs_upgrade", cause, Message{
+		Text: "join: a machine in the cluster answered, but {cause}",
+	})
+)
+
+// The cluster was replaced by one that was recovered from a bucket. ClusterSuperseded fails "status --check".
+var (
+	ClusterSuperseded = define1("cluster_superseded", text("backup"), Message{
+		Text:   "the cluster was recovered from backup {backup:plain} on another machine, and this machine is not part of it",
+		Advice: "run `lockstep invite` on that machine and `lockstep machine join TOKEN` here, which keeps your files and edits",
+	})
+	FolderSuperseded = define("folder_superseded", Message{Text: "not syncing with the recovered cluster"})
+)
+
+// A recovery has split the cluster in two. Nodes are on the other side. The first two fail "status --check".
+var (
+	SplitRecoveredHere = define1("split_recovered_here", nodes, Message{
+		Text:     "the cluster has split: it was recovered on this machine, but {nodes} have carried on without it",
+		Singular: "the cluster has split: it was recovered on this machine, but {nodes} has carried on without it",
+		Advice:   "to go back and keep your edits, run `lockstep recover --continue-with others` here; to continue with this machine's history instead, do that on {nodes:all}",
+	})
+	SplitRecoveredThere = define1("split_recovered_there", nodes, Message{
+		Text: "the cluster has split: it was recovered on {nodes}, and changes made there no longer reach this machine",
+		Advice: "run `lockstep recover --continue-with others` on {nodes:all}, or `lockstep machine rm NAME --force` here if it was stolen; " +
+			"to continue with its history instead, run `lockstep recover --continue-with others` here",
+	})
+	FolderSplit = define1("folder_split", nodes, Message{Text: "not syncing with {nodes}, because the cluster has split"})
+)
+
+// HistoriesDiffer is like the reasons for a split, for online members whose histories contradict each other because
+// one of them went back in time. It fails "status --check", and normally ends by itself.
+var (
+	HistoriesDiffer = define1("histories_differ", nodes, Message{
+		Text:   "this machine and {nodes} have different histories, as happens when one of them is restored from an old copy",
+		Advice: "they normally merge them within a minute; if they do not, run `lockstep machine rejoin` on the machine that was restored",
+	})
+)
+
+// RemovalUnwanted follows NodeRemoved among the notices about the cluster.
+var (
+	// nodes: as for NodeRemoved.
+	RemovalUnwanted = define1("removal_unwanted", nodes, Message{
+		Text:     "if a stolen machine removed it, you can carry on without that machine",
+		Singular: "if {nodes} was stolen, you can carry on without it",
+		Advice:   "run `lockstep recover --i-know-the-others-are-gone --remove-others` on one of your machines, and invite the others from there",
+	})
+)
+
+// Causes of a command that could not commit. Detail names the attempted action.
+var (
+	CommitNoQuorum = define3("commit_no_quorum", nodes, text("action"), cause, Message{
+		Text: "{action:plain}: too few machines are online",
+	})
+	CommitTimedOut = define1("commit_timed_out", text("action"), Message{
+		Text: "{action:plain}: the cluster did not commit in time",
+	})
+)

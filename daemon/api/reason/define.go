@@ -1,0 +1,238 @@
+package reason
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Message is what users are told about one kind of reason. Its texts are templates. Package render replaces a
+// placeholder such as {folder} with the parameter of that name, and a suffix selects another format, as in {time:date}.
+// The text between backticks is a command, in which each value is quoted for the shell.
+//
+// Like Go errors, the texts start in lower case and have no final period.
+type Message struct {
+	// Text says what is the case. It is empty if the reason is used only with Errorf, which brings a text of its own.
+	Text string
+	// Singular replaces Text if the count, or else the number of nodes, is one. It may be empty.
+	Singular string
+	// Advice says what the user can do or expect next. It may be empty.
+	Advice string
+	// Class selects the exit status of a request that fails for this reason. The default is ClassFailed.
+	Class Class
+	// Retry makes the advice for an Error end with trying again once enough machines are online.
+	Retry bool
+}
+
+// Class selects the exit status of a failure. Clients see it as an api.Code, which describes each class.
+type Class string
+
+// The classes. Their values are part of the API.
+const (
+	ClassFailed     Class = "failed"
+	ClassUsage      Class = "usage"
+	ClassNotRunning Class = "not_running"
+	ClassTimeout    Class = "timeout"
+	ClassNoQuorum   Class = "no_quorum"
+	ClassProblems   Class = "problems"
+)
+
+// definition is what define records about a code.
+type definition struct {
+	// message has placeholders that name the fields of a Reason, and not the parameters. A reason that was read
+	// from a file or from a peer has only its fields.
+	message Message
+	params  []placeholder
+}
+
+// definitions is filled while the package is initialized, and is only read afterwards.
+var definitions = map[Code]definition{}
+
+// Codes returns all codes that this program knows, in sorted order.
+func Codes() []Code { return slices.Sorted(maps.Keys(definitions)) }
+
+// Message returns the wording of c, with placeholders that are the JSON names of the fields of Reason.
+// The result is false for a code that this program does not know, such as one from a newer peer.
+func (c Code) Message() (Message, bool) {
+	d, known := definitions[c]
+	return d.message, known
+}
+
+// Class returns the class of an error that has this code.
+func (c Code) Class() Class {
+	if class := definitions[c].message.Class; class != "" {
+		return class
+	}
+	return ClassFailed
+}
+
+// placeholder connects a parameter's name in a Message with the JSON name of the field that holds its value.
+type placeholder struct{ name, field string }
+
+// param is a parameter of a reason, whose values have the type T.
+type param[T any] struct {
+	placeholder
+	set func(*Reason, T)
+}
+
+func field[T any](name string, set func(*Reason, T)) param[T] {
+	return param[T]{placeholder{name, name}, set}
+}
+
+// The parameters that a reason can have, besides those of text and list. See Reason for their units.
+var (
+	folder     = field("folder", func(r *Reason, v string) { r.Folder = v })
+	title      = field("title", func(r *Reason, v string) { r.Title = v })
+	path       = field("path", func(r *Reason, v string) { r.Path = v })
+	nodes      = field("nodes", func(r *Reason, v []string) { r.Nodes = v })
+	count      = field("count", func(r *Reason, v int) { r.Count = v })
+	total      = field("total", func(r *Reason, v int) { r.Total = v })
+	revision   = field("revision", func(r *Reason, v uint64) { r.Revision = v })
+	bytes      = field("bytes", func(r *Reason, v int64) { r.Bytes = v })
+	totalBytes = field("total_bytes", func(r *Reason, v int64) { r.TotalBytes = v })
+	rate       = field("rate", func(r *Reason, v int64) { r.Rate = v })
+	seconds    = field("seconds", func(r *Reason, v int64) { r.Seconds = v })
+	at         = field("time", func(r *Reason, v time.Time) { r.Time = v })
+	cause      = field("cause", func(r *Reason, v *Reason) { r.Cause = v })
+
+	// node is the name of one machine.
+	node = param[string]{placeholder{"node", "nodes"}, func(r *Reason, v string) { r.Nodes = []string{v} }}
+	// failure is an error, whose text is shown as {error}. It uses the same field as text and list.
+	failure = param[error]{placeholder{"error", "detail"}, func(r *Reason, err error) {
+		if err != nil {
+			r.Detail = err.Error()
+		}
+	}}
+)
+
+// text is a parameter for anything else, such as a URL or the name of a tag. A reason can have only one.
+func text(name string) param[string] {
+	return param[string]{placeholder{name, "detail"}, func(r *Reason, v string) { r.Detail = v }}
+}
+
+// list is like text for several values, which are shown with commas between them.
+func list(name string) param[[]string] {
+	return param[[]string]{placeholder{name, "detail"}, func(r *Reason, v []string) { r.Detail = strings.Join(v, ", ") }}
+}
+
+// register records the message of a code. It panics if the code is taken.
+func register(code Code, m Message, params ...placeholder) {
+	if _, taken := definitions[code]; taken {
+		panic("reason: the code " + code + " is defined twice")
+	}
+	for _, p := range params {
+		for _, template := range []*string{&m.Text, &m.Singular, &m.Advice} {
+			*template = strings.ReplaceAll(*template, "{"+p.name+"}", "{"+p.field+"}")
+			*template = strings.ReplaceAll(*template, "{"+p.name+":", "{"+p.field+":")
+		}
+	}
+	definitions[code] = definition{m, params}
+}
+
+// Kind is a kind of reason: either the function that makes such reasons, or its Code.
+type Kind interface{ Code() Code }
+
+// Code returns c, so that a Code is a Kind.
+func (c Code) Code() Code { return c }
+
+// Func0 makes a reason that has no data. Func1 to Func5 make one from that many values. Go has no type for a function
+// with any number of parameters, so each has a type and a define function of its own.
+type Func0 func() *Reason
+
+// Code returns the code of the reasons that f makes.
+func (f Func0) Code() Code { return f().Code }
+
+func define(code Code, m Message) Func0 {
+	register(code, m)
+	return func() *Reason { return New(code) }
+}
+
+// Func1 is like Func0, for a reason with one parameter.
+type Func1[A any] func(A) *Reason
+
+// Code returns the code of the reasons that f makes.
+func (f Func1[A]) Code() Code { return f(zero[A]()).Code }
+
+func define1[A any](code Code, p1 param[A], m Message) Func1[A] {
+	register(code, m, p1.placeholder)
+	return func(a A) *Reason {
+		r := New(code)
+		p1.set(r, a)
+		return r
+	}
+}
+
+// Func2 is like Func0, for a reason with two parameters.
+type Func2[A, B any] func(A, B) *Reason
+
+// Code returns the code of the reasons that f makes.
+func (f Func2[A, B]) Code() Code { return f(zero[A](), zero[B]()).Code }
+
+func define2[A, B any](code Code, p1 param[A], p2 param[B], m Message) Func2[A, B] {
+	register(code, m, p1.placeholder, p2.placeholder)
+	return func(a A, b B) *Reason {
+		r := New(code)
+		p1.set(r, a)
+		p2.set(r, b)
+		return r
+	}
+}
+
+// Func3 is like Func0, for a reason with three parameters.
+type Func3[A, B, C any] func(A, B, C) *Reason
+
+// Code returns the code of the reasons that f makes.
+func (f Func3[A, B, C]) Code() Code { return f(zero[A](), zero[B](), zero[C]()).Code }
+
+func define3[A, B, C any](code Code, p1 param[A], p2 param[B], p3 param[C], m Message) Func3[A, B, C] {
+	register(code, m, p1.placeholder, p2.placeholder, p3.placeholder)
+	return func(a A, b B, c C) *Reason {
+		r := New(code)
+		p1.set(r, a)
+		p2.set(r, b)
+		p3.set(r, c)
+		return r
+	}
+}
+
+// Func4 is like Func0, for a reason with four parameters.
+type Func4[A, B, C, D any] func(A, B, C, D) *Reason
+
+// Code returns the code of the reasons that f makes.
+func (f Func4[A, B, C, D]) Code() Code { return f(zero[A](), zero[B](), zero[C](), zero[D]()).Code }
+
+func define4[A, B, C, D any](code Code, p1 param[A], p2 param[B], p3 param[C], p4 param[D], m Message) Func4[A, B, C, D] {
+	register(code, m, p1.placeholder, p2.placeholder, p3.placeholder, p4.placeholder)
+	return func(a A, b B, c C, d D) *Reason {
+		r := New(code)
+		p1.set(r, a)
+		p2.set(r, b)
+		p3.set(r, c)
+		p4.set(r, d)
+		return r
+	}
+}
+
+// Func5 is like Func0, for a reason with five parameters.
+type Func5[A, B, C, D, E any] func(A, B, C, D, E) *Reason
+
+// Code returns the code of the reasons that f makes.
+func (f Func5[A, B, C, D, E]) Code() Code {
+	return f(zero[A](), zero[B](), zero[C](), zero[D](), zero[E]()).Code
+}
+
+func define5[A, B, C, D, E any](code Code, p1 param[A], p2 param[B], p3 param[C], p4 param[D], p5 param[E], m Message) Func5[A, B, C, D, E] {
+	register(code, m, p1.placeholder, p2.placeholder, p3.placeholder, p4.placeholder, p5.placeholder)
+	return func(a A, b B, c C, d D, e E) *Reason {
+		r := New(code)
+		p1.set(r, a)
+		p2.set(r, b)
+		p3.set(r, c)
+		p4.set(r, d)
+		p5.set(r, e)
+		return r
+	}
+}
+
+func zero[T any]() (value T) { return value }

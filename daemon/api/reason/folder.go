@@ -1,0 +1,265 @@
+package reason
+
+const readOnlyHint = "no files are deleted on other machines, and syncing resumes when the disk is back; " +
+	"to send what is there now instead, run `lockstep folder rm {folder}` and then `lockstep folder add PATH --name {folder} --mode send`"
+
+// The activity of a folder. A folder's summary starts with one of these codes.
+var (
+	InSync = define3("in_sync", count, total, revision, Message{
+		Text: "in sync at revision {revision} on {count} of {total} machines",
+	})
+	InSyncAlone  = define1("in_sync_alone", revision, Message{Text: "in sync at revision {revision} on this machine only"})
+	AllCommitted = define("all_committed", Message{Text: "all local changes are committed"})
+	Propagating  = define3("propagating", count, total, revision, Message{
+		Text: "revision {revision} has reached {count} of {total} machines",
+	})
+	// count: nodes in sync.
+	OutOfSync       = define3("out_of_sync", count, total, revision, Message{Text: "out of sync at revision {revision}"})
+	AwaitingLog     = define("awaiting_log", Message{Text: "checking the cluster for newer revisions"})
+	Scanning        = define("scanning", Message{Text: "scanning for local changes"})
+	TransactionOpen = define1("transaction_open", path, Message{Text: "a transaction is open on {path}"})
+	// The count includes paths that the daemon has just written, until it has checked them for edits.
+	Ingesting = define1("ingesting", count, Message{
+		Text:     "processing {count} changed paths",
+		Singular: "processing 1 changed path",
+	})
+	Receiving = define1("receiving", count, Message{Text: "receiving {count} paths", Singular: "receiving 1 path"})
+	// path: the first.
+	NewestLost = define3("newest_lost", folder, path, count, Message{
+		Text:     "no machine has the newest version of {count} files, such as {path}",
+		Singular: "no machine has the newest version of {path}",
+		Advice:   "`lockstep status` shows how to go back",
+	})
+	Applying      = define1("applying", revision, Message{Text: "applying revision {revision}"})
+	ChangesQueued = define2("changes_queued", count, cause, Message{
+		Text:     "{count} local changes are queued because {cause}",
+		Singular: "1 local change is queued because {cause}",
+	})
+	CannotCommit    = define1("cannot_commit", cause, Message{Text: "changes cannot be committed because {cause}"})
+	ChangesStranded = define2("changes_stranded", count, cause, Message{
+		Text:     "{count} local changes cannot be committed because {cause}",
+		Singular: "1 local change cannot be committed because {cause}",
+	})
+	// at: its end, if any. cause: none, AllPaused or Metered.
+	Paused = define2("paused", folder, at, Message{
+		Text:   "syncing is paused on this machine{pause:end}",
+		Advice: "resume it with {pause:resume}",
+	})
+	AllPaused = define("all_paused", Message{Text: "all folders are paused"})
+	Metered   = define("metered", Message{Text: "the connection is metered"})
+	Halted    = define1("halted", cause, Message{Text: "halted: {cause}"})
+)
+
+// The states of SQLite databases.
+var (
+	DatabaseBusy = define("database_busy", Message{
+		Text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode",
+	})
+	DatabaseOpen = define("database_open", Message{Text: "a program has a database open here; close it to receive the change"})
+	// Path, which may also be an ordinary file
+	AwaitingClose = define1("awaiting_close", path, Message{
+		Text: "{path} is out of date until you close the program that is using it",
+	})
+	DatabaseDamaged = define2("database_damaged", path, text("error"), Message{
+		Text: "the SQLite database {path} is damaged and syncs as it is ({error}); find an intact version with: lockstep log",
+	})
+	DatabaseSidecar = define1("database_sidecar", path, Message{
+		Text: "it is part of the SQLite database {path}, which syncs as one file",
+	})
+)
+
+// The progress of a transfer.
+var (
+	BytesLeft = define1("bytes_left", bytes, Message{Text: "{bytes} left"})
+	BytesDone = define2("bytes_done", bytes, totalBytes, Message{Text: "{bytes} of {total_bytes} done"})
+	TimeLeft  = define2("time_left", rate, seconds, Message{Text: "about {seconds} to go at {rate}"})
+	// Nodes that are offline
+	NoSources = define1("no_sources", nodes, Message{
+		Text: "no other machine with this folder is online, so downloads wait for {nodes:or}",
+	})
+	SourcesPaused = define2("sources_paused", folder, nodes, Message{
+		Text:   "downloads wait because the folder is paused on {nodes}",
+		Advice: "run `lockstep folder resume {folder}` there",
+	})
+	ReceivingLog = define1("receiving_log", bytes, Message{
+		Text: "receiving the list of files and their history from the other machines ({bytes} so far)",
+	})
+	Sources = define1("sources", nodes, Message{Text: "downloading from {nodes}"})
+	// These name a file that is using the network. They have Path, Nodes, and perhaps FileDeleted as Since.
+	FetchingFile    = define1("fetching_file", path, Message{Text: "now downloading {path}"})
+	FetchingHistory = define2("fetching_history", path, nodes, Message{Text: "copying the history of {path} from {nodes}"})
+	SendingFile     = define2("sending_file", path, nodes, Message{Text: "sending {path} to {nodes}"})
+	SendingHistory  = define2("sending_history", path, nodes, Message{Text: "copying the history of {path} to {nodes}"})
+	FileDeleted     = define("file_deleted", Message{Text: "the file has since been deleted"})
+)
+
+// Conditions that a folder's summary reports in addition to its activity.
+var (
+	Uncommitted = define1("uncommitted", count, Message{
+		Text:     "{count} local changes are not committed",
+		Singular: "1 local change is not committed",
+	})
+	DeletionsHeld = define2("deletions_held", folder, count, Message{
+		Text:     "{count} deletions are held for approval",
+		Singular: "1 deletion is held for approval",
+		Advice:   "to bring the files back, run `lockstep folder revert {folder}`; to delete them everywhere, run `lockstep folder allow {folder}`",
+	})
+	SuspectFiles = define2("suspect_files", folder, count, Message{
+		Text:     "{count} files are not committed because a power loss may have damaged them",
+		Singular: "1 file is not committed because a power loss may have damaged it",
+		Advice:   "run `lockstep folder allow {folder}` or `lockstep folder revert {folder}`",
+	})
+	LocalOnlyChanges = define2("local_only_changes", folder, count, Message{
+		Text:     "{count} local changes are not committed because this machine is receive-only",
+		Singular: "1 local change is not committed because this machine is receive-only",
+		Advice:   "to undo local changes, run `lockstep folder revert {folder}`",
+	})
+	RemoteChangesSkipped = define1("remote_changes_skipped", count, Message{
+		Text:     "{count} incoming changes are not applied because this machine is send-only",
+		Singular: "1 incoming change is not applied because this machine is send-only",
+	})
+	PathsBlocked     = define1("paths_blocked", count, Message{Text: "{count} paths are blocked", Singular: "1 path is blocked"})
+	PathsNeverSynced = define1("paths_never_synced", count, Message{
+		Text:     "{count} special files or mount points are never synced",
+		Singular: "1 special file or mount point is never synced",
+	})
+	SpaceNeeded = define("space_needed", Message{Text: "a disk is full", Advice: "free some space and syncing will resume"})
+	StillSynced = define2("still_synced", folder, count, Message{
+		Text:     "{count} paths match ignore rules but still sync",
+		Singular: "1 path matches an ignore rule but still syncs",
+		Advice:   "to stop that without deleting anything, run `lockstep folder forget --ignored {folder}`",
+	})
+	IgnoredHere = define1("ignored_here", count, Message{
+		Text:     "{count} paths of the folder are not synced on this machine, because .lockstep/ignore matches them",
+		Singular: "1 path of the folder is not synced on this machine, because .lockstep/ignore matches it",
+	})
+	PathsWithheld = define1("paths_withheld", count, Message{
+		Text: "{count} symlinks, Git directories, " +
+			"hooks or database journals of the folder's owner are not installed on this machine",
+		Singular: "1 symlink, Git directory, " +
+			"hook or database journal of the folder's owner is not installed on this machine",
+	})
+	FilesStranded = define3("files_stranded", folder, path, count, Message{
+		Text:     "{count} files on this machine do not sync, because they are in freed or excluded places such as {path}",
+		Singular: "1 file on this machine does not sync, because {path} is freed or excluded",
+		Advice:   "move or ignore what you saved there, or sync that place again with `lockstep folder keep {folder}:{path}`",
+	})
+	Unwatched = define1("unwatched", count, Message{
+		Text:     "{count} directories cannot be watched and are scanned periodically",
+		Singular: "1 directory cannot be watched and is scanned periodically",
+		Advice:   "see `lockstep doctor`",
+	})
+	Rescanning = define1("rescanning", at, Message{
+		Text: "the system dropped file events at {time}, so the folder is being rescanned",
+	})
+	Rescanned = define1("rescanned", at, Message{
+		Text: "the system dropped file events at {time}, so the folder was rescanned",
+	})
+	ConflictsOpen = define1("conflicts_open", count, Message{
+		Text:     "{count} conflicts are open",
+		Singular: "1 conflict is open",
+		Advice:   "see `lockstep conflicts`",
+	})
+)
+
+// Causes of a halted folder.
+var (
+	AwaitingRoom = define("awaiting_room", Message{Text: "waiting for room on the full disk"})
+	DiskFull     = define1("disk_full", text("error"), Message{
+		Text:   "a disk is full: {error}",
+		Advice: "free some space (or inodes, if `df -i` shows none) and syncing will resume",
+	})
+	RootMissing = define1("root_missing", path, Message{
+		Text:   "the directory {path} is missing: it was moved or deleted, or its disk is not mounted",
+		Advice: "no files are deleted on other machines, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
+	})
+	RootEmpty = define1("root_empty", path, Message{
+		Text:   "the directory {path} is empty and has no folder marker: its disk is not mounted, or it was moved or emptied",
+		Advice: "no files are deleted on other machines, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
+	})
+	RootUnreadable = define2("root_unreadable", path, text("error"), Message{
+		Text:   "the directory {path} cannot be read: {error}",
+		Advice: "no files are deleted on other machines, and syncing resumes when the folder is back",
+	})
+	MarkerMissing = define1("marker_missing", path, Message{
+		Text:   "the directory {path} has no folder marker: another disk is mounted there, or its .lockstep directory was deleted",
+		Advice: "no files are deleted on other machines, and syncing resumes when the folder is back; if only .lockstep was deleted, run `lockstep folder rm` and then `lockstep folder add`, which leaves identical files untouched",
+	})
+	MarkerUnreadable = define2("marker_unreadable", path, text("error"), Message{
+		Text:   "the folder marker {path} cannot be read: {error}",
+		Advice: "no files are deleted on other machines, and syncing resumes when the folder is back",
+	})
+	MarkerMismatch = define2("marker_mismatch", path, text("error"), Message{
+		Text:   "the marker {path} belongs to another folder ({error}): another disk is mounted there, or that folder was copied there with its .lockstep directory",
+		Advice: "no files are deleted on other machines, and syncing resumes when the folder is back; if it is a copy, delete the marker, then run `lockstep folder rm` and `lockstep folder add`",
+	})
+	ReadOnlyEmpty = define2("read_only_empty", folder, path, Message{
+		Text:   "the read-only directory {path} is empty: its disk is not mounted, or it was erased",
+		Advice: readOnlyHint,
+	})
+	ReadOnlyReplaced = define2("read_only_replaced", folder, path, Message{
+		Text:   "the read-only directory {path} lacks most of the files that were synced from it: another disk is mounted there, or it was erased",
+		Advice: readOnlyHint,
+	})
+	// at: of the backup's last change, if known.
+	RootRestored = define1("root_restored", path, Message{
+		Text:   "the directory {path} was restored from an older backup or snapshot, so it waits for your choice",
+		Advice: "catch up and keep your new edits with `lockstep folder revert {folder}`, or send the old state to all machines with `lockstep folder allow {folder}`",
+	})
+)
+
+// Causes of a failed request.
+var (
+	FolderNotLocal = define1("folder_not_local", folder, Message{
+		Text:   "folder \"{folder}\" is not on this machine",
+		Advice: "add it with `lockstep folder add PATH --name {folder}`",
+	})
+	WaitFailed   = define2("wait_failed", folder, cause, Message{Text: "folder \"{folder}\" cannot finish syncing: {cause:it}"})
+	PeersPending = define2("peers_pending", nodes, revision, Message{
+		Text:   "revision {revision} has not reached {nodes} yet",
+		Advice: "run `lockstep status` there for details",
+	})
+	PeerHalted = define2("peer_halted", node, text("error"), Message{
+		Text:   "the folder is halted on {node}",
+		Advice: "run `lockstep status` there for details",
+	})
+	PeerPaused = define1("peer_paused", node, Message{
+		Text:   "it is paused on {node}",
+		Advice: "run `lockstep folder resume {folder}` there",
+	})
+	PeerBlocked = define2("peer_blocked", nodes, count, Message{
+		Text:     "{count} paths are blocked on {nodes}",
+		Singular: "1 path is blocked on {nodes}",
+		Advice:   "run `lockstep status` there for details",
+	})
+)
+
+// Reasons why other machines do not have this machine's saves.
+var (
+	NoPeers = define("no_peers", Message{
+		Text:   "no other machine that syncs it is reachable",
+		Advice: "switch one on, or run `lockstep doctor` to check the connections",
+	})
+	SavesPending = define1("saves_pending", nodes, Message{
+		Text:   "this machine's saves have not all reached {nodes} yet",
+		Advice: "run `lockstep status` there for details",
+	})
+	SavesNeedQuorum = define1("saves_need_quorum", nodes, Message{
+		Text:   "some saves cannot be passed to {nodes} directly",
+		Advice: "they are kept here, and sync when enough machines are online",
+	})
+	PeerQueueFull = define1("peer_queue_full", nodes, Message{
+		Text:   "too many saves are waiting to be added to history on {nodes}",
+		Advice: "the others are kept here, and sync when enough machines are online",
+	})
+	PeerNoRoom = define1("peer_no_room", nodes, Message{
+		Text:   "there is no room for the saves on {nodes}",
+		Advice: "free some disk space there",
+	})
+	RestFollows = define1("rest_follows", cause, Message{
+		Text: "nothing is lost: the other saves have arrived there, and these follow when {cause}",
+	})
+	ReceiverNeeded = define1("receiver_needed", cause, Message{
+		Text: "{cause}; switch on a machine that receives the folder, or run `lockstep doctor`",
+	})
+)

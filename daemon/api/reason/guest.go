@@ -1,0 +1,125 @@
+package reason
+
+const hintReadOnlyShare = "ask the owner for write access, or undo local changes with `lockstep folder revert {folder}`"
+
+// States of a folder that someone else shares. Nodes has the owner's machine.
+var (
+	InSyncWithOwner = define2("in_sync_with_owner", nodes, revision, Message{
+		Text: "in sync with {nodes} at revision {revision}",
+	})
+	AwaitingOwner  = define1("awaiting_owner", node, Message{Text: "checking {node} for changes"})
+	SendingToOwner = define1("sending_to_owner", count, Message{
+		Text:     "sending {count} local changes to the owner",
+		Singular: "sending 1 local change to the owner",
+	})
+	OwnerUnreachable = define2("owner_unreachable", nodes, at, Message{
+		Text: "{nodes} cannot be reached (last contact {time:date})",
+	})
+	OwnerUnavailable = define1("owner_unavailable", nodes, Message{
+		Text: "{nodes} cannot take changes until more of the owner's machines are online, " +
+			"or the owner resumes the folder",
+	})
+	OwnerOutOfSpace = define2("owner_out_of_space", folder, node, Message{
+		Text:   "the owner's machine is out of disk space",
+		Advice: "ask the owner to free some space; your changes stay on this machine and are then sent automatically",
+	})
+	NoRoomForShare = define("no_room_for_share", Message{
+		Text:   "the owner's changes are not received because the disk with Lockstep's home directory is nearly full",
+		Advice: "free some space, or lower `free_space_reserve` with `lockstep config set`; syncing then resumes",
+	})
+	ReadOnlyShareChanges = define2("read_only_share_changes", folder, count, Message{
+		Text:     "{count} local changes are not sent because the share is read-only",
+		Singular: "1 local change is not sent because the share is read-only",
+		Advice:   hintReadOnlyShare,
+	})
+	CreatedByReader = define1("created_by_reader", folder, Message{
+		Text:   "it was created on this machine, and the share is read-only",
+		Advice: hintReadOnlyShare,
+	})
+	ChangedByReader = define1("changed_by_reader", folder, Message{
+		Text:   "it was changed on this machine, and the share is read-only",
+		Advice: hintReadOnlyShare,
+	})
+	DeletedByReader = define1("deleted_by_reader", folder, Message{
+		Text:   "it was deleted on this machine, and the share is read-only",
+		Advice: hintReadOnlyShare,
+	})
+	ContainsReaderFiles = define1("contains_reader_files", folder, Message{
+		Text:   "the owner deleted it, but it contains files created on this machine, and the share is read-only",
+		Advice: hintReadOnlyShare,
+	})
+	RefusedSavesKept = define2("refused_saves_kept", path, count, Message{
+		Text:     "the owner refused some saves; {count} versions that you have since replaced or deleted are kept in {path}",
+		Singular: "the owner refused some saves; 1 version that you have since replaced or deleted is kept in {path}",
+	})
+	LeftOutOfTree = define1("left_out_of_tree", count, Message{
+		Text: "{count} paths are left out, because symlinks, Git directories, " +
+			"hooks and database journals from the folder's owner could do harm here",
+		Singular: "1 path is left out, because symlinks, Git directories, " +
+			"hooks and database journals from the folder's owner could do harm here",
+	})
+	// paths: the first paths.
+	LeftToOwner = define2("left_to_owner", text("paths"), count, Message{
+		Text: "{count} paths are left alone, because only the owner's computers can change symlinks, ignore files, Git folders, " +
+			"hooks or database journals, or remove a folder that has one: {paths}",
+		Singular: "1 path is left alone, because only the owner's computers can change symlinks, ignore files, Git folders, " +
+			"hooks or database journals, or remove a folder that has one: {paths}",
+	})
+	NotSentToOwner = define2("not_sent_to_owner", folder, count, Message{
+		Text:     "{count} local changes have not been sent (see `lockstep log {folder}`)",
+		Singular: "1 local change has not been sent (see `lockstep log {folder}`)",
+	})
+	NotRestorable = define1("not_restorable", path, Message{
+		Text: "{path} is withheld, because symlinks, Git directories, " +
+			"hooks and database journals from the folder's owner could do harm here",
+		Advice: "`lockstep history cat` shows a file's content or a symlink's target",
+	})
+	SharesLeftOut = define1("shares_left_out", list("failures"), Message{
+		Text:   "some shared folders are left out: {failures:worded}",
+		Advice: "name one in the command to ask it without a time limit",
+	})
+	OwnerIncompatible = define1("owner_incompatible", nodes, Message{
+		Text:   "{nodes} and this machine have versions of Lockstep that cannot share folders",
+		Advice: "upgrade both; the files stay on this machine",
+	})
+	OwnerRevoked = define2("owner_revoked", folder, nodes, Message{
+		Text:   "{nodes} no longer shares this folder",
+		Advice: "the files stay on this machine; `lockstep folder rm {folder}` removes it from the list",
+	})
+	OwnerShareExpired = define1("owner_share_expired", nodes, Message{
+		Text:   "the share from {nodes} has expired",
+		Advice: "the files stay on this machine, and syncing resumes if the owner extends the share",
+	})
+	OwnerSuspended = define("owner_suspended", Message{
+		Text:   "{nodes} has suspended this share",
+		Advice: "the files stay on this machine, and syncing resumes when the owner resumes the share",
+	})
+	OwnerRefuses = define2("owner_refuses", folder, nodes, Message{
+		Text:   "{nodes} no longer accepts this machine",
+		Advice: "the files stay on this machine; to go on, run `lockstep folder rm {folder}` and ask the owner for a new invitation",
+	})
+	OwnerKeepsDiverging = define1("owner_keeps_diverging", nodes, Message{
+		Text:   "the history on {nodes} has been replaced more than once",
+		Advice: "the files stay on this machine, and are compared with it again within about an hour",
+	})
+	OwnerSentInvalid = define2("owner_sent_invalid", folder, nodes, Message{
+		Text:   "{nodes} sent changes that are not valid, so they were not applied",
+		Advice: "the files stay on this machine; tell the owner, or run `lockstep folder rm {folder}`",
+	})
+)
+
+// Conditions of the process that syncs a folder that someone else shares.
+var (
+	ShareProcessFailed = define1("share_process_failed", text("error"), Message{
+		Text:   "the process that syncs this shared folder has failed: {error:worded}",
+		Advice: "it is restarted automatically, and your files are not affected",
+	})
+	ShareUnresponsive = define("share_unresponsive", Message{
+		Text:   "the process that syncs this shared folder does not answer",
+		Advice: "it is restarted automatically if that continues",
+	})
+	ShareHidesFolder = define1("share_hides_folder", folder, Message{
+		Text:   "your cluster's folder {folder:quoted} cannot be used on this machine, because a shared folder has that name here",
+		Advice: "if you need it, run `lockstep folder rm {folder}`, and accept a new invitation with another --name",
+	})
+)

@@ -1,0 +1,280 @@
+package reason
+
+// gitWorkTreeWaits is shown both on the machine that ran Git and on the others.
+const gitWorkTreeWaits = "a Git commit or branch switch was made on one machine, so the repository and any " +
+	"working files that have not synced yet wait until enough machines are back"
+
+// The state of a folder that syncs without a quorum.
+var (
+	SyncedWith         = define1("synced_with", nodes, Message{Text: "synced with {nodes}"})
+	Exchanging         = define1("exchanging", nodes, Message{Text: "exchanging saves with {nodes}"})
+	SomeFilesDiffer    = define1("some_files_differ", nodes, Message{Text: "some files differ from those on {nodes}"})
+	FormerMachinesWait = define1("former_machines_wait", count, Message{
+		Text:     "{count} paths were changed by a machine that has been removed or replaced, and are not updated until then",
+		Singular: "1 path was changed by a machine that has been removed or replaced, and is not updated until then",
+	})
+	PathsWaitOnPeer = define2("paths_wait_on_peer", node, count, Message{
+		Text:     "{count} paths are not updated on {node} until enough machines are back",
+		Singular: "1 path is not updated on {node} until enough machines are back",
+	})
+	BothSidesWait = define1("both_sides_wait", count, Message{
+		Text:     "{count} paths were changed on more than one machine, and each machine keeps its own versions until then",
+		Singular: "1 path was changed on more than one machine, and each machine keeps its own version until then",
+	})
+	GitDirectoriesWait = define1("git_directories_wait", count, Message{
+		Text:     "{count} Git directories are not updated until then",
+		Singular: "1 Git directory is not updated until then",
+	})
+	ExchangeFull = define("exchange_full", Message{
+		Text:   "exchanging saves has stopped, because too many are waiting to be added to history",
+		Advice: "nothing is lost: each machine keeps its saves, and they sync when enough machines are back",
+	})
+	NotInHistoryYet = define("not_in_history_yet", Message{
+		Text:   "some saves are not in history yet",
+		Advice: "to wait only until the reachable machines have this machine's saves, run `lockstep wait --peers`",
+	})
+	PathWaiting = define1("path_waiting", cause, Message{Text: "waiting: {cause}"})
+	// Nodes: the author, Cause
+	CarriedSaveWaits = define2("carried_save_waits", node, cause, Message{
+		Text: "this machine has a save of it from {node}, but {cause}",
+	})
+	// The cause of these is one of the next three.
+	SavesAwaitHistory = define2("saves_await_history", count, cause, Message{
+		Text:     "{count} saves will be added to history when {cause}",
+		Singular: "1 save will be added to history when {cause}",
+	})
+	NewSavesAwaitHistory = define1("new_saves_await_history", cause, Message{
+		Text: "new saves will be added to history when {cause}",
+	})
+	PathAwaitsHistory = define1("path_awaits_history", cause, Message{Text: "it will be added to history when {cause}"})
+	VotersBack        = define2("voters_back", nodes, count, Message{Text: "{nodes:all} are back", Singular: "{nodes} is back"})
+	// count: how many of them are needed.
+	SomeVotersBack = define2("some_voters_back", nodes, count, Message{
+		Text:     "{count} of {nodes:all} are back",
+		Singular: "{nodes:any} is back",
+	})
+	MachinesAgree = define("machines_agree", Message{Text: "the machines that are online have agreed to carry on"})
+)
+
+// Causes of a blocked path, which needs action from the user. DiskFull is also
+// one.
+var (
+	NeverSynced  = define("never_synced", Message{Text: "{detail}"})
+	ScanFailed   = define1("scan_failed", text("error"), Message{Text: "{error}"})
+	Inaccessible = define("inaccessible", Message{Text: "it cannot be read"})
+	ReadFailed   = define1("read_failed", text("error"), Message{Text: "it cannot be read: {error}"})
+	WriteFailed  = define1("write_failed", text("error"), Message{Text: "it cannot be written: {error}"})
+	StageFailed  = define1("stage_failed", text("error"), Message{Text: "it cannot be staged: {error}"})
+	NotOwner     = define1("not_owner", text("mode"), Message{
+		Text:   "its permissions cannot be changed because it belongs to another user",
+		Advice: "have its owner run `chmod {mode}` on it, or chown it to the daemon's user",
+	})
+	ParentMode = define2("parent_mode", path, text("mode"), Message{
+		Text:   "it cannot be read because the directory {path} has mode {mode}",
+		Advice: "run `chmod u+rwx` on that directory, on this machine or another",
+	})
+	ParentBlocked = define2("parent_blocked", path, cause, Message{Text: "the parent directory {path} is blocked: {cause}"})
+	ChildBlocked  = define2("child_blocked", path, cause, Message{
+		Text: "the directory cannot be removed because it contains {path}: {cause}",
+	})
+	GitLocked = define1("git_locked", path, Message{
+		Text: "the Git lock file {path} exists; finish the git command, or delete the lock file if none is running",
+	})
+	SpecialFileInWay  = define("special_file_in_way", Message{Text: "a special file is in the way"})
+	IgnoredFilesInWay = define("ignored_files_in_way", Message{
+		Text:   "a directory that contains ignored files is in the way",
+		Advice: "move or delete them",
+	})
+	ExcludedFilesInWay = define("excluded_files_in_way", Message{
+		Text:   "files that this machine's \"only\" setting or .lockstep/ignore leaves out are in the way",
+		Advice: "move or delete them",
+	})
+	NameCollision   = define1("name_collision", path, Message{Text: "this filesystem cannot distinguish its name from {path}"})
+	NameUnsupported = define1("name_unsupported", failure, Message{
+		Text: "this filesystem cannot store the name ({error}); rename it on another machine",
+	})
+	SymlinkUnsupported = define("symlink_unsupported", Message{
+		Text: "this filesystem cannot store symlinks; exclude it here with the folder's `only` setting",
+	})
+	Rejected          = define1("rejected", text("why"), Message{Text: "the cluster rejected the change: {why}"})
+	IgnoreFileBlocked = define2("ignore_file_blocked", path, cause, Message{
+		Text: "it is no longer tracked, but the ignore file {path} that covers it is blocked: {cause}",
+	})
+	IgnoredPathInWay = define("ignored_path_in_way", Message{
+		Text:   "the folder's version is waiting, because you have something ignored under that name; yours was neither sent nor changed",
+		Advice: "move yours away to receive it, or keep yours by running `lockstep folder forget --ignored` on a machine that has the other",
+	})
+	RenameExposesIgnored = define1("rename_exposes_ignored", path, Message{
+		Text:   "it has not been renamed here, because {path} would no longer be ignored and would be sent",
+		Advice: "add a rule for its new path to .lockstepignore or .lockstep/ignore, or move it away",
+	})
+	RulesExposeIgnored = define1("rules_expose_ignored", path, Message{
+		Text:   "someone else's change to the ignore rules has not been applied here, because {path} would no longer be ignored and would be sent",
+		Advice: "to keep it private, add a rule to .lockstep/ignore, then pause and resume the folder; to send it, move it out of the folder and back once the rules have changed",
+	})
+	PrivateEdit = define("private_edit", Message{
+		Text:   "your edit was not sent, because an ignore rule matches the file and someone else may have put it there",
+		Advice: "to keep it private, add a rule to .lockstep/ignore, then pause and resume the folder; to send it, the folder's owner must exempt it from the rule",
+	})
+	// These are causes on a guest.
+	GuestMayNotChange = define("guest_may_not_change", Message{
+		Text: "it was not sent, because a guest cannot change symlinks, ignore files, Git directories or files " +
+			"named HEAD, pair a file with a database's journal, or move a directory that has an ignore file, " +
+			"a hook such as .vscode, or a database's journal",
+		Advice: "if you created it, move it out of the folder, or add a rule to .lockstep/ignore and then pause and resume the folder; otherwise put it back as it was (`lockstep history cat {folder}:PATH` prints the owner's version)",
+	})
+	HookNotAllowed = define("hook_not_allowed", Message{
+		Text: "it was not sent, because it is a hook or setting that could run programs on the owner's machines",
+		Advice: "to keep it here only, add it to .lockstep/ignore, then pause and resume the folder; " +
+			"to sync it, ask the owner to end the share and invite you again with --allow-hooks, and accept that into the same directory with --trust",
+	})
+	NamedLikeSidecar = define("named_like_sidecar", Message{
+		Text:   "it was not sent, because SQLite would take a file with this name for part of a database",
+		Advice: "rename it, for example by adding .txt",
+	})
+	ExceedsQuota = define("exceeds_quota", Message{
+		Text:   "the change was not sent, because it does not fit in what is left of your quota",
+		Advice: "ask the folder's owner to raise the quota",
+	})
+	OwnerRefused = define("owner_refused", Message{
+		Text:   "the owner's machine has refused the change, which stays here and will be tried again",
+		Advice: "ask the folder's owner whether your quota is large enough",
+	})
+	InLocalRepository = define("in_local_repository", Message{
+		Text:   "the owner's change was not applied, because it is inside a Git directory on this machine",
+		Advice: "move that repository out of the folder",
+	})
+)
+
+// Causes of a deliberate difference between the disk and the head revision.
+var (
+	MassDelete = define3("mass_delete", folder, count, total, Message{
+		Text:   "{count} of {total} files were deleted at once, so the deletions are held for approval",
+		Advice: "commit them with `lockstep folder allow {folder}`, or restore the files with `lockstep folder revert {folder}`",
+	})
+	DeletionHeld = define("deletion_held", Message{
+		Text:   "its deletion is held for approval",
+		Advice: "commit it with `lockstep folder allow {folder}`, or restore it with `lockstep folder revert {folder}`",
+	})
+	CreatedLocally = define("created_locally", Message{
+		Text:   "it was created on this receive-only machine",
+		Advice: "`lockstep folder revert {folder}` moves it to .lockstep/reverted",
+	})
+	ChangedLocally = define("changed_locally", Message{
+		Text:   "it was changed on this receive-only machine",
+		Advice: "`lockstep folder revert {folder}` restores the committed version",
+	})
+	DeletedLocally = define("deleted_locally", Message{
+		Text:   "it was deleted on this receive-only machine",
+		Advice: "`lockstep folder revert {folder}` restores the committed version",
+	})
+	ContainsLocalFiles = define("contains_local_files", Message{
+		Text:   "it was deleted on another machine but contains files created on this receive-only machine",
+		Advice: "`lockstep folder revert {folder}` restores the committed version",
+	})
+	SendOnly            = define("send_only", Message{Text: "the incoming change is not applied because this machine is send-only"})
+	EmptyAfterPowerLoss = define("empty_after_power_loss", Message{
+		Text:   "it has been empty since a power loss",
+		Advice: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
+	})
+	ZerosAfterPowerLoss = define("zeros_after_power_loss", Message{
+		Text:   "a power loss may have left it partly written",
+		Advice: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
+	})
+)
+
+// Causes of a delay that normally ends without action from the user.
+var (
+	InTransaction     = define("in_transaction", Message{Text: "it is part of an open transaction"})
+	TransactionFailed = define2("transaction_failed", path, text("file"), Message{
+		Text:   "a failed transaction keeps {path} from syncing, and edits there will move to .lockstep/reverted",
+		Advice: "stop the processes that have {file} open",
+	})
+	AwaitingCommit = define("awaiting_commit", Message{Text: "a change to it is waiting to be committed"})
+	// Cause, Path: the Git directory
+	GitCheckFailed = define2("git_check_failed", path, cause, Message{
+		Text: "concurrent changes to the Git repository {path} cannot be merged yet: {cause}",
+	})
+	EditedOnBothSides = define("edited_on_both_sides", Message{
+		Text: "it was changed on more than one machine, so it stays as it is on each until enough machines are back",
+	})
+	ByFormerMachine = define("by_former_machine", Message{
+		Text: "it was changed by a machine that has been removed or replaced, so it stays as it is until enough machines are back",
+	})
+	InGitDirectory = define("in_git_directory", Message{
+		Text: "another machine has changed this Git directory, which is updated when enough machines are back",
+	})
+	InGitWorkTree         = define("in_git_work_tree", Message{Text: gitWorkTreeWaits})
+	AwaitingPull          = define("awaiting_pull", Message{Text: "it is about to be updated"})
+	ChangedDuringPull     = define("changed_during_pull", Message{Text: "it was changed locally during the update"})
+	DirectoryNotEmpty     = define("directory_not_empty", Message{Text: "the directory is not empty"})
+	FileBusy              = define("file_busy", Message{Text: "a program has it open for writing"})
+	ContentUnavailable    = define("content_unavailable", Message{Text: "no online machine has its content"})
+	IgnoreFileUnavailable = define("ignore_file_unavailable", Message{
+		Text: "no online machine has this ignore file, so new files in and below its directory are not committed yet",
+	})
+	IgnoreUpdateUnavailable = define("ignore_update_unavailable", Message{
+		Text: "no online machine has the new version of this ignore file, so the previous rules still apply",
+	})
+)
+
+// Causes of an ignored path.
+var (
+	IgnoreRule        = define1("ignore_rule", text("rule"), Message{Text: "it matches the rule {rule}"})
+	IgnoreFileInvalid = define2("ignore_file_invalid", path, text("error"), Message{
+		Text: "the ignore file {path} cannot be used: {error}",
+	})
+	PathWithheld = define("path_withheld", Message{
+		Text: "it is not installed on this machine, because symlinks, Git directories, " +
+			"hooks and database journals from the folder's owner could do harm here",
+	})
+	IgnoredLocally = define("ignored_locally", Message{
+		Text: "a rule in .lockstep/ignore matches it, so this machine neither sends nor receives it",
+	})
+	OnlyIgnoredContents = define("only_ignored_contents", Message{Text: "it contains only ignored files"})
+	Excluded            = define1("excluded", text("rule"), Message{Text: "it is excluded on this machine by {rule}"})
+	PathStranded        = define2("path_stranded", path, text("setting"), Message{
+		Text:   "it is excluded on this machine by {setting}, so what is saved there does not sync",
+		Advice: "to sync it, run `lockstep folder keep {folder}:{path}`",
+	})
+)
+
+// The state of one path, as reported by "why".
+var (
+	PathInSync  = define("path_in_sync", Message{Text: "in sync"})
+	PathCurrent = define2("path_current", nodes, revision, Message{
+		Text: "in sync at revision {revision}, committed by {nodes}",
+	})
+	PathDeleted = define2("path_deleted", nodes, revision, Message{Text: "deleted in revision {revision} by {nodes}"})
+	PathHere    = define2("path_here", nodes, revision, Message{
+		Text: "this machine has revision {revision}, committed by {nodes}",
+	})
+	PathUnchanged = define("path_unchanged", Message{Text: "it has no pending changes on this machine"})
+	PathOnPeer    = define3("path_on_peer", path, nodes, text("why"), Message{
+		Text: "{path} is not synced on {nodes}: {why:worded}",
+	})
+	PathUnconfirmed = define1("path_unconfirmed", cause, Message{Text: "it may differ elsewhere because {cause}"})
+	PathUnknown     = define("path_unknown", Message{Text: "it exists neither on this machine nor in the folder's history"})
+	PathOpen        = define("path_open", Message{
+		Text:   "a program has it open for writing",
+		Advice: "it is committed once it is closed, or has not changed for 2 s (a minute if the file is new)",
+	})
+	PathSettling  = define("path_settling", Message{Text: "it was changed locally and will be committed once writes stop"})
+	PathHashing   = define("path_hashing", Message{Text: "it was changed locally and is being read"})
+	PathHashed    = define("path_hashed", Message{Text: "it was changed locally and is about to be committed"})
+	PathQueued    = define("path_queued", Message{Text: "the change is queued"})
+	PathMissing   = define("path_missing", Message{Text: "waiting for content stored on {nodes}"})
+	PathReceiving = define2("path_receiving", nodes, revision, Message{
+		Text: "receiving revision {revision}, committed by {nodes}",
+	})
+	PathDeleting = define2("path_deleting", nodes, revision, Message{
+		Text: "applying the deletion from revision {revision}, committed by {nodes}",
+	})
+	PathStaging = define2("path_staging", nodes, revision, Message{Text: "writing revision {revision}, committed by {nodes}"})
+	PathStaged  = define2("path_staged", nodes, revision, Message{
+		Text: "revision {revision}, committed by {nodes}, is about to be moved into place",
+	})
+	PathIgnored = define1("path_ignored", cause, Message{Text: "ignored: {cause}"})
+	PathBlocked = define1("path_blocked", cause, Message{Text: "blocked: {cause}"})
+	Elapsed     = define1("elapsed", seconds, Message{Text: "this started {seconds} ago"})
+)

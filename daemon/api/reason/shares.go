@@ -1,0 +1,88 @@
+package reason
+
+// Machines that may not know of a revocation.
+var (
+	SiteUnaware = define1("site_unaware", node, Message{
+		Text:   "{node} has not heard yet that access was taken away, and can still allow the old access whenever it runs",
+		Advice: "leave your other machines on, and connect {node} to them; if you cannot, keep it switched off",
+	})
+	SiteLapsed = define("site_lapsed", Message{
+		Text: "this machine turns away phones, links, logins and guests, because it has been without your other " +
+			"machines for about a day and may have missed a revocation",
+		Advice: "switch on or reconnect your other machines; " +
+			"once they are back, you can let this one work alone with `lockstep machine set NAME server=true`",
+	})
+)
+
+// What may keep a link or a login from working. Nodes is the machine that serves it.
+var (
+	SiteOnlyMachine = define1("site_only_machine", text("url"), Message{
+		Text:   "only this machine can open that address",
+		Advice: "for other devices, run `lockstep public on HOST`, or `lockstep public on --lan` for your home network",
+	})
+	SiteOnlyNetwork = define1("site_only_network", text("url"), Message{
+		Text:   "only devices on your home network or VPN can open that address",
+		Advice: "for links that open anywhere, run `lockstep public on HOST` on a machine that stays on",
+	})
+	SiteOffline = define1("site_offline", node, Message{
+		Text:   "{node} is offline, so its links and logins may not work until it is back, and it hears of no revocation until then",
+		Advice: "if it is gone for good, remove it, and run `lockstep public on` on another machine",
+	})
+	SiteLostRelay = define1("site_lost_relay", node, Message{
+		Text:   "{node} gets no visitors from the relay",
+		Advice: "for the remedy, run `lockstep public status` on that machine",
+	})
+	SiteBehind = define1("site_behind", node, Message{
+		Text: "{node} has not heard of it yet, so it works only once that machine has caught up",
+	})
+	SiteStillCopying = define2("site_still_copying", folder, nodes, Message{
+		Text:   "{nodes} does not have all of these files yet, and gets them from your other machines",
+		Advice: "leave this machine on until `lockstep status` shows that they are copied",
+	})
+	SiteLacksFolder = define2("site_lacks_folder", folder, nodes, Message{
+		Text:   "{nodes} does not store all of {folder}, so files open only while a machine that has them is on",
+		Advice: "leave this machine on, or sync the whole folder and keep its history on {nodes} too",
+	})
+	LinkLacksChanges = define2("link_lacks_changes", folder, title, Message{
+		Text:   "the link may not show this machine's latest changes to {folder}, because they have not synced yet",
+		Advice: "see `lockstep status`",
+	})
+)
+
+// Notices for the owner of a shared folder. Detail is the guest's name.
+var (
+	// Detail, and one Folder of the device; Count is 1
+	DeviceSuspended = define3("device_suspended", folder, text("share"), count, Message{
+		Text:   "the device {share:quoted} is suspended because of a recovery or a machine's removal",
+		Advice: "if it should still have access, run `lockstep share set {folder} {share:plain} --resume`",
+	})
+	// Count, and the first one's Folder and Detail
+	SharesSuspended = define2("shares_suspended", folder, text("share"), Message{
+		Text:     "{count} shares are suspended because of a recovery or a machine's removal",
+		Singular: "the share of {folder} with {share:quoted} is suspended because of a recovery or a machine's removal",
+		Advice:   "check `lockstep share ls`, and resume what you still want with `lockstep share set {folder} {share:plain} --resume`",
+	})
+	ShareReplaced = define3("share_replaced", folder, path, text("share"), Message{
+		Text:   "{path} in {folder} may have been replaced, so its share {share:quoted} is suspended",
+		Advice: "if all that is there now may be shared, run `lockstep share set {folder} {share:plain} --resume`",
+	})
+	ShareDirectoryGone = define3("share_directory_gone", folder, path, text("share"), Message{
+		Text:   "{path} in {folder} was deleted and made again, so its share {share:quoted} shows nothing",
+		Advice: "end it with `lockstep share rm {folder} {share:plain}`, and share the new directory if you want to",
+	})
+	GuestNearQuota = define4("guest_near_quota", folder, text("share"), bytes, totalBytes, Message{
+		Text:   "{share:quoted} has used {bytes} of its quota of {total_bytes} in {folder}",
+		Advice: "to allow more, run `lockstep share set {folder} {share:plain} --quota SIZE`",
+	})
+	GuestNeedsAddress = define1("guest_needs_address", cause, Message{
+		Text: "the guest can connect only from this network or over a VPN, because none of your machines has a public address",
+	})
+	GuestCannotReach = define1("guest_cannot_reach", cause, Message{
+		Text: "the guest may be able to connect only from this network or over a VPN: {cause}",
+	})
+	GuestOnlyLoopback = define("guest_only_loopback", Message{
+		Text: "the guest cannot connect from another machine, because the invitation has only loopback addresses",
+		Advice: "change `listen` or `advertise` with `lockstep config set`, run `lockstep restart`, " +
+			"and invite the guest again",
+	})
+)

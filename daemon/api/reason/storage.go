@@ -1,0 +1,271 @@
+package reason
+
+const hintShrinkHistory = "free some space, or see what takes it and what would help with `lockstep status --space`"
+
+// The number of copies of a folder's history.
+var (
+	Replicated = define1("replicated", nodes, Message{
+		Text:     "history is stored on {nodes}",
+		Singular: "history is stored only on {nodes}",
+	})
+	SavingHistory   = define("saving_history", Message{Text: "saving history…"})
+	UnderReplicated = define3("under_replicated", count, total, revision, Message{
+		Text: "history from revision {revision} on has {count} of {total} confirmed copies",
+	})
+	NoKeepers = define1("no_keepers", folder, Message{
+		Text: "no machine is set to store it",
+		Advice: "run `lockstep folder set {folder} history=full` on a machine with room, " +
+			"or add a backup with `lockstep backup add`",
+	})
+	// Folder, Count; Since is nil or a CandidatesAway
+	TooFewKeepers = define2("too_few_keepers", folder, count, Message{
+		Text: "too few machines can store it",
+		Advice: "to add a copy, sync the whole folder on another machine or add a backup with `lockstep backup add`; " +
+			"to accept fewer, run `lockstep folder set {folder} copies={count:plain}`",
+	})
+	CandidatesAway = define1("candidates_away", nodes, Message{
+		Text:     "{nodes} are not connected",
+		Singular: "{nodes} is not connected",
+		Advice: "if {nodes:any} is coming back and has the whole folder, wait for it; " +
+			"otherwise sync the whole folder on another machine, or add a backup with `lockstep backup add`",
+	})
+	CopiesTooLow = define3("copies_too_low", folder, count, total, Message{
+		Text:     "only {count} copies of the history of {folder} are planned",
+		Singular: "only one copy of the history of {folder} is planned",
+		Advice:   "run `lockstep folder set {folder} copies={total}`",
+	})
+	CopiesImpossible = define3("copies_impossible", folder, count, total, Message{
+		Text: "too few machines can store {total} copies of the history of {folder}",
+		Advice: "to add a copy, sync the whole folder on another machine or run `lockstep backup add`; " +
+			"then run `lockstep folder set {folder} copies={total}`",
+	})
+	KeepersCopying = define1("keepers_copying", nodes, Message{Text: "copying it to {nodes}"})
+	KeepersOffline = define1("keepers_offline", nodes, Message{
+		Text:     "copying resumes when {nodes} are online",
+		Singular: "copying resumes when {nodes} is online",
+	})
+	KeepersPaused = define1("keepers_suspended", nodes, Message{
+		Text: "history is not copied while the folder is paused on {nodes}",
+	})
+	KeepersHalted = define1("keepers_halted", nodes, Message{
+		Text: "history is not copied while the folder is halted on {nodes}",
+	})
+	KeepersGone = define1("keepers_gone", nodes, Message{
+		Text:     "{nodes} have been unavailable for three days, so their copies of history do not count",
+		Singular: "{nodes} has been unavailable for three days, so its copy of history does not count",
+		Advice:   "reconnect or resume what is unavailable, or add a machine or a backup",
+	})
+	KeeperFailed     = define1("keeper_failed", text("error"), Message{Text: "this machine cannot store history: {error:worded}"})
+	VersionsUnstored = define("versions_unstored", Message{
+		Text:     "{count} versions ({bytes}), starting with {path}, have no stored copy and are lost if you overwrite them",
+		Singular: "a version of {path} ({bytes}) has no stored copy and is lost if you overwrite it",
+	})
+	KeepersFull = define1("keepers_full", nodes, Message{
+		Text:     "{nodes} have no room for history",
+		Singular: "{nodes} has no room for history",
+		Advice:   "free some space, or add a machine or a backup",
+	})
+	KeepersIncomplete = define2("keepers_incomplete", folder, nodes, Message{
+		Text:   "{nodes} could not obtain some versions",
+		Advice: "list them with `lockstep history verify {folder}`",
+	})
+)
+
+// Reasons why a version that this node has committed is not stored.
+var (
+	VersionPending = define1("version_pending", path, Message{
+		Text:   "{path} is still being copied into history",
+		Advice: "run `lockstep wait` with a longer --timeout before you change it",
+	})
+	VersionNoRoom = define1("version_no_room", path, Message{
+		Text: "there is no room to copy {path} into history, and no other machine has stored it, so this version is lost if you overwrite it",
+		Advice: "free some space, lower free_space_reserve with `lockstep config set`, " +
+			"or connect a machine that keeps this folder's history",
+	})
+	VersionOverwritten = define1("version_overwritten", path, Message{
+		Text:   "{path} changed again before its committed version was copied into history, so that version cannot be restored",
+		Advice: "run the command again when the file has stopped changing",
+	})
+	VersionNotStored = define2("version_not_stored", path, text("error"), Message{
+		Text:   "{path} cannot be copied into history: {error}",
+		Advice: "fix the cause before you change the file, and run the command again",
+	})
+)
+
+// Notices about damage to this node's data. ChunksMissing may be the cause of
+// VersionsAffected, and either may be the cause of GCBlocked.
+var (
+	IndexQuarantined = define2("index_quarantined", path, at, Message{
+		Text: "{time:date}: the local index was corrupt and is rebuilt from the files on disk; uncommitted edits are committed in their current state (you can delete the corrupt copy at {path:plain})",
+	})
+	LocationsQuarantined = define2("locations_quarantined", path, at, Message{
+		Text: "{time:date}: the backup copy of the folder locations was corrupt and was rewritten; nothing was lost (you can delete the corrupt copy at {path:plain})",
+	})
+	MetadataQuarantined = define2("metadata_quarantined", path, at, Message{
+		Text: "{time:date}: the metadata store was corrupt and is rebuilt from the Raft log and other members (you can delete the corrupt copy at {path:plain})",
+	})
+	ChunksRepaired = define1("chunks_repaired", count, Message{
+		Text: "corrupt packs were repaired: all {count:plain} affected chunks were recovered from local files and other members",
+	})
+	// count: missing. total: missing and recovered.
+	ChunksMissing = define2("chunks_missing", count, total, Message{
+		Text: "corrupt packs were found: {total:rest} chunks were recovered and {count:plain} are not on any online member; they will be fetched when a member that has them comes online",
+	})
+	VersionsAffected = define2("versions_affected", list("versions"), cause, Message{
+		Text: "{cause}; affected versions include {versions:plain}",
+	})
+	GCBlocked = define1("gc_blocked", cause, Message{
+		Text: "{cause}; no space can be freed until then unless you run `lockstep history gc --accept-loss`",
+	})
+	DiskError = define2("disk_error", text("error"), at, Message{
+		Text:   "{time}: a disk reported an error: {error:plain}",
+		Advice: "failed operations are retried automatically; check the system log for signs of a failing disk",
+	})
+	SnapshotCorrupt = define1("snapshot_corrupt", at, Message{
+		Text: "{time:date}: a Raft snapshot was corrupt and is being replaced",
+	})
+	SnapshotReplaced = define1("snapshot_replaced", at, Message{
+		Text: "{time:date}: a Raft snapshot was corrupt and has been replaced; nothing was lost",
+	})
+	SnapshotFailed = define1("snapshot_failed", text("error"), Message{
+		Text:   "the Raft log is growing because a snapshot cannot be written: {error:plain}",
+		Advice: "it will be retried automatically",
+	})
+	// bytes: free. seconds: until the disk is full.
+	HistoryFillsDisk = define2("history_fills_disk", bytes, seconds, Message{
+		Text:   "the disk of {path:plain} has only {bytes} free, and history will fill it in about {seconds}",
+		Advice: hintShrinkHistory,
+	})
+	// bytes: free. totalBytes: of history.
+	HistoryCrowdsDisk = define2("history_crowds_disk", bytes, totalBytes, Message{
+		Text:   "the disk of {path:plain} has only {bytes} free, and history takes {total_bytes} of it",
+		Advice: hintShrinkHistory,
+	})
+	// bytes: of history.
+	HistoryBlocksFiles = define2("history_blocks_files", folder, bytes, Message{
+		Text:   "files of {folder} have no room on this machine, where history takes {bytes} of the same disk",
+		Advice: "`lockstep status --space` says how to free that",
+	})
+	HistoryDiskFull = define1("history_disk_full", folder, Message{
+		Text: "there is no room for the history of {folder} on this machine, so a version that you overwrite is lost unless another machine has stored it",
+		Advice: "free some space, or lower free_space_reserve with `lockstep config set`, and history will catch up; " +
+			"`lockstep status --space` says what can go",
+	})
+	HistoryLeft = define2("history_left", folder, path, Message{
+		Text:   "part of this machine's history of {folder} was left in {path:plain}, which is no longer synced",
+		Advice: "keep that directory if you may need the history; a purge erases data there only while it is available",
+	})
+	HistoryDetached = define1("history_detached", folder, Message{
+		Text:   "part of this machine's history of {folder} is in that folder's .lockstep directory, which is not available",
+		Advice: "mount its disk",
+	})
+	SnapshotDiskFull = define1("snapshot_disk_full", text("error"), Message{
+		Text:   "the Raft log is growing because a snapshot cannot be written: {error:plain}",
+		Advice: "free some space (or inodes, if `df -i` shows none) and it will be retried",
+	})
+	// Folder, Path: the Git directory
+	GitRefsSaved = define2("git_refs_saved", folder, path, Message{
+		Text:   "the Git repository {path} in folder {folder} changed on two machines at once, so some commits were saved under refs/lockstep",
+		Advice: "list them with `git for-each-ref refs/lockstep`, merge what you need, and delete each with `git update-ref -d REF`",
+	})
+)
+
+// Failures of a bucket. The others are causes of RemoteProblem, and on the writer they have the
+// error as their Detail.
+var (
+	// node: its writer.
+	RemoteProblem = define3("remote_problem", node, text("backup"), cause, Message{
+		Text: "backup {backup:plain} on {node}: {cause}",
+	})
+	RemoteUnreachable = define("remote_unreachable", Message{
+		Text:   "the backup's server is not responding",
+		Advice: "check the network and the server",
+	})
+	RemoteDenied = define("remote_denied", Message{
+		Text:   "access to the backup was denied",
+		Advice: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run `lockstep backup add` again",
+	})
+	RemoteWrongKey = define("remote_wrong_key", Message{
+		Text:   "the recovery key does not match the backup",
+		Advice: "use the key that was shown when this backup was added",
+	})
+	RemoteGone = define("remote_gone", Message{
+		Text:   "the backup holds no Lockstep data",
+		Advice: "to upload everything again, run `lockstep backup add` again",
+	})
+	RemoteCorrupt = define("remote_corrupt", Message{
+		Text:   "data in the backup is corrupt or missing",
+		Advice: "the machine that makes the backup uploads lost content again; if this persists, run `lockstep history verify --repair` there",
+	})
+	RemoteAhead = define("remote_ahead", Message{
+		Text: "the backup has history that this cluster lacks",
+		Advice: "to get its files, run `lockstep --home ~/rescue-home backup recover LOCATION --read-only --to ~/Rescued` " +
+			"and copy what you miss from ~/Rescued; to have a backup again, run `lockstep backup add NAME NEW-LOCATION`",
+	})
+	RemoteWriterLost = define2("remote_writer_lost", node, text("backup"), Message{
+		Text: "the backup {backup:plain} has stopped, because its settings were lost with {node}",
+		Advice: "continue it with `lockstep backup add {backup:plain} LOCATION` on the machine that has its disk or stays on, " +
+			"or give it up with `lockstep backup rm {backup:plain}`",
+	})
+	RemoteTakenOver = define("remote_taken_over", Message{
+		Text:   "another machine has taken over the backup",
+		Advice: "run `lockstep backup rm` on the machine that had it, or `lockstep backup add` to take it back",
+	})
+	// an alert: something still runs "backup FILE"
+	ArchivesEnded = define("archives_ended", Message{
+		Text:   "nothing is being backed up: a command on this machine asked for a backup file, which Lockstep no longer writes",
+		Advice: "add a backup with `lockstep backup add NAME LOCATION`, and remove the old command from any scheduled job",
+	})
+	RemoteInUse = define("remote_in_use", Message{
+		Text:   "the location is already in use",
+		Advice: "give its recovery key with --key-file, or choose another location",
+	})
+	RemoteUnplugged = define("remote_unplugged", Message{
+		Text:   "its disk is not there",
+		Advice: "plug it in and mount it; if it was erased or replaced, run `lockstep backup rm NAME` and add it again",
+	})
+	// node: its writer. at: of its newest complete copy, or zero.
+	RemoteFull = define2("remote_full", node, at, Message{
+		Text: "the backup storage is full, and {copy:newest}",
+		Advice: "the backup continues by itself once there is room; free some space there, or delete large files, " +
+			"erase them with `lockstep history purge PATH`, and run `lockstep history gc --now` on {node}",
+	})
+	RemoteLoginFailed = define("remote_login_failed", Message{
+		Text: "the SSH login failed",
+		Advice: "have your public key added on the server; then load the key with ssh-add and repeat " +
+			"`lockstep backup add` or `recover`, or name a key that has no passphrase with --ssh-key",
+	})
+	RemoteHostUnknown = define("remote_host_unknown", Message{
+		Text: "the server's host key is not known",
+		Advice: "connect once with `sftp USER@HOST` as the user who runs Lockstep, " +
+			"and accept the key if the server's owner confirms its fingerprint",
+	})
+	RemoteHostChanged = define("remote_host_changed", Message{
+		Text: "the server's host key has changed",
+		Advice: "someone may be posing as the server; if its owner confirms the new key, " +
+			"run `sftp USER@HOST`, which says how to replace the old one",
+	})
+	RemoteFailed = define("remote_failed", Message{
+		Text:   "the backup cannot be updated",
+		Advice: "run `lockstep doctor` on the machine that makes it for details",
+	})
+)
+
+// Notes on the problems that "verify" finds.
+var (
+	CorruptOrEdited = define("corrupt_or_edited", Message{
+		Text: "it is corrupt, or was edited without changing its size and time; touch it to sync it, or replace it with `lockstep restore --force`",
+	})
+	HistoryRepairable = define("history_repairable", Message{
+		Text: "run `lockstep history verify --repair` to fetch the history from the other members, which need a quorum without this machine",
+	})
+	HistoryRefetching = define("history_refetching", Message{
+		Text: "after this check the machine will rejoin and fetch the history from the other members; " +
+			"its files and queued changes are preserved, and the old history is kept in a checkpoint. " +
+			"Verify again when `lockstep status` shows that it has rejoined",
+	})
+	DatabaseRebuilding = define("database_rebuilding", Message{
+		Text: "the machine is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
+	})
+	RemoteUnchecked = define("remote_unchecked", Message{Text: "see `lockstep backup ls`"})
+)
