@@ -26,7 +26,7 @@ readonly GATE_TESTS=(
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
 readonly GATE_RACE_PACKAGES=(
   ./daemon/network/... ./daemon/folder/push/{content,deleteguard,ingest} ./daemon/share/host ./daemon/share/protocol
-  ./daemon/storage/keeper ./daemon/server ./watcher
+  ./daemon/storage/keeper ./daemon/api/server ./watcher
 )
 
 tmp=$(mktemp -d)

@@ -16,7 +16,7 @@ updates:
 
   # After a library of the web interface is updated, run `npm run vendor`.
   - package-ecosystem: npm
-    directory: /daemon/server/webui
+    directory: /daemon/web/ui
     schedule:
       interval: weekly
     groups:

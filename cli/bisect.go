@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/bisect"
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/restore"
+	"github.com/lockstep-sync/lockstep/daemon/client/restore"
 	"github.com/lockstep-sync/lockstep/internal/procgroup"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/merge"
+	"github.com/lockstep-sync/lockstep/daemon/client/merge"
 	"github.com/lockstep-sync/lockstep/internal/diff3"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )

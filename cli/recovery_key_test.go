@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 )
 
 func TestRecoveryKeyAsTyped(t *testing.T) {
-	key, err := bucket.NewKey()
+	key, err := repository.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/restore"
+	"github.com/lockstep-sync/lockstep/daemon/client/restore"
 )
 
 func newRestoreCommand(a *app) *cobra.Command {

@@ -19,7 +19,7 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/restore"
+	"github.com/lockstep-sync/lockstep/daemon/client/restore"
 )
 
 // treeEntry is one entry of a tree that a fake daemon serves.

@@ -51,7 +51,7 @@ type Absorbed struct {
 // a machine or share that m's history has shut out.
 //
 // m must be a scratch copy that nothing else uses. After an error it must be discarded.
-func (m *Machine) Absorb(b Branch, now time.Time) (Absorbed, error) {
+func (m *StateMachine) Absorb(b Branch, now time.Time) (Absorbed, error) {
 	db, release := m.dbs.Acquire()
 	defer release()
 	base := m.View()
@@ -205,7 +205,7 @@ type Resumption struct {
 // queue, and voids what the voter claims to store, since its disks went back in time too.
 //
 // m must be a scratch copy that nothing else uses. After an error it must be discarded.
-func (m *Machine) SkipTo(r Resumption) error {
+func (m *StateMachine) SkipTo(r Resumption) error {
 	db, release := m.dbs.Acquire()
 	defer release()
 	t := newTxn(db, m.limit)

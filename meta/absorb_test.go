@@ -21,7 +21,7 @@ func (w *world) restored() *world {
 		b.Set(key, value)
 		return nil
 	}), b.Commit(false))
-	m, err := NewMachine(oneDB{db}, nil)
+	m, err := NewStateMachine(oneDB{db}, nil)
 	w.ok(err)
 	copied := &world{
 		t: w.t, db: db, m: m, index: w.index, log: slices.Clone(w.log), folder: w.folder,

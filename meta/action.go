@@ -81,16 +81,16 @@ type Observer struct {
 }
 
 // Observe adds an observer. It must be called before the first entry is applied.
-func (m *Machine) Observe(o Observer) { m.observers = append(m.observers, o) }
+func (m *StateMachine) Observe(o Observer) { m.observers = append(m.observers, o) }
 
 // BeforeSnapshot tells the observers that a snapshot up to the given log index is about to replace
 // the state. If it fails, the snapshot must not be installed. It must not run concurrently with Apply.
-func (m *Machine) BeforeSnapshot(index uint64) error {
+func (m *StateMachine) BeforeSnapshot(index uint64) error {
 	return m.announce(Action{Kind: ActionSnapshot, Index: index})
 }
 
 // AfterSnapshot tells the observers that a snapshot has been installed and reloaded.
-func (m *Machine) AfterSnapshot() {
+func (m *StateMachine) AfterSnapshot() {
 	v := m.View()
 	defer v.Close()
 	for _, o := range m.observers {
@@ -101,7 +101,7 @@ func (m *Machine) AfterSnapshot() {
 }
 
 // announce fills in the names in a and passes it to the observers.
-func (m *Machine) announce(a Action) error {
+func (m *StateMachine) announce(a Action) error {
 	v := m.View()
 	defer v.Close()
 	names, err := v.NodeNames()

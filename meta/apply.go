@@ -20,7 +20,7 @@ func badEntry(err error) error { return fmt.Errorf("%w: %w", ErrBadEntry, err) }
 
 // Reload rereads the state after the database has been replaced, and removes any partial commit
 // left by a crash.
-func (m *Machine) Reload() error {
+func (m *StateMachine) Reload() error {
 	db, release := m.dbs.Acquire()
 	defer release()
 	d := reader{db}
@@ -49,7 +49,7 @@ func (m *Machine) Reload() error {
 // ApplyBatch applies log entries in order, combining small ones into a single write. It returns
 // the same errors as Apply. After an error the store holds a prefix of the entries, and further
 // calls fail.
-func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
+func (m *StateMachine) ApplyBatch(entries []IndexedEntry) error {
 	m.mu.Lock()
 	broken, applied := m.broken, m.applied
 	m.mu.Unlock()

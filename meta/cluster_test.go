@@ -92,7 +92,7 @@ func TestRecoveryAllowsSequenceGap(t *testing.T) {
 // A node can lose its log before ClusterCmd is applied, so RecoverCmd may come first.
 func TestRecoveryBeforeClusterCmd(t *testing.T) {
 	t.Parallel()
-	m, err := NewMachine(oneDB{memDB(t)}, nil)
+	m, err := NewStateMachine(oneDB{memDB(t)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -97,7 +97,7 @@ func (w *world) administer(r *rapid.T, node id.Node) {
 }
 
 // restored returns a new Machine on a copy of db, as if restored from a snapshot.
-func restored(t testing.TB, db *kv.DB) (*Machine, *kv.DB) {
+func restored(t testing.TB, db *kv.DB) (*StateMachine, *kv.DB) {
 	t.Helper()
 	to := memDB(t)
 	b := to.NewBatch()
@@ -108,7 +108,7 @@ func restored(t testing.TB, db *kv.DB) (*Machine, *kv.DB) {
 	for it.Next() {
 		b.Set(it.Key(), it.Value())
 	}
-	m, err := NewMachine(oneDB{to}, nil)
+	m, err := NewStateMachine(oneDB{to}, nil)
 	if err := errors.Join(err, it.Close(), b.Commit(false)); err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func restored(t testing.TB, db *kv.DB) (*Machine, *kv.DB) {
 // replay applies w's log to a new machine in batches, with crashes and snapshots.
 func replay(t testing.TB, r *rapid.T, w *world, limit int) []byte {
 	db := memDB(t)
-	m, err := NewMachine(oneDB{db}, nil)
+	m, err := NewStateMachine(oneDB{db}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func replay(t testing.TB, r *rapid.T, w *world, limit int) []byte {
 		k := min(rapid.IntRange(1, 8).Draw(r, "batch"), len(w.log)-i)
 		if rapid.IntRange(0, 3).Draw(r, "crash") == 0 {
 			crash(t, m, db, w.log[i:i+k])
-			if m, err = NewMachine(oneDB{db}, nil); err != nil {
+			if m, err = NewStateMachine(oneDB{db}, nil); err != nil {
 				t.Fatal(err)
 			}
 			m.limit = limit
@@ -153,7 +153,7 @@ func replay(t testing.TB, r *rapid.T, w *world, limit int) []byte {
 
 // crash applies entries but abandons the last one before it completes, leaving its spilled rows
 // behind.
-func crash(t testing.TB, m *Machine, db *kv.DB, entries []IndexedEntry) {
+func crash(t testing.TB, m *StateMachine, db *kv.DB, entries []IndexedEntry) {
 	x := newTxn(db, 1)
 	applied := m.AppliedIndex()
 	for _, e := range entries[:len(entries)-1] {
@@ -197,7 +197,7 @@ func TestTwoFoldersInOneBatch(t *testing.T) {
 		}
 	}
 	db := memDB(t)
-	m, err := NewMachine(oneDB{db}, nil)
+	m, err := NewStateMachine(oneDB{db}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -240,12 +240,12 @@ func TestFailedReadStopsTheMachine(t *testing.T) {
 		dels[i].Base = b
 	}
 	mem, bad := vfs.NewMem(), new(oneBadRead)
-	open := func(dir string) (*kv.DB, *Machine) {
+	open := func(dir string) (*kv.DB, *StateMachine) {
 		db, err := kv.Open(dir, kv.Options{NoWAL: true, FS: errorfs.Wrap(mem, bad)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := NewMachine(oneDB{db}, nil)
+		m, err := NewStateMachine(oneDB{db}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

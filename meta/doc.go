@@ -3,7 +3,7 @@
 // and referenced by hash.
 //
 // A node encodes a command with [command.Encode]. The leader turns it into Raft log entries with
-// [LogEntries]. Every node applies those to its [Machine] and reads the result through a [View],
+// [LogEntries]. Every node applies those to its [StateMachine] and reads the result through a [View],
 // which is divided into a [FolderView], [MemberView], [ShareView] and [KeeperView].
 //
 // # Invariants
@@ -25,7 +25,7 @@
 //
 // keys.go lists the key-value pairs, called rows, and package history stores the versions of entries.
 // A folder's state row holds its head revision, and anything newer is invisible. A large rollback
-// uses this to spill versions to the store before it completes. After a crash, [Machine.Reload]
+// uses this to spill versions to the store before it completes. After a crash, [StateMachine.Reload]
 // deletes them and replaying the log recreates them. Rows that are looked up by key (point rows),
 // such as the state row, are written atomically with the applied index.
 //

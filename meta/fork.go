@@ -18,7 +18,7 @@ import (
 //
 // A Fork never delays the log or the installation of a snapshot, but it keeps the database's files as
 // they were, including a replaced database and versions that have since been purged. Its owner must
-// therefore close it when Machine.Watch signals, and before the store is closed.
+// therefore close it when StateMachine.Watch signals, and before the store is closed.
 type Fork struct {
 	self    id.Node
 	rows    *kv.Fork
@@ -45,7 +45,7 @@ type Replayed struct {
 }
 
 // Fork returns a fork of folder f for the queue of node self. The caller must close it.
-func (m *Machine) Fork(self id.Node, f id.Folder) (*Fork, error) {
+func (m *StateMachine) Fork(self id.Node, f id.Folder) (*Fork, error) {
 	fork, err := m.newFork(self)
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func (m *Machine) Fork(self id.Node, f id.Folder) (*Fork, error) {
 	return fork, nil
 }
 
-func (m *Machine) newFork(self id.Node) (*Fork, error) {
+func (m *StateMachine) newFork(self id.Node) (*Fork, error) {
 	db, release := m.dbs.Acquire()
 	rows, err := db.Fork()
 	if err != nil {

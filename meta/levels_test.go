@@ -104,7 +104,7 @@ func effectsOfLog(entries [][]byte) (effects []recordedEffect, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	m, err := NewMachine(oneDB{db}, nil)
+	m, err := NewStateMachine(oneDB{db}, nil)
 	if err != nil {
 		return nil, err
 	}

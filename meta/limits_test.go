@@ -55,7 +55,7 @@ func TestLargeFolderMemory(t *testing.T) {
 	}
 	defer db.Close()
 	w.db = db
-	if w.m, err = NewMachine(oneDB{db}, nil); err != nil {
+	if w.m, err = NewStateMachine(oneDB{db}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.m.ApplyBatch(w.log); err != nil {
@@ -186,7 +186,7 @@ func largestCommits(t *testing.T, length int) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	if w.m, err = NewMachine(oneDB{db}, nil); err != nil {
+	if w.m, err = NewStateMachine(oneDB{db}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.m.ApplyBatch(w.log); err != nil {

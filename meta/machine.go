@@ -9,16 +9,16 @@ import (
 
 // DBs provides the current database. The Machine calls Acquire for every batch and view and
 // calls release exactly once, so a snapshot restore can swap the database in between.
-// Machine.Reload must be called after a swap.
+// StateMachine.Reload must be called after a swap.
 type DBs interface {
 	Acquire() (db *kv.DB, release func())
 }
 
-// Machine is the replicated state machine: it turns log entries into rows.
+// StateMachine is the replicated state machine: it turns log entries into rows.
 //
 // Apply, ApplyBatch and Reload must not run concurrently with each other; all
 // other methods are safe for concurrent use.
-type Machine struct {
+type StateMachine struct {
 	dbs DBs
 	log *slog.Logger
 	// limit is the write batch size in bytes. It is maxBatch except in tests.
@@ -45,13 +45,13 @@ type result struct {
 	outcome Outcome
 }
 
-// NewMachine opens the state machine on the current database and removes any partial commit
+// NewStateMachine opens the state machine on the current database and removes any partial commit
 // left by a crash. log may be nil.
-func NewMachine(dbs DBs, log *slog.Logger) (*Machine, error) {
+func NewStateMachine(dbs DBs, log *slog.Logger) (*StateMachine, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	m := &Machine{dbs: dbs, log: log, limit: maxBatch, watchers: make(map[chan struct{}]bool)}
+	m := &StateMachine{dbs: dbs, log: log, limit: maxBatch, watchers: make(map[chan struct{}]bool)}
 	if err := m.Reload(); err != nil {
 		return nil, err
 	}
@@ -59,24 +59,24 @@ func NewMachine(dbs DBs, log *slog.Logger) (*Machine, error) {
 }
 
 // AppliedIndex returns the index of the last applied log entry.
-func (m *Machine) AppliedIndex() uint64 {
+func (m *StateMachine) AppliedIndex() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.applied
 }
 
 // View returns a consistent snapshot of the state. The caller must close it.
-func (m *Machine) View() *View { return newView(m.dbs) }
+func (m *StateMachine) View() *View { return newView(m.dbs) }
 
 // Watch returns a channel that is signalled after entries are applied. Signals are coalesced.
 // cancel stops them but does not close the channel.
-func (m *Machine) Watch() (ch <-chan struct{}, cancel func()) { return m.watch(false) }
+func (m *StateMachine) Watch() (ch <-chan struct{}, cancel func()) { return m.watch(false) }
 
 // WatchRecords is like Watch but signals only changes to cluster, member, session, folder
 // and share records. File commits do not trigger it.
-func (m *Machine) WatchRecords() (ch <-chan struct{}, cancel func()) { return m.watch(true) }
+func (m *StateMachine) WatchRecords() (ch <-chan struct{}, cancel func()) { return m.watch(true) }
 
-func (m *Machine) watch(records bool) (ch <-chan struct{}, cancel func()) {
+func (m *StateMachine) watch(records bool) (ch <-chan struct{}, cancel func()) {
 	c := make(chan struct{}, 1)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +90,7 @@ func (m *Machine) watch(records bool) (ch <-chan struct{}, cancel func()) {
 
 // notify signals the watchers. WatchRecords watchers are included only if records is true. The
 // caller must hold m.mu.
-func (m *Machine) notify(records bool) {
+func (m *StateMachine) notify(records bool) {
 	for c, only := range m.watchers {
 		if only && !records {
 			continue
@@ -106,7 +106,7 @@ func (m *Machine) notify(records bool) {
 // entries recently applied by this process are available. Refusals for a fenced session, a
 // sequence gap or a reused sequence number are not stored, so this is the only way to read
 // them.
-func (m *Machine) Result(index uint64) (Outcome, bool) {
+func (m *StateMachine) Result(index uint64) (Outcome, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.results[index%maxResults]
@@ -121,6 +121,6 @@ func (m *Machine) Result(index uint64) (Outcome, bool) {
 //
 // An invalid command produces a Refused outcome, not an error. An error means that the entry is
 // too new (wire.ErrNewer) or corrupt, or that the store failed, and the node must stop.
-func (m *Machine) Apply(index uint64, entry []byte) error {
+func (m *StateMachine) Apply(index uint64, entry []byte) error {
 	return m.ApplyBatch([]IndexedEntry{{Index: index, Data: entry}})
 }

@@ -15,7 +15,7 @@ import (
 type eraser struct {
 	txn     *txn
 	actions *announcer
-	// afterPruneBatch is Machine.AfterPruneBatch. It may be nil.
+	// afterPruneBatch is StateMachine.AfterPruneBatch. It may be nil.
 	afterPruneBatch func() error
 }
 

@@ -63,7 +63,7 @@ func TestDeferredSweep(t *testing.T) {
 			if err = killed.ApplyBatch(w.log); !errors.Is(err, errCrash) {
 				break
 			}
-			if killed, err = NewMachine(killed.dbs, nil); err != nil {
+			if killed, err = NewStateMachine(killed.dbs, nil); err != nil {
 				break
 			}
 		}

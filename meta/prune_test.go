@@ -225,7 +225,7 @@ func TestAfterPruneBatch(t *testing.T) {
 	if bytes.Equal(dump(t, db), dump(t, w.db)) {
 		t.Fatal("test setup: the prune completed before it was interrupted")
 	}
-	m, err := NewMachine(before.dbs, nil)
+	m, err := NewStateMachine(before.dbs, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

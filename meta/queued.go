@@ -18,7 +18,7 @@ type QueuedCommit struct {
 
 // ViewWith is like View, but shows the state as if the commits in the queue of node self had been
 // replayed on a Fork, in order. They may belong to several folders.
-func (m *Machine) ViewWith(self id.Node, queue []QueuedCommit) (*View, error) {
+func (m *StateMachine) ViewWith(self id.Node, queue []QueuedCommit) (*View, error) {
 	f, err := m.newFork(self)
 	if err != nil {
 		return nil, err

@@ -59,7 +59,7 @@ func (w memberWriter) relayCmd(e logEntry, c command.RelayCmd) (Outcome, error) 
 	return acceptedOutcome, nil
 }
 
-// Relay returns the cluster's relay, or zero. Machine.WatchRecords reports its changes.
+// Relay returns the cluster's relay, or zero. StateMachine.WatchRecords reports its changes.
 func (v *View) Relay() (command.Relay, error) {
 	row := new(rowCluster)
 	if _, err := v.d.row([]byte{keyCluster}, row); err != nil {

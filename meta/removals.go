@@ -74,7 +74,7 @@ func (w memberWriter) recordRemoval(r command.NodeRecord, by id.Node) {
 // no other node can return without a new invite: it also removes the lost nodes and revokes all
 // unused invites. It bypasses the log, so the next entry must be self's RecoverCmd, after a
 // snapshot. It is idempotent, and must not run concurrently with Apply.
-func (m *Machine) RemoveOthers(self command.NodeRecord) error {
+func (m *StateMachine) RemoveOthers(self command.NodeRecord) error {
 	if reason := checkNode(self); reason != "" {
 		return fmt.Errorf("remove the other members: %s", reason)
 	}

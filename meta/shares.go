@@ -42,7 +42,7 @@ type Share struct {
 	// First is the folder's head when the share was created. It may be 0, or pruned since.
 	First id.Revision
 	// Quota and Used are in bytes. A Quota of 0 is unlimited. Used never falls, and changes to it
-	// trigger Machine.Watch but not Machine.WatchRecords.
+	// trigger Machine.Watch but not StateMachine.WatchRecords.
 	Quota, Used int64
 	// Expires is zero if the share does not expire.
 	Expires, Created time.Time

@@ -36,7 +36,7 @@ func memDB(t testing.TB) *kv.DB {
 type world struct {
 	t       testing.TB
 	db      *kv.DB
-	m       *Machine
+	m       *StateMachine
 	index   uint64
 	log     []IndexedEntry
 	seqs    map[id.Node]map[id.Folder]id.Sequence
@@ -56,7 +56,7 @@ var (
 func newWorld(t testing.TB) *world {
 	t.Helper()
 	db := memDB(t)
-	m, err := NewMachine(oneDB{db}, nil)
+	m, err := NewStateMachine(oneDB{db}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

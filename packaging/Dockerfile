@@ -13,7 +13,7 @@ RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "-s -w" -o /lockst
 FROM debian:13-slim
 COPY --from=build /lockstep /usr/bin/lockstep
 COPY LICENSE /usr/share/doc/lockstep/copyright
-COPY daemon/server/webui/static/third_party/*.txt /usr/share/doc/lockstep/
+COPY daemon/web/ui/static/third_party/*.txt /usr/share/doc/lockstep/
 RUN useradd --uid 1000 --create-home --home-dir /data lockstep
 USER 1000:1000
 ENV HOME=/data LOCKSTEP_HOME=/data/node

@@ -17,7 +17,7 @@
 //
 // # Structure
 //
-//	fsnotify -> inbox -> loop -> settle.Machine -> builder -> Batches
+//	fsnotify -> inbox -> loop -> settle.Tracker -> builder -> Batches
 //	              ^        |
 //	              +- pool <+
 //

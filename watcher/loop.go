@@ -15,7 +15,7 @@ import (
 // loop holds the state owned by the Run goroutine. Other goroutines reach it through the inbox.
 type loop struct {
 	w       *Watcher
-	machine *settle.Machine
+	machine *settle.Tracker
 	table   *table
 	pool    *pool
 	fatal   error // stops the loop

@@ -28,7 +28,7 @@ type AdmissionOptions struct {
 	Identity *transport.Identity
 	Members  *Members
 	Quorum   *Quorum
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Peers    *peers.Presence
 	Proposer *propose.Proposer
 	Log      *slog.Logger

@@ -33,7 +33,7 @@ type LineageChecker interface {
 // LogFollowerOptions holds the dependencies of a LogFollower.
 type LogFollowerOptions struct {
 	Members  *Members
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Raft     *raftnode.Node
 	Peers    *peers.Presence
 	Requests *peers.Requests

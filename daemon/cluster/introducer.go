@@ -18,7 +18,7 @@ import (
 type Introducer struct {
 	Home      home.Dir
 	Members   *Members
-	Machine   *meta.Machine
+	Machine   *meta.StateMachine
 	Quorum    *Quorum
 	Addresses *addrbook.Book
 	Log       *slog.Logger

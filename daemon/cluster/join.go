@@ -22,7 +22,7 @@ import (
 
 // Bootstrap commits the command that creates the cluster, unless it is already applied. It
 // retries until it succeeds or ctx is done.
-func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, machine *meta.Machine, metaStore *store.Store, r *raftnode.Node, log *slog.Logger) error {
+func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, machine *meta.StateMachine, metaStore *store.Store, r *raftnode.Node, log *slog.Logger) error {
 	for {
 		v := machine.View()
 		c, err := v.Cluster()

@@ -22,7 +22,7 @@ import (
 // concurrent use, but the callbacks must be set before the first Refresh.
 type Members struct {
 	self    id.Node
-	machine *meta.Machine
+	machine *meta.StateMachine
 	local   *local.DB
 
 	Disconnect func(id.Node) // closes the connections to a removed member
@@ -67,7 +67,7 @@ type SavedMembers struct {
 }
 
 // NewMembers returns the membership cached in l, or initial if there is none.
-func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []command.NodeRecord) (*Members, error) {
+func NewMembers(self id.Node, m *meta.StateMachine, l *local.DB, initial []command.NodeRecord) (*Members, error) {
 	ms := &Members{
 		self: self, machine: m, local: l,
 		Disconnect: func(id.Node) {},

@@ -18,13 +18,13 @@ import (
 func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 	l := localStore(t)
 	self, other, initial := id.Node{1}, id.Node{2}, id.Node{3}
-	machine := func() *meta.Machine {
+	machine := func() *meta.StateMachine {
 		d, err := kv.Open("meta", kv.Options{InMemory: true, NoWAL: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { d.Close() })
-		m, err := meta.NewMachine(oneDB{d}, nil)
+		m, err := meta.NewStateMachine(oneDB{d}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -105,7 +105,7 @@ type oneDB struct{ d *kv.DB }
 
 func (o oneDB) Acquire() (*kv.DB, func()) { return o.d, func() {} }
 
-func apply(t *testing.T, m *meta.Machine, index uint64, env meta.Envelope, c command.Command) {
+func apply(t *testing.T, m *meta.StateMachine, index uint64, env meta.Envelope, c command.Command) {
 	t.Helper()
 	body, err := command.Encode(c)
 	if err != nil {
@@ -153,7 +153,7 @@ func TestIntroductions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	m, err := meta.NewMachine(oneDB{d}, nil)
+	m, err := meta.NewStateMachine(oneDB{d}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

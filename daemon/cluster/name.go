@@ -13,7 +13,7 @@ import (
 
 // PublishName renames this node if its member record differs from name, which comes from
 // config.toml and may be empty. It makes at most one proposal, and returns nil if ctx is done first.
-func PublishName(ctx context.Context, self id.Node, name string, m *meta.Machine, p *propose.Proposer, log *slog.Logger) error {
+func PublishName(ctx context.Context, self id.Node, name string, m *meta.StateMachine, p *propose.Proposer, log *slog.Logger) error {
 	if name == "" {
 		return nil
 	}

@@ -43,7 +43,7 @@ func newProver(t *testing.T, others ...command.NodeRecord) *prover {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	machine, err := meta.NewMachine(oneDB{db}, nil)
+	machine, err := meta.NewStateMachine(oneDB{db}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ import (
 // QuorumOptions holds the dependencies of a Quorum.
 type QuorumOptions struct {
 	Members  *Members
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Raft     *raftnode.Node
 	Peers    *peers.Presence
 	Proposer *propose.Proposer

@@ -25,7 +25,7 @@ const relayWait = 5 * time.Second
 // RelaySetting applies the cluster's choice of a relay to this node, and changes it. All exported fields are
 // required. It is safe for concurrent use.
 type RelaySetting struct {
-	Machine   *meta.Machine
+	Machine   *meta.StateMachine
 	Local     *local.DB
 	Members   *Members
 	Proposer  *propose.Proposer

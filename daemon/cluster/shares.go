@@ -9,21 +9,21 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Share is a share with the name of its folder.
-type Share struct {
+// NamedShare is a share with the name of its folder.
+type NamedShare struct {
 	meta.Share
 	FolderName string
 }
 
 // Shares returns the shares that are not revoked, sorted by the names of their folders and guests.
-func Shares(m *meta.Machine) ([]Share, error) {
+func Shares(m *meta.StateMachine) ([]NamedShare, error) {
 	v := m.View()
 	defer v.Close()
 	all, err := v.Shares().All()
 	if err != nil {
 		return nil, err
 	}
-	var out []Share
+	var out []NamedShare
 	for _, share := range all {
 		if share.Revoked {
 			continue
@@ -32,16 +32,16 @@ func Shares(m *meta.Machine) ([]Share, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, Share{share, folder.Name})
+		out = append(out, NamedShare{share, folder.Name})
 	}
-	slices.SortFunc(out, func(a, b Share) int {
+	slices.SortFunc(out, func(a, b NamedShare) int {
 		return cmp.Or(strings.Compare(a.FolderName, b.FolderName), strings.Compare(a.Name, b.Name))
 	})
 	return out, nil
 }
 
 // ShareNames names those of Shares that match.
-func ShareNames(m *meta.Machine, match func(meta.Share) bool) ([]api.ShareName, error) {
+func ShareNames(m *meta.StateMachine, match func(meta.Share) bool) ([]api.ShareName, error) {
 	shares, err := Shares(m)
 	var out []api.ShareName
 	for _, share := range shares {

@@ -43,7 +43,7 @@ type StandingsOptions struct {
 	Admission *Admission
 	Members   *Members
 	Quorum    *Quorum
-	Machine   *meta.Machine
+	Machine   *meta.StateMachine
 	Local     *local.DB
 	Peers     *peers.Presence
 	Transport *transport.Transport

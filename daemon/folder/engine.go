@@ -70,7 +70,7 @@ type Options struct {
 	ID      id.Folder
 	Root    string // absolute path
 	Self    id.Node
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Local   *local.DB
 	Chunks  *chunks.Store
 	Lane    *propose.Lane
@@ -84,7 +84,7 @@ type Options struct {
 	// QueueLimit is the number of queued changes beyond which Carry fails, or 0 for 200,000.
 	QueueLimit int
 	// Share serves files to peers while they are being downloaded.
-	Share *fetch.Share
+	Share *fetch.ForwardCache
 	// Wake receives when a peer may have content that was missing.
 	Wake <-chan struct{}
 	// Lacking is called when more content has turned out to be missing. It must not block.

@@ -20,14 +20,14 @@ import (
 // frozenSource is the source of a history that does not change: a checkpoint, or that of a stopped node.
 // It depends neither on the current history nor on the cluster.
 type frozenSource struct {
-	machine    *meta.Machine
+	machine    *meta.StateMachine
 	checkpoint string // empty for a stopped node's history
 	local      *local.DB
 	readable   []meta.Folder
 	names      map[id.Node]string
 }
 
-func newFrozenSource(checkpoint string, m *meta.Machine, db *local.DB) (_ *frozenSource, err error) {
+func newFrozenSource(checkpoint string, m *meta.StateMachine, db *local.DB) (_ *frozenSource, err error) {
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	all, err := v.Folders()

@@ -22,7 +22,7 @@ const leaseWait = 3 * time.Second
 // collection. Local collections wait for all leases. Collections on peers, which may store the
 // content, ask through ReadsPruned. It is safe for concurrent use.
 type Leases struct {
-	machine *meta.Machine
+	machine *meta.StateMachine
 	chunks  *chunks.Store
 	raft    *raftnode.Node
 
@@ -31,7 +31,7 @@ type Leases struct {
 }
 
 // NewLeases returns an empty set of leases.
-func NewLeases(m *meta.Machine, c *chunks.Store, r *raftnode.Node) *Leases {
+func NewLeases(m *meta.StateMachine, c *chunks.Store, r *raftnode.Node) *Leases {
 	return &Leases{machine: m, chunks: c, raft: r, active: make(map[*Lease]struct{})}
 }
 

@@ -39,7 +39,7 @@ func newLibrary(current *reader, db *local.DB, checkpoints *checkpoint.Store, si
 // StoppedOptions holds the stores of a node that is not running.
 type StoppedOptions struct {
 	Self        id.Node
-	Machine     *meta.Machine
+	Machine     *meta.StateMachine
 	Local       *local.DB
 	Chunks      *chunks.Store
 	Checkpoints *checkpoint.Store

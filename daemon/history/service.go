@@ -26,7 +26,7 @@ type Quorum interface {
 
 // Options holds the dependencies of a Service.
 type Options struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Local   *local.DB
 	Chunks  *chunks.Store
 	Members *cluster.Members

@@ -36,11 +36,11 @@ import (
 type Options struct {
 	Self      id.Node
 	Home      home.Dir
-	Machine   *meta.Machine
+	Machine   *meta.StateMachine
 	MetaStore *store.Store
 	Local     *local.DB
 	Chunks    *chunks.Store
-	Share     *fetch.Share
+	Share     *fetch.ForwardCache
 	Peers     *peers.Presence
 	Objects   *peers.Objects
 	Pauses    *peers.Pauses
@@ -71,7 +71,7 @@ type Options struct {
 type Manager struct {
 	self      id.Node
 	home      home.Dir
-	machine   *meta.Machine
+	machine   *meta.StateMachine
 	metaStore *store.Store
 	local     *local.DB
 	chunks    *chunks.Store

@@ -64,7 +64,7 @@ func (r *Registry) pauseWith(f id.Folder, set local.Settings) api.Pause {
 // pauser keeps the engines and the transfers in step with the pauses of the folders and of the machine.
 type pauser struct {
 	manager *Manager
-	machine *pause.Machine
+	machine *pause.Switch
 	// rescheduled tells run that the end of a folder's pause has changed.
 	rescheduled chan struct{}
 }

@@ -25,10 +25,10 @@ import (
 // RegistryOptions holds the dependencies of a Registry.
 type RegistryOptions struct {
 	Home    home.Dir
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Local   *local.DB
 	Chunks  *chunks.Store
-	Pause   *pause.Machine
+	Pause   *pause.Switch
 	Log     *slog.Logger
 }
 
@@ -36,10 +36,10 @@ type RegistryOptions struct {
 // find them, while only a Manager adds, replaces and removes them. It is safe for concurrent use.
 type Registry struct {
 	home    home.Dir
-	machine *meta.Machine
+	machine *meta.StateMachine
 	local   *local.DB
 	chunks  *chunks.Store
-	pause   *pause.Machine
+	pause   *pause.Switch
 	log     *slog.Logger
 
 	recreated chan struct{} // closed by RecreateMissing

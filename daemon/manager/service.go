@@ -48,7 +48,7 @@ type Service struct {
 	folders  *Registry
 	pending  *pendingList
 	home     home.Dir
-	machine  *meta.Machine
+	machine  *meta.StateMachine
 	local    *local.DB
 	chunks   *chunks.Store
 	proposer *propose.Proposer

@@ -15,8 +15,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/share/admin"
-	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
+	"github.com/lockstep-sync/lockstep/daemon/node/shareadmin"
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -26,7 +26,7 @@ import (
 // pub/sub/b and pub-private/c, and the symlinks pub/up and pub/file.
 type accessFixture struct {
 	*hostFixture
-	admin   *admin.Service
+	admin   *shareadmin.Service
 	shares  *access.Shares
 	baseURL string
 }

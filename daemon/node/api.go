@@ -7,15 +7,14 @@ import (
 	"os"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/server"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
-	"github.com/lockstep-sync/lockstep/daemon/server"
-	"github.com/lockstep-sync/lockstep/daemon/server/webui"
-	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/daemon/status/space"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/offload"
-	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
+	"github.com/lockstep-sync/lockstep/daemon/web/site"
+	"github.com/lockstep-sync/lockstep/daemon/web/ui"
 )
 
 // api binds the operations on the node to its components.
@@ -26,7 +25,7 @@ func (n *node) api() api.Handlers {
 		Proposer: n.proposer, Folders: n.folders, Manager: n.manager, Addresses: n.addresses, Fail: n.failed.send,
 		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait, Relay: n.relay.Status,
 	})
-	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
+	storage := backup.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
 	offloader := offload.New(offload.Options{
 		Machine: n.machine, Quorum: n.quorum, Folders: n.folders, Manager: n.manager, Keepers: n.keepers,
 		Collector: n.collector, Checkpoints: n.checkpoints, WaitError: n.waiter.WaitError,
@@ -34,7 +33,7 @@ func (n *node) api() api.Handlers {
 	figures := &space.Reporter{
 		Usage: n.usage, Machine: n.machine, Members: n.members, Folders: n.folders, Peers: n.peers.Presence,
 		Chunks: n.chunks, Level: n.proposer.Level,
-		UploadDirs:    []string{n.home.Path(home.OwnUploadsDir), n.home.Path(home.SharedUploadsDir), n.spoolDir()},
+		UploadBytes:   n.uploadBytes,
 		UploadSenders: n.uploads.List,
 	}
 	estimator := &space.Estimator{
@@ -168,7 +167,7 @@ func (d *daemon) handleProcess(h api.Handlers) {
 }
 
 func (d *daemon) prepareSSH(ctx context.Context, r api.RemoteSSHRequest) (api.RemoteSSHResult, error) {
-	return remote.PrepareSSH(ctx, d.home, r)
+	return backup.PrepareSSH(ctx, d.home, r)
 }
 
 func (d *daemon) stop(context.Context, api.StopRequest) (api.StopResult, error) {
@@ -188,7 +187,7 @@ func (d *daemon) autostart(ctx context.Context, r api.AutostartRequest) (api.Aut
 
 func (d *daemon) uiLogin(ctx context.Context, r api.UILoginRequest) (api.UILogin, error) {
 	if d.ui == nil {
-		return api.UILogin{}, webui.ErrOff
+		return api.UILogin{}, ui.ErrOff
 	}
 	return d.ui.Login(ctx, r)
 }

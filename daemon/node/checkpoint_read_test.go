@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/restore"
+	"github.com/lockstep-sync/lockstep/daemon/client/restore"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 )
 

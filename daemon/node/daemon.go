@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/server"
 	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
@@ -21,11 +22,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
-	"github.com/lockstep-sync/lockstep/daemon/server"
-	"github.com/lockstep-sync/lockstep/daemon/server/webui"
 	"github.com/lockstep-sync/lockstep/daemon/share/accepted"
 	"github.com/lockstep-sync/lockstep/daemon/status"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/recovery"
+	"github.com/lockstep-sync/lockstep/daemon/web/ui"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
@@ -92,7 +92,7 @@ func Run(ctx context.Context, o RunOptions) error {
 		return err
 	}
 	defer release()
-	if err := backup.ClearScratch(h); err != nil {
+	if err := recovery.ClearScratch(h); err != nil {
 		return err
 	}
 	settings, err := loadSettings(h)
@@ -125,9 +125,9 @@ type daemon struct {
 	diskErrors *status.DiskErrors
 	started    time.Time
 	readyOnce  sync.Once
-	ui         *webui.Server // nil if the web UI is off
+	ui         *ui.Server // nil if the web UI is off
 	uiNode     uiNode
-	pause      *pause.Machine
+	pause      *pause.Switch
 	metered    *meteredRule
 	shares     *accepted.Set
 	fromBackup backupRecovery

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history"
-	"github.com/lockstep-sync/lockstep/daemon/history/drive"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/recovery"
 )
 
 var errRecovering = errors.New("this machine is already being recovered from a backup")
@@ -30,16 +30,16 @@ func (b *backupRecovery) start(ctx context.Context, h home.Dir, r api.SetUpRecov
 	if r.To != "" && !filepath.IsAbs(string(r.To)) {
 		return api.Errorf(api.CodeUsage, "%q is not an absolute path", r.To)
 	}
-	options := backup.RecoverOptions{
+	options := recovery.RecoverOptions{
 		Home: string(h), Locked: true, Remote: r.Backup, Name: r.Name, To: string(r.To),
 		Progress: func(done, total int64) {
 			b.set(api.SetUpProgress{Running: true, Bytes: done, TotalBytes: total})
 		},
-		WriteFiles: func(backup.RestoreResult) error { return nil }, // The daemon runs the node next.
+		WriteFiles: func(recovery.RestoreResult) error { return nil }, // The daemon runs the node next.
 	}
 	b.set(api.SetUpProgress{Running: true})
 	b.running.Go(func() {
-		res, err := backup.Recover(ctx, options)
+		res, err := recovery.Recover(ctx, options)
 		_, loadErr := h.LoadConfig()
 		hasNode := loadErr == nil
 		if err != nil && !hasNode {

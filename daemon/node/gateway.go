@@ -5,10 +5,11 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
-	"github.com/lockstep-sync/lockstep/daemon/server/webui"
-	shareadmin "github.com/lockstep-sync/lockstep/daemon/share/admin"
-	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/node/shareadmin"
+	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
+	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
+	"github.com/lockstep-sync/lockstep/daemon/web/ui"
 )
 
 // wireGateway creates what answers WebDAV and links.
@@ -20,12 +21,12 @@ func (n *node) wireGateway(uiPort uint16) {
 	}
 	n.access = n.newAccess()
 	n.gateway = gateway.New(gateway.Options{
-		UIURL: n.settings.UIURL, UIPorts: uiPorts, Shares: n.access, App: webui.NewPublic(n.access), Log: n.log,
+		UIURL: n.settings.UIURL, UIPorts: uiPorts, Shares: n.access, App: ui.NewPublic(n.access), Log: n.log,
 	})
 }
 
 // wireUploads must follow wireGateway. ui is nil if the web UI is off.
-func (n *node) wireUploads(ui *webui.Server) {
+func (n *node) wireUploads(ui *ui.Server) {
 	stores := []*resumable.Store{n.access.Uploads()}
 	if ui != nil {
 		stores = append(stores, ui.Uploads())
@@ -39,4 +40,12 @@ func (n *node) fromHome(path string) string {
 		return path
 	}
 	return filepath.Join(string(n.home), path)
+}
+
+// uploadBytes returns how many bytes have arrived of the uploads that are not complete.
+func (n *node) uploadBytes() (bytes int64) {
+	for _, dir := range []string{n.home.Path(home.OwnUploadsDir), n.home.Path(home.SharedUploadsDir), n.spoolDir()} {
+		bytes += resumable.DataSize(dir)
+	}
+	return bytes
 }

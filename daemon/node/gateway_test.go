@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
+	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 

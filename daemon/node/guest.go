@@ -24,7 +24,7 @@ import (
 )
 
 // guestRole is the role of a node that syncs an accepted share. See package guest.
-func (n *node) guestRole(share *guest.Share) role {
+func (n *node) guestRole(share *guest.ShareState) role {
 	settings := share.Settings()
 	apply := func(ctx context.Context, cmd command.Command) (meta.Outcome, error) { return n.proposer.Do(ctx, cmd) }
 	var sender *guest.Sender

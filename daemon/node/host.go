@@ -6,13 +6,13 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
-	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
-	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
+	"github.com/lockstep-sync/lockstep/daemon/web/resumable"
+	"github.com/lockstep-sync/lockstep/daemon/web/site"
 )
 
 // wireHost creates the server for guests.

@@ -12,9 +12,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
-	"github.com/lockstep-sync/lockstep/daemon/server/metrics"
-	"github.com/lockstep-sync/lockstep/daemon/server/notify"
-	"github.com/lockstep-sync/lockstep/daemon/server/webui"
+	"github.com/lockstep-sync/lockstep/daemon/status/notify"
+	"github.com/lockstep-sync/lockstep/daemon/web/metrics"
+	"github.com/lockstep-sync/lockstep/daemon/web/ui"
 	"github.com/lockstep-sync/lockstep/internal/level"
 )
 
@@ -61,7 +61,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 	}
 	if settings.UIListen != config.UIOff {
 		d.uiNode.socket = api.NewClient(string(d.home))
-		ui, err := webui.Listen(webui.Options{
+		ui, err := ui.Listen(ui.Options{
 			Listen: settings.UIListen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
 			Home: string(d.home), TokenFile: d.home.Path(home.UITokenFile), Node: &d.uiNode, Log: d.log,
 			Uploads: spool.Dir{Path: d.home.Path(home.OwnUploadsDir), Reserve: settings.Reserve, Trusted: true},

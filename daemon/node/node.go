@@ -17,12 +17,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/upgrade"
+	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/conflicts"
-	"github.com/lockstep-sync/lockstep/daemon/history/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
@@ -40,20 +40,20 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node/memory"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
-	shareadmin "github.com/lockstep-sync/lockstep/daemon/share/admin"
-	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
-	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
+	"github.com/lockstep-sync/lockstep/daemon/node/shareadmin"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
-	"github.com/lockstep-sync/lockstep/daemon/share/public"
-	"github.com/lockstep-sync/lockstep/daemon/share/site"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
-	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/daemon/storage/scrub"
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
+	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
+	"github.com/lockstep-sync/lockstep/daemon/web/public"
+	"github.com/lockstep-sync/lockstep/daemon/web/site"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -79,7 +79,7 @@ type node struct {
 	now      func() time.Time
 	started  time.Time
 	role     role
-	pause    *pause.Machine
+	pause    *pause.Switch
 	metered  *meteredRule
 
 	// Callbacks that cannot return an error use these to stop the node.
@@ -94,7 +94,7 @@ type node struct {
 	// Stores.
 	stores      []io.Closer // those that are open, in dependency order
 	metaStore   *store.Store
-	machine     *meta.Machine
+	machine     *meta.StateMachine
 	checkpoints *checkpoint.Store
 	local       *local.DB
 	chunks      *chunks.Store
@@ -129,7 +129,7 @@ type node struct {
 	relaySetting *cluster.RelaySetting
 
 	// Folders.
-	share    *fetch.Share
+	share    *fetch.ForwardCache
 	folders  *manager.Registry
 	manager  *manager.Manager
 	exchange *exchange.Service
@@ -140,7 +140,7 @@ type node struct {
 	conflicts *conflicts.Service
 	leases    *history.Leases
 	keepers   *keeper.Service
-	remotes   *remote.Service
+	remotes   *backup.Service
 	clock     *gc.Clock
 	collector *gc.Collector
 	purger    *purge.Service

@@ -7,24 +7,24 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/status"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/recovery"
 )
 
 type (
 	// RestoreResult describes what Recover did.
-	RestoreResult = backup.RestoreResult
+	RestoreResult = recovery.RestoreResult
 	// RecoverOptions configures Recover.
-	RecoverOptions = backup.RecoverOptions
+	RecoverOptions = recovery.RecoverOptions
 )
 
-// SnapshotTimes lists the snapshots in a bucket. See [backup.SnapshotTimes].
+// SnapshotTimes lists the snapshots in a bucket. See [recovery.SnapshotTimes].
 func SnapshotTimes(ctx context.Context, r api.RemoteAddRequest) ([]time.Time, error) {
-	return backup.SnapshotTimes(ctx, r)
+	return recovery.SnapshotTimes(ctx, r)
 }
 
-// Recover creates a node from a bucket. See [backup.Recover].
+// Recover creates a node from a bucket. See [recovery.Recover].
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
-	return backup.Recover(ctx, o)
+	return recovery.Recover(ctx, o)
 }
 
 // CheckFormat returns an error if the home directory dir is too old or too new for this program.

@@ -57,7 +57,7 @@ func (d *daemon) startPause(ctx context.Context) (stop func()) {
 
 // meteredRule applies the setting pause_on_metered. It is safe for concurrent use.
 type meteredRule struct {
-	machine  *pause.Machine
+	machine  *pause.Switch
 	live     *config.Live
 	portable bool
 

@@ -6,8 +6,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
-	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
-	"github.com/lockstep-sync/lockstep/daemon/share/public"
+	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
+	"github.com/lockstep-sync/lockstep/daemon/web/public"
 )
 
 // wirePublic creates what lets visitors in. The node of an accepted share never runs it, and has no endpoint.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
 )
 
 func (f *accessFixture) wantSuspended(shares ...*access.Access) {

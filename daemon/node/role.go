@@ -39,7 +39,7 @@ type role struct {
 	// The remaining fields are nil for a member.
 	confirmOwner func(context.Context) (string, error)
 	policy       *guestgate.Policy
-	share        status.Share
+	share        status.ShareReporter
 }
 
 // chooseRole looks at the home directory. The stores must not be open yet.

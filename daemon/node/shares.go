@@ -5,12 +5,12 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
-	"github.com/lockstep-sync/lockstep/daemon/share/admin"
-	"github.com/lockstep-sync/lockstep/daemon/share/site"
+	"github.com/lockstep-sync/lockstep/daemon/node/shareadmin"
+	"github.com/lockstep-sync/lockstep/daemon/web/site"
 )
 
 // newShareAdmin returns the owner's operations on shares. ownURL is as in site.Finder.
-func newShareAdmin(n *node, ownURL func() string) *admin.Service {
+func newShareAdmin(n *node, ownURL func() string) *shareadmin.Service {
 	authors := author.NewSource(n.proposer, n.chunks, n.quorum)
 	flush := func(ctx context.Context, target api.Target) error {
 		folder, engine, _, err := n.folders.Resolve(target)
@@ -34,7 +34,7 @@ func newShareAdmin(n *node, ownURL func() string) *admin.Service {
 		Self: n.self, Machine: n.machine, Quorum: n.quorum, Presence: n.peers.Presence, Requests: n.peers.Requests,
 		OwnURL: ownURL, OwnCutOff: n.public.CutOff,
 	}
-	return admin.New(admin.Options{
+	return shareadmin.New(shareadmin.Options{
 		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders,
 		Host: n.host, Resolve: n.history.Committed, Flush: flush, MakeDirectory: makeDirectory, Sites: sites,
 		Revocations: n.revocations,

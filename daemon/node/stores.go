@@ -31,7 +31,7 @@ func (n *node) openStores(metaDir string) (err error) {
 		return quarantine.Wrap(quarantine.PartMeta, err)
 	}
 	n.stores = append(n.stores, n.metaStore)
-	n.machine, err = meta.NewMachine(n.metaStore, n.log)
+	n.machine, err = meta.NewStateMachine(n.metaStore, n.log)
 	if err != nil {
 		return err
 	}

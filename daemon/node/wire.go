@@ -29,11 +29,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
-	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/daemon/storage/scrub"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -177,7 +177,7 @@ func (n *node) wireCluster() error {
 		KeepsFull: func(f id.Folder) bool { return manager.KeepsFull(n.local, f) },
 		StoppedAt: func(f id.Folder) string { return manager.RemovedFolders(n.local)[f].Root },
 	})
-	remote.ObserveSnapshots(n.machine, n.local, n.log)
+	backup.ObserveSnapshots(n.machine, n.local, n.log)
 	session := id.NewSession()
 	n.detector, err = rejoin.NewDetector(rejoin.DetectorOptions{
 		Session: session, Members: n.members, Addresses: n.addresses,
@@ -261,7 +261,7 @@ func (n *node) wireCluster() error {
 
 // wireFolders creates the folder manager and its engines.
 func (n *node) wireFolders() error {
-	n.share = fetch.NewShare()
+	n.share = fetch.NewForwardCache()
 	n.folders = manager.NewRegistry(manager.RegistryOptions{
 		Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Pause: n.pause, Log: n.log,
 	})
@@ -292,7 +292,7 @@ func (n *node) wireFolders() error {
 
 // wireStorage creates the components that read, verify and free stored history.
 func (n *node) wireStorage() (err error) {
-	n.remotes, err = remote.New(remote.Options{
+	n.remotes, err = backup.New(backup.Options{
 		Cluster: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers.Presence, Objects: n.peers.Objects, Pauses: n.peers.Pauses,
 		Proposer: n.proposer, Folders: n.folders, Keepers: n.keepers, Changed: n.changes.Notify, Fatal: n.fatal, Log: n.log,

@@ -36,7 +36,7 @@ type Diagnostics struct {
 	Home    home.Dir
 	Process Process
 	Cluster *ClusterReporter
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Folders Folders
 	Chunks  *chunks.Store
 	Remotes func() ([]api.Remote, error)

@@ -6,8 +6,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 )
 
-// Share describes the only folder of a node that syncs an accepted share. It is implemented by *guest.Share.
-type Share interface {
+// ShareReporter describes the only folder of a node that syncs an accepted share. It is implemented by *guest.ShareState.
+type ShareReporter interface {
 	Status() api.AcceptedShare
 }
 

@@ -35,7 +35,7 @@ type Notices struct {
 	Home        home.Dir
 	Local       *local.DB
 	Chunks      *chunks.Store
-	Machine     *meta.Machine
+	Machine     *meta.StateMachine
 	Raft        *raftnode.Node
 	Folders     *manager.Registry
 	DiskErrors  *DiskErrors

@@ -71,7 +71,7 @@ type Reporter struct {
 	Home     string
 	Process  Process
 	Cluster  *ClusterReporter
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Local    *local.DB
 	Folders  Folders
 	Exchange *exchange.Service
@@ -89,7 +89,7 @@ type Reporter struct {
 	Notices func() []*reason.Reason
 	// Alerts is alerts.Service.List.
 	Alerts func() []api.Alert
-	Share  Share
+	Share  ShareReporter
 	// CheckNetwork has the connections probed if the machine has slept. It must not block.
 	CheckNetwork func()
 

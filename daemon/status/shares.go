@@ -15,7 +15,7 @@ import (
 )
 
 // addGuests names each folder's guests and logins in st, and adds notices about the shares that need the owner.
-func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
+func addGuests(st *api.Status, shares []cluster.NamedShare, now time.Time) {
 	st.NoticeReasons = append(st.NoticeReasons, suspensionNotices(shares, now)...)
 	guests := make(map[string][]string)
 	for _, share := range shares {
@@ -35,7 +35,7 @@ func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
 }
 
 // suspensionNotices says how to resume each suspended device, and then the other suspended shares.
-func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason.Reason) {
+func suspensionNotices(shares []cluster.NamedShare, now time.Time) (notices []*reason.Reason) {
 	var others *reason.Reason
 	countedDevices := make(map[command.ShareID]bool)
 	for _, share := range shares {
@@ -67,7 +67,7 @@ func suspensionNotices(shares []cluster.Share, now time.Time) (notices []*reason
 
 // replacementNotices names the logins and links that have stopped working because something else has taken the
 // place of what they showed. The owner would not notice that otherwise, because the path still exists.
-func replacementNotices(v *meta.View, shares []cluster.Share, now time.Time) (notices []*reason.Reason) {
+func replacementNotices(v *meta.View, shares []cluster.NamedShare, now time.Time) (notices []*reason.Reason) {
 	for _, share := range shares {
 		followsEntry := share.Root != entry.Root && share.Revision == 0
 		if !followsEntry || share.State(now) == meta.ShareExpired {

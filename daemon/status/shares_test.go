@@ -17,7 +17,7 @@ import (
 func TestStatusMentionsGuests(t *testing.T) {
 	now := time.Now()
 	key := id.Node{1}
-	var shares []cluster.Share
+	var shares []cluster.NamedShare
 	for _, share := range []meta.Share{
 		{Name: "invited", Created: now},
 		{Name: "expired", Guest: key, Expires: now},
@@ -28,7 +28,7 @@ func TestStatusMentionsGuests(t *testing.T) {
 		{Name: "first", Guest: key, Suspended: true},
 		{Name: "second", Suspended: true},
 	} {
-		shares = append(shares, cluster.Share{Share: share, FolderName: "docs"})
+		shares = append(shares, cluster.NamedShare{Share: share, FolderName: "docs"})
 	}
 	st := api.Status{Folders: []api.FolderStatus{{Name: "docs"}, {Name: "private"}}}
 	addGuests(&st, shares, now)
@@ -54,7 +54,7 @@ func TestSuspendedDeviceIsNamedInsteadOfItsLinks(t *testing.T) {
 	key := id.Node{1}
 	link := meta.Share{Name: "link-a", Kind: command.ShareLink, Guest: key, MakerSuspended: true}
 	phone := meta.Share{Name: "phone", Kind: command.ShareDevice, Device: command.ShareID{1}, Guest: key, Suspended: true}
-	shares := []cluster.Share{
+	shares := []cluster.NamedShare{
 		{Share: link, FolderName: "docs"}, {Share: phone, FolderName: "docs"}, {Share: phone, FolderName: "photos"},
 	}
 	var st api.Status
@@ -65,13 +65,13 @@ func TestSuspendedDeviceIsNamedInsteadOfItsLinks(t *testing.T) {
 }
 
 func TestEachSuspendedDeviceGetsItsCommand(t *testing.T) {
-	var shares []cluster.Share
+	var shares []cluster.NamedShare
 	for _, share := range []meta.Share{
 		{Name: "ipad", Kind: command.ShareDevice, Device: command.ShareID{1}, Guest: id.Node{1}, Suspended: true},
 		{Name: "link-a", Kind: command.ShareLink, Guest: id.Node{1}, Suspended: true},
 		{Name: "phone", Kind: command.ShareDevice, Device: command.ShareID{2}, Guest: id.Node{1}, Suspended: true},
 	} {
-		shares = append(shares, cluster.Share{Share: share, FolderName: "docs"})
+		shares = append(shares, cluster.NamedShare{Share: share, FolderName: "docs"})
 	}
 	var st api.Status
 	addGuests(&st, shares, time.Now())

@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// fakeMachine is a minimal state machine that commits strings. Like meta.Machine, it enforces
+// fakeMachine is a minimal state machine that commits strings. Like meta.StateMachine, it enforces
 // sessions and sequence numbers, stores outcomes and members, and writes the applied index
 // atomically with them.
 type fakeMachine struct {

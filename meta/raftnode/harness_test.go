@@ -79,8 +79,8 @@ type host struct {
 	wrapped vfs.FS
 
 	store  *store.Store
-	m      *fakeMachine  // set unless cluster.real
-	real   *meta.Machine // set if cluster.real
+	m      *fakeMachine       // set unless cluster.real
+	real   *meta.StateMachine // set if cluster.real
 	node   *Node
 	trans  *raft.InmemTransport
 	runErr chan error
@@ -251,7 +251,7 @@ func (c *cluster) options(h *host) (Options, error) {
 		o.Transport = c.transport(h)
 	}
 	if c.real {
-		h.real, err = meta.NewMachine(st, nil)
+		h.real, err = meta.NewStateMachine(st, nil)
 		o.Machine = h.real
 	} else {
 		h.m, err = newFake(st)

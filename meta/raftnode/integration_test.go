@@ -20,7 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// TestRealMachine runs meta.Machine on three nodes. It commits to a folder through crashes and
+// TestRealMachine runs meta.StateMachine on three nodes. It commits to a folder through crashes and
 // snapshots and checks that all nodes reach the same head and hash.
 func TestRealMachine(t *testing.T) {
 	runCluster(t, 3, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 8 << 10}, func(t *testing.T, c *cluster) {

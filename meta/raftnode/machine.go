@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// machine is the part of meta.Machine that this package uses. Tests substitute a fake.
+// machine is the part of meta.StateMachine that this package uses. Tests substitute a fake.
 type machine interface {
 	// AppliedIndex returns the last applied index. It is safe for concurrent use.
 	AppliedIndex() uint64
@@ -34,8 +34,8 @@ type machine interface {
 	LogEntries(env meta.Envelope, body command.Body, now time.Time) ([][]byte, error)
 }
 
-// machineAdapter implements machine for a *meta.Machine.
-type machineAdapter struct{ *meta.Machine }
+// machineAdapter implements machine for a *meta.StateMachine.
+type machineAdapter struct{ *meta.StateMachine }
 
 // read calls fn with a view of the current state.
 func (a machineAdapter) read(fn func(v *meta.View) error) error {

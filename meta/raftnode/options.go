@@ -90,7 +90,7 @@ type Options struct {
 	// Self is this node's ID, which serves as its Raft server ID and address.
 	Self id.Node
 	// Machine is the state machine. It must be backed by Store.
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	// Store holds the state machine's data. The caller closes it after closing the node.
 	Store *store.Store
 	// Stream connects the members; its addresses are node IDs in hex. The node

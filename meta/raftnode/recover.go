@@ -132,7 +132,7 @@ func (s *storage) nextTerm(last uint64) (uint64, error) {
 }
 
 // recoverEntry returns a log entry containing the next command.RecoverCmd.
-func recoverEntry(m *meta.Machine, self id.Node) ([]byte, error) {
+func recoverEntry(m *meta.StateMachine, self id.Node) ([]byte, error) {
 	v := m.View()
 	c, err := v.Cluster()
 	if err = errors.Join(err, v.Close()); err != nil {

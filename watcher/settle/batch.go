@@ -12,7 +12,7 @@ import (
 
 // Hold keeps batches open, for at most CloseAfter, while a scan searches for related changes.
 // release may be called more than once.
-func (m *Machine) Hold(now time.Time) (release func()) {
+func (m *Tracker) Hold(now time.Time) (release func()) {
 	m.oldestHold(now) // Discard finished holds.
 	h := &hold{from: now}
 	m.holding++
@@ -29,7 +29,7 @@ func (m *Machine) Hold(now time.Time) (release func()) {
 //
 // To preserve write order, Close waits briefly for earlier changes that have not settled. After
 // that it omits the changes that followed them. Batches of imported paths take turns with the others.
-func (m *Machine) Close(now time.Time) []Settled {
+func (m *Tracker) Close(now time.Time) []Settled {
 	var batch []*entry
 	if !m.imports.hasTurn || m.imports.count == 0 {
 		batch = m.takeSettled(now)
@@ -55,7 +55,7 @@ func (m *Machine) Close(now time.Time) []Settled {
 }
 
 // takeSettled returns the entries of the next ordinary batch, if it is due.
-func (m *Machine) takeSettled(now time.Time) []*entry {
+func (m *Tracker) takeSettled(now time.Time) []*entry {
 	if due, scheduled := m.settledDue(); !scheduled || due.After(now) {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (e *entry) sortTime() time.Time {
 	return e.event
 }
 
-func (m *Machine) expireThrottles(now time.Time) {
+func (m *Tracker) expireThrottles(now time.Time) {
 	for p, h := range m.throttles {
 		if !h.expires.After(now) {
 			delete(m.throttles, p)
@@ -108,7 +108,7 @@ func (m *Machine) expireThrottles(now time.Time) {
 }
 
 // closeAt returns when the next batch should close, or false if nothing has settled.
-func (m *Machine) closeAt() (time.Time, bool) {
+func (m *Tracker) closeAt() (time.Time, bool) {
 	if m.imports.count > 0 {
 		return time.Time{}, true
 	}
@@ -116,7 +116,7 @@ func (m *Machine) closeAt() (time.Time, bool) {
 }
 
 // settledDue is like closeAt for an ordinary batch.
-func (m *Machine) settledDue() (time.Time, bool) {
+func (m *Tracker) settledDue() (time.Time, bool) {
 	switch {
 	case m.settled == 0:
 		return time.Time{}, false
@@ -128,7 +128,7 @@ func (m *Machine) settledDue() (time.Time, bool) {
 
 // Next returns when the next check is due, if any. If closing is true, it also considers when
 // the next batch is due.
-func (m *Machine) Next(closing bool) (at time.Time, scheduled bool) {
+func (m *Tracker) Next(closing bool) (at time.Time, scheduled bool) {
 	if len(m.queue) > 0 {
 		at, scheduled = m.queue[0].due, true
 	}
@@ -147,7 +147,7 @@ func (m *Machine) Next(closing bool) (at time.Time, scheduled bool) {
 
 // Each calls f for every dirty path that is not open for writing. s.Stat is current only if
 // isSettled is true.
-func (m *Machine) Each(f func(s Settled, isSettled bool)) {
+func (m *Tracker) Each(f func(s Settled, isSettled bool)) {
 	for _, e := range m.entries {
 		if !e.busy {
 			f(e.Settled, e.phase == settled || e.phase == imported)
@@ -156,30 +156,30 @@ func (m *Machine) Each(f func(s Settled, isSettled bool)) {
 }
 
 // Has reports whether p is dirty.
-func (m *Machine) Has(p id.Path) bool { return m.entries[p] != nil }
+func (m *Tracker) Has(p id.Path) bool { return m.entries[p] != nil }
 
 // Len is the number of dirty paths.
-func (m *Machine) Len() int { return len(m.entries) }
+func (m *Tracker) Len() int { return len(m.entries) }
 
 // Idle reports whether nothing keeps a batch open and nothing is settled.
-func (m *Machine) Idle() bool {
+func (m *Tracker) Idle() bool {
 	return m.active == 0 && m.holding == 0 && m.settled == 0 && m.imports.count == 0
 }
 
 // Busy returns the paths that are open for writing, in byte order.
-func (m *Machine) Busy() []id.Path {
+func (m *Tracker) Busy() []id.Path {
 	return slices.Sorted(maps.Keys(m.busy))
 }
 
 // Ready reports whether it is time to call Close.
-func (m *Machine) Ready(now time.Time) bool {
+func (m *Tracker) Ready(now time.Time) bool {
 	due, scheduled := m.closeAt()
 	return scheduled && !due.After(now)
 }
 
 // Expedite cancels all throttling and makes throttled and busy files due immediately. Open
 // databases settle at their next check.
-func (m *Machine) Expedite(now time.Time) {
+func (m *Tracker) Expedite(now time.Time) {
 	clear(m.throttles)
 	for _, e := range m.entries {
 		e.awaited = true
@@ -188,30 +188,30 @@ func (m *Machine) Expedite(now time.Time) {
 }
 
 // ExpeditePath cancels the throttling of p, and makes it due if it is throttled or busy.
-func (m *Machine) ExpeditePath(p id.Path, now time.Time) {
+func (m *Tracker) ExpeditePath(p id.Path, now time.Time) {
 	delete(m.throttles, p)
 	if e := m.entries[p]; e != nil {
 		m.expedite(e, now)
 	}
 }
 
-func (m *Machine) expedite(e *entry, now time.Time) {
+func (m *Tracker) expedite(e *entry, now time.Time) {
 	if e.phase == waiting && e.seen && !e.active {
 		m.schedule(e, now)
 	}
 }
 
 // Mark returns the latest sequence number.
-func (m *Machine) Mark() uint64 { return m.last }
+func (m *Tracker) Mark() uint64 { return m.last }
 
 // NextSeq allocates a sequence number that separates past changes from future ones.
-func (m *Machine) NextSeq() uint64 {
+func (m *Tracker) NextSeq() uint64 {
 	m.last++
 	return m.last
 }
 
 // DirtyUpTo returns the dirty paths with a sequence number up to mark, in byte order.
-func (m *Machine) DirtyUpTo(mark uint64) (paths []id.Path) {
+func (m *Tracker) DirtyUpTo(mark uint64) (paths []id.Path) {
 	for p, e := range m.entries {
 		if e.Seq <= mark {
 			paths = append(paths, p)
@@ -223,7 +223,7 @@ func (m *Machine) DirtyUpTo(mark uint64) (paths []id.Path) {
 
 // Unfinished reports whether any path with a sequence number up to mark is still dirty. It
 // excludes files found open for writing at or after since, unless they have settled.
-func (m *Machine) Unfinished(mark uint64, since time.Time) bool {
+func (m *Tracker) Unfinished(mark uint64, since time.Time) bool {
 	for _, e := range m.entries {
 		isAwaited := e.busyAt.Before(since) || e.phase == settled
 		if e.Seq <= mark && isAwaited {

@@ -23,7 +23,7 @@ type imports struct {
 // FoundAtRest is like Found for a new path that needs no check, because the scan saw that it had long
 // been unchanged. If isImport is true, it does not wait for other paths, nor they for it, and the scan
 // need not have checked it for writers.
-func (m *Machine) FoundAtRest(p id.Path, st vfs.Stat, isImport bool, now time.Time) {
+func (m *Tracker) FoundAtRest(p id.Path, st vfs.Stat, isImport bool, now time.Time) {
 	if m.entries[p] != nil {
 		return
 	}
@@ -45,10 +45,10 @@ func (m *Machine) FoundAtRest(p id.Path, st vfs.Stat, isImport bool, now time.Ti
 }
 
 // Imports returns the number of imported paths that wait for a batch.
-func (m *Machine) Imports() int { return m.imports.count }
+func (m *Tracker) Imports() int { return m.imports.count }
 
 // takeImports removes the oldest imported paths.
-func (m *Machine) takeImports(now time.Time) []*entry {
+func (m *Tracker) takeImports(now time.Time) []*entry {
 	q := &m.imports
 	if len(q.queue) > q.count {
 		q.queue = slices.DeleteFunc(q.queue, func(e *entry) bool { return e.phase != imported })
@@ -63,7 +63,7 @@ func (m *Machine) takeImports(now time.Time) []*entry {
 
 // importLimit returns the most paths that a batch of imports may have. Large batches need fewer flushes,
 // but an edit waits for the one ahead of it at every step up to the receiver's disk.
-func (m *Machine) importLimit(now time.Time) int {
+func (m *Tracker) importLimit(now time.Time) int {
 	limit := 2 * m.cfg.ImportBatch
 	if now.Sub(m.imports.lastEdit) < editingPeriod {
 		return min(limit, editingImportBatch)
@@ -90,4 +90,4 @@ func batchEnd(queue []*entry, limit int) int {
 func (e *entry) isEdit() bool { return !e.found && e.Stat.Kind != vfs.Dir }
 
 // ImportBatch returns Config.ImportBatch.
-func (m *Machine) ImportBatch() int { return m.cfg.ImportBatch }
+func (m *Tracker) ImportBatch() int { return m.cfg.ImportBatch }

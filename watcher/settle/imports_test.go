@@ -53,20 +53,20 @@ func TestSizeOfImportBatches(t *testing.T) {
 	dir := vfs.Stat{Kind: vfs.Dir, Mode: 0o755}
 	for name, c := range map[string]struct {
 		// report makes a path with the given stat dirty, pause before the import.
-		report func(*Machine, id.Path, time.Time)
+		report func(*Tracker, id.Path, time.Time)
 		stat   vfs.Stat
 		pause  time.Duration
 		// dirSize is the number of paths for each imported directory, including itself.
 		dirSize int
 		want    int
 	}{
-		"after an edit":               {(*Machine).Touch, file, time.Second, 3000, editingImportBatch},
-		"after a deletion":            {(*Machine).Touch, vfs.Stat{}, time.Second, 3000, editingImportBatch},
-		"long after an edit":          {(*Machine).Touch, file, editingPeriod, 3000, full},
-		"after a new directory":       {(*Machine).Touch, dir, time.Second, 3000, full},
-		"after a find of a scan":      {(*Machine).Found, file, time.Second, 3000, full},
-		"it ends with a directory":    {(*Machine).Found, file, time.Second, 300, 1800},
-		"a small batch does the same": {(*Machine).Touch, file, time.Second, 100, 200},
+		"after an edit":               {(*Tracker).Touch, file, time.Second, 3000, editingImportBatch},
+		"after a deletion":            {(*Tracker).Touch, vfs.Stat{}, time.Second, 3000, editingImportBatch},
+		"long after an edit":          {(*Tracker).Touch, file, editingPeriod, 3000, full},
+		"after a new directory":       {(*Tracker).Touch, dir, time.Second, 3000, full},
+		"after a find of a scan":      {(*Tracker).Found, file, time.Second, 3000, full},
+		"it ends with a directory":    {(*Tracker).Found, file, time.Second, 300, 1800},
+		"a small batch does the same": {(*Tracker).Touch, file, time.Second, 100, 200},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := New(Config{})

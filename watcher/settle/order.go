@@ -24,7 +24,7 @@ func (d *dropped) changed(e *entry) time.Time {
 
 // unsettledSince returns the start of the oldest change or hold that keeps the batch open, or
 // now if there is none.
-func (m *Machine) unsettledSince(now time.Time) time.Time {
+func (m *Tracker) unsettledSince(now time.Time) time.Time {
 	since := m.oldestHold(now)
 	if m.active > 0 || !m.readUpTo.IsZero() {
 		for _, e := range m.entries {
@@ -38,7 +38,7 @@ func (m *Machine) unsettledSince(now time.Time) time.Time {
 }
 
 // skipBurstDelay resets the quiet period to its minimum for paths that were dirty by upTo.
-func (m *Machine) skipBurstDelay(upTo time.Time) {
+func (m *Tracker) skipBurstDelay(upTo time.Time) {
 	for _, e := range m.entries {
 		if e.active && e.phase == waiting && e.event.After(e.checked) && e.Tries == 0 && !e.since.After(upTo) {
 			e.found = true
@@ -55,7 +55,7 @@ type hold struct {
 
 // oldestHold returns the start of the oldest active hold, or now if there is none. It discards
 // holds older than CloseAfter, because in a busy folder some scan is always running.
-func (m *Machine) oldestHold(now time.Time) time.Time {
+func (m *Tracker) oldestHold(now time.Time) time.Time {
 	for len(m.holds) > 0 {
 		if h := m.holds[0]; !h.ended && now.Sub(h.from) < m.cfg.CloseAfter {
 			return h.from
@@ -67,9 +67,9 @@ func (m *Machine) oldestHold(now time.Time) time.Time {
 
 // ReadUpTo records that all events before t have been read. Close leaves paths that settled
 // after t for a later batch. A zero t removes the restriction.
-func (m *Machine) ReadUpTo(t time.Time) { m.readUpTo = t }
+func (m *Tracker) ReadUpTo(t time.Time) { m.readUpTo = t }
 
 // afterBarrier reports whether e settled after the time given to ReadUpTo.
-func (m *Machine) afterBarrier(e *entry) bool {
+func (m *Tracker) afterBarrier(e *entry) bool {
 	return e.phase == settled && !m.readUpTo.IsZero() && e.At.After(m.readUpTo)
 }

@@ -48,9 +48,9 @@ type Settled struct {
 	Unprobed     bool      // imported without a check for writers
 }
 
-// Machine tracks dirty paths. Clean paths use no memory. It is not safe for concurrent use, and
+// Tracker tracks dirty paths. Clean paths use no memory. It is not safe for concurrent use, and
 // the times passed to it must not decrease.
-type Machine struct {
+type Tracker struct {
 	cfg     Config
 	entries map[id.Path]*entry
 	queue   queue // waiting entries
@@ -108,14 +108,14 @@ type entry struct {
 }
 
 // New returns an empty machine.
-func New(c Config) *Machine {
-	return &Machine{cfg: c.withDefaults(), entries: make(map[id.Path]*entry), throttles: make(map[id.Path]throttle), busy: make(map[id.Path]struct{})}
+func New(c Config) *Tracker {
+	return &Tracker{cfg: c.withDefaults(), entries: make(map[id.Path]*entry), throttles: make(map[id.Path]throttle), busy: make(map[id.Path]struct{})}
 }
 
 // Found records that a scan found p changed. It has no effect if p is already dirty, because a
 // scan is no evidence of a recent write. The burst delay does not apply, since the scan holds
 // the batch open.
-func (m *Machine) Found(p id.Path, now time.Time) {
+func (m *Tracker) Found(p id.Path, now time.Time) {
 	if m.entries[p] != nil {
 		return
 	}
@@ -127,7 +127,7 @@ func (m *Machine) Found(p id.Path, now time.Time) {
 }
 
 // Touch records an event for p.
-func (m *Machine) Touch(p id.Path, now time.Time) {
+func (m *Tracker) Touch(p id.Path, now time.Time) {
 	e := m.entries[p]
 	if e == nil {
 		e = m.newEntry(p, now)
@@ -135,7 +135,7 @@ func (m *Machine) Touch(p id.Path, now time.Time) {
 	m.touch(e, now)
 }
 
-func (m *Machine) newEntry(p id.Path, now time.Time) *entry {
+func (m *Tracker) newEntry(p id.Path, now time.Time) *entry {
 	m.last++
 	e := &entry{Settled: Settled{Path: p, Seq: m.last, First: now}, since: now}
 	m.add(e, now)
@@ -144,7 +144,7 @@ func (m *Machine) newEntry(p id.Path, now time.Time) *entry {
 
 // Requeue marks a path returned by Close as dirty again. The path keeps its age, and its quiet
 // period doubles each time.
-func (m *Machine) Requeue(s Settled, now time.Time) {
+func (m *Tracker) Requeue(s Settled, now time.Time) {
 	e := m.restore(s, now)
 	e.checked = now // Restart MaxWait.
 	e.Tries = min(max(e.Tries, s.Tries)+1, maxTries)
@@ -152,10 +152,10 @@ func (m *Machine) Requeue(s Settled, now time.Time) {
 }
 
 // Recheck is like Requeue without the backoff.
-func (m *Machine) Recheck(s Settled, now time.Time) { m.touch(m.restore(s, now), now) }
+func (m *Tracker) Recheck(s Settled, now time.Time) { m.touch(m.restore(s, now), now) }
 
 // Pause is like Recheck but delays the check by d unless the path is touched.
-func (m *Machine) Pause(s Settled, d time.Duration, now time.Time) {
+func (m *Tracker) Pause(s Settled, d time.Duration, now time.Time) {
 	if e := m.entries[s.Path]; e != nil { // already touched
 		e.Seq = min(e.Seq, s.Seq)
 		e.First = s.First
@@ -167,7 +167,7 @@ func (m *Machine) Pause(s Settled, d time.Duration, now time.Time) {
 	m.schedule(e, later(e.due, now.Add(d)))
 }
 
-func (m *Machine) restore(s Settled, now time.Time) *entry {
+func (m *Tracker) restore(s Settled, now time.Time) *entry {
 	e := m.entries[s.Path]
 	if e == nil {
 		e = &entry{Settled: Settled{Path: s.Path, Seq: s.Seq, First: s.First, MissingSince: s.MissingSince}, since: s.First}
@@ -185,7 +185,7 @@ func (m *Machine) restore(s Settled, now time.Time) *entry {
 
 // Return puts back a batch that could not be delivered. Its paths remain settled unless they
 // were touched meanwhile.
-func (m *Machine) Return(batch []Settled, now time.Time) {
+func (m *Tracker) Return(batch []Settled, now time.Time) {
 	for _, s := range batch {
 		if e := m.entries[s.Path]; e != nil {
 			e.Seq = min(e.Seq, s.Seq)
@@ -199,14 +199,14 @@ func (m *Machine) Return(batch []Settled, now time.Time) {
 	}
 }
 
-func (m *Machine) add(e *entry, now time.Time) {
+func (m *Tracker) add(e *entry, now time.Time) {
 	e.index = -1
 	m.entries[e.Path] = e
 	m.burst = min(m.burstLevel(now)+1, burstMax)
 	m.burstAt = now
 }
 
-func (m *Machine) touch(e *entry, now time.Time) {
+func (m *Tracker) touch(e *entry, now time.Time) {
 	e.event = now
 	e.found = false
 	m.setBusy(e, false)
@@ -226,7 +226,7 @@ func (m *Machine) touch(e *entry, now time.Time) {
 }
 
 // wait queues e for its quiet time.
-func (m *Machine) wait(e *entry, now time.Time) {
+func (m *Tracker) wait(e *entry, now time.Time) {
 	e.phase = waiting
 	quiet := m.quietOf(e, now)
 	if e.Tries > 0 {
@@ -242,7 +242,7 @@ func (m *Machine) wait(e *entry, now time.Time) {
 
 // isRecent reports whether e may keep a batch open. Without this limit, copying one large file
 // would delay every batch by CloseAfter.
-func (m *Machine) isRecent(e *entry, now time.Time) bool {
+func (m *Tracker) isRecent(e *entry, now time.Time) bool {
 	return now.Sub(later(e.First, e.At)) < m.cfg.CloseAfter
 }
 
@@ -254,26 +254,26 @@ func later(a, b time.Time) time.Time {
 }
 
 // burstLevel returns the number of paths in the leaky bucket.
-func (m *Machine) burstLevel(now time.Time) float64 {
+func (m *Tracker) burstLevel(now time.Time) float64 {
 	return max(0, m.burst-now.Sub(m.burstAt).Seconds()*burstLeak)
 }
 
 // quiet returns the quiet period for the current burst level.
-func (m *Machine) quiet(now time.Time) time.Duration {
+func (m *Tracker) quiet(now time.Time) time.Duration {
 	over := max(0, m.burstLevel(now)-burstFree)
 	return min(m.cfg.Quiet+time.Duration(over*float64(burstStep)), m.cfg.MaxQuiet)
 }
 
 // quietOf returns the quiet period for e. A path that has been dirty for CloseAfter is exempt
 // from the burst delay, or it might never settle.
-func (m *Machine) quietOf(e *entry, now time.Time) time.Duration {
+func (m *Tracker) quietOf(e *entry, now time.Time) time.Duration {
 	if e.found || now.Sub(e.First) >= m.cfg.CloseAfter {
 		return m.cfg.Quiet
 	}
 	return m.quiet(now)
 }
 
-func (m *Machine) setActive(e *entry, on bool) {
+func (m *Tracker) setActive(e *entry, on bool) {
 	if on != e.active {
 		e.active = on
 		if on {
@@ -284,7 +284,7 @@ func (m *Machine) setActive(e *entry, on bool) {
 	}
 }
 
-func (m *Machine) schedule(e *entry, due time.Time) {
+func (m *Tracker) schedule(e *entry, due time.Time) {
 	e.due = due
 	if e.index >= 0 {
 		heap.Fix(&m.queue, e.index)
@@ -295,7 +295,7 @@ func (m *Machine) schedule(e *entry, due time.Time) {
 
 // Due returns up to limit paths to check. The caller must pass each to Observe, Drop or
 // Postpone.
-func (m *Machine) Due(now time.Time, limit int) []id.Path {
+func (m *Tracker) Due(now time.Time, limit int) []id.Path {
 	var out []id.Path
 	for len(m.queue) > 0 && len(out) < limit {
 		e := m.queue[0]
@@ -319,7 +319,7 @@ func (m *Machine) Due(now time.Time, limit int) []id.Path {
 }
 
 // Observe records the result of checking a path returned by Due.
-func (m *Machine) Observe(path id.Path, obs Observation, now time.Time) {
+func (m *Tracker) Observe(path id.Path, obs Observation, now time.Time) {
 	dirty := m.entries[path]
 	if dirty == nil || dirty.phase != checking {
 		return
@@ -369,12 +369,12 @@ func (m *Machine) Observe(path id.Path, obs Observation, now time.Time) {
 
 // eventPending reports whether the file's ctime shows a change whose event has not arrived.
 // Events for earlier writes may then be outstanding too.
-func (m *Machine) eventPending(e *entry, now time.Time) bool {
+func (m *Tracker) eventPending(e *entry, now time.Time) bool {
 	at := time.Unix(0, e.Stat.CTime)
 	return e.Stat.Kind == vfs.File && !e.Overdue && at.After(e.event) && !at.After(now) && now.Sub(at) < maxEventDelay
 }
 
-func (m *Machine) observeBusy(e *entry, tracked bool, now time.Time) {
+func (m *Tracker) observeBusy(e *entry, tracked bool, now time.Time) {
 	m.setBusy(e, true)
 	e.busyAt = now
 	limit := m.cfg.BusyNew
@@ -392,7 +392,7 @@ func (m *Machine) observeBusy(e *entry, tracked bool, now time.Time) {
 	m.schedule(e, now.Add(poll))
 }
 
-func (m *Machine) observeUnknown(e *entry, changed bool, previous, now time.Time) {
+func (m *Tracker) observeUnknown(e *entry, changed bool, previous, now time.Time) {
 	switch {
 	case e.stableFor == 0:
 		e.stableFor = m.cfg.StableFor
@@ -411,7 +411,7 @@ func (m *Machine) observeUnknown(e *entry, changed bool, previous, now time.Time
 	m.schedule(e, next)
 }
 
-func (m *Machine) settle(e *entry, now time.Time) {
+func (m *Tracker) settle(e *entry, now time.Time) {
 	m.setActive(e, false)
 	if until := m.throttles[e.Path].until; until.After(now) && e.Stat.Kind == vfs.File && e.Blocked == "" {
 		// Keep polling, since the last hash may already cover this change.
@@ -431,14 +431,14 @@ func (m *Machine) settle(e *entry, now time.Time) {
 	m.settled++
 }
 
-func (m *Machine) unsettle(e *entry) {
+func (m *Tracker) unsettle(e *entry) {
 	m.settled--
 	e.phase = waiting
 }
 
 // Drop forgets a path returned by Due that has nothing to report, unless it was touched
 // meanwhile.
-func (m *Machine) Drop(p id.Path, now time.Time) {
+func (m *Tracker) Drop(p id.Path, now time.Time) {
 	e := m.entries[p]
 	if e == nil || e.phase != checking {
 		return
@@ -457,7 +457,7 @@ func (m *Machine) Drop(p id.Path, now time.Time) {
 
 // Postpone reschedules the check of a path returned by Due. The delay grows with the path's
 // age, because many paths are usually postponed together.
-func (m *Machine) Postpone(p id.Path, now time.Time) {
+func (m *Tracker) Postpone(p id.Path, now time.Time) {
 	e := m.entries[p]
 	if e == nil || e.phase != checking {
 		return
@@ -472,7 +472,7 @@ func (m *Machine) Postpone(p id.Path, now time.Time) {
 	m.schedule(e, now.Add(min(max(now.Sub(e.First)/2, postponeMin), postponeMax)))
 }
 
-func (m *Machine) setBusy(e *entry, busy bool) {
+func (m *Tracker) setBusy(e *entry, busy bool) {
 	e.busy = busy
 	if busy {
 		m.busy[e.Path] = struct{}{}
@@ -485,7 +485,7 @@ func (m *Machine) setBusy(e *entry, busy bool) {
 // hashes in quick succession, p is throttled for ten times the duration. Deletions are never
 // throttled. The duration is capped according to size, so that a stalled disk does not throttle
 // small files.
-func (m *Machine) Hashed(p id.Path, size int64, took time.Duration, at time.Time) {
+func (m *Tracker) Hashed(p id.Path, size int64, took time.Duration, at time.Time) {
 	wait := throttleFactor * min(took, time.Duration(float64(size)/minHashRate*float64(time.Second)))
 	if wait <= m.cfg.Quiet {
 		delete(m.throttles, p)
@@ -507,7 +507,7 @@ func (m *Machine) Hashed(p id.Path, size int64, took time.Duration, at time.Time
 
 // setOverdue records whether e has been dirty too long to keep waiting for its writers. A new
 // file that may be open is never overdue, since it is likely to be incomplete.
-func (m *Machine) setOverdue(e *entry, obs Observation, now time.Time) {
+func (m *Tracker) setOverdue(e *entry, obs Observation, now time.Time) {
 	e.tracked = obs.Tracked
 	limit := m.cfg.OverdueAfter
 	if obs.Database {
@@ -519,7 +519,7 @@ func (m *Machine) setOverdue(e *entry, obs Observation, now time.Time) {
 
 // settlesWhileOpen reports whether e settles although it may be open for writing. A writer that
 // never pauses is usually copying a file, so it is given longer to finish.
-func (m *Machine) settlesWhileOpen(e *entry, now time.Time) bool {
+func (m *Tracker) settlesWhileOpen(e *entry, now time.Time) bool {
 	if !e.Overdue || !e.tracked {
 		return false
 	}

@@ -17,7 +17,7 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // world runs a machine against simulated files, in virtual time.
 type world struct {
-	m      *Machine
+	m      *Tracker
 	now    time.Time
 	files  map[id.Path]*file
 	out    []report

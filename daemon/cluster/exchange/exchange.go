@@ -55,7 +55,7 @@ type StoreFunc func(ctx context.Context, f id.Folder, batch []meta.Content) (mis
 type Options struct {
 	// Key signs this node's saves.
 	Key      ed25519.PrivateKey
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Raft     *raftnode.Node
 	Members  Members
 	Peers    Peers

@@ -54,7 +54,7 @@ func (n *stoppedNode) recoverStores(c *cluster.FatalError) (err error) {
 		return quarantine.Wrap(quarantine.PartMeta, err)
 	}
 	defer func() { err = errors.Join(err, metaStore.Close()) }()
-	machine, err := meta.NewMachine(metaStore, n.log)
+	machine, err := meta.NewStateMachine(metaStore, n.log)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (n *stoppedNode) recoverStores(c *cluster.FatalError) (err error) {
 }
 
 // protect makes the machine take checkpoints, because a recovery applies the rest of the log.
-func (n *stoppedNode) protect(machine *meta.Machine, metaStore *store.Store) error {
+func (n *stoppedNode) protect(machine *meta.StateMachine, metaStore *store.Store) error {
 	settings, err := config.Load(string(n.home))
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func (n *stoppedNode) protect(machine *meta.Machine, metaStore *store.Store) err
 }
 
 // recoverRaft makes this node the only server in the Raft configuration.
-func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.Machine, removeOthers bool) error {
+func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.StateMachine, removeOthers bool) error {
 	o := raftnode.Options{
 		Dir: n.home.RaftDir(), Self: n.self, Machine: machine, Store: metaStore,
 		Online: func(id.Node) bool { return false }, Log: n.log,
@@ -116,7 +116,7 @@ func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.Machine,
 
 // prepareMembers removes the other members if the user asked for that, or if they have removed this
 // node: whoever did so must not be able to follow it.
-func (n *stoppedNode) prepareMembers(machine *meta.Machine, removeOthers bool) error {
+func (n *stoppedNode) prepareMembers(machine *meta.StateMachine, removeOthers bool) error {
 	v := machine.View()
 	self, member, err := v.Members().Get(n.self)
 	if err := errors.Join(err, v.Close()); err != nil {

@@ -39,7 +39,7 @@ type DetectorOptions struct {
 	Session   id.Session
 	Members   *cluster.Members
 	Addresses *addrbook.Book
-	Machine   *meta.Machine
+	Machine   *meta.StateMachine
 	Local     *local.DB
 	Peers     *peers.Presence
 	Transport *transport.Transport

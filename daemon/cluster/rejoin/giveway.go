@@ -72,7 +72,7 @@ var errNoState = errors.New("this machine has no history left")
 // resumption replaces the history of a stopped only voter, which keeps its key.
 type resumption struct {
 	*stoppedNode
-	machine   *meta.Machine
+	machine   *meta.StateMachine
 	metaStore *store.Store
 	db        *local.DB
 }
@@ -86,7 +86,7 @@ func (n *stoppedNode) withResumption(use func(*resumption) error) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	return n.withMachine(func(machine *meta.Machine, metaStore *store.Store) error {
+	return n.withMachine(func(machine *meta.StateMachine, metaStore *store.Store) error {
 		if err := n.protect(machine, metaStore); err != nil {
 			return err
 		}
@@ -94,12 +94,12 @@ func (n *stoppedNode) withResumption(use func(*resumption) error) (err error) {
 	})
 }
 
-func (r *resumption) openNext() (*store.Store, *meta.Machine, error) {
+func (r *resumption) openNext() (*store.Store, *meta.StateMachine, error) {
 	st, err := store.Open(witnessDir(r.home), store.Options{Log: r.log, Fatal: r.fatal})
 	if err != nil {
 		return nil, nil, err
 	}
-	next, err := meta.NewMachine(st, r.log)
+	next, err := meta.NewStateMachine(st, r.log)
 	if err != nil {
 		return nil, nil, errors.Join(err, st.Close())
 	}
@@ -144,7 +144,7 @@ func (r *resumption) withOwnState() (err error) {
 		if err := r.copyOwnState(); err != nil {
 			return nil, err
 		}
-		var next *meta.Machine
+		var next *meta.StateMachine
 		if st, next, err = r.openNext(); err != nil {
 			return nil, err
 		}
@@ -227,7 +227,7 @@ func (r *resumption) keepBranch(end uint64) error {
 }
 
 // skipTo finishes the new state, and leaves news for the user. Both take effect only once the snapshot is stored.
-func (r *resumption) skipTo(next *meta.Machine, end uint64, news []*reason.Reason) error {
+func (r *resumption) skipTo(next *meta.StateMachine, end uint64, news []*reason.Reason) error {
 	lanes, err := r.prepareQueue(next)
 	if err != nil {
 		return err
@@ -244,7 +244,7 @@ func (r *resumption) skipTo(next *meta.Machine, end uint64, news []*reason.Reaso
 
 // prepareQueue returns meta.Resumption.Lanes, so that the whole queue is proposed again. History recognizes the saves
 // that it has. Commands that name revisions are blanked, because those numbers may now mean something else.
-func (r *resumption) prepareQueue(next *meta.Machine) (map[id.Folder]id.Sequence, error) {
+func (r *resumption) prepareQueue(next *meta.StateMachine) (map[id.Folder]id.Sequence, error) {
 	lanes, err := r.usedLanes(next)
 	if err != nil {
 		return nil, err
@@ -261,7 +261,7 @@ func (r *resumption) prepareQueue(next *meta.Machine) (map[id.Folder]id.Sequence
 }
 
 // usedLanes returns all lanes in which the node may have proposed. The cluster's is the zero ID.
-func (r *resumption) usedLanes(next *meta.Machine) ([]id.Folder, error) {
+func (r *resumption) usedLanes(next *meta.StateMachine) ([]id.Folder, error) {
 	lanes, err := editedFolders(r.db)
 	if err != nil {
 		return nil, err
@@ -336,7 +336,7 @@ func LoadNews(db *local.DB) (news News, err error) {
 }
 
 // Tell passes the alerts to raise if the new history is in place, and deletes the news. Raft must be open.
-func (news News) Tell(db *local.DB, machine *meta.Machine, raise func(...*reason.Reason)) error {
+func (news News) Tell(db *local.DB, machine *meta.StateMachine, raise func(...*reason.Reason)) error {
 	if news.Index == 0 {
 		return nil
 	}

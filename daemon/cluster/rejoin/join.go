@@ -58,7 +58,7 @@ type clusterState struct {
 }
 
 // read fills in everything but nodes and savedTo, which come from the local store.
-func (s *clusterState) read(m *meta.Machine) error {
+func (s *clusterState) read(m *meta.StateMachine) error {
 	v := m.View()
 	defer v.Close()
 	all, err := v.Folders()
@@ -117,7 +117,7 @@ func (s *clusterState) peerNames(self id.Node) (out []string) {
 }
 
 // NewJoiner returns the Joiner of a running node, which fail stops.
-func NewJoiner(h home.Dir, book *addrbook.Book, members *cluster.Members, m *meta.Machine, db *local.DB, standings *cluster.Standings, fail func(error)) *Joiner {
+func NewJoiner(h home.Dir, book *addrbook.Book, members *cluster.Members, m *meta.StateMachine, db *local.DB, standings *cluster.Standings, fail func(error)) *Joiner {
 	return &Joiner{
 		home: h, addresses: book, otherSide: standings.Contacts,
 		restart: func(c *cluster.FatalError) { fail(c) },

@@ -11,17 +11,17 @@ import (
 
 // noteOrigins calls recovery.NoteOrigins with the history that the node is about to leave.
 func (n *stoppedNode) noteOrigins(db *local.DB) error {
-	return n.withMachine(func(m *meta.Machine, _ *store.Store) error { return recovery.NoteOrigins(db, m) })
+	return n.withMachine(func(m *meta.StateMachine, _ *store.Store) error { return recovery.NoteOrigins(db, m) })
 }
 
 // withMachine opens the metadata store for the duration of use.
-func (n *stoppedNode) withMachine(use func(*meta.Machine, *store.Store) error) (err error) {
+func (n *stoppedNode) withMachine(use func(*meta.StateMachine, *store.Store) error) (err error) {
 	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	machine, err := meta.NewMachine(st, n.log)
+	machine, err := meta.NewStateMachine(st, n.log)
 	if err != nil {
 		return err
 	}

@@ -186,7 +186,7 @@ func (n *stoppedNode) load() (err error) {
 
 // readMetadata fills in n.clusterState from the metadata store.
 func (n *stoppedNode) readMetadata() error {
-	return n.withMachine(func(m *meta.Machine, _ *store.Store) error { return n.read(m) })
+	return n.withMachine(func(m *meta.StateMachine, _ *store.Store) error { return n.read(m) })
 }
 
 // run applies a remedy, switching to another if the user requests one.

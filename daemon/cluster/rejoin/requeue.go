@@ -113,7 +113,7 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 		return plan, err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	machine, err := meta.NewMachine(st, n.log)
+	machine, err := meta.NewStateMachine(st, n.log)
 	if err != nil {
 		return plan, err
 	}

@@ -42,7 +42,7 @@ func (n *stoppedNode) noteRestrictions(db *local.DB, admitter id.Node) error {
 	if _, err := db.ReadNote(cluster.RejoinNote, &last); err != nil {
 		return err
 	}
-	return n.withMachine(func(m *meta.Machine, _ *store.Store) error {
+	return n.withMachine(func(m *meta.StateMachine, _ *store.Store) error {
 		v := m.View()
 		defer v.Close()
 		r, err := v.Restrictions()
@@ -66,7 +66,7 @@ func (n *stoppedNode) noteRestrictions(db *local.DB, admitter id.Node) error {
 // joined. All fields are required.
 type Restrictor struct {
 	Local    *local.DB
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Proposer *propose.Proposer
 	// WaitReplayed waits until the node has the history up to its admission.
 	WaitReplayed func(context.Context) error

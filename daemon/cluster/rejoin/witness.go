@@ -46,7 +46,7 @@ type WitnessesOptions struct {
 	Detector  *Detector
 	Members   *cluster.Members
 	Addresses *addrbook.Book
-	Machine   *meta.Machine
+	Machine   *meta.StateMachine
 	Local     *local.DB
 	Peers     *peers.Presence
 	Requests  *peers.Requests
@@ -232,7 +232,7 @@ func (w *Witnesses) download(load func(*kv.DB) error, check func(*meta.View) err
 	if err != nil {
 		return err
 	}
-	machine, err := meta.NewMachine(st, w.opts.Log)
+	machine, err := meta.NewStateMachine(st, w.opts.Log)
 	if err != nil {
 		return err
 	}

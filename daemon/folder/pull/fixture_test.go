@@ -52,7 +52,7 @@ type cluster struct {
 
 	t         *testing.T
 	db        *kv.DB
-	machine   *meta.Machine
+	machine   *meta.StateMachine
 	index     uint64
 	sequences map[id.Folder]id.Sequence
 	head      map[entry.ID]entry.Entry
@@ -149,7 +149,7 @@ func newLimitedNode(t *testing.T, o memfs.Options, limits *vfs.Capabilities, tre
 	check(t, err)
 	t.Cleanup(func() { check(t, db.Close()) })
 	c := &cluster{t: t, limits: limits, db: db, sequences: map[id.Folder]id.Sequence{}, content: map[id.Digest]string{}}
-	c.machine, err = meta.NewMachine(c, nil)
+	c.machine, err = meta.NewStateMachine(c, nil)
 	check(t, err)
 	c.apply(id.Folder{}, command.ClusterCmd{
 		ID: id.Cluster{1}, First: command.NodeRecord{ID: nodeID, Name: "a", Address: "a:1"},

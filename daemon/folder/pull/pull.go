@@ -32,7 +32,7 @@ type Options struct {
 	Workspace *workspace.Workspace
 	Peers     fetch.Puller
 	// Share, if set, serves staged chunks to peers.
-	Share *fetch.Share
+	Share *fetch.ForwardCache
 	// ReceiveOnly saves late writes in vfs.RevertedDir instead of proposing them.
 	ReceiveOnly bool
 	// Prefer, if set, returns the peers to ask first.

@@ -35,7 +35,7 @@ type Workspace struct {
 	ID      id.Folder
 	Root    string // absolute path
 	Self    id.Node
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Local   *local.DB
 	Chunks  *chunks.Store
 	Log     *slog.Logger

@@ -27,7 +27,7 @@ const (
 // Views opens one history, with or without the saves that this node has queued. It is safe for concurrent use.
 type Views struct {
 	self      id.Node
-	machine   *meta.Machine
+	machine   *meta.StateMachine
 	local     *local.DB
 	hasLeader func() bool
 
@@ -36,7 +36,7 @@ type Views struct {
 
 // NewViews returns the views of the history in machine. db has the queued saves of the node self. It is nil
 // for a history to which they do not apply, and Queued must then not be called.
-func NewViews(self id.Node, machine *meta.Machine, db *local.DB, hasLeader func() bool) *Views {
+func NewViews(self id.Node, machine *meta.StateMachine, db *local.DB, hasLeader func() bool) *Views {
 	return &Views{self: self, machine: machine, local: db, hasLeader: hasLeader}
 }
 

@@ -47,7 +47,7 @@ func (s *Store) ReviewPermanent(current *meta.View) error {
 		if !c.Permanent {
 			continue
 		}
-		failures = append(failures, s.withState(c.Name, func(m *meta.Machine) error {
+		failures = append(failures, s.withState(c.Name, func(m *meta.StateMachine) error {
 			v := m.View()
 			defer v.Close()
 			contained, err := contains(current, v)

@@ -96,7 +96,7 @@ func (k *keeper) admit() meta.Envelope {
 // holds reports whether a checkpoint has a version with the given text.
 func (k *keeper) holds(text string) (found bool) {
 	k.t.Helper()
-	k.must(k.checkpoints.EachRoot(func(_ checkpoint.Checkpoint, m *meta.Machine) error {
+	k.must(k.checkpoints.EachRoot(func(_ checkpoint.Checkpoint, m *meta.StateMachine) error {
 		v := m.View()
 		defer v.Close()
 		return v.In(k.Folder).EachContent(func(c meta.Content) error {

@@ -162,7 +162,7 @@ func (s *Store) HoldsOn(current *meta.View, erasures []meta.Erasure) ([]Hold, er
 		return indexes
 	}
 	wanted := func(c Checkpoint) bool { return len(mayExtend(c)) > 0 }
-	err := s.eachRoot(wanted, func(c Checkpoint, m *meta.Machine) error {
+	err := s.eachRoot(wanted, func(c Checkpoint, m *meta.StateMachine) error {
 		v := m.View()
 		defer v.Close()
 		for _, i := range mayExtend(c) {
@@ -184,7 +184,7 @@ func (s *Store) HoldsOn(current *meta.View, erasures []meta.Erasure) ([]Hold, er
 func (s *Store) AlsoPurged(current *meta.View, e meta.Erasure, planned meta.Selection) map[meta.VersionKey]id.Path {
 	found := map[meta.VersionKey]id.Path{}
 	for _, c := range s.List() {
-		err := s.withState(c.Name, func(m *meta.Machine) error {
+		err := s.withState(c.Name, func(m *meta.StateMachine) error {
 			v := m.View()
 			defer v.Close()
 			return v.AlsoPurged(current, e, planned, func(key meta.VersionKey, p id.Path) { found[key] = p })
@@ -197,7 +197,7 @@ func (s *Store) AlsoPurged(current *meta.View, e meta.Erasure, planned meta.Sele
 }
 
 // withState calls fn with the state in a checkpoint, unless it has been dropped.
-func (s *Store) withState(name string, fn func(*meta.Machine) error) error {
+func (s *Store) withState(name string, fn func(*meta.StateMachine) error) error {
 	m, release, err := s.Open(name)
 	if errors.Is(err, ErrNotFound) {
 		return nil
@@ -229,7 +229,7 @@ func (s *Store) releaseFrom(name string, selected meta.Selection, proposals []id
 	if err := s.forgetActions(name, proposals); err != nil {
 		return err
 	}
-	err := s.withState(name, func(m *meta.Machine) error { return m.Erase(selected) })
+	err := s.withState(name, func(m *meta.StateMachine) error { return m.Erase(selected) })
 	if err != nil {
 		return err
 	}

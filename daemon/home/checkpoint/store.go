@@ -65,7 +65,7 @@ type item struct {
 	// store and machine are set while users is positive.
 	users   int
 	store   *store.Store
-	machine *meta.Machine
+	machine *meta.StateMachine
 }
 
 // Open loads the checkpoints of a home directory, and adopts the histories that rejoins have archived
@@ -220,7 +220,7 @@ func (s *Store) notify() {
 // Open returns the state in a checkpoint, or an error that wraps ErrNotFound. The checkpoint and its
 // content remain until release is called, even if it expires. The caller must only read the state, and
 // must close its views first. release is idempotent.
-func (s *Store) Open(name string) (m *meta.Machine, release func(), err error) {
+func (s *Store) Open(name string) (m *meta.StateMachine, release func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	it := s.find(name)
@@ -231,7 +231,7 @@ func (s *Store) Open(name string) (m *meta.Machine, release func(), err error) {
 }
 
 // use implements Open. The caller must hold s.mu.
-func (s *Store) use(it *item) (*meta.Machine, func(), error) {
+func (s *Store) use(it *item) (*meta.StateMachine, func(), error) {
 	if it.users == 0 {
 		st, err := store.Open(s.path(it.Name, metaDir), store.Options{
 			CacheBytes: cacheBytes, MemtableBytes: memtableBytes, NoCompaction: true, Log: s.opts.Log, Fatal: s.opts.Fatal,
@@ -239,7 +239,7 @@ func (s *Store) use(it *item) (*meta.Machine, func(), error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("open checkpoint %q: %w", it.Name, err)
 		}
-		m, err := meta.NewMachine(st, s.opts.Log)
+		m, err := meta.NewStateMachine(st, s.opts.Log)
 		if err != nil {
 			return nil, nil, errors.Join(fmt.Errorf("open checkpoint %q: %w", it.Name, err), st.Close())
 		}
@@ -269,12 +269,12 @@ func (s *Store) finishUse(it *item) {
 
 // EachRoot calls fn for every checkpoint whose content must be kept, newest first. That includes
 // dropped ones that are still being read. Only one is open at a time.
-func (s *Store) EachRoot(fn func(Checkpoint, *meta.Machine) error) error {
+func (s *Store) EachRoot(fn func(Checkpoint, *meta.StateMachine) error) error {
 	return s.eachRoot(func(Checkpoint) bool { return true }, fn)
 }
 
 // eachRoot is like EachRoot for the checkpoints that are wanted. It holds s.mu while it calls wanted.
-func (s *Store) eachRoot(wanted func(Checkpoint) bool, fn func(Checkpoint, *meta.Machine) error) error {
+func (s *Store) eachRoot(wanted func(Checkpoint) bool, fn func(Checkpoint, *meta.StateMachine) error) error {
 	s.mu.Lock()
 	all := slices.Clone(s.items)
 	s.mu.Unlock()
@@ -287,7 +287,7 @@ func (s *Store) eachRoot(wanted func(Checkpoint) bool, fn func(Checkpoint, *meta
 }
 
 // visit calls fn for it if it is wanted, unless it has been removed.
-func (s *Store) visit(it *item, wanted func(Checkpoint) bool, fn func(Checkpoint, *meta.Machine) error) error {
+func (s *Store) visit(it *item, wanted func(Checkpoint) bool, fn func(Checkpoint, *meta.StateMachine) error) error {
 	s.mu.Lock()
 	c := s.describe(it)
 	removed := it.dropped && it.users == 0
@@ -310,7 +310,7 @@ func (s *Store) visit(it *item, wanted func(Checkpoint) bool, fn func(Checkpoint
 // Protect makes m take checkpoints of live, its store, before it applies an action that endangers what
 // node self keeps. If that fails, the action is not applied. Protect must be called before m applies
 // any entry.
-func (s *Store) Protect(m *meta.Machine, live *store.Store, self id.Node) {
+func (s *Store) Protect(m *meta.StateMachine, live *store.Store, self id.Node) {
 	if s.opts.Delay == 0 {
 		return
 	}

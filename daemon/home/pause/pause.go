@@ -56,8 +56,8 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// Machine holds the pause of a machine. It is safe for concurrent use.
-type Machine struct {
+// Switch holds the pause of a machine. It is safe for concurrent use.
+type Switch struct {
 	opts Options
 
 	mu      sync.Mutex // guards the fields below
@@ -66,8 +66,8 @@ type Machine struct {
 }
 
 // Open reads the pause from the home directory.
-func Open(o Options) *Machine {
-	m := &Machine{opts: o, changed: make(chan struct{})}
+func Open(o Options) *Switch {
+	m := &Switch{opts: o, changed: make(chan struct{})}
 	if err := m.reload(); err != nil {
 		o.Log.Warn("ignoring the saved pause", "error", err)
 	}
@@ -76,7 +76,7 @@ func Open(o Options) *Machine {
 }
 
 // State returns the present pause.
-func (m *Machine) State() State {
+func (m *Switch) State() State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch r := m.record; {
@@ -89,18 +89,18 @@ func (m *Machine) State() State {
 }
 
 // Changed returns a channel that is closed when the State may have changed.
-func (m *Machine) Changed() <-chan struct{} {
+func (m *Switch) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.changed
 }
 
 // IsFollower returns Options.Follower.
-func (m *Machine) IsFollower() bool { return m.opts.Follower }
+func (m *Switch) IsFollower() bool { return m.opts.Follower }
 
 // Set durably pauses the machine, for good if until is zero, or resumes it. Resuming also allows the present metered
 // connection. A follower ignores the arguments, and catches up with the machine's daemon.
-func (m *Machine) Set(paused bool, until time.Time) error {
+func (m *Switch) Set(paused bool, until time.Time) error {
 	if m.opts.Follower {
 		return m.reload()
 	}
@@ -121,7 +121,7 @@ func (m *Machine) Set(paused bool, until time.Time) error {
 }
 
 // SetConnection says which network connection is in use, or "" for none, and whether syncing should pause on it.
-func (m *Machine) SetConnection(id string, metered bool) {
+func (m *Switch) SetConnection(id string, metered bool) {
 	m.update(func(r *record) {
 		switch {
 		case id == "":
@@ -137,7 +137,7 @@ func (m *Machine) SetConnection(id string, metered bool) {
 }
 
 // Run ends timed pauses until ctx is done.
-func (m *Machine) Run(ctx context.Context) {
+func (m *Switch) Run(ctx context.Context) {
 	for {
 		changed := m.Changed()
 		select {
@@ -151,7 +151,7 @@ func (m *Machine) Run(ctx context.Context) {
 }
 
 // End returns when a pause of the given length ends if it begins now. That is the zero time for a length of 0.
-func (m *Machine) End(length time.Duration) time.Time {
+func (m *Switch) End(length time.Duration) time.Time {
 	if length == 0 {
 		return time.Time{}
 	}
@@ -159,10 +159,10 @@ func (m *Machine) End(length time.Duration) time.Time {
 }
 
 // IsOver reports whether a result of End has passed.
-func (m *Machine) IsOver(end time.Time) bool { return !end.IsZero() && !m.now().Before(end) }
+func (m *Switch) IsOver(end time.Time) bool { return !end.IsZero() && !m.now().Before(end) }
 
 // Alarm returns a channel that says when to ask IsOver again.
-func (m *Machine) Alarm(end time.Time) <-chan time.Time {
+func (m *Switch) Alarm(end time.Time) <-chan time.Time {
 	if end.IsZero() {
 		return nil
 	}
@@ -170,9 +170,9 @@ func (m *Machine) Alarm(end time.Time) <-chan time.Time {
 }
 
 // now has no monotonic reading, which would leave out the time that the machine sleeps.
-func (m *Machine) now() time.Time { return m.opts.Now().Round(0) }
+func (m *Switch) now() time.Time { return m.opts.Now().Round(0) }
 
-func (m *Machine) expire() {
+func (m *Switch) expire() {
 	m.update(func(r *record) {
 		if m.IsOver(r.Until) {
 			*r = record{Metered: r.Metered}
@@ -181,7 +181,7 @@ func (m *Machine) expire() {
 }
 
 // update makes a change that nobody has asked for, and that therefore holds even if it cannot be saved.
-func (m *Machine) update(change func(*record)) {
+func (m *Switch) update(change func(*record)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next := m.record
@@ -195,7 +195,7 @@ func (m *Machine) update(change func(*record)) {
 	m.publish(next)
 }
 
-func (m *Machine) reload() error {
+func (m *Switch) reload() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var saved record
@@ -206,7 +206,7 @@ func (m *Machine) reload() error {
 	return nil
 }
 
-func (m *Machine) save(r record) error {
+func (m *Switch) save(r record) error {
 	if m.opts.Follower {
 		return nil
 	}
@@ -217,7 +217,7 @@ func (m *Machine) save(r record) error {
 }
 
 // publish replaces the record. The caller holds mu.
-func (m *Machine) publish(r record) {
+func (m *Switch) publish(r record) {
 	m.record = r
 	close(m.changed)
 	m.changed = make(chan struct{})

@@ -16,14 +16,14 @@ func options(t *testing.T) Options {
 	return Options{Home: home.Dir(t.TempDir()), Now: time.Now, Log: slog.New(slog.DiscardHandler)}
 }
 
-func set(t *testing.T, m *Machine, paused bool, length time.Duration) {
+func set(t *testing.T, m *Switch, paused bool, length time.Duration) {
 	t.Helper()
 	if err := m.Set(paused, m.End(length)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func expect(t *testing.T, when string, m *Machine, want api.PausedBy) {
+func expect(t *testing.T, when string, m *Switch, want api.PausedBy) {
 	t.Helper()
 	if got := m.State().PausedBy; got != want {
 		t.Fatalf("%s: paused by %q, want %q", when, got, want)

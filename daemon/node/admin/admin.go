@@ -37,7 +37,7 @@ type Options struct {
 	Home     home.Dir
 	Members  *cluster.Members
 	Quorum   *cluster.Quorum
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Local    *local.DB
 	Raft     *raftnode.Node
 	Peers    *peers.Presence

@@ -11,14 +11,14 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
-	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
-// Remotes is the part of remote.Service that a Recovery uses.
+// Remotes is the part of backup.Service that a Recovery uses.
 type Remotes interface {
 	List() ([]api.Remote, error)
 	RemoteAdd(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error)
@@ -32,7 +32,7 @@ type Recovery struct {
 	Members  *cluster.Members
 	Quorum   *cluster.Quorum
 	Follower *cluster.LogFollower
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Local    *local.DB
 	Raft     *raftnode.Node
 	Remotes  Remotes
@@ -222,24 +222,24 @@ func (r *Recovery) saveLostRemotes(lost []api.LostRemote) error {
 	for _, m := range r.Members.Records() {
 		members[m.Name] = m.ID
 	}
-	entries := make([]remote.Lost, len(lost))
+	entries := make([]backup.Lost, len(lost))
 	for i, l := range lost {
-		entries[i] = remote.Lost{LostRemote: l, WriterID: members[l.Writer]}
-		if j := slices.IndexFunc(earlier, func(e remote.Lost) bool { return e.LostRemote == l }); j >= 0 {
+		entries[i] = backup.Lost{LostRemote: l, WriterID: members[l.Writer]}
+		if j := slices.IndexFunc(earlier, func(e backup.Lost) bool { return e.LostRemote == l }); j >= 0 {
 			entries[i] = earlier[j]
 		}
 	}
-	return remote.SaveLost(r.Local, entries)
+	return backup.SaveLost(r.Local, entries)
 }
 
 // notedRemotes returns the stored lost remotes, except those whose writer is still a member: that recovery
 // has yet to happen or was undone by a rejoin, or the backup's machine runs beside this one.
-func (r *Recovery) notedRemotes() []remote.Lost {
-	noted, err := remote.LoadLost(r.Local)
+func (r *Recovery) notedRemotes() []backup.Lost {
+	noted, err := backup.LoadLost(r.Local)
 	if err != nil {
 		return nil // Failures of the stores are reported elsewhere.
 	}
-	return slices.DeleteFunc(noted, func(l remote.Lost) bool { return slices.Contains(r.Members.Nodes(), l.WriterID) })
+	return slices.DeleteFunc(noted, func(l backup.Lost) bool { return slices.Contains(r.Members.Nodes(), l.WriterID) })
 }
 
 // LostRemotes returns the remotes that nobody has written since this node recovered the cluster or was restored,
@@ -307,7 +307,7 @@ func (r *Recovery) AddRemote(ctx context.Context, req api.RemoteAddRequest) (non
 
 // continueLost makes this node the writer of a lost remote.
 func (r *Recovery) continueLost(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
-	lostByRestore := func(l remote.Lost) bool { return l.Name == req.Name && l.Restored }
+	lostByRestore := func(l backup.Lost) bool { return l.Name == req.Name && l.Restored }
 	if slices.ContainsFunc(r.notedRemotes(), lostByRestore) {
 		// The backup may be much older than the remote, whose history a takeover would replace. RemoteAdd refuses then.
 		return r.Remotes.RemoteAdd(ctx, req)

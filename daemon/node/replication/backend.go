@@ -17,8 +17,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
-	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/version"
@@ -34,18 +34,18 @@ import (
 // first heartbeat or request and must not change afterwards.
 type Backend struct {
 	Self     id.Node
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Raft     *raftnode.Node
 	Quorum   *cluster.Quorum
 	Uptime   *cluster.UptimeMeter
 	Chunks   *chunks.Store
-	Share    *fetch.Share
+	Share    *fetch.ForwardCache
 	Folders  *manager.Registry
 	Pauses   *peers.Pauses
 	Detector *rejoin.Detector
 	Follower *cluster.LogFollower
 	Exchange *exchange.Service
-	Remotes  *remote.Service
+	Remotes  *backup.Service
 	Purger   *purge.Service
 	Guests   *host.Server
 	Upgrades *upgrade.Service
@@ -170,7 +170,7 @@ func (b *Backend) Holds(want []peers.Want) []bool {
 
 // objects reads the objects for one response.
 type objects struct {
-	share  *fetch.Share
+	share  *fetch.ForwardCache
 	stored *chunks.Reader
 	shared *fetch.ShareReader
 	buf    []byte

@@ -23,7 +23,7 @@ var folder = id.Folder{0xf0}
 // machine is a cluster of one member with one folder.
 type machine struct {
 	t *testing.T
-	*meta.Machine
+	*meta.StateMachine
 	self      id.Node
 	index     uint64
 	sequences map[id.Folder]id.Sequence
@@ -39,7 +39,7 @@ func newMachine(t *testing.T, name string, options map[string]string) *machine {
 	must(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	m := &machine{t: t, self: id.Node(id.Sum([]byte(name))), sequences: map[id.Folder]id.Sequence{}}
-	m.Machine, err = meta.NewMachine(singleDB{db}, nil)
+	m.StateMachine, err = meta.NewStateMachine(singleDB{db}, nil)
 	must(t, err)
 	m.propose(meta.Envelope{}, command.ClusterCmd{ID: id.Cluster{1}, First: command.NodeRecord{ID: m.self, Name: name}})
 	m.propose(meta.Envelope{}, command.Session{})
@@ -211,7 +211,7 @@ func grant(owner *machine) *sharing {
 func (s *sharing) reconnect() {
 	must(s.t, s.guest.Reload())
 	s.importer = feed.NewImporter(feed.ImporterOptions{
-		Machine: s.guest.Machine, Folder: folder,
+		Machine: s.guest.StateMachine, Folder: folder,
 		Apply: func(_ context.Context, c command.Command) (meta.Outcome, error) {
 			s.commands++
 			return s.guest.try(c), nil

@@ -25,7 +25,7 @@ var unnamedAuthor = id.Node(id.Sum([]byte("the first revision of a share")))
 
 // ImporterOptions configures an Importer. All fields but Trusted are required.
 type ImporterOptions struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	// Folder is the mirror.
 	Folder id.Folder
 	// Trusted lets the owner make files executable.

@@ -114,7 +114,7 @@ func guestAccess(op *api.Operation) string {
 var errPerformed = errors.New("performed")
 
 func tryAsGuest(op *api.Operation, mayWrite, dryRun bool) error {
-	share := &Share{changed: make(chan struct{})}
+	share := &ShareState{changed: make(chan struct{})}
 	share.state.open = true
 	share.state.Grant.Write = mayWrite
 	member := api.Handlers{}

@@ -20,7 +20,7 @@ import (
 var clusterEvents = []string{"leader", "quorum", "node_joined", "node_online", "node_offline", "node_removed"}
 
 // API returns the operations of a share's node, given those that it would have as a member.
-func API(share *Share, member api.Handlers) api.Handlers {
+func API(share *ShareState, member api.Handlers) api.Handlers {
 	s := service{share: share, member: member}
 	adapted := api.Handlers{}
 	api.OpStatus.Handle(adapted, s.status)
@@ -55,7 +55,7 @@ func API(share *Share, member api.Handlers) api.Handlers {
 }
 
 type service struct {
-	share  *Share
+	share  *ShareState
 	member api.Handlers
 }
 
@@ -204,7 +204,7 @@ func (s service) folderRemove(ctx context.Context, r api.FolderRemoveRequest) (a
 // they change files as they do without a quorum.
 type Quorum struct {
 	*cluster.Quorum
-	Share *Share
+	Share *ShareState
 }
 
 // Unreachable returns true.

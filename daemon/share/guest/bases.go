@@ -39,7 +39,7 @@ func SaveBases(h home.Dir, f id.Folder, root string, log *slog.Logger) (err erro
 		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	machine, err := meta.NewMachine(st, log)
+	machine, err := meta.NewStateMachine(st, log)
 	if err != nil {
 		return err
 	}

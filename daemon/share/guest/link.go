@@ -38,9 +38,9 @@ const (
 
 // LinkOptions holds the dependencies of a Link. All but Limits are required.
 type LinkOptions struct {
-	Share    *Share
+	Share    *ShareState
 	Identity *transport.Identity
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	// Uploader supplies the content that the owner wants, unless Pauses holds it back.
 	Uploader *transfer.Uploader
 	Pauses   Pauses
@@ -58,7 +58,7 @@ type LinkOptions struct {
 // final answer. The Link then records the outcome and pauses, for long if the share has stopped.
 type Link struct {
 	opts  LinkOptions
-	share *Share
+	share *ShareState
 
 	// The remaining fields belong to Run.
 

@@ -29,9 +29,9 @@ type SenderOptions struct {
 	// Pauses holds back uploads while the folder is paused.
 	Pauses Pauses
 
-	Share    *Share
+	Share    *ShareState
 	Self     id.Node
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Uploader *transfer.Uploader
 	// Local proposes to the private log, and Apply is propose.Proposer.Do.
 	Local propose.Sender
@@ -44,7 +44,7 @@ type SenderOptions struct {
 // committed first. It is safe for concurrent use.
 type Sender struct {
 	opts   SenderOptions
-	share  *Share
+	share  *ShareState
 	folder id.Folder
 	// next passes deliveries to Run. An upload can take longer than any call of Propose.
 	next chan *delivery

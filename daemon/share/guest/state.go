@@ -98,9 +98,9 @@ func (s state) rights() (write bool, room int64) {
 	return s.Grant.Write && s.Refused != protocol.Revoked, room
 }
 
-// Share holds the state of an accepted share while its node runs. The Link changes it, and the other
+// ShareState holds the state of an accepted share while its node runs. The Link changes it, and the other
 // components read it. It is safe for concurrent use.
-type Share struct {
+type ShareState struct {
 	home home.Dir
 	// wake tells the Link to ask the owner now. Its capacity is 1.
 	wake chan struct{}
@@ -115,31 +115,31 @@ type Share struct {
 }
 
 // Open returns the share in the home directory h, or ErrNoShare.
-func Open(h home.Dir) (*Share, error) {
+func Open(h home.Dir) (*ShareState, error) {
 	settings, err := LoadSettings(string(h))
 	if err != nil {
 		return nil, err
 	}
-	return &Share{
+	return &ShareState{
 		home: h, wake: make(chan struct{}, 1), unhelpful: make(chan id.Node, 1),
 		state: state{Settings: settings}, changed: make(chan struct{}),
 	}, nil
 }
 
 // watch returns the state, and a channel that is closed when it changes.
-func (s *Share) watch() (state, <-chan struct{}) {
+func (s *ShareState) watch() (state, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state, s.changed
 }
 
-func (s *Share) get() state {
+func (s *ShareState) get() state {
 	now, _ := s.watch()
 	return now
 }
 
 // update changes the state in memory.
-func (s *Share) update(change func(*state)) {
+func (s *ShareState) update(change func(*state)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.state)
@@ -149,7 +149,7 @@ func (s *Share) update(change func(*state)) {
 
 // record is like update, but first saves the settings if that has changed them. The usage alone changes
 // too often for that. change is called twice.
-func (s *Share) record(change func(*state)) error {
+func (s *ShareState) record(change func(*state)) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	before := s.get()
@@ -166,7 +166,7 @@ func (s *Share) record(change func(*state)) error {
 }
 
 // until waits for a state for which done returns true, and returns that. It fails only if ctx is done.
-func (s *Share) until(ctx context.Context, done func(state) bool) (state, error) {
+func (s *ShareState) until(ctx context.Context, done func(state) bool) (state, error) {
 	for {
 		now, changed := s.watch()
 		if done(now) {
@@ -181,7 +181,7 @@ func (s *Share) until(ctx context.Context, done func(state) bool) (state, error)
 }
 
 // while returns a context that is canceled once holds returns false. The caller must call stop.
-func (s *Share) while(ctx context.Context, holds func(state) bool) (_ context.Context, stop func()) {
+func (s *ShareState) while(ctx context.Context, holds func(state) bool) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -195,10 +195,10 @@ func (s *Share) while(ctx context.Context, holds func(state) bool) (_ context.Co
 }
 
 // Settings returns the current settings. The caller must not modify their slices.
-func (s *Share) Settings() Settings { return s.get().Settings }
+func (s *ShareState) Settings() Settings { return s.get().Settings }
 
 // Status describes the share.
-func (s *Share) Status() api.AcceptedShare {
+func (s *ShareState) Status() api.AcceptedShare {
 	now := s.get()
 	out := api.AcceptedShare{
 		Owner: now.Grant.Owner, Folder: now.Grant.Folder, Guest: now.Grant.Guest, Write: now.Grant.Write, Trusted: now.Trusted,
@@ -216,19 +216,19 @@ func (s *Share) Status() api.AcceptedShare {
 }
 
 // setOwnerFull records whether a save waits for room on a member's disk.
-func (s *Share) setOwnerFull(full bool) {
+func (s *ShareState) setOwnerFull(full bool) {
 	if s.get().ownerIsFull != full {
 		s.update(func(now *state) { now.ownerIsFull = full })
 	}
 }
 
 // Rights implements guestgate.Policy.Rights.
-func (s *Share) Rights() (write bool, room int64) { return s.get().rights() }
+func (s *ShareState) Rights() (write bool, room int64) { return s.get().rights() }
 
 // AllowsHooks implements guestgate.Policy.AllowsHooks.
-func (s *Share) AllowsHooks() bool { return s.get().Grant.AllowHooks }
+func (s *ShareState) AllowsHooks() bool { return s.get().Grant.AllowHooks }
 
-// Events holds the functions that Share.Notify calls. They must not block.
+// Events holds the functions that ShareState.Notify calls. They must not block.
 type Events struct {
 	// Changed is called when the result of Status may have changed, and RightsChanged when that of Rights
 	// or AllowsHooks has.
@@ -238,7 +238,7 @@ type Events struct {
 }
 
 // Notify reports changes until ctx is done, and then returns nil.
-func (s *Share) Notify(ctx context.Context, events Events) error {
+func (s *ShareState) Notify(ctx context.Context, events Events) error {
 	var before state
 	for {
 		now, changed := s.watch()
@@ -262,13 +262,13 @@ func (s *Share) Notify(ctx context.Context, events Events) error {
 
 // AwaitMirror waits until the mirror has caught up for the first time. Before that, files that the owner
 // has too would pass for new ones. It fails only if ctx is done.
-func (s *Share) AwaitMirror(ctx context.Context) error {
+func (s *ShareState) AwaitMirror(ctx context.Context) error {
 	_, err := s.until(ctx, func(now state) bool { return now.Mirrored })
 	return err
 }
 
 // Retry has the Link check its connection, or try again if it has none. It does not block.
-func (s *Share) Retry() {
+func (s *ShareState) Retry() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -276,7 +276,7 @@ func (s *Share) Retry() {
 }
 
 // avoid has the Link move on from a member, if another one can be reached. It does not block.
-func (s *Share) avoid(member id.Node) {
+func (s *ShareState) avoid(member id.Node) {
 	select {
 	case s.unhelpful <- member:
 	default:
@@ -284,7 +284,7 @@ func (s *Share) avoid(member id.Node) {
 }
 
 // ask has the Link ask the owner for news, and waits for a later state for which done returns true.
-func (s *Share) ask(ctx context.Context, done func(state) bool) (state, error) {
+func (s *ShareState) ask(ctx context.Context, done func(state) bool) (state, error) {
 	var request uint64
 	s.update(func(now *state) {
 		now.asked++
@@ -296,7 +296,7 @@ func (s *Share) ask(ctx context.Context, done func(state) bool) (state, error) {
 
 // Confirm waits until the mirror has all that the owner had committed at the time of the call. It fails
 // with an explanation if one attempt does not achieve that.
-func (s *Share) Confirm(ctx context.Context) error {
+func (s *ShareState) Confirm(ctx context.Context) error {
 	now, err := s.ask(ctx, func(now state) bool { return now.standing == current || now.cause() != nil })
 	if err != nil {
 		return err
@@ -308,7 +308,7 @@ func (s *Share) Confirm(ctx context.Context) error {
 }
 
 // ConfirmOwner implements keeper.Options.ConfirmOwner.
-func (s *Share) ConfirmOwner(ctx context.Context) (string, error) {
+func (s *ShareState) ConfirmOwner(ctx context.Context) (string, error) {
 	err := s.Confirm(ctx)
 	return s.Settings().Grant.Owner, err
 }
@@ -317,7 +317,7 @@ var errNoOwner = errors.New("none of the owner's machines is connected")
 
 // Owner returns the connected member, for reading content. It waits for an attempt to connect that is
 // expected to succeed, but not for the retries after a failure.
-func (s *Share) Owner(ctx context.Context) (protocol.Owner, error) {
+func (s *ShareState) Owner(ctx context.Context) (protocol.Owner, error) {
 	now, err := s.until(ctx, func(now state) bool { return now.client != nil || now.cause() != nil })
 	if err != nil {
 		return nil, err

@@ -67,7 +67,7 @@ func (s supplier) supply(ctx context.Context, wanted protocol.Wanted) error {
 
 // OfferFiles implements guestgate.Policy.OfferFiles. If the owner has wanted content, it waits for a new
 // feed to catch up, which asks for that again. It fails only if ctx is done.
-func (s *Share) OfferFiles(ctx context.Context) error {
+func (s *ShareState) OfferFiles(ctx context.Context) error {
 	if !s.get().ownerWants {
 		return nil
 	}

@@ -75,7 +75,7 @@ func (s state) quotaNews(holdups Holdups) quotaNews {
 
 // TellQuota keeps the connected member informed of whether changes wait for quota, until ctx is done. It
 // then returns nil.
-func (s *Share) TellQuota(ctx context.Context, holdups Holdups) error {
+func (s *ShareState) TellQuota(ctx context.Context, holdups Holdups) error {
 	var told quotaNews
 	pause := spreadPauses(minRetry, maxRetry)
 	for {

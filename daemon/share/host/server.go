@@ -36,7 +36,7 @@ import (
 type Options struct {
 	// Listener is the transport's guest listener.
 	Listener  net.Listener
-	Machine   *meta.Machine
+	Machine   *meta.StateMachine
 	Local     *local.DB
 	Raft      *raftnode.Node
 	Members   *cluster.Members
@@ -154,7 +154,7 @@ func (s *Server) Notice() *reason.Reason {
 		return nil
 	}
 	shares, _ := cluster.Shares(s.opts.Machine) // Failures of the store are reported elsewhere.
-	isActive := func(share cluster.Share) bool { return share.State(s.now()) == meta.ShareActive }
+	isActive := func(share cluster.NamedShare) bool { return share.State(s.now()) == meta.ShareActive }
 	if !slices.ContainsFunc(shares, isActive) {
 		return nil
 	}

@@ -27,7 +27,7 @@ var errCorruptPart = errors.New("the owner's machine sent wrong content")
 
 // Puller is the fetch.Puller of a guest. It is safe for concurrent use.
 type Puller struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Chunks  *chunks.Store
 	// Folder is the mirror, which is the only folder of a guest's node.
 	Folder id.Folder

@@ -39,7 +39,7 @@ const (
 
 // ReceiverOptions holds the dependencies of a Receiver. All but Reserve are required.
 type ReceiverOptions struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Chunks  *chunks.Store
 	// Peers supplies visible content that a save refers to and this member lacks.
 	Peers    fetch.Puller

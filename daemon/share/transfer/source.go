@@ -19,7 +19,7 @@ import (
 // Source serves a member's guests with content. It takes no lease, so a slow guest never delays garbage
 // collection. It is safe for concurrent use.
 type Source struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Chunks  *chunks.Store
 	// Peers supplies what this member lacks. Of that, only nodes of chunk trees are stored.
 	Peers fetch.Puller

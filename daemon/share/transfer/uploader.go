@@ -23,7 +23,7 @@ var errCannotResume = errors.New("the owner's machine cannot continue the upload
 
 // Uploader sends a guest's saves. It is safe for concurrent use.
 type Uploader struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Chunks  *chunks.Store
 }
 

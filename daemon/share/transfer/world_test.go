@@ -54,7 +54,7 @@ func put(path id.Path, file chunks.File) func(*pathedit.Editor) {
 // directLog applies proposals at once, in place of Raft.
 type directLog struct {
 	mu      sync.Mutex
-	machine *meta.Machine
+	machine *meta.StateMachine
 }
 
 func (l *directLog) Propose(_ context.Context, env meta.Envelope, body command.Body) (meta.Outcome, error) {

@@ -33,7 +33,7 @@ const (
 type Options struct {
 	Home    home.Dir
 	Self    id.Node
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	// Proposed reports whether this node has queued the command with the given hash. Unlike the
 	// author of a log entry, a hostile leader cannot forge that.
 	Proposed func(folder id.Folder, hash id.Digest) bool

@@ -74,7 +74,7 @@ func TestRejoinReportsOnlyWhatIsNew(t *testing.T) {
 	defer empty.Close()
 	rejoined := newWorldWithoutOthers(t)
 	rejoined.dir = w.dir
-	rejoined.Machine, err = meta.NewMachine(empty, nil)
+	rejoined.Machine, err = meta.NewStateMachine(empty, nil)
 	w.must(err)
 	rejoined.open()
 	rejoined.stop() // A restart before the snapshot arrives must not make it forget.

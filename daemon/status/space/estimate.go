@@ -27,7 +27,7 @@ import (
 // concurrent use.
 type Estimator struct {
 	Home    home.Dir
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Members *cluster.Members
 	Quorum  *cluster.Quorum
 	Folders *manager.Registry

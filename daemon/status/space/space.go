@@ -17,7 +17,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
-	"github.com/lockstep-sync/lockstep/daemon/home/resumable"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
@@ -31,14 +30,14 @@ import (
 // It is then safe for concurrent use.
 type Reporter struct {
 	Usage   *gc.Usage
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Members *cluster.Members
 	Folders *manager.Registry
 	Peers   *peers.Presence
 	Chunks  *chunks.Store
 	Level   func() level.Level
-	// UploadDirs has the directories in which uploads wait until they are complete.
-	UploadDirs []string
+	// UploadBytes returns how many bytes have arrived of the uploads that are not complete.
+	UploadBytes func() int64
 	// UploadSenders says whose uploads those are.
 	UploadSenders func() ([]api.UploadSender, error)
 }
@@ -49,9 +48,7 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 	if err != nil {
 		return out, err
 	}
-	for _, dir := range r.UploadDirs {
-		out.UnfinishedUploads += resumable.DataSize(dir)
-	}
+	out.UnfinishedUploads += r.UploadBytes()
 	if out.UploadSenders, err = r.UploadSenders(); err != nil {
 		return out, err
 	}

@@ -56,7 +56,7 @@ func (k trustedTime) advance(elapsed time.Duration, now time.Time, confirmed boo
 
 // ClockOptions holds the dependencies of a Clock.
 type ClockOptions struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Local   *local.DB
 	Members *cluster.Members
 	Peers   *peers.Presence
@@ -69,7 +69,7 @@ type ClockOptions struct {
 // from causing history to be pruned early. Timestamps can be wrong too, so it also measures how long
 // this machine has known things; see Ages. It is safe for concurrent use.
 type Clock struct {
-	machine *meta.Machine
+	machine *meta.StateMachine
 	local   *local.DB
 	members *cluster.Members
 	peers   *peers.Presence

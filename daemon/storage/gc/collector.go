@@ -40,7 +40,7 @@ const maxNamed = 5
 
 // Options holds the dependencies of a Collector.
 type Options struct {
-	Machine     *meta.Machine
+	Machine     *meta.StateMachine
 	Local       *local.DB
 	Chunks      *chunks.Store
 	Raft        *raftnode.Node
@@ -65,7 +65,7 @@ type Options struct {
 // store allows only one collection at a time.
 type Collector struct {
 	self        id.Node
-	machine     *meta.Machine
+	machine     *meta.StateMachine
 	local       *local.DB
 	chunks      *chunks.Store
 	raft        *raftnode.Node

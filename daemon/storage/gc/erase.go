@@ -47,7 +47,7 @@ func (c *Collector) Collect(ctx context.Context) error {
 func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (string, error) {
 	for _, dir := range rejoin.PreviousHomes(c.marker.home) {
 		found := false
-		err := c.marker.withArchive(home.Dir(dir).MetaDir(), func(m *meta.Machine) (err error) {
+		err := c.marker.withArchive(home.Dir(dir).MetaDir(), func(m *meta.StateMachine) (err error) {
 			archive, current := m.View(), c.machine.View()
 			found, err = hasPurged(ctx, archive, current, f)
 			return errors.Join(err, archive.Close(), current.Close())

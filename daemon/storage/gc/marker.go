@@ -27,7 +27,7 @@ const readyTimeout = 10 * time.Second
 type MarkerOptions struct {
 	ClusterID   id.Cluster
 	Home        home.Dir
-	Machine     *meta.Machine
+	Machine     *meta.StateMachine
 	Local       *local.DB
 	Checkpoints *checkpoint.Store
 	WaitReady   func(context.Context) error // waits until the history is as complete as it ever was
@@ -39,7 +39,7 @@ type MarkerOptions struct {
 type Marker struct {
 	clusterID   id.Cluster
 	home        home.Dir
-	machine     *meta.Machine
+	machine     *meta.StateMachine
 	local       *local.DB
 	checkpoints *checkpoint.Store
 	waitReady   func(context.Context) error
@@ -103,12 +103,12 @@ func (mk *Marker) Mark(ctx context.Context, live *chunks.Marker, exempt liveset.
 		return err
 	}
 	// Checkpoints come last. One is taken before history changes, so whatever the scan missed is in one by now.
-	return mk.checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.Machine) error {
+	return mk.checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.StateMachine) error {
 		return liveset.MarkCheckpoint(ctx, live, c, m, exempt)
 	})
 }
 
-func (mk *Marker) withArchive(dir string, fn func(*meta.Machine) error) (err error) {
+func (mk *Marker) withArchive(dir string, fn func(*meta.StateMachine) error) (err error) {
 	mk.archiveMu.Lock()
 	defer mk.archiveMu.Unlock()
 	st, err := store.Open(dir, store.Options{Log: mk.log, Fatal: mk.fatal})
@@ -116,7 +116,7 @@ func (mk *Marker) withArchive(dir string, fn func(*meta.Machine) error) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	archived, err := meta.NewMachine(st, mk.log)
+	archived, err := meta.NewStateMachine(st, mk.log)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ import (
 
 // PrunerOptions holds the dependencies of a Pruner.
 type PrunerOptions struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Local   *local.DB
 	Raft    *raftnode.Node
 	Members *cluster.Members
@@ -40,7 +40,7 @@ type PrunerOptions struct {
 // Pruner applies retention policies. It is safe for concurrent use.
 type Pruner struct {
 	self    id.Node
-	machine *meta.Machine
+	machine *meta.StateMachine
 	local   *local.DB
 	raft    *raftnode.Node
 	members *cluster.Members
@@ -96,7 +96,7 @@ func (p *Pruner) Retention(ctx context.Context, r api.RetentionRequest, emit fun
 }
 
 // presentFolders returns the folders that have not been removed.
-func presentFolders(m *meta.Machine) ([]meta.Folder, error) {
+func presentFolders(m *meta.StateMachine) ([]meta.Folder, error) {
 	v := m.View()
 	all, err := v.Folders()
 	if err = errors.Join(err, v.Close()); err != nil {

@@ -39,7 +39,7 @@ var errBudgetSpent = errors.New("the budget is spent")
 // this node is not a keeper. A mistake can then be undone while no keeper is reachable.
 type undoCopies struct {
 	self    id.Node
-	machine *meta.Machine
+	machine *meta.StateMachine
 	local   *local.DB
 	chunks  *chunks.Store
 	folders *manager.Registry

@@ -32,7 +32,7 @@ const (
 // manifests. It is safe for concurrent use.
 type Usage struct {
 	self        id.Node
-	machine     *meta.Machine
+	machine     *meta.StateMachine
 	chunks      *chunks.Store
 	folders     *manager.Registry
 	checkpoints *checkpoint.Store
@@ -41,7 +41,7 @@ type Usage struct {
 
 // NewUsage returns a Usage.
 func NewUsage(
-	self id.Node, m *meta.Machine, c *chunks.Store, f *manager.Registry,
+	self id.Node, m *meta.StateMachine, c *chunks.Store, f *manager.Registry,
 	checkpoints *checkpoint.Store, readCache *readcache.Cache,
 ) *Usage {
 	return &Usage{self: self, machine: m, chunks: c, folders: f, checkpoints: checkpoints, readCache: readCache}

@@ -33,7 +33,7 @@ type feeder struct {
 	target  Target
 	local   localTarget // nil for a bucket
 	imports importGate
-	machine *meta.Machine
+	machine *meta.StateMachine
 	folders *manager.Registry
 	peers   *peers.Presence
 	isLost  func(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool

@@ -36,7 +36,7 @@ type verdict struct {
 // importGate keeps this node from storing imports for which it has no room; see chunks.Imports. Their
 // versions become missing ones, so they never count as held, are retried, and do not hold up later saves.
 type importGate struct {
-	machine *meta.Machine
+	machine *meta.StateMachine
 	chunks  *chunks.Store
 	folders *manager.Registry
 	// applies is false for a bucket, and below level.Household.

@@ -35,7 +35,7 @@ const (
 
 // Options holds the dependencies of a Service.
 type Options struct {
-	Machine  *meta.Machine
+	Machine  *meta.StateMachine
 	Local    *local.DB
 	Chunks   *chunks.Store
 	Raft     *raftnode.Node

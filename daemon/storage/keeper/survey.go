@@ -20,7 +20,7 @@ import (
 // surveyor measures this machine's disks and folders for its candidates.
 type surveyor struct {
 	self    id.Node
-	machine *meta.Machine
+	machine *meta.StateMachine
 	chunks  *chunks.Store
 	folders *manager.Registry
 	level   func() level.Level

@@ -36,7 +36,7 @@ type worker struct {
 	Config
 	coordinator coordinator
 	feeder      *feeder
-	machine     *meta.Machine
+	machine     *meta.StateMachine
 	members     *cluster.Members
 	peers       *peers.Presence
 	chunks      *chunks.Store

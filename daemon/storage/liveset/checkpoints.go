@@ -12,7 +12,7 @@ import (
 
 // MarkCheckpoint marks the content that a checkpoint holds. m is its state. Of the exemptions, only
 // Removed applies.
-func MarkCheckpoint(ctx context.Context, live *chunks.Marker, c checkpoint.Checkpoint, m *meta.Machine, exempt Exemptions) error {
+func MarkCheckpoint(ctx context.Context, live *chunks.Marker, c checkpoint.Checkpoint, m *meta.StateMachine, exempt Exemptions) error {
 	return eachNeeded(ctx, m, c.Node, exempt, func(_ id.Folder, x meta.Content) error {
 		return ignoreMissing(live.File(ctx, workspace.FileOf(x.Content)))
 	})
@@ -21,7 +21,7 @@ func MarkCheckpoint(ctx context.Context, live *chunks.Marker, c checkpoint.Check
 // HeldBack returns, by name, the bytes in packs and clones that each checkpoint holds and that neither the
 // current history of node self nor a newer checkpoint needs. Their sum is what dropping all
 // checkpoints would free. The sizes are estimates, and computing them reads all history.
-func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.Store, current *meta.Machine, self id.Node) (map[string]int64, error) {
+func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.Store, current *meta.StateMachine, self id.Node) (map[string]int64, error) {
 	sizes := map[string]int64{}
 	if len(checkpoints.List()) == 0 {
 		return sizes, nil
@@ -33,7 +33,7 @@ func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.
 	}
 	now := current.View()
 	defer now.Close()
-	err := checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.Machine) error {
+	err := checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.StateMachine) error {
 		before := tally.Stored
 		err := eachNeeded(ctx, m, c.Node, nil, func(f id.Folder, x meta.Content) error {
 			cloned := tally.Cloned
@@ -56,7 +56,7 @@ func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.
 // eachNeeded calls fn for the content of each version in m that node self may not evict. If self is
 // zero, that is every version.
 func eachNeeded(
-	ctx context.Context, m *meta.Machine, self id.Node, exempt Exemptions, fn func(id.Folder, meta.Content) error,
+	ctx context.Context, m *meta.StateMachine, self id.Node, exempt Exemptions, fn func(id.Folder, meta.Content) error,
 ) error {
 	v := m.View()
 	defer v.Close()

@@ -44,7 +44,7 @@ func (e Exemptions) coverage(v *meta.View, f id.Folder) workspace.Coverage {
 //
 // The queue is read first, so a proposal that commits during the scan is found in the history.
 // The caller must ensure that the history is complete.
-func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) error {
+func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.StateMachine, exempt Exemptions) error {
 	if err := markQueue(ctx, live, l, m); err != nil {
 		return fmt.Errorf("scan proposal queue: %w", err)
 	}
@@ -63,7 +63,7 @@ func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine
 
 // MarkHistory marks the content of every version of every folder, including removed folders,
 // except as listed in exempt.
-func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exempt Exemptions) (err error) {
+func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.StateMachine, exempt Exemptions) (err error) {
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	drop := map[id.Folder][]command.RevisionRange{}
@@ -121,7 +121,7 @@ func ignoreMissing(err error) error {
 
 // markQueue marks the content of proposals that are not yet in the local history. A commit that another
 // member has brought there can stay queued for long, and must not keep purged content alive.
-func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine) error {
+func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.StateMachine) error {
 	v := m.View()
 	defer v.Close()
 	lanes, err := l.Lanes()
@@ -211,7 +211,7 @@ func walkEntries(v reflect.Value, fn func(entry.Entry) error) error {
 // markRecords marks the versions that are recorded as being on disk. A paused or lagging folder
 // may still have a version that was pruned from history. A current version is evicted only if the
 // chunk index can find it in its file.
-func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) error {
+func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.StateMachine, exempt Exemptions) error {
 	v := m.View()
 	defer v.Close()
 	folders, err := l.Folders()

@@ -35,7 +35,7 @@ import (
 
 // Options holds the dependencies of a Service.
 type Options struct {
-	Machine     *meta.Machine
+	Machine     *meta.StateMachine
 	Quorum      *cluster.Quorum
 	Folders     *manager.Registry
 	Manager     *manager.Manager

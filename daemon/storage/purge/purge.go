@@ -40,7 +40,7 @@ import (
 
 // Options holds the dependencies of a Service.
 type Options struct {
-	Machine     *meta.Machine
+	Machine     *meta.StateMachine
 	Local       *local.DB
 	Members     *cluster.Members
 	Quorum      *cluster.Quorum

@@ -52,7 +52,7 @@ const markTimeout = 10 * time.Second
 
 // RepairerOptions holds the dependencies of a Repairer.
 type RepairerOptions struct {
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Local   *local.DB
 	Chunks  *chunks.Store
 	Members *cluster.Members
@@ -71,7 +71,7 @@ type RepairerOptions struct {
 // and from peers. It is safe for concurrent use.
 type Repairer struct {
 	self    id.Node
-	machine *meta.Machine
+	machine *meta.StateMachine
 	local   *local.DB
 	chunks  *chunks.Store
 	members *cluster.Members

@@ -58,7 +58,7 @@ type Options struct {
 	Connect func(context.Context)
 
 	Home         home.Dir
-	Machine      *meta.Machine
+	Machine      *meta.StateMachine
 	MetaStore    *store.Store
 	Local        *local.DB
 	Chunks       *chunks.Store
@@ -82,7 +82,7 @@ type Options struct {
 type Scrubber struct {
 	self         id.Node
 	home         home.Dir
-	machine      *meta.Machine
+	machine      *meta.StateMachine
 	metaStore    *store.Store
 	local        *local.DB
 	chunks       *chunks.Store

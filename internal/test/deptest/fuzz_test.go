@@ -13,7 +13,7 @@ import (
 var decoder = regexp.MustCompile(`^(?i:decode|parse|unmarshal|unpack)|^read(Frame|Stream)`)
 
 // trustedJSON matches packages whose JSON comes only from programs run by the same user.
-var trustedJSON = regexp.MustCompile(`^(daemon/api|daemon/server$|internal/bench|cli/demo)`)
+var trustedJSON = regexp.MustCompile(`^(daemon/api|daemon/api/server$|internal/bench|cli/demo)`)
 
 // moreDecoders lists decoders that cannot be recognized by name.
 var moreDecoders = []string{

@@ -10,8 +10,9 @@ import (
 // groups below it. If an import does not fit, move a package or reorder the groups.
 var groups = []string{
 	"node",    // the process and its wiring
-	"server",  // what clients talk to
+	"web",     // everything that a browser or a WebDAV client talks to
 	"share",   // sharing one folder with a guest
+	"drive",   // the virtual filesystem behind mounts, WebDAV and links
 	"status",  // observing and diagnosing
 	"storage", // where history is kept
 	"history", // reading and rewinding history
@@ -20,11 +21,12 @@ var groups = []string{
 	"folder",  // syncing one directory
 	"home",    // settings and paths
 	"network", // connections
-	"api",     // requests, results, reason codes and the client
+	"client",  // work that the CLI and the web interface both do through the API
+	"api",     // requests, results, reason codes, and both ends of the control socket
 }
 
 // maxGroups keeps the top of the daemon small enough to take in at a glance.
-const maxGroups = 12
+const maxGroups = 14
 
 // groupOf returns the group of a package or file, and false if it is not in daemon.
 func groupOf(path string) (string, bool) {

@@ -21,7 +21,7 @@ var declarationFiles = []string{"daemon/api/settings.go", "daemon/home/config/se
 // components report failures with a code of package reason, which selects the advice.
 var components = []string{
 	"daemon/storage", "daemon/history", "daemon/manager", "daemon/folder", "daemon/cluster", "daemon/network",
-	"daemon/home", "daemon/node/admin", "daemon/share/admin",
+	"daemon/home", "daemon/node/admin", "daemon/node/shareadmin",
 }
 
 var (

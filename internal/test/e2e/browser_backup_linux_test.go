@@ -13,7 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
 	"github.com/lockstep-sync/lockstep/internal/test/sshtest"
 )
@@ -77,7 +77,7 @@ func checkBackupInBrowser(t *testing.T, kind string, locate func(b *browser, sub
 	b.see("Newest copy:")
 	b.audit("backup-list-" + kind)
 
-	wrongKey, err := bucket.NewKey()
+	wrongKey, err := repository.NewKey()
 	must(t, err)
 	b.click("Test " + kind)
 	b.fill("Recovery key", wrongKey)

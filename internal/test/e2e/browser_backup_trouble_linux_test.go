@@ -11,7 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/test/sshtest"
 )
 
@@ -70,7 +70,7 @@ func TestBrowserRecoveryNoticesLostSignIn(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // It never answers, so the recovery goes on.
 	must(t, err)
 	defer silent.Close()
-	key, err := bucket.NewKey()
+	key, err := repository.NewKey()
 	must(t, err)
 	b.click("Recover from a backup")
 	b.fill("Where is the backup?", "bucket")

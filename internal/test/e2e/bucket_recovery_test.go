@@ -17,8 +17,8 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
-	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/recovery"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
@@ -65,7 +65,7 @@ func TestRecoverFromBucket(t *testing.T) {
 
 	t.Log("refusals, and a rehearsal that leaves the bucket to its writer")
 	_, r, to := newMachine()
-	wrong, err := bucket.NewKey()
+	wrong, err := repository.NewKey()
 	must(t, errors.Join(err, os.WriteFile(keyFile, []byte(wrong), 0o600)))
 	checkRestoreFails(t, ctx, r, "wrong recovery key", command("--to", to)...)
 	must(t, os.WriteFile(keyFile, []byte(added.Key+"\n"), 0o600))
@@ -123,7 +123,7 @@ func TestRecoverFromBucket(t *testing.T) {
 	t.Log("a corrupt object costs only the versions in its damaged part")
 	corruptLargestObject(t, ctx, server)
 	_, r, to = newMachine()
-	res := decode[backup.RestoreResult](t, lockstep(t, ctx, r, 5, command("--to", to, "--json")...).Stdout)
+	res := decode[recovery.RestoreResult](t, lockstep(t, ctx, r, 5, command("--to", to, "--json")...).Stdout)
 	if len(res.Corruption) != 1 || len(res.IncompleteNames) != 1 || !strings.HasPrefix(res.IncompleteNames[0], folderName+":large@") {
 		t.Errorf("got %+v, want one corrupt object and one lost version of large", res)
 	}

@@ -27,7 +27,7 @@ import (
 type logReplayer struct {
 	c   *harness.Cluster
 	dir string // for copies of the nodes' logs
-	m   *meta.Machine
+	m   *meta.StateMachine
 }
 
 func newLogReplayer(t *testing.T, c *harness.Cluster) *logReplayer {
@@ -36,7 +36,7 @@ func newLogReplayer(t *testing.T, c *harness.Cluster) *logReplayer {
 	s, err := store.Open(filepath.Join(dir, "meta"), store.Options{})
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Close()) })
-	m, err := meta.NewMachine(s, nil)
+	m, err := meta.NewStateMachine(s, nil)
 	must(t, err)
 	return &logReplayer{c: c, dir: dir, m: m}
 }

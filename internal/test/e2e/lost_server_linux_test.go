@@ -20,7 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
@@ -331,7 +331,7 @@ func TestRestoredMachineAsksForItsBackup(t *testing.T) {
 			reminder := api.LostRemote{Name: "usb", Writer: lost.Name}
 			db, err := local.Open(home.Dir(r.Home).LocalDir(), local.Options{Fatal: func(err error) { t.Error(err) }})
 			must(t, err)
-			must(t, remote.SaveLost(db, []remote.Lost{{LostRemote: reminder, Restored: true}}))
+			must(t, backup.SaveLost(db, []backup.Lost{{LostRemote: reminder, Restored: true}}))
 			must(t, db.Close())
 			if newerDisk {
 				writeFile(t, lost, "later.md", []byte("later"))

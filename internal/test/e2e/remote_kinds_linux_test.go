@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
@@ -130,7 +130,7 @@ func (k *kindTest) checkLifeCycle(t *testing.T, point string) {
 	go a.Run(k.ctx, "wait", folderName, "--copies", "2")
 	must(t, errors.Join(waitExit(k.ctx, a), a.Kill()))
 
-	wrong, err := bucket.NewKey()
+	wrong, err := repository.NewKey()
 	must(t, errors.Join(err, os.WriteFile(k.keyFile+".wrong", []byte(wrong), 0o600)))
 	list := append([]string{"remote", "recover", "--list", "--key-file", k.keyFile + ".wrong"}, k.location...)
 	checkFails(t, k.ctx, a, 1, []string{"wrong recovery key"}, list...)

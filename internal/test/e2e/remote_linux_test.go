@@ -21,7 +21,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
@@ -182,7 +182,7 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 		page.see("s3://lockstep/p · Made by this machine")
 	})
 
-	wrong, err := bucket.NewKey()
+	wrong, err := repository.NewKey()
 	must(t, err)
 	r.add(b, "--key-file")
 	r.add(b, "wrong recovery key", "LOCKSTEP_RECOVERY_KEY="+wrong)

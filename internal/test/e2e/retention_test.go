@@ -152,7 +152,7 @@ func hasUnsweptVersions(t *testing.T, ctx context.Context, n *harness.Node) bool
 	t.Helper()
 	st, restart := stopAndOpenStore(t, ctx, n)
 	defer restart()
-	machine, err := meta.NewMachine(st, nil)
+	machine, err := meta.NewStateMachine(st, nil)
 	must(t, err)
 	v := machine.View()
 	defer v.Close()

@@ -15,8 +15,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
-	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
@@ -574,12 +574,12 @@ func replaySnapshot(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	stored, err := os.ReadFile(home.Dir(n.Home).Path(home.RemotesFile))
 	must(t, err)
-	configs := decode[[]remote.Config](t, string(stored))
-	var loaded bucket.Loaded
+	configs := decode[[]backup.Config](t, string(stored))
+	var loaded repository.Loaded
 	access := configs[0].Access()
 	access.Dir = t.TempDir()
 	access.Sign = func(id.Digest) []byte { return loaded.Signature }
-	repo, err := bucket.Open(ctx, access)
+	repo, err := repository.Open(ctx, access)
 	must(t, err)
 	defer repo.Close()
 	rows, err := store.Open(t.TempDir(), store.Options{})
@@ -595,7 +595,7 @@ func replaySnapshot(t *testing.T, ctx context.Context, n *harness.Node) {
 		head.Hash[0]++
 		loaded.Heads[folder] = head
 	}
-	machine, err := meta.NewMachine(rows, nil)
+	machine, err := meta.NewStateMachine(rows, nil)
 	must(t, err)
 	v := machine.View()
 	defer v.Close()

@@ -34,7 +34,7 @@ type Fixture struct {
 	Folder  id.Folder
 	Now     time.Time // timestamp for the next log entry
 
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Local   *local.DB
 	Members *cluster.Members
 	Folders *manager.Registry // has no engines
@@ -71,7 +71,7 @@ func NewIn(t testing.TB, db meta.DBs) *Fixture {
 		Now: time.Date(2026, 11, 23, 10, 0, 0, 0, time.UTC),
 	}
 	var err error
-	if f.Machine, err = meta.NewMachine(db, nil); err != nil {
+	if f.Machine, err = meta.NewStateMachine(db, nil); err != nil {
 		t.Fatal(err)
 	}
 	if f.Local, err = local.Open("local", local.Options{InMemory: true}); err != nil {

@@ -40,7 +40,7 @@ var folderID = id.Folder{0xf0}
 type cluster struct {
 	t        *testing.T
 	dir      string
-	leader   *meta.Machine
+	leader   *meta.StateMachine
 	stores   []*kv.DB
 	sequence id.Sequence // of the last administrative command
 	marks    map[string]meta.Commit
@@ -141,10 +141,10 @@ type fixedStore struct{ db *kv.DB }
 
 func (s fixedStore) Acquire() (*kv.DB, func()) { return s.db, func() {} }
 
-func (c *cluster) newMachine() *meta.Machine {
+func (c *cluster) newMachine() *meta.StateMachine {
 	db := value(kv.Open("meta", kv.Options{InMemory: true, NoWAL: true}))
 	c.stores = append(c.stores, db)
-	return value(meta.NewMachine(fixedStore{db}, nil))
+	return value(meta.NewStateMachine(fixedStore{db}, nil))
 }
 
 func (c *cluster) administer(cmd command.Command) {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
-	"github.com/lockstep-sync/lockstep/daemon/history/drive"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )

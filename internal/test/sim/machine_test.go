@@ -74,7 +74,7 @@ type process struct {
 	disk    *memfs.FS       // m.disk at startup
 	home    *pebblefs.MemFS // m.home at startup
 	store   *store.Store
-	machine *meta.Machine
+	machine *meta.StateMachine
 	local   *local.DB
 	chunks  *chunks.Store
 	trans   *transport
@@ -168,7 +168,7 @@ func (m *machine) start() {
 	var err error
 	p.store, err = store.Open("home/meta", store.Options{FS: home, MemtableBytes: metaMemtable, CacheBytes: 1 << 20, Log: log, Fatal: fatal})
 	w.must(err)
-	p.machine, err = meta.NewMachine(p.store, log)
+	p.machine, err = meta.NewStateMachine(p.store, log)
 	w.must(err)
 	p.local, err = local.Open("home/local", local.Options{FS: home, Log: log, Fatal: fatal, MemtableBytes: memtable})
 	w.must(err)

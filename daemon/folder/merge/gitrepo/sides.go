@@ -54,7 +54,7 @@ func (w writer) made(c meta.Commit) bool {
 
 // MergeMounted returns the changes that merge the Git directory dir, if the saves that self has made in a
 // mount were concurrent with other changes. m must have those saves. base is the head at the first of them.
-func MergeMounted(m *meta.Machine, self id.Node, f id.Folder, dir entry.ID, base id.Revision, c Contents) (
+func MergeMounted(m *meta.StateMachine, self id.Node, f id.Folder, dir entry.ID, base id.Revision, c Contents) (
 	[]entry.Change, error,
 ) {
 	v := m.View()

@@ -6,7 +6,7 @@
 // files need few round trips and a large file needs bounded memory.
 //
 // [Filler.Fill] packs a file's chunks only on request. Otherwise the assembled file becomes their
-// location, and until it is installed, a [Share] can serve them to other peers. Manifest nodes are
+// location, and until it is installed, a [ForwardCache] can serve them to other peers. Manifest nodes are
 // always packed.
 package fetch
 
@@ -103,7 +103,7 @@ type Filler struct {
 	// Progress, if set, is called with the size of each completed chunk.
 	Progress func(bytes int64)
 	// Share, if set, records which chunks are being pulled.
-	Share *Share
+	Share *ForwardCache
 }
 
 // Fill writes the requested files and returns one error per request, which is nil if the file

@@ -14,13 +14,13 @@ import (
 // 16 GiB of content and use about 20 MB.
 const maxShared = 1 << 17
 
-// A Share serves chunks from staged files, which the chunk store does not know about until they
+// A ForwardCache serves chunks from staged files, which the chunk store does not know about until they
 // are installed. It also tracks the chunks being pulled, so that a peer can wait for them
 // instead of asking the author too.
 //
-// A Share is a bounded in-memory cache that evicts the oldest entries. It is safe for
+// A ForwardCache is a bounded in-memory cache that evicts the oldest entries. It is safe for
 // concurrent use. A nil Share is empty.
-type Share struct {
+type ForwardCache struct {
 	mu       sync.Mutex // guards the fields below, Source.added and Source.dropped
 	cur, old map[id.Digest]sharedChunk
 	expected map[id.Digest]int
@@ -37,20 +37,20 @@ type sharedChunk struct {
 
 // A Source is a staged file whose chunks are shared.
 type Source struct {
-	share   *Share
+	share   *ForwardCache
 	open    func() (chunks.LocationFile, error)
 	added   int // number of entries
 	dropped bool
 }
 
-// NewShare returns an empty Share.
-func NewShare() *Share {
-	return &Share{cur: make(map[id.Digest]sharedChunk), expected: make(map[id.Digest]int)}
+// NewForwardCache returns an empty Share.
+func NewForwardCache() *ForwardCache {
+	return &ForwardCache{cur: make(map[id.Digest]sharedChunk), expected: make(map[id.Digest]int)}
 }
 
 // Source starts sharing the file that open opens. The caller must call Drop once the file has
 // been installed or removed.
-func (s *Share) Source(open func() (chunks.LocationFile, error)) *Source {
+func (s *ForwardCache) Source(open func() (chunks.LocationFile, error)) *Source {
 	if s == nil {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (src *Source) add(d id.Digest, offset int64, n int) {
 	src.added++
 }
 
-func (s *Share) find(d id.Digest) (sharedChunk, bool) {
+func (s *ForwardCache) find(d id.Digest) (sharedChunk, bool) {
 	if s == nil {
 		return sharedChunk{}, false
 	}
@@ -121,7 +121,7 @@ func (s *Share) find(d id.Digest) (sharedChunk, bool) {
 }
 
 // Get returns a verified chunk, or an error matching chunks.ErrMissing.
-func (s *Share) Get(ctx context.Context, d id.Digest) ([]byte, error) {
+func (s *ForwardCache) Get(ctx context.Context, d id.Digest) ([]byte, error) {
 	r := s.Reader()
 	defer r.Close() // read-only
 	return r.Get(ctx, d, nil)
@@ -130,15 +130,15 @@ func (s *Share) Get(ctx context.Context, d id.Digest) ([]byte, error) {
 // A ShareReader reads many chunks from a Share, keeping the most recent file open. It should be
 // short-lived and is not safe for concurrent use.
 type ShareReader struct {
-	share *Share
+	share *ForwardCache
 	src   *Source
 	file  chunks.LocationFile // the open file of src, or nil
 }
 
 // Reader returns a ShareReader; the caller closes it.
-func (s *Share) Reader() *ShareReader { return &ShareReader{share: s} }
+func (s *ForwardCache) Reader() *ShareReader { return &ShareReader{share: s} }
 
-// Get is like Share.Get but uses buf if it is large enough.
+// Get is like ForwardCache.Get but uses buf if it is large enough.
 func (r *ShareReader) Get(ctx context.Context, d id.Digest, buf []byte) ([]byte, error) {
 	at, ok := r.share.find(d)
 	if !ok {
@@ -184,7 +184,7 @@ func (r *ShareReader) Close() error {
 }
 
 // Expects reports whether chunk d is part of a running pull.
-func (s *Share) Expects(d id.Digest) bool {
+func (s *ForwardCache) Expects(d id.Digest) bool {
 	if s == nil {
 		return false
 	}
@@ -194,7 +194,7 @@ func (s *Share) Expects(d id.Digest) bool {
 }
 
 // expect marks chunks as being pulled until done is called.
-func (s *Share) expect(want []Want) (done func()) {
+func (s *ForwardCache) expect(want []Want) (done func()) {
 	if s == nil {
 		return func() {}
 	}

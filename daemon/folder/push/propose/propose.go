@@ -57,7 +57,7 @@ const (
 type Options struct {
 	Self    id.Node
 	Local   *local.DB
-	Machine *meta.Machine
+	Machine *meta.StateMachine
 	Sender  Sender
 	Log     *slog.Logger
 	Session id.Session // random if zero

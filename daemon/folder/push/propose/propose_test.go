@@ -27,7 +27,7 @@ func (o oneDB) Acquire() (*kv.DB, func()) { return o.db, func() {} }
 // leader is a fake Sender that applies each proposal immediately.
 type leader struct {
 	t       *testing.T
-	machine *meta.Machine
+	machine *meta.StateMachine
 	dir     string
 
 	mu     sync.Mutex // guards the fields below
@@ -48,7 +48,7 @@ func newLeader(t *testing.T) *leader {
 	db, err := kv.Open("meta", kv.Options{InMemory: true, NoWAL: true})
 	check(t, err)
 	t.Cleanup(func() { _ = db.Close() })
-	m, err := meta.NewMachine(oneDB{db}, nil)
+	m, err := meta.NewStateMachine(oneDB{db}, nil)
 	check(t, err)
 	l := &leader{t: t, machine: m, dir: filepath.Join(t.TempDir(), "local")}
 	env := meta.Envelope{Node: self, Session: id.Session{9}}

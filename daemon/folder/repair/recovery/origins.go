@@ -14,7 +14,7 @@ import (
 // NoteOrigins records which commit of m gave each synced file its content. Call it before m's history is
 // replaced. Pruning keeps the hashes of commits, so AdoptHistory can then tell a version that the new
 // history has pruned from one that it never had. The notes are durable after the next sync of db.
-func NoteOrigins(db *local.DB, m *meta.Machine) error {
+func NoteOrigins(db *local.DB, m *meta.StateMachine) error {
 	folders, err := db.Folders()
 	if err != nil {
 		return err

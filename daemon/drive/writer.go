@@ -1,0 +1,418 @@
+package drive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
+	"github.com/lockstep-sync/lockstep/daemon/home/spool"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// Committer commits changes on behalf of someone other than this machine.
+type Committer interface {
+	// Allow is called with the plan before data is read, when the content of a save is still zero, and again
+	// just before Commit. v is committed state. changes is empty if there is nothing to commit.
+	Allow(v *meta.View, changes []entry.Change) error
+	// Room returns the most data to accept in bytes, or -1.
+	Room() int64
+	// Commit is called with the content durable and leased, and returns once the command is queued. wait then
+	// returns when this machine has applied it.
+	Commit(ctx context.Context, changes []entry.Change) (wait func(context.Context) error, err error)
+}
+
+// WriterOptions holds the dependencies of a Writer. All but Reserve are required.
+type WriterOptions struct {
+	Trees    *Trees
+	Machine  *meta.StateMachine
+	Local    *local.DB
+	Chunks   *chunks.Store
+	Proposer *propose.Proposer
+	// ReadTo is Reader.ReadTo. It reads ignore files.
+	ReadTo func(ctx context.Context, f id.Folder, file api.DriveEntry, offset, length int64, w io.Writer) error
+	// SpoolDir takes unfinished uploads. It is created on demand, and the caller must empty it at startup.
+	SpoolDir string
+	Reserve  vfs.Reserve
+}
+
+// Writer makes versioned changes to folders, whether or not this machine syncs them. It is safe for
+// concurrent use.
+//
+// A change is planned twice: before its data is read, to refuse it early, and again when that is stored. While
+// the data arrives, it holds neither a lock nor a lease.
+type Writer struct {
+	opts    WriterOptions
+	ignored ignoreChecker
+	// unmerged has the Git directories that MergeRepositories has yet to check.
+	unmerged unmergedRepositories
+
+	mu    sync.Mutex // guards turns
+	turns map[id.Folder]*sync.Mutex
+}
+
+// NewWriter returns a Writer. It does no I/O.
+func NewWriter(o WriterOptions) *Writer {
+	return &Writer{
+		opts: o, ignored: ignoreChecker{readTo: o.ReadTo}, unmerged: unmergedRepositories{local: o.Local},
+		turns: map[id.Folder]*sync.Mutex{},
+	}
+}
+
+// route is the way by which one change reaches a folder's history.
+type route struct {
+	Committer
+	folder id.Folder
+	spools spool.Dir
+	// read calls fn with the state on which the change is planned.
+	read func(fn func(*meta.View) error) error
+	// turn is held from the last plan until that is queued.
+	turn *sync.Mutex
+	// untrusted is set for a share, which must not get ignored names in by moving their directory.
+	untrusted bool
+	// unmerged is nil for a share, which cannot change a Git directory.
+	unmerged *unmergedRepositories
+}
+
+// Change implements api.OpDriveChange. This machine is the author.
+func (w *Writer) Change(ctx context.Context, c api.DriveChange, data io.Reader) (api.DriveEntry, error) {
+	f, err := w.opts.Trees.Folder(c.Folder)
+	if err != nil {
+		return api.DriveEntry{}, err
+	}
+	settings, err := w.opts.Local.Settings(f.ID)
+	if err != nil {
+		return api.DriveEntry{}, err
+	}
+	if f.IsMirror() || folder.Mode(settings.Mode) == folder.ModeReceive {
+		return api.DriveEntry{}, refusedAt(reason.DriveReadOnly, id.Path(c.Path))
+	}
+	if c.Source != "" {
+		source, err := os.Open(string(c.Source))
+		if err != nil {
+			return api.DriveEntry{}, fmt.Errorf("read the data: %w", err)
+		}
+		defer source.Close()
+		data = sourceFile{io.NewSectionReader(source, 0, c.Size)}
+	}
+	lane := ownLane{folder: f.ID, proposer: w.opts.Proposer, local: w.opts.Local}
+	if c.FromMount {
+		lane.message = api.ThroughMount
+	}
+	return w.change(ctx, c, data, route{
+		Committer: lane,
+		folder:    f.ID,
+		spools:    spool.Dir{Path: w.opts.SpoolDir, Reserve: w.opts.Reserve, Trusted: true},
+		read:      func(fn func(*meta.View) error) error { return w.opts.Trees.Current(f.ID, fn) },
+		turn:      w.turnOf(f.ID),
+		unmerged:  &w.unmerged,
+	})
+}
+
+// MakeDirectories is Change for each of dir and its parents that does not exist.
+func (w *Writer) MakeDirectories(ctx context.Context, folder string, dir id.Path) error {
+	if dir == "" {
+		return nil
+	}
+	if err := w.MakeDirectories(ctx, folder, dir.Dir()); err != nil {
+		return err
+	}
+	_, err := w.Change(ctx, api.DriveChange{Folder: folder, Action: api.DriveMakeDirectory, Path: api.RawPath(dir)}, nil)
+	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Reason.Is(reason.DriveExists) {
+		return nil
+	}
+	return err
+}
+
+// ChangeWith is like Change for a share. It plans on committed state, and returns once the change is in
+// history. Concurrent changes meet under the conflict rules. The errors of to are returned as they are.
+func (w *Writer) ChangeWith(ctx context.Context, c api.DriveChange, data io.Reader, to Committer) (api.DriveEntry, error) {
+	f, err := w.opts.Trees.Folder(c.Folder)
+	if err != nil {
+		return api.DriveEntry{}, err
+	}
+	return w.change(ctx, c, data, route{
+		Committer: to,
+		folder:    f.ID,
+		spools:    spool.Dir{Path: w.opts.SpoolDir, Reserve: w.opts.Reserve},
+		read:      w.readCommitted,
+		untrusted: true,
+		turn:      new(sync.Mutex), // Committed state lacks what others have queued, so taking turns would not help.
+	})
+}
+
+func (w *Writer) readCommitted(fn func(*meta.View) error) error {
+	v := w.opts.Machine.View()
+	defer v.Close()
+	return fn(v)
+}
+
+func (w *Writer) turnOf(f id.Folder) *sync.Mutex {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.turns[f] == nil {
+		w.turns[f] = new(sync.Mutex)
+	}
+	return w.turns[f]
+}
+
+func (w *Writer) change(ctx context.Context, c api.DriveChange, data io.Reader, via route) (api.DriveEntry, error) {
+	r := changeRequest{DriveChange: c, newID: workspace.NewIDs()}
+	if err := w.checkEarly(ctx, r, via); err != nil {
+		return api.DriveEntry{}, err
+	}
+	plan, wait, err := w.storeAndQueue(ctx, r, data, via)
+	if err != nil {
+		return api.DriveEntry{}, explainNoSpace(err, id.Path(c.Path))
+	}
+	if err := wait(ctx); err != nil {
+		return api.DriveEntry{}, err
+	}
+	saved, err := via.saved(plan)
+	if err != nil || c.FromMount { // A mount has no use for the revision.
+		return saved, err
+	}
+	saved.Revision, err = via.revisionOf(plan)
+	return saved, err
+}
+
+// checkEarly refuses what it can without the data.
+func (w *Writer) checkEarly(ctx context.Context, r changeRequest, via route) error {
+	p := id.Path(r.Path)
+	from := id.Path(r.From)
+	var files, sourceFiles []ignoreFile
+	plan, err := via.plan(r, func(tree *history.Tree, plan changePlan) {
+		if plan.addsPath {
+			files = ignoreFilesAbove(tree, p)
+		}
+		if via.untrusted && plan.sourceDir != entry.Root {
+			sourceFiles = ignoreFilesAbove(tree, from)
+		}
+	})
+	if err != nil || !plan.addsPath {
+		return err
+	}
+	targetRules, err := w.ignored.load(ctx, via.folder, files)
+	if err != nil {
+		return err
+	}
+	if targetRules.Match(p, plan.result.Kind == entry.Dir).Ignored() {
+		return refusedAt(reason.DriveIgnored, p)
+	}
+	if !via.untrusted || plan.sourceDir == entry.Root {
+		return nil
+	}
+	sourceRules, err := w.ignored.load(ctx, via.folder, sourceFiles)
+	if err != nil {
+		return err
+	}
+	return via.readTree(func(_ *meta.View, tree *history.Tree) error {
+		return checkBelow(ctx, tree, plan.sourceDir, ruledPath{path: from, rules: sourceRules}, ruledPath{path: p, rules: targetRules})
+	})
+}
+
+// storeAndQueue holds a lease from storing the data of a save until the queue refers to it.
+func (w *Writer) storeAndQueue(ctx context.Context, r changeRequest, data io.Reader, via route) (changePlan, func(context.Context) error, error) {
+	if r.Action != api.DriveSave {
+		if err := w.checkSidecar(ctx, r, nil, via); err != nil {
+			return changePlan{}, nil, err
+		}
+		return via.queue(ctx, r)
+	}
+	received, err := receiveUpload(via.spools, data, r.Size, via.Room())
+	if err != nil {
+		return changePlan{}, nil, err
+	}
+	defer received.discard()
+	if err := w.checkSidecar(ctx, r, received, via); err != nil {
+		return changePlan{}, nil, err
+	}
+	store := w.opts.Chunks.For(via.folder)
+	defer store.Lease()()
+	file, err := store.Ingest(ctx, received, received.Size(), chunks.Pack)
+	if err != nil {
+		return changePlan{}, nil, fmt.Errorf("store the data: %w", err)
+	}
+	if err := store.Sync(ctx); err != nil {
+		return changePlan{}, nil, fmt.Errorf("store the data: %w", err)
+	}
+	r.content = workspace.ContentOf(file)
+	return via.queue(ctx, r)
+}
+
+func explainNoSpace(err error, p id.Path) error {
+	if errors.Is(err, ErrOverRoom) {
+		return reason.Errorf(reason.DriveNoSpace(string(p)), "%w", err)
+	}
+	if errors.Is(err, spool.ErrNoSpace) || workspace.IsDiskFull(err) {
+		return refusedAt(reason.DriveNoSpace, p)
+	}
+	return err
+}
+
+// plan returns the allowed plan for a request. inspect is called with it and the tree that it is for.
+func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) (plan changePlan, err error) {
+	r.now = entry.TimeOf(time.Now())
+	err = via.readTree(func(v *meta.View, tree *history.Tree) error {
+		plan, err = planChange(tree, r)
+		if err != nil {
+			return err
+		}
+		folder := v.In(via.folder)
+		head, err := folder.Head()
+		if err != nil {
+			return err
+		}
+		plan.committed = head.Revision
+		if queued := folder.Queued(); len(queued) > 0 {
+			plan.committed = queued[0].Revision - 1
+			nameOriginals(tree, queued[0].Revision, plan.changes)
+		}
+		inspect(tree, plan)
+		return via.Allow(v, plan.changes)
+	})
+	return plan, err
+}
+
+func (via route) readTree(fn func(*meta.View, *history.Tree) error) error {
+	return via.read(func(v *meta.View) error {
+		head, err := v.In(via.folder).Head()
+		if err != nil {
+			return err
+		}
+		tree := history.Open(v.Rows(), via.folder, head.Revision)
+		err = fn(v, tree)
+		if readErr := tree.Close(); readErr != nil {
+			return readErr // err may only be its consequence
+		}
+		return err
+	})
+}
+
+// queue plans a request for the last time, and queues it.
+func (via route) queue(ctx context.Context, r changeRequest) (changePlan, func(context.Context) error, error) {
+	via.turn.Lock()
+	defer via.turn.Unlock()
+	plan, err := via.plan(r, func(*history.Tree, changePlan) {})
+	if err != nil {
+		return changePlan{}, nil, err
+	}
+	if len(plan.changes) == 0 {
+		return plan, via.settled, nil
+	}
+	if plan.repository != entry.Root && via.unmerged != nil {
+		if err := via.unmerged.add(via.folder, plan.repository, plan.committed); err != nil {
+			return changePlan{}, nil, err
+		}
+	}
+	wait, err := via.Commit(ctx, plan.changes)
+	return plan, wait, err
+}
+
+// settled waits until the state that a request has found is durable.
+func (via route) settled(ctx context.Context) error {
+	if own, ok := via.Committer.(ownLane); ok {
+		return own.sync(ctx)
+	}
+	return nil
+}
+
+// saved returns the entry that has a plan's result, which may be a conflict copy. It never returns content
+// that the client has not seen, because the client would base its next save on that.
+func (via route) saved(plan changePlan) (api.DriveEntry, error) {
+	result := plan.result
+	if !result.Exists() {
+		return api.DriveEntry{}, nil
+	}
+	if result.ID == entry.Root {
+		return api.DriveEntry{Kind: api.DriveDirectory, Mode: rootMode}, nil
+	}
+	err := via.readTree(func(_ *meta.View, tree *history.Tree) error {
+		if now := heirOf(tree, result); now.IsLive() && now.SameContent(result.Entry) {
+			result = now
+		}
+		return nil
+	})
+	return EntryOf(result), err
+}
+
+// revisionOf returns the number by which clients know a plan's commit, or 0 if that has had no effect. The number of
+// a queued save stays valid when it is committed.
+func (via route) revisionOf(plan changePlan) (number uint64, err error) {
+	err = via.readTree(func(v *meta.View, tree *history.Tree) error {
+		for _, c := range plan.changes {
+			heir := heirOf(tree, entry.Version{ID: c.ID, Version: c.Version})
+			for x := range tree.Records(heir.ID, tree.Revision(heir.ID)) {
+				if x.Revision <= plan.committed {
+					break
+				}
+				if x.Version.Version == c.Version {
+					number = revisions.PublicNumber(v.In(via.folder), x.Revision)
+					return nil
+				}
+			}
+		}
+		return nil
+	})
+	return number, err
+}
+
+// nameOriginals makes the changes to a conflict copy that is not committed yet name its original instead.
+// The final order may make no such copy, and the rules drop changes to unknown entries. If it does make one,
+// the changes reach it through their base. firstQueued is the first revision of tree that is not committed.
+func nameOriginals(tree *history.Tree, firstQueued id.Revision, changes []entry.Change) {
+	for i := range changes {
+		c := &changes[i]
+		if alias, ok := tree.Alias(c.Base); !ok || alias.ID != c.ID {
+			continue
+		}
+		if tree.At(c.ID, firstQueued-1).State != 0 {
+			continue
+		}
+		var original entry.ID
+		for x := range tree.Records(c.ID, tree.Revision(c.ID)) {
+			original = x.CopyOf
+		}
+		isNamed := slices.ContainsFunc(changes, func(other entry.Change) bool { return other.ID == original })
+		if original != entry.Root && !isNamed && tree.Head(original).Kind == c.Old.Kind {
+			c.ID = original
+		}
+	}
+}
+
+// ownLane is the Committer for this machine's own changes.
+type ownLane struct {
+	folder   id.Folder
+	message  string
+	proposer *propose.Proposer
+	local    *local.DB
+}
+
+// Allow implements Committer.
+func (ownLane) Allow(*meta.View, []entry.Change) error { return nil }
+
+// Room implements Committer.
+func (ownLane) Room() int64 { return -1 }
+
+// Commit implements Committer, but waits only until the queue is durable.
+func (l ownLane) Commit(_ context.Context, changes []entry.Change) (func(context.Context) error, error) {
+	return l.sync, l.proposer.Append(l.folder, l.message, changes)
+}
+
+func (l ownLane) sync(context.Context) error { return l.local.Sync() }

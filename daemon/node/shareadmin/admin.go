@@ -1,0 +1,479 @@
+// Package shareadmin implements the operations with which a folder's owner invites guests, makes logins and
+// links, pairs devices, lists them, changes their rights and revokes them.
+package shareadmin
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
+	"github.com/lockstep-sync/lockstep/daemon/web/site"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Folders finds the cluster's folders. It is implemented by *manager.Registry.
+type Folders interface {
+	ByName(name string) (meta.Folder, error)
+}
+
+// Host knows how guests reach this cluster. It is implemented by *host.Server.
+type Host interface {
+	TokenContacts() []protocol.Contact
+	LastContact(command.ShareID) (last time.Time, online bool)
+	Condition(meta.Share) protocol.Condition
+}
+
+// Options holds the dependencies of a Service.
+type Options struct {
+	Machine  *meta.StateMachine
+	Members  *cluster.Members
+	Quorum   *cluster.Quorum
+	Proposer *propose.Proposer
+	Folders  Folders
+	Host     Host
+	// Resolve finds PATH@REV in committed history. It is history.Service.Committed.
+	Resolve func(api.Target, api.Rev) (meta.Folder, meta.Version, id.Revision, error)
+	// Flush commits this machine's changes to the folder of a target, or gives up after a while.
+	Flush func(context.Context, api.Target) error
+	// MakeDirectory creates a directory and its parents as a change by this machine, which Flush then commits.
+	MakeDirectory func(context.Context, api.Target) error
+	Sites         *site.Finder
+	Revocations   *site.Revocations
+}
+
+// Service handles the owner's operations on shares. It is safe for concurrent use.
+type Service struct{ opts Options }
+
+// New returns a Service.
+func New(opts Options) *Service { return &Service{opts} }
+
+// Add handles api.OpShareAdd.
+func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvitation, error) {
+	const action = "share folder"
+	var none api.ShareInvitation
+	mayChangeFiles := r.Write && !r.UploadOnly
+	if r.AllowHooks && !mayChangeFiles {
+		return none, hooksNeedWriter(action)
+	}
+	if r.WebDAV {
+		return s.addLogin(ctx, r)
+	}
+	if r.UploadOnly {
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: only a WebDAV login or a link can be limited to uploads", action)
+	}
+	return s.invite(ctx, action, r)
+}
+
+// invite is Add for a guest that syncs.
+func (s *Service) invite(ctx context.Context, action string, r api.ShareAddRequest) (api.ShareInvitation, error) {
+	var none api.ShareInvitation
+	name, label, err := s.names(action, r.Name)
+	if err != nil {
+		return none, err
+	}
+	if r.Path != "" {
+		return none, reason.Errorf(reason.GuestNeedsFolder(r.Folder, name), "%s: a guest that syncs gets a whole folder", action)
+	}
+	if err := s.checkLimits(action, r.Quota, r.Expires); err != nil {
+		return none, err
+	}
+	folder, earlier, exists, err := s.find(ctx, r.Folder, r.Name)
+	if err != nil {
+		return none, err
+	}
+	if exists && earlier.Kind != command.ShareWithGuest {
+		return none, nameInUse(action, folder.Name, earlier)
+	}
+	if exists && !earlier.Guest.IsZero() {
+		return none, reason.Errorf(reason.GuestExists(folder.Name, name), "%s: %s has already accepted an invitation to %s", action, name, folder.Name)
+	}
+	// The user most likely wants to give the device another folder, and it has no use for an invitation.
+	_, isDevice, err := s.deviceCalled(name)
+	if err != nil {
+		return none, err
+	}
+	if isDevice {
+		return none, reason.Errorf(reason.DeviceExists(name), "%s: %s is one of your devices", action, name)
+	}
+	token := protocol.Token{
+		Secret: protocol.NewSecret(), Folder: folder.Name, Owner: s.opts.Members.Name(s.opts.Members.Self()),
+		Write: r.Write, Members: s.opts.Host.TokenContacts(), Title: spelling.Title(folder.Name, folder.Directory()),
+	}
+	if len(token.Members) == 0 {
+		return none, fmt.Errorf("%s: this machine has no network address to put in the invitation", action)
+	}
+	if exists {
+		if _, err := s.commit(ctx, action, command.ShareCmd{Op: command.ShareRevoke, ID: earlier.ID}); err != nil {
+			return none, err
+		}
+	}
+	cmd := command.ShareCmd{
+		Op: command.ShareAdd, Folder: folder.ID, Name: name, Label: label, Invitation: token.Secret.Hash(),
+		Write: r.Write, AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
+	}
+	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
+	share, err := s.commit(ctx, action, cmd)
+	if err != nil {
+		return none, err
+	}
+	invitation := api.ShareInvitation{Guest: s.describe(folder.Name, share), Token: token.String(), Replaced: exists}
+	if onlyLoopback(token.Members) {
+		invitation.Cause = reason.GuestOnlyLoopback()
+	}
+	return invitation, nil
+}
+
+// names returns the plain name and the label of a new share. Older machines cannot store a label, and the share
+// works as well without.
+func (s *Service) names(action, written string) (name, label string, _ error) {
+	if err := sharename.Check(written); err != nil {
+		return "", "", reason.Errorf(reason.InvalidRequest(), "%s: invalid %w", action, err)
+	}
+	name = sharename.Plain(written)
+	label = strings.TrimSpace(written)
+	if label == name || s.opts.Proposer.Level() < level.Devices {
+		return name, "", nil
+	}
+	return name, label, nil
+}
+
+func hooksNeedWriter(action string) error {
+	return reason.Errorf(reason.InvalidRequest(), "%s: only a read-write guest or login can be allowed hooks", action)
+}
+
+// onlyLoopback reports whether no address of the members can be reached from another machine.
+func onlyLoopback(members []protocol.Contact) bool {
+	for _, member := range members {
+		for _, address := range member.Addresses {
+			host, _, _ := net.SplitHostPort(addrbook.Endpoint(address))
+			if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Set handles api.OpShareSet.
+func (s *Service) Set(ctx context.Context, r api.ShareSetRequest) (api.ChangedShare, error) {
+	const action = "change share"
+	if r.NeverExpires && !r.Expires.IsZero() {
+		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest(), "%s: a share cannot both expire and never expire", action)
+	}
+	cmd := setCommand(r)
+	if err := s.checkLimits(action, cmd.Quota, cmd.Expires); err != nil {
+		return api.ChangedShare{}, err
+	}
+	return s.change(ctx, action, r.Folder, r.Name, cmd)
+}
+
+func setCommand(r api.ShareSetRequest) command.ShareCmd {
+	cmd := command.ShareCmd{Op: command.ShareSet, Resume: r.Resume}
+	if r.Write != nil {
+		cmd.Set |= command.SetWrite
+		cmd.Write = *r.Write
+	}
+	if r.AllowHooks != nil {
+		cmd.Set |= command.SetAllowHooks
+		cmd.AllowHooks = *r.AllowHooks
+	}
+	if r.Quota != nil {
+		cmd.Set |= command.SetQuota
+		cmd.Quota = *r.Quota
+	}
+	if r.NeverExpires || !r.Expires.IsZero() {
+		cmd.Set |= command.SetExpires
+		cmd.Expires = r.Expires
+	}
+	return cmd
+}
+
+// Remove handles api.OpShareRemove.
+func (s *Service) Remove(ctx context.Context, r api.ShareRemoveRequest) (api.ChangedShare, error) {
+	return s.change(ctx, "revoke share", r.Folder, r.Name, command.ShareCmd{Op: command.ShareRevoke})
+}
+
+// Revoke handles api.OpShareRevoke.
+func (s *Service) Revoke(ctx context.Context, r api.ShareRevokeRequest) (none api.ShareRevokeResult, _ error) {
+	const action = "revoke share"
+	raw, err := hex.DecodeString(r.ID)
+	if err != nil || len(raw) != len(command.ShareID{}) {
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: invalid ID %q", action, r.ID)
+	}
+	cmd := command.ShareCmd{Op: command.ShareRevoke, ID: command.ShareID(raw)}
+	share, err := s.get(cmd.ID)
+	if err != nil {
+		return none, err
+	}
+	if share.Kind == command.ShareDevice {
+		cmd = command.ShareCmd{Op: command.DeviceRevoke, ID: share.Device}
+	}
+	if _, err := s.commit(ctx, action, cmd); err != nil {
+		return none, err
+	}
+	warnings := s.opts.Revocations.Await(ctx, share)
+	return api.ShareRevokeResult{Kind: kinds[share.Kind], Name: share.Name, Warnings: warnings}, nil
+}
+
+// List handles api.OpShares, except for the shares that this machine has accepted. It needs no quorum.
+func (s *Service) List(_ context.Context, r api.SharesRequest) (api.Shares, error) {
+	out := api.Shares{Guests: []api.Guest{}, Accepted: []api.SharedFolder{}}
+	if r.Folder != "" {
+		if _, err := s.opts.Folders.ByName(r.Folder); err != nil {
+			return out, err
+		}
+	}
+	best, served, err := s.opts.Sites.Best()
+	if err != nil {
+		return out, err
+	}
+	if served {
+		out.Serving = best.Describe()
+	} else {
+		out.Warn(s.noSite())
+	}
+	shares, err := s.current()
+	for _, share := range shares {
+		if r.Folder == "" || share.FolderName == r.Folder {
+			out.Guests = append(out.Guests, s.describe(share.FolderName, share.Share))
+		}
+	}
+	return out, err
+}
+
+// current returns the shares that are not revoked, either by a command or by expiring long ago.
+func (s *Service) current() ([]cluster.NamedShare, error) {
+	shares, err := cluster.Shares(s.opts.Machine)
+	now := s.opts.Quorum.LeaderTime()
+	return slices.DeleteFunc(shares, func(share cluster.NamedShare) bool { return share.State(now) == meta.ShareRevoked }), err
+}
+
+func (s *Service) checkLimits(action string, quota int64, expires time.Time) error {
+	if quota < 0 {
+		return reason.Errorf(reason.InvalidRequest(), "%s: a quota cannot be negative", action)
+	}
+	if !expires.IsZero() && !expires.After(s.opts.Quorum.LeaderTime()) {
+		return reason.Errorf(reason.InvalidRequest(), "%s: the share would have expired already; choose a time in the future", action)
+	}
+	return nil
+}
+
+// find returns a folder, and its share with the named guest if there is one. It catches up first,
+// because another machine may just have created that share or admitted its guest.
+func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Folder, meta.Share, bool, error) {
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return meta.Folder{}, meta.Share{}, false, err
+	}
+	folder, err := s.opts.Folders.ByName(folderName)
+	if err != nil {
+		return folder, meta.Share{}, false, err
+	}
+	shares, err := s.current()
+	for _, share := range shares {
+		if share.Folder == folder.ID && share.Name == sharename.Plain(guest) {
+			return folder, share.Share, true, nil
+		}
+	}
+	return folder, meta.Share{}, false, err
+}
+
+// change commits cmd for the share of the named folder and guest.
+func (s *Service) change(
+	ctx context.Context, action, folderName, guest string, cmd command.ShareCmd,
+) (api.ChangedShare, error) {
+	folder, share, exists, err := s.find(ctx, folderName, guest)
+	if err != nil {
+		return api.ChangedShare{}, err
+	}
+	if !exists {
+		return api.ChangedShare{}, reason.Errorf(reason.NoSuchGuest(), "%s: %s is not shared with %q", action, folder.Name, guest)
+	}
+	if cmd.Write && share.Kind == command.ShareLink && !share.UploadOnly {
+		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest(), "%s: a link that shows files cannot change them; make an upload-only link or a login", action)
+	}
+	neverChangesFiles := share.Kind == command.ShareLink || share.UploadOnly
+	if cmd.AllowHooks && neverChangesFiles {
+		return api.ChangedShare{}, hooksNeedWriter(action)
+	}
+	cmd.ID = share.ID
+	changed, err := s.commit(ctx, action, cmd)
+	if err != nil {
+		return api.ChangedShare{}, err
+	}
+	out := api.ChangedShare{Guest: s.describe(folder.Name, changed)}
+	if cmd.Op == command.ShareRevoke || isLowered(share, changed) {
+		out.Warnings = s.opts.Revocations.Await(ctx, changed)
+	}
+	return out, nil
+}
+
+// isLowered reports whether a change of terms has taken anything away from a share.
+func isLowered(before, after meta.Share) bool {
+	switch {
+	case before.Write && !after.Write, before.AllowHooks && !after.AllowHooks:
+		return true
+	case after.Quota != 0 && before.Quota == 0, after.Quota != 0 && after.Quota < before.Quota:
+		return true
+	case after.Expires.IsZero():
+		return false
+	}
+	return before.Expires.IsZero() || after.Expires.Before(before.Expires)
+}
+
+// WarnOfRemoval adds the warnings of a revocation to a handler of api.OpFolderRemove, because removing a folder
+// from all machines revokes its shares.
+func (s *Service) WarnOfRemoval(
+	remove func(context.Context, api.FolderRemoveRequest) (api.FolderRemoveResult, error),
+) func(context.Context, api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+	return func(ctx context.Context, r api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+		before, err := cluster.Shares(s.opts.Machine)
+		if err != nil {
+			return api.FolderRemoveResult{}, err
+		}
+		res, err := remove(ctx, r)
+		if err != nil || r.DryRun || !r.Everywhere {
+			return res, err
+		}
+		var revoked []meta.Share
+		for _, share := range before {
+			if share.FolderName == res.Name {
+				revoked = append(revoked, share.Share)
+			}
+		}
+		res.Warnings = s.opts.Revocations.Await(ctx, revoked...)
+		return res, nil
+	}
+}
+
+// WarnOfMachineRemoval is like WarnOfRemoval for api.OpNodeRemove. Removing a machine ends its access and suspends
+// the shares that it has granted, and the machine itself serves visitors until it hears of its removal.
+func (s *Service) WarnOfMachineRemoval(
+	remove func(context.Context, api.NodeRemoveRequest) (api.NodeRemoveResult, error),
+) func(context.Context, api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
+	return func(ctx context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
+		if r.DryRun {
+			return remove(ctx, r)
+		}
+		await, err := s.opts.Revocations.PrepareRemoval(ctx)
+		if err != nil {
+			return api.NodeRemoveResult{}, err
+		}
+		res, err := remove(ctx, r)
+		if err != nil {
+			return res, err
+		}
+		removed, err := id.ParseNode(res.ID)
+		if err != nil {
+			return res, err
+		}
+		res.Warnings = await(removed)
+		return res, nil
+	}
+}
+
+// WarnOfLeaving is like WarnOfRemoval for api.OpLeave, which suspends the shares that this machine has granted.
+func (s *Service) WarnOfLeaving(
+	leave func(context.Context, api.LeaveRequest) (api.LeaveResult, error),
+) func(context.Context, api.LeaveRequest) (api.LeaveResult, error) {
+	return func(ctx context.Context, r api.LeaveRequest) (api.LeaveResult, error) {
+		if r.DryRun {
+			return leave(ctx, r)
+		}
+		warnings, err := s.opts.Revocations.PrepareLeaving(ctx)
+		if err != nil {
+			return api.LeaveResult{}, err
+		}
+		res, err := leave(ctx, r)
+		toldOthers := !res.CutOff && !res.Removed
+		if toldOthers {
+			res.Warnings = warnings
+		}
+		return res, err
+	}
+}
+
+// commit commits cmd and returns its share.
+func (s *Service) commit(ctx context.Context, action string, cmd command.ShareCmd) (meta.Share, error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	out, err := s.opts.Proposer.Do(ctx, cmd)
+	switch {
+	case err != nil && cmd.Kind != command.ShareWithGuest:
+		return meta.Share{}, s.opts.Quorum.CommitError(action, err, "nobody was given access; try again later")
+	case err != nil && cmd.Op == command.ShareAdd:
+		return meta.Share{}, s.opts.Quorum.CommitError(action, err, "no invitation was issued; try again later")
+	case err != nil:
+		return meta.Share{}, s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
+	case out.Kind == meta.Refused:
+		return meta.Share{}, refusal(action, cmd, out.Reason)
+	}
+	return s.get(cmd.ID)
+}
+
+// refusal returns the error for a command that the state machine has refused.
+func refusal(action string, cmd command.ShareCmd, why string) error {
+	switch why {
+	case meta.ReasonNameTaken:
+		return reason.Errorf(reason.GuestNameTaken(),
+			"%s: one of your machines or guests is already called %s", action, cmd.Name)
+	case meta.ReasonUnknownInvite:
+		return wrongCode()
+	case meta.ReasonTooManyLinks:
+		return reason.Errorf(reason.TooManyLinks(), "%s: this device already has %d links", action, meta.MaxDeviceLinks)
+	case meta.ReasonFixedRights:
+		return reason.Errorf(reason.DeviceRightsFixed(), "%s: %s", action, why)
+	}
+	return fmt.Errorf("%s: %s", action, why)
+}
+
+// get returns a share, or zero if it is unknown.
+func (s *Service) get(i command.ShareID) (meta.Share, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	share, _, err := v.Shares().Get(i)
+	return share, err
+}
+
+func (s *Service) describe(folder string, share meta.Share) api.Guest {
+	guest := api.Guest{
+		Folder: folder, Name: share.Name, State: api.GuestState(share.State(s.opts.Quorum.LeaderTime()).String()),
+		Accepted: !share.Guest.IsZero(), Write: share.Write, Quota: share.Quota, Used: share.Used, Expires: share.Expires,
+		Created: share.Created, CreatedBy: s.opts.Members.NameInHistory(share.CreatedBy),
+		Kind: kinds[share.Kind], UploadOnly: share.UploadOnly, AllowHooks: share.AllowHooks,
+	}
+	if sharename.Check(share.Label) == nil { // A hostile machine can store anything.
+		guest.Label = share.Label
+	}
+	if maker, err := s.get(share.Maker); err == nil {
+		guest.Device = maker.Name
+	}
+	if share.Kind == command.ShareLink || share.Root != entry.Root {
+		s.describeRoot(&guest, share)
+	}
+	if guest.Accepted {
+		guest.LastContact, guest.Online = s.opts.Host.LastContact(share.ID)
+		condition := s.opts.Host.Condition(share)
+		guest.Left = condition == protocol.Left
+		guest.NeedsQuota = condition == protocol.NeedsQuota && guest.State == api.GuestActive
+	} else {
+		guest.AcceptBy = share.Deadline()
+	}
+	return guest
+}

@@ -1,0 +1,311 @@
+package shareadmin
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/history/linkroot"
+	"github.com/lockstep-sync/lockstep/daemon/web/site"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// linkNameLength is the number of random characters in the generated name of a link.
+const linkNameLength = 6
+
+var kinds = map[command.ShareKind]api.ShareKind{
+	command.ShareWithGuest: api.ShareKindGuest, command.ShareLogin: api.ShareKindLogin,
+	command.ShareLink: api.ShareKindLink, command.ShareDevice: api.ShareKindDevice,
+}
+
+// randomText returns 26 characters of lower-case base32, which have 130 random bits.
+func randomText() string { return strings.ToLower(rand.Text()) }
+
+// noSite explains that no site was found.
+func (s *Service) noSite() *reason.Reason {
+	if s.opts.Proposer.Level() < level.Reach { // Other machines cannot publish theirs.
+		return reason.GatewayUnknown()
+	}
+	return reason.GatewayOff()
+}
+
+// chooseSite returns the site for a new link or login. It catches up first, because another machine may just
+// have begun to serve.
+func (s *Service) chooseSite(ctx context.Context) (site.Site, error) {
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return site.Site{}, err
+	}
+	best, found, err := s.opts.Sites.Best()
+	if err != nil {
+		return site.Site{}, err
+	}
+	if !found {
+		cause := s.noSite()
+		return site.Site{}, reason.Because(cause, cause)
+	}
+	return best, nil
+}
+
+// contentOf returns what cmd, which adds a link or a login, shows of a folder. root is zero for all of it.
+func (s *Service) contentOf(folder meta.Folder, root meta.Version, cmd command.ShareCmd) (site.Content, error) {
+	if cmd.UploadOnly {
+		return site.Content{}, nil
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	head, err := v.In(folder.ID).Head()
+	if err != nil {
+		return site.Content{}, err
+	}
+	shown := cmp.Or(cmd.Revision, head.Revision)
+	content := site.Content{Folder: folder, Revision: shown, Past: shown < head.Revision}
+	if root.Entry.Kind == entry.File {
+		content.Revision = root.Revision
+	}
+	return content, nil
+}
+
+// addLogin is Add for a WebDAV login.
+func (s *Service) addLogin(ctx context.Context, r api.ShareAddRequest) (api.ShareInvitation, error) {
+	const action = "add login"
+	var none api.ShareInvitation
+	at, err := s.chooseSite(ctx)
+	if err != nil {
+		return none, err
+	}
+	folder, err := s.opts.Folders.ByName(r.Folder)
+	if err != nil {
+		return none, err
+	}
+	target := api.Target{Folder: r.Folder, Rel: r.Path}
+	if r.UploadOnly {
+		if err := s.ensureInbox(ctx, target); err != nil {
+			return none, err
+		}
+	}
+	root, err := s.loginRoot(ctx, action, target)
+	if err != nil {
+		return none, err
+	}
+	cmd := command.ShareCmd{
+		Kind: command.ShareLogin, Root: root.ID, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly,
+		AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
+	}
+	if cmd.Name, cmd.Label, err = s.names(action, r.Name); err != nil {
+		return none, err
+	}
+	content, err := s.contentOf(folder, root, cmd)
+	if err != nil {
+		return none, err
+	}
+	login, password, err := s.addWithSecret(ctx, action, r.Folder, cmd)
+	if err != nil {
+		return none, err
+	}
+	serving := s.opts.Sites.Await(ctx, at, content)
+	return api.ShareInvitation{
+		Guest: login, Serving: serving, URL: at.URL + "/dav/", User: login.Name, Password: password,
+		BrowserURL: at.URL + "/",
+	}, nil
+}
+
+// loginRoot returns the directory of a login, or zero for the whole folder.
+func (s *Service) loginRoot(ctx context.Context, action string, target api.Target) (meta.Version, error) {
+	if target.Rel == "" {
+		return meta.Version{}, nil
+	}
+	// The directory may have been made a moment ago. If this fails, history may have it anyway.
+	_ = s.opts.Flush(ctx, target)
+	_, root, _, err := s.opts.Resolve(target, api.Rev{})
+	switch {
+	case isMissing(err):
+		return root, reason.Errorf(reason.NoUploadDirectory(target.String()), "%s: there is no directory %s", action, target)
+	case err != nil:
+		return root, err
+	case root.Entry.Kind != entry.Dir:
+		return root, reason.Errorf(reason.InvalidRequest(),
+			"%s: %s is not a directory; to share one file, make a link", action, target)
+	}
+	return root, nil
+}
+
+// ensureInbox creates the directory that is to receive uploads, if history has nothing at target.
+func (s *Service) ensureInbox(ctx context.Context, target api.Target) error {
+	lacksTarget := func() bool {
+		_, _, _, err := s.opts.Resolve(target, api.Rev{})
+		return isMissing(err)
+	}
+	// The disk may have something there that history has yet to get. If the flush fails, the caller reports that
+	// the directory is missing, and nothing is left in the queue.
+	if lacksTarget() && s.opts.Flush(ctx, target) == nil && lacksTarget() {
+		return s.opts.MakeDirectory(ctx, target)
+	}
+	return nil
+}
+
+// Link handles api.OpShareLink.
+func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLink, error) {
+	return s.link(ctx, r, command.ShareID{})
+}
+
+// link makes a link for the owner or, unless maker is zero, for a device.
+func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker command.ShareID) (api.ShareLink, error) {
+	const action = "make link"
+	var none api.ShareLink
+	if err := checkLinkRequest(action, r); err != nil {
+		return none, err
+	}
+	at, err := s.chooseSite(ctx)
+	if err != nil {
+		return none, err
+	}
+	isOwner := maker == command.ShareID{}
+	if r.UploadOnly && isOwner { // A device makes directories itself, under the rules for its own changes.
+		if err := s.ensureInbox(ctx, r.Target); err != nil {
+			return none, err
+		}
+	}
+	// The file may have been saved a moment ago. A paused or busy folder still gets links to what history has.
+	// A device sees only history, and must not be able to keep this machine scanning.
+	flushed := !isOwner || s.opts.Flush(ctx, r.Target) == nil
+	folder, root, revision, err := s.opts.Resolve(r.Target, r.Rev)
+	switch {
+	case isMissing(err) && r.UploadOnly:
+		return none, reason.Errorf(reason.NoUploadDirectory(r.Target.String()), "%s: there is no directory %s", action, r.Target)
+	case isMissing(err) && !flushed:
+		return none, reason.Errorf(reason.LinkTooEarly(folder.Name), "%s: %s has not synced", action, r.Target)
+	case err != nil:
+		return none, err
+	case root.Entry.Kind == entry.Symlink:
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: %s is a symlink; name the file or directory that it leads to", action, r.Target)
+	case root.Purged:
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: the content of %s has been purged", action, r.Target)
+	case r.UploadOnly && root.Entry.Kind != entry.Dir:
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: %s is a file; name a directory to receive the uploads", action, r.Target)
+	}
+	cmd := s.linkCommand(r, root, revision)
+	cmd.Maker = maker
+	if cmd.Name, cmd.Label, err = s.linkNames(action, r.Name, maker); err != nil {
+		return none, err
+	}
+	content, err := s.contentOf(folder, root, cmd)
+	if err != nil {
+		return none, err
+	}
+	link, secret, err := s.addWithSecret(ctx, action, folder.Name, cmd)
+	if err != nil {
+		return none, err
+	}
+	serving := s.opts.Sites.Await(ctx, at, content)
+	if !flushed && !r.UploadOnly && !content.Past {
+		title := spelling.Title(folder.Name, folder.Directory())
+		serving.Warn(reason.LinkLacksChanges(folder.Name, title))
+	}
+	isFile := root.Entry.Kind == entry.File
+	return api.ShareLink{Guest: link, Serving: serving, URL: at.URL + "/link/" + secret + "/", File: isFile}, nil
+}
+
+// isMissing reports whether Options.Resolve has found the folder, but not the path.
+func isMissing(err error) bool {
+	failure, ok := errors.AsType[*reason.Error](err)
+	if !ok {
+		return false
+	}
+	return failure.Reason.Is(reason.PathNeverTracked) || failure.Reason.Is(reason.PathWasDeleted)
+}
+
+// linkNames is like names. It generates the plain name unless the owner has chosen one.
+func (s *Service) linkNames(action, written string, maker command.ShareID) (name, label string, err error) {
+	generated := "link-" + randomText()[:linkNameLength]
+	if written == "" {
+		return generated, "", nil
+	}
+	name, label, err = s.names(action, written)
+	if maker != (command.ShareID{}) {
+		return generated, cmp.Or(label, name), err
+	}
+	return name, label, err
+}
+
+// linkCommand fills in the defaults of a link.
+func (s *Service) linkCommand(r api.ShareLinkRequest, root meta.Version, revision id.Revision) command.ShareCmd {
+	cmd := command.ShareCmd{
+		Kind: command.ShareLink, Root: root.ID, Revision: revision,
+		Write: r.UploadOnly, UploadOnly: r.UploadOnly, Quota: r.Quota, Expires: r.Expires,
+	}
+	if cmd.Expires.IsZero() && !r.NeverExpires {
+		cmd.Expires = s.opts.Quorum.LeaderTime().Add(api.DefaultLinkLifetime).Truncate(time.Second)
+	}
+	if r.UploadOnly && r.Quota == 0 && !r.NoQuota {
+		cmd.Quota = api.DefaultLinkQuota
+	}
+	return cmd
+}
+
+func checkLinkRequest(action string, r api.ShareLinkRequest) error {
+	switch {
+	case r.NeverExpires && !r.Expires.IsZero():
+		return reason.Errorf(reason.InvalidRequest(), "%s: a link cannot both expire and never expire", action)
+	case r.NoQuota && r.Quota != 0:
+		return reason.Errorf(reason.InvalidRequest(), "%s: a link cannot both have a quota and have none", action)
+	case r.UploadOnly && r.Rev != (api.Rev{}):
+		return reason.Errorf(reason.InvalidRequest(), "%s: a revision cannot receive files; leave out @%s", action, r.Rev)
+	case r.Quota != 0 && !r.UploadOnly:
+		return reason.Errorf(reason.InvalidRequest(), "%s: a quota limits uploads, so it needs an upload-only link", action)
+	}
+	return nil
+}
+
+// addWithSecret completes and commits the command for a login or a link.
+func (s *Service) addWithSecret(
+	ctx context.Context, action, folderName string, cmd command.ShareCmd,
+) (_ api.Guest, secret string, _ error) {
+	if err := s.checkLimits(action, cmd.Quota, cmd.Expires); err != nil {
+		return api.Guest{}, "", err
+	}
+	folder, earlier, exists, err := s.find(ctx, folderName, cmd.Name)
+	if err != nil {
+		return api.Guest{}, "", err
+	}
+	if exists {
+		return api.Guest{}, "", nameInUse(action, folder.Name, earlier)
+	}
+	secret = randomText()
+	cmd.Op = command.ShareAdd
+	cmd.Folder = folder.ID
+	cmd.Invitation = id.Sum([]byte(secret))
+	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
+	rand.Read(cmd.Guest[:])
+	share, err := s.commit(ctx, action, cmd)
+	if err != nil {
+		return api.Guest{}, "", err
+	}
+	return s.describe(folder.Name, share), secret, nil
+}
+
+func nameInUse(action, folder string, by meta.Share) error {
+	return reason.Errorf(reason.ShareNameInUse(folder, by.Name), "%s: %s already has a %s called %s", action, folder, kinds[by.Kind], by.Name)
+}
+
+// describeRoot adds what a link or login shows.
+func (s *Service) describeRoot(out *api.Guest, link meta.Share) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	tree := linkroot.Open(v, link)
+	defer tree.Close() // Failures of the store are reported elsewhere.
+	root, ok := linkroot.Find(v, tree, link, link.Root)
+	out.Path = api.RawPath(tree.Path(root.ID))
+	out.Revision = uint64(link.Revision)
+	out.Gone = !ok
+	out.Replaced = link.Replaced
+}

@@ -1,0 +1,338 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/backend"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+const (
+	// adminTimeout limits adding and removing a remote.
+	adminTimeout = 45 * time.Second
+	// handOverTime is how long a removal waits for other keepers to catch up.
+	handOverTime = 10 * time.Second
+)
+
+// administer calls fn, which may start remotes under the context run. Calls do not overlap.
+func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	defer cancel()
+	select {
+	case run := <-s.admin:
+		defer func() { s.admin <- run }()
+		return fn(ctx, run)
+	case <-ctx.Done():
+		return reason.Errorf(reason.RemotesNotReady(), "the machine is not ready to change its backups")
+	}
+}
+
+// awaitMetadata waits until this node has all committed metadata.
+func (s *Service) awaitMetadata(ctx context.Context, action string) error {
+	err := s.opts.Quorum.WaitLeader(ctx)
+	if err == nil {
+		err = s.opts.Quorum.Barrier(ctx)
+	}
+	if err != nil {
+		return s.opts.Quorum.CommitError(action, err, "try again")
+	}
+	return nil
+}
+
+// replace stops and forgets old, which may be nil, and starts the remotes in add.
+func (s *Service) replace(run context.Context, old *remote, add ...Config) error {
+	all := slices.DeleteFunc(s.all(), func(r *remote) bool { return r == old })
+	configs := append([]Config{}, add...)
+	for _, r := range all {
+		configs = append(configs, r.Config)
+	}
+	if err := SaveConfigs(s.opts.Home, configs); err != nil {
+		return err
+	}
+	if old != nil {
+		old.stop()
+	}
+	for _, c := range add {
+		r := newRemote(s, c)
+		r.start(run)
+		all = append(all, r)
+	}
+	defer s.changed()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.remotes = all
+	return nil
+}
+
+// RemoteAdd handles api.OpRemoteAdd.
+func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
+	return s.add(ctx, req, 0)
+}
+
+// add adds a remote. The cluster may lack the history of its snapshots up to the number rescued.
+func (s *Service) add(
+	ctx context.Context, req api.RemoteAddRequest, rescued uint64,
+) (res api.RemoteAddResult, err error) {
+	c := NewConfig(req)
+	if err := id.CheckName(c.Name); err != nil {
+		return res, reason.Errorf(reason.InvalidRequest(), "add backup: %w", err)
+	}
+	if err := s.bucketOptions(c).Location.Validate(); err != nil {
+		return res, reason.Errorf(reason.InvalidRequest(), "add backup: %w", err)
+	}
+	if (c.AccessKey == "") != (c.SecretKey == "") {
+		return res, reason.Errorf(reason.InvalidRequest(), "add backup: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
+	}
+	if err := s.checkLocation(c); err != nil {
+		return res, err
+	}
+	res.Removable = c.removable()
+	res.Name = c.Name
+	res.URL = c.URL
+	err = s.administer(ctx, func(ctx, run context.Context) (err error) {
+		old := s.find(func(r *remote) bool { return r.Name == c.Name || r.Key == c.Key })
+		if err := s.checkAdd(ctx, c, old); err != nil {
+			return err
+		}
+		if res.Action, err = s.connect(ctx, &c, old, rescued); err != nil {
+			return connectError(c, err)
+		}
+		res.Versioned = repository.Versioned(ctx, s.bucketOptions(c))
+		res.SameDisk = c.isDirectory() && s.sharesDisk(c.URL)
+		if res.Action == "created" {
+			res.Key = c.Key
+			c.KeyUnconfirmed = req.ConfirmKeyLater
+		}
+		if err := s.replace(run, old, c); err != nil {
+			return err
+		}
+		return s.withdrawSupersession(c.ID)
+	})
+	return res, err
+}
+
+// checkLocation returns the reason why c cannot be used on this machine.
+func (s *Service) checkLocation(c Config) error {
+	if backend.KindOf(c.URL) != backend.S3 && s.opts.Proposer.Level() < level.Household {
+		return reason.Errorf(reason.UpgradeUnfinished(),
+			"this kind of backup is new, and starts when the upgrade of your machines is finished")
+	}
+	if !c.isDirectory() {
+		return nil
+	}
+	folders, err := s.opts.Local.Folders()
+	if err != nil {
+		return err
+	}
+	if err := manager.CheckOutside(s.opts.Home, c.URL, folders); err != nil {
+		return reason.Errorf(reason.RemoteMisplaced(), "add backup: %w", err)
+	}
+	return nil
+}
+
+// sharesDisk reports whether dir is on the disk of the home or of a folder, as an empty mount point may be.
+func (s *Service) sharesDisk(dir string) bool {
+	for _, e := range s.opts.Folders.Engines() {
+		if backend.SameDisk(dir, e.Root()) {
+			return true
+		}
+	}
+	return backend.SameDisk(dir, string(s.opts.Home))
+}
+
+// checkAdd returns the reason why c cannot be added or, if old is not nil, replace it.
+func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
+	replacesCredentials := old != nil && old.Name == c.Name && old.URL == c.URL
+	// A disk can come back under another path. connect fails unless the same repository is there.
+	movesDisk := old != nil && old.Name == c.Name && old.isDirectory() && c.isDirectory()
+	switch {
+	case replacesCredentials, movesDisk:
+		return nil // That needs no quorum.
+	case old != nil:
+		return reason.Errorf(reason.RemoteExists(old.Name), "backup %s (%s) already has this name or recovery key", old.Name, old.URL)
+	case len(s.all()) >= peers.MaxRemotes:
+		return reason.Errorf(reason.TooManyRemotes(), "a machine can make at most %d backups", peers.MaxRemotes)
+	}
+	return s.awaitMetadata(ctx, "add the backup") // Outdated metadata must not replace the bucket's.
+}
+
+// connect makes this node the bucket's writer, which also checks that it can read and write there.
+// It completes c and returns a api.RemoteAddResult.Action.
+func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued uint64) (action string, err error) {
+	action = "attached"
+	c.ID = id.Node(id.Sum([]byte(rand.Text())))
+	c.Writer = rand.Text()
+	if old != nil {
+		action = "updated"
+		c.ID = old.ID
+		c.Writer = old.Writer
+		c.Key = old.Key
+		c.KeyUnconfirmed = old.KeyUnconfirmed
+		c.Endpoint = cmp.Or(c.Endpoint, old.Endpoint)
+		c.Region = cmp.Or(c.Region, old.Region)
+		c.SSHKey = cmp.Or(c.SSHKey, old.SSHKey)
+		c.HostKey = cmp.Or(c.HostKey, old.HostKey)
+	}
+	owner := repository.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer, Node: s.self}
+	owner.RecoveredAt = rescued
+	if c.Key == "" {
+		if c.Key, err = repository.NewKey(); err != nil {
+			return "", err
+		}
+		return "created", repository.Create(ctx, s.bucketOptions(*c), owner)
+	}
+	claimed, err := repository.Claim(ctx, s.bucketOptions(*c), owner)
+	if old != nil && old.URL == c.URL && old.Endpoint == c.Endpoint && codeOf(err) == reason.RemoteGone.Code() {
+		return action, repository.Create(ctx, s.bucketOptions(*c), owner)
+	}
+	c.ID = claimed.ID
+	return action, err
+}
+
+func connectError(c Config, err error) error {
+	if wrong := WrongDirectory(c.URL, err); wrong != nil {
+		return wrong
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = backend.ErrUnreachable
+	}
+	code := codeOf(err)
+	switch {
+	case errors.Is(err, backend.ErrExists):
+		return reason.Because(reason.Explained(), reason.RemoteInUse())
+	case errors.Is(err, backend.ErrOtherStore):
+		code = reason.RemoteWrongKey.Code()
+	case errors.Is(err, repository.ErrOtherCluster):
+		code = reason.BucketOfOtherCluster.Code()
+	case errors.Is(err, backend.ErrProfile):
+		code = reason.BucketProfileInvalid.Code()
+	case code == reason.RemoteGone.Code():
+		code = reason.BucketEmpty.Code()
+	case code == reason.RemoteFull.Code():
+		code = reason.NoRoomForRemote.Code()
+	case code == reason.RemoteFailed.Code() && backend.KindOf(c.URL) != backend.S3:
+		code = reason.DirectoryUnusable.Code()
+	case code == reason.RemoteFailed.Code(), code == reason.RemoteCorrupt.Code():
+		code = reason.BucketUnusable.Code()
+	}
+	return reason.Errorf(reason.New(code), "add %s: %w", c.URL, err)
+}
+
+// RemoteRemove handles api.OpRemoteRemove.
+func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest) (res api.RemoteRemoveResult, err error) {
+	const action = "remove the backup"
+	err = s.administer(ctx, func(ctx, run context.Context) error {
+		r := s.find(func(r *remote) bool { return r.Name == req.Name })
+		if record := s.Supersession(); req.Force && record.Name != "" && record.Name == req.Name {
+			// The user continues with a separate cluster. The former writer may be gone.
+			res.Name = record.Name
+			if err := s.withdrawSupersession(record.Bucket); err != nil || r == nil {
+				return err
+			}
+		}
+		if r == nil {
+			return reason.Errorf(reason.UnknownRemote(), "this machine has no backup %q", req.Name)
+		}
+		res.Name = r.Name
+		res.URL = r.URL
+		err := s.awaitMetadata(ctx, action)
+		if err == nil && !req.Force {
+			err = r.handOver(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		r.stop()
+		if err = s.awaitMetadata(ctx, action); err == nil { // An offer may still have been queued.
+			err = s.change(ctx, command.KeeperDrop, command.Keeper{}, r.owns)
+		}
+		if err == nil {
+			err = s.replace(run, r)
+		}
+		if err != nil {
+			r.start(run)
+			return err
+		}
+		return errors.Join(s.opts.Local.SetNote(r.note(), nil, false), os.RemoveAll(s.bucketOptions(r.Config).Dir))
+	})
+	return res, err
+}
+
+// handOver waits briefly until other keepers hold all that the bucket does. While it is leaving, the
+// leader chooses successors and no keeper can resign in its favour.
+func (r *remote) handOver(ctx context.Context) (err error) {
+	defer func() {
+		if err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverTime)
+			defer cancel()
+			_ = r.service.change(ctx, command.KeeperLeave, command.Keeper{}, r.owns) // A restart also does this.
+		}
+	}()
+	if err := r.service.change(ctx, command.KeeperLeave, command.Keeper{Leaving: true}, r.owns); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	defer cancel()
+	before, err := view(r.opts.Machine, foldersOf) // Later commits do not prolong the wait.
+	for _, f := range before {
+		successor := slices.ContainsFunc(f.Keepers, func(k command.Keeper) bool { return k.ID != r.ID && k.Willing() })
+		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
+			r.opts.Keepers.Flush(ctx, f.ID)
+			if !successor || ctxutil.Sleep(ctx, time.Second) != nil {
+				return reason.Errorf(reason.RemoteHasOnlyCopy(f.Name), "backup %s has the only confirmed copy of some versions in %s", r.Name, f.Name)
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("check the copies of %s: %w", f.Name, err)
+		}
+	}
+	return err
+}
+
+var errSoleCopy = errors.New("no other keeper holds the version")
+
+// checkSoleCopy returns errSoleCopy if the bucket has a version up to f.Head that no other keeper holds.
+func (r *remote) checkSoleCopy(f folder) error {
+	v := r.opts.Machine.View()
+	defer v.Close()
+	others, err := v.Keepers(f.ID).Replication()
+	if err != nil {
+		return err
+	}
+	own := others.Keeper(r.ID)
+	if !r.owns(own) {
+		return nil
+	}
+	others.Keepers = slices.DeleteFunc(others.Keepers, r.owns)
+	return v.In(f.ID).Contents(others.Durable(1), f.Head, func(c meta.Content) error {
+		root := peers.Want{Kind: chunks.Node, ID: c.Manifest}
+		if c.Manifest.IsZero() {
+			root = peers.Want{Kind: chunks.Chunk, ID: c.Hash}
+		}
+		if others.Covered(c.Position, 1) {
+			return nil
+		}
+		// After corruption, the bucket holds more than its watermark says.
+		if own.Holds(c.Position) || r.service.Holds(root) {
+			return errSoleCopy
+		}
+		return nil
+	})
+}

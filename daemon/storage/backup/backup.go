@@ -1,0 +1,514 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/backend"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/retry"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+const (
+	// saveInterval is how long new versions wait for a snapshot, since every request costs money.
+	saveInterval = 5 * time.Minute
+	// checkInterval is the time between collections or, if nothing was saved, checks of the listing.
+	checkInterval = 24 * time.Hour
+	// settleDelay limits how often changes of the metadata are examined.
+	settleDelay = 500 * time.Millisecond
+	// minRetry and maxRetry bound the delay after a failure.
+	minRetry = time.Second
+	maxRetry = time.Minute
+	// minErasureWait limits how often an erasure that is due is attempted, for example without a quorum.
+	minErasureWait = 15 * time.Second
+	// diskInterval is how often a directory is checked for having been unplugged or plugged in.
+	diskInterval = 5 * time.Second
+	// openWait is how long after startup reads wait for a bucket to open.
+	openWait = 5 * time.Second
+)
+
+// errClaimed ends a session so that the next one finds out who the writer is.
+var errClaimed = errors.New("another machine has claimed the backup")
+
+// progress is what a remote remembers in the local store. Losing it only repeats work.
+type progress struct {
+	// Generation is the repository.Repository.Generation to which the watermarks refer.
+	Generation string
+	// Snapshot describes the metadata that was uploaded at the time Saved.
+	Snapshot summary
+	Saved    time.Time
+	// Backlog is true if content was still to be uploaded at the last snapshot. SavedWhole is then the time
+	// of the last snapshot without a backlog, or zero.
+	Backlog    bool
+	SavedWhole time.Time
+	// Full is true from a write that found no room until there is room again.
+	Full bool
+	// Checked is the time of the last collection or check, and Requested that of the last gc command.
+	Checked, Requested time.Time
+	// DropAt, unless it is zero, asks the next collection to drop all old snapshots. It is the summary.Records
+	// at the time of the request, which lapses if they change: it must not cover a purge that came later.
+	DropAt id.Digest
+	// Holding is true if the last collection left content that only old snapshots need.
+	Holding bool
+	Erasure erasure
+}
+
+// newestCopy returns when the bucket last held everything, or zero if it never has.
+func (p progress) newestCopy() time.Time {
+	if p.Backlog {
+		return p.SavedWhole
+	}
+	return p.Saved
+}
+
+// hasNewPurges reports whether the last snapshot has purges that no collection has seen.
+func (p progress) hasNewPurges() bool { return p.Erasure.known().total() != p.Snapshot.Purges }
+
+// collectNow reports whether the user is waiting for content to be deleted.
+func (p progress) collectNow() bool { return !p.Requested.IsZero() || p.hasNewPurges() }
+
+// remote is a bucket that this node writes.
+type remote struct {
+	Config
+	service *Service
+	opts    *Options
+	self    id.Node
+	stop    func() // set by start; waits until the remote has stopped
+	// tried is closed once the first attempt to open the bucket has ended or has taken openWait.
+	tried    chan struct{}
+	setTried func()
+	// refusedAt is when the bucket was last found not to be a witness. Only run uses it.
+	refusedAt time.Time
+
+	mu       sync.Mutex
+	session  *session // nil while the bucket is not open
+	failure  error
+	progress progress
+}
+
+func newRemote(s *Service, c Config) *remote {
+	r := &remote{Config: c, service: s, opts: &s.opts, self: s.self, tried: make(chan struct{})}
+	r.setTried = sync.OnceFunc(func() { close(r.tried) })
+	time.AfterFunc(openWait, r.setTried)
+	if found, err := s.opts.Local.ReadNote(r.note(), &r.progress); !found || err != nil {
+		r.progress = progress{Checked: time.Now()}
+	}
+	return r
+}
+
+// untilErasure returns the time until old snapshots release purged content, if they hold any.
+func (r *remote) untilErasure() (time.Duration, bool) {
+	p, _ := r.state()
+	due, held := p.Erasure.nextDue(r.opts.EraseDelay)
+	if !held {
+		return 0, false
+	}
+	earliest, _ := r.opts.Clock.Bounds()
+	return due.Sub(earliest), true
+}
+
+// erasureDue reports whether the erase delay of a purge is over.
+func (r *remote) erasureDue() bool {
+	remaining, held := r.untilErasure()
+	return held && remaining <= 0
+}
+
+func (r *remote) note() string { return "remote/" + r.Writer }
+
+// state returns the progress, and why the bucket does not work. It stays full even if some requests succeed.
+func (r *remote) state() (progress, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.failure == nil && r.progress.Full {
+		return r.progress, backend.ErrFull
+	}
+	return r.progress, r.failure
+}
+
+func (r *remote) update(change func(*progress)) error {
+	defer r.service.changed()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(&r.progress)
+	note, err := json.Marshal(r.progress)
+	if err != nil {
+		return err
+	}
+	return r.opts.Local.SetNote(r.note(), note, false)
+}
+
+// setFailure records why the bucket does not work, or nil.
+func (r *remote) setFailure(err error) {
+	r.mu.Lock()
+	old := r.failure
+	r.failure = err
+	r.mu.Unlock()
+	switch {
+	case codeOf(old) == codeOf(err):
+		return
+	case err == nil:
+		r.opts.Log.Info("the backup works again", "backup", r.Name)
+	case r.isAway(err):
+		r.opts.Log.Info("the backup's disk is unplugged", "backup", r.Name)
+	default:
+		r.opts.Log.Warn("the backup has failed", "backup", r.Name, "error", err)
+	}
+	r.service.changed()
+}
+
+// isAway reports whether err only means that a removable disk is unplugged, which is no failure.
+func (r *remote) isAway(err error) bool { return r.removable() && errors.Is(err, backend.ErrUnplugged) }
+
+// owns matches this bucket's records, unless another node has taken them over.
+func (r *remote) owns(k command.Keeper) bool { return k.ID == r.ID && k.Writer == r.self }
+
+// takenOver matches the records of this bucket that another node writes.
+func (r *remote) takenOver(k command.Keeper) bool { return k.ID == r.ID && k.Writer != r.self }
+
+// void resets the watermarks, unless they already refer to the given generation.
+func (r *remote) void(ctx context.Context, generation string) error {
+	if p, _ := r.state(); p.Generation == generation {
+		return nil
+	}
+	if err := r.service.change(ctx, command.KeeperVoid, command.Keeper{}, r.owns); err != nil {
+		return err
+	}
+	return r.update(func(p *progress) { p.Generation = generation })
+}
+
+// isGone reports whether err means that nothing in the bucket can be read any more.
+func isGone(err error) bool {
+	return errors.Is(err, repository.ErrNotFound) || errors.Is(err, backend.ErrNoBucket) ||
+		errors.Is(err, backend.ErrNoDirectory) || errors.Is(err, repository.ErrWrongKey)
+}
+
+func (r *remote) start(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	r.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	running.Go(func() { r.run(ctx) })
+}
+
+// run runs one session after another, until ctx is done or another node has taken over the bucket.
+func (r *remote) run(ctx context.Context) {
+	pauses := retry.Doubling(minRetry, maxRetry)
+	for ctx.Err() == nil {
+		err := r.runSession(ctx)
+		r.setTried()
+		if ctx.Err() != nil {
+			return
+		}
+		r.setFailure(err)
+		// If one of these changes fails, the next round repeats it.
+		switch {
+		case errors.Is(err, backend.ErrUnplugged): // It still holds what its watermarks say.
+			_ = ctxutil.Sleep(ctx, diskInterval)
+			continue
+		case isGone(err):
+			_ = r.void(ctx, "gone")
+		case errors.Is(err, repository.ErrAhead):
+			_ = r.void(ctx, "gone")
+			r.testify(ctx)
+		case errors.Is(err, repository.ErrNotOwner):
+			if err := r.service.change(ctx, command.KeeperDrop, command.Keeper{}, r.owns); err == nil {
+				return
+			}
+		}
+		_ = ctxutil.Sleep(ctx, pauses.NextBackOff())
+	}
+}
+
+// session is an open bucket. It lasts through outages, but not through the loss of the bucket or its index.
+type session struct {
+	remote *remote
+	opts   *Options
+	repo   *repository.Repository
+	target *target
+	ctx    context.Context
+	end    context.CancelCauseFunc
+	users  sync.WaitGroup
+	// These wake the loops that run checkRecords and maintain.
+	wakeCheck, wakeMaintain chan struct{}
+	// filled is signaled when a write has found no room.
+	filled chan struct{}
+}
+
+// runSession opens the bucket and keeps it up to date. It returns the reason why it stopped.
+func (r *remote) runSession(ctx context.Context) error {
+	opts := r.service.bucketOptions(r.Config)
+	opts.CheckOwner = r.checkOwner
+	repo, err := repository.Open(ctx, opts)
+	if err != nil {
+		return err
+	}
+	defer repo.Close() // The index is only a cache.
+	x := &session{remote: r, opts: r.opts, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
+	x.filled = make(chan struct{}, 1)
+	x.target = newTarget(x)
+	x.ctx, x.end = context.WithCancelCause(ctx)
+	defer x.users.Wait()
+	r.setSession(x)
+	defer r.setSession(nil)
+	r.setFailure(nil)
+	r.setTried()
+
+	if r.isDirectory() {
+		x.users.Go(x.watchDisk)
+	}
+	x.end(r.keep(x))
+	return context.Cause(x.ctx)
+}
+
+// watchDisk ends the session when the disk is unplugged, even if there is nothing to write.
+func (x *session) watchDisk() {
+	for ctxutil.Sleep(x.ctx, diskInterval) == nil {
+		if x.repo.Unplugged(x.ctx) {
+			_ = x.observe(x.ctx, backend.ErrUnplugged)
+		}
+	}
+}
+
+// keep claims the bucket's records and writes to it until the session ends, except while it is full.
+func (r *remote) keep(x *session) error {
+	if err := r.service.change(x.ctx, command.KeeperClaim, command.Keeper{}, r.takenOver); err != nil {
+		return err
+	}
+	if err := r.void(x.ctx, x.repo.Generation()); err != nil {
+		return err
+	}
+	x.users.Go(func() { x.loop(x.ctx, x.wakeCheck, x.checkRecords) })
+	for {
+		if p, _ := r.state(); p.Full {
+			if err := x.awaitRoom(); err != nil {
+				return err
+			}
+		}
+		if err := x.write(); !errors.Is(err, backend.ErrFull) {
+			return err
+		}
+	}
+}
+
+// write runs the bucket's keeper and its maintenance. It returns backend.ErrFull once the bucket is full and
+// both have stopped.
+func (x *session) write() error {
+	r := x.remote
+	ctx, stop := context.WithCancelCause(x.ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { x.runMaintenance(ctx) })
+	running.Go(func() {
+		select {
+		case <-x.filled:
+			stop(backend.ErrFull)
+		case <-ctx.Done():
+		}
+	})
+	stop(r.opts.Keepers.Keep(ctx, keeper.Config{
+		ID: r.ID, Name: r.Name, Target: x.target, Interval: saveInterval, Removable: r.removable(),
+	}))
+	return context.Cause(ctx)
+}
+
+func (r *remote) setSession(x *session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.session = x
+}
+
+// use calls fn with the session and a context that ends with it. It fails if there is no session.
+func (r *remote) use(ctx context.Context, fn func(context.Context, *session) error) error {
+	r.mu.Lock()
+	x, failure := r.session, r.failure
+	if x != nil {
+		x.users.Add(1)
+		defer x.users.Done()
+	}
+	r.mu.Unlock()
+	if x == nil {
+		if failure != nil {
+			return failure
+		}
+		return errors.New("the backup is still being opened")
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(x.ctx, cancel)()
+	return fn(ctx, x)
+}
+
+// awaitOpen waits briefly for a bucket that is being opened for the first time.
+func (r *remote) awaitOpen(ctx context.Context) {
+	select {
+	case <-r.tried:
+	case <-ctx.Done():
+	}
+}
+
+// observe handles and returns the result of an operation. Even a successful one may have found corruption.
+func (x *session) observe(ctx context.Context, err error) error {
+	signal(x.wakeCheck)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if errors.Is(err, backend.ErrFull) {
+		_ = x.remote.update(func(p *progress) { p.Full = true }) // It takes effect even if it cannot be stored.
+		x.remote.setFailure(err)
+		signal(x.filled)
+		return err
+	}
+	x.remote.setFailure(err)
+	signal(x.wakeMaintain)
+	if isGone(err) || errors.Is(err, repository.ErrNotOwner) || errors.Is(err, repository.ErrAhead) || errors.Is(err, kv.ErrCorrupt) {
+		x.end(err)
+	}
+	if errors.Is(err, backend.ErrUnplugged) { // It may change while it is away, so it is opened anew.
+		x.end(err)
+	}
+	return err
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// loop calls step on wake, after the metadata has changed, and hourly in case a check is due.
+func (x *session) loop(ctx context.Context, wake chan struct{}, step func(context.Context) error) {
+	applied, stop := x.opts.Machine.Watch()
+	defer stop()
+	pauses := retry.Doubling(minRetry, maxRetry)
+	for delay := settleDelay; ctxutil.Sleep(ctx, delay) == nil; {
+		if err := step(ctx); err != nil {
+			_ = x.observe(ctx, err)
+			delay = pauses.NextBackOff()
+			continue
+		}
+		pauses.Reset()
+		delay = settleDelay
+		select {
+		case <-ctx.Done():
+		case <-applied:
+		case <-wake:
+		case <-time.After(time.Hour):
+		}
+	}
+}
+
+// checkRecords keeps the keeper records truthful. It never waits for the bucket.
+func (x *session) checkRecords(ctx context.Context) error {
+	all, err := view(x.opts.Machine, foldersOf)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Records(), x.remote.takenOver) }) {
+		x.end(errClaimed)
+	}
+	generation := x.repo.Generation()
+	if p, _ := x.remote.state(); p.Generation == generation {
+		return nil
+	}
+	_ = x.observe(ctx, repository.ErrCorrupt)
+	defer x.catchUp()
+	return x.remote.void(ctx, generation)
+}
+
+// catchUp lets the watermarks advance without waiting for saveInterval. It does not block.
+func (x *session) catchUp() {
+	x.users.Go(func() { _ = x.opts.Keepers.CatchUp(x.ctx, id.Folder{}, 0) }) // The target reports its failures.
+}
+
+func (x *session) runMaintenance(ctx context.Context) {
+	force := true // A daemon may never run for as long as saveInterval.
+	alarm := time.AfterFunc(checkInterval, func() { signal(x.wakeMaintain) })
+	defer alarm.Stop()
+	x.loop(ctx, x.wakeMaintain, func(ctx context.Context) error {
+		err := x.unpaused(ctx, func(ctx context.Context, interrupted bool) error { return x.maintain(ctx, force || interrupted) })
+		force = err != nil
+		if remaining, held := x.remote.untilErasure(); held {
+			alarm.Reset(max(remaining, minErasureWait))
+		}
+		return err
+	})
+}
+
+// unpaused calls step, but waits while the whole machine is paused. Snapshots and collections are large
+// transfers that belong to no folder. If a pause interrupts step, it is called again afterwards.
+func (x *session) unpaused(ctx context.Context, step func(ctx context.Context, interrupted bool) error) error {
+	var noFolder id.Folder // It follows the machine.
+	interrupted := false
+	for {
+		if err := x.opts.Pauses.AwaitResumed(ctx, noFolder); err != nil {
+			return err
+		}
+		unpaused, cancel := x.opts.Pauses.UntilPaused(ctx, noFolder)
+		err := step(unpaused, interrupted)
+		interrupted = err != nil && errors.Is(context.Cause(unpaused), peers.ErrPaused)
+		cancel()
+		if !interrupted {
+			return err
+		}
+	}
+}
+
+// maintain does what the keeper's loop does not. It saves changes that create no revision, collects
+// garbage and finds out when a failure is over.
+func (x *session) maintain(ctx context.Context, force bool) error {
+	p, failure := x.remote.state()
+	now, err := view(x.opts.Machine, summarize)
+	if err != nil {
+		return err
+	}
+	due := p.collectNow() || x.remote.erasureDue() || time.Since(p.Checked).Abs() >= checkInterval
+	if !force && !due && failure == nil && now.Records == p.Snapshot.Records {
+		return nil
+	}
+	if failure != nil {
+		if err := x.repo.Ping(ctx); err != nil {
+			return err
+		}
+		// Reads need not wait for the upload. But a server that answers a ping may get stuck again.
+		if errors.Is(failure, backend.ErrUnreachable) && !errors.Is(failure, backend.ErrStalled) {
+			x.remote.setFailure(nil)
+		}
+	}
+	if _, err := x.target.save(ctx, false); err != nil {
+		return err
+	}
+	x.catchUp()
+	p, _ = x.remote.state()
+	mayHaveGarbage := p.Saved.After(p.Checked) || p.Holding
+	switch {
+	case p.collectNow(), x.remote.erasureDue(), due && mayHaveGarbage:
+		err = x.target.collect(ctx)
+	case due:
+		err = x.checkListing(ctx)
+	}
+	if err == nil {
+		x.remote.setFailure(nil)
+	}
+	return x.observe(ctx, err)
+}
+
+// checkListing finds out whether objects have disappeared from the bucket.
+func (x *session) checkListing(ctx context.Context) error {
+	if _, err := x.repo.Verify(ctx, false); err != nil {
+		return err
+	}
+	return x.remote.update(func(p *progress) { p.Checked = time.Now() })
+}

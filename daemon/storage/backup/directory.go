@@ -1,0 +1,30 @@
+package backup
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/backend"
+)
+
+// WrongDirectory returns a better failure than err if the user has chosen a directory that exists, but has no
+// backup. Otherwise it returns nil. An empty directory may be the mount point of a disk that is unplugged.
+func WrongDirectory(dir string, err error) error {
+	hasNoBackup := errors.Is(err, backend.ErrUnplugged) && !errors.Is(err, backend.ErrOtherStore)
+	if !hasNoBackup {
+		return nil
+	}
+	entries, _ := os.ReadDir(dir) // If this fails, err is right.
+	if len(entries) == 0 {
+		return nil
+	}
+	for _, entry := range entries {
+		inside := filepath.Join(dir, entry.Name())
+		if entry.IsDir() && backend.HasStore(inside) {
+			return reason.Errorf(reason.BackupIsInside(), "this directory is not a backup, but there is one in %s", inside)
+		}
+	}
+	return reason.Errorf(reason.RecoverNotFound(), "this directory is not a backup")
+}

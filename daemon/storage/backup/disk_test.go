@@ -1,0 +1,150 @@
+package backup_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/recovery"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
+)
+
+// awaitOnlyWriter waits until m lists one remote, which works and has the given writer.
+func (m *machine) awaitOnlyWriter(name string) {
+	m.t.Helper()
+	eventually(m.t, func() error {
+		list := m.status().Remotes
+		if len(list) != 1 || list[0].Writer != name || list[0].Cause != nil {
+			return fmt.Errorf("the remotes are %+v, want one on %s", list, name)
+		}
+		return nil
+	})
+}
+
+func TestMovedDiskIsListedOnce(t *testing.T) {
+	t.Parallel()
+	a := newCluster(t)
+	b := a.invite()
+	a.save("file", kib)
+	onA := api.RemoteAddRequest{Name: remoteName, URL: t.TempDir(), StaysAttached: true}
+	onB := api.RemoteAddRequest{Name: remoteName, URL: filepath.Join(t.TempDir(), "disk"), StaysAttached: true}
+	onB.Key = call(a, api.OpRemoteAdd, onA).Key
+	a.awaitState(api.RemoteCurrent)
+
+	must(t, os.Rename(onA.URL, onB.URL))
+	a.awaitState(api.RemoteFailed)
+	call(b, api.OpRemoteAdd, onB)
+	a.awaitOnlyWriter("b")
+	b.awaitOnlyWriter("b")
+
+	must(t, os.Rename(onB.URL, onA.URL))
+	call(a, api.OpRemoteAdd, onA)
+	a.awaitOnlyWriter("a")
+	b.awaitOnlyWriter("a")
+}
+
+func TestSampleComesFromTheBackup(t *testing.T) {
+	t.Parallel()
+	a := newCluster(t)
+	a.save("file", 1024*kib)
+	disk := t.TempDir()
+	added := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk})
+	a.awaitState(api.RemoteCurrent)
+
+	wrong, err := repository.NewKey()
+	must(t, err)
+	_, err = try(a, api.OpRemoteTest, api.RemoteTestRequest{Name: remoteName, Key: wrong})
+	mustFail(t, err, repository.ErrWrongKey)
+	typed := strings.ToLower(added.Key[:15] + " " + added.Key[15:40] + "\r\n" + added.Key[40:])
+	req := api.RemoteTestRequest{Name: remoteName, Key: typed}
+	if res := call(a, api.OpRemoteTest, req); res.Files != 1 || len(res.Failed) > 0 {
+		t.Errorf("an intact backup gives %+v", res)
+	}
+
+	packs, err := filepath.Glob(filepath.Join(disk, "*", "packs", "*"))
+	must(t, err)
+	for _, name := range packs {
+		data, err := os.ReadFile(name)
+		must(t, err)
+		if len(data) > 512*kib { // The others have only metadata.
+			data[len(data)/2] ^= 1
+			must(t, os.WriteFile(name, data, 0o600))
+		}
+	}
+	if res := call(a, api.OpRemoteTest, req); res.Files != 0 || len(res.Failed) != 1 {
+		t.Errorf("a damaged backup gives %+v", res)
+	}
+}
+
+func TestKeyIsShownOnlyUntilConfirmed(t *testing.T) {
+	t.Parallel()
+	a := newCluster(t)
+	check := func(name, wantKey string) {
+		t.Helper()
+		shown, err := try(a, api.OpRemoteKey, api.RemoteKeyRequest{Name: name})
+		if shown.Key != wantKey {
+			t.Errorf("%s shows the key %q (%v), want %q", name, shown.Key, err, wantKey)
+		}
+		for _, r := range a.status().Remotes {
+			if r.Name == name && r.KeyUnconfirmed != (wantKey != "") {
+				t.Errorf("the status is %+v", r)
+			}
+		}
+	}
+	inTerminal := api.RemoteAddRequest{Name: "terminal", URL: t.TempDir()}
+	otherKey := call(a, api.OpRemoteAdd, inTerminal).Key
+	inTerminal.ConfirmKeyLater = true // Changing a backup must not reveal its key.
+	call(a, api.OpRemoteAdd, inTerminal)
+	check("terminal", "")
+
+	disk := t.TempDir()
+	key := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk, ConfirmKeyLater: true}).Key
+	call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk})
+	_, err := try(a, api.OpRemoteConfirmKey, api.RemoteConfirmKeyRequest{Name: remoteName, Key: otherKey})
+	mustFail(t, err, repository.ErrWrongKey)
+	check(remoteName, key)
+
+	call(a, api.OpRemoteConfirmKey, api.RemoteConfirmKeyRequest{Name: remoteName, Key: key})
+	check(remoteName, "")
+	a.stop()
+	a.start()
+	check(remoteName, "")
+}
+
+func TestWrongDirectoryIsExplained(t *testing.T) {
+	t.Parallel()
+	a := newCluster(t)
+	top := t.TempDir()
+	disk := filepath.Join(top, "disk")
+	inside := filepath.Join(disk, "backup")
+	must(t, os.Mkdir(disk, 0o755))
+	key := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: inside}).Key
+	a.awaitState(api.RemoteCurrent)
+
+	const unplugged = "the backup's disk is not there"
+	check := func(err error, want string) {
+		t.Helper()
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, `"owner"`) {
+			t.Errorf("got %q, want %q and no name of an object", got, want)
+		}
+	}
+	for dir, want := range map[string]string{
+		disk:                       "this directory is not a backup, but there is one in " + inside,
+		top:                        "this directory is not a backup",
+		t.TempDir():                unplugged, // It may be a mount point.
+		filepath.Join(top, "gone"): unplugged,
+	} {
+		req := api.RemoteAddRequest{Name: remoteName, URL: dir, Key: key}
+		_, err := try(a, api.OpRemoteAdd, req)
+		check(err, want)
+		_, err = recovery.SnapshotTimes(t.Context(), req)
+		check(err, want)
+	}
+
+	must(t, os.Rename(disk, disk+".away"))
+	_, err := try(a, api.OpRemoteTest, api.RemoteTestRequest{Name: remoteName, Key: key})
+	check(err, unplugged)
+}

@@ -1,9 +1,0 @@
-// Package backup recovers a node from a backup, which package remote has written.
-//
-// A backup has the cluster's metadata and the content of every version, but no member's key, Raft state or
-// local store. The recovered node gets a new key, and becomes the only member.
-//
-// [Recover] builds the stores in a subdirectory of the home directory, verifies
-// every object, and then moves them into place. It writes node.json last, so an
-// interrupted recovery leaves no node behind and can be run again.
-package backup

@@ -1,0 +1,255 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/backend"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/retry"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// An ordinary collection follows a snapshot, and a snapshot follows the new content. In a full bucket, that
+// order would never free anything. The session therefore stops its keeper, collects without a snapshot, and
+// starts a new keeper once a trial upload fits. The bucket can be read all the while.
+
+const (
+	// maxServerRetry bounds the delay between trial uploads to a server. Each sends several packs in vain.
+	maxServerRetry = 15 * time.Minute
+	// collectRetry is the delay after a collection has failed in a full bucket.
+	collectRetry = time.Hour
+)
+
+// awaitRoom frees what it can in a full bucket, and returns nil once the bucket can be written again. The keeper
+// must not be running, because the objects that it has buffered are discarded.
+func (x *session) awaitRoom() error {
+	longestPause := maxServerRetry
+	if x.remote.isDirectory() {
+		longestPause = maxRetry
+	}
+	pauses := retry.Doubling(minRetry, longestPause)
+	m := roomMaker{session: x}
+	for {
+		err := x.unpaused(x.ctx, func(ctx context.Context, _ bool) error { return m.attempt(ctx) })
+		if err == nil {
+			break
+		}
+		_ = x.observe(x.ctx, err)
+		if !errors.Is(err, backend.ErrFull) { // For any other failure, observe sends a signal that would end the pause at once.
+			drain(x.wakeMaintain)
+		}
+		select {
+		case <-x.ctx.Done():
+			return context.Cause(x.ctx)
+		case <-x.wakeMaintain: // The user has run gc.
+		case <-time.After(pauses.NextBackOff()):
+		}
+	}
+	drain(x.filled)
+	x.remote.setFailure(nil)
+	return x.remote.update(func(p *progress) { p.Full = false })
+}
+
+func drain(c chan struct{}) {
+	select {
+	case <-c:
+	default:
+	}
+}
+
+// roomMaker works on a bucket from the time that it is full until it has room.
+type roomMaker struct {
+	*session
+	// The next collection is at the time due, or as soon as the user has asked for more than collectedFor.
+	due          time.Time
+	collectedFor demand
+}
+
+// demand changes whenever the user purges something or runs gc.
+type demand struct {
+	purges    uint64
+	requested time.Time
+}
+
+// attempt returns nil if the bucket has room now.
+func (m *roomMaker) attempt(ctx context.Context) error {
+	if err := m.repo.Ping(ctx); err != nil {
+		return err
+	}
+	if err := m.target.discard(ctx); err != nil {
+		return err
+	}
+	if err := m.collectIfDue(ctx); err != nil {
+		return err
+	}
+	err := m.tryWriting(ctx)
+	if errors.Is(err, backend.ErrFull) { // What did not fit would occupy memory, and make verify fail.
+		return errors.Join(err, m.target.discard(ctx))
+	}
+	return err
+}
+
+// collectIfDue only logs the failure of a collection, because the user may have made room in another way.
+func (m *roomMaker) collectIfDue(ctx context.Context) error {
+	p, _ := m.remote.state()
+	now, err := view(m.opts.Machine, summarize)
+	if err != nil {
+		return err
+	}
+	wanted := demand{purges: now.Purges, requested: p.Requested}
+	if wanted == m.collectedFor && time.Now().Before(m.due) {
+		return nil
+	}
+	if _, err := m.opts.Quorum.Freshness(ctx, true); err != nil { // The bucket may hold history that this node lacks.
+		return ctx.Err()
+	}
+
+	err = m.target.collectWithoutSnapshot(ctx)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	interval := checkInterval
+	if err != nil {
+		m.opts.Log.Warn("cannot free all the garbage in a full backup", "backup", m.remote.Name, "error", err)
+		interval = collectRetry
+	}
+	m.collectedFor = wanted
+	m.due = time.Now().Add(min(interval, m.opts.EraseDelay))
+	return m.target.discard(ctx) // The copy of a pack may not have fitted.
+}
+
+// tryWriting returns nil if the start of a backlog fits or, without a backlog, if all outstanding work does.
+func (m *roomMaker) tryWriting(ctx context.Context) error {
+	hasBacklog, err := m.target.uploadSample(ctx)
+	if err != nil || hasBacklog {
+		return err
+	}
+	return m.maintain(ctx, true)
+}
+
+// discard forgets the objects that have not been uploaded. Some of them may have been purged since.
+func (t *target) discard(ctx context.Context) error {
+	return t.exclusive(ctx, func(*meta.View) error {
+		clear(t.buffered)
+		return t.repo.Discard(ctx)
+	})
+}
+
+// uploadSample uploads as much as a snapshot waits for, and reports whether a folder has more.
+func (t *target) uploadSample(ctx context.Context) (hasBacklog bool, err error) {
+	err = t.exclusive(ctx, func(v *meta.View) error {
+		all, err := foldersOf(v)
+		if err != nil {
+			return err
+		}
+		windows := 0
+		countWindow := func(meta.Position) error {
+			windows++
+			if windows >= snapshotWindows {
+				return errBacklog
+			}
+			return nil
+		}
+		for _, f := range all {
+			unclaimed := command.SpanOf(f.Keeper(t.remote.ID).Complete(), f.Head)
+			_, err := t.upload(ctx, v.In(f.ID), unclaimed, countWindow)
+			if errors.Is(err, errBacklog) {
+				hasBacklog = true
+				break
+			}
+			if err != nil && !errors.Is(err, peers.ErrPaused) {
+				return err
+			}
+		}
+		return t.repo.Flush(ctx)
+	})
+	return hasBacklog, err
+}
+
+// collectWithoutSnapshot is like collect for a full bucket. The newest snapshot stays, and may go on naming purged
+// files. It therefore records no progress: an ordinary collection finishes the work once there is room.
+func (t *target) collectWithoutSnapshot(ctx context.Context) error {
+	p, _ := t.remote.state()
+	o := t.expireByAge()
+	o.Full = true
+	if _, err := t.opts.Local.ReadNote(epochNote, &o.Epoch); err != nil { // It must not be newer than the view.
+		return fmt.Errorf("collect garbage: %w", err)
+	}
+	return t.exclusive(ctx, func(v *meta.View) error {
+		now, err := summarize(v)
+		if err != nil {
+			return err
+		}
+		o.ExpireAll = p.DropAt == now.Records
+		o.Exhaustive = o.ExpireAll || now.Purges != p.Erasure.Erased.total()
+		res, err := t.repo.Collect(ctx, o, func(keep func(chunks.File) error) error {
+			if err := mark(ctx, v, keep); err != nil {
+				return err
+			}
+			return t.markLastCopies(ctx, v, keep)
+		})
+		if err != nil {
+			return fmt.Errorf("collect garbage: %w", err)
+		}
+		t.opts.Log.Info("collected the garbage in a full backup", "backup", t.remote.Name, "freed", res.Freed)
+		return nil
+	})
+}
+
+// markLastCopies calls keep for the bucket's last copies of the files that still exist in v. Retention spares
+// the revision at the bucket's watermark, but that may be behind the newest snapshot, or have been reset. Those copies
+// are then pruned in favour of versions for which there is no room, and deleting them would lose the files.
+func (t *target) markLastCopies(ctx context.Context, v *meta.View, keep func(chunks.File) error) error {
+	all, err := foldersOf(v)
+	if err != nil {
+		return err
+	}
+	scratch := filepath.Join(t.remote.service.bucketOptions(t.remote.Config).Dir, "snapshot")
+	_, err = t.opts.viewSnapshot(ctx, t.repo, scratch, func(saved *meta.View) error {
+		for _, f := range all {
+			complete := f.Keeper(t.remote.ID).Complete()
+			err := eachLastCopy(saved.In(f.ID), v.In(f.ID), complete, func(c meta.Content) error {
+				if err := keep(workspace.FileOf(c.Content)); err != nil && !errors.Is(err, chunks.ErrMissing) {
+					return err
+				}
+				return ctx.Err()
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if errors.Is(err, repository.ErrNotFound) { // The first upload has filled the bucket.
+		return nil
+	}
+	return err
+}
+
+// eachLastCopy calls fn for the versions in a snapshot that may be the bucket's newest of a file that exists now,
+// unless they have been purged. The bucket holds everything up to the revision complete, and may lack any later version.
+func eachLastCopy(saved, now *meta.FolderView, complete id.Revision, fn func(meta.Content) error) error {
+	savedTree := saved.Entries()
+	tree := now.Entries()
+	err := saved.EachContent(func(c meta.Content) error {
+		hasStoredSuccessor := savedTree.At(c.ID, complete).Revision > c.Revision
+		if hasStoredSuccessor || !tree.Head(c.ID).IsLive() {
+			return nil
+		}
+		record := tree.At(c.ID, c.Revision)
+		if record.Revision == c.Revision && record.Purged {
+			return nil
+		}
+		return fn(c)
+	})
+	return errors.Join(err, savedTree.Err(), tree.Err())
+}

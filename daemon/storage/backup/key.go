@@ -1,0 +1,57 @@
+package backup
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
+)
+
+// UnconfirmedKey handles api.OpRemoteKey, for a user who has closed the page before storing the key.
+func (s *Service) UnconfirmedKey(_ context.Context, req api.RemoteKeyRequest) (none api.RemoteKeyResult, _ error) {
+	r, err := s.named(req.Name)
+	if err != nil {
+		return none, err
+	}
+	if !r.KeyUnconfirmed {
+		return none, reason.Errorf(reason.InvalidRequest(), "the recovery key of %s is stored, and is not shown again", r.Name)
+	}
+	sameDisk := r.isDirectory() && s.sharesDisk(r.URL)
+	return api.RemoteKeyResult{Name: r.Name, URL: r.URL, Endpoint: r.Endpoint, Key: r.Key, SameDisk: sameDisk}, nil
+}
+
+// ConfirmKey handles api.OpRemoteConfirmKey. It compares the key, because a page that was left open may show that of
+// an earlier backup with the same name.
+func (s *Service) ConfirmKey(ctx context.Context, req api.RemoteConfirmKeyRequest) (api.RemoteConfirmKeyResult, error) {
+	err := s.administer(ctx, func(_, run context.Context) error {
+		r, err := s.named(req.Name)
+		if err != nil {
+			return err
+		}
+		if !r.hasKey(req.Key) {
+			return reason.Errorf(reason.RecoverWrongKey(), "confirm the key of %s: %w", r.Name, repository.ErrWrongKey)
+		}
+		if !r.KeyUnconfirmed {
+			return nil
+		}
+		confirmed := r.Config
+		confirmed.KeyUnconfirmed = false
+		return s.replace(run, r, confirmed)
+	})
+	return api.RemoteConfirmKeyResult{}, err
+}
+
+// named returns the remote of this node that has the given name.
+func (s *Service) named(name string) (*remote, error) {
+	r := s.find(func(r *remote) bool { return r.Name == name })
+	if r == nil {
+		return nil, reason.Errorf(reason.UnknownRemote(), "this machine has no backup %q", name)
+	}
+	return r, nil
+}
+
+// hasKey reports whether typed is the remote's recovery key.
+func (r Config) hasKey(typed string) bool {
+	return NewConfig(api.RemoteAddRequest{Key: typed}).Key == r.Key
+}

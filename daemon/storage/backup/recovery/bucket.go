@@ -1,0 +1,406 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/backend"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
+	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// maxLostNamed limits the lost versions that a recovery names.
+const maxLostNamed = 500
+
+// RecoverOptions configures Recover.
+type RecoverOptions struct {
+	Home string
+	// Remote has the bucket's location, credentials and recovery key. Its name is ignored.
+	Remote api.RemoteAddRequest
+	// Name, Listen and Advertise are as for a new node, but Name defaults to that of the bucket's writer.
+	Name, Listen, Advertise string
+	// To is the absolute path of the directory that gets one subdirectory per folder. If it is
+	// empty, folders get the paths that they had on the writer.
+	To string
+	// ReadOnly leaves the bucket to its present writer. The new node then has no remote.
+	ReadOnly bool
+	// Locked is true if the caller holds the lock of Home.
+	Locked bool
+	// Before, unless it is zero, selects the newest snapshot that is older.
+	Before time.Time
+	// Progress receives the bytes downloaded and their approximate total. Calls do not overlap.
+	Progress func(done, total int64)
+	// WriteFiles is called once the node exists. It must run the node until its folders are on disk.
+	WriteFiles func(RestoreResult) error
+}
+
+// recoveryNote is the content of home.BucketRecoveryFile.
+type recoveryNote struct {
+	URL    string       `json:"url"`
+	Result storedResult `json:"result"`
+}
+
+// storedResult is a RestoreResult with the keys that it has on disk.
+type storedResult struct {
+	Created         time.Time        `json:"time"`
+	Node            string           `json:"node"`
+	Home            string           `json:"home"`
+	DryRun          bool             `json:"dry_run"`
+	Folders         []RestoredFolder `json:"folders"`
+	Objects         uint64           `json:"objects"`
+	Bytes           int64            `json:"bytes"`
+	Versions        uint64           `json:"versions"`
+	Incomplete      uint64           `json:"lacking"`
+	IncompleteNames []string         `json:"lacking_names"`
+	Corruption      []string         `json:"damage"`
+	Outdated        bool             `json:"outdated,omitempty"`
+	SoleMember      bool             `json:"alone"`
+	Members         []string         `json:"members"`
+	PublicURL       string           `json:"public_url,omitempty"`
+}
+
+// interruptedRecovery returns the note of a recovery from url that has created the node but not its files.
+func interruptedRecovery(h home.Dir, url string) (note recoveryNote, found bool) {
+	if _, err := os.Lstat(h.ConfigFile()); err != nil {
+		return recoveryNote{}, false
+	}
+	if err := home.ReadJSON(h.Path(home.BucketRecoveryFile), &note); err != nil {
+		return recoveryNote{}, false
+	}
+	return note, note.URL == url
+}
+
+// Recover creates the only member of a cluster in an empty home directory from a bucket, and makes it
+// the bucket's writer. It refuses if a member is still running, unless o.ReadOnly is set. Lost
+// content is not an error; the result names it. In the result, paths are the folders' new roots.
+// After an interruption, the next call starts over or, if the node exists, calls o.WriteFiles again.
+func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
+	if err := backup.NewConfig(o.Remote).Access().Location.Validate(); err != nil {
+		return RestoreResult{}, reason.Errorf(reason.InvalidRequest(), "recover: %w", err)
+	}
+	if o.To != "" && manager.IsInside(o.To, o.Home) {
+		return RestoreResult{}, reason.Errorf(reason.InvalidRequest(), "recover: the folders must be outside Lockstep's home directory %s", o.Home)
+	}
+	h := home.Dir(o.Home)
+	note, interrupted := interruptedRecovery(h, backup.NewConfig(o.Remote).URL)
+	if !interrupted {
+		r := newRestoreJob(o)
+		if err := r.build(ctx); err != nil {
+			return r.result, recoverError(o.Remote.URL, err)
+		}
+		note.Result = storedResult(r.result)
+	} else if release, err := h.Lock(); err == nil { // otherwise the daemon is running and does this
+		err = errors.Join(clearRestore(h), rejoin.Resume(ctx, h))
+		release()
+		if err != nil {
+			return RestoreResult(note.Result), err
+		}
+	}
+	if err := o.WriteFiles(RestoreResult(note.Result)); err != nil {
+		return RestoreResult(note.Result), err
+	}
+	return RestoreResult(note.Result), atomicfile.Remove(h.Path(home.BucketRecoveryFile))
+}
+
+// SnapshotTimes returns the times of the states that Recover can bring back from a bucket, oldest first.
+func SnapshotTimes(ctx context.Context, r api.RemoteAddRequest) ([]time.Time, error) {
+	times, err := repository.SnapshotTimes(ctx, backup.NewConfig(r).Access())
+	if err != nil {
+		return nil, recoverError(r.URL, err)
+	}
+	return times, nil
+}
+
+// listTimes formats the first few of times, and the last one.
+func listTimes(times []time.Time) string {
+	const limit = 8
+	var texts []string
+	for _, t := range times {
+		texts = append(texts, t.Local().Format(time.RFC3339))
+	}
+	if len(texts) <= limit {
+		return strings.Join(texts, ", ")
+	}
+	return fmt.Sprintf("%s and %d more, up to %s", strings.Join(texts[:limit], ", "), len(texts)-limit, texts[len(texts)-1])
+}
+
+func recoverError(url string, err error) error {
+	if wrong := backup.WrongDirectory(url, err); wrong != nil {
+		return wrong
+	}
+	if early, ok := errors.AsType[*repository.TooEarlyError](err); ok {
+		return reason.Errorf(reason.RecoverTooEarly(), "recover from %s: %w; its snapshots are from %s", url, err, listTimes(early.Times))
+	}
+	if errors.Is(err, backend.ErrOtherStore) {
+		err = repository.ErrWrongKey
+	}
+	for cause, kind := range map[error]reason.Func0{
+		backend.ErrUnplugged:   reason.RecoverNotFound,
+		backend.ErrNoDirectory: reason.RecoverNotFound,
+		backend.ErrLogin:       reason.RemoteLoginFailed,
+		backend.ErrHostUnknown: reason.RemoteHostUnknown,
+		backend.ErrHostChanged: reason.RemoteHostChanged,
+		repository.ErrWrongKey: reason.RecoverWrongKey,
+		backend.ErrUnreachable: reason.RecoverUnreachable,
+		backend.ErrDenied:      reason.RecoverDenied,
+		backend.ErrNoBucket:    reason.RecoverNoBucket,
+		repository.ErrAhead:    reason.RecoverBucketChanged,
+		repository.ErrNotFound: reason.RecoverNotFound,
+	} {
+		if errors.Is(err, cause) {
+			return reason.Errorf(kind(), "recover from %s: %w", url, err)
+		}
+	}
+	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Unwrap() != nil { // Its advice stays a separate hint.
+		return reason.Errorf(&failure.Reason, "recover from %s: %w", url, failure.Unwrap())
+	}
+	return fmt.Errorf("recover from %s: %w", url, err)
+}
+
+// stage fills the stores of s from the bucket.
+func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
+	config := backup.NewConfig(r.opts.Remote)
+	access := config.Access()
+	access.Dir = s.path("index")
+	access.Fatal = s.fatal
+	repo, err := repository.Open(ctx, access)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		// The daemon takes over the index, which records what has to be uploaded again.
+		if err = errors.Join(err, repo.Close()); err == nil && !r.opts.ReadOnly {
+			dir := r.home.Path(home.RemotesDir)
+			err = errors.Join(os.MkdirAll(dir, 0o700), os.Rename(access.Dir, filepath.Join(dir, repo.Owner().ID.String())))
+		}
+	}()
+	ident, err := transport.NewIdentity()
+	if err == nil {
+		err = transport.SaveIdentity(s.path("identity"), ident)
+	}
+	if err != nil {
+		return err
+	}
+	var paths map[string]string
+	load := func(st *store.Store) (err error) {
+		paths, err = r.loadMetadata(ctx, repo, st, ident)
+		return err
+	}
+	err = s.withMetadata(load, func(v *meta.View) error {
+		if err := r.planFolders(v, paths); err != nil {
+			return err
+		}
+		if !r.opts.ReadOnly { // before the download, which may take hours
+			if err := r.checkTakeOver(ctx, v, access, repo.Owner(), ident); err != nil {
+				return err
+			}
+		}
+		if err := r.download(ctx, repo, s); err != nil {
+			return err
+		}
+		former, err := v.Members().All()
+		if err != nil {
+			return err
+		}
+		r.result.PublicURL = cluster.PublicURL(former)
+		if err := s.checkVersions(ctx, v); err != nil || r.opts.ReadOnly {
+			return err
+		}
+		return r.takeOver(ctx, v, config, repo.Owner(), ident.ID())
+	})
+	if err != nil {
+		return err
+	}
+	for _, f := range r.folders { // the daemon takes this directory as proof that the disk is mounted
+		if err := os.MkdirAll(filepath.Join(f.Root, id.ReservedName), 0o700); err != nil {
+			return err
+		}
+	}
+	if err := mappings.SavePending(r.home, r.folders); err != nil {
+		return err
+	}
+	return home.WriteJSON(r.home.Path(home.BucketRecoveryFile), recoveryNote{config.URL, storedResult(r.result)})
+}
+
+// loadMetadata loads a snapshot and returns the writer's folder paths. The bucket has no
+// member's private key, so the new node is added as a member under ident.
+func (r *restoreJob) loadMetadata(ctx context.Context, repo *repository.Repository, st *store.Store, ident *transport.Identity) (map[string]string, error) {
+	db, release := st.Acquire()
+	defer release()
+	snapshot, err := repo.LoadSnapshot(ctx, db, r.opts.Before)
+	if err != nil {
+		return nil, err
+	}
+	r.cluster = repo.Owner().Cluster
+	r.level = snapshot.Level
+	r.result.Created = snapshot.Created
+	r.result.Node = snapshot.Node
+	r.result.SoleMember = true
+	r.result.Outdated = snapshot.Outdated
+	r.newest = snapshot.Newest
+	r.result.Corruption = append(r.result.Corruption, snapshot.Skipped[:min(len(snapshot.Skipped), maxLostNamed)]...)
+	c, err := r.config()
+	if err != nil {
+		return nil, err
+	}
+	r.self = command.NodeRecord{
+		ID: ident.ID(), Name: c.Name, Address: c.Advertise, Added: time.Now(),
+		AdmittedBy: ident.ID(), Signature: join.SignAdmission(ident, r.cluster, ident.ID()),
+	}
+	return snapshot.Paths, meta.AddSuccessor(db, r.self)
+}
+
+// planFolders chooses and creates an empty directory for each folder.
+func (r *restoreJob) planFolders(v *meta.View, paths map[string]string) error {
+	res := &r.result
+	err := eachFolder(v, func(f meta.Folder, head meta.Commit) error {
+		if f.Removed {
+			return nil // its history is recovered, so the removal can still be undone
+		}
+		root, err := r.createRoot(f, paths[f.Name])
+		if err != nil {
+			return reason.Errorf(reason.RecoverNoDirectory(), "folder %s: %w", f.Name, err)
+		}
+		t, err := v.In(f.ID).Totals()
+		r.folders = append(r.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: root})
+		res.Folders = append(res.Folders, RestoredFolder{Name: f.Name, Revision: uint64(head.Revision), Files: int64(t.Files), Size: int64(t.Bytes), Path: root})
+		return err
+	})
+	slices.SortFunc(res.Folders, func(a, b RestoredFolder) int { return cmp.Compare(a.Name, b.Name) })
+	return err
+}
+
+// createRoot returns the real path of an empty directory for a folder. It does not create the parent
+// of the former path, which may be a mount point.
+func (r *restoreJob) createRoot(f meta.Folder, former string) (string, error) {
+	root, mkdir := former, os.Mkdir
+	if r.opts.To != "" {
+		name := offer.Directory(f.Name, f.Directory(), spelling.Title(f.Name, filepath.Base(former)))
+		root, mkdir = filepath.Join(r.opts.To, offer.Free(name, r.hasRootNamed)), os.MkdirAll
+	}
+	if !filepath.IsAbs(root) {
+		return "", errors.New("the backup has no usable path for it")
+	}
+	location := r.opts.Remote.URL
+	isInBackup := backend.KindOf(location) == backend.Directory && manager.IsInside(root, location)
+	if isInBackup {
+		return "", fmt.Errorf("%s is inside the backup, and would be lost with it", root)
+	}
+	if err := mkdir(root, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	entries, err := os.ReadDir(root)
+	if err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != id.ReservedName && e.Name() != "lost+found" }) {
+		return "", fmt.Errorf("%s is not empty", root)
+	}
+	return filepath.EvalSymlinks(root)
+}
+
+func (r *restoreJob) hasRootNamed(name string) bool {
+	isNamed := func(f mappings.Pending) bool { return spelling.Same(filepath.Base(f.Root), name) }
+	return slices.ContainsFunc(r.folders, isNamed)
+}
+
+// checkTakeOver fails if a member of the cluster answers or the bucket cannot be written.
+func (r *restoreJob) checkTakeOver(ctx context.Context, v *meta.View, access repository.Options, owner repository.Owner, ident *transport.Identity) error {
+	nodes, err := v.Members().All()
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(nodes, func(n command.NodeRecord) bool { return n.ID == ident.ID() })
+	if names := reachable(ctx, ident, owner.Cluster, others); len(names) > 0 {
+		return reason.Errorf(reason.RecoverClusterExists(), "some of your machines still work (%s)", strings.Join(names, ", "))
+	}
+	_, err = repository.Claim(ctx, access, owner) // The owner stays the same.
+	return err
+}
+
+// probeTimeout is how long a recovery waits for former members to answer.
+const probeTimeout = 5 * time.Second
+
+// reachable returns the sorted names of the members that answer.
+func reachable(ctx context.Context, ident *transport.Identity, cluster id.Cluster, members []command.NodeRecord) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var mu sync.Mutex // guards names
+	var wg sync.WaitGroup
+	for _, m := range members {
+		wg.Go(func() {
+			if _, err := join.QueryStatus(ctx, ident, cluster, join.Member{ID: m.ID, Addresses: []string{m.Address}}); err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			names = append(names, m.Name)
+		})
+	}
+	wg.Wait()
+	slices.Sort(names)
+	return names
+}
+
+// takeOver makes the new node the bucket's writer, unless a snapshot that was written during the
+// download has history that v lacks. The earlier snapshots stay until they expire.
+func (r *restoreJob) takeOver(ctx context.Context, v *meta.View, config backup.Config, owner repository.Owner, self id.Node) error {
+	access := config.Access()
+	access.CheckHeads = func(_ context.Context, h repository.Heads) error { return h.Check(v) }
+	owner.Writer = rand.Text()
+	owner.Node = self
+	owner.RecoveredAt = r.newest
+	owner.Skipped = nil
+	if _, err := repository.Claim(ctx, access, owner); err != nil {
+		return err
+	}
+	config.ID = owner.ID
+	config.Name = owner.Name
+	config.Writer = owner.Writer
+	return backup.SaveConfigs(r.home, []backup.Config{config})
+}
+
+func (r *restoreJob) download(ctx context.Context, repo *repository.Repository, s *staging) error {
+	res, total := &r.result, repo.Bytes()
+	var mu sync.Mutex // guards res
+	corrupt, err := repo.Export(ctx, func(records []byte) error {
+		n, err := s.chunks.Import(ctx, records)
+		mu.Lock()
+		defer mu.Unlock()
+		res.Objects += uint64(n)
+		res.Bytes += int64(len(records))
+		r.opts.Progress(res.Bytes, total)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	res.Corruption = append(res.Corruption, corrupt[:min(len(corrupt), maxLostNamed)]...)
+	return s.chunks.Sync(ctx)
+}

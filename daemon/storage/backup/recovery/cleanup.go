@@ -1,0 +1,47 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+)
+
+// ClearScratch removes the leftovers of interrupted operations and recoveries.
+func ClearScratch(h home.Dir) error {
+	if err := os.RemoveAll(h.ScratchDir()); err != nil {
+		return fmt.Errorf("remove temporary files: %w", err)
+	}
+	return clearRestore(h)
+}
+
+// clearRestore removes the restore directory. If the restore was interrupted before it wrote
+// node.json, the parts it had already installed are removed too.
+func clearRestore(h home.Dir) error {
+	if _, err := os.Lstat(h.RestoreDir()); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if _, err := os.Lstat(h.ConfigFile()); errors.Is(err, fs.ErrNotExist) {
+		for _, p := range installedPaths(h) {
+			if err := os.RemoveAll(p); err != nil {
+				return fmt.Errorf("clean up earlier restore: %w", err)
+			}
+		}
+	}
+	if err := os.RemoveAll(h.RestoreDir()); err != nil {
+		return fmt.Errorf("clean up earlier restore: %w", err)
+	}
+	return atomicfile.SyncDir(string(h))
+}
+
+// installedPaths lists what a restore may put into h before it writes node.json.
+func installedPaths(h home.Dir) []string {
+	return append(h.Branches(),
+		h.IdentityDir(), h.Path(home.NextIdentityDir), h.Path(home.RecoveringFile),
+		h.MetaDir(), h.LocalDir(), h.PacksDir(),
+		h.Path(home.RemotesFile), h.Path(home.RemotesDir), h.Path(home.PendingFoldersFile), h.Path(home.BucketRecoveryFile),
+	)
+}

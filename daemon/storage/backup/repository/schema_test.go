@@ -1,0 +1,13 @@
+package repository
+
+import (
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/test/golden"
+)
+
+// TestSchema pins the documents in a bucket.
+func TestSchema(t *testing.T) {
+	t.Parallel()
+	golden.Schema(t, `^floorFormat |^ownerName `, document{})
+}

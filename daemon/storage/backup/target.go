@@ -1,0 +1,376 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/zeebo/blake3"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// snapshotWindows is how many windows of each folder a snapshot waits for. The keeper uploads the rest.
+const snapshotWindows = 4
+
+// errBacklog means that a folder has more to upload than a snapshot waits for.
+var errBacklog = errors.New("the folder has a backlog")
+
+// summary identifies the metadata that is worth a snapshot. It leaves out the keeper records, since
+// every snapshot changes them.
+type summary struct {
+	Heads   id.Digest
+	Records id.Digest // what changes without a new revision
+	Purges  uint64    // over all folders
+	// Generation is the bucket's generation at the time of the snapshot.
+	Generation string
+}
+
+func summarize(v *meta.View) (s summary, err error) {
+	heads, records := blake3.New(), blake3.New()
+	names, err := v.NodeNames()
+	if err != nil {
+		return summary{}, err
+	}
+	all, err := v.Folders()
+	if err != nil {
+		return summary{}, err
+	}
+	fmt.Fprintln(records, names) // Maps are printed in key order.
+	shares, err := v.Shares().All()
+	if err != nil {
+		return summary{}, err
+	}
+	for _, share := range shares {
+		fmt.Fprintln(records, share.ID, share.Guest, share.Write, share.Quota, share.Expires.Unix(), share.Revoked, share.Suspended)
+		if !share.Salt.IsZero() { // Its guest recognizes a recovered machine only by the newest salt.
+			fmt.Fprintln(records, share.Salt)
+		}
+	}
+	for _, f := range all {
+		folder := v.In(f.ID)
+		head, err := folder.Head()
+		if err != nil {
+			return summary{}, err
+		}
+		fmt.Fprintln(heads, head.Hash)
+		if err := printRecords(records, folder, f); err != nil {
+			return summary{}, err
+		}
+		s.Purges += f.Purges
+	}
+	s.Heads = id.Digest(heads.Sum(nil))
+	s.Records = id.Digest(records.Sum(nil))
+	return s, nil
+}
+
+// printRecords describes what can change in f without a new revision.
+func printRecords(h *blake3.Hasher, folder *meta.FolderView, f meta.Folder) error {
+	pruned, err := folder.PrunedRanges()
+	if err != nil {
+		return err
+	}
+	conflicts, err := folder.OpenConflicts()
+	if err != nil {
+		return err
+	}
+	tags, err := folder.Tags()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(h, f.ID, f.Name, f.Removed, f.Options, f.Purges, pruned, conflicts)
+	for _, t := range tags {
+		fmt.Fprintln(h, t.Name, t.Revision)
+	}
+	return nil
+}
+
+// target writes to a bucket. It implements keeper.Target.
+type target struct {
+	remote *remote
+	opts   *Options
+	repo   *repository.Repository
+	// observe passes the result of an operation to the session.
+	observe func(context.Context, error) error
+	// busy is held for each operation, and guards the other fields.
+	busy *semaphore.Weighted
+	// saved has the heads in this session's last snapshot, except those of folders with a backlog.
+	saved map[id.Folder]id.Revision
+	// savedAt is the time of the last snapshot, or of the start of the session.
+	savedAt time.Time
+	// buffered has, by folder, the last file that was passed to the bucket since Commit.
+	buffered map[id.Folder]entry.ID
+}
+
+func newTarget(x *session) *target {
+	return &target{
+		remote:   x.remote,
+		opts:     x.opts,
+		repo:     x.repo,
+		buffered: map[id.Folder]entry.ID{},
+		observe:  x.observe,
+		busy:     semaphore.NewWeighted(1),
+		saved:    map[id.Folder]id.Revision{},
+		savedAt:  time.Now(),
+	}
+}
+
+// exclusive calls fn with a view that includes all that earlier operations have stored.
+func (t *target) exclusive(ctx context.Context, fn func(*meta.View) error) error {
+	if err := t.busy.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer t.busy.Release(1)
+	v := t.opts.Machine.View()
+	defer v.Close()
+	return t.observe(ctx, fn(v))
+}
+
+func (t *target) Offer(id.Folder) command.Offer { return command.OfferFull }
+
+func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error) {
+	err = t.exclusive(ctx, func(v *meta.View) error {
+		// Reading the versions again skips any that were purged and collected while this call waited.
+		span := command.Span{First: batch[0].Position, Last: batch[len(batch)-1].Position}
+		failed, err := t.upload(ctx, v.In(f), span, func(meta.Position) (err error) {
+			if time.Since(t.savedAt) >= saveInterval { // One file can take days.
+				_, err = view(t.opts.Machine, func(now *meta.View) (int, error) { return t.snapshot(ctx, now, false) })
+			}
+			return err
+		})
+		paused := errors.Is(err, peers.ErrPaused) // The keeper tries the batch again after the pause.
+		for i, c := range batch {
+			if paused || failed[c.Position] {
+				missing = append(missing, i)
+			}
+		}
+		if paused {
+			return nil
+		}
+		return err
+	})
+	return missing, err
+}
+
+func (t *target) Commit(ctx context.Context, f id.Folder, upTo id.Revision) error {
+	return t.exclusive(ctx, func(v *meta.View) error {
+		defer t.opts.Objects.BeginUpload(f, t.remote.ID, t.buffered[f])()
+		delete(t.buffered, f)
+		if p, _ := t.remote.state(); upTo <= t.saved[f] && p.Snapshot.Generation == t.repo.Generation() {
+			return t.repo.Flush(ctx) // One snapshot serves all folders.
+		}
+		_, err := t.snapshot(ctx, v, false)
+		return err
+	})
+}
+
+// save takes a snapshot of the current metadata.
+func (t *target) save(ctx context.Context, recheck bool) (missing int, err error) {
+	err = t.exclusive(ctx, func(v *meta.View) error {
+		missing, err = t.snapshot(ctx, v, recheck)
+		return err
+	})
+	return missing, err
+}
+
+// prepare uploads the versions of f that follow revision after, and returns how many no node could supply.
+// Unless all is set, it may stop with errBacklog, but only after the revision that follows the last pruned
+// one. A snapshot therefore never drops a stored version in favour of one that is still to be uploaded.
+func (t *target) prepare(
+	ctx context.Context, v *meta.FolderView, f folder, after id.Revision, all bool,
+) (missing int, err error) {
+	pruned, err := v.PrunedRanges()
+	if err != nil {
+		return 0, err
+	}
+	var required id.Revision
+	if len(pruned) > 0 {
+		required = pruned[len(pruned)-1].Last + 1
+	}
+	windows := 0
+	failed, err := t.upload(ctx, v, command.SpanOf(after, f.Head), func(at meta.Position) error {
+		windows++
+		if !all && windows >= snapshotWindows && at.Revision > required {
+			return errBacklog
+		}
+		return nil
+	})
+	if errors.Is(err, peers.ErrPaused) && !all && after >= required {
+		err = errBacklog // Other folders need the snapshot.
+	}
+	return len(failed), err
+}
+
+// snapshot uploads the content in v, apart from backlogs, and then v itself, unless it is unchanged. It returns
+// the number of versions that no node could supply. With recheck, it ignores the watermarks and leaves no backlog.
+func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (missing int, err error) {
+	r := t.remote
+	p, _ := r.state()
+	now, err := summarize(v)
+	if err != nil {
+		return 0, err
+	}
+	all, err := foldersOf(v)
+	if err != nil {
+		return 0, err
+	}
+	now.Generation = t.repo.Generation()
+	heads, err := headsOf(v)
+	if err != nil {
+		return 0, err
+	}
+	info := repository.Info{Node: t.opts.Members.Name(r.self), Paths: map[string]string{}, Heads: heads}
+	info.Level = t.opts.Proposer.Level() // It is read after v was taken, so v has nothing of a higher one.
+	saved := map[id.Folder]id.Revision{}
+	for _, f := range all {
+		var after id.Revision
+		if !recheck && now.Generation == p.Snapshot.Generation {
+			after = max(t.saved[f.ID], f.Keeper(r.ID).Watermark)
+		}
+		folder := v.In(f.ID)
+		failed, err := t.prepare(ctx, folder, f, after, recheck)
+		if err == nil {
+			saved[f.ID] = f.Head
+		} else if !errors.Is(err, errBacklog) {
+			return 0, err
+		}
+		missing += failed
+		if e := t.opts.Folders.Engine(f.ID); e != nil {
+			info.Paths[f.Name] = e.Root()
+		}
+	}
+	changed := now != p.Snapshot
+	if changed {
+		err = t.repo.Snapshot(ctx, v, info)
+	} else {
+		err = t.repo.Flush(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
+	err = r.update(func(p *progress) {
+		p.SavedWhole = p.newestCopy()
+		p.Backlog = len(saved) < len(all)
+		if changed {
+			p.Snapshot = now
+			p.Saved = time.Now()
+		}
+	})
+	if err != nil {
+		return 0, err
+	}
+	t.saved = saved
+	t.savedAt = time.Now()
+	return missing, nil
+}
+
+// collect deletes what neither a retained version nor an old snapshot needs. Once the snapshots from before
+// a purge have expired, it leaves nothing of that behind. Without a quorum it does nothing, because the
+// bucket may hold history that this node has yet to see.
+func (t *target) collect(ctx context.Context) error {
+	r := t.remote
+	if _, err := t.opts.Quorum.Freshness(ctx, true); err != nil {
+		return ctx.Err()
+	}
+	before, _ := r.state()
+	var epoch uint64 // It must not be newer than the view.
+	if _, err := t.opts.Local.ReadNote(epochNote, &epoch); err != nil {
+		return fmt.Errorf("collect garbage: %w", err)
+	}
+	return t.exclusive(ctx, func(v *meta.View) error {
+		if err := t.renewSnapshot(ctx, v); err != nil {
+			return err
+		}
+		purges, err := countPurges(v)
+		if err != nil {
+			return err
+		}
+		o := t.planCollection(before.DropAt)
+		o.Epoch = epoch
+		res, err := t.repo.Collect(ctx, o, func(keep func(chunks.File) error) error { return mark(ctx, v, keep) })
+		if err != nil {
+			return fmt.Errorf("collect garbage: %w", err)
+		}
+		t.opts.Log.Info("collected the garbage in a backup", "backup", r.Name, "freed", res.Freed)
+		return r.update(func(p *progress) {
+			p.Checked = time.Now()
+			_, p.Holding = res.Holds(res.Snapshot)
+			if o.Exhaustive {
+				p.Erasure = p.Erasure.after(res, purges)
+			}
+			if p.Requested.Equal(before.Requested) {
+				p.Requested = time.Time{}
+				p.DropAt = id.Digest{}
+			}
+		})
+	})
+}
+
+// renewSnapshot makes the newest snapshot a recent copy of v, so that the erase delay for whatever v lacks
+// starts now. The summary does not prove that, since a hostile leader can replace the metadata behind it.
+func (t *target) renewSnapshot(ctx context.Context, v *meta.View) error {
+	err := t.remote.update(func(p *progress) {
+		if time.Since(p.Saved).Abs() >= saveInterval {
+			p.Snapshot.Heads = id.Digest{}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	_, err = t.snapshot(ctx, v, false)
+	return err
+}
+
+// expireByAge returns the options of a collection that keeps each snapshot for the erase delay.
+func (t *target) expireByAge() repository.CollectOptions {
+	earliest, _ := t.opts.Clock.Bounds()
+	firstSeen := func(names []string) (times []time.Time) {
+		for _, age := range t.opts.Clock.Ages(t.remote.note(), names) {
+			times = append(times, earliest.Add(-age))
+		}
+		return times
+	}
+	return repository.CollectOptions{Cutoff: earliest.Add(-t.opts.EraseDelay), FirstSeen: firstSeen}
+}
+
+// planCollection decides what the collection after a snapshot may delete. dropAt is as in progress.
+func (t *target) planCollection(dropAt id.Digest) repository.CollectOptions {
+	r := t.remote
+	p, _ := r.state()
+	o := t.expireByAge()
+	o.ExpireAll = dropAt == p.Snapshot.Records
+	o.Exhaustive = o.ExpireAll || p.hasNewPurges() || r.erasureDue()
+	if !dropAt.IsZero() && !o.ExpireAll {
+		t.opts.Log.Warn("keeping a backup's old snapshots, because history has changed since the request to drop them", "backup", r.Name)
+	}
+	return o
+}
+
+// mark calls keep for every retained version.
+func mark(ctx context.Context, v *meta.View, keep func(chunks.File) error) error {
+	all, err := foldersOf(v)
+	if err != nil {
+		return err
+	}
+	for _, f := range all {
+		err := v.In(f.ID).Contents(0, f.Head, func(c meta.Content) error {
+			if err := keep(workspace.FileOf(c.Content)); err != nil && !errors.Is(err, chunks.ErrMissing) {
+				return err
+			}
+			return ctx.Err() // Without its manifest, the bucket does not hold a version anyway.
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// Collector collects the node's garbage.
+type Collector interface {
+	GC(ctx context.Context, r api.GCRequest) (api.GCResult, error)
+}
+
+// Verifier verifies the node's data.
+type Verifier interface {
+	Verify(ctx context.Context, r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error)
+}
+
+// Storage extends the node's gc and verify commands to the buckets that it writes.
+type Storage struct {
+	Remotes   *Service
+	Collector Collector
+	Verifier  Verifier
+}
+
+// GC collects the node's garbage, and then that of the buckets in the background. With req.Now, the buckets
+// give up their old snapshots.
+func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error) {
+	before, err := view(s.Remotes.opts.Machine, summarize)
+	if err != nil {
+		return api.GCResult{}, err
+	}
+	res, err := s.Collector.GC(ctx, req)
+	if err != nil {
+		return res, err
+	}
+	after, err := view(s.Remotes.opts.Machine, summarize)
+	if err != nil {
+		return res, err
+	}
+	purgedMeanwhile := after.Purges != before.Purges && !req.DestroyRemoved
+	drop := req.Now && !purgedMeanwhile
+	for _, r := range s.Remotes.all() {
+		if drop {
+			res.Remotes = append(res.Remotes, r.Name)
+		}
+		if req.DryRun {
+			continue
+		}
+		// The request takes effect even if it cannot be stored.
+		err = errors.Join(err, r.update(func(p *progress) {
+			p.Requested = time.Now()
+			if drop {
+				p.DropAt = after.Records
+			}
+		}))
+	}
+	s.Remotes.eachOpen(func(x *session) { signal(x.wakeMaintain) })
+	return res, err
+}
+
+// Verify verifies the node. Unless req names a folder or the node is restarting, it then downloads and
+// checks the buckets that it writes, and names the others.
+func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
+	res, err := s.Verifier.Verify(ctx, req, emit)
+	if err != nil || req.Folder != "" || res.Restarting {
+		return res, err
+	}
+	for _, r := range s.Remotes.all() {
+		if err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "backup " + r.Name}}); err != nil {
+			return res, err
+		}
+		var found []api.VerifyProblem
+		r.awaitOpen(ctx)
+		err := r.use(ctx, func(ctx context.Context, x *session) (err error) {
+			found, err = x.verify(ctx, req.Repair)
+			return err
+		})
+		if r.isAway(err) {
+			res.Unplugged = append(res.Unplugged, r.Name)
+		} else if err != nil {
+			found = append(found, api.VerifyProblem{
+				Message: "it cannot be checked: " + err.Error(),
+				Note:    api.Message(reason.RemoteUnchecked()),
+			})
+		} else {
+			res.Remotes++
+		}
+		for _, p := range found {
+			p.Part = api.PartRemote
+			p.Pack = r.Name
+			res.Problems++
+			if !p.Repaired {
+				res.Unrepaired++
+			}
+			if err := emit(api.VerifyItem{Problem: &p}); err != nil {
+				return res, err
+			}
+		}
+	}
+	res.OtherRemotes = s.otherRemotes()
+	return res, context.Cause(ctx)
+}
+
+// otherRemotes returns the cluster's remotes to which this node has no access.
+func (s Storage) otherRemotes() (others []api.VerifyRemote) {
+	all, _ := s.Remotes.List() // The node's own verification reports unreadable metadata.
+	for _, r := range all {
+		own := r.URL != "" // Only the writer knows the location.
+		if own || r.Cause.Is(reason.RemoteTakenOver) {
+			continue
+		}
+		others = append(others, api.VerifyRemote{Name: r.Name, Writer: r.Writer, Online: r.State != api.RemoteOffline})
+	}
+	return others
+}
+
+// verify checks every object. What was lost is always uploaded again; with repair, verify waits for that.
+func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyProblem, err error) {
+	watched, stop := x.watch(ctx)
+	corrupt, err := x.repo.Verify(watched, true)
+	stop()
+	if x.observe(ctx, err) != nil || len(corrupt) == 0 {
+		return nil, err
+	}
+	if x.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
+		err = x.checkRecords(ctx)
+	}
+	p := api.VerifyProblem{Note: "its content will be uploaded again in the background, if a machine has it"}
+	if repair && err == nil {
+		var missing int
+		if missing, err = x.target.save(ctx, true); missing > 0 {
+			p.Note = fmt.Sprintf("no online machine has the content of some versions (%d)", missing)
+		} else if err == nil {
+			p.Repaired = true
+			p.Note = "uploaded its content again"
+		}
+	}
+	for _, name := range corrupt {
+		p.Message = "missing or corrupt object " + name
+		found = append(found, p)
+	}
+	return found, err
+}

@@ -1,0 +1,253 @@
+package dav
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// maxDroppedBytes limits the metadata that is read only to be dropped.
+const maxDroppedBytes = 32 << 20
+
+// isDesktopMetadata reports whether macOS or Windows writes path of its own accord. Their file managers give up
+// a whole copy if they cannot, so such a file is dropped silently if the folder ignores it or the login may not
+// create it. No other file ever is.
+func isDesktopMetadata(path id.Path) bool {
+	switch path.Base() {
+	case ".DS_Store", "Thumbs.db", "desktop.ini":
+		return true
+	}
+	return strings.HasPrefix(path.Base(), "._")
+}
+
+func (c *call) put(target *api.DriveEntry) error {
+	if c.r.Header.Get("Content-Range") != "" {
+		return errPartialPut
+	}
+	if target != nil && target.Kind == api.DriveDirectory {
+		return errExists
+	}
+	if err := c.checkConditions(target, c.path); err != nil {
+		return err
+	}
+	// With Base, an edit that someone else makes during the upload becomes a conflict and is kept.
+	change := api.DriveChange{Action: api.DriveSave, Path: api.RawPath(c.path), Base: target, Size: c.r.ContentLength}
+	if target == nil {
+		change.Base = &api.DriveEntry{} // So is a file that someone else creates.
+	}
+	change.Exclusive = c.r.Header.Get("If-None-Match") == "*"
+	if text := c.r.Header.Get("X-OC-Mtime"); text != "" {
+		var ok bool
+		if change.ModTime, ok = parseUnixTime(text); !ok {
+			return errBadHeader
+		}
+	}
+	body := &upload{body: c.r.Body, atEnd: c.checkMatchAgain}
+	saved, err := c.login.Change(c.r.Context(), change, body)
+	mayNotCreate := target == nil && access.IsProtected(err)
+	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored.Code())
+	switch {
+	case body.failure != nil:
+		return body.failure
+	case isUnwanted && isDesktopMetadata(c.path):
+		return c.dropUpload()
+	case hasCode(err, reason.DriveExists.Code()) && change.Exclusive:
+		return errPrecondition
+	case isMissing(err):
+		return errNoParent
+	case err != nil:
+		return err
+	}
+	c.w.Header().Set("ETag", etag(saved))
+	if !change.ModTime.IsZero() {
+		c.w.Header().Set("X-OC-Mtime", "accepted")
+	}
+	c.answerWritten(target)
+	return nil
+}
+
+func (c *call) dropUpload() error {
+	if _, err := io.Copy(io.Discard, io.LimitReader(c.r.Body, maxDroppedBytes)); err != nil {
+		return errBadBody
+	}
+	c.answerWritten(nil)
+	return nil
+}
+
+func (c *call) answerWritten(replaced *api.DriveEntry) {
+	if replaced == nil {
+		c.w.WriteHeader(http.StatusCreated)
+	} else {
+		c.w.WriteHeader(http.StatusNoContent)
+	}
+}
+
+// upload is the body of a PUT. It ends only if it is complete and atEnd agrees. net/http returns
+// io.EOF together with the last bytes of a body of known length, so those are withheld otherwise.
+type upload struct {
+	body    io.Reader
+	atEnd   func() error
+	failure error
+}
+
+func (u *upload) Read(p []byte) (int, error) {
+	n, err := u.body.Read(p)
+	if errors.Is(err, io.EOF) {
+		u.failure = u.atEnd()
+	} else if err != nil {
+		u.failure = errBadBody
+	}
+	if u.failure != nil {
+		return 0, u.failure
+	}
+	return n, err
+}
+
+// parseUnixTime reads seconds since 1970, and drops a fraction.
+func parseUnixTime(text string) (time.Time, bool) {
+	whole, _, _ := strings.Cut(text, ".")
+	seconds, err := strconv.ParseInt(whole, 10, 34) // until 2242, which nanoseconds can express
+	if err != nil {
+		return time.Time{}, false
+	}
+	return time.Unix(seconds, 0), true
+}
+
+func (c *call) mkcol(target *api.DriveEntry) error {
+	if n, _ := c.r.Body.Read(make([]byte, 1)); n > 0 {
+		return errMkcolBody
+	}
+	if target != nil {
+		return errExists
+	}
+	if err := c.checkConditions(target, c.path); err != nil {
+		return err
+	}
+	err := c.change(api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(c.path)})
+	if hasCode(err, reason.DriveExists.Code()) {
+		return errExists
+	}
+	if isMissing(err) {
+		return errNoParent
+	}
+	if err != nil {
+		return err
+	}
+	c.answerWritten(nil)
+	return nil
+}
+
+func (c *call) change(change api.DriveChange) error {
+	_, err := c.login.Change(c.r.Context(), change, http.NoBody)
+	return err
+}
+
+func (c *call) remove(target *api.DriveEntry) error {
+	if c.path == "" {
+		return errRoot
+	}
+	if target == nil {
+		return c.answerMissing()
+	}
+	if err := c.checkConditions(target, c.path); err != nil {
+		return err
+	}
+	if err := c.change(api.DriveChange{Action: api.DriveRemove, Path: api.RawPath(c.path), Base: target, Recursive: true}); err != nil {
+		return err
+	}
+	c.locks.dropWithin(href(c.path))
+	c.w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// answerMissing lets a file manager delete or move the metadata that was dropped when it wrote it.
+func (c *call) answerMissing() error {
+	if !isDesktopMetadata(c.path) {
+		return errNotFound
+	}
+	c.w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (c *call) copyOrMove(source *api.DriveEntry) error {
+	destination, err := c.resolve(c.r.Header.Get("Destination"))
+	if err != nil {
+		return err
+	}
+	if source == nil {
+		return c.answerMissing()
+	}
+	if destination.Within(c.path) || c.path.Within(destination) {
+		return errOverlap
+	}
+	change, err := c.planTransfer(*source, destination)
+	if err != nil {
+		return err
+	}
+	changed := []id.Path{destination}
+	if change.Action == api.DriveRename {
+		changed = append(changed, c.path)
+	}
+	if err := c.checkConditions(source, changed...); err != nil {
+		return err
+	}
+	replaced, err := c.find(destination)
+	if err != nil {
+		return err
+	}
+	err = c.change(change)
+	if hasCode(err, reason.DriveExists.Code()) {
+		return errPrecondition
+	}
+	if isMissing(err) {
+		return errNoParent
+	}
+	if err != nil {
+		return err
+	}
+	if change.Action == api.DriveRename {
+		c.locks.dropWithin(href(c.path))
+	}
+	c.answerWritten(replaced)
+	return nil
+}
+
+// planTransfer returns the one change that the headers of a COPY or MOVE ask for.
+func (c *call) planTransfer(source api.DriveEntry, destination id.Path) (api.DriveChange, error) {
+	change := api.DriveChange{Action: api.DriveCopy, From: api.RawPath(c.path), Path: api.RawPath(destination), Recursive: true}
+	if c.r.Method == "MOVE" {
+		change.Action = api.DriveRename
+	}
+	switch strings.ToUpper(c.r.Header.Get("Overwrite")) {
+	case "", "T":
+	case "F":
+		change.Exclusive = true
+	default:
+		return change, errBadHeader
+	}
+	depth := c.depth()
+	if source.Kind != api.DriveDirectory || depth == depthInfinity {
+		return change, nil
+	}
+	if depth == "0" && change.Action == api.DriveCopy {
+		return api.DriveChange{Action: api.DriveMakeDirectory, Path: change.Path}, nil
+	}
+	return change, errBadHeader
+}
+
+const depthInfinity = "infinity"
+
+func (c *call) depth() string {
+	if depth := c.r.Header.Get("Depth"); depth != "" {
+		return strings.ToLower(depth)
+	}
+	return depthInfinity
+}

@@ -1,0 +1,301 @@
+// Package dav serves a share over WebDAV (RFC 4918).
+//
+// golang.org/x/net/webdav reads and answers LOCK, UNLOCK and PROPPATCH. The other methods are
+// written here, because its versions of them save interrupted uploads, move and copy in several
+// steps, hold whole directories in memory and turn every failure into the same status.
+package dav
+
+import (
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// Prefix is the URL path of every login's root.
+const Prefix = "/dav/"
+
+const (
+	// maxRequests limits the concurrent requests of one login.
+	maxRequests = 32
+	// maxXMLBytes limits every request body but a file's.
+	maxXMLBytes = 16 << 10
+
+	readMethods  = "OPTIONS, GET, HEAD, PROPFIND"
+	writeMethods = "PUT, MKCOL, DELETE, COPY, MOVE, PROPPATCH, LOCK, UNLOCK"
+)
+
+// Handler serves the requests of all logins. It is safe for concurrent use.
+type Handler struct {
+	publicURL func() string
+	log       *slog.Logger
+	logLimit  rate.Sometimes
+
+	mu       sync.Mutex
+	sessions map[command.ShareID]*session
+}
+
+// session is what the handler remembers of a login that has requests or locks.
+type session struct {
+	requests int // guarded by Handler.mu
+	locks    lockTable
+}
+
+// NewHandler returns a handler. publicURL returns the origin that a proxy may hide from the Host header.
+func NewHandler(publicURL func() string, log *slog.Logger) *Handler {
+	return &Handler{
+		publicURL: publicURL, log: log, logLimit: rate.Sometimes{Interval: time.Minute},
+		sessions: make(map[command.ShareID]*session),
+	}
+}
+
+// refusal is a failure whose text is meant for the client.
+type refusal struct {
+	status int
+	text   string
+}
+
+func (r *refusal) Error() string { return r.text }
+
+var (
+	errBadPath      = &refusal{http.StatusBadRequest, "This is not a valid path."}
+	errBadHeader    = &refusal{http.StatusBadRequest, "The request has an invalid header."}
+	errBadBody      = &refusal{http.StatusBadRequest, "The request's body is incomplete, invalid or too long."}
+	errPartialPut   = &refusal{http.StatusBadRequest, "A part of a file cannot be saved. Send the whole file."}
+	errReadOnly     = &refusal{http.StatusForbidden, "This login can only read."}
+	errRoot         = &refusal{http.StatusForbidden, "The top folder cannot be changed."}
+	errOverlap      = &refusal{http.StatusForbidden, "The source and the destination overlap."}
+	errNotFound     = &refusal{http.StatusNotFound, "There is no such file or folder."}
+	errMethod       = &refusal{http.StatusMethodNotAllowed, "This method is not supported here."}
+	errExists       = &refusal{http.StatusMethodNotAllowed, "This name is in use."}
+	errNoParent     = &refusal{http.StatusConflict, "The parent folder does not exist."}
+	errPrecondition = &refusal{http.StatusPreconditionFailed, "The file is not in the state that the request expects."}
+	errMkcolBody    = &refusal{http.StatusUnsupportedMediaType, "MKCOL takes no body."}
+	errLocked       = &refusal{http.StatusLocked, "Another program has locked this file."}
+	errBusy         = &refusal{http.StatusTooManyRequests, "This login has too many requests at once."}
+	errElsewhere    = &refusal{http.StatusBadGateway, "The destination is not in this share."}
+)
+
+// Serve answers a request that has been authenticated as login.
+func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, login *access.Access) {
+	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+	err := h.serve(w, r, login)
+	if err == nil {
+		return
+	}
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		http.Error(w, refused.text, refused.status)
+		return
+	}
+	status := access.HTTPStatus(err)
+	if status == http.StatusInternalServerError && r.Context().Err() == nil {
+		h.logLimit.Do(func() {
+			h.log.Warn("a WebDAV request failed", "login", login.Share().Name, "method", r.Method, "error", err)
+		})
+	}
+	http.Error(w, access.PublicText(err), status)
+}
+
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, login *access.Access) error {
+	path, err := parsePath(r.URL.EscapedPath())
+	if err != nil {
+		return err
+	}
+	s := h.enter(login.Share().ID)
+	if s == nil {
+		w.Header().Set("Retry-After", "1")
+		return errBusy
+	}
+	defer h.leave(s)
+	if r.Method != http.MethodPut {
+		r.Body = http.MaxBytesReader(w, r.Body, maxXMLBytes)
+	}
+	c := &call{w: w, r: r, path: path, login: login, locks: &s.locks, publicURL: h.publicURL()}
+	return c.run()
+}
+
+// enter returns the session of a login, or nil if that has too many requests.
+func (h *Handler) enter(share command.ShareID) *session {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := h.sessions[share]
+	if s == nil {
+		h.dropIdleSessions()
+		s = &session{}
+		h.sessions[share] = s
+	}
+	if s.requests >= maxRequests {
+		return nil
+	}
+	s.requests++
+	return s
+}
+
+func (h *Handler) leave(s *session) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s.requests--
+}
+
+func (h *Handler) dropIdleSessions() {
+	for share, s := range h.sessions {
+		if s.requests == 0 && s.locks.isEmpty(time.Now()) {
+			delete(h.sessions, share)
+		}
+	}
+}
+
+// call is one request. Its methods return an error only if they have not begun the response.
+type call struct {
+	w         http.ResponseWriter
+	r         *http.Request
+	path      id.Path
+	login     *access.Access
+	locks     *lockTable
+	publicURL string
+}
+
+func (c *call) run() error {
+	switch c.r.Method {
+	case http.MethodOptions:
+		c.options()
+		return nil
+	case http.MethodGet, http.MethodHead:
+		return c.get()
+	case "PROPFIND":
+		return c.propfind()
+	case http.MethodPut:
+		return c.write(c.put)
+	case "MKCOL":
+		return c.write(c.mkcol)
+	case http.MethodDelete:
+		return c.write(c.remove)
+	case "COPY", "MOVE":
+		return c.write(c.copyOrMove)
+	case "PROPPATCH":
+		return c.write(c.proppatch)
+	case "LOCK":
+		return c.write(c.lock)
+	case "UNLOCK":
+		return c.write(c.unlock)
+	default: // including POST, which any website could make a browser send
+		c.options()
+		return errMethod
+	}
+}
+
+func (c *call) canWrite() bool {
+	share := c.login.Share()
+	return share.Write || share.UploadOnly
+}
+
+// options offers no locks to a reader, which is how macOS knows to mount read-only.
+func (c *call) options() {
+	h := c.w.Header()
+	h.Set("MS-Author-Via", "DAV")
+	if c.canWrite() {
+		h.Set("DAV", "1, 2")
+		h.Set("Allow", readMethods+", "+writeMethods)
+	} else {
+		h.Set("DAV", "1")
+		h.Set("Allow", readMethods)
+	}
+}
+
+// write runs a method that a reader may not use, with what the path has now.
+func (c *call) write(method func(target *api.DriveEntry) error) error {
+	if !c.canWrite() {
+		return errReadOnly
+	}
+	target, err := c.find(c.path)
+	if err != nil {
+		return err
+	}
+	return method(target)
+}
+
+// find returns the entry at path, or nil if the login sees none.
+func (c *call) find(path id.Path) (*api.DriveEntry, error) {
+	e, err := c.login.Stat(c.r.Context(), path)
+	if isMissing(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &e, nil
+}
+
+func isMissing(err error) bool {
+	return hasCode(err, reason.DriveNotFound.Code()) || hasCode(err, reason.DriveNotDirectory.Code())
+}
+
+func hasCode(err error, code reason.Code) bool {
+	e, ok := errors.AsType[*reason.Error](err)
+	return ok && e.Reason.Code == code
+}
+
+// parsePath returns the path in the share that an escaped URL path names. It drops repeated slashes,
+// which simple apps send. Dots and escaped slashes are errors.
+func parsePath(escaped string) (id.Path, error) {
+	rest, ok := strings.CutPrefix(escaped+"/", Prefix)
+	if !ok || strings.Contains(strings.ToLower(rest), "%2f") {
+		return "", errBadPath
+	}
+	names := strings.FieldsFunc(rest, func(r rune) bool { return r == '/' })
+	if len(names) == 0 {
+		return "", nil
+	}
+	plain, err := url.PathUnescape(strings.Join(names, "/"))
+	if err != nil {
+		return "", errBadPath
+	}
+	path, err := id.ParsePath(plain)
+	if err != nil {
+		return "", errBadPath
+	}
+	return path, nil
+}
+
+// href returns the escaped URL path of path, without a final slash.
+func href(path id.Path) string {
+	u := url.URL{Path: strings.TrimSuffix(Prefix+string(path), "/")}
+	return u.EscapedPath()
+}
+
+// resolve returns the path that a URL in a header names.
+func (c *call) resolve(reference string) (id.Path, error) {
+	u, err := url.Parse(reference)
+	if err != nil || reference == "" {
+		return "", errBadHeader
+	}
+	if u.Host != "" && !c.isOwnHost(u.Hostname()) {
+		return "", errElsewhere
+	}
+	// What follows these would be dropped, and another file would be replaced.
+	if strings.ContainsAny(reference, "?#") {
+		return "", errBadPath
+	}
+	return parsePath(u.EscapedPath())
+}
+
+// isOwnHost ignores ports, which proxies and tunnels change.
+func (c *call) isOwnHost(name string) bool {
+	requested := url.URL{Host: c.r.Host}
+	if strings.EqualFold(name, requested.Hostname()) {
+		return true
+	}
+	public, err := url.Parse(c.publicURL)
+	return err == nil && strings.EqualFold(name, public.Hostname())
+}

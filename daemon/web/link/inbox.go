@@ -1,0 +1,118 @@
+package link
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/web/access"
+	"github.com/lockstep-sync/lockstep/internal/archive"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// maxFilesPerRequest limits one submission of the form.
+const maxFilesPerRequest = 1000
+
+// inboxPage is all that an upload-only link shows. It does not even name the directory.
+type inboxPage struct {
+	frame
+	// Received counts the files of the last submission that were saved, and Problem says why the others were not.
+	Received int
+	Problem  string
+}
+
+func (v *visit) serveInbox(ctx context.Context) error {
+	if first, uploadID, _ := strings.Cut(string(v.path), "/"); first == uploadsPath {
+		v.shares.Uploads().Serve(v.w, v.r, uploadID, inbox{v})
+		return nil
+	}
+	if v.path != "" {
+		return missingFile
+	}
+	page := inboxPage{frame: frame{Title: "Send files", Expires: v.link.Share().Expires, Site: v.frame().Site}}
+	if v.isRead() {
+		page.Received, _ = strconv.Atoi(v.r.URL.Query().Get("received")) // Anything else counts as none.
+		writePage(v.w, http.StatusOK, "inbox", page)
+		return nil
+	}
+	if v.r.Method != http.MethodPost {
+		v.w.Header().Set("Allow", "GET, HEAD, POST")
+		return wrongMethod
+	}
+	received, err := v.receive(ctx)
+	if err == nil {
+		v.redirect("./?received=" + strconv.Itoa(received)) // Reloading must not send the files again.
+		return nil
+	}
+	failure := v.explain(err)
+	if failure == endedLink || failure == pausedLink {
+		return failure
+	}
+	page.Received = received
+	page.Problem = failure.text
+	writePage(v.w, failure.status, "inbox", page)
+	return nil
+}
+
+// receive saves each file of the form once it has arrived whole. It stops at the first failure. The form is for
+// curl, and for browsers without script.
+func (v *visit) receive(ctx context.Context) (received int, _ error) {
+	form, err := v.r.MultipartReader()
+	if err != nil {
+		return 0, noFiles
+	}
+	for {
+		part, err := form.NextRawPart()
+		if err == io.EOF && received > 0 { // If the form is cut short, the error only wraps io.EOF.
+			return received, nil
+		}
+		switch {
+		case err == io.EOF:
+			return 0, noFiles
+		case err != nil:
+			return received, interrupted
+		case part.FileName() == "":
+			return received, noFiles
+		case received == maxFilesPerRequest:
+			return received, tooManySent
+		}
+		file := access.Addition{Name: uploadName(part.FileName()), Size: -1}
+		if err := v.link.Add(ctx, file, wholeFile{part}); err != nil {
+			return received, err
+		}
+		received++
+	}
+}
+
+// uploadName turns the name that a visitor gave into one that is harmless on every system. The file
+// is never hidden, because programs obey hidden files and people overlook them.
+func uploadName(given string) string {
+	base := given[strings.LastIndexAny(given, `/\`)+1:]
+	name := archive.SafeName(display(base))
+	if strings.HasPrefix(name, ".") {
+		name = "_" + name
+	}
+	// A visitor cannot be expected to know that "travel-journal" looks like part of a database.
+	// Some names are refused for their end, and others for their start.
+	for _, variant := range []string{name, name + "_", "_" + name} {
+		if (meta.GuestPaths{}).MayChange(id.Path(variant), entry.File) {
+			return variant
+		}
+	}
+	return "_" + name + "_"
+}
+
+// wholeFile reports an early end with an error that no reader can take for a short last block.
+type wholeFile struct{ part io.Reader }
+
+func (f wholeFile) Read(p []byte) (int, error) {
+	n, err := f.part.Read(p)
+	if err != nil && err != io.EOF {
+		return n, interrupted
+	}
+	return n, err
+}

@@ -1,0 +1,136 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// localPath expands a leading ~ and cleans the path. It rejects relative paths, because the user
+// does not know the daemon's working directory.
+func localPath(raw api.RawPath) (api.RawPath, error) {
+	path := string(raw)
+	if startsAtHome(path) {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", api.Errorf(api.CodeFailed, "locate your home directory: %w", err).WithHint("enter a full path")
+		}
+		path = home + path[1:]
+	}
+	if !filepath.IsAbs(path) {
+		return "", api.Errorf(api.CodeUsage, "%q is not an absolute path", path).WithHint("enter a full path, or one that starts with ~/")
+	}
+	return api.RawPath(filepath.Clean(path)), nil
+}
+
+// startsAtHome reports whether the first element of path is ~.
+func startsAtHome(path string) bool {
+	rest, ok := strings.CutPrefix(path, "~")
+	if !ok {
+		return false
+	}
+	return rest == "" || os.IsPathSeparator(rest[0])
+}
+
+func (h handlers) folderAdd(ctx context.Context, r api.FolderAddRequest) (res api.FolderAddResult, err error) {
+	if r.Path, err = localPath(r.Path); err != nil {
+		return res, err
+	}
+	err = os.Mkdir(string(r.Path), 0o777) // subject to the umask
+	created := err == nil
+	if !created && !isDir(string(r.Path)) {
+		return res, api.Errorf(api.CodeFailed, "create the folder's directory: %w", err).
+			WithHint("choose an existing directory, or a new name inside one")
+	}
+	res, err = api.OpFolderAdd.Call(ctx, h.node, r)
+	added := err == nil && !r.DryRun
+	if created && !added {
+		_ = os.Remove(string(r.Path)) // fails if it is no longer empty
+	}
+	return res, err
+}
+
+func (h handlers) folderEstimate(ctx context.Context, r api.FolderAddRequest) (res api.FolderEstimate, err error) {
+	if r.Path, err = localPath(r.Path); err != nil {
+		return res, err
+	}
+	return api.OpFolderEstimate.Call(ctx, h.node, r)
+}
+
+func (h handlers) folderMove(ctx context.Context, r api.FolderMoveRequest) (res api.FolderMoveResult, err error) {
+	if r.Path, err = localPath(r.Path); err != nil {
+		return res, err
+	}
+	return api.OpFolderMove.Call(ctx, h.node, r)
+}
+
+func (h handlers) shareAccept(ctx context.Context, r api.ShareAcceptRequest) (res api.ShareAcceptResult, err error) {
+	if r.Path != "" {
+		if r.Path, err = localPath(r.Path); err != nil {
+			return res, err
+		}
+	}
+	return api.OpShareAccept.Call(ctx, h.node, r)
+}
+
+type directoriesRequest struct {
+	Path api.RawPath `json:"path" doc:"An absolute path, or one that starts with ~. The default is the user's home directory."`
+}
+
+type directoriesResponse struct {
+	Path   string      `json:"path"`
+	Parent string      `json:"parent" doc:"Empty at the root."`
+	Items  []directory `json:"items" nullable:"false" doc:"Omits names that are hidden or not valid UTF-8."`
+	More   bool        `json:"more"`
+}
+
+type directory struct {
+	Name string `json:"name"`
+	Path string `json:"path"`
+}
+
+func directories(_ context.Context, r directoriesRequest) (res directoriesResponse, _ error) {
+	path, err := localPath(cmp.Or(r.Path, "~"))
+	if err != nil {
+		return res, err
+	}
+	res.Path = string(path)
+	if parent := filepath.Dir(res.Path); parent != res.Path {
+		res.Parent = parent
+	}
+	entries, err := os.ReadDir(res.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return res, fmt.Errorf("%s does not exist", res.Path)
+	} else if err != nil {
+		return res, fmt.Errorf("list directories: %w", err)
+	}
+	dirs := newList[directory](0)
+	for _, e := range entries {
+		d := directory{e.Name(), filepath.Join(res.Path, e.Name())}
+		if e.Type().IsRegular() || d.Name[0] == '.' || !utf8.ValidString(d.Name) {
+			continue
+		}
+		if !e.IsDir() && !isDir(d.Path) { // A symlink counts if it leads to a directory.
+			continue
+		}
+		if dirs.add(d) != nil {
+			break
+		}
+	}
+	res.Items = dirs.Items
+	res.More = dirs.More
+	return res, nil
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}

@@ -1,0 +1,234 @@
+package ui
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os/user"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+)
+
+const (
+	maxItems = 1000
+	// maxStatusPaths limits each list of paths in the status, which the page polls.
+	maxStatusPaths = 100
+)
+
+// errEnough ends a stream early.
+var errEnough = errors.New("the rest of the stream is not needed")
+
+func ignoreEnough(err error) error {
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
+}
+
+// list holds the first items of a sequence.
+type list[T any] struct {
+	Items []T  `json:"items" nullable:"false"`
+	More  bool `json:"more"`
+	limit int
+	bytes int // of Items, as JSON
+}
+
+func newList[T any](limit int) *list[T] {
+	if limit <= 0 || limit > maxItems {
+		limit = maxItems
+	}
+	return &list[T]{Items: []T{}, limit: limit}
+}
+
+// maxListBytes is where a list is cut short. A response is in memory until the client has read it, and the longest
+// paths would make one of 25 MB.
+const maxListBytes = 4 << 20
+
+// add appends item, or returns errEnough if the list is full.
+func (l *list[T]) add(item T) error {
+	if len(l.Items) >= l.limit || l.bytes >= maxListBytes {
+		l.More = true
+		return errEnough
+	}
+	encoded, _ := json.Marshal(item) // Sending the response meets the same error.
+	l.bytes += len(encoded)
+	l.Items = append(l.Items, item)
+	return nil
+}
+
+// shorten returns the items that fit into a list, and whether there are more.
+func shorten[T any](items []T, more bool) ([]T, bool) {
+	l := newList[T](0)
+	for _, item := range items {
+		_ = l.add(item) // It sets More.
+	}
+	return l.Items, more || l.More
+}
+
+// handlers implements the operations of administration that are more than one call of api.Service.
+type handlers struct {
+	node api.Service
+	auth *authenticator
+	home string // the node's home directory
+}
+
+// adapters returns the web form of each operation that cannot be forwarded unchanged.
+func (h handlers) adapters() map[*api.Operation]adapter {
+	return map[*api.Operation]adapter{
+		api.OpStatus.Operation:          adapt(h.status),
+		api.OpFolders.Operation:         asList(h.node, api.OpFolders),
+		api.OpRemovedFolders.Operation:  asList(h.node, api.OpRemovedFolders),
+		api.OpFolderEstimate.Operation:  adapt(h.folderEstimate),
+		api.OpFolderAdd.Operation:       adapt(h.folderAdd),
+		api.OpFolderMove.Operation:      adapt(h.folderMove),
+		api.OpShareAccept.Operation:     adapt(h.shareAccept),
+		api.OpFolderAllow.Operation:     adapt(h.folderAllow),
+		api.OpTags.Operation:            asList(h.node, api.OpTags),
+		api.OpCheckpoints.Operation:     asList(h.node, api.OpCheckpoints),
+		api.OpPurges.Operation:          asList(h.node, api.OpPurges),
+		api.OpInvites.Operation:         asList(h.node, api.OpInvites),
+		api.OpInviteRevoke.Operation:    asList(h.node, api.OpInviteRevoke),
+		api.OpConflicts.Operation:       adapt(h.conflicts),
+		api.OpConflictResolve.Operation: adapt(h.resolve),
+		api.OpRemoteAdd.Operation:       adapt(h.backupAdd),
+		api.OpRemoteReconnect.Operation: adapt(h.backupReconnect),
+		api.OpSetUpRecover.Operation:    adapt(h.backupRecover),
+		api.OpVerify.Operation:          adapt(h.verify),
+	}
+}
+
+// verify returns the problems that a check finds. The check goes on when the list is full, so that it repairs all.
+func (h handlers) verify(ctx context.Context, r api.VerifyRequest) (*list[api.VerifyProblem], error) {
+	problems := newList[api.VerifyProblem](0)
+	_, err := api.OpVerify.Call(ctx, h.node, r, func(item api.VerifyItem) error {
+		if item.Problem == nil {
+			return nil
+		}
+		return ignoreEnough(problems.add(*item.Problem))
+	})
+	return problems, err
+}
+
+// asList adapts an operation whose result is a slice.
+func asList[In, Item any](node api.Service, op api.Unary[In, []Item]) adapter {
+	return adapt(func(ctx context.Context, r In) (*list[Item], error) {
+		all, err := op.Call(ctx, node, r)
+		first := append([]Item{}, all[:min(len(all), maxItems)]...)
+		return &list[Item]{Items: first, More: len(all) > maxItems}, err
+	})
+}
+
+type statusResponse struct {
+	api.Status
+	Messages statusMessages `json:"messages"`
+}
+
+type statusMessages struct {
+	Problems     []*text            `json:"problems" doc:"The text of each of the status's problems."`
+	Tolerance    *text              `json:"tolerance"`
+	QuorumAdvice *text              `json:"quorum_advice"`
+	Upgrade      *text              `json:"upgrade"`
+	Relay        *text              `json:"relay" doc:"Why this machine cannot be reached through the relay."`
+	Folders      map[string][]*text `json:"folders" doc:"The text of each folder's reasons, by folder name."`
+	Notices      []notice           `json:"notices" doc:"The notices about this machine, the cluster and their data that are not among the problems."`
+}
+
+type notice struct {
+	Code     reason.Code `json:"code"`
+	Message  string      `json:"message"`
+	Hint     string      `json:"hint"`
+	Activity bool        `json:"activity" doc:"As in an alert: true if the notice needs no decision."`
+}
+
+// noticesOf gathers the notices of a status. It leaves out those that the page shows as problems.
+func noticesOf(st api.Status) []notice {
+	notices := []notice{}
+	if len(st.Node.Reasons) > 0 { // They tell of a sleep or a crash, which is over.
+		notices = append(notices, notice{Code: st.Node.Reasons[0].Code, Message: st.Node.Notice, Activity: true})
+	}
+	reasons := st.NoticeReasons
+	if st.Cluster.HasQuorum && st.Cluster.Superseded == "" { // Otherwise the cluster's reasons explain a problem.
+		reasons = slices.Concat(st.Cluster.Reasons, reasons)
+	}
+	for _, r := range reasons {
+		isProblem := slices.ContainsFunc(st.Problems, func(p *reason.Reason) bool { return p.Is(r.Code) })
+		if !isProblem {
+			notices = append(notices, notice{
+				Code: r.Code, Message: render.Message(r), Hint: render.Hint(r), Activity: summary.IsActivity(r),
+			})
+		}
+	}
+	return notices
+}
+
+type text struct {
+	Message string `json:"message"`
+	Hint    string `json:"hint"`
+}
+
+func textOf(r *reason.Reason) *text {
+	if r == nil {
+		return nil
+	}
+	if r.Is(reason.FolderProblem) {
+		r = r.Cause.InFolder(r.Folder)
+	}
+	return &text{render.Message(r), render.Hint(r)}
+}
+
+func textsOf(reasons []*reason.Reason) []*text {
+	texts := make([]*text, len(reasons))
+	for i, r := range reasons {
+		texts[i] = textOf(r)
+	}
+	return texts
+}
+
+func (h handlers) status(ctx context.Context, r api.StatusRequest) (statusResponse, error) {
+	st, err := api.OpStatus.Call(ctx, h.node, r)
+	if err != nil {
+		return statusResponse{}, err
+	}
+	messages := statusMessages{
+		Problems: textsOf(st.Problems), Tolerance: textOf(st.Cluster.Tolerance), Upgrade: textOf(st.Cluster.Upgrade),
+		QuorumAdvice: textOf(summary.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
+		Relay: textOf(st.Node.Relay.Problem()), Notices: noticesOf(st),
+	}
+	for i := range st.Folders {
+		f := &st.Folders[i]
+		messages.Folders[f.Name] = textsOf(f.Reasons)
+		f.Blocked = f.Blocked[:min(len(f.Blocked), maxStatusPaths)]
+		f.LocalOnly = f.LocalOnly[:min(len(f.LocalOnly), maxStatusPaths)]
+	}
+	return statusResponse{st, messages}, nil
+}
+
+func (h handlers) folderAllow(ctx context.Context, r api.FolderAllowRequest) (api.FolderAllowResult, error) {
+	r.User = ""
+	if u, err := user.Current(); err == nil {
+		r.User = u.Username
+	}
+	return api.OpFolderAllow.Call(ctx, h.node, r)
+}
+
+func (h handlers) conflicts(ctx context.Context, r api.ConflictsRequest) (*list[api.Conflict], error) {
+	conflicts := newList[api.Conflict](0)
+	err := api.OpConflicts.Call(ctx, h.node, r, conflicts.add)
+	if api.IsPartial(err) { // Each folder's own count still shows.
+		conflicts.More = true
+		return conflicts, nil
+	}
+	return conflicts, ignoreEnough(err)
+}
+
+func (h handlers) resolve(ctx context.Context, r api.ResolveRequest) (api.ResolveResult, error) {
+	if r.With != nil || r.Keep == api.KeepWith {
+		return api.ResolveResult{}, api.Errorf(api.CodeUsage, "this API does not accept uploads").
+			WithHint("set keep to current, other or both")
+	}
+	return api.OpConflictResolve.Call(ctx, h.node, r, nil)
+}

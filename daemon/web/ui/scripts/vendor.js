@@ -1,0 +1,137 @@
+// Copies the libraries that package.json pins into static/third_party. Run it with `npm ci && npm run vendor`.
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+
+const modules = new URL("../node_modules/", import.meta.url);
+const destination = new URL("../static/third_party/", import.meta.url);
+
+// For each package, the name of each copy and the file that it comes from.
+const libraries = {
+  preact: { "preact.js": "dist/preact.mjs", "hooks.js": "hooks/dist/hooks.mjs" },
+  htm: { "htm.js": "dist/htm.mjs" },
+  "lucide-static": {},
+
+  "markdown-it": { "markdown-it.js": "dist/browser/markdown-it.esm.min.mjs" },
+  // The legacy build also runs on phones that are a few years old.
+  "pdfjs-dist": {
+    "pdf.js": "legacy/build/pdf.min.mjs",
+    "pdf.worker.js": "legacy/build/pdf.worker.min.mjs",
+    "pdf.viewer.js": "legacy/web/pdf_viewer.mjs",
+    "pdf.viewer.css": "legacy/web/pdf_viewer.css",
+  },
+
+  photoswipe: { "photoswipe.js": "dist/photoswipe.esm.min.js", "photoswipe.css": "dist/photoswipe.css" },
+  "libheif-js": { "libheif.js": "libheif-wasm/libheif.js", "LICENSE.libheif.txt": "libheif-wasm/LICENSE" },
+
+  "tus-js-client": { "tus.js": "dist/tus.min.js" },
+};
+
+// What the builds of pdf.js, markdown-it and tus-js-client contain, according to their banners and source maps. Only
+// the licenses are copied, and package.json lists core-js and buffer for nothing else.
+const bundled = `
+  core-js
+  entities linkify-it mdurl punycode.js uc.micro
+  base64-js buffer ieee754 js-base64 querystringify requires-port url-parse`;
+
+// What pdf.js loads for some documents, with the licenses: the character maps of East Asian fonts, the decoders for
+// scans, and the two standard fonts that a system's own cannot replace.
+const pdfData = { cmaps: /./, wasm: /(jbig2|openjpeg)(\.wasm)?$/i, standard_fonts: /Symbol|Dingbats|LICENSE_FOXIT/ };
+
+// tsc reads these in place of the copies, and so finds the types in the packages.
+const declarations = {
+  preact: 'export * from "preact";',
+  hooks: 'export * from "preact/hooks";',
+  htm: 'export { default } from "htm";',
+  photoswipe: 'export { default } from "photoswipe";',
+  tus: "export {};",
+  lucide: "declare const icons: Record<string, [string, Record<string, string>][]>;\nexport default icons;",
+};
+
+// The icons that the pages use, by their names in Lucide.
+const icons = `
+  arrow-up bell chevron-left chevron-right circle-check clock copy download ellipsis-vertical
+  file file-plus file-text film folder folder-input folder-plus git-compare-arrows
+  hard-drive headphones house image info laptop link lock log-out menu
+  pause pencil play plus refresh-cw rotate-ccw search settings smartphone stethoscope
+  trash triangle-exclamation-point upload wifi-off x`;
+
+/** @param {string} path */
+const read = (path) => readFileSync(new URL(path, modules), "utf8");
+/** @type {(name: string, text: string) => void} */
+const write = (name, text) => writeFileSync(new URL(name, destination), text);
+
+/**
+ * A browser cannot resolve a package's name, and source maps are not copied.
+ * @param {string} text
+ */
+function forBrowser(text) {
+  const resolved = text.replace(/from\s*"preact"/, 'from"./preact.js"');
+  return resolved.replace(/^\/\/# sourceMappingURL=.*\n?/m, "");
+}
+
+function iconModule() {
+  const nodes = JSON.parse(read("lucide-static/icon-nodes.json"));
+  const names = icons.trim().split(/\s+/);
+  const lines = names.map((name) => {
+    if (!nodes[name]) throw new Error(`Lucide has no icon called ${name}`);
+    return `  "${name}": ${JSON.stringify(nodes[name])},\n`;
+  });
+  return `// A subset of Lucide. See LICENSES.txt.\nexport default {\n${lines.join("")}};\n`;
+}
+
+/** @param {string} library */
+function license(library) {
+  const { version } = JSON.parse(read(`${library}/package.json`));
+  return `${library} ${version}\n\n${read(`${library}/LICENSE`)}`;
+}
+
+/** @param {string} library */
+function bundledLicense(library) {
+  const file = readdirSync(new URL(library, modules)).find((name) => name.startsWith("LICENSE"));
+  return `${library}, as part of a library above\n\n${read(`${library}/${file}`)}`;
+}
+
+// The LGPL asks for directions to the source. The decoder itself says which versions it was built from.
+function libheifNotice() {
+  const { version } = JSON.parse(read("libheif-js/package.json"));
+  const decoder = createRequire(import.meta.url)("libheif-js/wasm-bundle");
+  const start = decoder._de265_get_version();
+  const de265 = new TextDecoder().decode(decoder.HEAPU8.slice(start, decoder.HEAPU8.indexOf(0, start)));
+  return `To show HEIC photos, Lockstep contains libheif.js and libheif.wasm, unmodified, from the npm package
+libheif-js ${version}. They are under the GNU LGPL 3.0. LICENSE.libheif.txt has its text, and that of the GNU GPL 3.0.
+
+Their source code is in these repositories:
+
+  libheif ${decoder.heif_get_version()}: https://github.com/strukturag/libheif
+  libde265 ${de265}: https://github.com/strukturag/libde265
+  libheif-js ${version}: https://github.com/catdad-experiments/libheif-js
+
+In the last, scripts/install.js names the Emscripten build that the package takes its files from.
+
+To use another build, replace the two files in daemon/web/ui/static/third_party in Lockstep's source code,
+and run "go build ./cli/lockstep".
+`;
+}
+
+function copyPDFData() {
+  mkdirSync(new URL("pdf/", destination));
+  for (const [directory, wanted] of Object.entries(pdfData)) {
+    const source = new URL(`pdfjs-dist/${directory}/`, modules);
+    for (const name of readdirSync(source)) {
+      if (wanted.test(name)) copyFileSync(new URL(name, source), new URL(`pdf/${name}`, destination));
+    }
+  }
+}
+
+rmSync(destination, { recursive: true, force: true });
+mkdirSync(destination);
+for (const [library, files] of Object.entries(libraries)) {
+  for (const [name, source] of Object.entries(files)) write(name, forBrowser(read(`${library}/${source}`)));
+}
+for (const [name, text] of Object.entries(declarations)) write(`${name}.d.ts`, `${text}\n`);
+copyPDFData();
+copyFileSync(new URL("libheif-js/libheif-wasm/libheif.wasm", modules), new URL("libheif.wasm", destination));
+write("lucide.js", iconModule());
+write("NOTICE.libheif.txt", libheifNotice());
+const licenses = [...Object.keys(libraries).map(license), ...bundled.trim().split(/\s+/).map(bundledLicense)];
+write("LICENSES.txt", licenses.join("\n----\n\n"));

@@ -1,0 +1,144 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/sockowner"
+)
+
+type emptyRequest struct{}
+
+type siteResponse struct {
+	Public bool `json:"public" doc:"Whether this is the site for devices and logins, which has only the files API."`
+}
+
+type sessionResponse struct {
+	Kind     string           `json:"kind" enum:"admin,device,login"`
+	Name     string           `json:"name" doc:"The name under which the caller's changes appear."`
+	Change   string           `json:"change" doc:"Differs after a change to any of the folders."`
+	Problems []sessionProblem `json:"problems" nullable:"false"`
+	Folders  []sessionFolder  `json:"folders" nullable:"false"`
+}
+
+type sessionProblem struct {
+	Message string `json:"message"`
+	Hint    string `json:"hint"`
+	Search  string `json:"search,omitempty" doc:"A query for find, if the problem concerns only some files."`
+}
+
+type sessionFolder struct {
+	Name       string `json:"name" doc:"For use in requests."`
+	Title      string `json:"title" doc:"For display."`
+	Write      bool   `json:"write"`
+	UploadOnly bool   `json:"upload_only"`
+	History    bool   `json:"history" doc:"Whether the caller sees earlier versions and deleted files."`
+	Links      bool   `json:"links" doc:"Whether the caller can use share/link."`
+}
+
+type loginRequest struct {
+	Code     string `json:"code,omitempty" doc:"The administrator's one-time code."`
+	User     string `json:"user,omitempty" doc:"On the public site, the name of a login."`
+	Password string `json:"password,omitempty"`
+}
+
+type loginResponse struct {
+	Token string `json:"token"`
+}
+
+type pairRequest struct {
+	Code string `json:"code"`
+}
+
+type pairResponse struct {
+	Token string `json:"token"`
+	Name  string `json:"name"`
+}
+
+// accounts has the operations that each listener implements in its own way.
+type accounts interface {
+	login(context.Context, loginRequest) (loginResponse, error)
+	pair(context.Context, pairRequest) (pairResponse, error)
+	session(context.Context, emptyRequest) (sessionResponse, error)
+}
+
+// registerSite adds the operations by which the page finds out where it runs, and signs in.
+func registerSite(web huma.API, site siteResponse, a accounts) {
+	describe := func(context.Context, emptyRequest) (siteResponse, error) { return site, nil }
+	post(web, "site", "Find out whether this is the public site", describe, withoutToken)
+	post(web, "login", "Exchange a one-time code, or a login's name and password, for a token", a.login, withoutToken)
+	post(web, "pair", "Exchange a pairing code for a device's token, on the public site", a.pair, withoutToken)
+	post(web, "session", "Describe the caller and its folders", a.session)
+}
+
+func (h handlers) login(ctx context.Context, r loginRequest) (loginResponse, error) {
+	// Other users can read the code on the browser's command line, and be faster than the browser.
+	conn, isLocal := ctx.Value(localConnKey{}).(net.Conn)
+	if isLocal && sockowner.IsStranger(ctx, conn) {
+		return loginResponse{}, newError(http.StatusUnauthorized,
+			"this login link works only for the user who runs Lockstep", render.HintLoginURL)
+	}
+	if token := h.auth.redeem(r.Code); token != "" {
+		return loginResponse{token}, nil
+	}
+	return loginResponse{}, newError(http.StatusUnauthorized,
+		"the login link has expired or was already used", render.HintSignIn)
+}
+
+func (handlers) pair(context.Context, pairRequest) (pairResponse, error) {
+	return pairResponse{}, newError(http.StatusUnauthorized,
+		"devices cannot be paired at this address", "open the address that was shown with the code")
+}
+
+func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse, error) {
+	status, err := api.OpStatus.Call(ctx, h.node, api.StatusRequest{})
+	if err != nil {
+		return sessionResponse{}, err
+	}
+	res := sessionResponse{
+		Kind: "admin", Name: status.Node.Name, Problems: []sessionProblem{}, Folders: []sessionFolder{},
+	}
+	for _, p := range status.Problems {
+		res.Problems = append(res.Problems, sessionProblem{Message: render.Message(p), Hint: render.Hint(p)})
+	}
+	state := fnv.New64a()
+	for _, f := range status.Folders {
+		isOwn := f.Share == nil // The drive of an accepted share is read-only.
+		res.Folders = append(res.Folders, sessionFolder{
+			Name: f.Name, Title: cmp.Or(f.Title, f.Name),
+			Write: isOwn && f.Mode != "receive", History: true, Links: isOwn,
+		})
+		fmt.Fprintln(state, f.ID, f.HeadRevision, f.QueuedSaves)
+	}
+	others, err := h.unsyncedFolders(ctx, status)
+	if err != nil {
+		return sessionResponse{}, err
+	}
+	for _, f := range others {
+		res.Folders = append(res.Folders, sessionFolder{
+			Name: f.Name, Title: cmp.Or(f.Title, f.Name), Write: true, History: true, Links: true,
+		})
+		fmt.Fprintln(state, f.ID, f.HeadRevision)
+	}
+	slices.SortFunc(res.Folders, func(a, b sessionFolder) int { return strings.Compare(a.Name, b.Name) })
+	res.Change = fmt.Sprintf("%x", state.Sum64())
+	return res, nil
+}
+
+func (h handlers) unsyncedFolders(ctx context.Context, status api.Status) ([]api.Folder, error) {
+	if len(status.Unsubscribed) == 0 { // A machine that is halted or not set up can tell only its status.
+		return nil, nil
+	}
+	all, err := api.OpFolders.Call(ctx, h.node, api.FoldersRequest{})
+	return slices.DeleteFunc(all, func(f api.Folder) bool { return !slices.Contains(status.Unsubscribed, f.Name) }), err
+}
