@@ -26,15 +26,17 @@ const (
 	evictPause = 4
 )
 
-// cache estimates how much of the packs belongs to folders of which this node is not a keeper. All
-// folders share the packs, so it starts with their whole size and then follows writes and evictions.
+// cache estimates how many bytes of the packs belong to folders of which this node is not a keeper. All folders
+// share the packs, so the exact figure would take a scan of all history. The estimate starts at the size of all
+// packs, and then grows with writes and shrinks with evictions.
 type cache struct {
 	size int64 // the configured limit in bytes
 
 	mu      sync.Mutex
 	used    int64
-	written map[id.Folder]int64 // nil before the first measurement
-	// kept has the folders of which this node was a keeper, and held those that a checkpoint kept.
+	written map[id.Folder]int64 // bytes written per folder at the last measurement; nil before the first
+	// At the last measurement, kept was true for the folders of which this node was a keeper, and held for the
+	// folders whose content a checkpoint retained. When either ends, the folder's content turns into cache.
 	kept, held map[id.Folder]bool
 }
 
@@ -47,10 +49,12 @@ func (c *cache) add(bytes int64) {
 // cacheState describes the folders of which this node is not a keeper.
 type cacheState struct {
 	used int64
-	// evictable lists those that have enough keepers. watermarks is the sum of theirs.
+	// evictable lists the folders of which enough keepers hold some revisions. watermarks is the sum of the
+	// revisions up to which they do. It only serves to notice that the keepers have advanced.
 	evictable  []id.Folder
 	watermarks id.Revision
-	// behind is true if the keepers lack recent changes, and low if a disk is close to its reserve.
+	// behind is true if the keepers lack recent changes, which therefore cannot be evicted yet. low is true if a
+	// disk is close to its free-space reserve.
 	behind, low bool
 }
 
@@ -88,7 +92,7 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 		resigned := cache.kept[f.ID]
 		released := cache.held[f.ID] && !held[f.ID]
 		unmeasured := firstTime && writes
-		if resigned || released || unmeasured { // All packs may be cache.
+		if resigned || released || unmeasured { // The folder's share of the packs is unknown, so assume the worst.
 			cache.used = packs
 		}
 		watermark, atHead := coverage.Watermark()
@@ -108,8 +112,10 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 	return s, nil
 }
 
-// sourceFolders returns the folders whose new content may have come in through this node without an engine.
-// Any member takes the uploads of any guest, login or link, and the record of a share outlives its end.
+// sourceFolders returns the folders for which this node may have stored new content even though it does not sync
+// them: the folders that it has saved files to, and those with a share that has received uploads. Every such share
+// counts, because any member can take a share's uploads. Shares that have ended still have a record, so they count
+// too.
 func (c *Collector) sourceFolders(v *meta.View) ([]id.Folder, error) {
 	folders, err := c.local.SavedTo()
 	if err != nil {
@@ -129,7 +135,7 @@ func (c *Collector) sourceFolders(v *meta.View) ([]id.Folder, error) {
 
 // CacheRoom returns how many more bytes fit in the cache. It is negative if the cache is too large.
 func (c *Collector) CacheRoom() int64 {
-	s, _ := c.measureCache() // When in doubt, content is stored.
+	s, _ := c.measureCache() // After an error s.used is zero, so callers go on storing content.
 	return max(c.cache.size, minCache) - s.used
 }
 
@@ -141,7 +147,8 @@ func (s cacheState) needsEviction(size int64) bool {
 	return s.low || s.used > size/4*3
 }
 
-// mayFreeMoreThan reports whether an eviction could free more than the one that left last.
+// mayFreeMoreThan reports whether another eviction could free anything, given the state that the last one left. It
+// could if the keepers have advanced, or if the cache has grown by content that the keepers already hold.
 func (s cacheState) mayFreeMoreThan(last cacheState) bool {
 	if s.watermarks != last.watermarks {
 		return true
@@ -179,7 +186,7 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 			continue
 		}
 		var again <-chan time.Time
-		if len(s.evictable) > 0 { // Other programs use the disk too, and replaced files are packed late.
+		if len(s.evictable) > 0 { // Check again even without a commit: other programs can fill the disk too.
 			again = time.After(thinInterval)
 		}
 		select {
@@ -197,10 +204,12 @@ func (c *Collector) filesNeedRoom(f id.Folder) bool {
 	return disk.Incoming > max(0, disk.Free-disk.Reserve)
 }
 
-// evict is like collect, but also frees what enough other keepers hold. That needs a leader, because
-// old watermarks may belong to keepers that have since lost their data.
+// evict is like collect, but also frees the cached content that enough keepers hold. It does so only after catching
+// up with the leader, because an outdated record could show content on a keeper that has since lost its data.
+// Without a leader, it only collects.
 //
-// The copies for undo stay, except those of thin folders if the user has asked for space.
+// The undo copies (see undoCopies) are not evicted. The exception is when the user has asked to free space, as
+// asked says: then thin folders lose their undo copies.
 func (c *Collector) evict(ctx context.Context, r api.GCRequest, asked bool) (chunks.CollectStats, []id.Digest, error) {
 	s, err := c.measureCache()
 	if err != nil || len(s.evictable) == 0 || c.raft.Leader().IsZero() {
@@ -235,7 +244,7 @@ func (c *Collector) evict(ctx context.Context, r api.GCRequest, asked bool) (chu
 	if err == nil && !r.DryRun {
 		c.cache.mu.Lock()
 		defer c.cache.mu.Unlock()
-		if s.behind { // Otherwise all that can ever be evicted is gone.
+		if s.behind { // What the keepers lack is still cached, so subtract only what was freed.
 			s.used = min(s.used, max(0, stats.Freed))
 		}
 		c.cache.used = max(kept, c.cache.used-s.used)
@@ -251,7 +260,9 @@ func (c *Collector) Free(ctx context.Context, selected meta.Selection) (int64, e
 	}
 	defer c.running.Release(1)
 	exempt := liveset.Exemptions{selected.Folder: {EvictFrom: c.self, Freed: selected.Versions}}
-	// This removes most clones of the freed files without copying them, and so makes room to take the rest apart.
+	// Collect before updating the clones. A collection deletes most clones of the freed files outright, whereas
+	// updateClones must copy a clone's chunks into packs to drop it. The collection also makes room for those
+	// copies.
 	freed, err := c.collectExhaustively(ctx, exempt)
 	if err != nil {
 		return freed, err
@@ -279,8 +290,9 @@ func (c *Collector) collectExhaustively(ctx context.Context, exempt liveset.Exem
 	return max(0, stats.Freed), err
 }
 
-// retryWhileCollecting repeats attempt while it collides with a scheduled collection or a repair, which
-// do not hold Collector.running. That can take long, so checks that can go stale belong inside attempt.
+// retryWhileCollecting repeats attempt for as long as it fails with chunks.ErrCollecting. Scheduled collections and
+// repairs cause that error, because they do not take Collector.running. The wait can be long, so any check whose
+// result could become outdated belongs inside attempt.
 func retryWhileCollecting(ctx context.Context, attempt func() error) error {
 	for {
 		if err := attempt(); !errors.Is(err, chunks.ErrCollecting) {

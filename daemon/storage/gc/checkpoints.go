@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Checkpoints are examined at least every maxExpiryWait, because timers stop while the machine
-	// sleeps. clockRetry applies while only an untrusted clock says that one has expired.
+	// Checkpoints are examined at least every maxExpiryWait, because timers stop while the machine sleeps. They are
+	// examined every clockRetry while the clocks disagree on whether one has expired (see Clock.Bounds).
 	maxExpiryWait = time.Hour
 	clockRetry    = time.Minute
 	// collectRetry is the delay after a collection of released content has failed.
@@ -71,7 +71,7 @@ func expireCheckpoints(store *checkpoint.Store, clock *Clock) (wait time.Duratio
 	all := store.List()
 	stamps := make([]string, len(all))
 	for i, x := range all {
-		stamps[i] = x.Stamp() // A further action changes the stamp, and so starts the age again.
+		stamps[i] = x.Stamp() // An action added to a checkpoint changes its stamp, which restarts its age.
 	}
 	ages := clock.Ages("checkpoints", stamps)
 	earliest, latest := clock.Bounds()
@@ -111,7 +111,8 @@ func (c *Collector) collectReleased(ctx context.Context) error {
 	return err
 }
 
-// dropPlan identifies a list of checkpoints and the actions that they cover.
+// dropPlan returns a hash of the checkpoints and the actions that they cover. A preview returns the hash and the
+// confirmed request repeats it, which shows whether the checkpoints have changed in between.
 func dropPlan(all []checkpoint.Checkpoint) string {
 	var text []byte
 	for _, c := range all {
@@ -120,10 +121,10 @@ func dropPlan(all []checkpoint.Checkpoint) string {
 	return id.Sum(text).String()
 }
 
-// dropCheckpoints drops the checkpoints, and sets res.Plan and res.Dropped. It fails if they are not
-// those that the user has seen.
+// dropCheckpoints drops all checkpoints, and sets res.Plan and res.Dropped. If r.Plan is set, it fails unless the
+// checkpoints are still the ones that the user saw in the preview.
 func (c *Collector) dropCheckpoints(ctx context.Context, r api.GCRequest, res *api.GCResult) (err error) {
-	if err := c.marker.CheckReady(ctx); err != nil { // Dropping them would free nothing.
+	if err := c.marker.CheckReady(ctx); err != nil { // Keep the checkpoints if no collection can follow.
 		return err
 	}
 	all := c.checkpoints.List()
@@ -148,11 +149,12 @@ func (c *Collector) expireAndWait(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readerWait)
 	defer cancel()
-	c.checkpoints.WaitDropped(ctx) // expiryLoop frees what slower readers leave.
+	c.checkpoints.WaitDropped(ctx) // If a reader takes longer, expiryLoop frees the content later.
 	return nil
 }
 
-// heldBack describes the space that checkpoints keep a collection from freeing, or returns nil.
+// heldBack describes the space that a collection cannot free because checkpoints still need it. It returns nil if
+// there is none.
 func (c *Collector) heldBack(ctx context.Context) (*api.HeldBack, error) {
 	sizes, err := liveset.HeldBack(ctx, c.checkpoints, c.chunks, c.machine, c.self)
 	if err != nil {

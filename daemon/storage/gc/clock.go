@@ -29,8 +29,9 @@ const (
 type trustedTime struct {
 	// Time is the last trusted reading, advanced by the uptime since.
 	Time time.Time `json:"time"`
-	// Pending is an untrusted reading, advanced likewise, or zero. Further forward jumps do not
-	// replace it, so a machine that runs only briefly each week still makes progress.
+	// Pending is a reading that was too far from Time to be trusted, also advanced by the uptime since, or zero. It
+	// becomes trusted after clockWait of uptime. A further jump forward does not replace it. Otherwise a machine
+	// that runs only briefly each week would restart the wait at every boot, and never trust its clock.
 	Pending time.Time `json:"shown,omitzero"`
 	// Waited is the uptime since Pending was first seen.
 	Waited time.Duration `json:"ran,omitempty"`
@@ -143,7 +144,7 @@ func (c *Clock) loadSteady() error {
 	if found || err != nil {
 		return err
 	}
-	// Only an earlier release saves the trusted time alone.
+	// There is a trusted time but no steady time, so the node has just been upgraded from a release without one.
 	c.steady = steadyTime{Shown: c.state.Time}
 	if err := c.inheritAges(); err != nil {
 		c.log.Warn("could not read the age of history, so it counts from now", "error", err)
@@ -154,7 +155,8 @@ func (c *Clock) loadSteady() error {
 func (c *Clock) save(sync bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// The steady time goes first, so that a crash in between does not look like an upgrade to loadSteady.
+	// Write the steady time first. If a crash left only the trusted time, loadSteady would take that for an upgrade
+	// and derive ages from timestamps, which may be wrong.
 	if err := c.writeNote(steadyTimeKey, c.steady, false); err != nil {
 		return err
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// thinnedKey is a local note that is set while packs duplicate cloned data.
+// thinnedKey names a local note that is set while the packs hold chunks that new clones also store. It tells
+// compactThin that a collection would free space.
 const thinnedKey = "thinned"
 
 // collectionDue reports whether a garbage collection could free space because of
@@ -28,9 +29,11 @@ func (c *Collector) collectionDue() (bool, error) {
 // collected records that a garbage collection has completed.
 func (c *Collector) collected() error { return c.local.SetNote(thinnedKey, nil, false) }
 
-// updateClones creates reflink clones of the folders' stored files and drops the clones of
-// content that is no longer in any of them. It returns the number of packed bytes that new
-// clones made redundant. Dropping a clone copies it, so callers first collect the dead ones.
+// updateClones creates reflink clones of the stored files in the synced folders, and drops the clones whose content
+// is no longer in any folder. It returns the number of packed bytes that the new clones made redundant.
+//
+// Dropping a clone copies its chunks into packs. Callers therefore collect garbage first, which deletes
+// unreferenced clones without copying them.
 func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 	var errs []error
 	for _, e := range c.folders.Engines() {
@@ -46,7 +49,7 @@ func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 	before := c.chunks.Space().Written
 	dropped := 0
 	vfs.WithLowIOPriority(func() { dropped, err = c.chunks.Clones().Drop(ctx, now.has, nil) })
-	c.cache.add(c.chunks.Space().Written - before) // Clones belong to no folder, so any of it may be cache.
+	c.cache.add(c.chunks.Space().Written - before) // The copied chunks belong to no folder, so count them as cache.
 	if bytes > 0 || dropped > 0 {
 		c.log.Info("updated clones", "cloned", bytes, "dropped", dropped)
 	}
@@ -60,8 +63,9 @@ func (c *Collector) wantedClones(ctx context.Context) *contentSet {
 	}}
 }
 
-// eachLeftBehind calls fn with the current content of the folders that this node does not sync. If it once
-// did, the files are probably still there. Their clones then cost nothing, and can wait until they are dead.
+// eachLeftBehind calls fn with the content of each current file in the folders that this node does not sync. If the
+// node synced such a folder earlier, the files are probably still on disk and share their blocks with the clones.
+// Those clones take no space, so they are kept until nothing references them.
 func (c *Collector) eachLeftBehind(ctx context.Context, fn func(chunks.File) error) error {
 	v := c.machine.View()
 	defer v.Close()
@@ -102,8 +106,9 @@ func (c *Collector) hasObsoleteClones(ctx context.Context) bool {
 	return found || err != nil
 }
 
-// evictAndUpdateClones calls updateClones, after an eviction if that may spare it some copying. It returns
-// the result of the eviction. The caller must hold c.running.
+// evictAndUpdateClones calls updateClones. If there are clones to drop, it evicts first, because updateClones would
+// copy into packs what the eviction can simply delete. It returns the result of the eviction. The caller must hold
+// c.running.
 func (c *Collector) evictAndUpdateClones(ctx context.Context) (stats chunks.CollectStats, err error) {
 	if c.hasObsoleteClones(ctx) {
 		stats, _, err = c.evict(ctx, api.GCRequest{}, false)
@@ -128,8 +133,8 @@ type contentSet struct {
 	all  []uint64
 }
 
-// has reports whether f is in the set. The records are loaded on first use, after the clones
-// were listed, so that a new clone is not mistaken for an obsolete one.
+// has reports whether f is in the set. The set is loaded on first use, which is after the caller has listed the
+// clones. Loaded earlier, it could lack the content of a clone made in between, and that clone would look obsolete.
 func (o *contentSet) has(f chunks.File) (bool, error) {
 	if !o.read {
 		err := o.list(func(f chunks.File) error {

@@ -114,10 +114,11 @@ func New(o Options) *Collector {
 	}
 }
 
-// GC empties the read cache, applies the retention policies and then frees unreferenced chunks. It fails if
-// a manifest is lost, unless r.AcceptLoss is set and no member has a copy.
-// With r.DestroyRemoved it calls destroyRemoved first. With r.Now it drops the checkpoints that exist
-// at the start, and its own pruning causes none.
+// GC empties the read cache, applies the retention policies and then frees unreferenced chunks. It fails if a
+// manifest is lost, unless r.AcceptLoss is set and no member has a copy.
+//
+// With r.DestroyRemoved, GC calls destroyRemoved first. With r.Now, it drops the existing checkpoints and takes no
+// new checkpoint for the revisions that it prunes, so that their space is freed at once.
 func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func() error) (api.GCResult, error) {
 	cached := c.readCache.Size()
 	if !r.DryRun {
@@ -207,7 +208,7 @@ func (c *Collector) freeSpace(
 		return res, nil
 	}
 	affected, namingErr := c.repairer.AffectedVersions(ctx, lost)
-	if !markIncomplete { // The loss was accepted.
+	if !markIncomplete { // The user accepted the loss, and the collection went ahead.
 		res.Abandoned = affected
 		return res, namingErr
 	}
@@ -240,7 +241,7 @@ func (c *Collector) collectExcept(ctx context.Context, r api.GCRequest, exempt l
 		DryRun: r.DryRun, GiveUp: r.AcceptLoss, Exhaustive: r.Exhaustive, KeepClone: c.currentContent(ctx).has,
 	}
 	options.Mark = func(ctx context.Context, live *chunks.Marker) error {
-		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
+		if r.AcceptLoss { // a manifest repaired after marking would reference chunks that get freed
 			resumeRepair = c.repairer.Pause()
 		}
 		if r.DestroyRemoved && r.DryRun {
@@ -263,7 +264,7 @@ func (c *Collector) collectExcept(ctx context.Context, r api.GCRequest, exempt l
 		if err != nil || r.DryRun {
 			return err
 		}
-		leaseErr = c.checkPeerLeases(ctx) // after marking, so that it covers every prune the mark saw
+		leaseErr = c.checkPeerLeases(ctx) // Ask after marking, so that the answers cover every prune that the mark saw.
 		return leaseErr
 	}
 	stats, err = c.chunks.Collect(ctx, options)
@@ -318,7 +319,8 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 		return nil
 	}
 	c.connect(ctx)
-	index := max(c.machine.AppliedIndex(), c.raft.Committed().Index) // a prune is partly visible before it counts as applied
+	// Include committed entries: the mark can see part of a prune before it counts as applied.
+	index := max(c.machine.AppliedIndex(), c.raft.Committed().Index)
 	g, groupCtx := errgroup.WithContext(ctx)
 	for _, m := range others {
 		if !c.peers.Online(m) {

@@ -4,9 +4,9 @@
 // retention policy and commits the result through Raft in bounded batches. A new
 // policy is applied automatically only after a day.
 //
-// No wrong clock may make history look old. So whatever expires must be old
-// enough both by its timestamp and by [Clock.Ages], which counts from when this
-// node first saw it and leaves out the jumps of the system clock.
+// A wrong clock must never make history look old, because old history is deleted. So whatever expires must be old
+// enough by two measures: its timestamp, and [Clock.Ages], which counts from when this node first saw it and leaves
+// out large jumps of the system clock.
 //
 // Collection is local to each node. The [Collector] proceeds in this order:
 //
@@ -16,8 +16,12 @@
 //  4. Online peers confirm that they are not reading pruned history.
 //  5. The chunk store frees the unmarked chunks.
 //
-// What is pruned or purged stays in a checkpoint for a while (see package
-// checkpoint). The Collector drops those that have expired, and then collects.
+// A keeper of a folder is a node or backup that is assigned to store the folder's history (see package keeper).
+// What a node stores of the other folders is its cache. An eviction is a collection that also frees the cached
+// content that enough keepers hold.
+//
+// Pruned or purged content stays in a checkpoint for a while (see package checkpoint). The Collector drops the
+// checkpoints that have expired, and then collects.
 //
 // An error before the last step frees nothing. A lost manifest is such an error,
 // because the chunks that it references are unknown. Without a retention policy

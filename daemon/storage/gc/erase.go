@@ -42,8 +42,9 @@ func (c *Collector) Collect(ctx context.Context) error {
 	return err
 }
 
-// ArchiveWithPurged returns a previous home whose history has content that was purged from f,
-// or "" if there is none. If there are such directories, it reads all history.
+// ArchiveWithPurged returns the directory of a previous home (see rejoin.PreviousHomes) whose history has content
+// that was purged from f, or "" if there is none. It is slow if previous homes exist, because it reads all of their
+// history and the current one.
 func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (string, error) {
 	for _, dir := range rejoin.PreviousHomes(c.marker.home) {
 		found := false
@@ -62,8 +63,9 @@ func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (strin
 	return "", nil
 }
 
-// hasPurged matches versions by hash, and also by path, because the current history may have pruned them
-// or never had them. Content that the current history retains does not count.
+// hasPurged reports whether archive has content that was purged from f in the current history. It matches versions
+// by the hashes of the purged versions. It also matches them by the purged paths, because archive may have versions
+// that the current history has pruned or never had. Content that the current history still retains does not count.
 func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) (bool, error) {
 	folder := current.In(f.ID)
 	purges, err := folder.Purges()
@@ -83,7 +85,7 @@ func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) 
 	}
 	sameFolder := map[id.Folder]bool{}
 	for _, g := range all {
-		sameFolder[g.ID] = g.ID == f.ID || g.Name == f.Name // A previous home has its own IDs.
+		sameFolder[g.ID] = g.ID == f.ID || g.Name == f.Name // The folder may have had another ID there.
 	}
 	found := map[id.Digest]bool{}
 	err = archive.AllContents(func(g id.Folder, x meta.Version) error {

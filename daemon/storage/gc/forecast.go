@@ -128,7 +128,7 @@ func (f *Forecast) forecast(now time.Time) (warnings []*reason.Reason) {
 	return warnings
 }
 
-// A historyDisk sums up the pack directories on one filesystem. Folder is that of the first.
+// A historyDisk sums up the pack directories on one filesystem. Its Folder field comes from the first directory.
 type historyDisk struct {
 	chunks.PackDir
 	growth float64 // bytes per second

@@ -30,7 +30,7 @@ type MarkerOptions struct {
 	Machine     *meta.StateMachine
 	Local       *local.DB
 	Checkpoints *checkpoint.Store
-	WaitReady   func(context.Context) error // waits until the history is as complete as it ever was
+	WaitReady   func(context.Context) error // waits until the node has replayed the history that it had before
 	Fatal       func(error)                 // receives unrecoverable errors from stores opened here
 	Log         *slog.Logger
 }
@@ -46,7 +46,7 @@ type Marker struct {
 	fatal       func(error)
 	log         *slog.Logger
 
-	archiveMu sync.Mutex // A store can be open only once.
+	archiveMu sync.Mutex // serializes withArchive, because a store cannot be opened twice at once
 }
 
 // NewMarker returns a Marker.
@@ -102,7 +102,8 @@ func (mk *Marker) Mark(ctx context.Context, live *chunks.Marker, exempt liveset.
 	if err := liveset.Mark(ctx, live, mk.local, mk.machine, exempt); err != nil {
 		return err
 	}
-	// Checkpoints come last. One is taken before history changes, so whatever the scan missed is in one by now.
+	// Mark the checkpoints last. A checkpoint is taken before a prune or purge changes the history. So if such a
+	// change removed a version during the scan above, its checkpoint exists by now and keeps the version's chunks.
 	return mk.checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.StateMachine) error {
 		return liveset.MarkCheckpoint(ctx, live, c, m, exempt)
 	})

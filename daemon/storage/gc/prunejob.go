@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	// pruneChanges limits the changes that one command examines, so that it occupies the state
-	// machine for well under a second. A larger revision is swept by follow-up commands.
+	// pruneChanges limits the changes that one prune command examines, so that it occupies the state machine for
+	// well under a second. If a single revision exceeds the limit, follow-up commands delete its versions; see
+	// sweep.
 	pruneChanges = 20_000
 	// pruneRanges limits a command to about 10 KiB.
 	pruneRanges = 1000
@@ -38,7 +39,8 @@ type pruneJob struct {
 	waive      waiver
 }
 
-// waiver is checkpoint.Store.Waive for a prune that must cause no checkpoint on this node, and otherwise nil.
+// A waiver tells this node not to take a checkpoint when it applies the prune command with the given hash. It is
+// checkpoint.Store.Waive if the user wants the space at once, and nil for an ordinary prune.
 type waiver func(proposal id.Digest) (cancel func())
 
 // applyPolicy prunes the revisions that f's policy does not retain. For a dry run, or a folder
@@ -52,8 +54,8 @@ func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool, waive w
 	return job.res, err
 }
 
-// plan evaluates f's policy, or trial if it is not empty. each may be nil. The job is non-nil
-// even on error.
+// plan evaluates f's policy, or the policy trial if that is not empty. Unless each is nil, plan calls it with the
+// decision for every revision. The job is non-nil even on error.
 func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(api.RevisionDecision) error) (job *pruneJob, err error) {
 	job = &pruneJob{pruner: p, maxChanges: pruneChanges}
 	v := p.machine.View()
@@ -122,7 +124,9 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 	return job, err
 }
 
-// beforeRecentGuests is like meta.ShareView.RevisionsBeforeGuests, but goes by h.Known instead of timestamps.
+// beforeRecentGuests returns the revision before each recent change by a guest, which is retained so that the
+// change can be undone. It is like meta.ShareView.RevisionsBeforeGuests, but measures age by how long this machine
+// has known the change (h.Known), so that a wrong timestamp cannot end the protection early.
 func beforeRecentGuests(h retention.History) (before []id.Revision) {
 	for rev := id.Revision(2); int(rev) <= len(h.Guests); rev++ {
 		if h.Guests[rev-1] != 0 && h.Known(rev) < meta.GuestRetention {
@@ -185,7 +189,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	if err != nil {
 		return err
 	}
-	for _, k := range keepers { // A recovery needs this revision until the bucket has a later one.
+	for _, k := range keepers { // Keep each backup's newest complete revision, which a recovery would restore.
 		if rev := k.Complete(); k.IsBucket() && rev > 0 && rev < head {
 			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "newest in backup " + k.Name})
 		}

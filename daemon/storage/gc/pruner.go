@@ -148,7 +148,7 @@ func (p *Pruner) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// seenPolicy records when this node first saw a folder's policy.
+// seenPolicy records when this node first saw a folder's policy, which starts the wait of policyGrace.
 type seenPolicy struct {
 	Policy string    `json:"policy"`
 	Since  time.Time `json:"since"`
@@ -162,7 +162,7 @@ func (p *Pruner) pruneDue(ctx context.Context, now time.Time) error {
 		return err
 	}
 	var last time.Time
-	_, _ = p.local.ReadNote(lastPruneKey, &last) // Without it, pruning only comes sooner.
+	_, _ = p.local.ReadNote(lastPruneKey, &last) // If the note is unreadable, pruning just comes sooner.
 	if since := now.Sub(last); since >= 0 && since < prunePause {
 		return nil
 	}

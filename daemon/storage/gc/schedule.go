@@ -24,8 +24,9 @@ const (
 	// planning reads the header of every revision.
 	pruneDelay    = 5 * time.Minute
 	pruneInterval = 6 * time.Hour
-	// prunePause makes routine pruning daily, because each prune costs every keeper a checkpoint. It
-	// is a little under a day, so that it ends before the fourth pass.
+	// prunePause is the least time between routine prunes. Pruning is only daily because each prune makes every
+	// keeper take a checkpoint. The pause is a little under a day, so that it has surely ended after four
+	// pruneIntervals.
 	prunePause = 23 * time.Hour
 	// clockCheckInterval replaces pruneInterval while the clock is untrusted. Each pass saves
 	// the uptime, so even a machine that is powered off abruptly every hour eventually trusts
@@ -95,14 +96,15 @@ func (c *Collector) pruneLoop(ctx context.Context) error {
 	}
 }
 
-// sightingLoop notes when revisions arrive. Every node does so, because any may come to prune them.
+// sightingLoop records when this machine first had each revision; see sightings. Every node runs it, because any
+// node may later become responsible for pruning and need the ages.
 func (c *Collector) sightingLoop(ctx context.Context) error {
 	if c.folders.WaitReplayed(ctx) != nil {
 		return nil // shutting down
 	}
 	for ctx.Err() == nil {
 		select {
-		case <-ctx.Done(): // Note them once more, or a node that runs only briefly would never do so.
+		case <-ctx.Done(): // Record the heads at shutdown too, or a node that runs only briefly never would.
 		case <-slowclock.After(sightingInterval):
 		}
 		if err := c.pruner.clock.noteHeads(); err != nil {

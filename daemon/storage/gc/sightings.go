@@ -10,28 +10,31 @@ import (
 )
 
 const (
-	// sightingsPrefix and a folder's ID name a local note: sightings.
+	// sightingsPrefix, followed by a folder's ID, names the local note that holds the folder's sightings.
 	sightingsPrefix = "sightings/"
 	// sightingInterval is how often the heads of the folders are noted.
 	sightingInterval = 5 * time.Minute
-	// Sightings are merged while that takes at most one part in sightingPrecision off a revision's age.
-	// That leaves a few hundred for ten years.
+	// A sighting is dropped if that makes no revision look younger by more than 1/sightingPrecision of its age. Ten
+	// years of history then need only a few hundred sightings.
 	sightingPrecision = 32
 )
 
 // sighting says that this machine had a folder's history up to Revision at the steady time At.
 type sighting struct {
 	Revision id.Revision `json:"revision"`
-	// Hash tells the revision from another that takes its number after a recovery.
+	// Hash is the commit's hash. After a recovery, a different commit can have the same revision number, and must
+	// not inherit this age.
 	Hash id.Digest     `json:"hash"`
 	At   time.Duration `json:"at"`
 }
 
-// sightings does for the revisions of one folder what Clock.Ages does for keys, without a record for each.
-// It is ordered by revision.
+// sightings tells how long this machine has had each revision of one folder. Unlike Clock.Ages, it needs no record
+// per revision: a revision counts as seen at the first sighting of itself or of a later revision. The sightings are
+// ordered by revision.
 type sightings []sighting
 
-// age returns how long this machine has had revision r at the steady time now, or less.
+// age returns how long this machine has had revision r at the steady time now. It may underestimate, which only
+// keeps history longer.
 func (all sightings) age(r id.Revision, now time.Duration) time.Duration {
 	i, _ := slices.BinarySearchFunc(all, r, func(s sighting, r id.Revision) int { return cmp.Compare(s.Revision, r) })
 	if i == len(all) {
@@ -40,7 +43,8 @@ func (all sightings) age(r id.Revision, now time.Duration) time.Duration {
 	return max(0, now-all[i].At)
 }
 
-// with adds the newest sighting, and leaves out older ones that make little difference by then.
+// with returns all with newest appended. It drops the older sightings whose neighbors are now close enough together
+// to stand in for them; see areClose.
 func (all sightings) with(newest sighting) (kept sightings) {
 	all = append(slices.Clip(all), newest)
 	for i, s := range all {
@@ -76,7 +80,7 @@ func (all sightings) within(folder *meta.FolderView) (sightings, error) {
 func (c *Clock) revisionAges(f id.Folder) (func(id.Revision) time.Duration, error) {
 	c.noting.Lock()
 	defer c.noting.Unlock()
-	v := c.machine.View() // An older view would make the latest sightings look like those of another history.
+	v := c.machine.View() // Open the view under the lock. A stale view would make within discard recent sightings.
 	defer v.Close()
 	folder := v.In(f)
 	head, err := folder.Head()
@@ -114,9 +118,9 @@ func (c *Clock) noteHeads() error {
 	return nil
 }
 
-// inheritAges gives the revisions that a release without sightings has received the ages that their
-// timestamps imply. Otherwise an upgrade would suspend pruning for as long as the policy's rules last.
-// The steady time must be zero, at the last trusted time.
+// inheritAges runs once, after an upgrade from a release that recorded no sightings. It gives the existing
+// revisions the ages that their timestamps imply. Otherwise they would all count as new, and pruning would stop for
+// as long as the policy's rules last. It assumes that the steady time is zero at c.state.Time.
 func (c *Clock) inheritAges() error {
 	v := c.machine.View()
 	defer v.Close()

@@ -9,13 +9,15 @@ import (
 
 const (
 	steadyTimeKey = "steady" // local note: steadyTime
-	// firstSeenPrefix and a topic name a local note: the steady time at which each key was first passed to Ages.
+	// firstSeenPrefix, followed by a topic, names the local note that holds the steady time at which each key of
+	// the topic was first passed to Ages.
 	firstSeenPrefix = "first-seen/"
 )
 
-// steadyTime is a stopwatch that survives restarts. It follows this machine's clock, but leaves out
-// every gap or jump of more than maxClockJump. A machine cannot tell whether it was off for that long,
-// or its clock was behind before, or is ahead now. Other machines have no influence on it.
+// steadyTime is a stopwatch that survives restarts. It follows this machine's clock, but leaves out every gap or
+// jump of more than maxClockJump. Such a gap may mean that the machine was off, but also that its clock was or is
+// wrong, and counting it could then expire history early. Other machines' clocks have no influence on the
+// stopwatch.
 type steadyTime struct {
 	// Counted is the time on the stopwatch.
 	Counted time.Duration `json:"counted"`
@@ -43,11 +45,12 @@ func (c *Clock) counted(now time.Time) time.Duration {
 	return c.steady.Counted
 }
 
-// Ages returns how long this machine has known each of keys, whatever any clock has shown meanwhile. Nothing
-// may expire before its age here is reached, because its timestamp can come from a clock that was behind.
+// Ages returns how long this machine has known each of keys, measured in steady time (see steadyTime). Callers must
+// check this age as well as a timestamp before they let something expire, because a timestamp from a clock that was
+// behind makes a new thing look old.
 //
-// The age of a key starts at the first call that has it. keys must be all that still exist in the topic,
-// because the others are forgotten.
+// The age of a key starts at the first call that includes the key. keys must list everything that still exists in
+// the topic, because Ages forgets the keys that are left out.
 func (c *Clock) Ages(topic string, keys []string) []time.Duration {
 	return c.agesAt(c.now(), topic, keys)
 }
@@ -76,8 +79,9 @@ func (c *Clock) agesAt(now time.Time, topic string, keys []string) []time.Durati
 	return ages
 }
 
-// note saves a value that contains steady times, after the stopwatch that they refer to. A failure is only
-// logged: what was not noted counts as seen later, and so is kept longer.
+// note saves a value that contains steady times. It saves the stopwatch first, so that after a crash the value is
+// not ahead of the stopwatch. A failure is only logged: whatever was not saved counts as first seen later, and so
+// is kept longer.
 func (c *Clock) note(name string, value any) {
 	err := c.save(false)
 	if err == nil {

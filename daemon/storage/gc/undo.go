@@ -21,13 +21,16 @@ import (
 )
 
 const (
-	// A file of smallFile bytes or more gets a copy for undo only once it has been edited. Most never are.
+	// A file of smallFile bytes or more gets an undo copy only once it has been edited. Most large files are never
+	// edited, so copying them all would waste the budget.
 	smallFile = 1 << 20
 	// minUndoCost is the least that a file takes of the budget, which bounds the number of files.
 	minUndoCost = 4 << 10
-	// The copies are evicted when space is low. They stop undoMargin bytes earlier, so as not to cause that.
+	// Stop making undo copies this far above the low-disk threshold. Otherwise a new copy could trigger the
+	// eviction that deletes it.
 	undoMargin = 64 << 20
-	// undoDelay lets live sync install a change first. It has priority while it receives over busyFiles.
+	// undoDelay is the wait before undo copies are made, which lets live sync install a change first. A folder gets
+	// no undo copies while it is receiving more than busyFiles files, so as not to slow live sync down.
 	undoDelay = 2 * time.Second
 	busyFiles = 64
 )
@@ -44,7 +47,8 @@ type undoCopies struct {
 	chunks  *chunks.Store
 	folders *manager.Registry
 	enabled func() bool // may be nil
-	// budget is in bytes. It is well below the size at which the cache is evicted, so that an eviction helps.
+	// budget limits the total bytes of the undo copies. Evictions spare these copies, so the budget is well below
+	// the cache size that triggers an eviction. Otherwise the copies alone could keep triggering evictions.
 	budget int64
 }
 
@@ -57,7 +61,8 @@ type undoFile struct {
 
 func (f undoFile) cost() int64 { return max(f.Size, minUndoCost) }
 
-// engines returns the folders that get copies.
+// engines returns the folders that get undo copies: those that this node syncs without being their keeper, unless
+// their disk is low on space.
 func (u undoCopies) engines() map[id.Folder]*folder.Engine {
 	if u.enabled == nil || !u.enabled() {
 		return nil
@@ -73,8 +78,8 @@ func (u undoCopies) engines() map[id.Folder]*folder.Engine {
 	return engines
 }
 
-// choose returns the files that fit in the budget, the most recent first. It considers the given folders,
-// each after the given revision.
+// choose returns the files that should have undo copies and fit in the budget, the most recently saved first. It
+// considers only the folders in after, and in each only the files that were saved after the given revision.
 func (u undoCopies) choose(ctx context.Context, after map[id.Folder]id.Revision) ([]undoFile, error) {
 	var chosen []undoFile
 	for f, revision := range after {
@@ -99,7 +104,8 @@ func mostRecent(files []undoFile, budget int64) []undoFile {
 	return files
 }
 
-// recent returns enough of the newest candidates in f to spend the budget.
+// recent returns the files of f that were saved after the given revision and qualify for an undo copy, newest
+// first. It stops once they add up to the budget.
 func (u undoCopies) recent(ctx context.Context, f id.Folder, after id.Revision) (files []undoFile, err error) {
 	v := u.machine.View()
 	defer v.Close()
@@ -137,7 +143,8 @@ func (u undoCopies) recent(ctx context.Context, f id.Folder, after id.Revision) 
 	return files, errors.Join(err, tree.Err(), synced.Err())
 }
 
-// protect keeps an eviction from freeing the copies, and returns their size in bytes.
+// protect adds the undo copies to exempt, so that an eviction keeps them, and returns their size in bytes. With
+// exceptThin, it leaves the copies in thin folders unprotected.
 func (u undoCopies) protect(ctx context.Context, exempt liveset.Exemptions, exceptThin bool) (int64, error) {
 	folders := map[id.Folder]id.Revision{}
 	for f, e := range u.engines() {
@@ -170,7 +177,8 @@ func (p undoProgress) skip(size int64) undoProgress {
 	return p
 }
 
-// resume returns where to continue, which is at the start if a skipped file fits in room.
+// resume returns the progress from which to continue. If a file that was skipped earlier now fits in room bytes,
+// the folder is considered again from the start.
 func (p undoProgress) resume(room int64) undoProgress {
 	if p.skipped > 0 && p.skipped <= room {
 		return undoProgress{}
@@ -183,8 +191,8 @@ func (u undoCopies) room(f id.Folder, cacheRoom int64) int64 {
 	return min(cacheRoom, u.chunks.For(f).Space().Spare-undoMargin)
 }
 
-// store copies those of the files that have changed since done that fit, and advances done. It reports whether
-// nothing is left to do until the next change.
+// store makes undo copies of the files that have changed since the progress recorded in done, as far as there is
+// room, and advances done. It reports whether nothing is left to do until the next change.
 func (u undoCopies) store(ctx context.Context, done map[id.Folder]undoProgress, cacheRoom func() int64) (bool, error) {
 	cacheRoom = sync.OnceValue(cacheRoom)
 	engines := u.engines()
@@ -262,7 +270,7 @@ func (c *Collector) undoLoop(ctx context.Context) error {
 	done := map[id.Folder]undoProgress{}
 	retry := undoDelay
 	for pause := undoDelay; ctxutil.Sleep(ctx, pause) == nil; {
-		if !c.running.TryAcquire(1) { // Otherwise a purged file could be packed just after its erasure.
+		if !c.running.TryAcquire(1) { // Without the lock, a purged file could be packed again after Erase.
 			continue
 		}
 		start := time.Now()

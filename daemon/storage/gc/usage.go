@@ -126,10 +126,11 @@ func (u *Usage) measure(
 		if err := folder.Tree("", head.Revision, addCurrent); err != nil {
 			return api.FolderSpace{}, err
 		}
-		tally.Files = 0 // They are among the versions below.
+		tally.Files = 0 // The loop below counts these files again, so do not count them twice.
 	}
 	storedCurrent, reflinked := tally.Stored, tally.Cloned
-	// The reflink of an older version no longer shares its blocks with a file.
+	// older returns the bytes that older versions take so far. Their clones count in full, because the clone of an
+	// older version no longer shares its blocks with a file in the folder.
 	older := func() int64 { return tally.Stored - storedCurrent + tally.Cloned - reflinked }
 	err = folder.Versions("", head.Revision, 1, func(x meta.Version) error {
 		before := older()
