@@ -8,9 +8,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Ask is like Flush, but waits until every online keeper has stored what it can and this node has
-// applied their records, which show the outcome. It returns early if ctx is done, and at once if there
-// is no leader, because no record can change then.
+// Ask is like Flush, but waits until every online keeper has stored what it can, and until this node has applied
+// the keepers' updated records. The caller can then read the outcome from those records. Ask returns early if ctx
+// is done. It returns at once if there is no leader, because no record can change without one.
 func (s *Service) Ask(ctx context.Context, f id.Folder) {
 	if !s.hasLeader() {
 		return
@@ -23,7 +23,8 @@ func (s *Service) Ask(ctx context.Context, f id.Folder) {
 	}
 }
 
-// askOnce reports whether the answers are complete. They are not if a keeper was about to be assigned.
+// askOnce does one round of Ask. It reports false if another round is worthwhile, because the folder needs a keeper
+// that the leader had not yet assigned when the round began. Such a keeper answers without storing anything.
 func (s *Service) askOnce(ctx context.Context, f id.Folder) (complete bool) {
 	before := s.replicationOf(f)
 	results := s.Flush(ctx, f)

@@ -11,11 +11,14 @@ import (
 )
 
 const (
-	// A machine becomes costly when a folder's files exceed costlyPercent of its disk, and stays so until
-	// they are down to cheapPercent.
+	// A machine is costly for a folder if storing the history would take a noticeable part of its disk, and the
+	// leader then prefers other keepers. A machine without reflinks becomes costly when the folder's files exceed
+	// costlyPercent of its disk. It stays costly until they are down to cheapPercent, so that the role does not
+	// move back and forth.
 	costlyPercent = 2
 	cheapPercent  = 1
-	// retestInterval is the minimum time between tests of whether a history fits, each of which reads all of it.
+	// retestInterval is the minimum time between tests of whether a folder's history fits on this machine. Each
+	// test reads the folder's whole history.
 	retestInterval = 10 * time.Minute
 )
 
@@ -31,9 +34,10 @@ type situation struct {
 	noRoom bool
 	// fileBytes is the size of the folder's current files.
 	fileBytes int64
-	// disk receives the history now.
+	// disk describes the disk on which the folder's history is stored now.
 	disk chunks.Capacity
-	// folderDisk, unless it is nil, measures the disk of the synced directory, which can take over.
+	// folderDisk, unless it is nil, measures the disk of the synced directory. The history can go to that disk
+	// instead.
 	folderDisk func() chunks.Capacity
 }
 
@@ -61,13 +65,13 @@ func (c *candidate) offer(s situation, now time.Time, fitsIn func(int64) bool) (
 	disk := describeDisk(s, record.Disk)
 	keeping := record.Active && record.Offer != command.OfferNone
 	switch {
-	case s.noRoom: // That outweighs any estimate.
+	case s.noRoom: // Having run out of space outweighs any estimate that the history fits.
 		*c = candidate{tested: now, synced: s.synced}
-	case keeping: // The test is only for starting. Its own progress would make a keeper fail it.
+	case keeping: // Test only before starting: the space that a keeper has filled would make it fail the test.
 		*c = candidate{}
 	case r.IsServer(s.self), !disk.Costly && hasCostlyKeeper(r):
 		c.retest(s, now, fitsIn)
-	default: // It would relieve nobody.
+	default: // No keeper would hand its role to this machine, so skip the expensive test.
 		*c = candidate{}
 	}
 	disk.Fits = c.fits
@@ -75,7 +79,8 @@ func (c *candidate) offer(s situation, now time.Time, fitsIn func(int64) bool) (
 		return s.configured, disk
 	}
 
-	// Nobody has asked for the folder on this machine, so it does not stay full once others have the history.
+	// From here on, the machine is a server that volunteers for a folder which it does not sync. If it runs out of
+	// room, it withdraws the offer as soon as other keepers hold the history, so that its disk does not stay full.
 	givesUp := s.noRoom && r.CanResign(s.self)
 	carriesOn := keeping && !givesUp
 	if carriesOn || c.fits {
@@ -98,8 +103,9 @@ func (c *candidate) retest(s situation, now time.Time, fitsIn func(int64) bool) 
 	*c = candidate{fits: fits, tested: now, synced: s.synced, head: s.replication.Head, room: room}
 }
 
-// room returns how many bytes of history the machine may set out to fetch. That is well below what it can store,
-// so one that has filled up does not start again just because it has evicted what it had.
+// room returns the largest history, in bytes, that the machine may start to fetch. The result is well below what
+// the machine can store. Without that margin, a machine that has filled up and evicted the history would seem to
+// have room again, and would fill up once more.
 func (s situation) room() int64 {
 	limit := s.disk.Storable()
 	if s.folderDisk != nil {
@@ -112,7 +118,8 @@ func (s situation) room() int64 {
 	return room
 }
 
-// describeDisk returns all of a command.Disk but Fits. It departs from the former one only by a margin.
+// describeDisk returns the command.Disk for this machine's record, except for Fits. It keeps the former size and
+// cost unless they have changed by a clear margin, because every change to the record takes a Raft commit.
 func describeDisk(s situation, former command.Disk) command.Disk {
 	disk := command.Disk{DiskBytes: s.disk.Total, Reflinks: s.reflinks}
 	if s.disk.Total == 0 || isAbout(s.disk.Total, former.DiskBytes) { // On ZFS, the size changes all the time.

@@ -36,7 +36,8 @@ func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.No
 	chosen := map[id.Node]bool{}
 	var machines []command.Keeper
 	for place, k := range rank(r, of) {
-		// Only a machine takes checkpoints, so buckets alone do not provide G11.
+		// With automatic copies, always choose the best machine, even if backups rank higher. Only machines take
+		// checkpoints, which are what lets the user undo a prune or a purge.
 		firstMachine := r.Auto && !k.IsBucket() && len(machines) == 0
 		chosen[k.ID] = place < r.Copies || k.Offer == command.OfferFull || firstMachine
 		if chosen[k.ID] && !k.IsBucket() {
@@ -49,7 +50,8 @@ func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.No
 			assign = append(assign, k.ID)
 		case chosen[k.ID] || !k.Active:
 		case r.Auto && k.Willing() && !hasSuccessor(k, machines):
-			// CanResign would also count buckets, and a second laptop that is about to resign too.
+			// Keep k until one of the chosen machines holds all that k holds. CanResign alone is too weak here,
+			// because it also counts backups, and machines that are about to resign too.
 		case r.CanResign(k.ID):
 			resign = append(resign, k.ID)
 		}
@@ -57,8 +59,9 @@ func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.No
 	return assign, resign
 }
 
-// rank returns the candidates, best first. A usable keeper is displaced only by history=full, or by a server or a
-// machine that is not costly and on which the history fits. Uptime and short outages never do that.
+// rank returns the keepers that are active or could start now, best first. An active keeper that has room and is
+// not gone is outranked only by one with history=full, or by a server or a machine that is not costly, provided
+// that the history fits there. Uptime and short outages never displace it, because moving a history is expensive.
 func rank(r meta.Replication, of func(id.Node) health) []command.Keeper {
 	ranked := slices.DeleteFunc(slices.Clone(r.Keepers), func(k command.Keeper) bool {
 		if !k.Willing() {
@@ -69,7 +72,7 @@ func rank(r meta.Replication, of func(id.Node) health) []command.Keeper {
 	})
 	usable := func(k command.Keeper) bool { return !k.NoRoom && !k.Gone }
 	running := func(k command.Keeper) bool { return !of(k.Writer).suspended }
-	// Between disks of a similar size, uptime decides.
+	// Compare disk sizes only by their power of two, so that uptime decides between disks of a similar size.
 	sizeClass := func(k command.Keeper) int { return bits.Len64(uint64(k.DiskBytes)) }
 	slices.SortStableFunc(ranked, func(a, b command.Keeper) int {
 		return cmp.Or(
@@ -153,7 +156,7 @@ func (s *Service) lead(ctx context.Context) error {
 				if !gone[k.ID] {
 					delay = min(delay, left)
 				} else if s.opts.Peers.Online(k.Writer) {
-					delay = min(delay, connectTime) // No event announces that a bucket works again.
+					delay = min(delay, connectTime) // No event announces that a backup works again, so poll.
 				}
 			}
 			if !s.opts.Raft.IsLeader() {
@@ -176,7 +179,8 @@ func (s *Service) lead(ctx context.Context) error {
 	})
 }
 
-// reassign commits the next change to a folder's keepers. That wakes lead, which calls it again.
+// reassign commits the next change to a folder's keepers: it updates who is gone, or else assigns keepers, or else
+// lets keepers resign. The commit wakes lead, which calls reassign again for the following change.
 func (s *Service) reassign(ctx context.Context, f id.Folder, r meta.Replication, gone map[id.Node]bool) error {
 	for _, k := range r.Keepers {
 		if k.Gone != gone[k.ID] {
@@ -197,7 +201,8 @@ func (s *Service) health(f id.Folder) func(id.Node) health {
 	}
 }
 
-// proposeEach ignores refusals. They mean that the state has changed, and the leader then chooses again.
+// proposeEach proposes op for each of the keepers. It ignores refusals: a refusal means that the records have
+// changed since the choice was made, and that change makes the leader choose again.
 func (s *Service) proposeEach(ctx context.Context, op command.KeeperOp, f id.Folder, keepers []id.Node) error {
 	for _, k := range keepers {
 		if _, err := s.propose(ctx, op, f, command.Keeper{ID: k}); err != nil {

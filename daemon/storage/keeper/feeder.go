@@ -27,11 +27,11 @@ const (
 // errStop ends an iteration early.
 var errStop = errors.New("stop iteration")
 
-// feeder passes versions to a target in batches, and gives way to live sync. It advances a job's
-// progress, but never its watermark.
+// feeder passes versions to a target in batches, and gives way to live sync, the folder engine's own transfer of
+// current files. It advances a job's progress, but never its watermark, which has to wait for Target.Commit.
 type feeder struct {
 	target  Target
-	local   localTarget // nil for a bucket
+	local   localTarget // nil for a backup
 	imports importGate
 	machine *meta.StateMachine
 	folders *manager.Registry
@@ -55,8 +55,8 @@ func isSuspended(e *folder.Engine) bool {
 	return e.Paused() || e.Halted()
 }
 
-// feed stores the next batch of j, unless live sync comes first. It returns the delay until the next
-// call, which is never if there is nothing to do. After an error, the caller must discard j's progress.
+// feed stores the next batch of j, unless it has to give way to live sync. It returns the delay until the next
+// call, or the constant never if there is nothing to do. After an error, the caller must discard j's progress.
 func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Duration, error) {
 	engine := f.folders.Engine(j.folder)
 	suspended := isSuspended(engine) || f.peers.PausedHere(j.folder) || failpoint.Hit("keeper/suspended") != nil
@@ -99,14 +99,15 @@ func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Durat
 	return settleDelay, f.skipStored(ctx, j, limit)
 }
 
-// awaitsImport reports whether this node must see the end of an import to know whether it has room for a copy.
+// awaitsImport reports whether storing must wait for an import (a large set of new files; see chunks.Imports) to
+// end. Until then, this node cannot tell whether it has room for a copy of the whole import.
 func (f *feeder) awaitsImport(folder id.Folder) bool {
 	engine := f.folders.Engine(folder)
 	return f.local != nil && engine != nil && engine.Content().AwaitsImport()
 }
 
-// storeEdits stores a batch of edits ahead of an import that has to wait. Those that it cannot get are
-// tried again in their turn.
+// storeEdits stores a batch of edited files while the new files of an import have to wait; see awaitsImport. It
+// ignores the edits that no source can supply, because the regular pass will reach them and try again.
 func (f *feeder) storeEdits(ctx context.Context, j *job, head id.Revision) error {
 	if j.nextEdit.Compare(j.next) < 0 {
 		j.nextEdit = j.next
@@ -141,8 +142,8 @@ func (f *feeder) storeEdits(ctx context.Context, j *job, head id.Revision) error
 	return nil
 }
 
-// storeArrivals stores the versions that have just arrived on this node ahead of a backlog, because
-// the user may overwrite them.
+// storeArrivals lets the versions that have just arrived on this node skip the queue of older versions. Their
+// content can be read from the synced files now, but the user may overwrite those before the backlog is done.
 func (f *feeder) storeArrivals(ctx context.Context, j *job, limit id.Revision) error {
 	if limit <= j.newest {
 		return nil
@@ -156,8 +157,9 @@ func (f *feeder) storeArrivals(ctx context.Context, j *job, limit id.Revision) e
 	return nil
 }
 
-// skipStored advances over the versions up to limit that live sync has just packed on this node. That
-// takes no I/O now, whereas later each would have to be looked up and verified on disk.
+// skipStored advances j over the versions up to revision limit that live sync has just packed on this node.
+// Recognizing them takes no I/O while they are fresh, whereas later each would have to be looked up and verified on
+// disk.
 func (f *feeder) skipStored(ctx context.Context, j *job, limit id.Revision) error {
 	if f.local == nil || j.next.Revision > limit {
 		return nil
@@ -201,7 +203,8 @@ func (f *feeder) storeNext(ctx context.Context, j *job, limit id.Revision) error
 	return nil
 }
 
-// storeFrom stores a batch that starts at first and ends at or before limit. next follows the batch.
+// storeFrom stores a batch that starts at the version first and ends at or before revision limit. next is the
+// position after the batch.
 func (f *feeder) storeFrom(
 	ctx context.Context, folder id.Folder, first meta.Position, limit id.Revision, v *verdict,
 ) (next meta.Position, missing []command.Span, err error) {
@@ -209,7 +212,8 @@ func (f *feeder) storeFrom(
 	return continueAt(rest, limit), missing, err
 }
 
-// storeBatch stores the first versions in s. rest is the first one that did not fit, or zero.
+// storeBatch stores one batch of versions from the start of s. rest is the first version that did not fit in the
+// batch, or zero. missing covers the versions that no source could supply or that were refused for lack of room.
 func (f *feeder) storeBatch(
 	ctx context.Context, folder id.Folder, s command.Span, v *verdict,
 ) (rest meta.Position, missing []command.Span, err error) {

@@ -71,8 +71,8 @@ func (s *Service) catchUpOn(ctx context.Context, member id.Node, f id.Folder, in
 	return s.opts.Requests.CatchUp(ctx, member, f, index)
 }
 
-// SetLeaving starts or ends the departure of a member. Its keepers get successors, and no other
-// keeper can resign in their favour.
+// SetLeaving marks the keepers that a member runs as leaving, or clears the mark. The leader assigns successors for
+// a leaving keeper, and other keepers cannot count on its copy in order to resign.
 func (s *Service) SetLeaving(ctx context.Context, member id.Node, leaving bool) error {
 	return s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
 		for _, k := range r.Keepers {
@@ -96,13 +96,13 @@ type Risk struct {
 	Cause error
 }
 
-// HandOver waits until reachable keepers hold all versions that a member may have. If the member is
-// online and leaving, it also waits for its successors. It returns what is left when they have all
-// tried, or when ctx is done.
+// HandOver prepares the removal of a member. It waits until other reachable keepers hold every version that the
+// member may have. If the member is online and leaving, it also waits until the member's keepers can resign. It
+// returns the history that is still at risk once all keepers have tried, or when ctx is done.
 func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	heads := map[id.Folder]id.Revision{} // Later commits do not prolong the wait.
+	heads := map[id.Folder]id.Revision{} // fixed at the first check, so that later commits do not prolong the wait
 	pending := func() bool {
 		risk.Folders = nil
 		reachable := s.reachable()
@@ -184,7 +184,7 @@ func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, 
 		return false, err
 	}
 	if lane.Last == 0 && len(r.Keepers) == records {
-		return false, nil // It has never synced the folder.
+		return false, nil // The member has neither committed to the folder nor offered to keep it.
 	}
 	return s.hasUnheld(ctx, v.In(f), r)
 }
@@ -223,8 +223,9 @@ func (s *Service) hasUnheld(ctx context.Context, folder *meta.FolderView, r meta
 	return false, err
 }
 
-// isLost reports whether no keeper holds c, and every member confirms that it lacks the same part of it.
-// If they have confirmed that before, those that do not answer now are skipped.
+// isLost reports whether no keeper claims c, and the first part of c that this node lacks is on no other member
+// either. Normally every member must answer. With confirmed, which means that the loss was established earlier,
+// members that do not answer are assumed to lack the part.
 func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool {
 	others := s.opts.Members.Nodes()
 	if !confirmed && slices.ContainsFunc(others, func(m id.Node) bool { return !s.opts.Peers.CanAsk(m, f) }) {
@@ -259,8 +260,8 @@ func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content, confi
 // detachTimeout limits how long Detach waits.
 const detachTimeout = 10 * time.Second
 
-// Detach lets the keepers catch up before this node stops syncing f, and reports whether enough of
-// them hold all of its history. If this node is one of them, it stays one until it can resign.
+// Detach lets the keepers catch up before this node stops syncing f, and reports whether enough keepers hold the
+// folder's whole history. If this node is a keeper of f, it remains one until it can resign.
 func (s *Service) Detach(ctx context.Context, f id.Folder) (durable bool) {
 	ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
@@ -274,7 +275,7 @@ func (s *Service) Detach(ctx context.Context, f id.Folder) (durable bool) {
 			return durable
 		}
 		if <-results == nil {
-			_ = s.opts.Quorum.Barrier(ctx) // Without it, a new watermark may not be visible yet.
+			_ = s.opts.Quorum.Barrier(ctx) // Without the barrier, a new watermark may not be visible yet.
 		}
 	}
 }

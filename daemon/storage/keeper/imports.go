@@ -18,28 +18,32 @@ import (
 // errImportRefused is the failure of a keeper that has left out an import.
 var errImportRefused = fmt.Errorf("%w: a copy of the new files would leave too little of the disk free", ErrNoRoom)
 
-// A verdict says whether the new files in a span of history are stored. It holds for the whole span, or
-// the end of an import would be stored as soon as that alone fits.
+// A verdict says whether this node has room for the new files in a span of history. One verdict covers the whole
+// span. If each batch were judged by what remains, the tail of a refused import would be stored as soon as it alone
+// fits, and would use up the space that the refusal was meant to keep free.
 type verdict struct {
 	span command.Span
-	// bytes estimates what remains to be stored.
+	// bytes estimates how much of the span remains to be stored.
 	bytes   int64
 	refused bool
 	// isRetry is true if the versions have been tried before.
 	isRetry bool
-	// importEnd is the last revision that a refusal applies to. The rest of the span is later saves.
+	// importEnd is the last revision that a refusal applies to. The revisions after it are ordinary saves that
+	// followed the import, and are stored anyway.
 	importEnd id.Revision
-	// trustedUntil limits how long a refusal spares further attempts. It is zero if other versions may need one.
+	// trustedUntil is the time until which a refusal makes retries pointless, unless room appears. It is zero if
+	// versions are also missing for other reasons, which a retry could fix.
 	trustedUntil time.Time
 }
 
-// importGate keeps this node from storing imports for which it has no room; see chunks.Imports. Their
-// versions become missing ones, so they never count as held, are retried, and do not hold up later saves.
+// importGate keeps this node from storing an import (a large set of new files; see chunks.Imports) for which it has
+// no room. The refused versions are recorded as missing. They therefore never count as held and are retried later,
+// while the saves that follow them can still be stored.
 type importGate struct {
 	machine *meta.StateMachine
 	chunks  *chunks.Store
 	folders *manager.Registry
-	// applies is false for a bucket, and below level.Household.
+	// applies returns false for a backup, and while the cluster is below level.Household.
 	applies func() bool
 }
 
@@ -83,7 +87,8 @@ func (g importGate) judge(
 			return err
 		}
 		span := spanUpTo(first, head.Revision)
-		// This upper bound is cheap, and usually settles the matter.
+		// First add up all versions in full. This upper bound is cheap to compute, and if it fits, the exact size
+		// is not needed.
 		bytes, err := sizeOf(folder, span, func(meta.Content) bool { return true })
 		if err != nil {
 			return err
@@ -110,8 +115,10 @@ func (g importGate) judge(
 	return err
 }
 
-// importEnd returns the revision in s before the later saves. Those follow a pause, and together are too small to be
-// an import. Judging each on its own would let a library that has grown over years fill a machine that joins.
+// importEnd returns the last revision of s that belongs to the import, as opposed to the ordinary saves after it.
+// Going back from the end of s, it splits off the revisions that follow a pause, for as long as their new files
+// together are too small to be an import. The sizes are added up because a library that has grown over years
+// consists of small saves. Judged one by one, they would all be admitted and would fill a machine that joins.
 func importEnd(folder *meta.FolderView, s command.Span, diskSize int64) (id.Revision, error) {
 	tree := folder.Entries()
 	isNew := func(c meta.Content) bool { return !workspace.IsEdited(tree, c) }

@@ -28,10 +28,10 @@ type job struct {
 	state  state
 	// due is the deadline of the states anticipating and uncommitted.
 	due time.Time
-	// want is what the keeper's record should say. Its watermark is durable in the target: it comes
-	// from the record or from finishCommit.
+	// want is what the keeper's record should say. Its watermark claims only what is durable in the target, because
+	// it comes either from the existing record or from finishCommit.
 	want command.Keeper
-	// progress may be ahead of want.
+	// progress is what has been passed to the target. It runs ahead of want until the target commits.
 	progress
 	// newest is the last revision that was considered for storing ahead of a backlog.
 	newest id.Revision
@@ -43,14 +43,15 @@ type job struct {
 	comeback candidate
 	// nextEdit is the first version that storeEdits has not examined.
 	nextEdit meta.Position
-	// newVerdict is for the versions that have not been tried, and retryVerdict for this attempt at the others.
+	// These say whether imports fit. newVerdict covers the versions that are tried for the first time, and
+	// retryVerdict the missing versions in the current retry.
 	newVerdict, retryVerdict verdict
 	// refusedImport is true if some of the missing versions were left out for lack of room.
 	refusedImport bool
 	// err is why the last attempt failed. The next attempt clears it.
 	err     error
 	backoff backoff
-	// request is being served. It is nil if nobody is waiting.
+	// request is the request to catch up that the job is serving, or nil if nobody is waiting.
 	request *request
 	// proposing is true while a change to the record is being proposed in the background.
 	proposing atomic.Bool
@@ -70,7 +71,7 @@ type observation struct {
 	// record is the keeper's record, or zero if it has none.
 	record command.Keeper
 	totals meta.Totals
-	// offer is the target's current offer, and disk goes with it.
+	// offer and disk are what the record should now say about the target's willingness and its disk.
 	offer command.Offer
 	disk  command.Disk
 	// proposing is true if record may be about to change because of the job's last proposal.
@@ -86,14 +87,14 @@ type observation struct {
 // handle changes the job's state. Nothing else does.
 func (j *job) handle(e event) { j.state = j.state.after(e) }
 
-// handoverInterrupted reports whether the record is still leaving from before a restart.
+// handoverInterrupted reports whether the keeper is still marked as leaving by a handover that a restart cut short.
 func (j *job) handoverInterrupted(o observation) bool {
 	return j.state == starting && o.record.Leaving && !o.folder.Removed
 }
 
 // observe brings the job up to date with its record, and accepts a request.
 func (j *job) observe(keeper Config, o observation, now time.Time) {
-	if j.state == starting || j.want.Epoch != o.record.Epoch { // A new epoch invalidates all progress.
+	if j.state == starting || j.want.Epoch != o.record.Epoch { // A new epoch means that the keeper lost data.
 		j.want = o.record
 		j.progress = resume(o.record)
 		j.newest = o.replication.Head
@@ -105,7 +106,7 @@ func (j *job) observe(keeper Config, o observation, now time.Time) {
 	j.want.Name = keeper.Name
 	j.want.Offer = o.offer
 	j.want.Disk = o.disk
-	if o.folder.Removed { // Its history is kept for as long as it can be restored.
+	if o.folder.Removed { // Leave the offer as it is, so that a removed folder can still be restored.
 		j.want.Name = o.record.Name
 		j.want.Offer = o.record.Offer
 	}
@@ -124,7 +125,7 @@ func (j *job) observe(keeper Config, o observation, now time.Time) {
 	}
 }
 
-// tryAgain starts another attempt after a failure, and at the missing versions.
+// tryAgain clears the last failure, and makes the missing versions due for another attempt.
 func (j *job) tryAgain(now time.Time) {
 	j.backoff.cancel()
 	j.err = nil
@@ -143,7 +144,8 @@ func (j *job) losePacks(err error, now time.Time) {
 	j.handle(onPacksLost)
 }
 
-// checkVoided ends the state voiding once the record claims nothing, and no proposal can change that.
+// checkVoided ends the state voiding once the record claims no history. It waits for any proposal in flight, which
+// could still set a watermark that covers the lost packs.
 func (j *job) checkVoided(o observation) {
 	mayClaim := o.proposing || o.record.Watermark > 0
 	if !o.record.Active || !mayClaim {
@@ -156,7 +158,8 @@ func (j *job) isAssigned(record command.Keeper) bool {
 	return record.Active && j.want.Offer != command.OfferNone
 }
 
-// keep makes the job store history. After a failure, it still waits for the next attempt.
+// keep moves the job to a state in which it stores history. If the last attempt failed, the job goes to the state
+// failed instead, and waits for the next attempt as planned.
 func (j *job) keep() {
 	j.comeback = candidate{}
 	j.handle(onAssigned)
@@ -165,8 +168,9 @@ func (j *job) keep() {
 	}
 }
 
-// standBy handles a keeper that is not assigned. A node that should be assigned, but is disconnected,
-// anticipates that. onNode is false for a bucket, and diskLow is called only if the keeper was full.
+// standBy handles a keeper that is not assigned to the folder. If the keeper is this node and the folder needs it,
+// the job enters the state anticipating, so that it stores versions even if no leader can be reached to assign it.
+// onNode is false for a backup. diskLow is called only if the keeper had run out of room.
 func (j *job) standBy(r meta.Replication, onNode bool, diskLow func() bool, now time.Time) {
 	if j.want.NoRoom {
 		j.want.NoRoom = diskLow()
@@ -208,8 +212,8 @@ func (j *job) awaitsOnlyRoom(now time.Time) bool {
 // hasBacklog reports whether the job is behind by more than the versions that have just arrived.
 func (j *job) hasBacklog() bool { return j.next.Revision <= j.newest }
 
-// planCommit reports whether the target must commit now. Progress is committed once it is interval
-// old, or as soon as it satisfies a request.
+// planCommit reports whether the target must commit now. Progress is committed once it has waited for interval, or
+// as soon as it satisfies a request.
 func (j *job) planCommit(interval time.Duration, now time.Time) bool {
 	watermark, missing := j.watermark()
 	if watermark == j.want.Watermark && slices.Equal(missing, j.want.Missing) {
@@ -266,13 +270,13 @@ func (j *job) recordChange(record command.Keeper) (op command.KeeperOp, differs 
 	return 0, false
 }
 
-// served reports whether someone is waiting, and all that they asked for has been tried.
+// served reports whether there is a request, and every version that it asks for has been tried.
 func (j *job) served() bool {
 	return j.request != nil && !j.hasWork(j.request.upTo)
 }
 
-// canAnswerRequest reports whether someone is waiting, and there is no more to do for them.
-// published says that the record matches j.want.
+// canAnswerRequest reports whether there is a request, and the job can do no more for it. published says that the
+// keeper's record matches j.want.
 func (j *job) canAnswerRequest(published bool) bool {
 	switch {
 	case j.request == nil:

@@ -18,11 +18,12 @@ func (s *Service) CanAskAll(f id.Folder) bool {
 	return !slices.ContainsFunc(s.opts.Members.Nodes(), func(m id.Node) bool { return !s.opts.Peers.CanAsk(m, f) })
 }
 
-// IsNowhere reports whether no bucket holds c, and every member confirms that it lacks the same part of it.
+// IsNowhere reports whether no backup holds c, and some part of c is neither on this node nor on any other member.
 // It fails if a member does not answer.
 //
-// Unlike isLost, it does not rely on the records of machines, because one that went back to a snapshot may
-// claim what it no longer has. It also examines every part, because the others may have received the first ones.
+// Unlike isLost, it asks the machines even if their keeper records claim c, because a machine that was restored
+// from a disk snapshot may claim what it no longer has. It also asks about every part that this node lacks, not
+// just the first, because the other members may have received only the first parts.
 func (s *Service) IsNowhere(ctx context.Context, f id.Folder, c meta.Content) (bool, error) {
 	v := s.opts.Machine.View()
 	r, err := v.Keepers(f).Replication()

@@ -57,7 +57,7 @@ func (t nodeTarget) Store(ctx context.Context, f id.Folder, batch []meta.Content
 
 // clone stores versions as reflinks of this node's files where it can, so that they need not be copied.
 func (t nodeTarget) clone(ctx context.Context, f id.Folder, batch []meta.Content) error {
-	if t.folders == nil { // Queued saves are stored before they are installed.
+	if t.folders == nil { // QueuedStore has no folders: its versions are not on disk yet to be cloned.
 		return nil
 	}
 	engine := t.folders.Engine(f)
@@ -129,7 +129,8 @@ func (c *copier) add(ctx context.Context, version int, e entry.ID, file chunks.F
 	if !c.window.IsFull(batchFiles, batchBytes) {
 		return nil
 	}
-	// A live commit syncs the store too, and must not have to wait for much of this.
+	// Sync after every full window. Committing a user's change also syncs the store, and would otherwise have to
+	// wait until all of this background data is on disk.
 	return errors.Join(c.flush(ctx), c.store.Sync(ctx))
 }
 

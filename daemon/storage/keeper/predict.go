@@ -18,7 +18,7 @@ func Predict(r meta.Replication) []command.Keeper {
 		r.Keepers[i].Missing = nil
 	}
 	present := func(n id.Node) health { return health{online: !r.Keeper(n).Gone} }
-	for range 2 { // A server that is assigned in the first round may suffice in the second.
+	for range 2 { // Once the first round has assigned a server, the second may need fewer copies.
 		if r.Auto {
 			r.Copies = meta.DefaultCopies
 			if _, suffices := r.SufficientServer(); suffices {

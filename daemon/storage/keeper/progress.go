@@ -52,7 +52,8 @@ func (p *progress) retryMissing() {
 	p.missing = nil
 }
 
-// watermark describes the revisions that have been tried in full.
+// watermark returns the last revision of which every version has been tried, and the versions up to that revision
+// that are not stored.
 func (p *progress) watermark() (r id.Revision, missing []command.Span) {
 	r = p.next.Revision - 1
 	for _, s := range compact(p.retry, p.missing) {
@@ -99,18 +100,20 @@ const (
 	// Live sync is busy if it has more than busyFiles or busyBytes to move.
 	busyFiles = 64
 	busyBytes = 8 << 20
-	// While it stays busy, a keeper waits for yieldTime and works for workTime in turn.
+	// While live sync stays busy, a keeper alternates between waiting for yieldTime and working for workTime, so
+	// that it is never starved.
 	yieldTime = time.Minute
 	workTime  = 5 * time.Second
-	// It is stuck after stuckTime without progress, or after waitingTime if it reports an obstacle.
+	// Live sync counts as stuck after stuckTime without progress, or after only waitingTime if it reports files
+	// that it cannot sync. A keeper does not wait for a live sync that is stuck.
 	stuckTime   = 30 * time.Second
 	waitingTime = time.Second
 )
 
-// pacer keeps a keeper behind a folder's live sync.
+// pacer makes a keeper give way to a folder's live sync, so that copying history does not delay current files.
 type pacer struct {
 	last      workload
-	moved     time.Time // when last changed
+	moved     time.Time // when the field last got its current value
 	busySince time.Time
 }
 

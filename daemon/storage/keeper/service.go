@@ -48,15 +48,15 @@ type Options struct {
 	Folders  *manager.Registry
 	// Uptime returns the percentage of time for which a member is online.
 	Uptime func(id.Node) int
-	// BucketsDown returns the buckets that are not known to work. They count as offline.
+	// BucketsDown returns the backups that are not known to work. They count as offline.
 	BucketsDown func() []id.Node
 	// ConfirmOwner is required for mirrors. It checks that the owner's cluster can be reached, and returns its name.
 	ConfirmOwner func(context.Context) (string, error)
 	Log          *slog.Logger
 }
 
-// Service runs the keepers that this node writes, and chooses keepers while the node is the leader.
-// It is safe for concurrent use.
+// Service runs this node's keepers: its chunk store, and the backups that it writes to. While the node is the
+// leader, the Service also chooses the keepers of every folder. It is safe for concurrent use.
 type Service struct {
 	opts Options
 	self id.Node
@@ -144,8 +144,8 @@ func (s *Service) Wake() {
 	}
 }
 
-// WaitBatch waits for the batch that this node is storing, which may predate a purge. A batch ends
-// at the latest when the context of Run does.
+// WaitBatch waits until this node has finished the batch that it is storing. A batch that was read before a purge
+// may contain purged content, so erasing must wait for it. A batch ends at the latest when the context of Run does.
 func (s *Service) WaitBatch() { s.node.waitBatch() }
 
 // Void makes a running keeper that has lost data reset its watermarks and store everything again.
@@ -159,7 +159,8 @@ func (s *Service) Void(keeper id.Node) {
 // VoidNode is like Void for this node, but returns only when the reset would survive a restart.
 func (s *Service) VoidNode(ctx context.Context) error { return s.void(ctx, s.self) }
 
-// void queues the commands without waiting for a quorum, so that they survive a restart.
+// void resets the keeper's watermark in every folder for which it is active. It does not wait for a quorum: given a
+// canceled context, Proposer.Do only queues each command, and the queue survives a restart.
 func (s *Service) void(ctx context.Context, keeper id.Node) error {
 	ctx, cancel := context.WithCancel(ctx)
 	cancel()
@@ -216,8 +217,9 @@ func (s *Service) propose(
 // never is the delay of a loop that has nothing to do.
 const never = time.Duration(1<<63 - 1)
 
-// loop calls step until ctx is done or step fails. It calls it again after the delay that it
-// returns, on wake, and shortly after the log, the leader or a peer has changed.
+// loop calls step repeatedly, until ctx is done or step fails. The next call comes after the delay that step
+// returned, on a signal from wake, or settleDelay after the log, the leader or a peer has changed, whichever is
+// first.
 func (s *Service) loop(ctx context.Context, wake <-chan struct{}, step func() (time.Duration, error)) error {
 	applied, stopApplied := s.opts.Machine.Watch()
 	defer stopApplied()

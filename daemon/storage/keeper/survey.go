@@ -59,7 +59,7 @@ func (s *surveyor) situation(j *job, o observation) situation {
 	}
 	if engine := s.folders.Engine(j.folder); engine != nil && o.offer != command.OfferNone {
 		here.reflinks = o.record.Reflinks
-		if !isSuspended(engine) { // Otherwise its disk may be unplugged, or about to be.
+		if !isSuspended(engine) { // A suspended folder's disk may be unplugged, so leave it alone.
 			here.reflinks = engine.CanReflink()
 			here.folderDisk = store.FolderCapacity
 		}
@@ -67,7 +67,7 @@ func (s *surveyor) situation(j *job, o observation) situation {
 	return here
 }
 
-// fitsIn returns the test that a candidate needs.
+// fitsIn returns a function for candidate.offer that reports whether the history of f fits in room bytes.
 func (s *surveyor) fitsIn(ctx context.Context, f meta.Folder, here situation) func(room int64) bool {
 	return func(room int64) bool {
 		err := s.checkFits(ctx, f.ID, here, room)
@@ -112,7 +112,7 @@ func (s *surveyor) checkFits(ctx context.Context, f id.Folder, here situation, r
 		}
 		counted[prefix(c.Hash)] = true
 		lacking, err := s.chunks.Unpacked(ctx, workspace.FileOf(c.Content))
-		if err != nil { // Not even its manifest is here.
+		if err != nil { // The manifest is missing too, so assume that the whole file is.
 			return c.Size
 		}
 		return lacking

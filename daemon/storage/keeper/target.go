@@ -1,4 +1,5 @@
-// Package keeper stores each folder's history on enough nodes and buckets.
+// Package keeper stores each folder's history on enough nodes and backups. A node or backup that is assigned to
+// store a folder's history is a keeper of that folder.
 //
 // A member offers to keep the folders that it syncs, and a server also the others that fit; see
 // candidate.go. The leader chooses among the offers; see choose.go.
@@ -24,9 +25,8 @@ import (
 // ErrNoRoom is wrapped by the errors of a Target that is full. The leader then looks for another keeper.
 var ErrNoRoom = errors.New("no room for history")
 
-// Target is where a keeper stores content: this node's chunk store, or a bucket. Calls to one
-// Target never overlap. After an error, everything since the folder's last successful Commit is
-// stored again, with a growing delay.
+// Target is where a keeper stores content: this node's chunk store, or a backup. Calls to one Target never overlap.
+// After an error, everything since the folder's last successful Commit is stored again, with a growing delay.
 type Target interface {
 	// Offer says whether the target is willing to keep f. It must not block.
 	Offer(f id.Folder) command.Offer
@@ -47,9 +47,9 @@ type localTarget interface {
 	storedIn(ctx context.Context, f id.Folder) func(meta.Content) bool
 }
 
-// Config describes a keeper that this node writes.
+// Config describes a keeper that this node runs: its own chunk store, or a backup that it writes to.
 type Config struct {
-	// ID is this node's ID or a bucket's, and Name is the bucket's name.
+	// ID is this node's ID or a backup's. Name is the backup's name, and is empty for this node.
 	ID     id.Node
 	Name   string
 	Target Target

@@ -18,8 +18,9 @@ func (s *Service) IsUnavailable(ctx context.Context, f id.Folder, c meta.Content
 	return s.isLost(ctx, f, c, true)
 }
 
-// EachUnavailable calls fn for the versions of f that are unavailable, and holds no view meanwhile. It skips
-// those that another member which can be reached has brought, because they are normally on their way.
+// EachUnavailable calls fn for each version of f for which IsUnavailable is true. No view is open during the calls.
+// It skips the versions that another reachable member committed, because that member is normally still sending
+// them.
 func (s *Service) EachUnavailable(ctx context.Context, f id.Folder, fn func(meta.Content) error) error {
 	v := s.opts.Machine.View()
 	r, err := v.Keepers(f).Replication()
@@ -48,7 +49,8 @@ func (s *Service) EachUnavailable(ctx context.Context, f id.Folder, fn func(meta
 	return nil
 }
 
-// unclaimedSpans returns spans that include all versions that no keeper holds: what the furthest one lacks.
+// unclaimedSpans returns spans that include every version that no keeper holds. They are the versions that the
+// keeper with the highest watermark lacks, so other keepers may hold some of them.
 func unclaimedSpans(r meta.Replication) []command.Span {
 	var furthest command.Keeper
 	for _, k := range r.Keepers {
@@ -59,8 +61,9 @@ func unclaimedSpans(r meta.Replication) []command.Span {
 	return append(slices.Clone(furthest.Missing), command.SpanOf(furthest.Watermark, r.Head))
 }
 
-// readUnattended reads the next versions of span, and removes them from it. It returns those whose proposer is
-// this node or cannot be asked, and whether span has more.
+// readUnattended reads the next versions of span, and advances span past them. It returns the ones that no other
+// member can be expected to send, because their proposer is this node or cannot be asked. more is true if span has
+// further versions.
 func (s *Service) readUnattended(f id.Folder, span *command.Span) (batch []meta.Content, more bool, err error) {
 	v := s.opts.Machine.View()
 	defer v.Close()

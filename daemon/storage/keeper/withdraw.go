@@ -19,20 +19,20 @@ import (
 const (
 	// confirmTimeout is how long other keepers get to catch up before this node gives up its copy.
 	confirmTimeout = 20 * time.Second
-	// confirmAttempts is how often keepers that answer are asked to, with confirmPause in between.
+	// The other keepers are asked to catch up at most confirmAttempts times, with confirmPause in between.
 	confirmAttempts = 3
 	confirmPause    = 500 * time.Millisecond
 )
 
-// Withdrawal is the end of this node's role as a keeper of a folder, at the user's request. It may
-// leave fewer than the folder's copies, but never none. Call Begin, and then either Abort or Finish.
+// Withdrawal is the end of this node's role as a keeper of a folder, at the user's request. It may leave the folder
+// with fewer copies than it should have, but never with none. Call Begin, and then either Abort or Finish.
 type Withdrawal struct {
 	service *Service
 	folder  meta.Folder
 	// Head is the revision up to which the holders have all that this node has claimed.
 	Head id.Revision
-	// Holders has the other keepers that have just confirmed that. At least one is a machine, and
-	// each has a Name.
+	// Holders has the other keepers that have just confirmed that they hold the history up to Head. At least one is
+	// a machine rather than a backup, and each has its Name set.
 	Holders []command.Keeper
 	// Copies is how many holders there should be.
 	Copies int
@@ -81,7 +81,7 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 		return nil, reason.Errorf(reason.HolderUnavailable(f.Name), "no other machine that stores %s is online and syncing (%s)", f.Name, strings.Join(machines, ", "))
 	}
 	hasOtherKeeper := slices.ContainsFunc(asked, func(k command.Keeper) bool { return k.Active })
-	if r.SoleServer == s.self && !hasOtherKeeper { // Waiting would not help.
+	if r.SoleServer == s.self && !hasOtherKeeper { // No other keeper will be assigned, so do not wait for one.
 		return nil, reason.Errorf(reason.NotHeldElsewhere(f.Name), "only this machine stores the history of %s", f.Name)
 	}
 	confirmed, err := w.confirmHolders(ctx, asked)
@@ -94,10 +94,11 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 	return w, nil
 }
 
-// confirmHolders sets w.Holders to those of the keepers that catch up, and reports whether one is a machine.
+// confirmHolders asks the keepers to catch up, and sets w.Holders to those that then hold the history. It reports
+// whether at least one holder is a machine rather than a backup.
 //
-// The leader chooses the keepers of a new folder a moment after they offer themselves. Until then they answer without
-// storing anything, so they are asked again.
+// The leader assigns the keepers of a new folder a moment after they offer themselves. Until then they answer
+// without storing anything, so confirmHolders asks several times.
 func (w *Withdrawal) confirmHolders(ctx context.Context, keepers []command.Keeper) (bool, error) {
 	for attempt := 1; ; attempt++ {
 		answered := w.service.thoseWhoCatchUp(ctx, w.folder.ID, keepers)
@@ -151,7 +152,7 @@ func (s *Service) thoseWhoCatchUp(
 // refreshHolders reads the holders' records again, and drops those that cannot be relied on. It reports
 // whether a machine is left.
 func (w *Withdrawal) refreshHolders() bool {
-	if w.folder.IsMirror() { // Its owner cannot withdraw.
+	if w.folder.IsMirror() { // The holder is the mirrored folder's owner, which cannot withdraw.
 		return true
 	}
 	s := w.service
@@ -198,7 +199,8 @@ func (w *Withdrawal) record() command.Keeper {
 // nodes that withdraw at once, the later one in the log therefore sees that the other is leaving.
 // Call Abort if it fails.
 func (w *Withdrawal) Begin(ctx context.Context) error {
-	// A node without a record is refused, which also brings it up to date.
+	// If this node has no keeper record, the command is refused. That is fine: waiting for the outcome has still
+	// brought this node up to date with the log, which checkHolders needs.
 	if _, err := w.commit(ctx, command.KeeperLeave, command.Keeper{Leaving: true}); err != nil {
 		return err
 	}
@@ -218,7 +220,8 @@ func (w *Withdrawal) Abort(ctx context.Context) error {
 	return err
 }
 
-// Finish ends this node's role. Its settings must no longer offer to keep the folder.
+// Finish ends this node's role as a keeper. The caller must first have changed the folder's local settings so that
+// they no longer offer to keep it. Otherwise the worker would renew the offer.
 func (w *Withdrawal) Finish(ctx context.Context) error {
 	if w.record().ID.IsZero() {
 		return w.service.barrier(ctx)
@@ -234,7 +237,8 @@ func (w *Withdrawal) Finish(ctx context.Context) error {
 	if err != nil || resigned {
 		return err
 	}
-	// Resigning would wait for every successor, which may be offline for days.
+	// The resignation was refused because too few successors have caught up, and they may be offline for days. One
+	// other machine with the history is enough for a withdrawal, so check that again and drop the record.
 	if err := w.checkHolders(); err != nil {
 		return err
 	}

@@ -41,9 +41,9 @@ type worker struct {
 	peers       *peers.Presence
 	chunks      *chunks.Store
 	log         *slog.Logger
-	// local is the Target if that is this node's chunk store. It is nil for a bucket.
+	// local is the Target if that is this node's chunk store. It is nil for a backup.
 	local localTarget
-	// surveyor is nil for a bucket too.
+	// surveyor is nil for a backup too.
 	surveyor *surveyor
 
 	wake      chan struct{} // signaled when there may be work
@@ -93,7 +93,7 @@ func newWorker(c Config, o Options, shared coordinator) *worker {
 	}
 }
 
-// ask returns a request to catch up with f. Callers share it until a job accepts it.
+// ask returns a request to catch up with f. All callers get the same request until the folder's job accepts it.
 func (w *worker) ask(f id.Folder) *request {
 	r, _ := w.requests.LoadOrStore(f, &request{done: make(chan struct{})})
 	return r.(*request)
@@ -160,8 +160,9 @@ func (w *worker) stepAll(ctx context.Context) (time.Duration, error) {
 	return delay, nil
 }
 
-// updateSources reports whether a member has come online or has resumed f since the last call. That
-// includes this node, which supplies its buckets.
+// updateSources reports whether a member has come online or has resumed f since the last call, in which case
+// missing versions may be available again. This node counts as a member here, because it supplies the backups that
+// it writes to.
 func (w *worker) updateSources(f id.Folder) (returned bool) {
 	for _, member := range slices.Concat(w.members.Nodes(), []id.Node{w.members.Self()}) {
 		canAsk := w.peers.CanAsk(member, f)
@@ -186,7 +187,8 @@ func (w *worker) observe(j *job, peerConnected bool) (observation, error) {
 		o.stillRefused = !w.chunks.For(j.folder).Imports().Fits(j.retryVerdict.bytes)
 	}
 
-	// The view must not be older than any of the above.
+	// Open the view last. If it were opened first, a proposal could finish in between, and the job would take the
+	// outdated record for the current one. A new request could also ask for revisions that the view lacks.
 	view := w.machine.View()
 	folder, _, folderErr := view.Folder(j.folder)
 	replication, replicationErr := view.Keepers(j.folder).Replication()
@@ -203,7 +205,7 @@ func (w *worker) observe(j *job, peerConnected bool) (observation, error) {
 
 // step does a bounded amount of work for j, and returns the delay until there is more.
 func (w *worker) step(ctx context.Context, j *job, o observation) time.Duration {
-	if j.handoverInterrupted(o) { // A restart ends it.
+	if j.handoverInterrupted(o) { // The restart ended the handover, so clear the Leaving mark.
 		w.propose(ctx, j, command.KeeperLeave, command.Keeper{ID: w.ID})
 	}
 	j.observe(w.Config, o, time.Now())
@@ -215,7 +217,7 @@ func (w *worker) step(ctx context.Context, j *job, o observation) time.Duration 
 		return never // The proposal wakes the loop.
 	}
 	w.updateRole(ctx, j, o)
-	if j.request == nil { // Nobody is waiting.
+	if j.request == nil { // Nobody is waiting, so let other transfers go first.
 		ctx = peers.WithPriority(ctx, peers.Background, 0)
 	}
 
@@ -258,20 +260,21 @@ func (w *worker) updateRole(ctx context.Context, j *job, o observation) {
 	j.standBy(o.replication, w.local != nil, diskLow, time.Now())
 }
 
-// stillLacksRoom reports whether a keeper that was replaced for lack of room must go on saying so. Evicting
-// its history makes room, but if that brought its role back, it would fill and empty in cycles.
+// stillLacksRoom reports whether a keeper that was replaced for lack of room must keep NoRoom set in its record.
+// Free space alone does not clear the flag, because evicting the history frees space. If that got the keeper
+// assigned again, it would fill and empty its disk in cycles.
 func (w *worker) stillLacksRoom(ctx context.Context, j *job, o observation) bool {
 	if w.chunks.For(j.folder).Space().Low {
 		return true
 	}
-	if isNeeded(j.want.Offer, o.replication) { // Nobody would replace it, and part of the history is better than none.
+	if isNeeded(j.want.Offer, o.replication) { // No other keeper can take over, and some history beats none.
 		return false
 	}
 	return w.surveyor != nil && !w.surveyor.hasRoomAgain(ctx, j, o)
 }
 
-// anticipate stores a batch of received versions if the assignment is overdue. They count as cache,
-// so no watermark moves.
+// anticipate stores a batch of versions although the leader has not assigned this node yet, once the assignment is
+// overdue. The versions count as cache, so no watermark moves.
 func (w *worker) anticipate(ctx context.Context, j *job, head id.Revision) {
 	if time.Now().Before(j.due) {
 		return
@@ -350,11 +353,11 @@ func (w *worker) propose(ctx context.Context, j *job, op command.KeeperOp, k com
 	j.proposing.Store(true)
 	w.proposals.Go(func() {
 		outcome, err := w.coordinator.propose(ctx, op, j.folder, k)
-		refused := outcome.Kind == meta.Refused && op != command.KeeperAdvance // A void refuses an advance.
+		refused := outcome.Kind == meta.Refused && op != command.KeeperAdvance // Expected after a void.
 		unsuccessful := err != nil || refused
 		if unsuccessful && ctx.Err() == nil {
 			w.log.Warn("cannot update a keeper record", "folder", j.folder, "reason", outcome.Reason, "error", err)
-			_ = ctxutil.Sleep(ctx, time.Minute) // The loop notices if ctx is done.
+			_ = ctxutil.Sleep(ctx, time.Minute) // Delay the next attempt. The loop notices if ctx is done.
 		}
 		j.proposing.Store(false)
 		signal(w.wake)
