@@ -10,8 +10,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// MarkCheckpoint marks the content that a checkpoint holds. m is its state. Of the exemptions, only
-// Removed applies.
+// MarkCheckpoint marks the content that checkpoint c holds. m is the metadata saved in c. Of the fields of an
+// Exemption, only Removed applies here.
 func MarkCheckpoint(ctx context.Context, live *chunks.Marker, c checkpoint.Checkpoint, m *meta.StateMachine, exempt Exemptions) error {
 	return eachNeeded(ctx, m, c.Node, exempt, func(_ id.Folder, x meta.Content) error {
 		return ignoreMissing(live.File(ctx, workspace.FileOf(x.Content)))

@@ -20,11 +20,13 @@ type Exemptions map[id.Folder]Exemption
 
 // Exemption describes which of a folder's content may be collected.
 type Exemption struct {
-	// EvictFrom, if set, is this node. Unless it is a keeper, chunks that enough keepers hold are exempt.
+	// EvictFrom, if set, is this node's ID, and allows an eviction. Unless the node is a keeper of the folder, the
+	// chunks of the versions that enough keepers hold are then left unmarked.
 	EvictFrom id.Node
-	// Keep lists content that stays in spite of EvictFrom.
+	// Keep lists content that is marked even if EvictFrom would exempt it, such as the copies kept for undo.
 	Keep []chunks.File
-	// Freed has versions that the user wants off this node. For them, one other keeper is enough.
+	// Freed has the versions that the user wants off this node. They are evicted if even one other keeper holds
+	// them.
 	Freed map[meta.VersionKey]bool
 	// Drop lists revisions to treat as already pruned, for a dry run.
 	Drop []command.RevisionRange
@@ -119,8 +121,9 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// markQueue marks the content of proposals that are not yet in the local history. A commit that another
-// member has brought there can stay queued for long, and must not keep purged content alive.
+// markQueue marks the content of the queued proposals that are not yet in the local history. It skips a commit that
+// another member has already proposed on this node's behalf. Such a commit can stay queued for a long time, and
+// would otherwise keep its content on disk after a purge.
 func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.StateMachine) error {
 	v := m.View()
 	defer v.Close()
@@ -167,8 +170,8 @@ func isRepeat(v *meta.View, cmd command.Command) (bool, error) {
 	return false, nil
 }
 
-// walkEntries calls fn for each new value in a command. It uses reflection so that a new
-// command type cannot be overlooked.
+// walkEntries calls fn for each entry.Entry in the command v. Of an entry.Change, it visits only the new entry. It
+// uses reflection so that a new command type cannot be overlooked, which would get that command's content freed.
 func walkEntries(v reflect.Value, fn func(entry.Entry) error) error {
 	if !v.IsValid() {
 		return nil
@@ -208,9 +211,9 @@ func walkEntries(v reflect.Value, fn func(entry.Entry) error) error {
 	return nil
 }
 
-// markRecords marks the versions that are recorded as being on disk. A paused or lagging folder
-// may still have a version that was pruned from history. A current version is evicted only if the
-// chunk index can find it in its file.
+// markRecords marks the versions that the local file records list as being in the synced directories. Marking
+// history is not enough, because a paused or lagging folder may still have a version that was pruned. The chunks of
+// such a version are evicted only if the chunk index can find them in the file itself.
 func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.StateMachine, exempt Exemptions) error {
 	v := m.View()
 	defer v.Close()
