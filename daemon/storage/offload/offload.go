@@ -5,7 +5,7 @@
 //  1. Commit local changes, and have another machine confirm that it holds the folder's history.
 //  2. Announce that this node is leaving its role as a keeper, so that no other node relies on it.
 //  3. Exclude the path with the "only" setting, and remove the files that are held elsewhere.
-//  4. End the role. That takes a checkpoint.
+//  4. End the role as a keeper, which makes this node take a checkpoint.
 //  5. Release the versions that are held elsewhere from all checkpoints, and evict them from the packs.
 package offload
 
@@ -118,7 +118,7 @@ func (s *Service) Keep(ctx context.Context, r api.FolderKeepRequest) (res api.Fo
 	if err != nil {
 		return res, err
 	}
-	if !t.engine.Stranded().IsStranded(t.path) { // What was created in an excluded place is not in the head.
+	if !t.engine.Stranded().IsStranded(t.path) { // Files created in an excluded directory were never committed.
 		if err := s.checkExists(t); err != nil {
 			return res, err
 		}
@@ -252,7 +252,7 @@ func (s *Service) selectVersions(plan *freeing) error {
 	inside := map[entry.ID]bool{}
 	folder := v.In(f)
 	if plan.path != "" {
-		past, err := folder.PlanPurge(plan.path) // It also finds the files that were deleted there.
+		past, err := folder.PlanPurge(plan.path) // A purge plan also lists the deleted files under the path.
 		if err != nil {
 			return err
 		}
@@ -311,7 +311,7 @@ func (s *Service) removeFiles(ctx context.Context, plan *freeing) (vacate.Report
 	if err := plan.withdrawal.Begin(ctx); err != nil {
 		return vacate.Report{}, s.unchanged(plan.target, err)
 	}
-	if len(plan.withdrawal.Holders) < confirmed { // The plan may rely on the one that has left.
+	if len(plan.withdrawal.Holders) < confirmed { // The plan may rely on a holder that has just left.
 		return vacate.Report{}, s.unchanged(plan.target, errors.New("another machine has just stopped storing the folder's history; try again"))
 	}
 	removed, err := s.opts.Manager.Vacate(ctx, plan.folder.ID, plan.engine, plan.only, plan.files)
@@ -321,7 +321,8 @@ func (s *Service) removeFiles(ctx context.Context, plan *freeing) (vacate.Report
 	return removed, nil
 }
 
-// removeHistory returns the bytes that it has freed.
+// removeHistory ends this node's role as a keeper, and frees the planned versions from its checkpoints and packs.
+// It returns the number of bytes freed.
 func (s *Service) removeHistory(ctx context.Context, plan *freeing) (int64, error) {
 	if err := plan.withdrawal.Finish(ctx); err != nil {
 		return 0, err
