@@ -10,14 +10,16 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// commitAndRelease commits the commands, and then releases what was selected beforehand from this
-// node's checkpoints. Only the handlers of API requests may call it.
+// commitAndRelease commits the commands, and then releases the selected versions from this node's checkpoints, so
+// that they can be erased at once. Only the handlers of API requests may call it, because checkpoints must keep
+// whatever this machine's own user has not asked to destroy.
 func (s *Service) commitAndRelease(
 	ctx context.Context, action string, selected meta.Selection, commands ...command.Command,
 ) error {
 	var proposals []id.Digest
 	for _, cmd := range commands {
-		// A hostile leader could put another command's hash in the outcome.
+		// Compute the command's hash here instead of taking it from the outcome. A hostile leader could report the
+		// hash of another command there, and so get that command's content released from the checkpoints.
 		body, err := command.Encode(cmd)
 		if err != nil {
 			return fmt.Errorf("%s: %w", action, err)
@@ -33,8 +35,9 @@ func (s *Service) commitAndRelease(
 	return nil
 }
 
-// selectVersions returns all that a purge of p erases from this node's checkpoints: the versions of its
-// plan, and those that only checkpoints have. It also counts the latter by path.
+// selectVersions returns the versions that a purge of p erases from this node's checkpoints. These are the versions
+// in plan, and the versions of p that are gone from history but still in a checkpoint. The map counts the second
+// kind by path.
 func (s *Service) selectVersions(v *meta.View, f id.Folder, p id.Path, plan meta.PurgePlan) (meta.Selection, map[id.Path]int, error) {
 	selected, err := v.Select(f, plan)
 	if err != nil {
@@ -52,8 +55,8 @@ func (s *Service) selectVersions(v *meta.View, f id.Folder, p id.Path, plan meta
 	return selected, onlyHeld, nil
 }
 
-// holds describes which of a folder's unfinished purges this node's checkpoints hold back. The
-// destruction of the folder counts as its last purge.
+// holds describes which of a folder's unfinished purges cannot be erased yet, because this node's checkpoints still
+// hold their content. Purges are numbered from 1, and the destruction of the folder counts as its last purge.
 type holds struct {
 	// clearUpTo is the number of the last purge before the first one that is held.
 	clearUpTo uint64
@@ -63,7 +66,7 @@ type holds struct {
 	longest checkpoint.Hold
 }
 
-// holdsOn examines the purges of f after the first done.
+// holdsOn finds out which purges of f are held by checkpoints. It skips the first done purges, which are finished.
 func (s *Service) holdsOn(f meta.Folder, done uint64) (holds, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()

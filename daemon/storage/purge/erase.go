@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	erasedNote = "erased" // local note: the value of meta.Folder.Purges that is done, by folder
-	// patience is how long a folder gets to delete its own copies. After that, the node erases what it
-	// can and tells the user.
+	erasedNote = "erased" // local note: by folder, how many purges this node has finished erasing
+	// patience is how long the eraser waits for a folder's engine to delete its copies of purged content. After
+	// that, the node erases what it can from the packs and tells the user what remains.
 	patience = 15 * time.Second
 	maxRetry = 5 * time.Minute
 )
 
 var errArchived = errors.New("an archived history still holds the content")
 
-// follow calls step with all folders: at once, when they or the checkpoints change, and after the delay
-// that it returned, unless that is zero.
+// follow calls step with all folders until ctx is done. It calls step at once, whenever the folder records or the
+// checkpoints change, and after the delay that step last returned, unless that delay is zero.
 func (s *Service) follow(ctx context.Context, step func(context.Context, []meta.Folder) time.Duration) error {
 	changed, stop := s.opts.Machine.WatchRecords()
 	defer stop()
@@ -61,7 +61,7 @@ func (s *Service) folders() ([]meta.Folder, error) {
 
 func (s *Service) erased() map[id.Folder]uint64 {
 	done := map[id.Folder]uint64{}
-	_, _ = s.opts.Local.ReadNote(erasedNote, &done) // Without it, the work is only repeated.
+	_, _ = s.opts.Local.ReadNote(erasedNote, &done) // If the note is unreadable, erasing is merely repeated.
 	return done
 }
 
@@ -79,13 +79,15 @@ func (s *Service) Notice() *reason.Reason { return s.notice.Load() }
 // eraser removes purged data from this node's disks.
 type eraser struct {
 	*Service
-	// goal holds the counters as of since. partial is true if a collection has run for them.
+	// goal has each folder's number of purges, and since is when these numbers last changed. partial is true if the
+	// packs have been erased at least once since then, even if some folders were not ready.
 	goal    map[id.Folder]uint64
 	since   time.Time
 	partial bool
 	// archives has the directory that was last found to hold purged content of a folder.
 	archives map[id.Folder]string
-	// cleared has holds.clear as of the last erasure.
+	// cleared has, by folder, the value of holds.clear at the last erasure. While a checkpoint holds some purges,
+	// erasing again is pointless unless that number has grown.
 	cleared map[id.Folder]uint64
 }
 
@@ -123,7 +125,7 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 			Known: f.Purges, Erased: min(done[f.ID], f.Purges), Held: h.longest.Held(), Until: h.longest.Until,
 		})
 		if err == nil && h.longest.Held() && h.clear <= max(done[f.ID], cleared[f.ID]) {
-			continue // Nothing more can be erased until a checkpoint goes.
+			continue // Nothing more can be erased until a checkpoint is dropped.
 		}
 		if err == nil {
 			err = e.release(ctx, f)
@@ -164,7 +166,8 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 	return waiting
 }
 
-// dropCached deletes what was cached for a folder before its last purge. No checkpoint holds that back.
+// dropCached deletes what the read cache stored for each folder before the folder's last purge. Unlike the packs,
+// the read cache need not wait for checkpoints.
 func (e *eraser) dropCached(all []meta.Folder) error {
 	purges := make(map[id.Folder]uint64, len(all))
 	for _, f := range all {
@@ -173,7 +176,8 @@ func (e *eraser) dropCached(all []meta.Folder) error {
 	return e.opts.ReadCache.Retain(purges)
 }
 
-// release returns nil once the folder's directory can no longer put purged content back in the packs.
+// release has the folder's engine drop its copies of purged content. It returns nil once the engine can no longer
+// put such content back into the packs.
 func (e *eraser) release(ctx context.Context, f meta.Folder) error {
 	engine := e.opts.Folders.Engine(f.ID)
 	switch {
@@ -185,7 +189,8 @@ func (e *eraser) release(ctx context.Context, f meta.Folder) error {
 	return engine.DropPurged(ctx)
 }
 
-// checkArchives returns an error while an archived history holds purged content. Only the user deletes those.
+// checkArchives returns an error while a previous home on this machine holds content that was purged from f.
+// Lockstep never deletes a previous home, so the error asks the user to.
 func (e *eraser) checkArchives(ctx context.Context, f meta.Folder) (err error) {
 	if _, gone := os.Stat(e.archives[f.ID]); gone != nil {
 		e.archives[f.ID], err = e.opts.Collector.ArchiveWithPurged(ctx, f)

@@ -11,13 +11,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// store is a machine or a bucket, with what it last reported. Without a report, it has erased nothing.
+// store is a machine or a backup, with its last report of what it has erased. Without a report, it counts as having
+// erased nothing.
 type store struct {
-	// machine is the name of the machine, or of the bucket's writer.
+	// machine is the name of the machine. For a backup, it is the name of the machine that writes the backup.
 	machine string
-	// bucket is the name of the bucket. It is empty for a machine.
+	// bucket is the name of the backup. It is empty for a machine.
 	bucket string
-	// self is true for this machine, which does not hold back what its own user purges.
+	// self is true for this machine. Its checkpoints do not delay the erasure of what its own user purges.
 	self      bool
 	reachable bool
 	report    peers.Erasure

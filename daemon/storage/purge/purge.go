@@ -52,7 +52,7 @@ type Options struct {
 	Checkpoints *checkpoint.Store
 	ReadCache   *readcache.Cache
 	Peers       *peers.Presence
-	// Buckets describes the buckets that this node writes.
+	// Buckets describes the backups that this node writes.
 	Buckets func() []peers.RemoteState
 	Log     *slog.Logger
 }
@@ -61,9 +61,11 @@ type Options struct {
 type Service struct {
 	opts   Options
 	notice atomic.Pointer[reason.Reason]
-	// progress is this node's own. The map is replaced, not modified.
+	// progress says how far this node has erased each folder's purges. The map is replaced and never modified, so
+	// readers need no lock.
 	progress atomic.Pointer[map[id.Folder]peers.FolderErasure]
-	// noted has the hash of the report that was last stored for each member.
+	// noted has the hash of the report that was last stored for each member, so that an unchanged heartbeat causes
+	// no write.
 	noted sync.Map
 }
 
@@ -142,7 +144,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	for part := range slices.Chunk(plan.Versions, command.MaxPurge) {
 		commands = append(commands, command.PurgeCmd{Folder: f.ID, Path: p, Versions: part})
 	}
-	if len(commands) == 0 { // The packs and checkpoints may still hold pruned versions.
+	if len(commands) == 0 { // Commit anyway: packs and checkpoints may still hold pruned versions of p.
 		commands = append(commands, command.PurgeCmd{Folder: f.ID, Path: p})
 	}
 	return res, s.commitAndRelease(ctx, "purge", selected, commands...)
@@ -162,7 +164,8 @@ func appendPaths(list []api.PurgePath, folder string, versions map[id.Path]int) 
 	return list
 }
 
-// planHash identifies the selected versions, and how many of them only checkpoints have.
+// planHash returns a hash of the selected versions, and of how many of them only checkpoints have. A preview
+// returns the hash and the confirmed request repeats it, so that nothing is purged that the user has not seen.
 func planHash(selected meta.Selection, onlyHeld uint64) string {
 	keys := [][]byte{binary.AppendUvarint(nil, onlyHeld)}
 	for x := range selected.Versions {
@@ -193,7 +196,8 @@ func describe(f meta.Folder, p id.Path, plan meta.PurgePlan, onlyHeld map[id.Pat
 	return res
 }
 
-// identical finds the versions that would keep some content of the plan in history.
+// identical lists the paths, in any folder, of the versions that the plan does not purge but that have the same
+// content as a purged version. Their content will remain in history.
 func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.PurgePlan) (list []api.PurgePath, err error) {
 	selected := make(map[meta.Position]bool, len(plan.Versions))
 	for _, p := range plan.Versions {
@@ -283,8 +287,8 @@ func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, e
 	return out, nil
 }
 
-// catchUp commits the changes that this node has made to f, and waits for all that the cluster has committed.
-// f may be zero, and its engine e nil.
+// catchUp commits the changes that this node has made to f, and waits until the node has applied all that the
+// cluster has committed. To only wait, pass a zero f and a nil e.
 func (s *Service) catchUp(ctx context.Context, action string, f id.Folder, e *folder.Engine) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()

@@ -90,7 +90,7 @@ func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest)
 		return res, err
 	}
 	res.Name = cmp.Or(r.As, f.Name)
-	res.Title = spelling.Title(res.Name, res.Title) // It may not fit the new name.
+	res.Title = spelling.Title(res.Name, res.Title) // The old title may not match the new name.
 	if err := id.CheckName(res.Name); err != nil {
 		return res, reason.Errorf(reason.InvalidRequest(), "%s: %w", action, err)
 	}
@@ -122,14 +122,15 @@ func destroyCommand(f meta.Folder) command.Command {
 // destroy destroys f at the request of this node's user.
 func (s *Service) destroy(ctx context.Context, f meta.Folder) error {
 	const action = "destroy folder"
-	if err := s.catchUp(ctx, action, id.Folder{}, nil); err != nil { // Do not leave the command queued without a quorum.
+	// Without a quorum, fail before anything is queued.
+	if err := s.catchUp(ctx, action, id.Folder{}, nil); err != nil {
 		return err
 	}
 	return s.commitAndRelease(ctx, action, meta.Selection{Folder: f.ID, Destroy: true}, destroyCommand(f))
 }
 
-// destroyExpired is like destroy, but leaves the content in the checkpoints, since another node may
-// have removed the folder.
+// destroyExpired is like destroy, but leaves the content in this node's checkpoints. Another node may have removed
+// the folder, and only a request from this machine's own user may cut the checkpoints' protection short.
 func (s *Service) destroyExpired(ctx context.Context, f meta.Folder) error {
 	const action = "destroy folder"
 	if err := s.catchUp(ctx, action, id.Folder{}, nil); err != nil {
@@ -138,8 +139,9 @@ func (s *Service) destroyExpired(ctx context.Context, f meta.Folder) error {
 	return s.commit(ctx, action, destroyCommand(f))
 }
 
-// expiredFolders returns the removed folders whose grace period is over. It must have passed both since
-// the time in the log and since this node learned of the removal, because a clock may have been behind.
+// expiredFolders returns the removed folders whose grace period is over. The period must have passed both since the
+// recorded time of the removal and since this node learned of it. Otherwise a removal stamped by a clock that was
+// behind would expire early.
 func expiredFolders(all []meta.Folder, clock *gc.Clock) (expired []meta.Folder) {
 	var removed []meta.Folder
 	var removals []string

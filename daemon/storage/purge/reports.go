@@ -15,8 +15,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// report is what a member says about its own disks and its buckets. The last one is kept in a local
-// note, so that a member that has erased something does not seem to hold it again when it is offline.
+// report is what a member says about the erasure of purged content on its own disks and in its backups. Each
+// member's last report is kept in a local note. Otherwise a member that has erased something would seem to hold it
+// again while it is offline.
 type report struct {
 	Own     peers.Erasure  `json:"own"`
 	Buckets []bucketReport `json:"buckets,omitempty"`
@@ -96,7 +97,7 @@ func (s *Service) reportOf(member id.Node) (r report) {
 	return r
 }
 
-// stores lists the cluster's machines and then its buckets, by name.
+// stores lists the cluster's machines and then its backups, by name.
 func (s *Service) stores(v *meta.View) ([]store, error) {
 	var all []store
 	written := map[id.Node]bool{}
@@ -131,7 +132,7 @@ func (s *Service) stores(v *meta.View) ([]store, error) {
 	return all, nil
 }
 
-// recordedBuckets returns the buckets that have keeper records, without a report.
+// recordedBuckets returns the backups that have keeper records, by ID. Their report fields are left empty.
 func (s *Service) recordedBuckets(v *meta.View) (map[id.Node]store, error) {
 	folders, err := v.Folders()
 	if err != nil {
@@ -152,7 +153,8 @@ func (s *Service) recordedBuckets(v *meta.View) (map[id.Node]store, error) {
 	return buckets, nil
 }
 
-// forecast says who would keep the content of a purge of f, or of its destruction, that is committed now.
+// forecast says which machines and backups would keep the content for a while if a purge of f, or its destruction,
+// were committed now.
 func (s *Service) forecast(f id.Folder) (api.Remaining, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
@@ -160,5 +162,5 @@ func (s *Service) forecast(f id.Folder) (api.Remaining, error) {
 	if err != nil {
 		return api.Remaining{}, err
 	}
-	return remaining(stores, f, math.MaxUint64, time.Now()), nil // Nobody knows of that purge.
+	return remaining(stores, f, math.MaxUint64, time.Now()), nil // No store has seen a purge with this number.
 }
