@@ -57,7 +57,7 @@ type contentCheck struct {
 	firstDiscarded id.Path          // first version found to be discarded under --accept-loss
 }
 
-// incomplete is a version with objects that are missing on this node.
+// incomplete is a version with objects (chunks or manifest nodes) that are missing on this node.
 type incomplete struct {
 	file chunks.File
 	path id.Path
@@ -70,8 +70,8 @@ type incomplete struct {
 	answered map[id.Node]bool // if some object was on no peer, the peers that answered; otherwise nil
 }
 
-// missingObject is an object that an incomplete version needs. last marks the version's final
-// one.
+// missingObject is an object that an incomplete version needs. last is true for the version's final missing object,
+// after which the version can be classified.
 type missingObject struct {
 	peers.Want
 	version *incomplete
@@ -81,7 +81,7 @@ type missingObject struct {
 // repairItem is an incomplete version that counts as a problem.
 type repairItem struct {
 	*incomplete
-	from string // name of an online peer that has it, or ""
+	from string // name of an online peer that has the missing content, or ""
 }
 
 func (s *Scrubber) newContentCheck(v *verification, view *meta.View, f meta.Folder) (*contentCheck, error) {
@@ -143,8 +143,8 @@ func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err er
 	return err
 }
 
-// acceptedLoss reports whether a member used history=thin --accept-loss for f in home format 1, where
-// that could discard the last copy of a version.
+// acceptedLoss reports whether a member once set history=thin with --accept-loss for f. In home format 1, that
+// setting could discard the last copy of a version, so missing content in such a folder is expected.
 func acceptedLoss(f meta.Folder) bool {
 	for key, value := range f.Options {
 		if strings.HasPrefix(key, "thin.") && strings.HasSuffix(value, " loses") {
@@ -154,9 +154,9 @@ func acceptedLoss(f meta.Folder) bool {
 	return false
 }
 
-// CheckRestorable returns an error if rolling p back to target needs content that no member
-// has. No node could sync the resulting head. Content that an offline member may have counts as
-// available. It checks only folders that are known to lack some versions.
+// CheckRestorable returns an error if rolling p back to revision target needs content that no member has, because
+// no node could then sync the result. Content that an offline member may have counts as available. Only folders
+// that are known to lack some versions are checked.
 func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error {
 	c, err := s.newContentCheck(&verification{scrubber: s, repairBatch: math.MaxInt}, view, f)
 	if err != nil {
@@ -184,7 +184,7 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 		return err
 	}
 	count := c.result.Abandoned
-	for _, l := range c.toRepair { // after a rename, the author is not the node that discarded the content
+	for _, l := range c.toRepair { // These count too: after a rename, discarded content looks merely lost.
 		if l.from == "" {
 			count++
 			c.firstDiscarded = cmp.Or(c.firstDiscarded, l.path)
@@ -231,8 +231,8 @@ func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 	return nil
 }
 
-// pullNodes implements chunks.Fetch. Like a repair it names no folder, so that a pause does not make
-// a manifest look lost.
+// pullNodes implements chunks.Fetch. Like a repair, it names no folder in its requests. Peers refuse requests for a
+// paused folder, which would make a manifest look lost.
 func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
 	return fetch.PullNodes(ctx, c.chunks, c.objects, id.Folder{}, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
 }
@@ -242,7 +242,8 @@ func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
 // skipped.
 func (c *contentCheck) missing(ctx context.Context, f chunks.File, read bool) iter.Seq2[peers.Want, error] {
 	return func(yield func(peers.Want, error) bool) {
-		// checkVersion has already marked a single-chunk file as seen.
+		// A single-chunk file has the same digest as its chunk. checkVersion has already marked that digest as
+		// seen, so firstVisit alone would skip the chunk.
 		unread := func(chunk id.Digest) bool { return chunk == f.Content || c.firstVisit(chunk) }
 		var buf []byte
 		for p, err := range c.chunks.Assemble(ctx, f, c.fetch) {
@@ -283,8 +284,8 @@ func (c *contentCheck) firstVisit(d id.Digest) bool {
 	return true
 }
 
-// newIncomplete describes version x, or returns nil if its commit is unknown or it is left to a bucket or
-// to the owner of a shared folder.
+// newIncomplete describes version x. It returns nil if this check need not account for x: if its commit is unknown,
+// or if a backup or the owner of a shared folder stores it instead of this node.
 func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete, error) {
 	commit, ok, err := c.view.In(c.folder.ID).Commit(x.Revision)
 	if err != nil || !ok {
@@ -299,16 +300,17 @@ func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete
 	if err != nil {
 		return nil, err
 	}
-	if byGuest { // The member that took the save answers for it.
+	if byGuest { // The member that accepted a guest's save is responsible for its content.
 		author = commit.Proposer()
 	}
 	own, err := c.view.Members().SameNode(c.self, author)
-	// An author needs the content only until a keeper has it, and not for a rename or rollback.
+	// This node should have the content of its own edit until a keeper claims it. That does not apply to a rename
+	// or rollback, which it can commit without ever having the content.
 	isEdit := commit.Origin == command.OriginEdit && x.From == ""
 	own = own && isEdit && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
 	own = own || c.replication.Keeper(c.self).Holds(at)
 	for _, k := range c.replication.Records() {
-		if !own && k.IsBucket() && k.Holds(at) { // Its writer verifies it.
+		if !own && k.IsBucket() && k.Holds(at) { // The machine that writes the backup verifies it.
 			c.result.InRemotes++
 			return nil, err
 		}
@@ -317,8 +319,8 @@ func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete
 	return &incomplete{file: workspace.FileOf(e.Content), path: x.Path, rev: x.Revision, origins: origins, own: own}, err
 }
 
-// queryPeers asks the online peers about the batch and classifies the versions that it
-// completes.
+// queryPeers asks the online peers which objects of the batch they have. It then classifies each version whose last
+// missing object was in the batch.
 func (c *contentCheck) queryPeers(ctx context.Context) error {
 	batch := c.batch
 	c.batch = nil
@@ -411,7 +413,8 @@ func (c *contentCheck) classify(l *incomplete) error {
 	return nil
 }
 
-// unansweredKeeper returns a peer that has not answered and whose watermark has reached l.
+// unansweredKeeper returns a peer that may hold l but has not answered: one that runs a keeper whose watermark has
+// reached the revision of l.
 func (c *contentCheck) unansweredKeeper(l *incomplete) (id.Node, bool) {
 	for _, k := range c.replication.Records() {
 		if k.Writer != c.self && k.Watermark >= l.rev && !l.answered[k.Writer] {
@@ -478,9 +481,9 @@ func (c *contentCheck) repairAndReport(ctx context.Context) error {
 	return nil
 }
 
-// recoverObjects records the missing objects as lost. With --repair it also searches the packs,
-// in case the index is wrong, and runs a repair pass. It then returns true, because a recovered
-// manifest may reveal more missing objects.
+// recoverObjects records the missing objects of items as lost. With --repair it also searches the packs, in case
+// the index is wrong, and runs a repair pass. After such a pass it returns true, so that the caller checks again: a
+// recovered manifest may reveal more missing objects.
 func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, tried map[id.Digest]bool) (again bool, err error) {
 	if c.pass.repair {
 		c.fetch = c.pullNodes

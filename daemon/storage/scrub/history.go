@@ -56,9 +56,9 @@ func (v *verification) repairHistory(ctx context.Context) (note string) {
 	return api.Message(reason.HistoryRefetching())
 }
 
-// rejoinBlocker returns the reason why the node must not rejoin, or "". The other voters need a
-// quorum without it. Otherwise discarding its Raft state would lose the quorum and possibly
-// committed entries.
+// rejoinBlocker returns the reason why the node must not rejoin now, or "". A rejoin discards the node's Raft
+// state, so the other voters must form a quorum on their own. Otherwise the cluster would lose its quorum, and
+// possibly committed entries.
 func (s *Scrubber) rejoinBlocker(ctx context.Context) string {
 	var last cluster.RejoinRecord
 	if _, err := s.local.ReadNote(cluster.RejoinNote, &last); err != nil && !errors.Is(err, local.ErrBadNote) {

@@ -37,7 +37,8 @@ const (
 	maxLost = 100_000
 	// maxNamed limits the versions named in a notice.
 	maxNamed = 5
-	// reportedNote is the local note that holds the XOR of the IDs in Repairer.reported.
+	// reportedNote is the local note that holds the XOR of the IDs in Repairer.reported. After a restart, it shows
+	// whether the same objects have already been reported as lost.
 	reportedNote = "lost-reported"
 )
 
@@ -61,8 +62,8 @@ type RepairerOptions struct {
 	Folders *manager.Registry
 	Marker  Marker
 	Changed func() // called when the status has changed
-	// Lost is called when a pass leaves objects missing that the previous one did not. After it
-	// succeeds, a restart does not repeat the call.
+	// Lost is called when a repair pass leaves objects missing that were not missing after the previous pass. Once
+	// a call has succeeded, it is not repeated for the same objects after a restart.
 	Lost func(context.Context) error
 	Log  *slog.Logger
 }
@@ -84,7 +85,8 @@ type Repairer struct {
 	log     *slog.Logger
 
 	passMu sync.Mutex // held during a repair pass; acquired before mu
-	// needed is the set of lost objects at the last reference check. It is guarded by passMu.
+	// needed is the set of objects that were lost when dropUnreferenced last ran. That slow check is repeated only
+	// if the set has changed. It is guarded by passMu.
 	needed map[id.Digest]bool
 	// reported is the set of lost objects after the last pass. It is guarded by passMu.
 	reported map[id.Digest]bool
@@ -298,7 +300,7 @@ type repairPass struct {
 
 func (p *repairPass) recoverObject(ctx context.Context, l chunks.Lost) error {
 	ok, err := p.r.chunks.Verifier().Restore(ctx, l)
-	if errors.Is(err, chunks.ErrNoSpace) { // The keeper fetches it, and knows which disk it belongs on.
+	if errors.Is(err, chunks.ErrNoSpace) { // Leave it to the keeper, which knows which disk it belongs on.
 		p.stillLost(l.ID)
 		return nil
 	}
@@ -386,14 +388,14 @@ func (p *repairPass) reload() error {
 	})
 }
 
-// dropUnreferenced stops tracking lost objects that nothing references, since peers may have
-// collected them. If the check fails or times out, all of them stay tracked.
+// dropUnreferenced stops tracking the lost objects that nothing references. Peers may have freed those objects, so
+// the search for them would never end. If the check fails or times out, all lost objects stay tracked.
 func (p *repairPass) dropUnreferenced(ctx context.Context) error {
 	markCtx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
 	err := p.r.marker.CheckReady(markCtx)
 	if err == nil {
-		p.r.needed = maps.Clone(p.lost) // even on failure, because the check reads all history
+		p.r.needed = maps.Clone(p.lost) // Set first, so that a failed scan of all history is not retried every pass.
 		_, err = p.r.chunks.Collect(markCtx, chunks.CollectOptions{LostOnly: true, Mark: func(ctx context.Context, live *chunks.Marker) error {
 			return p.r.marker.Mark(ctx, live, nil)
 		}})

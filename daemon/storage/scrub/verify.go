@@ -19,8 +19,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Verification steps, in order. Contents come last, once all lost objects are known. The names
-// are persisted.
+// These are the steps of a verification, in order. Contents are checked last, once all lost objects are known. The
+// names are saved in the cursor, so they must not change.
 const (
 	stepFiles    = "files"
 	stepPacks    = "packs"
@@ -89,7 +89,7 @@ func (v *verification) run(ctx context.Context) error {
 		{stepFiles, nil, v.checkFiles}, {stepPacks, v.checkPacks, nil}, {stepIndex, v.checkIndex, nil},
 		{stepHistory, nil, v.checkHistory}, {stepContents, nil, v.checkContents},
 	} {
-		finished := v.at.Step != "" && v.at.Step != s.name // before an interruption
+		finished := v.at.Step != "" && v.at.Step != s.name // done before the pass was interrupted
 		outOfScope := s.each == nil && v.only != nil
 		if finished || outOfScope {
 			continue
@@ -418,11 +418,11 @@ func plural(n int, noun string) string {
 }
 
 // pacer limits reading to rate bytes per second, or not at all if rate is 0. Unlike a token
-// bucket it allows no burst and accepts reads of any size.
+// backup it allows no burst and accepts reads of any size.
 type pacer struct {
 	rate int64
 	mu   sync.Mutex
-	next time.Time // when the bytes read so far are paid for
+	next time.Time // when the bytes read so far will be within the rate
 }
 
 func (p *pacer) wait(ctx context.Context, n int64) error {
