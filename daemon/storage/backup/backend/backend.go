@@ -1,5 +1,6 @@
-// Package backend stores named objects in an S3 bucket, in a directory or on an SFTP server. It knows
-// nothing about their content, and trusts nothing that a server sends.
+// Package backend stores named objects in an S3 bucket, in a directory or on an SFTP server. Package repository
+// keeps a backup's encrypted data in such a store. This package knows nothing about the objects' content, and
+// trusts nothing that a server sends.
 package backend
 
 import (
@@ -18,8 +19,9 @@ import (
 type Backend interface {
 	// Create prepares an empty store, which no other method does. It returns ErrExists if the place is in use.
 	Create(ctx context.Context) error
-	// Put creates or replaces an object, atomically and durably. If ctx ends, it may go on reading data.
-	// It returns ErrFull if there is no room. Get, List, Delete and Clean need none.
+	// Put creates or replaces an object, atomically and durably. If ctx ends, Put may return while data is still
+	// being read, so the caller must not modify data then. Put returns ErrFull if there is no room. Get, List,
+	// Delete and Clean work even in a full store.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get reads length bytes at offset, or the whole object if both are 0. It returns ErrAbsent if there is
 	// no such object, and ErrCorrupt if it is too short.
@@ -39,7 +41,8 @@ var (
 	ErrUnreachable = errors.New("the server is unreachable")
 	ErrCorrupt     = errors.New("the object is missing or corrupt")
 	ErrAbsent      = fmt.Errorf("%w: it does not exist", ErrCorrupt)
-	// ErrUnreadable may affect only a part of the range, and may pass, as with a loose cable.
+	// ErrUnreadable is a read error of the disk. It may affect only a part of the requested range, and it may be
+	// temporary, as with a loose cable.
 	ErrUnreadable = fmt.Errorf("%w: the disk cannot read it", ErrCorrupt)
 	ErrExists     = errors.New("the location is in use")
 	// ErrFull means that space or a quota has run out.
@@ -49,8 +52,8 @@ var (
 	ErrProfile  = errors.New("cannot load the AWS profile")
 	ErrNoBucket = errors.New("the bucket does not exist")
 
-	// ErrUnplugged means that a directory lacks the store, and ErrNoDirectory that an SFTP server does.
-	// ErrOtherStore accompanies them if there is a store with another Options.ID instead.
+	// ErrUnplugged means that the store is missing from a local directory, and ErrNoDirectory that it is missing
+	// from an SFTP server. The error also wraps ErrOtherStore if a store with another Options.ID is there instead.
 	ErrUnplugged   = errors.New("the backup's disk is not there")
 	ErrNoDirectory = errors.New("the backup's directory is not on the server")
 	ErrOtherStore  = errors.New("the data in its place has another recovery key")
@@ -58,7 +61,7 @@ var (
 	ErrLogin       = errors.New("the SSH login failed")
 	ErrHostUnknown = errors.New("the server's host key is not known")
 	ErrHostChanged = errors.New("the server's host key has changed or is revoked")
-	// ErrStalled accompanies ErrUnreachable if an SFTP operation got stuck. Others may still work.
+	// ErrStalled accompanies ErrUnreachable if an SFTP operation got stuck. Other operations may still work.
 	ErrStalled = errors.New("it has stopped making progress")
 
 	errNotStored = errors.New("the backup did not keep what was written")

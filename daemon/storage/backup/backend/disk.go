@@ -22,7 +22,8 @@ const readFlags = os.O_RDONLY | syscall.O_NONBLOCK
 // disk is this machine's file system. It keeps nothing open between calls, so that a disk can be ejected.
 // The files are encrypted, and readable by all because a recovery may run under another user ID.
 type disk struct {
-	// root is the store's directory. Whoever had the disk may have left links in it, which must not lead outside.
+	// root is the store's directory. Someone who had the disk may have planted symlinks in it, so everything below
+	// it is accessed through an os.Root, which refuses links that lead outside.
 	root string
 }
 
@@ -34,14 +35,17 @@ func newDisk(dir, storeID string) *fileStore {
 	return s
 }
 
-// cancelGrace is how long a canceled call is awaited, so that a disk that works is idle afterwards.
+// cancelGrace is how long use still waits for a call after its context has ended. A working disk finishes within
+// that time, and so is no longer in use when the caller returns.
 const cancelGrace = 2 * time.Second
 
-// abandoned has the calls that are still running although their callers have left. It maps a channel that is
-// closed at the end of each to its disk. It is global because they outlive their Backend.
+// abandoned holds the calls that are still running although their callers have given up. Each key is a channel that
+// is closed when the call ends, and its value is the call's disk. The map is global because such calls can outlive
+// their Backend.
 var abandoned sync.Map
 
-// use abandons fn when ctx ends, because nothing interrupts a system call on a network mount that hangs.
+// use calls fn in a goroutine, and returns without it shortly after ctx ends. Nothing can interrupt a system call
+// on a network mount that hangs, so waiting for fn could block the caller forever.
 func (d disk) use(ctx context.Context, _ lane, fn func(fileSystem) error) error {
 	if err := d.awaitAbandoned(ctx); err != nil {
 		return err
@@ -70,8 +74,8 @@ func (d disk) use(ctx context.Context, _ lane, fn func(fileSystem) error) error 
 	return context.Cause(ctx)
 }
 
-// awaitAbandoned waits for the abandoned calls on d. Otherwise each retry would block another thread, and
-// a late deletion could remove a pack that has been listed and used again.
+// awaitAbandoned waits for the abandoned calls on d. Otherwise each retry on a hanging mount would block another
+// thread. An abandoned deletion could also complete late, and remove a pack that has been put to use again.
 func (d disk) awaitAbandoned(ctx context.Context) error {
 	for call, owner := range abandoned.Range {
 		if done, ok := call.(chan struct{}); ok && owner == d {
@@ -113,10 +117,11 @@ func (d disk) inRoot(fn func(*os.Root) error) error {
 	return fn(root)
 }
 
-// contains reports whether name is the root or below it. Other names serve to find and create the store.
+// contains reports whether name is the root or below it. Names outside the root are used only to find and create
+// the store.
 func (d disk) contains(name string) bool { return strings.HasPrefix(name+"/", d.root+"/") }
 
-// relative converts a name that d contains for an os.Root.
+// relative returns name, which d must contain, as a path relative to the root.
 func (d disk) relative(name string) string { return path.Clean("." + strings.TrimPrefix(name, d.root)) }
 
 func (d disk) Stat(name string) (info fs.FileInfo, err error) {

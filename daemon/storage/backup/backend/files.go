@@ -20,7 +20,8 @@ import (
 
 const (
 	storePrefix = "lockstep-"
-	// partSuffix marks an upload that is not complete. These files are directly in the store's root.
+	// partSuffix ends the name of a part: the temporary file of an upload, which is renamed when it is complete.
+	// Parts are directly in the store's root.
 	partSuffix = ".lockstep-part"
 	// maxRead limits what a file's claimed size can make this process allocate. It exceeds the size of a pack.
 	maxRead = 24 << 20
@@ -54,7 +55,8 @@ type file interface {
 	Stat() (fs.FileInfo, error)
 }
 
-// lane separates quick operations from transfers, behind which they must not wait.
+// A lane is a class of operations. Quick operations and bulk transfers have separate lanes, so that a ping or a
+// listing never waits behind a large upload.
 type lane int
 
 const (
@@ -72,15 +74,16 @@ type volume interface {
 
 // fileStore is a Backend that has a file for each object.
 //
-// The name of its root contains the store's ID, and only Create makes that directory. An empty mount point
-// or another disk therefore fails every single call, even if it appears in the middle of an upload.
+// The name of its root directory contains the store's ID, and only Create makes that directory. If the disk is
+// unplugged or swapped, even in the middle of an upload, the root is therefore missing and every call fails.
+// Nothing is written to an empty mount point or to the wrong disk.
 type fileStore struct {
 	volume
 	parent, root string
 	errMissing   error // the error for an absent root
 
 	uploading sync.Map    // the names of the parts that are being written
-	tidy      atomic.Bool // false if there may be other parts
+	tidy      atomic.Bool // false if failed uploads may have left parts behind
 }
 
 func newFileStore(v volume, dir, storeID string, errMissing error) *fileStore {
@@ -149,7 +152,7 @@ func ensureDir(f fileSystem, dir string) error {
 		return nil
 	}
 	if err := f.Mkdir(dir); err != nil {
-		if _, statErr := f.Stat(dir); statErr != nil { // Otherwise another upload was faster.
+		if _, statErr := f.Stat(dir); statErr != nil { // If dir exists now, another upload created it.
 			return fmt.Errorf("create the directory %q: %w", dir, err)
 		}
 	}
@@ -216,13 +219,15 @@ func (s *fileStore) putThrough(ctx context.Context, f fileSystem, part, name str
 			return err
 		}
 	}
-	if err := context.Cause(ctx); err != nil { // The caller may have left long ago.
+	if err := context.Cause(ctx); err != nil { // An abandoned call must not replace the object late.
 		return err
 	}
 	if err := f.replace(s.path(part), s.path(name)); err != nil {
 		return fmt.Errorf("finish %q: %w", name, err)
 	}
-	// Without a journal, as on exFAT, the part could otherwise come back and share its blocks with the object.
+	// Sync the directory that the part was in, too. On a file system without a journal, such as exFAT, the part's
+	// name could otherwise come back after a crash, sharing its blocks with the object. Deleting the part would
+	// then destroy the object.
 	if err := f.syncDir(s.root); err != nil {
 		return err
 	}

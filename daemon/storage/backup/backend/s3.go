@@ -165,7 +165,7 @@ func (c *s3Store) Create(ctx context.Context) (err error) {
 		if err = classify(ctx, x.Err); err != nil {
 			break
 		}
-		if !strings.HasSuffix(x.Key, "/") { // web consoles create these as directories
+		if !strings.HasSuffix(x.Key, "/") { // Keys that end in a slash are empty "directories" from web consoles.
 			return ErrExists
 		}
 	}

@@ -20,11 +20,12 @@ import (
 )
 
 const (
-	// Servers commonly allow ten connections.
+	// These limit the connections of each lane. Their sum stays below ten, which is a common limit on servers.
 	quickConnections = 2
 	bulkConnections  = 4
-	// These limit the replies to one operation, which package sftp would collect without end. A listing of
-	// maxNames full packs stands for 8 TB. Each name raises maxReplyBytes by bytesPerName.
+	// These limit the replies to one operation. Package sftp would otherwise collect replies without end, so a
+	// hostile server could exhaust this process's memory. An operation may receive maxReplyBytes, plus bytesPerName
+	// for each listed name. maxNames allows a listing of 8 TB of full packs.
 	maxReplyBytes = maxRead + 1<<20
 	bytesPerName  = 160
 	maxNames      = 500_000
@@ -34,7 +35,7 @@ const (
 	maxPacket = 4 + 256<<10
 	// minProgress is how many bytes of data or names must move within the stall timeout.
 	minProgress = 16 << 10
-	// listHeader is the length of a packet of data or names that has none.
+	// listHeader is the length of an empty packet of data or names.
 	listHeader = 13
 	// These are SSH_FXP_DATA and SSH_FXP_NAME in draft-ietf-secsh-filexfer-02.
 	packetData = 103
@@ -113,13 +114,14 @@ func (s *sftpServer) use(ctx context.Context, l lane, fn func(fileSystem) error)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	if s.stalls.Load() != stalls { // Otherwise the timeouts of all that were waiting would add up.
+	if s.stalls.Load() != stalls { // One stalled while this one waited. Fail now, or the timeouts add up.
 		return fmt.Errorf("%w: %w", ErrUnreachable, ErrStalled)
 	}
 	select {
 	case c := <-s.idle:
 		c.pooled = true
-		// An idle connection ends after the stall timeout, so its loss says nothing about the server.
+		// A pooled connection closes after being idle for the stall timeout. Losing it says nothing about the
+		// server, so try again on a new connection.
 		if err := s.run(ctx, c, fn); !errors.Is(err, errConnectionLost) {
 			return err
 		}
@@ -144,7 +146,7 @@ func (s *sftpServer) run(ctx context.Context, c *sftpConn, fn func(fileSystem) e
 		_ = c.Close()
 		return context.Cause(ctx)
 	}
-	if c.stream.closed.Load() { // Whatever fn has concluded may rest on half a reply.
+	if c.stream.closed.Load() { // The connection broke, so fn may have acted on an incomplete reply.
 		_ = c.Close()
 		failure := c.stream.failure()
 		// A connection can die unnoticed in the pool, as when this machine changes networks.
@@ -205,8 +207,8 @@ func (s *sftpServer) Close() {
 	}
 }
 
-// sftpStream carries SFTP packets, and ends the connection if the server sends too much or too little. Measuring
-// that on the socket would take SSH's keepalives for progress.
+// sftpStream carries SFTP packets. It ends the connection if the server sends too much, or makes too little
+// progress. This is measured on the SFTP packets, because on the socket SSH's keepalives would look like progress.
 type sftpStream struct {
 	tcp      net.Conn
 	timeout  time.Duration
@@ -275,7 +277,8 @@ func (s *sftpStream) countReply() error {
 	}
 	s.unread = 4 + int64(binary.BigEndian.Uint32(header))
 	s.bytes.Add(s.unread)
-	// A server can send data and names in any number of pieces. Every other reply completes a step.
+	// A server could send data or names in tiny pieces forever, so those extend the deadline only once they add up
+	// to minProgress. Any other reply completes a request, and always extends it.
 	isPiece := header[4] == packetData || header[4] == packetName
 	if !isPiece || s.progress.Add(s.unread-listHeader) >= minProgress {
 		s.extendDeadline()
@@ -300,13 +303,14 @@ func (s *sftpStream) countReply() error {
 
 func (s *sftpStream) Write(p []byte) (int, error) {
 	n, err := s.requests.Write(p)
-	if err == nil && n >= minProgress { // The throttle may have used up much of the time.
+	if err == nil && n >= minProgress { // Time spent in the upload throttle is not the server's fault.
 		s.extendDeadline()
 	}
 	return n, s.observe(err)
 }
 
-// observe handles the result of a transfer. It never returns io.EOF, which could pass for the end of a listing.
+// observe closes the stream if a transfer has failed, and returns the reason. It never returns io.EOF, which
+// package sftp could take for the end of a listing, so that a cut-off listing would look complete.
 func (s *sftpStream) observe(err error) error {
 	if err != nil {
 		_ = s.Close()
@@ -328,8 +332,9 @@ type sftpConn struct {
 	upload func(context.Context, []byte) io.ReadSeeker
 }
 
-// guard calls fn, and ends the connection if that panics. Package sftp returns neither a result nor an error
-// if a server answers "OK" in place of a handle or attributes. Its own goroutines check what they decode.
+// guard calls fn, and ends the connection if fn panics. A hostile server can cause a panic by answering "OK" in
+// place of a handle or attributes, because package sftp then returns neither a result nor an error. Only this
+// goroutine needs the guard, since the goroutines of package sftp check what they decode.
 func (c *sftpConn) guard(fn func(fileSystem) error) (err error) {
 	defer func() {
 		if recover() != nil {
@@ -365,7 +370,8 @@ func (c *sftpConn) writeAndClose(ctx context.Context, f *sftp.File, data []byte)
 }
 
 // isFull has to guess for most servers, including OpenSSH, because version 3 of the protocol has only a general
-// code for a failure. A quota does not show in the free space, but it is the usual reason to refuse a file's data.
+// code for a failure. It assumes a full store if the server reports no free space, or if the server created the
+// file but refused its data. The latter usually means a quota, which does not show in the free space.
 func (c *sftpConn) isFull(dir string, err error) bool {
 	status, refused := errors.AsType[*sftp.StatusError](err)
 	if !refused {
@@ -399,8 +405,9 @@ func (c *sftpConn) replace(from, to string) error {
 	if _, ok := c.HasExtension("posix-rename@openssh.com"); ok {
 		return c.PosixRename(from, to)
 	}
-	// The plain protocol cannot replace a file. A repository survives the gap: it only ever changes its
-	// owner object, for which the newest snapshot stands in.
+	// Without that extension, SFTP cannot rename over a file, so the file is missing for a moment. A repository
+	// survives a crash at that point: the only object that it ever replaces is the owner object, and the newest
+	// snapshot stands in for that.
 	_ = c.Remove(to) // If the file stays, Rename fails.
 	return c.Rename(from, to)
 }

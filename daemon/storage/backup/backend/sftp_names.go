@@ -36,7 +36,8 @@ func nameMemory(entries fields) (total int64) {
 	return total
 }
 
-// fields is the rest of a packet. Its methods stop at the end, and leave it to package sftp to report that.
+// fields is the unread rest of a packet. If the packet is too short, the methods just stop at its end. Package sftp
+// reports the error when it parses the packet.
 type fields []byte
 
 // skip returns how many of the n bytes there were.

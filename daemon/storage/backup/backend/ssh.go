@@ -114,7 +114,8 @@ func (s SSH) login(ctx context.Context, tcp net.Conn, u sftpURL) (*ssh.Client, e
 	return nil, fmt.Errorf("%w: %s", ErrLogin, strings.Join(append([]string{cause}, skipped...), "; "))
 }
 
-// orConfirmedKey extends check to accept s.HostKey. The known hosts come first, so that they can revoke or replace it.
+// orConfirmedKey extends check to also accept s.HostKey, which the user has confirmed. The known_hosts files take
+// precedence, so that they can revoke or replace that key.
 func (s SSH) orConfirmedKey(check ssh.HostKeyCallback) ssh.HostKeyCallback {
 	return func(host string, remote net.Addr, key ssh.PublicKey) error {
 		err := check(host, remote, key)
@@ -181,7 +182,7 @@ func agentKeys(ctx context.Context, socket string) []ssh.Signer {
 func loadKnownHosts(userFile string) (ssh.HostKeyCallback, error) {
 	files := slices.DeleteFunc([]string{userFile, systemKnownHosts}, func(file string) bool {
 		_, err := os.Stat(file)
-		return !filepath.IsAbs(file) || errors.Is(err, fs.ErrNotExist) // On Windows, anyone may create \etc.
+		return !filepath.IsAbs(file) || errors.Is(err, fs.ErrNotExist) // On Windows, /etc is relative and untrusted.
 	})
 	check, err := knownhosts.New(files...)
 	if err != nil {
@@ -200,8 +201,9 @@ func loadKnownHosts(userFile string) (ssh.HostKeyCallback, error) {
 	}, nil
 }
 
-// hostKeyAlgorithms puts the types of the host's known keys first. A server has several keys, and would
-// otherwise present one that looks like a change. Checking a key that nobody has reveals the known ones.
+// hostKeyAlgorithms returns the algorithms to ask for, starting with the types of the host's known keys. A server
+// has several keys, and might otherwise present one that is not on file, which would look like a changed key. To
+// find the known keys, it checks a dummy key, because the resulting error lists them.
 func hostKeyAlgorithms(check ssh.HostKeyCallback, host string, remote net.Addr) []string {
 	known := map[string]bool{}
 	probe, _ := ssh.NewPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize)) // Its type and size are valid.
