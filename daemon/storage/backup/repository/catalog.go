@@ -18,7 +18,8 @@ const (
 	snapshotDir = "snapshots/"
 	// snapshotsPerHour is how many snapshots of each hour are kept besides the last one.
 	snapshotsPerHour = 12
-	// alwaysKept is how many of the newest snapshots outlast their time, in case one is damaged.
+	// alwaysKept is how many of the newest snapshots are kept even after they have expired, so that there is a
+	// fallback if the newest is damaged.
 	alwaysKept = 2
 )
 
@@ -29,7 +30,7 @@ var (
 	copySuffixes = []string{".a", ".b"}
 )
 
-// listedSnapshot is what the bucket's listing says about a snapshot.
+// listedSnapshot is what the repository's listing says about a snapshot.
 type listedSnapshot struct {
 	number uint64
 	// created is zero if the snapshot is unreadable and its name has no time.
@@ -67,7 +68,8 @@ func parseCatalog(names []string) (all catalog) {
 	return all
 }
 
-// catalog lists the bucket's snapshots. It reads only those whose names have no time.
+// catalog lists the repository's snapshots. A snapshot's time is normally part of its name. Only the snapshots
+// whose names lack it are downloaded.
 func (c *client) catalog(ctx context.Context) (catalog, error) {
 	sizes, err := c.store.List(ctx, snapshotDir)
 	if err != nil {
@@ -97,7 +99,7 @@ func (c *client) readSnapshot(ctx context.Context, s listedSnapshot) (d document
 		}
 		mayBeIntact = mayBeIntact || errors.Is(err, backend.ErrUnreadable)
 	}
-	if mayBeIntact { // Skipping it could let an outdated writer delete newer history.
+	if mayBeIntact { // Callers skip ErrCorrupt, and might then delete this snapshot's history.
 		return d, errDiskFailing
 	}
 	return d, err
@@ -122,9 +124,9 @@ func (all catalog) newest() uint64 {
 	return all[len(all)-1].number
 }
 
-// thin chooses the snapshots to keep: the first snapshotsPerHour and the last of each hour, the newest
-// ones, and the one that was the newest at a recovery. Whatever has been in the bucket for an hour is in
-// one of those, however many snapshots other members provoke.
+// thin limits the number of snapshots. It keeps the first snapshotsPerHour and the last of each hour, the
+// alwaysKept newest, and the one numbered recoveredAt, which was the newest at a recovery. Every version that
+// stayed in the history for an hour is in one of these, so a member cannot push it out by causing many snapshots.
 func (all catalog) thin(recoveredAt uint64) (kept, surplus catalog) {
 	hour := func(i int) int64 { return all[i].created.Truncate(time.Hour).Unix() }
 	perHour := map[int64]int{}
@@ -153,7 +155,8 @@ func (all catalog) redate(firstSeen func(names []string) []time.Time) {
 	}
 }
 
-// expired returns how many of the oldest snapshots had a successor by the time cutoff.
+// expired returns how many of the oldest snapshots have expired. A snapshot has expired if the next one was written
+// no later than cutoff.
 func (all catalog) expired(cutoff time.Time) (n int) {
 	for n+1 < len(all) && !all[n+1].created.After(cutoff) {
 		n++

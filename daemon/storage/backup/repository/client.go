@@ -122,7 +122,8 @@ type rangeReader struct {
 	client *client
 	name   string
 	end    int64
-	// err is the first failure of a request. It tells network errors from decryption errors.
+	// err is the first failure of a request. The decrypting reader above does not tell a failed download from bad
+	// data, so packReader checks this field.
 	err error
 	// unreadable is set by backend.ErrUnreadable, after which other ranges can still be read.
 	unreadable bool
@@ -136,7 +137,7 @@ func (r *rangeReader) ReadAt(p []byte, off int64) (int, error) {
 		if end := off + int64(len(p)); r.body == nil || off != r.pos || end > r.limit {
 			err := r.request(off, max(end, r.end))
 			if errors.Is(err, backend.ErrUnreadable) && r.end > end {
-				r.end = 0 // Small requests get what surrounds a bad sector.
+				r.end = 0 // Request only what is needed, to get the data around a bad sector.
 				err = r.request(off, end)
 			}
 			if errors.Is(err, backend.ErrUnreadable) {
@@ -178,7 +179,7 @@ func (r *rangeReader) close() {
 	if r.body == nil {
 		return
 	}
-	if r.limit-r.pos <= 2*ageChunk { // keep the connection
+	if r.limit-r.pos <= 2*ageChunk { // Drain a short rest, so that the connection can be reused.
 		_, _ = io.CopyN(io.Discard, r.body, r.limit-r.pos)
 	}
 	_ = r.body.Close()

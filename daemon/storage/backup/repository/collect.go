@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// Packs below smallPack bytes are merged once there are mergeCount of one class.
+	// Packs below smallPack bytes are merged once one class has mergeCount of them.
 	smallPack  = packBytes / 8
 	mergeCount = 8
-	// deleteAfter is how many live bytes a collection copies before it deletes their old packs.
+	// deleteAfter is how many live bytes a collection copies into new packs before it deletes the packs that they
+	// came from. It bounds the extra space that a collection needs.
 	deleteAfter = 16 * packBytes
 )
 
@@ -25,7 +26,7 @@ type packUse struct {
 	packRow
 	live  []bool // by record number
 	count uint32 // of live records
-	bytes int64  // that they occupy
+	bytes int64  // that the live records occupy
 }
 
 // keep marks the record at l as live.
@@ -37,7 +38,8 @@ func (u *packUse) keep(l location) {
 	}
 }
 
-// obsolete chooses the packs to delete after their live records have been copied, in the order in which to do that.
+// obsolete returns the packs to replace, in the order in which to replace them. Replacing a pack means copying its
+// live records into a new pack, and then deleting it.
 func obsolete(packs map[packID]*packUse, o CollectOptions) (chosen []packID) {
 	var small [classes][]packID
 	for p, u := range packs {
@@ -50,7 +52,7 @@ func obsolete(packs map[packID]*packUse, o CollectOptions) (chosen []packID) {
 			small[u.Class] = append(small[u.Class], p)
 		}
 	}
-	if o.Full { // Each deletion makes room for a larger copy. Merging small packs would free nothing.
+	if o.Full { // Smallest copy first, to make room for larger ones. Merging would free nothing.
 		slices.SortFunc(chosen, func(a, b packID) int { return cmp.Compare(packs[a].bytes, packs[b].bytes) })
 		return chosen
 	}
@@ -64,27 +66,33 @@ func obsolete(packs map[packID]*packUse, o CollectOptions) (chosen []packID) {
 	return chosen
 }
 
-// errDiskFailing means that a collection is incomplete, because what a disk cannot read now may be readable later.
+// errDiskFailing means that an operation stopped short because the disk could not read some data. That data is not
+// treated as lost or deleted, because it may be readable later.
 var errDiskFailing = errors.New("the disk cannot read data that may have no other copy; check its cable, or replace it")
 
 // CollectOptions says how much a collection may delete.
 type CollectOptions struct {
-	// Cutoff makes the snapshots expire that had a successor by then. The others keep what they need.
+	// Cutoff decides which snapshots expire: those that a newer snapshot had replaced by this time. The other
+	// snapshots stay, with the content that they need.
 	Cutoff time.Time
-	// FirstSeen, if set, is given the names of all snapshots, and returns when the caller first saw each.
-	// A snapshot counts as written no earlier, because the clock that dated it may have been behind.
+	// FirstSeen, if set, is given the names of all snapshots, and returns when the caller first saw each. A
+	// snapshot then counts as written no earlier than that. Otherwise a snapshot dated by a clock that was behind
+	// would make its predecessor expire early.
 	FirstSeen func(names []string) []time.Time
 	// ExpireAll makes every snapshot but the newest expire.
 	ExpireAll bool
 	// Exhaustive leaves no unneeded object and no expired snapshot at all, however little that frees.
 	Exhaustive bool
-	// Full is for a bucket that has no room for a new snapshot. The files to retain need not include those of the
-	// newest snapshot. What only that snapshot needs is deleted once Cutoff reaches the time at which a collection
-	// first found it unused, or at once with ExpireAll. Packs that are all garbage go before anything is written,
-	// and the others are replaced one at a time. Collected.Holds is meaningless afterwards.
+	// Full is for a repository that has no room for a new snapshot. The files to retain then need not include those
+	// of the newest snapshot. Content that only this snapshot needs is deleted once Cutoff reaches the time at
+	// which a collection first found it unused, or at once with ExpireAll.
+	//
+	// To need as little room as possible, packs that are all garbage are deleted before anything is written, and
+	// the others are replaced one at a time. Collected.Holds is meaningless after such a collection.
 	Full bool
-	// Epoch must change whenever objects may have come back into use without Reuse or Put. The wait of
-	// all unused objects then starts over.
+	// Epoch must change whenever objects may have come back into use without a call of Reuse or Put. The repository
+	// then forgets since when each object has been unused, so that the wait before its deletion starts over; see
+	// unused.go.
 	Epoch uint64
 }
 
@@ -100,8 +108,9 @@ type Collected struct {
 	firstHeld uint64
 }
 
-// Holds reports whether old snapshots still keep content that was unused in the collection whose Snapshot
-// is given, which may be an earlier one. If so, they expire once CollectOptions.Cutoff reaches the result.
+// Holds reports whether old snapshots still keep content that a collection found unused. snapshot is the Snapshot
+// field of that collection, which may be c or an earlier one. If the content is held, the snapshots that keep it
+// expire once CollectOptions.Cutoff reaches cutoff.
 func (c Collected) Holds(snapshot uint64) (cutoff time.Time, held bool) {
 	snapshot = max(snapshot, c.notedFrom)
 	if c.firstHeld == 0 || c.firstHeld > snapshot {
@@ -118,15 +127,16 @@ func (c Collected) Holds(snapshot uint64) (cutoff time.Time, held bool) {
 	return cutoff, true
 }
 
-// Collect deletes expired snapshots and the content that no other snapshot needs. It replaces corrupt
-// packs and those of which a third is unneeded, and merges small ones.
+// Collect deletes expired snapshots and the content that no other snapshot needs. It also replaces the packs that
+// are corrupt or more than a third garbage, and merges small packs.
 //
-// mark must call keep for every file to retain, from one goroutine. That includes those for which the
-// caller relies on an earlier Reuse or Put and, unless o.Full is set, those in the newest snapshot. keep returns
+// mark must call keep for every file to retain, from one goroutine. That includes the files for which the caller
+// relies on an earlier Reuse or Put and, unless o.Full is set, the files in the newest snapshot. keep returns
 // chunks.ErrMissing for an unreadable manifest. If mark returns an error, no pack is deleted.
 //
-// A pack stays if the disk cannot read a part that may be needed. Collect then deletes the other packs, but
-// fails, because that one may hold purged content.
+// A pack is not deleted if the disk cannot read a part of it that may be needed. Collect still deletes the other
+// packs, but returns an error, because the remaining pack may hold purged content that the caller expects to be
+// gone.
 func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(keep func(chunks.File) error) error) (res Collected, err error) {
 	err = r.write(ctx, func() error {
 		if err := r.client.checkOwner(ctx); err != nil {
@@ -162,7 +172,7 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 			return err
 		}
 		diskFailed := r.client.readErrors.Load() != readErrors
-		if diskFailed && c.lacksManifest { // It may become readable, and name any chunk.
+		if diskFailed && c.lacksManifest { // The manifest may be readable later, and could need any chunk.
 			return errDiskFailing
 		}
 		if err := c.forgetUsed(); err != nil {
@@ -174,7 +184,8 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 				return err
 			}
 		}
-		// The needs of old snapshots are not marked.
+		// A pack whose table of contents cannot be read might hold a needed object, unless marking has found them
+		// all. Marking does not cover what only old snapshots need, so assume the worst if there are any.
 		mayLackObjects := c.lacksObject || len(res.kept) > 1 || o.Full
 		if diskFailed && mayLackObjects {
 			c.spareUnindexed()
@@ -199,7 +210,8 @@ type collection struct {
 	r     *Repository
 	packs map[packID]*packUse
 	buf   []byte
-	// These say whether marking has missed an intact copy of any object, and of a manifest node.
+	// lacksObject is true if marking needed an object of which it found no intact copy. lacksManifest is true if
+	// marking could not read a file's whole manifest, so that the file's chunks are unknown.
 	lacksObject, lacksManifest bool
 	// spared has the obsolete packs that stay because of read errors.
 	spared []packID
@@ -278,8 +290,8 @@ func (c *collection) markNewest(ctx context.Context, all catalog, n int) (int, e
 	return 0, nil
 }
 
-// replace copies the live records out of packs and deletes those that are not spared. It catches up with
-// the deletions whenever it has copied copyLimit bytes.
+// replace copies the live records of packs into new packs, and deletes the old packs unless they are in c.spared.
+// After every copyLimit bytes, it uploads the new packs and deletes the old ones that it has finished.
 func (c *collection) replace(ctx context.Context, packs []packID, copyLimit int64) error {
 	if len(packs) == 0 {
 		return nil
@@ -344,7 +356,8 @@ func (c *collection) copyLive(ctx context.Context, p packID) error {
 	return nil
 }
 
-// delete forgets a pack before removing it. If the removal fails, the next refresh finds it again.
+// delete removes a pack from the index, and then from the backend. In this order, the index never lists a pack that
+// is gone. If the removal fails, the next refresh indexes the pack again.
 func (c *collection) delete(ctx context.Context, p packID) error {
 	c.r.reading.Lock()
 	err := c.r.index.drop(p, false)

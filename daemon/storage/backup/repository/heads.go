@@ -19,7 +19,8 @@ type Head struct {
 // Heads identifies the history in a snapshot.
 type Heads map[id.Folder]Head
 
-// Check returns ErrAhead unless the history in v is the same as h, continues it or has absorbed it.
+// Check returns ErrAhead unless the history in v contains every head in h, and every purge. A head also counts as
+// contained if it is on an abandoned branch that v has absorbed; see meta.View.IsAbandoned.
 func (h Heads) Check(v *meta.View) error {
 	for folder, head := range h {
 		f, found, folderErr := v.Folder(folder)
@@ -36,8 +37,8 @@ func (h Heads) Check(v *meta.View) error {
 	return nil
 }
 
-// checkHeads calls Options.CheckHeads for the newest readable snapshot since the owner's recovery.
-// It returns all snapshots.
+// checkHeads calls Options.CheckHeads with the heads of the newest readable snapshot, unless that snapshot predates
+// the owner's recovery; see Owner.RecoveredAt. It returns all snapshots.
 func (c *client) checkHeads(ctx context.Context, owner Owner) (catalog, error) {
 	all, err := c.catalog(ctx)
 	if err != nil || c.accept == nil {

@@ -17,7 +17,7 @@ const (
 	keySnapshot   = "s" // -> name of the last snapshot that this node completed
 	keyPack       = "p" // pack ID -> packRow
 	keyObject     = "o" // kind, ID -> location
-	keyUnused     = "u" // kind, ID -> number of the first snapshot that is known not to need the object, or see dated
+	keyUnused     = "u" // kind, ID -> note on an unused object; see unused.go
 	keyKnown      = "k" // -> number of the last snapshot that this node has seen or begun
 	keyEpoch      = "e" // -> CollectOptions.Epoch of the keyUnused rows
 	keyNotedFrom  = "n" // -> number of the newest snapshot when the keyUnused rows were last deleted
@@ -25,13 +25,14 @@ const (
 
 // packRow describes a pack.
 type packRow struct {
-	Size    int64 // of the S3 object
+	Size    int64 // of the encrypted pack, as the backend lists it
 	Records uint32
 	Class   class
 	Corrupt bool // the next collection replaces the pack
 }
 
-// location is the place of an object. It is void if its pack has no row.
+// location says where in which pack an object is. A location whose pack is no longer in the index is void: lookups
+// ignore it, and sweep deletes it.
 type location struct {
 	Pack                   packID
 	Number, Offset, Length uint32
@@ -94,7 +95,8 @@ func (x *index) each(prefix string, fn func(k, v []byte) error) error {
 	return errors.Join(err, it.Close())
 }
 
-// commit writes b durably, with a new generation if data was lost. The caller must hold x.mu.
+// commit writes b durably. If lost is set, it also starts a new generation, which tells the caller of
+// Repository.Generation that data was lost. The caller must hold x.mu.
 func (x *index) commit(b *kv.Batch, lost bool) error {
 	if lost {
 		x.generation = rand.Text()
@@ -158,7 +160,7 @@ func (x *index) add(p packID, row packRow, entries []entry, replace bool) error 
 	b.Set(packKey(p), encodeRow(row))
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if err := b.Commit(false); err != nil { // the pack's table of contents is the durable copy
+	if err := b.Commit(false); err != nil { // no sync, because the rows can be rebuilt from the pack
 		return err
 	}
 	x.packs[p] = row
@@ -175,8 +177,9 @@ func (x *index) drop(p packID, lost bool) error {
 	return x.commit(b, lost)
 }
 
-// markCorrupt marks pack p as corrupt, and with it the objects whose offsets are not in intact.
-// It reports whether this is news or some of these objects have not been uploaded again yet.
+// markCorrupt marks pack p as corrupt, and with it the objects in p that are not listed in intact. It reports
+// whether the damage needs attention: either the pack was not known to be corrupt, or some of the damaged objects
+// have not been uploaded again yet.
 func (x *index) markCorrupt(p packID, intact []entry) (affected bool, err error) {
 	good := make(map[uint32]bool)
 	for _, e := range intact {

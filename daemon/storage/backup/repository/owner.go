@@ -23,13 +23,15 @@ const (
 
 // Owner says whose history a repository holds and who may write it.
 type Owner struct {
-	ID      id.Node    `json:"id"`   // the bucket's ID as a keeper
-	Name    string     `json:"name"` // the remote's name
+	ID      id.Node    `json:"id"`   // the backup's ID as a keeper
+	Name    string     `json:"name"` // the backup's name
 	Cluster id.Cluster `json:"cluster"`
-	// RecoveredAt is the number of the newest snapshot when the writer was recovered from the bucket, or
-	// rescued its files. The writer's history need not continue the snapshots up to that one.
+	// RecoveredAt is the number of the newest snapshot at the time when the writer was recovered from the
+	// repository, or rescued its files. The snapshots up to that number may have history that the writer lacks, so
+	// they are exempt from Options.CheckHeads.
 	RecoveredAt uint64 `json:"recovered_at,omitempty"`
-	// Skipped names further snapshot objects of that kind. Only earlier versions write it.
+	// Skipped names further snapshot objects that are exempt from Options.CheckHeads. Only earlier releases write
+	// it.
 	Skipped []string `json:"skipped,omitempty"`
 	// Writer is a random token that the writing node stores.
 	Writer string `json:"writer"`
@@ -134,7 +136,8 @@ func (c *client) readOwner(ctx context.Context) (o Owner, intact bool, err error
 	return o, false, cause
 }
 
-// checkOwner returns ErrNotOwner unless this node is the writer. It repairs the owner object.
+// checkOwner returns ErrNotOwner unless this node is the writer. If it is, and the owner object is damaged,
+// checkOwner writes that object again.
 func (c *client) checkOwner(ctx context.Context) error {
 	o, intact, err := c.readOwner(ctx)
 	switch {

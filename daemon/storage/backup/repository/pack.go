@@ -31,8 +31,9 @@ const (
 	ageChunk = 64 << 10 // the unit of encryption
 )
 
-// Snapshots share most of their chunks, and nothing can be recovered without one. Each chunk is
-// therefore stored as two objects of different kinds, which never share a pack.
+// These are the kinds of the chunks that hold a snapshot's metadata. Successive snapshots share most of these
+// chunks, so the loss of one could make every snapshot unreadable, and with it the whole backup. Each chunk is
+// therefore stored twice, once as each kind, and the two kinds never share a pack.
 const (
 	metaPrimary chunks.Kind = 3
 	metaSpare   chunks.Kind = 4
@@ -102,7 +103,7 @@ func (c *client) newPack(buf *bytes.Buffer) (p *packBuilder, err error) {
 // add appends a record. Writes to memory cannot fail.
 func (p *packBuilder) add(r pack.Record, payload []byte) {
 	if p.size > 1<<20 {
-		p.buf.Grow(packBuffer - p.buf.Len()) // doubling would end at twice the size
+		p.buf.Grow(packBuffer - p.buf.Len()) // grow once to the final size; doubling would overshoot it
 	}
 	var header [pack.RecordHeaderLen]byte
 	r.Put(header[:])
@@ -210,7 +211,7 @@ func (c *client) table(ctx context.Context, p packID, size int64) (entries []ent
 		return nil, err
 	}
 	if errors.Is(err, backend.ErrUnreadable) {
-		return nil, err // A pack without entries is read again by each refresh.
+		return nil, err // Salvage nothing, so that the next refresh reads this pack again.
 	}
 	if errors.Is(err, ErrCorrupt) {
 		return c.download(ctx, p, size, new([]byte))

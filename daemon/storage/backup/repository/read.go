@@ -111,7 +111,7 @@ func (r *packReader) get(all []wanted, deliver func(i int, data []byte) error) e
 }
 
 // Walk calls fn for the manifest nodes of f, with length 0, and for its chunks other than zero chunks.
-// It reads each node after calling fn for it, from Options.Local or else from the bucket. It returns
+// It reads each node after calling fn for it, from Options.Local or else from the repository. It returns
 // chunks.ErrMissing if neither has the node.
 func (r *Repository) Walk(ctx context.Context, f chunks.File, fn func(o Object, length int) error) error {
 	switch {
@@ -210,8 +210,8 @@ func (r *Repository) readNode(ctx context.Context, o Object) (node chunks.Decode
 	return node, err
 }
 
-// checkPack downloads a pack into *buf, records any corruption and returns the intact entries.
-// corrupt is false once everything that a corrupt pack has lost is stored elsewhere.
+// checkPack downloads a pack into *buf, records any corruption and returns the intact entries. corrupt is true if
+// the pack is damaged, unless the damage was known and all affected objects have been uploaded again.
 func (r *Repository) checkPack(ctx context.Context, p packID, buf *[]byte) (intact []entry, corrupt bool, err error) {
 	row, ok := r.index.pack(p)
 	if !ok {
@@ -277,10 +277,10 @@ func (r *Repository) Export(ctx context.Context, emit func(records []byte) error
 	return corrupt, err
 }
 
-// Verify checks that this node is the writer, that its last snapshot object is intact and that every
-// pack exists with the right size. If full is set, it also downloads and authenticates every pack.
-// Afterwards Has is false for whatever was lost; see Generation. It returns the sorted names of the
-// missing and corrupt objects, relative to the prefix.
+// Verify checks that this node is the writer, that its last snapshot object is intact and that every pack exists
+// with the right size. If full is set, it also downloads and authenticates every pack. Afterwards Has is false for
+// whatever was lost; see Generation. It returns the sorted names of the missing and corrupt objects, relative to
+// the repository's location.
 func (r *Repository) Verify(ctx context.Context, full bool) ([]string, error) {
 	var lost, corrupt []string
 	err := r.write(ctx, func() (err error) {
@@ -297,7 +297,8 @@ func (r *Repository) Verify(ctx context.Context, full bool) ([]string, error) {
 	return slices.Compact(lost), err
 }
 
-// unrepairedPacks checks all packs, and names those whose damage is new or still awaits an upload.
+// unrepairedPacks checks all packs. It returns the names of those with new damage, or with damaged objects that
+// have not been uploaded again.
 func (r *Repository) unrepairedPacks(ctx context.Context) ([]string, error) {
 	knownMetadata := map[string]bool{}
 	for p, row := range r.index.list() {
@@ -310,7 +311,8 @@ func (r *Repository) unrepairedPacks(ctx context.Context) ([]string, error) {
 		return corrupt, err
 	}
 
-	// Lost metadata is not uploaded again once its rows have changed. A new snapshot takes its place.
+	// A damaged chunk of old metadata is never uploaded again if its rows have changed since. So stop reporting
+	// known damage to metadata once the last snapshot is complete, or it would be reported forever.
 	replaced, err := r.hasWholeSnapshot(ctx)
 	if err != nil || !replaced {
 		return corrupt, err

@@ -66,12 +66,12 @@ type Repository struct {
 	cancel context.CancelFunc
 
 	writing  *semaphore.Weighted // guards listed and uploader
-	listed   time.Time           // of the last refresh
+	listed   time.Time           // when refresh last listed the packs
 	uploader *uploader
 	reading  sync.RWMutex // locked to wait for the readers of a pack before it is deleted
 }
 
-// Open opens a repository and brings the local index up to date. It does not write to the bucket.
+// Open opens a repository and brings the local index up to date. It does not write to the repository.
 // ctx applies only to this call. The caller must call Close.
 func Open(ctx context.Context, o Options) (*Repository, error) {
 	r, err := open(ctx, o)
@@ -166,8 +166,8 @@ func (r *Repository) Has(o Object) (bool, error) {
 	return r.uploader.has(o)
 }
 
-// Reuse is like Has, for a caller that relies on the answer instead of calling Put. If o was waiting
-// to be deleted, it then stays for as long as a new object would.
+// Reuse is like Has, but for a caller that will skip Put if the answer is true. If a collection had found o unused,
+// Reuse cancels the pending deletion, so that o stays for as long as a newly stored object would.
 func (r *Repository) Reuse(o Object) (bool, error) {
 	if err := r.index.use(o); err != nil {
 		return false, err
@@ -180,10 +180,9 @@ func isFullZeroChunk(d id.Digest) bool {
 	return chunks.IsZero(d, cdc.For(0).Max) || chunks.IsZero(d, chunks.MaxChunk)
 }
 
-// Put stores o unless it is already stored. It takes the results of chunks.Reader.Raw, does not
-// retain data, and returns chunks.ErrCorrupt if that is not the content of o. The object is durable
-// and readable after the next successful Flush, even if other calls fail in between. Only
-// Discard undoes it.
+// Put stores o unless it is already stored. data and zstd are as returned by chunks.Reader.Raw. Put does not retain
+// data, and returns chunks.ErrCorrupt if data is not the content of o. The object is durable and readable after the
+// next successful Flush, even if other calls fail in between. Only Discard undoes a Put.
 func (r *Repository) Put(ctx context.Context, o Object, data []byte, zstd bool) error {
 	return r.write(ctx, func() error { return r.uploader.put(ctx, o, data, zstd) })
 }
@@ -193,7 +192,7 @@ func (r *Repository) Flush(ctx context.Context) error {
 	return r.write(ctx, func() error { return r.uploader.flush(ctx) })
 }
 
-// Discard forgets the buffered objects. If the bucket has no room for them, Collect and Verify fail until this
+// Discard forgets the buffered objects. If the repository has no room for them, Collect and Verify fail until this
 // is called, because they flush first. The caller must not rely on any Put or Reuse since the last Flush.
 func (r *Repository) Discard(ctx context.Context) error {
 	return r.write(ctx, func() error { return r.uploader.discard(ctx) })
@@ -207,12 +206,13 @@ func (r *Repository) write(ctx context.Context, fn func() error) error {
 	return fn()
 }
 
-// maxAbsent is how many listed packs may turn out not to exist. A few can be deleted just after the listing.
+// maxAbsent is how many listed packs may turn out not to exist before refresh gives up on the listing. A few can be
+// deleted just after the listing, but a faulty server could list any number.
 const maxAbsent = 100
 
 var errFalseListing = errors.New("the backup lists many packs that it does not have")
 
-// refresh makes the index match the bucket's listing, and returns the names of the packs and
+// refresh makes the index match the repository's listing, and returns the names of the packs and
 // snapshot objects that have disappeared or changed size. The caller must hold r.writing.
 func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	if err := r.uploader.flush(ctx); err != nil {
@@ -224,7 +224,7 @@ func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
 	}
 	for p, row := range r.index.list() {
 		if size, ok := sizes[p.name()]; ok && size == row.Size {
-			if row.Records > 0 { // Otherwise its table may have become readable.
+			if row.Records > 0 { // A pack without records is read again: its table may be readable now.
 				delete(sizes, p.name())
 			}
 			continue

@@ -48,9 +48,10 @@ func (s Snapshot) Digest() id.Digest {
 // Metadata is a consistent view of the metadata store, such as a *meta.View.
 type Metadata interface{ Rows() kv.Reader }
 
-// Snapshot flushes the buffered objects and then stores v. It reads all of v but uploads only the
-// parts that have changed. Older snapshots stay until Collect, unless their hour has too many. A recovery
-// brings back those versions in v whose content has been flushed, before or after this call.
+// Snapshot flushes the buffered objects and then stores the metadata v. It reads all of v but uploads only the
+// parts that have changed. Older snapshots stay until Collect deletes them, unless there are too many from one
+// hour. A recovery from this snapshot brings back the versions in v whose content has been flushed, whether before
+// or after this call.
 func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error {
 	return r.write(ctx, func() (err error) {
 		s := Snapshot{Info: info, Created: r.now().UTC()}
@@ -92,8 +93,8 @@ func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error 
 	})
 }
 
-// checkForLoss fails if objects have disappeared from a disk or an SFTP server since they were last listed.
-// Large repositories are listed less often, and those on S3, where that costs money, not at all.
+// checkForLoss fails if objects have disappeared from a disk or an SFTP server since they were last listed. It
+// lists large repositories less often. It does nothing on S3, where listing costs money.
 func (r *Repository) checkForLoss(ctx context.Context) error {
 	const packsPerMinute = 1000 // about hourly for a terabyte
 	pause := time.Duration(len(r.index.list())/packsPerMinute) * time.Minute
@@ -124,7 +125,7 @@ func (r *Repository) putRows(ctx context.Context, rows kv.Reader) (ids []id.Dige
 				buf.Write(field)
 			}
 		}
-		least := cutter.Max // A cut in fewer bytes could depend on where the buffer ends.
+		least := cutter.Max // Cut only with a full chunk's worth of bytes, or cuts would depend on buffering.
 		if !more {
 			least = 1
 		}
@@ -207,7 +208,7 @@ type Loaded struct {
 	Skipped []string
 	// Outdated means that a newer snapshot was skipped, and not just another copy of this one.
 	Outdated bool
-	// Newest is the number of the bucket's newest snapshot; see Owner.RecoveredAt.
+	// Newest is the number of the repository's newest snapshot; see Owner.RecoveredAt.
 	Newest uint64
 }
 
@@ -221,7 +222,7 @@ func (e *TooEarlyError) Error() string { return "the backup has no snapshot from
 
 // LoadSnapshot writes the rows of the newest readable snapshot to the empty database db. Unless before
 // is zero, it considers only older snapshots, and returns a *TooEarlyError if there are none. If none is
-// readable, the error wraps ErrCorrupt; if the bucket has no snapshot at all, ErrNotFound.
+// readable, the error wraps ErrCorrupt; if the repository has no snapshot at all, ErrNotFound.
 func (r *Repository) LoadSnapshot(ctx context.Context, db *kv.DB, before time.Time) (Loaded, error) {
 	all, err := r.client.catalog(ctx)
 	if err != nil {

@@ -10,16 +10,18 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// Old snapshots keep their objects without being read. When a collection first finds an object
-// unused, the index notes the number of the newest snapshot. Only older snapshots can need the
-// object, so it stays until those have expired. Using it again deletes the note. Without a note
-// the wait starts over, so the loss of the index only delays a deletion.
+// A collection must keep the objects that old snapshots need, but it does not read those snapshots. Instead, when
+// it first finds an object unused, it writes a note in the index with the number of the newest snapshot. Only older
+// snapshots can need the object, so the object stays until they have expired. Using the object again deletes the
+// note. An object without a note starts its wait afresh, so losing the index only delays deletions.
 //
-// In a full bucket, even the newest snapshot may need an unused object, and no successor can make that
-// snapshot expire. The note then has the time instead, and the object stays until the cutoff reaches it.
+// In a full repository, even the newest snapshot may need an unused object, and there is no room for a successor
+// that would let that snapshot expire. The note then holds the current time instead of a number, and the object
+// stays until CollectOptions.Cutoff reaches that time.
 
-// dated is set in a note that has a time in Unix seconds. It makes the note exceed every snapshot's number, so
-// an ordinary collection starts the wait over, even in a program that knows nothing of such notes.
+// dated is a bit that is set in a note which holds a time in Unix seconds. It makes the note larger than any
+// snapshot's number. An ordinary collection replaces such a note and starts the wait over, even in an older release
+// that does not know of dated notes.
 const dated = 1 << 63
 
 // datedNote returns the note for an object that is found unused at t. It rounds up, which errs towards keeping.
@@ -36,7 +38,7 @@ type holdRule struct {
 // note returns the note that an unused object must have. old is its present note, if noted is true.
 func (h holdRule) note(old uint64, noted bool) uint64 {
 	switch {
-	case noted && old <= h.newest: // A number may be higher if the newest snapshots are lost.
+	case noted && old <= h.newest: // A higher note is dated, or refers to a snapshot that was lost.
 		return old
 	case !h.Full:
 		return h.newest
@@ -88,9 +90,9 @@ func (x *index) use(o Object) error {
 	return b.Commit(false)
 }
 
-// follow records that the bucket's snapshots reach the number newest, and that this node may write
-// them up to next. If another node has written one, it deletes all notes, because that node may have
-// used the objects. It returns a number that no note is below.
+// follow records that the repository's newest snapshot has the number newest, and that this node may write
+// snapshots up to the number next. If another node has written a snapshot meanwhile, follow deletes all notes on
+// unused objects, because that node may have used the objects again. It returns a lower bound for all notes.
 func (x *index) follow(newest, next uint64) (notedFrom uint64, err error) {
 	known, _, err := x.number([]byte(keyKnown))
 	if err != nil {
@@ -158,8 +160,8 @@ func (c *collection) forgetUsed() error {
 	})
 }
 
-// holdUnused notes the unmarked objects as unused, and marks those that must stay for the sake of
-// snapshots. It returns the lowest note of such content, or 0 if there is none.
+// holdUnused writes a note for each unmarked object, and marks the objects that must stay because a snapshot may
+// need them. It returns the lowest note among the held objects, not counting metadata, or 0 if there is none.
 func (c *collection) holdUnused(rule holdRule) (firstHeld uint64, err error) {
 	x := c.r.index
 	err = x.rewrite(keyObject, func(b *kv.Batch, k, v []byte) error {

@@ -157,8 +157,9 @@ func (u *uploader) send(p *packBuilder) error {
 	return nil
 }
 
-// putPack returns backend.ErrFull only if the pack does not fit by itself. Uploads that run together can all
-// fail although some would fit, and a bucket would then be full at one attempt and have room at the next.
+// putPack uploads a pack. If there is no room, it tries again while no other upload is running. Concurrent uploads
+// can all fail although some would fit, and the repository would then seem full at one attempt and have room at the
+// next.
 func (u *uploader) putPack(p *packBuilder) error {
 	u.sending.RLock()
 	err := u.client.store.Put(u.ctx, p.id.name(), p.buf.Bytes())
@@ -201,5 +202,5 @@ func (u *uploader) flush(ctx context.Context) error {
 	}
 	u.spare = nil
 	u.scratch = nil
-	return u.index.db.NewBatch().Commit(true) // so that the loss of these packs would be noticed
+	return u.index.db.NewBatch().Commit(true) // Sync the index, or a later loss of these packs could go unnoticed.
 }
