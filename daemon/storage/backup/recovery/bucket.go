@@ -41,14 +41,14 @@ const maxLostNamed = 500
 // RecoverOptions configures Recover.
 type RecoverOptions struct {
 	Home string
-	// Remote has the bucket's location, credentials and recovery key. Its name is ignored.
+	// Remote has the backup's location, credentials and recovery key. Its name is ignored.
 	Remote api.RemoteAddRequest
-	// Name, Listen and Advertise are as for a new node, but Name defaults to that of the bucket's writer.
+	// Name, Listen and Advertise are as for a new node, but Name defaults to that of the backup's writer.
 	Name, Listen, Advertise string
 	// To is the absolute path of the directory that gets one subdirectory per folder. If it is
 	// empty, folders get the paths that they had on the writer.
 	To string
-	// ReadOnly leaves the bucket to its present writer. The new node then has no remote.
+	// ReadOnly leaves the backup to its present writer. The new node then has no backup of its own.
 	ReadOnly bool
 	// Locked is true if the caller holds the lock of Home.
 	Locked bool
@@ -66,7 +66,7 @@ type recoveryNote struct {
 	Result storedResult `json:"result"`
 }
 
-// storedResult is a RestoreResult with the keys that it has on disk.
+// storedResult is a RestoreResult with the JSON keys that the recovery note uses on disk.
 type storedResult struct {
 	Created         time.Time        `json:"time"`
 	Node            string           `json:"node"`
@@ -96,10 +96,11 @@ func interruptedRecovery(h home.Dir, url string) (note recoveryNote, found bool)
 	return note, note.URL == url
 }
 
-// Recover creates the only member of a cluster in an empty home directory from a bucket, and makes it
-// the bucket's writer. It refuses if a member is still running, unless o.ReadOnly is set. Lost
-// content is not an error; the result names it. In the result, paths are the folders' new roots.
-// After an interruption, the next call starts over or, if the node exists, calls o.WriteFiles again.
+// Recover builds a node from a backup in an empty home directory. The node becomes the only member of the cluster,
+// and the backup's writer. Recover refuses if a former member is still running, unless o.ReadOnly is set. Lost
+// content is not an error; the result names it. The paths in the result are the folders' new roots.
+//
+// After an interruption, the next call starts over or, if the node exists already, calls o.WriteFiles again.
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	if err := backup.NewConfig(o.Remote).Access().Location.Validate(); err != nil {
 		return RestoreResult{}, reason.Errorf(reason.InvalidRequest(), "recover: %w", err)
@@ -115,7 +116,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 			return r.result, recoverError(o.Remote.URL, err)
 		}
 		note.Result = storedResult(r.result)
-	} else if release, err := h.Lock(); err == nil { // otherwise the daemon is running and does this
+	} else if release, err := h.Lock(); err == nil { // If locked, a running daemon does these steps itself.
 		err = errors.Join(clearRestore(h), rejoin.Resume(ctx, h))
 		release()
 		if err != nil {
@@ -128,7 +129,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	return RestoreResult(note.Result), atomicfile.Remove(h.Path(home.BucketRecoveryFile))
 }
 
-// SnapshotTimes returns the times of the states that Recover can bring back from a bucket, oldest first.
+// SnapshotTimes returns the times of the states that Recover can bring back from a backup, oldest first.
 func SnapshotTimes(ctx context.Context, r api.RemoteAddRequest) ([]time.Time, error) {
 	times, err := repository.SnapshotTimes(ctx, backup.NewConfig(r).Access())
 	if err != nil {
@@ -177,13 +178,13 @@ func recoverError(url string, err error) error {
 			return reason.Errorf(kind(), "recover from %s: %w", url, err)
 		}
 	}
-	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Unwrap() != nil { // Its advice stays a separate hint.
+	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Unwrap() != nil { // Keep the reason's advice.
 		return reason.Errorf(&failure.Reason, "recover from %s: %w", url, failure.Unwrap())
 	}
 	return fmt.Errorf("recover from %s: %w", url, err)
 }
 
-// stage fills the stores of s from the bucket.
+// stage fills the stores of s from the backup.
 func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 	config := backup.NewConfig(r.opts.Remote)
 	access := config.Access()
@@ -194,7 +195,8 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 		return err
 	}
 	defer func() {
-		// The daemon takes over the index, which records what has to be uploaded again.
+		// Hand the index over to the daemon, because it records which objects are damaged and must be uploaded
+		// again.
 		if err = errors.Join(err, repo.Close()); err == nil && !r.opts.ReadOnly {
 			dir := r.home.Path(home.RemotesDir)
 			err = errors.Join(os.MkdirAll(dir, 0o700), os.Rename(access.Dir, filepath.Join(dir, repo.Owner().ID.String())))
@@ -216,7 +218,7 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 		if err := r.planFolders(v, paths); err != nil {
 			return err
 		}
-		if !r.opts.ReadOnly { // before the download, which may take hours
+		if !r.opts.ReadOnly { // Check now, so as not to fail after hours of downloading.
 			if err := r.checkTakeOver(ctx, v, access, repo.Owner(), ident); err != nil {
 				return err
 			}
@@ -237,7 +239,7 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, f := range r.folders { // the daemon takes this directory as proof that the disk is mounted
+	for _, f := range r.folders { // The daemon takes this subdirectory as proof that the disk is mounted.
 		if err := os.MkdirAll(filepath.Join(f.Root, id.ReservedName), 0o700); err != nil {
 			return err
 		}
@@ -248,7 +250,7 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 	return home.WriteJSON(r.home.Path(home.BucketRecoveryFile), recoveryNote{config.URL, storedResult(r.result)})
 }
 
-// loadMetadata loads a snapshot and returns the writer's folder paths. The bucket has no
+// loadMetadata loads a snapshot and returns the writer's folder paths. The backup has no
 // member's private key, so the new node is added as a member under ident.
 func (r *restoreJob) loadMetadata(ctx context.Context, repo *repository.Repository, st *store.Store, ident *transport.Identity) (map[string]string, error) {
 	db, release := st.Acquire()
@@ -281,7 +283,7 @@ func (r *restoreJob) planFolders(v *meta.View, paths map[string]string) error {
 	res := &r.result
 	err := eachFolder(v, func(f meta.Folder, head meta.Commit) error {
 		if f.Removed {
-			return nil // its history is recovered, so the removal can still be undone
+			return nil // It gets no directory, but its history is kept so that it can be restored.
 		}
 		root, err := r.createRoot(f, paths[f.Name])
 		if err != nil {
@@ -296,8 +298,9 @@ func (r *restoreJob) planFolders(v *meta.View, paths map[string]string) error {
 	return err
 }
 
-// createRoot returns the real path of an empty directory for a folder. It does not create the parent
-// of the former path, which may be a mount point.
+// createRoot creates an empty directory for a folder, and returns its real path. If it uses the folder's former
+// path, it does not create missing parents. They may belong to a disk that is not mounted, and the files would then
+// land on the wrong disk.
 func (r *restoreJob) createRoot(f meta.Folder, former string) (string, error) {
 	root, mkdir := former, os.Mkdir
 	if r.opts.To != "" {
@@ -330,7 +333,7 @@ func (r *restoreJob) hasRootNamed(name string) bool {
 	return slices.ContainsFunc(r.folders, isNamed)
 }
 
-// checkTakeOver fails if a member of the cluster answers or the bucket cannot be written.
+// checkTakeOver fails if a member of the cluster answers or the backup cannot be written.
 func (r *restoreJob) checkTakeOver(ctx context.Context, v *meta.View, access repository.Options, owner repository.Owner, ident *transport.Identity) error {
 	nodes, err := v.Members().All()
 	if err != nil {
@@ -340,7 +343,7 @@ func (r *restoreJob) checkTakeOver(ctx context.Context, v *meta.View, access rep
 	if names := reachable(ctx, ident, owner.Cluster, others); len(names) > 0 {
 		return reason.Errorf(reason.RecoverClusterExists(), "some of your machines still work (%s)", strings.Join(names, ", "))
 	}
-	_, err = repository.Claim(ctx, access, owner) // The owner stays the same.
+	_, err = repository.Claim(ctx, access, owner) // Rewriting the same owner only tests write access.
 	return err
 }
 
@@ -368,7 +371,7 @@ func reachable(ctx context.Context, ident *transport.Identity, cluster id.Cluste
 	return names
 }
 
-// takeOver makes the new node the bucket's writer, unless a snapshot that was written during the
+// takeOver makes the new node the backup's writer, unless a snapshot that was written during the
 // download has history that v lacks. The earlier snapshots stay until they expire.
 func (r *restoreJob) takeOver(ctx context.Context, v *meta.View, config backup.Config, owner repository.Owner, self id.Node) error {
 	access := config.Access()

@@ -50,8 +50,9 @@ func resetRestoreDir(h home.Dir) error {
 	return atomicfile.SyncDir(string(h))
 }
 
-// createHome is like h.Create, but also refuses a directory that has anything which clearRestore would delete
-// after a failure. That could be a directory of the user's, or the history of a node that has lost its node.json.
+// createHome is like h.Create, but also refuses a directory that contains any of installedPaths, because
+// clearRestore would delete those after a failure. They could be the user's own directories, or the history of a
+// node that has lost its node.json.
 func createHome(h home.Dir) error {
 	if err := h.Create(); err != nil {
 		return err
@@ -103,7 +104,8 @@ func (r *restoreJob) install() error {
 		}
 	}
 	why := "it was recovered from your backup of " + r.result.Created.Local().Format("2 January 2006 15:04")
-	// The members that the backup lists may have been stolen and removed since it was made.
+	// Remove all the members that the backup lists. Some may have been stolen and removed since the backup was
+	// made, and must not regain access.
 	err = rejoin.BeginRecover(h, &cluster.FatalError{Remedy: cluster.Recover, Reason: why, RemoveOthers: true})
 	if err == nil {
 		err = atomicfile.SyncDir(string(h))

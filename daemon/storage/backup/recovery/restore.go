@@ -59,7 +59,7 @@ type restoreJob struct {
 	level   level.Level
 	self    command.NodeRecord
 	folders []mappings.Pending
-	newest  uint64 // the number of the bucket's newest snapshot before the download
+	newest  uint64 // the number of the backup's newest snapshot before the download
 }
 
 func newRestoreJob(o RecoverOptions) *restoreJob {
