@@ -1,7 +1,8 @@
-// Package rescue saves, as ordinary files, the versions that a remote has and the cluster lacks.
+// Package rescue saves, as ordinary files, the versions that a backup has and the cluster lacks. Package backup
+// uses it before this cluster takes over a backup that is ahead of it.
 //
-// The two histories have diverged, and a thief may have written the remote's. So nothing is merged: the files go
-// into a directory of their own, and replace nothing.
+// The two histories have diverged, and the backup's history may have been written by someone who stole the writer.
+// So nothing is merged: the files go into a directory of their own, and replace nothing.
 package rescue
 
 import (
@@ -20,9 +21,9 @@ type File struct {
 	entry.Attributes // zero for an older version
 }
 
-// Plan lists the content that theirs has gained since the histories parted, unless a current file of ours has it.
-// What has since been replaced or deleted is listed too, because ransomware may have done that.
-// What ours has purged is not.
+// Plan lists the content that theirs has gained since the two histories diverged. It includes versions that theirs
+// has since replaced or deleted, because ransomware may have done that. It leaves out content that a current file
+// of ours has, and content that ours has purged.
 func Plan(ours, theirs *meta.FolderView) (files []File, _ error) {
 	ourHead, err := ours.Head()
 	if err != nil {

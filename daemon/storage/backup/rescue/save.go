@@ -34,8 +34,8 @@ type Target struct {
 	Reserve func(total uint64) uint64
 }
 
-// Save writes files durably, and returns the paths of those that from does not hold completely, as after an
-// upload that was cut off. A second call skips what the first has saved.
+// Save writes files durably. It returns the paths of the files whose content is incomplete in from, for example
+// because an upload was cut off. A second call skips what the first has saved.
 func (t Target) Save(ctx context.Context, from Source, files []File) (incomplete []string, _ error) {
 	root, err := os.OpenRoot(t.Root)
 	if err != nil {
@@ -94,8 +94,8 @@ func (t Target) save(ctx context.Context, root *os.Root, from Source, f File) er
 	return nil
 }
 
-// checkParents refuses symlinks above name. A thief may have synced one that leads to a place which members
-// cannot write, such as Lockstep's own directory.
+// checkParents fails if a parent of name is a symlink or another non-directory. Someone with a stolen machine may
+// have synced a symlink that leads to a place which members must not write, such as Lockstep's own directory.
 func checkParents(root *os.Root, name string) error {
 	for dir := filepath.Dir(name); dir != "."; dir = filepath.Dir(dir) {
 		info, err := root.Lstat(dir)
@@ -112,7 +112,8 @@ func checkParents(root *os.Root, name string) error {
 	return nil
 }
 
-// chooseName numbers wanted until it is free, or names a file that has the content already.
+// chooseName returns wanted if no such file exists, and otherwise the first free name of the form "name (2).ext".
+// If one of these files already has the content, it returns that file's name and saved is true.
 func chooseName(root *os.Root, wanted string, content id.Digest) (name string, saved bool, _ error) {
 	ext := filepath.Ext(wanted)
 	name = wanted
@@ -156,14 +157,15 @@ func (t Target) checkRoom(size int64) error {
 	}
 	defer dir.Close()
 	free, total, err := dir.Space()
-	measured := err == nil && total > 0 // Otherwise a write fails if the disk fills up.
+	measured := err == nil && total > 0 // If the space is unknown, just try the write.
 	if measured && free < uint64(size)+t.Reserve(total) {
 		return fmt.Errorf("the disk of %s is too full", t.Root)
 	}
 	return nil
 }
 
-// boundedWriter keeps a forged manifest from writing more than the size for which there is room.
+// boundedWriter refuses writes beyond size. Only that much room was checked, and a forged manifest could otherwise
+// fill the disk.
 type boundedWriter struct {
 	to   io.WriterAt
 	size int64
