@@ -25,13 +25,14 @@ import (
 )
 
 const (
-	// adminTimeout limits adding and removing a remote.
+	// adminTimeout limits adding and removing a backup.
 	adminTimeout = 45 * time.Second
 	// handOverTime is how long a removal waits for other keepers to catch up.
 	handOverTime = 10 * time.Second
 )
 
-// administer calls fn, which may start remotes under the context run. Calls do not overlap.
+// administer calls fn with the exclusive right to start and stop backups. fn must start them under the context run,
+// which lasts as long as the Service, whereas ctx ends with the request.
 func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
@@ -56,7 +57,7 @@ func (s *Service) awaitMetadata(ctx context.Context, action string) error {
 	return nil
 }
 
-// replace stops and forgets old, which may be nil, and starts the remotes in add.
+// replace saves the new list of backups, stops and forgets old, which may be nil, and starts the backups in add.
 func (s *Service) replace(run context.Context, old *remote, add ...Config) error {
 	all := slices.DeleteFunc(s.all(), func(r *remote) bool { return r == old })
 	configs := append([]Config{}, add...)
@@ -86,7 +87,8 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (api.
 	return s.add(ctx, req, 0)
 }
 
-// add adds a remote. The cluster may lack the history of its snapshots up to the number rescued.
+// add adds a backup. Normally it refuses a repository that has history which the cluster lacks. The snapshots
+// numbered up to rescued are exempt from that check, because TakeOver has saved their files.
 func (s *Service) add(
 	ctx context.Context, req api.RemoteAddRequest, rescued uint64,
 ) (res api.RemoteAddResult, err error) {
@@ -157,24 +159,26 @@ func (s *Service) sharesDisk(dir string) bool {
 	return backend.SameDisk(dir, string(s.opts.Home))
 }
 
-// checkAdd returns the reason why c cannot be added or, if old is not nil, replace it.
+// checkAdd returns the reason why c cannot be added, or nil. old, unless it is nil, is the existing backup with the
+// same name or key, which c would replace.
 func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 	replacesCredentials := old != nil && old.Name == c.Name && old.URL == c.URL
 	// A disk can come back under another path. connect fails unless the same repository is there.
 	movesDisk := old != nil && old.Name == c.Name && old.isDirectory() && c.isDirectory()
 	switch {
 	case replacesCredentials, movesDisk:
-		return nil // That needs no quorum.
+		return nil // Updating an existing backup needs no quorum.
 	case old != nil:
 		return reason.Errorf(reason.RemoteExists(old.Name), "backup %s (%s) already has this name or recovery key", old.Name, old.URL)
 	case len(s.all()) >= peers.MaxRemotes:
 		return reason.Errorf(reason.TooManyRemotes(), "a machine can make at most %d backups", peers.MaxRemotes)
 	}
-	return s.awaitMetadata(ctx, "add the backup") // Outdated metadata must not replace the bucket's.
+	return s.awaitMetadata(ctx, "add the backup") // Or outdated metadata could replace the repository's.
 }
 
-// connect makes this node the bucket's writer, which also checks that it can read and write there.
-// It completes c and returns a api.RemoteAddResult.Action.
+// connect makes this node the writer of the repository that c describes, and creates the repository if c has no
+// key. That also proves that the node can read and write there. It fills in the rest of c, and returns the value
+// for api.RemoteAddResult.Action.
 func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued uint64) (action string, err error) {
 	action = "attached"
 	c.ID = id.Node(id.Sum([]byte(rand.Text())))
@@ -241,7 +245,9 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 	err = s.administer(ctx, func(ctx, run context.Context) error {
 		r := s.find(func(r *remote) bool { return r.Name == req.Name })
 		if record := s.Supersession(); req.Force && record.Name != "" && record.Name == req.Name {
-			// The user continues with a separate cluster. The former writer may be gone.
+			// With --force, the user chooses to carry on as a separate cluster; see superseded.go. Any member can
+			// withdraw the record, even one that has no such backup, because the machine that wrote the backup may
+			// be gone.
 			res.Name = record.Name
 			if err := s.withdrawSupersession(record.Bucket); err != nil || r == nil {
 				return err
@@ -260,7 +266,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 			return err
 		}
 		r.stop()
-		if err = s.awaitMetadata(ctx, action); err == nil { // An offer may still have been queued.
+		if err = s.awaitMetadata(ctx, action); err == nil { // Let a queued offer commit first, so it is dropped too.
 			err = s.change(ctx, command.KeeperDrop, command.Keeper{}, r.owns)
 		}
 		if err == nil {
@@ -275,14 +281,15 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 	return res, err
 }
 
-// handOver waits briefly until other keepers hold all that the bucket does. While it is leaving, the
-// leader chooses successors and no keeper can resign in its favour.
+// handOver waits briefly until other keepers hold every version that the backup holds. It first marks the backup as
+// leaving, so that the leader assigns successors and no other keeper resigns by counting on the backup. It clears
+// the mark if it fails.
 func (r *remote) handOver(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverTime)
 			defer cancel()
-			_ = r.service.change(ctx, command.KeeperLeave, command.Keeper{}, r.owns) // A restart also does this.
+			_ = r.service.change(ctx, command.KeeperLeave, command.Keeper{}, r.owns) // A restart clears it too.
 		}
 	}()
 	if err := r.service.change(ctx, command.KeeperLeave, command.Keeper{Leaving: true}, r.owns); err != nil {
@@ -308,7 +315,7 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 
 var errSoleCopy = errors.New("no other keeper holds the version")
 
-// checkSoleCopy returns errSoleCopy if the bucket has a version up to f.Head that no other keeper holds.
+// checkSoleCopy returns errSoleCopy if the backup has a version up to f.Head that no other keeper holds.
 func (r *remote) checkSoleCopy(f folder) error {
 	v := r.opts.Machine.View()
 	defer v.Close()
@@ -329,7 +336,8 @@ func (r *remote) checkSoleCopy(f folder) error {
 		if others.Covered(c.Position, 1) {
 			return nil
 		}
-		// After corruption, the bucket holds more than its watermark says.
+		// Check the repository's index as well as the record. After corruption the watermark is reset, although the
+		// repository still holds most versions.
 		if own.Holds(c.Position) || r.service.Holds(root) {
 			return errSoleCopy
 		}

@@ -22,27 +22,32 @@ import (
 const (
 	// saveInterval is how long new versions wait for a snapshot, since every request costs money.
 	saveInterval = 5 * time.Minute
-	// checkInterval is the time between collections or, if nothing was saved, checks of the listing.
+	// checkInterval is the time between routine garbage collections. If no snapshot was saved in that time, there
+	// is no garbage, and the repository is only checked for missing objects.
 	checkInterval = 24 * time.Hour
 	// settleDelay limits how often changes of the metadata are examined.
 	settleDelay = 500 * time.Millisecond
 	// minRetry and maxRetry bound the delay after a failure.
 	minRetry = time.Second
 	maxRetry = time.Minute
-	// minErasureWait limits how often an erasure that is due is attempted, for example without a quorum.
+	// minErasureWait is the least time between attempts to erase purged content that is due. Without it, an attempt
+	// that achieves nothing, for example without a quorum, would be repeated in a busy loop.
 	minErasureWait = 15 * time.Second
 	// diskInterval is how often a directory is checked for having been unplugged or plugged in.
 	diskInterval = 5 * time.Second
-	// openWait is how long after startup reads wait for a bucket to open.
+	// openWait is how long after startup reads wait for a backup to open.
 	openWait = 5 * time.Second
 )
 
 // errClaimed ends a session so that the next one finds out who the writer is.
 var errClaimed = errors.New("another machine has claimed the backup")
 
-// progress is what a remote remembers in the local store. Losing it only repeats work.
+// progress is the state of one backup that is saved in the local store. If it is lost, some work is merely
+// repeated.
 type progress struct {
-	// Generation is the repository.Repository.Generation to which the watermarks refer.
+	// Generation is the generation of the repository (see repository.Repository.Generation) for which the backup's
+	// watermarks are valid. The generation changes when the repository loses data, and the watermarks are then
+	// reset.
 	Generation string
 	// Snapshot describes the metadata that was uploaded at the time Saved.
 	Snapshot summary
@@ -55,15 +60,16 @@ type progress struct {
 	Full bool
 	// Checked is the time of the last collection or check, and Requested that of the last gc command.
 	Checked, Requested time.Time
-	// DropAt, unless it is zero, asks the next collection to drop all old snapshots. It is the summary.Records
-	// at the time of the request, which lapses if they change: it must not cover a purge that came later.
+	// DropAt, unless it is zero, asks the next collection to drop all old snapshots. It holds summary.Records as of
+	// the user's request, and the request lapses if the records change. Otherwise the request could erase at once
+	// the content of a later purge, which the user has not seen.
 	DropAt id.Digest
 	// Holding is true if the last collection left content that only old snapshots need.
 	Holding bool
 	Erasure erasure
 }
 
-// newestCopy returns when the bucket last held everything, or zero if it never has.
+// newestCopy returns when the backup last held everything, or zero if it never has.
 func (p progress) newestCopy() time.Time {
 	if p.Backlog {
 		return p.SavedWhole
@@ -77,21 +83,22 @@ func (p progress) hasNewPurges() bool { return p.Erasure.known().total() != p.Sn
 // collectNow reports whether the user is waiting for content to be deleted.
 func (p progress) collectNow() bool { return !p.Requested.IsZero() || p.hasNewPurges() }
 
-// remote is a bucket that this node writes.
+// remote is a backup that this node writes. It opens the repository in a session, and reopens it when the session
+// ends.
 type remote struct {
 	Config
 	service *Service
 	opts    *Options
 	self    id.Node
-	stop    func() // set by start; waits until the remote has stopped
-	// tried is closed once the first attempt to open the bucket has ended or has taken openWait.
+	stop    func() // set by start; waits until the backup has stopped
+	// tried is closed once the first attempt to open the backup has ended or has taken openWait.
 	tried    chan struct{}
 	setTried func()
-	// refusedAt is when the bucket was last found not to be a witness. Only run uses it.
+	// refusedAt is when testify last rejected the repository's history. Only the goroutine of run uses it.
 	refusedAt time.Time
 
 	mu       sync.Mutex
-	session  *session // nil while the bucket is not open
+	session  *session // nil while the backup is not open
 	failure  error
 	progress progress
 }
@@ -106,7 +113,8 @@ func newRemote(s *Service, c Config) *remote {
 	return r
 }
 
-// untilErasure returns the time until old snapshots release purged content, if they hold any.
+// untilErasure returns the time until the old snapshots that keep purged content start to expire. It returns false
+// if no snapshot keeps purged content.
 func (r *remote) untilErasure() (time.Duration, bool) {
 	p, _ := r.state()
 	due, held := p.Erasure.nextDue(r.opts.EraseDelay)
@@ -125,7 +133,8 @@ func (r *remote) erasureDue() bool {
 
 func (r *remote) note() string { return "remote/" + r.Writer }
 
-// state returns the progress, and why the bucket does not work. It stays full even if some requests succeed.
+// state returns the progress, and the reason why the backup does not work, or nil. A full backup is reported as
+// full until awaitRoom has found room, even if other requests succeed in the meantime.
 func (r *remote) state() (progress, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -147,7 +156,7 @@ func (r *remote) update(change func(*progress)) error {
 	return r.opts.Local.SetNote(r.note(), note, false)
 }
 
-// setFailure records why the bucket does not work, or nil.
+// setFailure records why the backup does not work, or nil.
 func (r *remote) setFailure(err error) {
 	r.mu.Lock()
 	old := r.failure
@@ -169,13 +178,14 @@ func (r *remote) setFailure(err error) {
 // isAway reports whether err only means that a removable disk is unplugged, which is no failure.
 func (r *remote) isAway(err error) bool { return r.removable() && errors.Is(err, backend.ErrUnplugged) }
 
-// owns matches this bucket's records, unless another node has taken them over.
+// owns reports whether k is a keeper record of this backup that names this node as its writer.
 func (r *remote) owns(k command.Keeper) bool { return k.ID == r.ID && k.Writer == r.self }
 
-// takenOver matches the records of this bucket that another node writes.
+// takenOver reports whether k is a keeper record of this backup that names another node as its writer.
 func (r *remote) takenOver(k command.Keeper) bool { return k.ID == r.ID && k.Writer != r.self }
 
-// void resets the watermarks, unless they already refer to the given generation.
+// void resets the backup's watermarks, so that it claims no history, unless they are already valid for the given
+// generation of the repository.
 func (r *remote) void(ctx context.Context, generation string) error {
 	if p, _ := r.state(); p.Generation == generation {
 		return nil
@@ -186,7 +196,7 @@ func (r *remote) void(ctx context.Context, generation string) error {
 	return r.update(func(p *progress) { p.Generation = generation })
 }
 
-// isGone reports whether err means that nothing in the bucket can be read any more.
+// isGone reports whether err means that nothing in the backup can be read any more.
 func isGone(err error) bool {
 	return errors.Is(err, repository.ErrNotFound) || errors.Is(err, backend.ErrNoBucket) ||
 		errors.Is(err, backend.ErrNoDirectory) || errors.Is(err, repository.ErrWrongKey)
@@ -202,7 +212,7 @@ func (r *remote) start(ctx context.Context) {
 	running.Go(func() { r.run(ctx) })
 }
 
-// run runs one session after another, until ctx is done or another node has taken over the bucket.
+// run runs one session after another, until ctx is done or another node has taken over the backup.
 func (r *remote) run(ctx context.Context) {
 	pauses := retry.Doubling(minRetry, maxRetry)
 	for ctx.Err() == nil {
@@ -214,7 +224,7 @@ func (r *remote) run(ctx context.Context) {
 		r.setFailure(err)
 		// If one of these changes fails, the next round repeats it.
 		switch {
-		case errors.Is(err, backend.ErrUnplugged): // It still holds what its watermarks say.
+		case errors.Is(err, backend.ErrUnplugged): // An unplugged disk keeps its data, so the watermarks stay.
 			_ = ctxutil.Sleep(ctx, diskInterval)
 			continue
 		case isGone(err):
@@ -231,7 +241,9 @@ func (r *remote) run(ctx context.Context) {
 	}
 }
 
-// session is an open bucket. It lasts through outages, but not through the loss of the bucket or its index.
+// session is the time during which a backup's repository is open, with the loops that use it. It survives network
+// outages. It ends if the repository is gone, unplugged, taken over or ahead of the cluster, or if its local index
+// is corrupt.
 type session struct {
 	remote *remote
 	opts   *Options
@@ -246,7 +258,7 @@ type session struct {
 	filled chan struct{}
 }
 
-// runSession opens the bucket and keeps it up to date. It returns the reason why it stopped.
+// runSession opens the backup and keeps it up to date. It returns the reason why it stopped.
 func (r *remote) runSession(ctx context.Context) error {
 	opts := r.service.bucketOptions(r.Config)
 	opts.CheckOwner = r.checkOwner
@@ -254,7 +266,7 @@ func (r *remote) runSession(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer repo.Close() // The index is only a cache.
+	defer repo.Close() // An error does not matter, because the local index can be rebuilt.
 	x := &session{remote: r, opts: r.opts, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
 	x.filled = make(chan struct{}, 1)
 	x.target = newTarget(x)
@@ -281,7 +293,8 @@ func (x *session) watchDisk() {
 	}
 }
 
-// keep claims the bucket's records and writes to it until the session ends, except while it is full.
+// keep makes this node the writer in the backup's keeper records, and then writes to the repository until the
+// session ends. Whenever the repository is full, it stops writing and waits for room.
 func (r *remote) keep(x *session) error {
 	if err := r.service.change(x.ctx, command.KeeperClaim, command.Keeper{}, r.takenOver); err != nil {
 		return err
@@ -302,7 +315,7 @@ func (r *remote) keep(x *session) error {
 	}
 }
 
-// write runs the bucket's keeper and its maintenance. It returns backend.ErrFull once the bucket is full and
+// write runs the backup's keeper and its maintenance. It returns backend.ErrFull once the backup is full and
 // both have stopped.
 func (x *session) write() error {
 	r := x.remote
@@ -329,7 +342,8 @@ func (r *remote) setSession(x *session) {
 	r.session = x
 }
 
-// use calls fn with the session and a context that ends with it. It fails if there is no session.
+// use calls fn with the current session, and with a context that is also canceled when the session ends. It fails
+// if the repository is not open.
 func (r *remote) use(ctx context.Context, fn func(context.Context, *session) error) error {
 	r.mu.Lock()
 	x, failure := r.session, r.failure
@@ -350,7 +364,7 @@ func (r *remote) use(ctx context.Context, fn func(context.Context, *session) err
 	return fn(ctx, x)
 }
 
-// awaitOpen waits briefly for a bucket that is being opened for the first time.
+// awaitOpen waits briefly for a backup that is being opened for the first time.
 func (r *remote) awaitOpen(ctx context.Context) {
 	select {
 	case <-r.tried:
@@ -358,14 +372,16 @@ func (r *remote) awaitOpen(ctx context.Context) {
 	}
 }
 
-// observe handles and returns the result of an operation. Even a successful one may have found corruption.
+// observe reacts to the result of an operation on the repository, and returns err unchanged. It records a failure,
+// and ends the session if the repository must be opened again. It wakes checkRecords even after a success, because
+// the operation may have come across corruption and changed the generation.
 func (x *session) observe(ctx context.Context, err error) error {
 	signal(x.wakeCheck)
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
 	if errors.Is(err, backend.ErrFull) {
-		_ = x.remote.update(func(p *progress) { p.Full = true }) // It takes effect even if it cannot be stored.
+		_ = x.remote.update(func(p *progress) { p.Full = true }) // Full is set in memory even if saving fails.
 		x.remote.setFailure(err)
 		signal(x.filled)
 		return err
@@ -375,7 +391,7 @@ func (x *session) observe(ctx context.Context, err error) error {
 	if isGone(err) || errors.Is(err, repository.ErrNotOwner) || errors.Is(err, repository.ErrAhead) || errors.Is(err, kv.ErrCorrupt) {
 		x.end(err)
 	}
-	if errors.Is(err, backend.ErrUnplugged) { // It may change while it is away, so it is opened anew.
+	if errors.Is(err, backend.ErrUnplugged) { // The disk may be changed elsewhere, so open it afresh later.
 		x.end(err)
 	}
 	return err
@@ -410,7 +426,9 @@ func (x *session) loop(ctx context.Context, wake chan struct{}, step func(contex
 	}
 }
 
-// checkRecords keeps the keeper records truthful. It never waits for the bucket.
+// checkRecords keeps the backup's keeper records true. It ends the session if another node has claimed them, and
+// resets the watermarks if the repository has lost data. It sends no request to the storage, so an outage cannot
+// delay it.
 func (x *session) checkRecords(ctx context.Context) error {
 	all, err := view(x.opts.Machine, foldersOf)
 	if err != nil {
@@ -434,7 +452,7 @@ func (x *session) catchUp() {
 }
 
 func (x *session) runMaintenance(ctx context.Context) {
-	force := true // A daemon may never run for as long as saveInterval.
+	force := true // Save at startup, in case the daemon never runs for as long as saveInterval.
 	alarm := time.AfterFunc(checkInterval, func() { signal(x.wakeMaintain) })
 	defer alarm.Stop()
 	x.loop(ctx, x.wakeMaintain, func(ctx context.Context) error {
@@ -447,10 +465,11 @@ func (x *session) runMaintenance(ctx context.Context) {
 	})
 }
 
-// unpaused calls step, but waits while the whole machine is paused. Snapshots and collections are large
-// transfers that belong to no folder. If a pause interrupts step, it is called again afterwards.
+// unpaused calls step, but first waits while the whole machine is paused. Snapshots and collections are large
+// transfers that belong to no folder, so the pause of a single folder does not stop them. If a pause interrupts
+// step, step is called again after the pause, with interrupted set.
 func (x *session) unpaused(ctx context.Context, step func(ctx context.Context, interrupted bool) error) error {
-	var noFolder id.Folder // It follows the machine.
+	var noFolder id.Folder // The zero ID stands for the whole machine.
 	interrupted := false
 	for {
 		if err := x.opts.Pauses.AwaitResumed(ctx, noFolder); err != nil {
@@ -466,8 +485,9 @@ func (x *session) unpaused(ctx context.Context, step func(ctx context.Context, i
 	}
 }
 
-// maintain does what the keeper's loop does not. It saves changes that create no revision, collects
-// garbage and finds out when a failure is over.
+// maintain does the work that the keeper's loop does not: it saves changes that create no revision, such as tags,
+// collects garbage, and finds out when a failure is over. Unless force is set, it returns at once if none of that
+// is due.
 func (x *session) maintain(ctx context.Context, force bool) error {
 	p, failure := x.remote.state()
 	now, err := view(x.opts.Machine, summarize)
@@ -482,7 +502,9 @@ func (x *session) maintain(ctx context.Context, force bool) error {
 		if err := x.repo.Ping(ctx); err != nil {
 			return err
 		}
-		// Reads need not wait for the upload. But a server that answers a ping may get stuck again.
+		// The server answers again, so clear the failure now and let reads go ahead of the upload below. After a
+		// stall, wait for the upload to succeed instead, because a server that answers a ping may still get stuck
+		// on it.
 		if errors.Is(failure, backend.ErrUnreachable) && !errors.Is(failure, backend.ErrStalled) {
 			x.remote.setFailure(nil)
 		}
@@ -505,7 +527,7 @@ func (x *session) maintain(ctx context.Context, force bool) error {
 	return x.observe(ctx, err)
 }
 
-// checkListing finds out whether objects have disappeared from the bucket.
+// checkListing finds out whether objects have disappeared from the backup.
 func (x *session) checkListing(ctx context.Context) error {
 	if _, err := x.repo.Verify(ctx, false); err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Config describes a bucket that this node writes. It holds secrets, and must not leave the home.
+// Config describes a backup that this node writes. It holds secrets, and must not leave the home.
 type Config struct {
-	ID       id.Node `json:"id"` // random; identifies the bucket in keeper records
+	ID       id.Node `json:"id"` // random; identifies the backup in keeper records
 	Name     string  `json:"name"`
 	URL      string  `json:"url"` // see backend.Location
 	Endpoint string  `json:"endpoint,omitempty"`
@@ -22,7 +22,7 @@ type Config struct {
 	Key      string  `json:"recovery_key"`
 	// KeyUnconfirmed is as in api.Remote. While it is true, Key may exist nowhere else.
 	KeyUnconfirmed bool `json:"key_unconfirmed,omitempty"`
-	// Writer is a random token. The bucket accepts changes only from the node whose token it stores.
+	// Writer is a random token. The backup accepts changes only from the node whose token it stores.
 	Writer string `json:"writer"`
 
 	// Without an access key, the daemon uses the standard AWS credential sources.
@@ -37,10 +37,10 @@ type Config struct {
 	StaysAttached bool   `json:"stays_attached,omitempty"`
 }
 
-// NewConfig returns the remote that r describes, with its URL and key normalized. It has no ID or Writer yet.
+// NewConfig returns the backup that r describes, with its URL and key normalized. It has no ID or Writer yet.
 func NewConfig(r api.RemoteAddRequest) Config {
 	c := Config{Name: r.Name, URL: strings.TrimRight(r.URL, "/"), Key: repository.PlainKey(r.Key)}
-	switch backend.KindOf(r.URL) { // The request may have the user's credentials for other kinds too.
+	switch backend.KindOf(r.URL) { // Copy only the fields for this kind, so that no unrelated credentials are saved.
 	case backend.Directory:
 		c.URL = filepath.Clean(r.URL)
 		c.StaysAttached = r.StaysAttached
@@ -61,10 +61,10 @@ func NewConfig(r api.RemoteAddRequest) Config {
 
 func (r Config) isDirectory() bool { return backend.KindOf(r.URL) == backend.Directory }
 
-// removable reports whether the remote is a disk that may be unplugged, and so does not count as a copy.
+// removable reports whether the backup is a disk that may be unplugged, and so does not count as a copy.
 func (r Config) removable() bool { return r.isDirectory() && !r.StaysAttached }
 
-// Access returns the options that locate and unlock the bucket.
+// Access returns the options that locate and unlock the backup.
 func (r Config) Access() repository.Options {
 	return repository.Options{
 		Location:    backend.Location{URL: r.URL, Endpoint: r.Endpoint, Region: r.Region, Profile: r.Profile},

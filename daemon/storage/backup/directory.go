@@ -9,14 +9,15 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/backend"
 )
 
-// WrongDirectory returns a better failure than err if the user has chosen a directory that exists, but has no
-// backup. Otherwise it returns nil. An empty directory may be the mount point of a disk that is unplugged.
+// WrongDirectory returns a more helpful error than err if the user has chosen a directory that has files, but no
+// backup. Otherwise it returns nil. It also returns nil for an empty directory, which may be the mount point of a
+// disk that is unplugged, as err already says.
 func WrongDirectory(dir string, err error) error {
 	hasNoBackup := errors.Is(err, backend.ErrUnplugged) && !errors.Is(err, backend.ErrOtherStore)
 	if !hasNoBackup {
 		return nil
 	}
-	entries, _ := os.ReadDir(dir) // If this fails, err is right.
+	entries, _ := os.ReadDir(dir) // If dir cannot be read, err is the best explanation.
 	if len(entries) == 0 {
 		return nil
 	}

@@ -12,8 +12,9 @@ import (
 // epochNote is the local note that holds repository.CollectOptions.Epoch.
 const epochNote = "bucket-epoch"
 
-// ObserveSnapshots starts a new epoch for the buckets' collections whenever m installs a Raft snapshot,
-// which can bring versions back without lowering a watermark. m must not be applying entries yet.
+// ObserveSnapshots starts a new epoch for the backups' garbage collections whenever m installs a Raft snapshot (see
+// repository.CollectOptions.Epoch). Installing one can make versions needed again without lowering a watermark, so
+// what earlier collections found to be unused can no longer be trusted. Call it before m applies any entry.
 func ObserveSnapshots(m *meta.StateMachine, db *local.DB, log *slog.Logger) {
 	renew := func() error { return db.SetNote(epochNote, fmt.Append(nil, rand.Uint64()), true) }
 	m.Observe(meta.Observer{
@@ -23,7 +24,7 @@ func ObserveSnapshots(m *meta.StateMachine, db *local.DB, log *slog.Logger) {
 			}
 			return renew()
 		},
-		AfterSnapshot: func(*meta.View) { // in case a collection has begun during it
+		AfterSnapshot: func(*meta.View) { // in case a collection began during the installation
 			if err := renew(); err != nil {
 				log.Warn("cannot record that the cluster's state was replaced", "error", err)
 			}

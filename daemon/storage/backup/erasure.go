@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// maxHolds limits the length of erasure.Holds. Further purges delay the last of them.
+// maxHolds limits the length of erasure.Holds. Further purges are merged into the last hold, which then ends later.
 const maxHolds = 16
 
 // purgeCounts has the values of meta.Folder.Purges that are not zero. It is never modified.
@@ -27,7 +27,7 @@ func countPurges(v *meta.View) (purgeCounts, error) {
 	return counts, err
 }
 
-// total corresponds to summary.Purges.
+// total returns the number of purges in all folders, which is comparable with summary.Purges.
 func (c purgeCounts) total() (n uint64) {
 	for _, count := range c {
 		n += count
@@ -35,18 +35,20 @@ func (c purgeCounts) total() (n uint64) {
 	return n
 }
 
-// erasure records which purges have taken effect in a bucket. It only serves to report that and to
-// schedule collections. What may be deleted is up to package repository.
+// erasure records which purges have taken effect in a backup. It is used only to report that to the user and to
+// schedule collections. Package repository decides on its own what may be deleted.
 type erasure struct {
-	// Erased has the purges that have left nothing behind, and Holds the later ones, oldest first.
+	// Erased counts the purges of which nothing is left in the repository. Holds has the later purges, oldest
+	// first.
 	Erased purgeCounts
 	Holds  []hold
 }
 
-// hold stands for purges whose content old snapshots keep.
+// hold stands for purges whose content is still in the repository, because snapshots from before them have not
+// expired yet.
 type hold struct {
 	Purges purgeCounts
-	// Snapshot is the repository.Collected.Snapshot of the first collection after them.
+	// Snapshot is the value of repository.Collected.Snapshot in the first collection after these purges.
 	Snapshot uint64
 	// Since is when the erase delay began.
 	Since time.Time

@@ -18,18 +18,19 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// An ordinary collection follows a snapshot, and a snapshot follows the new content. In a full bucket, that
-// order would never free anything. The session therefore stops its keeper, collects without a snapshot, and
-// starts a new keeper once a trial upload fits. The bucket can be read all the while.
+// This file handles a backup that is full. Normally, new content is uploaded first, then a snapshot is taken, and
+// then garbage is collected. In a full backup the first step fails, so nothing would ever be freed. The session
+// therefore stops its keeper, collects without a new snapshot, and starts the keeper again once a trial upload
+// fits. The backup can be read all the while.
 
 const (
 	// maxServerRetry bounds the delay between trial uploads to a server. Each sends several packs in vain.
 	maxServerRetry = 15 * time.Minute
-	// collectRetry is the delay after a collection has failed in a full bucket.
+	// collectRetry is the delay after a collection has failed in a full backup.
 	collectRetry = time.Hour
 )
 
-// awaitRoom frees what it can in a full bucket, and returns nil once the bucket can be written again. The keeper
+// awaitRoom frees what it can in a full backup, and returns nil once the backup can be written again. The keeper
 // must not be running, because the objects that it has buffered are discarded.
 func (x *session) awaitRoom() error {
 	longestPause := maxServerRetry
@@ -44,7 +45,7 @@ func (x *session) awaitRoom() error {
 			break
 		}
 		_ = x.observe(x.ctx, err)
-		if !errors.Is(err, backend.ErrFull) { // For any other failure, observe sends a signal that would end the pause at once.
+		if !errors.Is(err, backend.ErrFull) { // observe has just signaled, which would cut the pause short.
 			drain(x.wakeMaintain)
 		}
 		select {
@@ -66,10 +67,11 @@ func drain(c chan struct{}) {
 	}
 }
 
-// roomMaker works on a bucket from the time that it is full until it has room.
+// roomMaker tries to free space in a backup that is full. It remembers its last collection between attempts.
 type roomMaker struct {
 	*session
-	// The next collection is at the time due, or as soon as the user has asked for more than collectedFor.
+	// The next collection runs at the time due. It runs earlier if the demand differs from collectedFor, which
+	// means that the user has purged something or run gc since the last collection.
 	due          time.Time
 	collectedFor demand
 }
@@ -80,7 +82,7 @@ type demand struct {
 	requested time.Time
 }
 
-// attempt returns nil if the bucket has room now.
+// attempt returns nil if the backup has room now.
 func (m *roomMaker) attempt(ctx context.Context) error {
 	if err := m.repo.Ping(ctx); err != nil {
 		return err
@@ -92,7 +94,7 @@ func (m *roomMaker) attempt(ctx context.Context) error {
 		return err
 	}
 	err := m.tryWriting(ctx)
-	if errors.Is(err, backend.ErrFull) { // What did not fit would occupy memory, and make verify fail.
+	if errors.Is(err, backend.ErrFull) { // Unsent objects would take up memory and make verify fail.
 		return errors.Join(err, m.target.discard(ctx))
 	}
 	return err
@@ -109,7 +111,7 @@ func (m *roomMaker) collectIfDue(ctx context.Context) error {
 	if wanted == m.collectedFor && time.Now().Before(m.due) {
 		return nil
 	}
-	if _, err := m.opts.Quorum.Freshness(ctx, true); err != nil { // The bucket may hold history that this node lacks.
+	if _, err := m.opts.Quorum.Freshness(ctx, true); err != nil { // An outdated node could delete newer history.
 		return ctx.Err()
 	}
 
@@ -124,10 +126,11 @@ func (m *roomMaker) collectIfDue(ctx context.Context) error {
 	}
 	m.collectedFor = wanted
 	m.due = time.Now().Add(min(interval, m.opts.EraseDelay))
-	return m.target.discard(ctx) // The copy of a pack may not have fitted.
+	return m.target.discard(ctx) // The collection may have left a rewritten pack that did not fit.
 }
 
-// tryWriting returns nil if the start of a backlog fits or, without a backlog, if all outstanding work does.
+// tryWriting tests for room, and returns nil if there is some. If there is a large backlog, only the start of it
+// must fit. Otherwise all outstanding work must fit, including the snapshot.
 func (m *roomMaker) tryWriting(ctx context.Context) error {
 	hasBacklog, err := m.target.uploadSample(ctx)
 	if err != nil || hasBacklog {
@@ -144,7 +147,8 @@ func (t *target) discard(ctx context.Context) error {
 	})
 }
 
-// uploadSample uploads as much as a snapshot waits for, and reports whether a folder has more.
+// uploadSample uploads up to snapshotWindows windows of the content that the backup lacks, as a test for room. It
+// reports whether more remains to be uploaded.
 func (t *target) uploadSample(ctx context.Context) (hasBacklog bool, err error) {
 	err = t.exclusive(ctx, func(v *meta.View) error {
 		all, err := foldersOf(v)
@@ -175,13 +179,14 @@ func (t *target) uploadSample(ctx context.Context) (hasBacklog bool, err error) 
 	return hasBacklog, err
 }
 
-// collectWithoutSnapshot is like collect for a full bucket. The newest snapshot stays, and may go on naming purged
-// files. It therefore records no progress: an ordinary collection finishes the work once there is room.
+// collectWithoutSnapshot is like collect, but for a backup that has no room for a new snapshot. The newest existing
+// snapshot stays, and may still list purged files. The purges are therefore not recorded as erased: an ordinary
+// collection finishes the work once there is room.
 func (t *target) collectWithoutSnapshot(ctx context.Context) error {
 	p, _ := t.remote.state()
 	o := t.expireByAge()
 	o.Full = true
-	if _, err := t.opts.Local.ReadNote(epochNote, &o.Epoch); err != nil { // It must not be newer than the view.
+	if _, err := t.opts.Local.ReadNote(epochNote, &o.Epoch); err != nil { // Read before the view; see collect.
 		return fmt.Errorf("collect garbage: %w", err)
 	}
 	return t.exclusive(ctx, func(v *meta.View) error {
@@ -205,9 +210,10 @@ func (t *target) collectWithoutSnapshot(ctx context.Context) error {
 	})
 }
 
-// markLastCopies calls keep for the bucket's last copies of the files that still exist in v. Retention spares
-// the revision at the bucket's watermark, but that may be behind the newest snapshot, or have been reset. Those copies
-// are then pruned in favour of versions for which there is no room, and deleting them would lose the files.
+// markLastCopies calls keep for the backup's newest copy of each file that still exists in v, even if that version
+// has been pruned. A full backup cannot receive the versions that replaced it, so deleting the copy would leave the
+// backup without the file. Retention alone does not prevent this. It spares the revision at the backup's watermark,
+// but the watermark may be behind the newest snapshot, or may have been reset.
 func (t *target) markLastCopies(ctx context.Context, v *meta.View, keep func(chunks.File) error) error {
 	all, err := foldersOf(v)
 	if err != nil {
@@ -229,14 +235,15 @@ func (t *target) markLastCopies(ctx context.Context, v *meta.View, keep func(chu
 		}
 		return nil
 	})
-	if errors.Is(err, repository.ErrNotFound) { // The first upload has filled the bucket.
+	if errors.Is(err, repository.ErrNotFound) { // The backup filled up before its first snapshot.
 		return nil
 	}
 	return err
 }
 
-// eachLastCopy calls fn for the versions in a snapshot that may be the bucket's newest of a file that exists now,
-// unless they have been purged. The bucket holds everything up to the revision complete, and may lack any later version.
+// eachLastCopy calls fn for each version in the snapshot saved that may be the backup's newest copy of a file that
+// still exists in now. It skips purged versions. The backup is known to hold everything up to the revision
+// complete. It may lack any later version, so a later version does not count as replacing an earlier one.
 func eachLastCopy(saved, now *meta.FolderView, complete id.Revision, fn func(meta.Content) error) error {
 	savedTree := saved.Entries()
 	tree := now.Entries()

@@ -21,8 +21,8 @@ func (s *Service) UnconfirmedKey(_ context.Context, req api.RemoteKeyRequest) (n
 	return api.RemoteKeyResult{Name: r.Name, URL: r.URL, Endpoint: r.Endpoint, Key: r.Key, SameDisk: sameDisk}, nil
 }
 
-// ConfirmKey handles api.OpRemoteConfirmKey. It compares the key, because a page that was left open may show that of
-// an earlier backup with the same name.
+// ConfirmKey handles api.OpRemoteConfirmKey, by which the user confirms having stored the recovery key. It compares
+// the key, because a page that was left open may show the key of an earlier backup with the same name.
 func (s *Service) ConfirmKey(ctx context.Context, req api.RemoteConfirmKeyRequest) (api.RemoteConfirmKeyResult, error) {
 	err := s.administer(ctx, func(_, run context.Context) error {
 		r, err := s.named(req.Name)
@@ -42,7 +42,7 @@ func (s *Service) ConfirmKey(ctx context.Context, req api.RemoteConfirmKeyReques
 	return api.RemoteConfirmKeyResult{}, err
 }
 
-// named returns the remote of this node that has the given name.
+// named returns the backup of this node that has the given name.
 func (s *Service) named(name string) (*remote, error) {
 	r := s.find(func(r *remote) bool { return r.Name == name })
 	if r == nil {
@@ -51,7 +51,7 @@ func (s *Service) named(name string) (*remote, error) {
 	return r, nil
 }
 
-// hasKey reports whether typed is the remote's recovery key.
+// hasKey reports whether typed is the backup's recovery key.
 func (r Config) hasKey(typed string) bool {
 	return NewConfig(api.RemoteAddRequest{Key: typed}).Key == r.Key
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// lostNote is the local note that lists the remotes whose writer was left out of a recovery, or restored from a
-// backup. Both delete the remotes' records, so a backup would otherwise end without a trace.
+// lostNote is the local note that lists the backups whose writer was left out of a cluster recovery, or was
+// restored from an archive. In both cases the backups' keeper records are deleted. Without the note, the backups
+// would stop being updated and nobody would be told.
 const lostNote = "lost remotes"
 
-// Lost is a remote whose location and keys were lost with its writer.
+// Lost is a backup whose location and keys were lost with its writer.
 type Lost struct {
 	api.LostRemote
 	WriterID id.Node `json:"writer_id"`
@@ -27,7 +28,7 @@ func LoadLost(db *local.DB) (lost []Lost, err error) {
 	return lost, err
 }
 
-// SaveLost durably replaces the list of lost remotes.
+// SaveLost durably replaces the list of lost backups.
 func SaveLost(db *local.DB, lost []Lost) error {
 	var note []byte // nil deletes it
 	if len(lost) > 0 {

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// A read that takes pingInterval is abandoned unless the server answers another request within
-	// pingTimeout. That tells a hanging server from a slow link.
+	// While a read is running, the server is pinged every pingInterval. The read is abandoned if a ping gets no
+	// answer within pingTimeout. This tells a hanging server from a slow link, which a timeout on the read itself
+	// could not.
 	pingInterval = 3 * time.Second
 	pingTimeout  = 10 * time.Second
 	// diskPingTimeout lets a disk spin up, or retry a bad sector.
@@ -39,7 +40,8 @@ func (r *remote) read(ctx context.Context, want []peers.Want, got func(int, []by
 	}
 	r.awaitOpen(ctx)
 	_, failure := r.state()
-	// A stall is reported until an upload has succeeded, which can be hours after the server is back.
+	// Do not read from a server that is known to be unreachable. Do try one that has stalled: that failure is
+	// cleared only by a successful upload, which can come hours after the server is back.
 	mayAnswer := !errors.Is(failure, backend.ErrUnreachable) || errors.Is(failure, backend.ErrStalled)
 	if mayAnswer {
 		_ = r.use(ctx, func(ctx context.Context, x *session) error {
@@ -88,14 +90,14 @@ func (x *session) watch(ctx context.Context) (_ context.Context, stop func()) {
 	return ctx, func() { cancel(nil) }
 }
 
-// eachOpen calls fn for each bucket that is open.
+// eachOpen calls fn for each backup that is open.
 func (s *Service) eachOpen(fn func(*session)) {
 	for _, r := range s.all() {
 		_ = r.use(context.Background(), func(_ context.Context, x *session) error { fn(x); return nil })
 	}
 }
 
-// Holds reports whether one of this node's buckets has an object. It sends no request.
+// Holds reports whether one of this node's backups has an object. It sends no request.
 func (s *Service) Holds(w peers.Want) (found bool) {
 	s.eachOpen(func(x *session) {
 		has, _ := x.repo.Has(objectOf(w)) // The next upload reports a broken index.

@@ -19,8 +19,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// TakeOver is RemoteAdd for a remote whose writer is lost. If the remote has history that this cluster lacks,
-// it first saves the files in that history. The remote is unchanged unless that succeeds.
+// TakeOver is RemoteAdd for a backup whose writer is lost. If the backup has history that this cluster lacks,
+// it first saves the files in that history. The backup is unchanged unless that succeeds.
 func (s *Service) TakeOver(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
 	res, err := s.RemoteAdd(ctx, req)
 	if !errors.Is(err, repository.ErrAhead) {
@@ -35,7 +35,8 @@ func (s *Service) TakeOver(ctx context.Context, req api.RemoteAddRequest) (api.R
 	return res, err
 }
 
-// rescue saves what only the newest snapshot of c has, and returns that snapshot's number.
+// rescue saves the files that the newest snapshot of c has and this cluster lacks. It returns that snapshot's
+// number.
 func (s *Service) rescue(ctx context.Context, c Config) (_ []api.Rescued, snapshot uint64, err error) {
 	s.rescuing.Lock()
 	defer s.rescuing.Unlock()
@@ -61,8 +62,8 @@ func (s *Service) rescue(ctx context.Context, c Config) (_ []api.Rescued, snapsh
 	return rescued, loaded.Newest, err
 }
 
-// viewSnapshot calls read with the metadata in the newest readable snapshot of repo. It keeps that in the
-// directory scratch meanwhile.
+// viewSnapshot calls read with the metadata in the newest readable snapshot of repo. It unpacks the snapshot into
+// the directory scratch, and deletes the directory afterwards.
 func (o *Options) viewSnapshot(
 	ctx context.Context, repo *repository.Repository, scratch string, read func(*meta.View) error,
 ) (_ repository.Loaded, err error) {
@@ -123,7 +124,8 @@ func (s *Service) rescueFolders(
 	return all, nil
 }
 
-// rescueTarget prefers a directory in the folder itself, from where the files are synced and backed up again.
+// rescueTarget returns where to save the rescued files of f. It prefers a directory inside the folder, from where
+// the files are synced and backed up again, and then reports synced. Otherwise it uses the user's home directory.
 func (s *Service) rescueTarget(remoteName string, f meta.Folder) (to rescue.Target, synced bool, _ error) {
 	settings, err := config.Load(string(s.opts.Home))
 	if err != nil {
@@ -135,7 +137,7 @@ func (s *Service) rescueTarget(remoteName string, f meta.Folder) (to rescue.Targ
 		to.TempDir = id.ReservedName
 		return to, true, e.CheckRoot()
 	}
-	if !filepath.IsLocal(f.Name) { // A thief may have written the snapshot.
+	if !filepath.IsLocal(f.Name) { // The name is untrusted: anyone with the key can write a snapshot.
 		return to, false, id.ErrBadPath
 	}
 	to.Dir = filepath.Join(to.Dir, f.Name)

@@ -25,7 +25,8 @@ const (
 	sampleFileSize = 32 << 20
 )
 
-// Test handles api.OpRemoteTest. Like a recovery, it uses neither this node's index of the bucket nor its content.
+// Test handles api.OpRemoteTest, which restores a sample of files to prove that a recovery would work. Like a
+// recovery, it uses neither this node's index of the repository nor this node's chunks.
 func (s *Service) Test(ctx context.Context, req api.RemoteTestRequest) (api.RemoteTestResult, error) {
 	res := api.RemoteTestResult{Name: req.Name}
 	r, err := s.named(req.Name)
@@ -118,7 +119,7 @@ func sample(folder *meta.FolderView) (chosen []meta.Version, _ error) {
 	if err != nil || head.Revision == 0 {
 		return nil, err
 	}
-	var smallestLarge []meta.Version // It has at most one element.
+	var smallestLarge []meta.Version // the smallest file above sampleFileSize, if there is one
 	seen := 0
 	err = folder.Tree("", head.Revision, func(x meta.Version) error {
 		if x.Entry.Kind != entry.File || x.Purged {

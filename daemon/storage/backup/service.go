@@ -1,11 +1,18 @@
-// Package backup makes buckets keepers of every folder in the cluster. A bucket may be on S3, in a directory
-// or on an SFTP server.
+// Package backup keeps encrypted backups of all folders in the cluster up to date. A backup may be in an S3 bucket,
+// in a directory or on an SFTP server. It is a keeper of every folder; see package keeper.
 //
-// One member, the writer, has a bucket's key and credentials in its home directory. It uploads
-// content and metadata through package repository, and serves other members' reads. The Raft log holds
-// only the bucket's random ID, its name and its watermarks.
+// One member, the writer, has a backup's recovery key and credentials in its home directory. It uploads content and
+// metadata, and serves other members' reads. The Raft log holds only the backup's random ID, its name and its
+// watermarks. Nothing else in the node waits for a backup, except a read of content that no member has.
 //
-// Nothing else in the node waits for a bucket, except a read of content that no member has.
+// The subpackages are:
+//
+//   - repository, the encrypted format, with its packs and snapshots of the metadata;
+//   - backend, the kinds of storage that can hold a repository;
+//   - recovery, which builds a new home from a repository after all machines are lost;
+//   - rescue, which saves files from a repository whose history the cluster lacks.
+//
+// Identifiers and stored names that say "remote" or "bucket" also refer to a backup.
 package backup
 
 import (
@@ -57,12 +64,15 @@ type Options struct {
 	Proposer *propose.Proposer
 	Folders  *manager.Registry
 	Keepers  *keeper.Service
-	// Identity signs the snapshots, and GiveWay is rejoin.Witnesses.GiveWayToBackup.
+	// Identity signs the snapshots. GiveWay makes the node adopt the history in a backup, and is
+	// rejoin.Witnesses.GiveWayToBackup. See witness.go for both.
 	Identity *transport.Identity
 	GiveWay  func(remote string, load func(*kv.DB) error, check func(*meta.View) error) error
-	// EraseDelay is how long a bucket keeps a snapshot that has been replaced.
+	// EraseDelay is how long a backup keeps a snapshot after a newer one has replaced it, together with the content
+	// that the snapshot needs. Purged content is erased only after this delay.
 	EraseDelay time.Duration
-	// Clock says when snapshots have expired. Now dates them, so no other member may influence it.
+	// Clock says when snapshots have expired. Now gives new snapshots their date. It must be this machine's own
+	// clock, or another member could backdate snapshots and so make them expire early.
 	Clock   Clock
 	Now     func() time.Time
 	Changed func()      // called when the status has changed
@@ -70,13 +80,15 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Service runs the remotes that this node writes. It is safe for concurrent use.
+// Service runs the backups that this node writes. It is safe for concurrent use.
 type Service struct {
 	opts Options
 	self id.Node
-	// admin holds the context of Run. Taking it grants the right to start and stop remotes.
+	// admin is a lock that also carries the context of Run. Whoever has received the context may start and stop
+	// backups under it, and must send it back; see administer.
 	admin chan context.Context
-	// rescuing is held during a rescue, which takes too long to hold admin.
+	// rescuing is held during a rescue. admin cannot serve for this, because a rescue takes longer than
+	// adminTimeout.
 	rescuing sync.Mutex
 
 	mu      sync.Mutex
@@ -86,7 +98,7 @@ type Service struct {
 	supersession   peers.Supersession
 }
 
-// New returns a Service for the remotes in the home directory. It does not use the network.
+// New returns a Service for the backups in the home directory. It does not use the network.
 func New(o Options) (*Service, error) {
 	s := &Service{opts: o, self: o.Members.Self(), admin: make(chan context.Context, 1)}
 	if _, err := o.Local.ReadNote(cluster.SupersessionNote, &s.supersession); err != nil {
@@ -99,7 +111,7 @@ func New(o Options) (*Service, error) {
 	return s, err
 }
 
-// Run runs the remotes until ctx is done. Their failures are retried, and reported by List.
+// Run runs the backups until ctx is done. Their failures are retried, and reported by List.
 func (s *Service) Run(ctx context.Context) error {
 	if err := s.opts.Folders.WaitReady(ctx); err != nil {
 		return err
@@ -107,7 +119,8 @@ func (s *Service) Run(ctx context.Context) error {
 	for _, r := range s.all() {
 		r.start(ctx)
 	}
-	// A bucket whose key is gone must not count as a copy.
+	// Drop the records of backups that this node is said to write but no longer has in its configuration. Their
+	// keys are gone, so they must not count as copies.
 	err := s.change(ctx, command.KeeperDrop, command.Keeper{}, func(k command.Keeper) bool {
 		return k.Writer == s.self && s.find(func(r *remote) bool { return r.ID == k.ID }) == nil
 	})
@@ -142,7 +155,7 @@ func (s *Service) changed() {
 	s.opts.Peers.Kick()
 }
 
-// folder is a folder whose history is retained.
+// folder is a folder that has not been destroyed, together with its keeper records.
 type folder struct {
 	meta.Folder
 	meta.Replication
@@ -167,8 +180,9 @@ func view[T any](m *meta.StateMachine, read func(*meta.View) (T, error)) (T, err
 	return out, errors.Join(err, v.Close())
 }
 
-// change applies op with the fields of arg to the matching records of buckets. A refusal means that
-// the record has gone or has another writer. Without a quorum, change blocks until ctx is done.
+// change proposes op, with the fields of arg, for each keeper record of a backup for which match is true. It
+// ignores refusals, which only mean that the record has gone or has another writer. Without a quorum, change blocks
+// until ctx is done.
 func (s *Service) change(
 	ctx context.Context, op command.KeeperOp, arg command.Keeper, match func(command.Keeper) bool,
 ) error {
@@ -213,7 +227,7 @@ func (s *Service) checkHeads(ctx context.Context, heads repository.Heads) error 
 	if check() == nil {
 		return nil
 	}
-	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil { // Only this node may be behind.
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil { // This node may just be behind, so catch up.
 		return err
 	}
 	return check()

@@ -60,7 +60,8 @@ func formerHostKey(h home.Dir, url, presented string) (string, error) {
 	return "", nil
 }
 
-// creatingKey keeps two requests from each showing a new key, of which only one would be kept.
+// creatingKey serializes loadOrCreateKey. Otherwise two requests could each show the user a new key, of which only
+// one would be saved.
 var creatingKey sync.Mutex
 
 func loadOrCreateKey(file string) (ssh.Signer, error) {

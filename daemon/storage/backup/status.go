@@ -48,7 +48,7 @@ func codeOf(err error) reason.Code {
 	return reason.RemoteFailed.Code()
 }
 
-// States describes this node's remotes for its heartbeat. It does not wait for them.
+// States describes this node's backups for its heartbeat. It does not wait for them.
 func (s *Service) States() (out []peers.RemoteState) {
 	sizes := map[*remote]int64{}
 	s.eachOpen(func(x *session) { sizes[x.remote] = x.repo.Bytes() })
@@ -74,8 +74,8 @@ func (s *Service) statesOf(m id.Node) []peers.RemoteState {
 	return heartbeat.Remotes
 }
 
-// LacksRecords reports whether k is a bucket that is known to lack a tag, or another change that
-// watermarks do not cover.
+// LacksRecords reports whether k is a backup that is known to lack a change that creates no revision, such as a
+// tag. Watermarks count only revisions, so they do not show this.
 func (s *Service) LacksRecords(k command.Keeper) bool {
 	for _, st := range s.statesOf(k.Writer) {
 		if st.ID == k.ID {
@@ -86,7 +86,7 @@ func (s *Service) LacksRecords(k command.Keeper) bool {
 	return false
 }
 
-// Down returns the IDs of the cluster's buckets that have failed, are not open or have no online writer.
+// Down returns the IDs of the cluster's backups that have failed, are not open or have no online writer.
 // It may repeat them.
 func (s *Service) Down() (out []id.Node) {
 	all, _ := view(s.opts.Machine, foldersOf) // The keepers report unreadable metadata.
@@ -101,13 +101,13 @@ func (s *Service) Down() (out []id.Node) {
 	return out
 }
 
-// IsFull reports whether k is a bucket that its writer reports as full.
+// IsFull reports whether k is a backup that its writer reports as full.
 func (s *Service) IsFull(k command.Keeper) bool {
 	isFull := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == reason.RemoteFull.Code() }
 	return k.IsBucket() && slices.ContainsFunc(s.statesOf(k.Writer), isFull)
 }
 
-// hasQueued reports whether this node has saves in f that are not committed, and therefore in no bucket.
+// hasQueued reports whether this node has saves in f that are not committed, and therefore in no backup.
 func (s *Service) hasQueued(f folder) bool {
 	e := s.opts.Folders.Engine(f.ID)
 	if e == nil {
@@ -117,8 +117,9 @@ func (s *Service) hasQueued(f folder) bool {
 	return err == nil && info.QueuedSaves > 0
 }
 
-// lastKnown describes a bucket whose writer is offline. Heartbeats are forgotten at a restart, but the bucket was
-// saved no earlier than the newest revision that it holds.
+// lastKnown returns the size and the time of the last save of a backup whose writer is offline. It uses the
+// writer's last heartbeat. Heartbeats are forgotten at a restart, so it also uses the time of the newest revision
+// that the backup holds, which is a lower bound for the last save.
 func (s *Service) lastKnown(k command.Keeper, all []folder) (bytes int64, saved time.Time) {
 	heartbeat, _ := s.opts.Peers.Last(k.Writer)
 	for _, st := range heartbeat.Remotes {
@@ -138,13 +139,13 @@ func (s *Service) lastKnown(k command.Keeper, all []folder) (bytes int64, saved 
 	return bytes, saved
 }
 
-// hasOtherWriter reports whether a member other than m has claimed the bucket with the given ID.
+// hasOtherWriter reports whether a member other than m has claimed the backup with the given ID.
 func hasOtherWriter(all []folder, bucketID, m id.Node) bool {
 	isClaimed := func(k command.Keeper) bool { return k.ID == bucketID && k.Writer != m }
 	return slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Records(), isClaimed) })
 }
 
-// List describes the remotes of all members, sorted by name. It sends no request.
+// List describes the backups of all members, sorted by name. It sends no request.
 func (s *Service) List() (out []api.Remote, err error) {
 	all, err := view(s.opts.Machine, foldersOf)
 	listed := map[id.Node]bool{}
@@ -162,7 +163,7 @@ func (s *Service) List() (out []api.Remote, err error) {
 	for _, m := range s.opts.Members.Records() {
 		for _, st := range s.statesOf(m.ID) {
 			if st.Problem != "" && hasOtherWriter(all, st.ID, m.ID) {
-				continue // The remote has moved, so its former writer is not meant to reach it.
+				continue // Another member has taken over, so the former writer's failure is expected.
 			}
 			k := command.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID, Removable: st.Removable}
 			r := describe(k)

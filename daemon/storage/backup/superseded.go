@@ -13,14 +13,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// A cluster is superseded if one of its buckets is written by a node that has never been a member,
-// as happens after "backup recover". The former writer finds this out from the bucket. Members pass
-// the record on in heartbeats, which need no quorum, and store it, so that it outlasts the writer.
+// A cluster is superseded if one of its backups is now written by a node that has never been a member. That happens
+// when "backup recover" has built a new cluster from the backup. The former writer notices when it reads the
+// repository's owner, and creates a peers.Supersession record. Members pass the record on in heartbeats, which need
+// no quorum. Each member also stores it, so that it survives the loss of the former writer.
 //
-// Nodes do not rejoin automatically. The recovery may have been a mistake, and access to a bucket
-// must not be enough to gain control of the members' folders.
+// The old members do not join the new cluster automatically. The recovery may have been a mistake, and access to a
+// backup must not be enough to gain control of the members' folders.
 
-// Superseded returns the name of the remote that shows that the cluster is superseded, or "".
+// Superseded returns the name of the backup that shows that the cluster is superseded, or "".
 func (s *Service) Superseded() string { return s.Supersession().Name }
 
 // Supersession returns the record for this node's heartbeat. A record whose writer has turned out
@@ -52,7 +53,7 @@ func (s *Service) ObserveSupersession(record peers.Supersession) {
 	}
 }
 
-// withdrawSupersession tells all members that the bucket no longer supersedes the cluster.
+// withdrawSupersession tells all members that the backup no longer supersedes the cluster.
 func (s *Service) withdrawSupersession(bucketID id.Node) error {
 	return s.updateSupersession(func(old peers.Supersession) peers.Supersession {
 		if old.Name == "" || old.Bucket != bucketID {
@@ -111,7 +112,8 @@ func (r *remote) checkOwner(ctx context.Context, o repository.Owner) error {
 	case o.Node.IsZero() || s.everMember(o.Node):
 		return repository.ErrNotOwner
 	}
-	// The writer may have joined while this node was offline. Without a quorum, assume that it did not.
+	// The new writer may be a member that joined while this node was offline, so catch up and look again. Without a
+	// quorum, assume that it is not a member.
 	_, _ = s.opts.Quorum.Freshness(ctx, true)
 	if s.everMember(o.Node) {
 		return repository.ErrNotOwner

@@ -19,19 +19,21 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// snapshotWindows is how many windows of each folder a snapshot waits for. The keeper uploads the rest.
+// snapshotWindows is how many upload windows (see windowBytes) of each folder's content are uploaded before a
+// snapshot. If a folder has more, the snapshot goes ahead and the keeper uploads the rest, so that a large backlog
+// does not leave the backup without recent metadata.
 const snapshotWindows = 4
 
 // errBacklog means that a folder has more to upload than a snapshot waits for.
 var errBacklog = errors.New("the folder has a backlog")
 
-// summary identifies the metadata that is worth a snapshot. It leaves out the keeper records, since
-// every snapshot changes them.
+// summary is a fingerprint of the metadata. A new snapshot is needed only if the summary has changed. It leaves out
+// the keeper records, because every snapshot advances a watermark, which would then call for another snapshot.
 type summary struct {
 	Heads   id.Digest
-	Records id.Digest // what changes without a new revision
+	Records id.Digest // hash of what can change without a new revision, such as tags and shares
 	Purges  uint64    // over all folders
-	// Generation is the bucket's generation at the time of the snapshot.
+	// Generation is the backup's generation at the time of the snapshot.
 	Generation string
 }
 
@@ -52,7 +54,7 @@ func summarize(v *meta.View) (s summary, err error) {
 	}
 	for _, share := range shares {
 		fmt.Fprintln(records, share.ID, share.Guest, share.Write, share.Quota, share.Expires.Unix(), share.Revoked, share.Suspended)
-		if !share.Salt.IsZero() { // Its guest recognizes a recovered machine only by the newest salt.
+		if !share.Salt.IsZero() { // A guest recognizes a recovered machine only by the share's newest salt.
 			fmt.Fprintln(records, share.Salt)
 		}
 	}
@@ -94,7 +96,7 @@ func printRecords(h *blake3.Hasher, folder *meta.FolderView, f meta.Folder) erro
 	return nil
 }
 
-// target writes to a bucket. It implements keeper.Target.
+// target writes to a backup. It implements keeper.Target.
 type target struct {
 	remote *remote
 	opts   *Options
@@ -103,11 +105,13 @@ type target struct {
 	observe func(context.Context, error) error
 	// busy is held for each operation, and guards the other fields.
 	busy *semaphore.Weighted
-	// saved has the heads in this session's last snapshot, except those of folders with a backlog.
+	// saved has each folder's head revision in this session's last snapshot. It leaves out the folders whose
+	// content was not fully uploaded by then.
 	saved map[id.Folder]id.Revision
 	// savedAt is the time of the last snapshot, or of the start of the session.
 	savedAt time.Time
-	// buffered has, by folder, the last file that was passed to the bucket since Commit.
+	// buffered has, by folder, the last file that was passed to the repository since Commit. Commit reports it as
+	// the file that is being uploaded while it flushes.
 	buffered map[id.Folder]entry.ID
 }
 
@@ -124,7 +128,8 @@ func newTarget(x *session) *target {
 	}
 }
 
-// exclusive calls fn with a view that includes all that earlier operations have stored.
+// exclusive calls fn while no other operation on the target is running. It opens fn's view only then, so that the
+// view knows every version that earlier operations have stored. With an older view, a collection would delete them.
 func (t *target) exclusive(ctx context.Context, fn func(*meta.View) error) error {
 	if err := t.busy.Acquire(ctx, 1); err != nil {
 		return err
@@ -142,7 +147,7 @@ func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (
 		// Reading the versions again skips any that were purged and collected while this call waited.
 		span := command.Span{First: batch[0].Position, Last: batch[len(batch)-1].Position}
 		failed, err := t.upload(ctx, v.In(f), span, func(meta.Position) (err error) {
-			if time.Since(t.savedAt) >= saveInterval { // One file can take days.
+			if time.Since(t.savedAt) >= saveInterval { // Take snapshots in between: one file can upload for days.
 				_, err = view(t.opts.Machine, func(now *meta.View) (int, error) { return t.snapshot(ctx, now, false) })
 			}
 			return err
@@ -166,7 +171,7 @@ func (t *target) Commit(ctx context.Context, f id.Folder, upTo id.Revision) erro
 		defer t.opts.Objects.BeginUpload(f, t.remote.ID, t.buffered[f])()
 		delete(t.buffered, f)
 		if p, _ := t.remote.state(); upTo <= t.saved[f] && p.Snapshot.Generation == t.repo.Generation() {
-			return t.repo.Flush(ctx) // One snapshot serves all folders.
+			return t.repo.Flush(ctx) // The last snapshot already covers upTo, so only the content must be flushed.
 		}
 		_, err := t.snapshot(ctx, v, false)
 		return err
@@ -182,9 +187,12 @@ func (t *target) save(ctx context.Context, recheck bool) (missing int, err error
 	return missing, err
 }
 
-// prepare uploads the versions of f that follow revision after, and returns how many no node could supply.
-// Unless all is set, it may stop with errBacklog, but only after the revision that follows the last pruned
-// one. A snapshot therefore never drops a stored version in favour of one that is still to be uploaded.
+// prepare uploads the versions of f that follow revision after, ahead of a snapshot. It returns how many of them no
+// node could supply.
+//
+// Unless all is set, it may stop early with errBacklog, but not before it has uploaded the first revision after the
+// last pruned one. Otherwise the snapshot could omit a pruned version that the backup holds, while the version that
+// replaces it is still to be uploaded, and the backup would have no copy of the file.
 func (t *target) prepare(
 	ctx context.Context, v *meta.FolderView, f folder, after id.Revision, all bool,
 ) (missing int, err error) {
@@ -205,13 +213,14 @@ func (t *target) prepare(
 		return nil
 	})
 	if errors.Is(err, peers.ErrPaused) && !all && after >= required {
-		err = errBacklog // Other folders need the snapshot.
+		err = errBacklog // A paused folder must not hold up the snapshot for the other folders.
 	}
 	return len(failed), err
 }
 
-// snapshot uploads the content in v, apart from backlogs, and then v itself, unless it is unchanged. It returns
-// the number of versions that no node could supply. With recheck, it ignores the watermarks and leaves no backlog.
+// snapshot uploads the content that v references, apart from large backlogs (see prepare). It then uploads the
+// metadata in v, unless that is unchanged since the last snapshot. It returns the number of versions that no node
+// could supply. With recheck, it ignores the watermarks, checks every version and leaves no backlog.
 func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (missing int, err error) {
 	r := t.remote
 	p, _ := r.state()
@@ -229,7 +238,7 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 		return 0, err
 	}
 	info := repository.Info{Node: t.opts.Members.Name(r.self), Paths: map[string]string{}, Heads: heads}
-	info.Level = t.opts.Proposer.Level() // It is read after v was taken, so v has nothing of a higher one.
+	info.Level = t.opts.Proposer.Level() // Read after v was opened, so v has no data of a higher level.
 	saved := map[id.Folder]id.Revision{}
 	for _, f := range all {
 		var after id.Revision
@@ -273,16 +282,16 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 	return missing, nil
 }
 
-// collect deletes what neither a retained version nor an old snapshot needs. Once the snapshots from before
-// a purge have expired, it leaves nothing of that behind. Without a quorum it does nothing, because the
-// bucket may hold history that this node has yet to see.
+// collect deletes the objects that neither a retained version nor an unexpired snapshot needs. Once the snapshots
+// from before a purge have expired, it leaves none of the purged content behind. Without a quorum it does nothing,
+// because this node may be behind and would then delete history that it has yet to see.
 func (t *target) collect(ctx context.Context) error {
 	r := t.remote
 	if _, err := t.opts.Quorum.Freshness(ctx, true); err != nil {
 		return ctx.Err()
 	}
 	before, _ := r.state()
-	var epoch uint64 // It must not be newer than the view.
+	var epoch uint64 // Read before opening the view, so that an old view is never used under a new epoch.
 	if _, err := t.opts.Local.ReadNote(epochNote, &epoch); err != nil {
 		return fmt.Errorf("collect garbage: %w", err)
 	}
@@ -315,8 +324,9 @@ func (t *target) collect(ctx context.Context) error {
 	})
 }
 
-// renewSnapshot makes the newest snapshot a recent copy of v, so that the erase delay for whatever v lacks
-// starts now. The summary does not prove that, since a hostile leader can replace the metadata behind it.
+// renewSnapshot makes sure that the newest snapshot is a recent copy of v, so that the erase delay for whatever v
+// no longer has starts now. It takes a new snapshot even if the summary is unchanged, unless the last one is very
+// recent. A hostile leader could have removed versions from the metadata without changing the summary.
 func (t *target) renewSnapshot(ctx context.Context, v *meta.View) error {
 	err := t.remote.update(func(p *progress) {
 		if time.Since(p.Saved).Abs() >= saveInterval {
@@ -366,7 +376,7 @@ func mark(ctx context.Context, v *meta.View, keep func(chunks.File) error) error
 			if err := keep(workspace.FileOf(c.Content)); err != nil && !errors.Is(err, chunks.ErrMissing) {
 				return err
 			}
-			return ctx.Err() // Without its manifest, the bucket does not hold a version anyway.
+			return ctx.Err() // A missing manifest is no error: the backup cannot restore that version anyway.
 		})
 		if err != nil {
 			return err

@@ -30,7 +30,7 @@ const (
 	yieldTime = 250 * time.Millisecond
 )
 
-// uploader copies the versions of one folder to a bucket. Chunks from peers pass only through memory.
+// uploader copies the versions of one folder to a backup. Chunks from peers pass only through memory.
 type uploader struct {
 	*Options
 	repo    *repository.Repository
@@ -41,13 +41,14 @@ type uploader struct {
 	last    entry.ID // the file of the last object that was put
 	buf     []byte
 	between func(meta.Position) error
-	// flushFailed must end the upload whatever the error was, because the window had earlier versions too.
+	// flushFailed is true if the last flush failed. That must end the upload, even for an error that would
+	// otherwise fail only the current version, because the lost window held objects of earlier versions too.
 	flushFailed bool
 }
 
-// upload puts the versions in span, and returns those that no node could supply. It does not flush the bucket.
-// It fails with peers.ErrPaused instead of transferring anything while the folder is paused.
-// After each full window it calls between with the version in progress, and stops if that fails.
+// upload passes the versions in span to the repository, and returns those that no node could supply. It does not
+// flush the repository. While the folder is paused, it fails with peers.ErrPaused instead of transferring anything.
+// After each full window, it calls between with the version in progress, and stops if that fails.
 func (t *target) upload(
 	ctx context.Context, folder *meta.FolderView, span command.Span, between func(meta.Position) error,
 ) (failed map[meta.Position]bool, err error) {
@@ -79,7 +80,7 @@ func unusable(err error) bool {
 }
 
 func (u *uploader) add(ctx context.Context, version meta.Position, o repository.Object, length int) error {
-	if ids := []id.Digest{o.ID}; o.Kind == chunks.Node && !u.Chunks.HasKind(o.Kind, ids)[0] { // Walk reads it next.
+	if ids := []id.Digest{o.ID}; o.Kind == chunks.Node && !u.Chunks.HasKind(o.Kind, ids)[0] { // Walk needs it locally.
 		if err := u.checkNotPaused(); err != nil {
 			return err
 		}
@@ -118,7 +119,7 @@ func (u *uploader) checkNotPaused() error {
 
 func objectOf(w peers.Want) repository.Object { return repository.Object{Kind: w.Kind, ID: w.ID} }
 
-// put passes an object to the bucket. That blocks while earlier uploads are using the network.
+// put passes an object to the backup. That blocks while earlier uploads are using the network.
 func (u *uploader) put(ctx context.Context, w peers.Want, data []byte, zstd bool) error {
 	if err := u.checkNotPaused(); err != nil {
 		return err
@@ -152,8 +153,8 @@ func (u *uploader) flush(ctx context.Context) error {
 	return err
 }
 
-// bufferedPuller finishes a pull before it hands over the objects, in order and one at a time. A callback that
-// waited for the bucket would hold connections and buffers that live sync needs.
+// bufferedPuller finishes a pull before it hands over the objects, in order and one at a time. If the callback ran
+// during the pull, a slow upload would tie up the peer connections and buffers that live sync needs.
 type bufferedPuller struct{ from fetch.Puller }
 
 func (b bufferedPuller) Pull(

@@ -20,14 +20,14 @@ type Verifier interface {
 	Verify(ctx context.Context, r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error)
 }
 
-// Storage extends the node's gc and verify commands to the buckets that it writes.
+// Storage extends the node's gc and verify commands to the backups that the node writes.
 type Storage struct {
 	Remotes   *Service
 	Collector Collector
 	Verifier  Verifier
 }
 
-// GC collects the node's garbage, and then that of the buckets in the background. With req.Now, the buckets
+// GC collects the node's garbage, and then that of the backups in the background. With req.Now, the backups
 // give up their old snapshots.
 func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error) {
 	before, err := view(s.Remotes.opts.Machine, summarize)
@@ -63,8 +63,8 @@ func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error
 	return res, err
 }
 
-// Verify verifies the node. Unless req names a folder or the node is restarting, it then downloads and
-// checks the buckets that it writes, and names the others.
+// Verify verifies the node. Unless req names a folder or the node is restarting, it then downloads and checks the
+// backups that it writes, and lists the backups that other members write.
 func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 	res, err := s.Verifier.Verify(ctx, req, emit)
 	if err != nil || req.Folder != "" || res.Restarting {
@@ -106,7 +106,7 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 	return res, context.Cause(ctx)
 }
 
-// otherRemotes returns the cluster's remotes to which this node has no access.
+// otherRemotes returns the cluster's backups to which this node has no access.
 func (s Storage) otherRemotes() (others []api.VerifyRemote) {
 	all, _ := s.Remotes.List() // The node's own verification reports unreadable metadata.
 	for _, r := range all {
@@ -119,7 +119,8 @@ func (s Storage) otherRemotes() (others []api.VerifyRemote) {
 	return others
 }
 
-// verify checks every object. What was lost is always uploaded again; with repair, verify waits for that.
+// verify downloads and checks every object in the repository. Lost content is uploaded again in any case. With
+// repair, verify waits for that upload and reports its outcome.
 func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyProblem, err error) {
 	watched, stop := x.watch(ctx)
 	corrupt, err := x.repo.Verify(watched, true)
@@ -127,7 +128,7 @@ func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyPr
 	if x.observe(ctx, err) != nil || len(corrupt) == 0 {
 		return nil, err
 	}
-	if x.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
+	if x.opts.Quorum.MissingVoters() == nil { // With a quorum, reset the watermarks before reporting.
 		err = x.checkRecords(ctx)
 	}
 	p := api.VerifyProblem{Note: "its content will be uploaded again in the background, if a machine has it"}

@@ -13,11 +13,13 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// A bucket that has history which its own writer lacks is a witness that the writer went back in time. The writer then
-// takes that history, as it would from a member. It first checks its own signature, because the keys of a bucket
-// must not be enough to put files into the members' folders, or to add a member.
+// If a backup has history that its own writer lacks, the writer has gone back in time, for example because its disk
+// was restored from an image. The backup is then called a witness, and the writer adopts its history as it would a
+// member's. The writer first checks that it signed the snapshot itself. Otherwise the recovery key alone would be
+// enough to put files into the members' folders, or to add a member.
 
-// witnessPause is how long a bucket that turned out not to be a witness is left alone. Checking downloads its metadata.
+// witnessPause is how long testify waits before it checks a rejected backup again. Each check downloads all of the
+// backup's metadata.
 const witnessPause = 24 * time.Hour
 
 var (
@@ -33,8 +35,8 @@ func (s *Service) signSnapshot(rows id.Digest) []byte {
 	return s.opts.Identity.Sign(transport.DomainBackup, s.opts.Cluster, rows[:])
 }
 
-// testify has the node give way to the history in the bucket, if it is one that the node has forgotten. Otherwise
-// the remote keeps failing with repository.ErrAhead, and the user decides.
+// testify makes the node adopt the history in the backup, if the node wrote that history itself and has since lost
+// it. Otherwise the backup keeps failing with repository.ErrAhead, and the user decides what to do.
 func (r *remote) testify(ctx context.Context) {
 	if time.Since(r.refusedAt) < witnessPause {
 		return
@@ -61,8 +63,9 @@ func (r *remote) testify(ctx context.Context) {
 	}
 }
 
-// checkIsAhead fails unless the signed rows in theirs have history that this node lacks. The heads that a snapshot
-// lists are not signed, so they could make an old snapshot look new.
+// checkIsAhead fails unless the signed metadata in theirs has history that this node lacks. The list of heads that
+// comes with a snapshot cannot be used for this. It is not signed, so an attacker could use it to make an old
+// snapshot look new.
 func (r *remote) checkIsAhead(theirs *meta.View) error {
 	heads, err := headsOf(theirs)
 	if err != nil {
@@ -97,7 +100,7 @@ func headsOf(v *meta.View) (repository.Heads, error) {
 	return heads, nil
 }
 
-// loadNewest writes the rows of the bucket's newest snapshot to the empty database db. No session may be open.
+// loadNewest writes the rows of the backup's newest snapshot to the empty database db. No session may be open.
 func (r *remote) loadNewest(ctx context.Context, db *kv.DB) (repository.Snapshot, error) {
 	access := r.service.bucketOptions(r.Config)
 	access.CheckHeads = nil
@@ -105,9 +108,9 @@ func (r *remote) loadNewest(ctx context.Context, db *kv.DB) (repository.Snapshot
 	if err != nil {
 		return repository.Snapshot{}, err
 	}
-	defer repo.Close() // The index is only a cache.
+	defer repo.Close() // An error does not matter, because the local index can be rebuilt.
 	loaded, err := repo.LoadSnapshot(ctx, db, time.Time{})
-	if err == nil && loaded.Outdated { // The node would give way to it again and again.
+	if err == nil && loaded.Outdated { // Adopting an older one would leave the backup ahead, and repeat forever.
 		err = repository.ErrCorrupt
 	}
 	return loaded.Snapshot, err
