@@ -14,8 +14,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/retention"
 )
 
-// losesHistory reports whether an alert is about content that will be erased. The other actions can be
-// undone, and some are routine, such as moving a tag.
+// losesHistory reports whether an alert is about content that will be erased for good, which makes the alert urgent.
+// The actions behind other alerts can be undone, and some are routine, such as moving a tag.
 func losesHistory(code reason.Code) bool {
 	switch code {
 	case reason.HistoryPurged.Code(), reason.HistoryPruned.Code(), reason.HistoryReplaced.Code(), reason.HistoryDestroyed.Code(), reason.RetentionShortened.Code():
@@ -39,7 +39,8 @@ func (s *Service) describeAction(a meta.Action, v *meta.View) (*reason.Reason, e
 	return r, nameMaker(r, v, a.Maker)
 }
 
-// judge returns the code and details for describeAction.
+// judge decides whether action a, which is about to be applied to v, deserves an alert. It returns the alert's cause,
+// or nil if none is needed. describeAction adds the folder, the author and the time.
 func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Reason, error) {
 	folder := v.In(a.Folder)
 	switch a.Kind {
@@ -70,7 +71,9 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		}
 		return leftToServer(v, a.Folder, a.Node)
 	case meta.ActionShareAdd:
-		isByDevice := a.Maker != command.ShareID{} // That is news on the machine that serves it, too.
+		// A link that a device made is reported even on the machine that proposed it, because that machine's user did
+		// not ask for it.
+		isByDevice := a.Maker != command.ShareID{}
 		if isByDevice || !s.isOwn(a) {
 			return folderShared(a.Share, a.NodeName), nil
 		}
@@ -97,7 +100,8 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 	return nil, nil
 }
 
-// isOwn reports whether this node proposed a. The author alone does not tell, because it can be forged.
+// isOwn reports whether this node proposed a. A hostile leader can forge the author of a log entry, so isOwn also
+// checks this node's own record of what it has proposed.
 func (s *Service) isOwn(a meta.Action) bool {
 	return a.Author == s.opts.Self && s.opts.Proposed(a.Folder, a.Proposal)
 }
@@ -130,7 +134,8 @@ func machineRemoved(name string, byItself bool) *reason.Reason {
 	return reason.MachineRemoved(safeName(name))
 }
 
-// retentionShortened compares two values of meta.OptionRetention. It returns nil unless after keeps less.
+// retentionShortened compares two values of meta.OptionRetention. It returns the cause of an alert if the policy after
+// would drop any version that the policy before keeps, and nil otherwise.
 func retentionShortened(before, after string) *reason.Reason {
 	if policyOf(after).Covers(policyOf(before)) {
 		return nil
@@ -138,8 +143,8 @@ func retentionShortened(before, after string) *reason.Reason {
 	return reason.RetentionShortened(policyOf(before).String())
 }
 
-// copiesLowered compares the former number of copies with a new value of meta.OptionCopies.
-// It returns nil unless that is lower.
+// copiesLowered returns the cause of an alert if option, a new value of meta.OptionCopies, asks for fewer copies than
+// before. Otherwise it returns nil.
 func copiesLowered(before int, option string) *reason.Reason {
 	after, ok := meta.ParseCopies(option)
 	if !ok {
@@ -151,7 +156,8 @@ func copiesLowered(before int, option string) *reason.Reason {
 	return reason.CopiesLowered(after, before)
 }
 
-// destroyed judges the destruction of a folder by its record before that. It returns nil if the folder has expired.
+// destroyed returns the cause of the alert for erasing a folder's history. f is the folder's record from before the
+// erasure. It returns nil if the folder was removed a full grace period ago, because the erasure is then routine.
 func destroyed(f meta.Folder, now time.Time) *reason.Reason {
 	if f.Removed && now.Sub(f.RemovedAt) >= purge.GracePeriod-maxClockSkew {
 		return nil
@@ -162,15 +168,17 @@ func destroyed(f meta.Folder, now time.Time) *reason.Reason {
 // maxClockSkew is how far the clock of a machine that prunes or expires history may be ahead.
 const maxClockSkew = time.Hour
 
-// prunedEarly reports whether all the policies keep one of the dropped revisions. v may be from before
-// or after the prune. It reads only the commits of those revisions and their successors.
+// prunedEarly reports whether a prune drops a revision that every one of the policies would have kept. Routine pruning
+// never does that, so it deserves an alert. folder may show the state before or after the prune, because only the
+// commit records of the dropped revisions and their successors are read, and a prune leaves those.
 func prunedEarly(
 	folder *meta.FolderView, dropped []command.RevisionRange, now time.Time, policies ...retention.Policy,
 ) (bool, error) {
 	if len(dropped) == 0 {
 		return false, nil
 	}
-	// This is exact for the newest of them, which a rule that counts revisions would keep first.
+	// A policy can keep the newest N revisions, so it needs to know how many are newer than the one in question. Count
+	// them once, for the newest dropped revision. If such a rule keeps any of the dropped revisions, it keeps that one.
 	newer, err := retainedAfter(folder, dropped[len(dropped)-1].Last)
 	if err != nil {
 		return false, err
@@ -215,7 +223,8 @@ func retainedAfter(folder *meta.FolderView, r id.Revision) (uint64, error) {
 	return uint64(retained), err
 }
 
-// policyOf interprets a value of meta.OptionRetention. Nothing is pruned if it is unset or invalid.
+// policyOf parses a value of meta.OptionRetention. For an unset or invalid value it returns the zero policy, which
+// keeps everything.
 func policyOf(option string) retention.Policy {
 	policy, err := retention.Parse(option)
 	if err != nil {
@@ -224,7 +233,8 @@ func policyOf(option string) retention.Policy {
 	return policy
 }
 
-// nameOf returns the value of reason.Reason.Nodes for an author.
+// nameOf returns an author's name as a list of one, for reason.Reason.Nodes. It falls back to the short form of the
+// author's ID if names has no entry.
 func nameOf(author id.Node, names map[id.Node]string) []string {
 	if names[author] == "" {
 		return []string{author.Short()}
@@ -232,8 +242,8 @@ func nameOf(author id.Node, names map[id.Node]string) []string {
 	return []string{safeName(names[author])}
 }
 
-// safeName replaces an invalid name, which a hostile snapshot may contain. Alerts put names into
-// commands that the user copies.
+// safeName returns name, or a placeholder if name is invalid. A snapshot from a hostile member can contain any text as
+// a name, and alerts put names into commands that the user copies into a shell.
 func safeName(name string) string {
 	if id.CheckName(name) != nil {
 		return "NAME"

@@ -8,19 +8,23 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// admissionsSeen lists the admissions that need no further alert. They are found in the
-// state rather than in the log, so that neither a snapshot nor this node's own rejoin can hide one.
+// admissionsSeen lists the keys whose admission to the cluster needs no further alert. New admissions are found by
+// comparing this list with the replicated state. Watching the log would not be enough, because a node that receives a
+// snapshot, or rejoins, never sees some log entries.
 type admissionsSeen struct {
-	// Cluster is zero in a file from 0.3.0, which reported none. They are all reported then, because
-	// a removed machine could use one to get back in.
+	// Cluster is the cluster that the lists describe. It is zero in a file from version 0.3.0, which reported no
+	// admissions. All past admissions without an invite are then reported, because a removed machine could use one of
+	// those keys to get back in.
 	Cluster id.Cluster `json:"cluster,omitzero"`
-	// Keys were admitted without an invite.
+	// Keys has the keys that were admitted without an invite: copies of a machine, and replaced keys.
 	Keys map[id.Node]bool `json:"keys"`
-	// Invited has the keys that used an invite. It is nil in a file from 0.4, whose past ones are not reported.
+	// Invited has the keys that used an invite. It is nil in a file from version 0.4. It is then filled without raising
+	// alerts, so that an upgrade does not report every existing machine.
 	Invited map[id.Node]bool `json:"invited"`
 }
 
-// pastAdmissions returns the admissions in v that the node self does not report, because it has just joined.
+// pastAdmissions returns the admissions in v that the node self should treat as already seen when it has just joined.
+// They happened before its time, and so are not news.
 func pastAdmissions(v *meta.View, self id.Node) (admissionsSeen, error) {
 	info, err := v.Cluster()
 	if err != nil {
@@ -35,7 +39,9 @@ func pastAdmissions(v *meta.View, self id.Node) (admissionsSeen, error) {
 	for _, a := range all {
 		seen.Keys[a.Key] = true
 	}
-	if seen.Keys[self] { // It was restored from a backup, and cannot tell which of them it had reported.
+	if seen.Keys[self] {
+		// This node got its own key without an invite, so it was restored from a backup or a copy. It cannot tell which
+		// admissions without an invite it had reported before, so it reports them all.
 		seen.Keys = map[id.Node]bool{self: true}
 	}
 	return seen, err
@@ -54,7 +60,7 @@ func usersOf(invites []meta.Invite) map[id.Node]bool {
 
 // reportAdmissions raises an alert for each admission that is new to this node.
 func (s *Service) reportAdmissions(v *meta.View) error {
-	// Until the log has reached this node's admission, v is only a part of the past.
+	// Until this node has applied its own admission, it is still replaying old history, which is not news.
 	if _, member, err := v.Members().Get(s.opts.Self); err != nil || !member {
 		return err
 	}
@@ -83,7 +89,8 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 		if seen.Keys[a.Key] {
 			continue
 		}
-		if a.Key == s.opts.Self && a.CopyOf.IsZero() { // It made this key itself. Any other may be a thief's.
+		if a.Key == s.opts.Self && a.CopyOf.IsZero() {
+			// This node has replaced its own key, which needs no alert. Any other new key may be a thief's.
 			seen.Keys[a.Key] = true
 			s.dirty = true
 			continue
@@ -101,8 +108,9 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 	return s.reportInvited(v)
 }
 
-// reportInvited raises an alert for each new machine that another one has invited. The caller holds s.mu, and has
-// reported the admissions without an invite.
+// reportInvited raises an alert for each new machine that was invited on a machine other than this one. The caller
+// holds s.mu. It must already have reported the admissions without an invite, or a copy of a machine would be mistaken
+// for an invited one.
 func (s *Service) reportInvited(v *meta.View) error {
 	invites, err := v.Members().Invites()
 	if err != nil {
@@ -149,9 +157,9 @@ func (s *Service) reportInvited(v *meta.View) error {
 	return nil
 }
 
-// acceptMachines moves the alerts about machines and servers to the Activity list. It is called when the user has
-// joined again with an invite, and so has chosen the machines that are there. A new machine would not report them
-// either. The caller holds s.mu.
+// acceptMachines moves the alerts about machines and servers to the Activity list, where they ask for no decision. It
+// is called when this machine has joined again with an invite. By doing that, the user has accepted the machines that
+// are in the cluster, just as when a new machine joins. The caller holds s.mu.
 func (s *Service) acceptMachines() {
 	for i, a := range s.state.Alerts {
 		switch a.Cause.Code {
@@ -162,14 +170,17 @@ func (s *Service) acceptMachines() {
 	s.opts.Changed()
 }
 
-// lastName returns the name that a machine has among names, or had when it was removed.
+// lastName returns the current name of machine n from names. For a removed machine it returns the name at the time of
+// the removal, and failing that, the short form of the ID.
 func lastName(v *meta.View, names map[id.Node]string, n id.Node) string {
-	removal, _, _ := v.Members().Removal(n) // The alert matters more than the name.
+	// Ignore an error, because an alert without the name is better than no alert.
+	removal, _, _ := v.Members().Removal(n)
 	return safeName(cmp.Or(names[n], removal.Name, n.Short()))
 }
 
-// sinceAdmission is like since for an alert about an admission. Its hint would otherwise remove whichever
-// machine has the name now.
+// sinceAdmission is like since, for an alert about an admission. It says so if the admitted key no longer belongs to a
+// member. The alert's usual advice is to remove the machine by name, which could by now remove another machine that has
+// taken the name.
 func (a alert) sinceAdmission(v *meta.View) (*reason.Reason, error) {
 	names, err := v.Members().Names()
 	if _, hasAccess := names[a.Author]; err != nil || hasAccess {
@@ -178,7 +189,8 @@ func (a alert) sinceAdmission(v *meta.View) (*reason.Reason, error) {
 	return reason.SinceMachineRemoved(), nil
 }
 
-// describeAdmission returns the cause of the alert for a. Machines have their present names, since the hint uses them.
+// describeAdmission returns the cause of the alert for a, which is a replaced key or a copy of a machine. It uses the
+// machines' current names, because the advice puts them into commands.
 func describeAdmission(v *meta.View, a meta.Uninvited) (reason.Reason, error) {
 	names, err := v.Members().Names()
 	name := func(n id.Node) string { return lastName(v, names, n) }

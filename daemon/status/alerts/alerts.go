@@ -1,9 +1,13 @@
-// Package alerts notices destructive actions and mass rewrites, and keeps a short list of them.
+// Package alerts notices destructive actions and mass rewrites, and keeps a short list of them for the user. A
+// destructive action is a command such as purging history or removing a machine. A mass rewrite is one machine changing
+// most of a folder's files in a short time, as ransomware does.
 //
-// The list is a local file, so no other machine can erase it. Destructive actions are observed as the
-// log is applied, or found by comparing the state before and after a snapshot. Mass rewrites, and saves
-// by removed machines, are found by reading each new revision once. The file also records how far both
-// have got, and which admissions are known, so that replaying the log reports nothing twice.
+// The list is a local file, so no other machine can erase it. Destructive actions are observed as the log is applied,
+// or found by comparing the state before and after a snapshot. Mass rewrites, and saves by removed machines, are found
+// by reading each new revision once.
+//
+// The file also records the last log entry and the last revisions that were examined, and the admissions that are
+// known. Replaying the log therefore reports nothing twice.
 package alerts
 
 import (
@@ -34,17 +38,18 @@ type Options struct {
 	Home    home.Dir
 	Self    id.Node
 	Machine *meta.StateMachine
-	// Proposed reports whether this node has queued the command with the given hash. Unlike the
-	// author of a log entry, a hostile leader cannot forge that.
+	// Proposed reports whether this node has queued the command with the given hash. A hostile leader can forge the
+	// author of a log entry, but not this local record.
 	Proposed func(folder id.Folder, hash id.Digest) bool
 	// KeepsFull reports whether this node's own settings ask it to keep all history of a folder.
 	KeepsFull func(id.Folder) bool
 	// HeldUntil returns when the last checkpoint with a folder's history expires, or zero.
 	HeldUntil func(id.Folder) time.Time
-	// StoppedAt returns where this node synced a folder until that was removed from all machines. It returns "" if
-	// the node did not sync it, syncs it again, or has been told to do without it.
+	// StoppedAt returns the directory in which this node synced a folder until the folder was removed from all
+	// machines. It returns "" if the node did not sync the folder, syncs it again, or has been told to do without it.
 	StoppedAt func(id.Folder) string
-	// OwnSnapshot is the log index of a snapshot that this node has made by merging its history into another, or 0.
+	// OwnSnapshot is the log index of a snapshot that this node made itself, by merging its history into another
+	// cluster's, or 0. Such a snapshot renumbers revisions, which must not be reported as a loss of history.
 	OwnSnapshot uint64
 	// Changed is called when the list has changed. It must not block.
 	Changed func()
@@ -56,7 +61,8 @@ type Options struct {
 type Service struct {
 	opts Options
 
-	// beforeSnapshot is used only by the goroutine that applies the log.
+	// beforeSnapshot describes the state just before a snapshot replaces it, for observeSnapshot to compare with. It is
+	// used only by the goroutine that applies the log, and so needs no lock.
 	beforeSnapshot inventory
 
 	mu      sync.Mutex // guards the fields below
@@ -68,7 +74,8 @@ type Service struct {
 // state is the content of home.AlertsFile.
 type state struct {
 	list
-	// Started is false until the node has seen its own admission. It does not report the time before.
+	// Started is false until the node has applied its own admission to the cluster. Nothing that happened before then
+	// causes an alert.
 	Started bool                 `json:"started"`
 	Seen    logMark              `json:"seen"`
 	Cursors map[id.Folder]cursor `json:"cursors"`
@@ -86,7 +93,8 @@ type logMark struct {
 	Time  time.Time         `json:"time"`
 }
 
-// advance reports whether a is new, and if so moves m past it.
+// advance reports whether action a has not been seen before, and if so records it in m. An action at an index that m
+// has already passed is still new if its time is later than any seen so far.
 func (m *logMark) advance(a meta.Action) bool {
 	passed := a.Index < m.Index
 	if a.Index == m.Index {
@@ -106,8 +114,8 @@ func (m *logMark) advance(a meta.Action) bool {
 	return true
 }
 
-// Open loads the alerts and starts to observe the machine, which must not be applying entries yet.
-// Failures to read or write the alerts are logged, and never stop the node.
+// Open loads the alerts and starts to observe o.Machine. The state machine must not be applying log entries yet, or
+// their actions would be missed. Failures to read or write the alerts are logged, and never stop the node.
 func Open(o Options) *Service {
 	s := &Service{opts: o}
 	if err := home.ReadJSON(o.Home.Path(home.AlertsFile), &s.state); err != nil {
@@ -134,7 +142,8 @@ func (s *Service) Run(ctx context.Context) error {
 	defer stop()
 	defer s.saveProgress(0)
 	defer func() { s.warn(s.remember()) }()
-	// What precedes the start is skipped, so it must follow the admission without a pause.
+	// Start as soon as this node's admission is applied, without the pause between scans. Starting skips everything
+	// that has happened so far, so a delay could hide an attack that follows the admission.
 	for !s.tryStart() {
 		select {
 		case <-ctx.Done():
@@ -162,7 +171,8 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// List returns the current alerts, oldest first, without their text. Each says what has happened since.
+// List returns the current alerts, oldest first, without their rendered text. The Since field of each cause says what
+// has become of the matter, for example that it was undone.
 func (s *Service) List() []api.Alert {
 	v := s.opts.Machine.View()
 	defer v.Close()
@@ -178,8 +188,10 @@ func (s *Service) List() []api.Alert {
 			cause.Code = reason.AccessAdded.Code()
 			cause.Count = a.Joined + 1
 		}
-		cause.Since, _ = a.since(v, s.opts.Now())     // Failures of the store are reported elsewhere.
-		if cause.Code == reason.LeftToServer.Code() { // The deadline comes first, because a second keeper can be false too.
+		cause.Since, _ = a.since(v, s.opts.Now()) // Failures of the store are reported elsewhere.
+		if cause.Code == reason.LeftToServer.Code() {
+			// Always show when this machine's checkpoint expires, even if a second keeper has taken over. That keeper
+			// may be lying too.
 			cause.Since = cmp.Or(s.stillHeld(a, v), cause.Since)
 		}
 		if cause.Code == reason.RemovedEverywhere.Code() && cause.Since.Is(reason.SinceUndone) {
@@ -195,7 +207,7 @@ func (s *Service) List() []api.Alert {
 	return out
 }
 
-// Raise adds alerts for what this node has done by itself.
+// Raise adds alerts about things that this node has done automatically, and that it would not find in the log.
 func (s *Service) Raise(causes ...*reason.Reason) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -228,7 +240,8 @@ func (s *Service) tryStart() (started bool) {
 	return started
 }
 
-// start reports whether the node has been admitted. The first time, it skips all that v contains.
+// start reports whether the node has been admitted to the cluster, and so may raise alerts. On the first call after the
+// admission, it marks everything in v as seen, so that a new machine does not report the cluster's past.
 func (s *Service) start(v *meta.View) (started bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -304,13 +317,15 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	return err
 }
 
-// mustKeep reports whether n is this node and wants to remain a keeper of f. The keeper record does not
-// tell, because it can be forged.
+// mustKeep reports whether n is this node, and this node's settings ask it to keep all history of f. Ending its role as
+// a keeper is then against the user's wish. The local settings decide, because another member can forge the replicated
+// keeper record.
 func (s *Service) mustKeep(f id.Folder, n id.Node) bool {
 	return n == s.opts.Self && s.opts.KeepsFull(f)
 }
 
-// observeSnapshot reports what the snapshot in v has taken away.
+// observeSnapshot is called after a snapshot has replaced the state. It compares the new state v with s.beforeSnapshot,
+// and raises alerts for the destructive actions that the differences reveal.
 func (s *Service) observeSnapshot(v *meta.View) error {
 	before := s.beforeSnapshot
 	s.beforeSnapshot = inventory{}
@@ -341,8 +356,8 @@ func (s *Service) observeSnapshot(v *meta.View) error {
 	return err
 }
 
-// add records an alert. Only one that gets an entry of its own is written at once, so that a flood
-// does not slow down the log. The caller holds s.mu.
+// add records an alert. It writes the file at once only if the alert got a new ID. One that was merged into an earlier
+// alert is written later, so that a flood of repeats does not slow down applying the log. The caller holds s.mu.
 func (s *Service) add(a alert) {
 	a.Noticed = s.opts.Now()
 	lastID := s.state.LastID

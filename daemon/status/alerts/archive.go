@@ -9,7 +9,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// ArchiveMissed handles api.OpArchiveMissed. The alert does not expire, but ends when the cluster has a backup.
+// ArchiveMissed handles api.OpArchiveMissed: a command has asked for a backup file, which Lockstep no longer writes.
+// The command may be a scheduled job whose errors nobody reads, so raise an alert unless the cluster has a backup. This
+// alert does not expire like the others, but ends when a backup is added.
 func (s *Service) ArchiveMissed(_ context.Context, none struct{}) (struct{}, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
@@ -23,7 +25,8 @@ func (s *Service) ArchiveMissed(_ context.Context, none struct{}) (struct{}, err
 
 func (a alert) awaitsBackup() bool { return a.Cause.Code == reason.ArchivesEnded.Code() }
 
-// hasBackup reports whether any folder is stored in a backup. Failures of the store are reported elsewhere.
+// hasBackup reports whether any folder is stored in a backup. It ignores errors from the database, which are reported
+// elsewhere.
 func hasBackup(v *meta.View) bool {
 	folders, _ := v.Folders()
 	return slices.ContainsFunc(folders, func(f meta.Folder) bool {

@@ -9,12 +9,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// harm is what remains of a mass rewrite. The rewrite is undone once every file that it changed or deleted has been
-// put back. Changing or deleting such a file again does not put it back. What happens to a file after it is back is
-// ordinary work, unless a rollback or an undo returns it to its harmed state.
+// harm says whether a mass rewrite still affects any file. The rewrite is undone once every file that it changed or
+// deleted has been put back as it was. Changing or deleting such a file again does not put it back.
+//
+// Once a file is back, later changes to it count as ordinary work. The exception is a rollback or an undo that returns
+// the file to its harmed state.
 type harm struct {
 	Undone bool `json:"undone,omitempty"`
-	// Example is a file that was still harmed at the last search. While it is, the folder need not be searched again.
+	// Example is a file that was still harmed at the last search. As long as this file stays harmed, the rewrite is not
+	// undone, and the rest of the folder need not be searched again.
 	Example entry.ID `json:"example,omitzero"`
 }
 
@@ -39,13 +42,15 @@ func (a alert) harmAt(folder *meta.FolderView, head id.Revision) (harm, error) {
 	return found, search.tree.Err()
 }
 
-// harmSearch looks for a file that a mass rewrite has harmed, and that has not been put back. It records errors in tree.
+// harmSearch looks for a file that a mass rewrite has harmed, and that has not been put back. Its methods return no
+// errors, but record them in tree, so the caller must check tree.Err.
 type harmSearch struct {
 	alert  alert
 	folder *meta.FolderView
 	tree   *history.Tree
 	head   id.Revision
-	// isTraceable is false if the rewrite's revisions are unknown or pruned. Any change may then be the rewrite's.
+	// isTraceable is false if the rewrite's revisions are unknown or pruned. Its changes cannot then be told from other
+	// changes, so every change is assumed to be part of the rewrite.
 	isTraceable bool
 }
 
@@ -63,7 +68,8 @@ func (s harmSearch) run() harm {
 	return harm{Undone: true}
 }
 
-// isHarmed follows a file from the revision before the rewrite to the head.
+// isHarmed reports whether the rewrite has changed or deleted a file that has not been put back since. It replays the
+// file's versions from the revision before the rewrite up to the head.
 func (s harmSearch) isHarmed(file entry.ID) bool {
 	original := versionOf(s.tree.At(file, s.alert.base()))
 	if !original.isFile {

@@ -7,8 +7,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// known is a part of the inventory from when the node last stopped. A node that rejoins starts again from an empty
-// state, against which every share, server and site in a snapshot would look new.
+// known records the shares, servers and public URLs that existed when the node last stopped. A node that rejoins starts
+// from an empty state and then receives a snapshot. Without this record, every share, server and site in that snapshot
+// would look new and cause an alert.
 type known struct {
 	Shares  map[string]bool    `json:"shares"`
 	Servers map[id.Node]bool   `json:"servers"`
@@ -19,11 +20,11 @@ func (k known) equal(other known) bool {
 	return maps.Equal(k.Shares, other.Shares) && maps.Equal(k.Servers, other.Servers) && maps.Equal(k.URLs, other.URLs)
 }
 
-// remember updates what is known from the current state.
+// remember copies the current shares, servers and public URLs into s.state.Known.
 func (s *Service) remember() error {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	// Until the log has reached this node's admission, v is only a part of the past.
+	// Until this node has applied its own admission, v is old or empty, and must not overwrite the record.
 	if _, member, err := v.Members().Get(s.opts.Self); err != nil || !member {
 		return err
 	}
@@ -42,7 +43,8 @@ func (s *Service) remember() error {
 	return nil
 }
 
-// recall adds what is known to an empty inventory, which is about to be compared with the snapshot in v.
+// recall fills before, an inventory of the empty state after a rejoin, from s.state.Known. Comparing it with the
+// snapshot in v then reports only what is really new.
 func (s *Service) recall(before *inventory, v *meta.View) error {
 	members, err := v.Members().All()
 	if err != nil {
@@ -54,7 +56,8 @@ func (s *Service) recall(before *inventory, v *meta.View) error {
 	maps.Copy(before.shares, s.state.Known.Shares)
 	maps.Copy(before.urls, s.state.Known.URLs)
 	for _, member := range members {
-		// The snapshot may be from before a known server became one, which must not look like its end.
+		// Count a known server only if the snapshot has it as a server too. The snapshot may date from before the
+		// machine became one, which must not be reported as the machine ceasing to be a server.
 		before.servers[member.ID] = member.Server && s.state.Known.Servers[member.ID]
 	}
 	return nil

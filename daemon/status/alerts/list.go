@@ -15,7 +15,8 @@ const (
 	// repeatPeriod is how long an alert absorbs repeats of its action. A later repeat is a new
 	// alert, so that the user is notified again.
 	repeatPeriod = time.Hour
-	// maxPerKind limits the alerts with one code. One more stands for all that follow them.
+	// maxPerKind limits the separate alerts with the same code. Further ones are folded into a single extra alert,
+	// which shows the latest and counts the rest.
 	maxPerKind = 10
 )
 
@@ -26,14 +27,16 @@ type alert struct {
 	Author id.Node       `json:"author,omitzero"` // of a mass rewrite, or the key that was admitted
 	Cause  reason.Reason `json:"cause"`
 	Urgent bool          `json:"urgent,omitempty"`
-	// Own is true if this machine asked for the action, or its user has since accepted the result by joining again.
-	// It is also true if a newcomer has become the first server.
+	// Own is true if the action is taken to be the user's wish, so that the alert only informs. That is so if this
+	// machine asked for the action, if the user has since accepted the result by joining again, or if a machine that
+	// has just joined has become the first server.
 	Own bool `json:"own,omitempty"`
 	// WasServer is true if the machine that was removed, or has left, was a server.
 	WasServer bool `json:"was_server,omitempty"`
-	// Pruned counts the folder's pruned revisions before its retention was shortened, if that is known.
+	// Pruned is how many of the folder's revisions had been pruned when its retention was shortened, if that is known.
+	// A higher count later shows that the shorter policy may have erased something.
 	Pruned uint64 `json:"pruned,omitempty"`
-	// Index is that of the log entry with the action, if that is known.
+	// Index is the index of the log entry that contained the action, or 0 if that is unknown.
 	Index uint64 `json:"index,omitempty"`
 	// OthersCommitted is true if rolling back a mass rewrite would also undo changes by other machines.
 	OthersCommitted bool `json:"others_committed,omitempty"`
@@ -41,13 +44,15 @@ type alert struct {
 	LastRevision id.Revision `json:"last_revision,omitempty"`
 	// Harm is what remains of a mass rewrite.
 	Harm harm `json:"harm,omitzero"`
-	// Noticed is the local time. The time in Cause comes from another machine, and may be false.
+	// Noticed is when this machine raised the alert, by its own clock. Expiry uses this time, because the time in Cause
+	// comes from another machine and may be false.
 	Noticed time.Time `json:"noticed"`
-	// Folded counts the earlier alerts of this kind that this one has replaced for lack of room.
+	// Folded counts the earlier alerts with the same code that this one has replaced because of maxPerKind.
 	Folded int `json:"folded,omitempty"`
 	// Joined counts the earlier logins and links, by the same machine in the same folder, that this alert also reports.
 	Joined int `json:"joined,omitempty"`
-	// Shares has the IDs of the shares or devices that it reports, oldest first.
+	// Shares has the IDs of the shares or devices that the alert reports, oldest first, so that the user can revoke
+	// them from the alert.
 	Shares []command.ShareID `json:"shares,omitempty"`
 }
 
@@ -59,13 +64,15 @@ func (a alert) hasSameParties(other alert) bool {
 	return a.Folder == other.Folder && slices.Equal(a.Cause.Nodes, other.Cause.Nodes)
 }
 
-// joins reports whether a and earlier are shown as one. Logins and links are, because people make many.
+// joins reports whether a is merged with the earlier alert, so that the user sees one alert with a count. This applies
+// to logins and links that one machine makes in one folder, because people make many of them.
 func (a alert) joins(earlier alert) bool {
 	return a.isAboutLoginOrLink() && earlier.isAboutLoginOrLink() && a.hasSameParties(earlier)
 }
 
-// repeats reports whether a says nothing that the user needs beyond earlier. Of several changes
-// to a setting, the first has the value to go back to.
+// repeats reports whether a tells the user nothing that the earlier alert does not, so that a needs no entry of its
+// own. The earlier alert is the one to keep: after several changes to a setting, it has the original value that the
+// user may want back.
 func (a alert) repeats(earlier alert) bool {
 	sameKind := a.Cause.Code == earlier.Cause.Code && a.Urgent == earlier.Urgent && a.Own == earlier.Own
 	sameRole := a.WasServer == earlier.WasServer
@@ -73,11 +80,14 @@ func (a alert) repeats(earlier alert) bool {
 		return false
 	}
 	switch a.Cause.Code {
-	case reason.MachineJoined.Code(), reason.CopyJoined.Code(), reason.KeyReplaced.Code(): // The second may be a thief's.
+	case reason.MachineJoined.Code(), reason.CopyJoined.Code(), reason.KeyReplaced.Code():
+		// Each admission gets its own alert, because a thief's may follow a legitimate one.
 		return false
-	case reason.SavesLeftOut.Code(), reason.AccessNotKept.Code(), reason.AccessInDoubt.Code(), reason.PurgeNotRepeated.Code(): // Each needs the user.
+	case reason.SavesLeftOut.Code(), reason.AccessNotKept.Code(), reason.AccessInDoubt.Code(), reason.PurgeNotRepeated.Code():
+		// Each of these asks the user to do something different.
 		return false
-	case reason.ServerMarked.Code(), reason.ServerUnmarked.Code(): // The last alert must tell how it ended.
+	case reason.ServerMarked.Code(), reason.ServerUnmarked.Code():
+		// If a machine changes back and forth, the newest alert must show its final role.
 		return false
 	case reason.TagDeleted.Code(), reason.MachineRemoved.Code(), reason.MachineLeft.Code(), reason.FolderShared.Code(), reason.DeviceAdded.Code(),
 		reason.RelayDropped.Code(), reason.SiteAdded.Code(),
@@ -87,19 +97,21 @@ func (a alert) repeats(earlier alert) bool {
 	return true
 }
 
-// list is a bounded list of alerts, oldest first. Alerts of one kind never displace those of
-// another, nor the first few of their own.
+// list is a bounded list of alerts, oldest first. An alert never displaces one with another code, nor the first
+// maxPerKind with its own code. An attacker therefore cannot push an alert out by causing many others.
 type list struct {
 	Alerts []alert `json:"alerts"`
 	LastID uint64  `json:"last_id"`
 }
 
-// add records a, whose ID it chooses.
+// add records a. If possible it merges a into an earlier alert. Otherwise it appends a with a new ID.
 func (l *list) add(a alert) {
 	l.expire(a.Noticed)
 	if i := slices.IndexFunc(l.Alerts, a.joins); i >= 0 {
 		earlier := l.Alerts[i]
-		a.Cause.Code = earlier.Cause.Code // It keeps its place among maxPerKind. The user sees reason.AccessAdded.
+		// Keep the earlier code, so that the alert counts against the same maxPerKind limit as before. Service.List
+		// shows a joined alert as reason.AccessAdded, whatever its code.
+		a.Cause.Code = earlier.Cause.Code
 		a.Folded = earlier.Folded
 		a.Joined = earlier.Joined + 1
 		l.replace(i, a)
@@ -129,7 +141,9 @@ func (l *list) add(a alert) {
 	l.push(a)
 }
 
-// replace puts a in the place of the alert at index i. It gets a new ID if the user should be notified again.
+// replace replaces the alert at index i with a, which then stands for both. Notifications are sent once for each ID. So
+// a keeps the old ID, unless the user should be notified again: because repeatPeriod has passed, the alert has become
+// urgent, or it is no longer only about this machine's own actions.
 func (l *list) replace(i int, a alert) {
 	old := l.Alerts[i]
 	a.inheritShares(old)

@@ -11,8 +11,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// relayDropped returns the cause of the alert for a relay that is no longer set. Nothing else remembers it, and a
-// thief who dropped it still has its secret.
+// relayDropped returns the cause of the alert for a relay that the cluster no longer uses. The alert is the only
+// remaining record of the relay's address. The user needs the address, because a thief who removed the relay from the
+// settings still has its secret.
 func relayDropped(address string) *reason.Reason {
 	return reason.RelayDropped(fmt.Sprintf("%.*s", meta.MaxAddress, address))
 }
@@ -30,8 +31,8 @@ func DroppedRelays(h home.Dir) (addresses []string) {
 	return addresses
 }
 
-// siteAdded returns the cause of an alert if m, whose public URL was old, may now draw new links away from another
-// of the members. Otherwise it returns nil.
+// siteAdded judges a change of member m's public URL, which was old. It returns the cause of an alert if another member
+// serves links too, because new links may now point to m instead, and m may be a thief's. Otherwise it returns nil.
 func siteAdded(m command.NodeRecord, old string, members []command.NodeRecord) *reason.Reason {
 	if m.PublicURL == "" || m.PublicURL == old {
 		return nil
@@ -42,7 +43,8 @@ func siteAdded(m command.NodeRecord, old string, members []command.NodeRecord) *
 	if len(others) == 0 {
 		return nil
 	}
-	// Local addresses change, and come and go with the network. They never win against a site on the internet.
+	// A URL on the local network needs no alert in two cases. If m had such a URL before, its address has merely
+	// changed, which is routine. If another member has a site on the internet, new links prefer that site anyway.
 	if !servesInternet(m) {
 		moved := old != "" && api.AudienceOf(old) == api.AudienceNetwork
 		if moved || slices.ContainsFunc(others, servesInternet) {
@@ -56,7 +58,8 @@ func servesInternet(m command.NodeRecord) bool {
 	return api.AudienceOf(m.PublicURL) == api.AudienceInternet
 }
 
-// reachChanges compares the relay and the sites in the inventory with those in v.
+// reachChanges returns the causes of alerts for changes to how the cluster is reached from outside: a relay that was
+// dropped, or a public URL that was added. It compares the inventory with v.
 func (before inventory) reachChanges(v *meta.View) ([]*reason.Reason, error) {
 	if before.urls == nil {
 		return nil, nil

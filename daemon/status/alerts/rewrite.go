@@ -18,37 +18,44 @@ import (
 const (
 	// minRewritten is the smallest number of files that counts as a mass rewrite.
 	minRewritten = 20
-	// maxPause ends a burst that has reached no further file. Saving the same files again does not
-	// prolong it.
+	// maxPause ends a burst that has gone this long without affecting another file. Saving the same files again does
+	// not prolong a burst.
 	maxPause = 2 * time.Minute
 	// maxBurst ends a burst that has not become a mass rewrite.
 	maxBurst = 30 * time.Minute
 )
 
-// burst is a run of changes by one machine. Files may arrive while it lasts, and the revision before
-// it lacks those. So it is also measured from two later revisions, each of which moves forward when
-// the files that it lacks outnumber the harmed files that it has.
+// burst is a run of changes that one machine makes to a folder without a long pause. It becomes a mass rewrite if it
+// harms, that is rewrites or deletes, most of the folder's files.
+//
+// Harm is measured against a base revision, at first the one just before the burst. That revision lacks the files which
+// arrive during the burst, so harm to those would go unnoticed. A burst is therefore also measured against two later
+// bases, in AfterOthers and AfterOwn. Each of them moves forward when the files that it lacks outnumber the harmed
+// files that it has.
 type burst struct {
 	// span starts at the revision before the burst.
 	span
-	// AfterOthers starts after changes by other machines. Missed counts the files that they have
-	// created or rewritten since.
+	// AfterOthers has a base that follows changes by other machines. Missed counts the files that other machines have
+	// created or rewritten since that base.
 	AfterOthers span `json:"after_others,omitzero"`
 	Missed      int  `json:"missed,omitempty"`
-	// AfterOwn starts after the author has added files.
+	// AfterOwn has a base that follows the addition of files by the burst's own author.
 	AfterOwn span `json:"after_own,omitzero"`
-	// Start is when the burst began, and Last is when it last reached another file.
+	// Start is when the burst began, and Last is when it last affected a file that it had not affected before.
 	Start time.Time `json:"start"`
 	Last  time.Time `json:"last"`
-	// ByGuest is true if the author is a guest, whose own machine cannot be relied on to hold deletions.
+	// ByGuest is true if the author is a guest. A member asks its user before it commits a mass deletion, but a guest's
+	// machine cannot be trusted to do that.
 	ByGuest bool `json:"by_guest,omitempty"`
-	// ByMount is true once the burst has deleted a file through a mount, which cannot hold deletions.
+	// ByMount is true once the burst has deleted a file through a mount. A mount commits deletions at once, without
+	// asking the user to confirm a mass deletion.
 	ByMount bool `json:"by_mount,omitempty"`
 	// Reported is true once the burst has caused an alert.
 	Reported bool `json:"reported,omitempty"`
 }
 
-// fill starts the later spans of a burst that is new, or was saved without them.
+// fill initializes AfterOthers and AfterOwn from the main span if they are unset. They are unset in a new burst, and in
+// one that an older version of Lockstep saved.
 func (b *burst) fill() {
 	if b.AfterOthers.Base < b.Base {
 		b.AfterOthers = b.span
@@ -58,9 +65,12 @@ func (b *burst) fill() {
 	}
 }
 
-// worst returns the span to report. Among those that show a mass rewrite, if any does, it is the one
-// whose revision brings back the most files, and then the newest. A revision before that of AfterOthers
-// is the last resort, because a rollback to it would lose more of the others' work than it brings back.
+// worst returns the span to report, whose base is the revision that the alert tells the user to roll back to. It
+// prefers spans that show a mass rewrite. Among those, it picks the one whose base brings back the most files, and then
+// the newest.
+//
+// A base older than that of AfterOthers is the last resort, because a rollback to it would lose more of the other
+// machines' work than it brings back.
 func (b burst) worst() span {
 	rank := func(s span) int {
 		switch {
@@ -76,7 +86,8 @@ func (b burst) worst() span {
 	})
 }
 
-// code returns the alert for a mass rewrite.
+// code returns the reason code for a burst that is a mass rewrite. The burst is reported as a deletion if a guest or a
+// mount has deleted more files than it has created.
 func (b burst) code() reason.Code {
 	s := b.worst()
 	switch {
@@ -88,11 +99,13 @@ func (b burst) code() reason.Code {
 	return reason.MountDeletedFiles.Code()
 }
 
-// isUnguarded reports whether the burst's deletions may have bypassed package deleteguard.
+// isUnguarded reports whether the burst's deletions may have bypassed package deleteguard, which holds a mass deletion
+// until the user confirms it.
 func (b burst) isUnguarded() bool { return b.ByGuest || b.ByMount }
 
-// needsAlert reports whether the burst is a mass rewrite that the user must be told of. On the author's
-// own machine, that is only a deletion, for which a synced directory would have asked there.
+// needsAlert reports whether the burst is a mass rewrite that this machine's user must be told of. isAuthor is true if
+// this machine made the burst. Its own changes need an alert only if they are a mass deletion through a mount, because
+// the same deletion in a synced directory would have asked this user for confirmation.
 func (b burst) needsAlert(isAuthor bool) bool {
 	if !b.worst().isMassRewrite(b.isUnguarded()) {
 		return false
@@ -122,8 +135,8 @@ const (
 
 func (f fate) isHarm() bool { return f == rewritten || f == deleted }
 
-// version is the part of a history.Record that decides a fate. It is small because a revision needs three
-// for each of its files.
+// version is the part of a history.Record that fateOf needs. It is kept small because three versions are in memory for
+// each file that a revision changes.
 type version struct {
 	revision id.Revision
 	isFile   bool
@@ -173,10 +186,15 @@ func cursorAtHead(folder *meta.FolderView) (cursor, error) {
 	return cursor{Revision: head.Revision, Hash: head.Hash, Time: head.Time, Files: int(totals.Files)}, nil
 }
 
-// advance reads the revision after the cursor, updates the bursts of other authors, and returns that of
-// its author. It reads only the history of the files in that revision. The caller must check t.Err.
+// advance moves the cursor over commit, which must be the next revision. It returns the burst of the commit's author
+// with the commit's changes added, and the caller must store that in c.Bursts. It updates the bursts of other authors
+// in place.
+//
+// It reads only the history of the files that the commit changes. The caller must check t.Err.
 func (c *cursor) advance(t *history.Tree, commit meta.Commit, authorOf func(id.Revision) id.Node) burst {
-	now := commit.SavedAt() // A week of offline edits may be committed at once.
+	// Use the time of the save, not of the commit. A week of offline edits may be committed at once, and must not look
+	// like one burst.
+	now := commit.SavedAt()
 	b, ok := c.Bursts[commit.Node]
 	if !ok || b.endedBy(now) {
 		b = burst{span: span{Base: c.Revision, Files: c.Files}, Start: now, Last: now}
@@ -233,7 +251,8 @@ func (c *cursor) advance(t *history.Tree, commit meta.Commit, authorOf func(id.R
 	return b
 }
 
-// trace sets counted and own from the file's versions after base.
+// trace walks back through the file's versions after base, the revision before the burst, to find out what the burst's
+// author has already done to the file. It records the answer in c.counted and c.own.
 func (c *change) trace(t *history.Tree, base id.Revision, isAuthor func(id.Revision) bool) {
 	if c.previous.revision <= base {
 		return
@@ -245,14 +264,17 @@ func (c *change) trace(t *history.Tree, base id.Revision, isAuthor func(id.Revis
 			c.counted = x
 		}
 		if needsCreator {
-			c.own = byAuthor // The oldest version decides.
+			// The loop goes back in time, so this ends up as the author of the oldest version, who created the file.
+			c.own = byAuthor
 		} else if byAuthor {
 			return
 		}
 	}
 }
 
-// tellOthers shows the changes of the cursor's revision to the bursts of all but their author.
+// tellOthers updates the bursts of all machines except author with the changes that author made in the cursor's
+// revision. It counts the files that each burst's AfterOthers base now lacks, and moves that base forward when they
+// outnumber the harmed files.
 func (c *cursor) tellOthers(author id.Node, changes []change) {
 	for node, b := range c.Bursts {
 		if node == author {

@@ -114,8 +114,8 @@ func authors(folder *meta.FolderView, tree *history.Tree) func(id.Revision) id.N
 	}
 }
 
-// cursor returns a folder's cursor. It also gives the folder's alerts its current name, so that their
-// commands keep working.
+// cursor returns a folder's cursor. It also updates the folder's name in its alerts, so that the commands which they
+// suggest keep working after a rename.
 func (s *Service) cursor(f meta.Folder) cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,7 +134,8 @@ func (s *Service) setCursor(f id.Folder, c cursor) {
 	s.dirty = true
 }
 
-// noteCommit marks the mass rewrites by other machines whose rollback would undo c.
+// noteCommit sets OthersCommitted on each alert about a mass rewrite of folder f by a machine other than the author of
+// c. Rolling back that rewrite would now undo c too, and the advice must warn of that.
 func (s *Service) noteCommit(f id.Folder, c meta.Commit) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,12 +146,13 @@ func (s *Service) noteCommit(f id.Folder, c meta.Commit) {
 	}
 }
 
-// reportRewrite adds or updates the alert for the burst whose newest commit is last, unless that was dismissed.
+// reportRewrite adds or updates the alert for burst b, whose newest commit is last. If the burst was reported before
+// and its alert is gone, the user has dismissed the alert, so it is not raised again.
 func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b burst) error {
 	author := last.Node
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The alerts for this author's earlier bursts name older revisions.
+	// Find the alert for this burst. Those for the same author's earlier bursts have a base before b.Base.
 	i := slices.IndexFunc(s.state.Alerts, func(a alert) bool { return a.isRewriteOf(f.ID) && a.Author == author && a.base() >= b.Base })
 	folder := v.In(last.Folder)
 	if i >= 0 {
@@ -167,7 +169,8 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 	if err != nil {
 		return err
 	}
-	if removed { // It may have been shut out before this machine caught up.
+	if removed {
+		// The author may have been removed before this machine caught up. Still show its name.
 		names[author] = removal.Name
 	}
 	worst := b.worst()
@@ -182,7 +185,8 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 	return nil
 }
 
-// update brings the alert for a burst up to date. It names another revision if that brings back more files.
+// update brings the alert up to date with its burst b, whose newest commit is last. It changes the revision that the
+// alert recommends rolling back to only if the new one brings back more files.
 func (a *alert) update(folder *meta.FolderView, last meta.Commit, b burst) error {
 	a.LastRevision = last.Revision
 	a.Harm.Undone = false
@@ -205,7 +209,8 @@ func (a *alert) update(folder *meta.FolderView, last meta.Commit, b burst) error
 	return nil
 }
 
-// othersCommitted reports whether anyone but its author made a revision between base and last.
+// othersCommitted reports whether any revision after base, up to last, was made by a machine other than the author of
+// last.
 func othersCommitted(folder *meta.FolderView, last meta.Commit, base id.Revision) (bool, error) {
 	others := false
 	err := folder.Commits(last.Revision, base+1, func(c meta.Commit) error {
@@ -215,8 +220,8 @@ func othersCommitted(folder *meta.FolderView, last meta.Commit, base id.Revision
 	return others, err
 }
 
-// reportRemovedAuthors reports the revisions after the given one that a member carried for a machine
-// that had been removed, or for a key that had been replaced.
+// reportRemovedAuthors raises an alert for each late save after the given revision. A late save is one that a member
+// committed on behalf of another machine, after that machine had been removed or its key had been replaced.
 func (s *Service) reportRemovedAuthors(v *meta.View, f meta.Folder, after id.Revision) error {
 	folder := v.In(f.ID)
 	late, err := folder.LateRevisions(after)
@@ -242,7 +247,9 @@ func (s *Service) reportRemovedAuthors(v *meta.View, f meta.Folder, after id.Rev
 	return nil
 }
 
-// formerAuthor returns the alert for a late save by a key, and the name of the key's machine if it is known.
+// formerAuthor returns the reason code for a save that was committed after its author's key had lost its membership,
+// and the name of the key's machine if that is known. The code distinguishes a machine that merely has a new identity
+// from one that the user has removed.
 func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 	_, isMember, err := v.Members().Get(key) // A removed key can be admitted again.
 	if err != nil {
@@ -259,7 +266,8 @@ func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 	if err != nil {
 		return "", "", err
 	}
-	// After a recovery from a backup, the first machine to join again brings the saves of the others.
+	// A recovery from a backup removes every old member, although the user distrusts none of them. The first machine to
+	// join again then brings the saves of the others, which must not be reported as saves by removed machines.
 	leftOut, err := v.Members().LeftOutByBackup(key)
 	if leftOut {
 		return reason.FormerIdentity.Code(), removal.Name, err
@@ -267,10 +275,11 @@ func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
 	return reason.RemovedAuthor.Code(), removal.Name, err
 }
 
-// endRolledBack removes the bursts that a rollback or an undo has mostly taken back.
+// endRolledBack is called for a commit that is a rollback or an undo. It removes each burst for which the commit has
+// restored more than half of the harmed files, so that further harm starts a new burst.
 func endRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]burst) {
-	// A rollback starts a burst like any commit. An attack that follows must be compared with the
-	// restored files, and not with the harmed ones from before the rollback.
+	// Like any commit, the rollback has started a burst for its author, whose base still has the harmed files. Drop
+	// that burst, so that a later attack is compared with the restored files.
 	if bursts[rollback.Node].harmless() {
 		delete(bursts, rollback.Node)
 	}
@@ -285,9 +294,11 @@ func endRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]
 	}
 }
 
-// updateHarm brings the harm of a folder's mass rewrites up to head. It removes the burst of each that has just been
-// undone, so that a further attack gets an alert of its own. sawRestore is true if the new revisions include a rollback
-// or an undo. Nothing else can bring back a rewrite that has been undone.
+// updateHarm recomputes, as of revision head, whether each reported mass rewrite of folder f has been undone. When one
+// has just been undone, it removes the rewrite's burst, so that a further attack gets an alert of its own.
+//
+// sawRestore is true if the new revisions include a rollback or an undo. Only those can bring back the harm of a
+// rewrite that was undone, so such rewrites are skipped otherwise.
 func (s *Service) updateHarm(folder *meta.FolderView, f id.Folder, head id.Revision, bursts map[id.Node]burst, sawRestore bool) error {
 	s.mu.Lock()
 	alerts := slices.Clone(s.state.Alerts)
@@ -333,5 +344,6 @@ func (a alert) isRewriteOf(f id.Folder) bool {
 	return false
 }
 
-// base returns the revision before a mass rewrite, or that of a deleted tag.
+// base returns the revision that the alert's advice refers to: the one before a mass rewrite, or the one that a deleted
+// tag pointed to.
 func (a alert) base() id.Revision { return id.Revision(a.Cause.Revision) }

@@ -9,8 +9,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// serverChanged returns the cause of the alert for a machine that has become a server, or is one no longer.
-// Any member can pose as a server, and so draw the vote and the history to itself.
+// serverChanged returns the cause of the alert for a machine that has become a server, or is one no longer. This
+// deserves an alert because any member can declare itself a server, and the cluster then moves the vote and the history
+// to that member.
 func serverChanged(name string, isServer bool) *reason.Reason {
 	if isServer {
 		return reason.ServerMarked(safeName(name))
@@ -29,7 +30,8 @@ func (before inventory) serverChanges(v *meta.View) ([]*reason.Reason, error) {
 	}
 	var causes []*reason.Reason
 	for _, member := range members {
-		// A server with a new key counts as a new one, because a snapshot can claim any former identity.
+		// Compare by key, so that a server with a new key is reported as a new server. A hostile snapshot could claim
+		// that any key is the successor of the old server's.
 		if member.Server != before.servers[member.ID] {
 			causes = append(causes, serverChanged(member.Name, member.Server))
 		}
@@ -40,7 +42,8 @@ func (before inventory) serverChanges(v *meta.View) ([]*reason.Reason, error) {
 // names reports whether the alert is about a machine with the name of m.
 func (a alert) names(m command.NodeRecord) bool { return safeName(m.Name) == a.Cause.Detail }
 
-// sinceServerChange is like since for an alert about a server. Its hint needs a member of that name.
+// sinceServerChange is like since, for an alert about a server. The alert's advice is a command with the machine's
+// name, so the result says if no member has that name any more, or if the change has been undone.
 func (a alert) sinceServerChange(v *meta.View) (*reason.Reason, error) {
 	members, err := v.Members().All()
 	if err != nil {
@@ -61,9 +64,9 @@ func isServer(m command.NodeRecord) bool { return m.Server }
 // setUpPeriod is how long after joining a machine counts as being set up.
 const setUpPeriod = time.Hour
 
-// setsUpFirstServer reports whether a, which is about to be applied to v, makes a newcomer the first server.
-// That is how a household gets its server. The user has either invited the machine here or gets an alert
-// that it has joined, so a second banner would ask the same question again.
+// setsUpFirstServer reports whether a, which is about to be applied to v, makes a machine that has just joined the
+// first server. That is the normal way for a household to get a server, so the alert only informs. The user has either
+// invited the machine from here, or is already asked about it by the alert that it has joined.
 func (s *Service) setsUpFirstServer(a meta.Action, v *meta.View) bool {
 	if a.Kind != meta.ActionServerMark {
 		return false
@@ -77,7 +80,8 @@ func (s *Service) setsUpFirstServer(a meta.Action, v *meta.View) bool {
 	})
 }
 
-// onlyServerIsNewcomer is like setsUpFirstServer for the snapshot in v, which has the result of the action.
+// onlyServerIsNewcomer reports whether v has exactly one server, and that machine has just joined. It does the job of
+// setsUpFirstServer for a snapshot, which shows only the result of the action.
 func (s *Service) onlyServerIsNewcomer(v *meta.View) bool {
 	members, err := v.Members().All()
 	if err != nil {
@@ -87,8 +91,9 @@ func (s *Service) onlyServerIsNewcomer(v *meta.View) bool {
 	return len(servers) == 1 && s.isNewcomer(servers[0], v)
 }
 
-// isNewcomer reports whether m has just joined, or has joined while this machine was off and is about to be reported.
-// A replaced key does not count, because it causes no banner. The caller must not hold s.mu.
+// isNewcomer reports whether m joined with an invite, either within setUpPeriod or at any time if the alert about its
+// joining is still to be raised. The latter happens when this machine was off. A machine that has only replaced its key
+// is no newcomer, because no banner asks the user about that. The caller must not hold s.mu.
 func (s *Service) isNewcomer(m command.NodeRecord, v *meta.View) bool {
 	invites, err := v.Members().Invites()
 	if err != nil || !usersOf(invites)[m.ID] {
@@ -103,8 +108,9 @@ func (s *Service) isNewcomer(m command.NodeRecord, v *meta.View) bool {
 	return hasJustJoined || awaitsReport
 }
 
-// marksLostServer reports whether a announces a server that a recovery has since left behind. While there is any
-// server, it is false, so that one cannot hide behind a lost machine's name.
+// marksLostServer reports whether a says that a machine became a server, and a recovery has since left that machine out
+// of the cluster. Such an alert is obsolete. The result is false while the cluster has any server, because a hostile
+// server could otherwise clear its alert by having used a lost machine's name.
 func (a alert) marksLostServer(v *meta.View) bool {
 	if a.Cause.Code != reason.ServerMarked.Code() {
 		return false

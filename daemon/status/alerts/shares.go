@@ -14,8 +14,9 @@ import (
 // maxShares is how many of its newest shares an alert offers to revoke.
 const maxShares = 5
 
-// nameMaker adds the device that has made a link, if any, to cause.Nodes. The machine stays in it, because a stolen
-// one could claim to act for a device.
+// nameMaker appends the name of maker, the device that has made a link, to cause.Nodes. It does nothing if maker is
+// zero. The machine that committed the link stays in the list, because a stolen machine could falsely claim to act for
+// a device.
 func nameMaker(cause *reason.Reason, v *meta.View, maker command.ShareID) error {
 	if maker == (command.ShareID{}) {
 		return nil
@@ -25,7 +26,8 @@ func nameMaker(cause *reason.Reason, v *meta.View, maker command.ShareID) error 
 	return err
 }
 
-// inheritShares makes a offer the shares of an alert that it replaces.
+// inheritShares adds the shares of an earlier alert, which a replaces, to those of a. The user can then still revoke
+// them from the alert. Only the newest maxShares are kept.
 func (a *alert) inheritShares(earlier alert) {
 	all := slices.Compact(slices.Concat(earlier.Shares, a.Shares))
 	a.Shares = all[max(0, len(all)-maxShares):]

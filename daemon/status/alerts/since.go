@@ -8,8 +8,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// since returns the value of reason.Reason.Since for an alert, given the current state v. It is nil
-// while the alert's own hint is right.
+// since says what has happened since the alert was raised, judging by the current state v: for example, that the action
+// was undone or the folder was removed. The result becomes reason.Reason.Since, and replaces the alert's usual advice.
+// It is nil while that advice still applies.
 func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 	switch a.Cause.Code {
 	case reason.MachineJoined.Code(), reason.CopyJoined.Code(), reason.KeyReplaced.Code():
@@ -21,13 +22,16 @@ func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 		return nil, nil // The hint does not depend on the state.
 	}
 	applied, err := v.AppliedIndex()
-	if err != nil || applied < a.Index { // An action is reported before it takes effect.
+	if err != nil || applied < a.Index {
+		// An alert is raised just before its action is applied. Until then, v would wrongly suggest that the action has
+		// been undone.
 		return nil, err
 	}
 	if a.Cause.Is(reason.ServerMarked) || a.Cause.Is(reason.ServerUnmarked) {
 		return a.sinceServerChange(v)
 	}
-	if a.Cause.Code == reason.DeviceAdded.Code() { // It has no folder.
+	if a.Cause.Code == reason.DeviceAdded.Code() {
+		// A device belongs to no single folder, so outcome cannot judge it.
 		remaining, err := a.revocable(v, now)
 		if err != nil || len(remaining) > 0 {
 			return nil, err
@@ -41,7 +45,8 @@ func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 	return &reason.Reason{Code: code, Folder: a.Cause.Folder, Revision: a.Cause.Revision, Detail: a.Cause.Detail}, nil
 }
 
-// outcome returns the code for since, or "" if there is none.
+// outcome does the work of since for an alert about a folder. It returns the code of what has happened since the alert,
+// or "" if the alert's advice still applies.
 func (a alert) outcome(v *meta.View) (reason.Code, error) {
 	grantsAccess := a.isAboutLoginOrLink() || a.Cause.Code == reason.AccessAdded.Code() || a.Cause.Code == reason.FolderShared.Code()
 	f, exists, err := v.Folder(a.Folder)
@@ -71,7 +76,8 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 		if err != nil || stillShared {
 			return "", err
 		}
-		if a.isAboutLoginOrLink() { // The alert stays, because a thief would revoke a link after using it.
+		if a.isAboutLoginOrLink() {
+			// Do not call this undone, because a thief would revoke a link after using it.
 			return reason.SinceRevoked.Code(), nil
 		}
 		return reason.SinceUndone.Code(), nil
@@ -91,7 +97,8 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 			return "", nil
 		}
 		pruned, err := countPruned(v.In(f.ID))
-		if pruned > a.Pruned { // The shorter policy may have done its harm.
+		if pruned > a.Pruned {
+			// Revisions were pruned in the meantime, and restoring the policy does not bring them back.
 			return reason.SincePolicyRestored.Code(), err
 		}
 		return reason.SinceUndone.Code(), err
@@ -99,8 +106,8 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 	return a.revisionOutcome(v.In(a.Folder))
 }
 
-// notResumed returns the value of reason.Reason.Since for a removed folder that has been restored, but that this
-// machine has not begun to sync again. Otherwise it returns nil.
+// notResumed is for an alert about a removed folder that has since been restored. If this machine has not begun to sync
+// the folder again, it returns a reason that says how to resume. Otherwise it returns nil.
 func (s *Service) notResumed(a alert) *reason.Reason {
 	root := s.opts.StoppedAt(a.Folder)
 	if root == "" {
@@ -118,7 +125,8 @@ func countPruned(folder *meta.FolderView) (count uint64, err error) {
 	return count, err
 }
 
-// revisionOutcome is like outcome for an alert whose hint names a revision.
+// revisionOutcome is like outcome, for an alert whose advice is to go back to a revision: one about a mass rewrite or a
+// deleted tag.
 func (a alert) revisionOutcome(folder *meta.FolderView) (reason.Code, error) {
 	retained, _, _, err := folder.Retained(a.base())
 	switch {

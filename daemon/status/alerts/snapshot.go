@@ -11,8 +11,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// inventory is the part of the state that a snapshot can take away. A snapshot does not contain the
-// commands that led to it, so their effects are found by comparison.
+// inventory is a copy of the parts of the state that alerts watch, taken just before a snapshot replaces the state. A
+// snapshot does not contain the commands that led to it, so destructive ones can be found only by comparing the new
+// state with the inventory.
 type inventory struct {
 	folders []folderInventory
 	members []command.NodeRecord // those that have finished joining
@@ -23,7 +24,8 @@ type inventory struct {
 	relay command.Relay
 	// shares has the hexadecimal IDs of all shares. It is nil in an inventory that was never taken.
 	shares map[string]bool
-	// merged is true if this node has itself put its revisions into the snapshot, under new numbers.
+	// merged is true if this node made the snapshot itself, by merging its history into another cluster's. Its
+	// revisions then have new numbers and hashes, but are not lost.
 	merged bool
 }
 
@@ -105,9 +107,10 @@ func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err 
 	return out, err
 }
 
-// losses returns an alert for everything in the inventory that v lacks or protects less, and for each
-// new share or changed server, relay or site. Where the state does not record who did it, the alert has no
-// author, and its time is now. The alerts are valid even if there is an error.
+// losses compares the inventory with v, the state after a snapshot. It returns an alert for everything that v lacks or
+// protects less well, for each new share, and for each changed server, relay or site. If the state does not record who
+// made a change, the alert has no author and its time is now. The alerts that it returns are valid even if it also
+// returns an error.
 func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Folder, id.Node) bool) ([]alert, error) {
 	var out []alert
 	add := func(f id.Folder, cause *reason.Reason) {
@@ -120,7 +123,8 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 	failures := []error{namesErr}
 	for _, f := range before.folders {
 		causes, err := f.losses(v, names, now, before.merged, mustKeep)
-		if err != nil { // The folder was readable before.
+		if err != nil {
+			// The folder was readable before the snapshot, so treat its history as replaced.
 			failures = append(failures, err)
 			causes = []*reason.Reason{reason.HistoryReplaced()}
 		}
@@ -157,7 +161,8 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 		cause.Nodes = nameOf(share.CreatedBy, names)
 		cause.Time = share.Created
 		failures = append(failures, nameMaker(cause, v, share.Maker))
-		if share.Kind == command.ShareDevice { // Its other shares are repeats of this alert.
+		if share.Kind == command.ShareDevice {
+			// A device has one share for each folder. Their alerts are identical, so the list merges them into one.
 			out = append(out, alert{Cause: *cause, Shares: []command.ShareID{share.Device}})
 			continue
 		}
@@ -233,7 +238,8 @@ func (before folderInventory) losses(
 		}
 	}
 
-	// It is not known which of the two policies applied to a prune.
+	// A snapshot does not show whether a prune came before or after a change of policy. So report the prune only if
+	// both policies would have kept a dropped revision.
 	dropped := meta.NewlyPruned(before.pruned, after.pruned)
 	early, err := prunedEarly(folder, dropped, now, policyOf(oldPolicy), policyOf(newPolicy))
 	if err != nil || !early {

@@ -6,8 +6,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// leftToServer judges the end of a keeper's role in folder f. It returns nil unless copies=auto then leaves the
-// history to one server. That is routine, but any member can pose as a server.
+// leftToServer is called when the keeper ended stops storing the history of folder f. It returns the cause of an alert
+// if the setting copies=auto then leaves the history to a single server, and nil otherwise. Handing history to a server
+// is routine, but the user is told because any member can declare itself a server.
 func leftToServer(v *meta.View, f id.Folder, ended id.Node) (*reason.Reason, error) {
 	r, err := v.Keepers(f).Replication()
 	if err != nil {
@@ -23,8 +24,9 @@ func leftToServer(v *meta.View, f id.Folder, ended id.Node) (*reason.Reason, err
 	return reason.LeftToServer(safeName(server.Name)), nil
 }
 
-// stillHeld returns the value of reason.Reason.Since that says how long a checkpoint keeps the history of the
-// alert's folder on this machine. It is nil if none does, or if the machine is a keeper.
+// stillHeld is for an alert that history was left to a server. It returns a reason that says until when a checkpoint on
+// this machine still holds the folder's history, which is how long the user has to object. It returns nil if no
+// checkpoint does, or if this machine is a keeper of the folder.
 func (s *Service) stillHeld(a alert, v *meta.View) *reason.Reason {
 	r, err := v.Keepers(a.Folder).Replication()
 	if err == nil && r.Keeper(s.opts.Self).Active {

@@ -6,17 +6,19 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// span is what a burst has done to the files of one revision, and so what a rollback to that revision
-// would bring back. It compares files with their state at Base, so it counts each file once without
-// having to remember which it has seen.
+// span counts what a burst has done to the files of one base revision, and so what a rollback to that revision would
+// bring back. Each change is judged against the file's state at Base. A file that changes many times is therefore
+// counted once, without a list of the files that have been seen.
 type span struct {
-	// Base is the revision, and Files is the number of files that it had. The burst had created Own of them.
+	// Base is the revision that files are compared with, and Files is the number of files in it. Own is how many of
+	// those files the burst itself had created before Base.
 	Base  id.Revision `json:"base"`
 	Files int         `json:"files"`
 	Own   int         `json:"own,omitempty"`
-	// Rewritten counts the files of Base that have another content or name.
+	// Rewritten counts the files of Base whose content or name has changed.
 	Rewritten int `json:"rewritten,omitempty"`
-	// Deleted counts the files of Base that are gone. The burst had created DeletedOwn of them.
+	// Deleted counts the files of Base that are gone. DeletedOwn is how many of those the burst itself had created.
+	// Created counts the files that the burst has added since Base.
 	Deleted    int `json:"deleted,omitempty"`
 	DeletedOwn int `json:"deleted_own,omitempty"`
 	Created    int `json:"created,omitempty"`
@@ -25,9 +27,12 @@ type span struct {
 // harmed returns the number of files of Base that are not intact.
 func (s span) harmed() int { return s.Rewritten + s.Deleted }
 
-// count returns the number of files that count towards a mass rewrite. The author's own new files are
-// taken to be temporary, unless it has also deleted half of the others. Unless the burst is unguarded,
-// a deleted file counts only if a new one may have taken its place: the rest is left to package deleteguard.
+// count returns the number of files that count towards a mass rewrite: all rewritten files, and some of the deleted
+// ones.
+//
+// Files that the burst created and then deleted are taken for temporary files, and count only if it has also deleted at
+// least half of the other files. Plain deletions are the job of package deleteguard. So unless the burst is unguarded,
+// deletions count only up to the number of new files, which may be encrypted replacements.
 func (s span) count(unguarded bool) int {
 	deleted := s.Deleted
 	if older := s.Deleted - s.DeletedOwn; 2*older < s.Files-s.Own {
@@ -48,13 +53,16 @@ func (s span) isMassRewrite(unguarded bool) bool {
 type change struct {
 	id                entry.ID
 	previous, current version
-	// counted is the author's last version before current, or zero if it has made none in the burst.
+	// counted is the author's previous version of the file in this burst, or zero if there is none. The spans have
+	// already counted that version, and must take it back before they count current.
 	counted version
-	// own is true if the burst had created the file. It is set only if current deletes or undeletes it.
+	// own is true if the burst itself had created the file. It is computed only if current deletes the file or brings
+	// it back, because it matters only for span.DeletedOwn.
 	own bool
 }
 
-// add counts a change, and reports whether it harms a further file.
+// add counts change c in place of the author's earlier change to the same file, if there is one. It reports whether c
+// harms a file that was not counted as harmed before.
 func (s *span) add(t *history.Tree, c change) bool {
 	original := c.previous
 	if original.revision > s.Base {
