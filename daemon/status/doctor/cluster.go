@@ -28,8 +28,8 @@ func checkReachability(f Facts) []api.Finding {
 	return orDefault(out, ok(render.OnlyNode))
 }
 
-// reachability describes the connection to m. Any route will do, whichever node dialed. An
-// unreachable node is only a note, because machines are often switched off.
+// reachability describes the connection to m. A direct and a relayed connection are both fine, whichever node dialed.
+// An unreachable node is only a note, because machines are often switched off.
 func reachability(m Member) api.Finding {
 	c := m.Connection
 	rtt := "not measured yet"
@@ -125,7 +125,8 @@ func checkVersion(f Facts) []api.Finding {
 	return orDefault(out, ok("all known machines run version %s", f.Node.Version))
 }
 
-// awaitingQuorum reports what does not sync without a quorum.
+// awaitingQuorum returns findings for the changes that machines cannot exchange directly, and that therefore do not
+// sync until there is a quorum again.
 func awaitingQuorum(folders []Folder) (out []api.Finding) {
 	for _, x := range folders {
 		if x.QueueFull {

@@ -64,7 +64,7 @@ type Node struct {
 	Addresses         []string // all that a running node announces, starting with Advertise
 	LocalIPs          []string // the machine's global unicast addresses
 	Removed           bool
-	Superseded        string // see control.ClusterStatus
+	Superseded        string // see api.ClusterStatus.Superseded
 	Leader            string
 	Voter             bool
 	// Voters and VotersOnline include this node if it votes.
@@ -73,14 +73,16 @@ type Node struct {
 	Quorum               bool
 	Servers              []string // names of the servers that may vote
 	OftenAlone           bool     // it is nearly always on, but often without a quorum
-	// Following is as in api.ClusterStatus.
+	// Following is set while this node is waiting to rejoin a cluster that was recovered without it. See
+	// api.ClusterStatus.Following.
 	Following *reason.Reason
-	// Relay is nil if there is none.
+	// Relay is the state of the connection to the relay, or nil if no relay is set.
 	Relay *api.RelayStatus
-	// PortMapping is nil if it is off. OutsideAdvice is the result of portmap.Advice.
+	// PortMapping is nil if port mapping is off. OutsideAdvice says why machines on other networks may be unable to
+	// connect, or is nil. See portmap.Advice.
 	PortMapping   *api.PortMapping
 	OutsideAdvice *reason.Reason
-	// Public is nil if it is off.
+	// Public describes how links and logins are served. It is nil if public access is off.
 	Public *api.PublicStatus
 }
 
@@ -120,10 +122,11 @@ type Folder struct {
 	Clashes      []Clash
 	// MoreClashes is true if Clashes is truncated.
 	MoreClashes bool
-	// Waiting and QueueFull come from folder.Tentative.
+	// While there is no quorum, Waiting counts the paths that cannot sync until it returns, and QueueFull is true if no
+	// more saves can be exchanged with peers. See folder.Tentative.
 	Waiting   int
 	QueueFull bool
-	// NoRoom is the result of space.LackOfRoom.
+	// NoRoom says why this machine has no room for the folder's history, or is nil. See space.LackOfRoom.
 	NoRoom *reason.Reason
 }
 

@@ -41,7 +41,9 @@ func checkDisk(f Facts) []api.Finding {
 			out = append(out, about(x.Name, ok("%s is read-only and needs no free space", x.Root)))
 			continue
 		}
-		// Unlike a home directory, a folder can be on a very small disk. Equal sizes are taken for one disk.
+		// A folder can be on a very small disk, such as a USB stick, where the fixed limits of lowSpace would always
+		// complain. So if the folder is not on the home's disk, it is enough that a quarter of its disk stays free. Two
+		// disks of exactly the same size are assumed to be the same disk.
 		pending := uint64(max(x.PendingBytes, 0))
 		hasOwnDisk := x.Disk.Total > 0 && x.Disk.Total != f.Home.Disk.Total
 		hasRoom := hasOwnDisk && x.Disk.Free >= pending+x.Disk.Total/4

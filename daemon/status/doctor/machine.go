@@ -83,13 +83,16 @@ func checkDaemon(f Facts) []api.Finding {
 		render.FixNotRunning), render.CommandStart)}
 }
 
-// neededFiles returns the lowest acceptable file descriptor limit. With it, a flood of every way in at once leaves
-// enough for syncing.
+// neededFiles returns the lowest acceptable file descriptor limit. At that limit, enough descriptors remain for syncing
+// even if strangers open as many connections as they are allowed on every listener at once.
 func neededFiles(f Facts) uint64 {
 	const (
-		// The stores use a few hundred. Strangers can hold 448 at the sync port, and 576 through a relay.
+		// The stores use a few hundred descriptors. Connections from strangers can hold 448 more at the sync port, and
+		// 576 through a relay.
 		forSyncing = 2048
-		// The gateway's budgets, with one open file for each connection that has a valid secret.
+		// These follow the web gateway's limits on connections: forListener for its configured listener, and
+		// forEntrances for those that public access opens. A connection with a valid secret counts twice, because it
+		// may also have a file open.
 		forListener  = 1024 + 2*256
 		forEntrances = 4*256 + 2*2*256
 	)

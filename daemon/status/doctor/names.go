@@ -74,7 +74,7 @@ func (f nameFolder) key(p string) string {
 		return dir + strings.ToLower(name)
 	}
 	if !utf8.ValidString(name) {
-		return p // such filesystems do not allow invalid UTF-8
+		return p // filesystems that fold names reject invalid UTF-8, so it cannot clash
 	}
 	return dir + norm.NFC.String(f.fold.String(norm.NFC.String(name)))
 }

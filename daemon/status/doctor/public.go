@@ -26,5 +26,6 @@ func checkPublic(f Facts) []api.Finding {
 	return []api.Finding{finding}
 }
 
-// onlyFromInside lists the warnings with which a site may well work for visitors from the internet.
+// onlyFromInside lists the warnings that may only concern access from the local network. The site may well work for
+// visitors from the internet, so these are notes and not problems.
 var onlyFromInside = []reason.Code{reason.NoHairpin.Code(), reason.ClosedInside.Code(), reason.LocalNameWrong.Code(), reason.NameNotChecked.Code()}

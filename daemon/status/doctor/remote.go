@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
-// staleDiskAge is how old the copy on an unplugged disk gets before the user is asked to update it.
+// staleDiskAge is how old the backup on an unplugged disk gets before the user is asked to plug the disk in.
 const staleDiskAge = 30 * 24 * time.Hour
 
 func checkRemotes(f Facts) (out []api.Finding) {
@@ -21,7 +21,8 @@ func checkRemotes(f Facts) (out []api.Finding) {
 	for _, r := range f.Remotes {
 		x := ok("%s, which makes it, reports no failure", r.Writer)
 		switch {
-		case r.Cause.Is(reason.RemoteFull): // The system's error would not say how old the copy is.
+		case r.Cause.Is(reason.RemoteFull):
+			// Use the full message and not the system's error, because the message says how old the backup is.
 			x = withFix(problem("%s", render.Message(r.Cause)), "%s", render.Hint(r.Cause))
 		case r.Cause != nil:
 			x = withFix(problem("%s", cmp.Or(r.Cause.Detail, render.Message(r.Cause))), "%s", render.Hint(r.Cause))
