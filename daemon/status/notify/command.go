@@ -51,8 +51,9 @@ type command struct {
 	home    string
 }
 
-// run runs the command and waits for it. Other members choose the names in n, so nothing from n
-// may become part of the command line.
+// run runs the user's command and waits for it. n contains file and folder names that other members can choose. It is
+// therefore passed only in the environment and on standard input, never on the command line, where a name could inject
+// a command.
 func (c command) run(ctx context.Context, n notification) error {
 	input, err := json.Marshal(n)
 	if err != nil {

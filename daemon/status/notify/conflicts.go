@@ -24,7 +24,8 @@ func newConflictLister(node api.Service, log *slog.Logger) *conflictLister {
 	return &conflictLister{node: node, log: log, listed: make(map[string]folderVersion)}
 }
 
-// listAgain is for a caller that could not report the last result.
+// listAgain forgets which folders have been listed, so that the next call of newConflicts asks about all of them. Call
+// it if the last result could not be shown, or those conflicts would not be found again until their folder changes.
 func (l *conflictLister) listAgain() { clear(l.listed) }
 
 // newConflicts returns the unreported open conflicts in the folders that this node syncs, and advances marks.

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// sessionInterval is the time between attempts to find the user's session. Each tries to open one socket.
+	// sessionInterval is the time between attempts to find the user's desktop session. An attempt is cheap, because it
+	// only tries to open one socket.
 	sessionInterval = 20 * slowclock.Period
 	// desktopInterval is the time between status requests while the status keeps changing.
 	desktopInterval = 2 * slowclock.Period
@@ -36,7 +37,8 @@ type Desktop struct {
 	digest *digest
 }
 
-// NewDesktop returns a Desktop that continues where the last one in the same home has stopped.
+// NewDesktop returns a Desktop. It loads the record of what has been shown from the home directory, so that a restart
+// does not repeat notifications.
 func NewDesktop(o DesktopOptions) *Desktop {
 	node := api.NewClient(string(o.Home))
 	return &Desktop{opts: o, node: node, digest: newDigest(o.Home, node, o.Log)}
@@ -56,7 +58,7 @@ func (d *Desktop) Run(ctx context.Context) {
 	}
 }
 
-// serve returns when the session or ctx ends.
+// serve watches the node's status and shows notifications on screen, until the desktop session ends or ctx is done.
 func (d *Desktop) serve(ctx context.Context, screen *desktop.Notifier) {
 	show := func(m message) error { return screen.Show(ctx, d.clickable(ctx, m)) }
 	var after uint64
@@ -97,7 +99,8 @@ func (d *Desktop) clickable(ctx context.Context, m message) desktop.Notification
 	return n
 }
 
-// open signs in only now, because a one-time URL expires long before most clicks.
+// open opens a page of the web UI in the browser, signed in. It gets the one-time sign-in URL only when the user
+// clicks, because a URL made together with the notification would usually have expired by then.
 func (d *Desktop) open(ctx context.Context, page string) error {
 	login, err := api.OpUILogin.Call(ctx, d.node, api.UILoginRequest{Page: page})
 	if err != nil {
@@ -116,7 +119,7 @@ func (d *Desktop) ReportExit(ctx context.Context, cause error) {
 	d.digest.exit(cause, d.opts.Now(), func(m message) error { return desktop.Notify(ctx, m.title, m.body) })
 }
 
-// sleep reports whether ctx has outlasted the interval.
+// sleep waits for interval and returns true. It returns false at once if ctx is done first.
 func sleep(ctx context.Context, interval time.Duration) bool {
 	select {
 	case <-ctx.Done():

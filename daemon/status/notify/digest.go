@@ -17,15 +17,17 @@ const (
 	topicPause = 15 * time.Minute
 	// remindAfter is when a condition that has lasted is shown again.
 	remindAfter = 7 * day
-	// forgetAfter is how long a condition must be seen to be gone before its return is news. Most are missing from
-	// the status just after a start.
+	// forgetAfter is how long a condition must stay away before its return causes a new notification. Most conditions
+	// are briefly missing from the status just after a start, so without this delay every restart would show them
+	// again.
 	forgetAfter = 10 * time.Minute
 	// flushInterval limits how often the state is written when nothing was shown.
 	flushInterval = 10 * time.Minute
 )
 
-// digest decides what the desktop shows, and when. Nothing counts as reported until it has been shown, so what happens
-// before a login or during a topic's pause comes later, if it still matters.
+// digest decides what the desktop shows, and when. Nothing counts as reported until it has been shown. So news that
+// arrives before the user has logged in, or during the topicPause after a similar notification, is shown later if it
+// still applies.
 type digest struct {
 	file      string
 	log       *slog.Logger
@@ -35,14 +37,15 @@ type digest struct {
 	saved   desktopState
 	dirty   bool
 	flushed time.Time
-	// present and absent say since when this process has seen, or not seen, the condition with each key.
+	// present says, by key, since when each current condition has been in the status. absent says since when each
+	// condition that was once shown has been missing from it. Neither survives a restart.
 	present, absent map[string]time.Time
 }
 
 // desktopState is the content of home.ShownFile.
 type desktopState struct {
 	savedState
-	// Conditions, by key, and Topics say when each was last shown.
+	// Conditions says, by key, when each condition was last shown. Topics says the same for each topic.
 	Conditions map[string]time.Time `json:"conditions"`
 	Topics     map[topic]time.Time  `json:"topics"`
 	Sent       map[string]sentMark  `json:"sent"` // by folder ID
@@ -83,7 +86,8 @@ func (d *digest) check(ctx context.Context, st api.Status, now time.Time, show f
 	var alerts []uint64
 	for _, a := range st.Alerts {
 		switch news := alertItem(a); {
-		case a.Activity: // It is not marked as shown, because it needs a decision again if its cause returns.
+		case a.Activity:
+			// Do not record this alert as shown. If its cause returns, it needs a decision, and must be shown then.
 			continue
 		case slices.Contains(d.saved.Alerts, a.ID):
 		case d.pauses(news.topic, now):
@@ -106,14 +110,17 @@ func (d *digest) check(ctx context.Context, st api.Status, now time.Time, show f
 		return err
 	}
 	d.saved.Conflicts = conflictMarks
-	if len(alerts) > 0 { // A halted node lists none.
+	if len(alerts) > 0 {
+		// A halted node lists no alerts. Keep the old IDs then, or all alerts would be shown again later.
 		d.saved.Alerts = alerts
 	}
 	d.record(due, now)
 	return nil
 }
 
-// dueConditions returns those of the current conditions that have lasted long enough, and are news.
+// dueConditions returns the current conditions that should be shown now: those that have lasted for their delay, were
+// not shown within remindAfter, and whose topic is not pausing. It also forgets the conditions that have been gone for
+// forgetAfter.
 func (d *digest) dueConditions(current []item, now time.Time) (due []item) {
 	since := func(times map[string]time.Time, key string) time.Time {
 		if t, ok := times[key]; ok {
@@ -148,7 +155,8 @@ func (d *digest) dueConditions(current []item, now time.Time) (due []item) {
 	return due
 }
 
-// exit shows the error that stops the daemon. If a service manager keeps restarting it, that happens once a day.
+// exit shows the error that stops the daemon. It shows the same error at most once a day, because a service manager may
+// keep restarting a daemon that keeps failing.
 func (d *digest) exit(cause error, now time.Time, show func(message) error) {
 	text := api.ErrorText(cause)
 	isRepeat := text == d.saved.ExitError && isWithin(day, d.saved.Topics[topicExit], now)
@@ -167,7 +175,9 @@ func (d *digest) pauses(t topic, now time.Time) bool {
 	return isWithin(topicPause, d.saved.Topics[t], now)
 }
 
-// isWithin compares wall clocks, which count the time asleep. A clock that was set far back silences nothing.
+// isWithin reports whether then and now are less than limit apart. It compares wall-clock times, because the monotonic
+// clock may stop while the machine sleeps. It uses the absolute difference, so that setting the clock far back does not
+// suppress notifications until the clock has caught up.
 func isWithin(limit time.Duration, then, now time.Time) bool {
 	return now.Round(0).Sub(then).Abs() < limit
 }
@@ -183,7 +193,8 @@ func (d *digest) record(shown []item, now time.Time) {
 	d.flush()
 }
 
-// flush writes the state if it has changed. A failure is expected when the news is a full disk.
+// flush writes the state if it has changed. A failure is only logged at debug level, because it is to be expected when
+// the notification was about a full disk.
 func (d *digest) flush() {
 	if !d.dirty {
 		return

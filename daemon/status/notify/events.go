@@ -39,8 +39,9 @@ func exitEvent(err error) event {
 	return event{Message: "the daemon has stopped: " + api.ErrorText(err), Cause: reason.Other(api.ErrorText(err))}
 }
 
-// conflictMark separates the conflicts of a folder that were reported from newer ones. Numbers
-// alone are not enough, because they are reused after a cluster recovers with a shorter history.
+// conflictMark holds the highest number and the latest time among the reported conflicts of a folder. A conflict is new
+// if it exceeds either. The number alone is not enough, because numbers are reused after a cluster recovers with a
+// shorter history.
 type conflictMark struct {
 	Number uint64    `json:"number"`
 	Time   time.Time `json:"time"`
@@ -63,7 +64,8 @@ func (m conflictMark) advance(title string, open []api.Conflict) (events []event
 			})
 		}
 	}
-	if len(events) == 0 { // the list may be outdated while the log is replayed
+	if len(events) == 0 {
+		// Keep the old mark, because the list may be outdated while the log is being replayed.
 		return nil, m
 	}
 	return events, next
@@ -77,7 +79,8 @@ func newAlerts(alerts []api.Alert, reported []uint64) (events []event, next []ui
 			events = append(events, event{Message: render.Text(a.Cause), Folder: a.Cause.Folder, Path: a.Cause.Path, Cause: a.Cause})
 		}
 	}
-	if len(events) == 0 { // a halted node lists no alerts
+	if len(events) == 0 {
+		// Keep the old IDs. A halted node lists no alerts, and they would all be reported again later.
 		return nil, reported
 	}
 	return events, next

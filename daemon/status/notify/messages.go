@@ -20,7 +20,7 @@ const (
 	stoppedDelay = time.Minute
 )
 
-// topic is what the items under one title have in common.
+// topic is a class of items. The items of one topic share a notification title, and one topicPause.
 type topic string
 
 const (
@@ -35,7 +35,7 @@ const (
 	topicAlert    topic = "alert"
 )
 
-// titles lists the most important topic first.
+// titles has the notification title for each topic, with the most important topic first.
 var titles = []struct {
 	topic topic
 	text  string
@@ -56,7 +56,8 @@ type item struct {
 	topic topic
 	text  string // complete sentences
 	page  string // the route in the web UI that has the remedy
-	// key identifies a lasting condition, which is shown once it has lasted for delay.
+	// key identifies a lasting condition, such as a full disk, so that it is not shown again at every check. It is
+	// empty for a single event. A condition is shown only once it has lasted for delay.
 	key   string
 	delay time.Duration
 }
@@ -96,7 +97,8 @@ func conflictItem(folders []api.FolderStatus, e event) item {
 	return item{topic: topicConflict, text: text, page: "/conflicts"}
 }
 
-// alertItem gives dangers a topic of their own, so that they do not wait for the pause after lesser alerts.
+// alertItem converts an alert to an item. Urgent alerts and mass rewrites get a topic of their own, so that they are
+// not held back by the topicPause that follows a less important alert.
 func alertItem(a api.Alert) item {
 	news := item{topic: topicAlert, text: render.Message(a.Cause) + ".", page: homePage}
 	if a.Urgent || hasCode(a.Cause, reason.FilesRewritten.Code(), reason.GuestDeletedFiles.Code(), reason.MountDeletedFiles.Code()) {
@@ -119,7 +121,8 @@ func unsentItem(f api.FolderStatus) item {
 	return item{topic: topicUnsent, text: text, page: homePage, key: "unsent/" + f.ID, delay: reconnectDelay}
 }
 
-// conditionItems words the conditions that are worth an interruption. A single path that cannot sync is not.
+// conditionItems returns an item for each condition in st that is worth interrupting the user for. It leaves out single
+// paths that cannot sync.
 func conditionItems(st api.Status) (out []item) {
 	for _, e := range conditions(st) {
 		c := item{key: string(e.Cause.Code) + "/" + e.Folder, page: homePage, delay: stoppedDelay}
@@ -127,7 +130,8 @@ func conditionItems(st api.Status) (out []item) {
 		case e.Cause.Is(reason.DeletionsHeld): // See folderItems.
 			continue
 		case hasCode(e.Cause, reason.DiskFull.Code(), reason.StoppedDiskFull.Code(), reason.SnapshotDiskFull.Code(), reason.HistoryDiskFull.Code()):
-			// One disk causes several of these, in every folder.
+			// One full disk causes several of these reasons, in every folder. They share a key, so that the user gets
+			// one notification.
 			c = item{topic: topicDisk, key: "disk_full", page: spacePage(st, e.Folder), delay: errorDelay}
 			c.text = "This machine has no room for new files or versions. Free up some space, and syncing continues."
 		case hasCode(e.Cause, reason.HistoryFillsDisk.Code(), reason.HistoryCrowdsDisk.Code()):
@@ -156,7 +160,8 @@ func folderItems(f api.FolderStatus) (out []item) {
 	folder := cmp.Or(f.Title, f.Name)
 	for _, h := range f.Held {
 		const format = "%d files are gone from %s. The other machines keep them until you confirm that or bring them back."
-		key := fmt.Sprintf("held/%s/%d", f.ID, h.Since.Unix()) // The next deletion is news, however soon it comes.
+		// The key includes the time, so that a second mass deletion is shown even if it follows the first closely.
+		key := fmt.Sprintf("held/%s/%d", f.ID, h.Since.Unix())
 		out = append(out, item{topic: topicHeld, text: fmt.Sprintf(format, h.Deletes, folder), page: page, key: key})
 	}
 	if f.Share != nil && f.Share.State == api.LinkStopped && f.Share.Cause != nil {
@@ -168,7 +173,8 @@ func folderItems(f api.FolderStatus) (out []item) {
 	return out
 }
 
-// spacePage returns the page that frees space in a folder, which may be empty.
+// spacePage returns the web UI's page for freeing space in a folder. It returns the home page if folder is "", or if
+// the node has halted.
 func spacePage(st api.Status, folder string) string {
 	if folder == "" || st.Cluster.Halted {
 		return homePage
@@ -176,7 +182,8 @@ func spacePage(st api.Status, folder string) string {
 	return api.FolderPage(folder, "space", "")
 }
 
-// describe leaves out the advice, which names commands. The page has it.
+// describe words a cause as one sentence for a notification. It leaves out the advice, which names terminal commands.
+// The page that the notification opens has the remedy.
 func describe(folder string, cause *reason.Reason) string {
 	if folder == "" {
 		return "On this machine: " + render.Message(cause) + "."

@@ -1,9 +1,10 @@
-// Package notify tells the user when a node needs attention. Notifier runs notify_command, and Desktop shows
-// notifications. Each remembers what it has reported, because a desktop is not always there.
+// Package notify tells the user when a node needs attention. Notifier runs the user's notify_command, and Desktop shows
+// desktop notifications. They keep separate records of what they have reported, because the command can run at any
+// time, whereas the desktop must wait until the user is logged in.
 //
-// Each is a client of the control API, so it cannot block syncing. It compares successive
-// states instead of queueing events. Whatever happens while the command runs, or during the pause
-// that follows, is therefore combined into one notification of each kind.
+// Both are clients of the control API, so they cannot block syncing. They compare successive states instead of queueing
+// events. Whatever happens while the command runs, or during the pause that follows, is therefore combined into one
+// notification of each kind.
 package notify
 
 import (
@@ -41,7 +42,8 @@ type savedState struct {
 	Conflicts map[string]conflictMark `json:"conflicts"` // by folder ID
 	// Alerts holds the IDs of the alerts that were reported.
 	Alerts []uint64 `json:"alerts,omitempty"`
-	// ExitError is the last fatal error reported. It prevents a restart loop from repeating it.
+	// ExitError is the last fatal error that was reported. A daemon that keeps being restarted, and keeps failing with
+	// this error, does not report it again.
 	ExitError string `json:"exit_error,omitempty"`
 }
 
@@ -121,7 +123,9 @@ func (n *Notifier) sendAlerts(ctx context.Context, alerts []api.Alert) bool {
 		return false
 	}
 	n.send(ctx, kindAlert, events)
-	if ctx.Err() == nil { // Otherwise they are reported after the next start.
+	if ctx.Err() == nil {
+		// A shutdown may have interrupted the command. In that case the alerts stay unrecorded, and are sent again
+		// after the next start.
 		n.saved.Alerts = reported
 		n.save()
 	}

@@ -12,17 +12,19 @@ import (
 // two searches of a folder's history.
 const reconnectDelay = 5 * time.Minute
 
-// unsentFinder finds the folders with saves that have reached no other machine for a day. Their age comes from history
-// or from a stored mark, never from a timer, so it includes the time for which the machine was off.
+// unsentFinder finds the folders with saves that have reached no other machine for a day. It takes the age of a save
+// from the folder's history or from a stored sentMark. A timer would not do, because it would leave out the time for
+// which the machine was off.
 type unsentFinder struct {
 	node    api.Service
 	marks   map[string]sentMark     // by folder ID
 	folders map[string]*folderWatch // by folder ID
 }
 
-// sentMark holds what a node forgets when it restarts.
+// sentMark records when a folder's saves were last delivered, and since when they have been stuck. It is stored on
+// disk, because the node's status has neither fact after a restart.
 type sentMark struct {
-	// Delivered is a time at which another machine had all saves.
+	// Delivered is a time at which another machine had all of this machine's saves. Older saves need no warning.
 	Delivered time.Time `json:"delivered,omitzero"`
 	// Stuck is when changes began to wait for the end of a pause, or for the owner of a share.
 	Stuck time.Time `json:"stuck,omitzero"`
@@ -39,7 +41,8 @@ type saveCount struct {
 	queued int
 }
 
-// find also reports whether it has changed the marks.
+// find returns an item for each folder in st whose saves have been undelivered for a day. changed is true if it has
+// updated u.marks, which the caller must then save.
 func (u *unsentFinder) find(ctx context.Context, st api.Status, now time.Time) (out []item, changed bool) {
 	for _, f := range st.Folders {
 		before := u.marks[f.ID]
@@ -85,7 +88,7 @@ func (u *unsentFinder) find(ctx context.Context, st api.Status, now time.Time) (
 	return out, changed
 }
 
-// lastSaveBefore returns the zero value if there is none.
+// lastSaveBefore returns the newest save in folder f that was made before t, or the zero value if there is none.
 func (u *unsentFinder) lastSaveBefore(ctx context.Context, f api.FolderStatus, t time.Time) (api.LogCommit, error) {
 	var save api.LogCommit
 	request := api.LogRequest{Target: api.Target{Folder: f.Name}, Until: t, Limit: 1, Steps: true}
@@ -105,8 +108,9 @@ func savedAt(c api.LogCommit) time.Time {
 	return c.Saved
 }
 
-// stuckSince returns the new value of sentMark.Stuck. A folder that is starting reports no changes, so only a folder
-// that can send again clears it.
+// stuckSince returns the new value of sentMark.Stuck for f, given its old value since. The mark is cleared only when
+// the folder can send again. It is not enough that the folder reports no changes, because one that is still starting
+// reports none either.
 func stuckSince(f api.FolderStatus, since, now time.Time) time.Time {
 	canSend := f.State != api.StatePaused
 	if f.Share != nil {
@@ -155,10 +159,12 @@ func othersOf(f api.FolderStatus, self string) (o otherMachines) {
 
 func (o otherMachines) haveAll(f api.FolderStatus) bool {
 	switch {
-	case !o.exist, f.State == api.StateScanning, f.State == api.StatePaused: // The queue may not be known.
+	case !o.exist, f.State == api.StateScanning, f.State == api.StatePaused:
+		// A folder that is scanning or paused may have changes that it has not counted yet.
 		return false
 	case f.QueuedSaves == 0:
-		// While the log is replayed the head is too low, so it takes a machine that is there to confirm it.
+		// While the log is being replayed, f.HeadRevision is too low, and an offline machine could seem to have
+		// everything. So also require that another machine is online and syncing.
 		return o.receiving && o.revision >= f.HeadRevision
 	case f.Tentative == nil:
 		return false
