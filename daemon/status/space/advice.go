@@ -12,14 +12,16 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// A size is worth mentioning from minBytes on. A part of a folder must also be 1/minShare of what the folder takes.
+// The advice mentions only sizes of at least minBytes. It mentions a part of a folder's data only if that part is also
+// at least 1/minShare of the space that the folder takes on this machine.
 const (
 	minBytes = 1 << 20
 	minShare = 10
 )
 
-// LackOfRoom explains why the machine self cannot store a folder's history. It returns nil if it can, or need not.
-// spare is that of chunks.Space, and working is the size of the folder's current files.
+// LackOfRoom explains why the machine self cannot store a folder's history. It returns nil if the machine has room, or
+// is not meant to store the history. spare is how many bytes can be written before the disk counts as low, and is
+// negative beyond that point. working is the size of the folder's current files.
 func LackOfRoom(self id.Node, folder string, r meta.Replication, spare, working int64) *reason.Reason {
 	own := r.Keeper(self)
 	replacedServer := own.NoRoom && r.IsServer(self)
@@ -39,22 +41,26 @@ type adviser struct {
 	self        id.Node
 	name        func(id.Node) string
 	replication meta.Replication
-	// afterUpgrade is set below level.Household. It is how this machine would describe its disk at that level.
+	// afterUpgrade is how this machine would describe its disk once the cluster has been upgraded to level.Household.
+	// It is nil if the cluster is already at that level.
 	afterUpgrade *command.Disk
 	// largeFiles is true if the average file is large enough for a reflink.
 	largeFiles bool
-	// spare is that of chunks.Space. diskFull is true if incoming files wait for room.
+	// spare is how many bytes can be written before the disk counts as low; see chunks.Space. diskFull is true if the
+	// folder's incoming files wait for room.
 	spare    int64
 	diskFull bool
-	// crowded is true if files, of any folder, need the room that this history takes.
+	// crowded is true if the disk with this folder's history is full, or too full for the incoming files of any folder.
 	crowded bool
 }
 
-// advise explains the parts of used that matter.
+// advise returns an explanation for each large part of the space that a folder uses, with a way to free that part if
+// there is one.
 func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
 	stored := used.StoredCurrent + used.StoredOlder
 	worthMentioning := max(minBytes, (used.Local+stored)/minShare)
-	if a.crowded { // Even a small part may be all that the files lack.
+	if a.crowded {
+		// Freeing even a small part may be enough to make room for the files.
 		worthMentioning = minBytes
 	}
 	add := func(bytes int64, r *reason.Reason) {
@@ -89,8 +95,9 @@ func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
 	return advice
 }
 
-// makeWay says how to give up this machine's history at once. That is for its user to decide: it may leave fewer
-// copies (G10), and another machine must not be able to bring it about by adding files (G11).
+// makeWay tells the user how to free the space of this machine's history at once, because files need the room. Lockstep
+// never does that by itself. It could leave fewer copies than the folder asks for, and a hostile machine could then
+// erase this machine's history just by adding files.
 func (a adviser) makeWay() *reason.Reason {
 	r := a.replication
 	var others []string
@@ -117,7 +124,9 @@ func (a adviser) makeWay() *reason.Reason {
 	return reason.SpaceCached()
 }
 
-// aboutCopy tries out ever larger changes, and offers the first that would relieve this machine.
+// aboutCopy explains why this machine stores a second copy of the current files as history, and how to avoid that. It
+// simulates ever larger changes, and suggests the first after which other keepers would store the history: no change at
+// all, no longer asking for full history here, setting copies=auto, and making another machine a server.
 func (a adviser) aboutCopy() *reason.Reason {
 	r := a.replication
 	if others := a.successors(r); others != nil {
@@ -146,7 +155,7 @@ func (a adviser) aboutUpgrade(r meta.Replication) *reason.Reason {
 	if a.afterUpgrade.Reflinks && a.largeFiles {
 		return reason.SpaceCopyReflink()
 	}
-	// The others do not describe their disks yet, so suppose that they are like this one.
+	// Before the upgrade, the other machines do not report their disks. Assume that theirs are like this machine's.
 	for _, k := range r.Keepers {
 		if !k.IsBucket() {
 			k.Disk = *a.afterUpgrade
@@ -159,7 +168,8 @@ func (a adviser) aboutUpgrade(r meta.Replication) *reason.Reason {
 	return reason.SpaceCopy()
 }
 
-// possibleServer returns the machine with the largest disk that, as the first server, would relieve this one.
+// possibleServer looks for a machine that would take over the history from this one if the user made it the cluster's
+// first server. It prefers the machine with the largest disk.
 func (a adviser) possibleServer(r meta.Replication) (id.Node, bool) {
 	own := r.Keeper(a.self)
 	if len(r.Servers) > 0 || !r.IsCostly(own) {
@@ -180,7 +190,8 @@ func (a adviser) possibleServer(r meta.Replication) (id.Node, bool) {
 	return id.Node{}, false
 }
 
-// successors names those who would store the history, or returns nil if this machine is one of them.
+// successors names the machines and backups that would be chosen to store the history, given r. It returns nil if this
+// machine would be one of them.
 func (a adviser) successors(r meta.Replication) (names []string) {
 	for _, k := range keeper.Predict(r) {
 		switch {
@@ -196,7 +207,7 @@ func (a adviser) successors(r meta.Replication) (names []string) {
 	return names
 }
 
-// with returns a copy of r that has the record k, in the place of the old one if there is one.
+// with returns a copy of r that contains the keeper record k, replacing any record with the same ID.
 func with(r meta.Replication, k command.Keeper) meta.Replication {
 	r.Keepers = slices.Clone(r.Keepers)
 	if i := slices.IndexFunc(r.Keepers, func(old command.Keeper) bool { return old.ID == k.ID }); i >= 0 {

@@ -71,7 +71,8 @@ func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out a
 	switch r.Mode {
 	case "send":
 		p.download = 0
-		p.current.small = min(p.current.all, p.current.small+files.download) // What is not here has no reflink.
+		// A send-only folder downloads no files, so the history of the files that it lacks cannot be a reflink.
+		p.current.small = min(p.current.all, p.current.small+files.download)
 	case "receive":
 		p.current = files.remote
 	}
@@ -99,7 +100,8 @@ func openNearest(path string) (dir vfs.FS, base string, exists bool, err error) 
 	return dir, base, exists, err
 }
 
-// readFolder adds the named folder to files, if it exists. It returns who offers to store its history, or will.
+// readFolder looks up the named folder in the cluster, and adds its files and versions to the survey. It returns the
+// folder's offers to store history. For a folder that does not exist yet, it returns the offers to be expected.
 func (e *Estimator) readFolder(ctx context.Context, name string, files *survey) (meta.Replication, error) {
 	v := e.Machine.View()
 	defer v.Close()
@@ -120,7 +122,8 @@ func (e *Estimator) readFolder(ctx context.Context, name string, files *survey) 
 	return r, files.compare(ctx, v.In(f.ID), r.Head)
 }
 
-// newFolder returns the offers for a new folder, supposing that the servers have room.
+// newFolder predicts which machines will offer to store the history of a new folder. It assumes that every server does,
+// and has room.
 func (e *Estimator) newFolder() meta.Replication {
 	r := meta.Replication{Copies: meta.DefaultCopies, Auto: e.Level() >= level.Household}
 	for _, m := range e.Members.Records() {
@@ -133,8 +136,9 @@ func (e *Estimator) newFolder() meta.Replication {
 	return r
 }
 
-// canReflink tries to clone a file of the directory. It must not create one there, so for an empty directory on the
-// home's disk, one of the home's stands in.
+// canReflink reports whether files in the surveyed directory can be cloned into the history store, so that their
+// history takes no extra space. It finds out by cloning one. An estimate must not create files in the user's directory,
+// so if the directory is empty and on the home's disk, it tries a file of the home instead.
 func (e *Estimator) canReflink(files *survey, onHomeDisk bool) bool {
 	if files.sample != "" {
 		return e.canClone(files.dir, files.sample)
@@ -188,7 +192,8 @@ func (p plan) estimate() api.FolderEstimate {
 	case others == nil:
 		out.History = history
 	}
-	// A machine's own files may use more of the disk than those that it receives, but then nothing else is stored.
+	// storedAtFirst is true if the history of files that are already here fits, but only by using the reserve that
+	// keeps the disk from counting as low. The first copy is then stored, but later versions are not.
 	storedAtFirst := out.Download == 0 && out.History <= historyRoom
 	historyRoom = min(historyRoom, p.room.Spare)
 	out.HistoryFits = out.History <= historyRoom
@@ -224,9 +229,11 @@ func (p plan) estimate() api.FolderEstimate {
 	return out
 }
 
-// otherKeepers names those who are expected to store the history. It returns nil if this machine has to.
+// otherKeepers names the machines and backups that are expected to store the history. It returns nil if this machine
+// will have to store it. fits says whether this machine has room for the history.
 func (p plan) otherKeepers(fits bool) []string {
-	if p.partial { // Such a machine makes no offer.
+	if p.partial {
+		// A machine that syncs only a part of a folder does not offer to store its history.
 		return p.successors(p.replication)
 	}
 	own := p.replication.Keeper(p.self)

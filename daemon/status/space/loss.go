@@ -16,19 +16,20 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// A machine is a member or a remote, with what has been found to depend on it.
+// A machine is a member or a backup. loss accumulates what would be lost if it were destroyed.
 type machine struct {
 	id   id.Node
 	disk map[id.Folder]peers.FolderState
 	loss api.Loss
 }
 
-// contentKey is half of a content's hash, because there is one in memory for each version of a folder.
+// contentKey is the first half of a content's hash. Using only half saves memory, because there is a key for each
+// version in a folder.
 type contentKey [16]byte
 
 func keyOf(c entry.Content) contentKey { return contentKey(c.Hash[:]) }
 
-// withRemotes appends the remotes in r that machines lacks.
+// withRemotes appends the backups in r that are not yet in machines.
 func withRemotes(machines []*machine, r meta.Replication) []*machine {
 	for _, k := range r.Records() {
 		known := slices.ContainsFunc(machines, func(m *machine) bool { return m.id == k.ID })
@@ -39,11 +40,13 @@ func withRemotes(machines []*machine, r meta.Replication) []*machine {
 	return machines
 }
 
-// holders says who is known to have some content.
+// holders says which members and backups are known to have one file content. It keeps only the first of each and
+// whether there are more, which is enough to tell whether a copy is the only one.
 type holders struct {
 	member, remote           *machine // the first of each
 	moreMembers, moreRemotes bool
-	// counted is true once the content is part of the result.
+	// counted is true once the content has been considered for the losses, so that it is not counted again as an older
+	// version.
 	counted bool
 }
 
@@ -70,7 +73,8 @@ func (h *holders) dependsOn(m *machine) bool {
 	return h.member == nil || h.member == m
 }
 
-// noteRemote tells the only member with the content which remote stands in for it, if one does.
+// noteRemote handles content that only one member and some backup have. It adds the backup to that member's
+// NeedsRemotes, because the member can be lost safely only as long as the backup survives.
 func (h *holders) noteRemote() {
 	if h.member == nil || h.moreMembers || h.remote == nil {
 		return
@@ -88,8 +92,9 @@ type history interface {
 	Tree(root id.Path, r id.Revision, fn func(meta.Version) error) error
 }
 
-// countLosses adds to each machine what the folder could lose with it. A copy counts if a keeper has confirmed it,
-// or if it is a current file on a machine that has the whole folder. Caches do not, since they may be evicted.
+// countLosses adds to each machine's loss the files and versions of the folder that may exist only on that machine. A
+// copy counts if a keeper has confirmed it, or if it is a current file on a machine that has the whole folder. Copies
+// in caches do not count, because they may be evicted.
 func countLosses(ctx context.Context, folder history, r meta.Replication, machines []*machine) error {
 	onMembers := r
 	onMembers.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), command.Keeper.IsBucket)
@@ -126,7 +131,8 @@ func countLosses(ctx context.Context, folder history, r meta.Replication, machin
 	if err != nil {
 		return err
 	}
-	// A rename makes a version too, so each older content counts only once.
+	// Now count the older versions. Several can have the same content, for example after a rename, so count each
+	// content only once.
 	return folder.EachContent(func(c meta.Content) error {
 		key := keyOf(c.Content)
 		h := held[key]
@@ -179,7 +185,8 @@ func isLost(r meta.Replication, p meta.Position) bool {
 	})
 }
 
-// describeLoss fills in what follows from the counts of l. alone is true if there is no other machine or remote.
+// describeLoss returns l with the reasons and the summary that follow from its counts. alone is true if there is no
+// other machine or backup.
 func describeLoss(l api.Loss, alone bool) api.Loss {
 	if l.Files > 0 {
 		l.Reasons = append(l.Reasons, reason.LosesFiles(l.Files, l.FileBytes))

@@ -1,8 +1,8 @@
-// Package space explains the figures about storage: what takes space on this machine and what would free it,
-// what would be lost with each machine, and what a folder will need before it is added.
+// Package space explains the figures about storage: what takes space on this machine and what would free it, what would
+// be lost with each machine, and what a folder will need before it is added.
 //
-// It changes nothing. It predicts with the rules of the packages that decide, and where it cannot know, it errs
-// towards a greater loss or need.
+// It changes nothing. Its predictions call the same rules that the real decisions use, such as keeper.Predict. Where it
+// lacks a fact, it errs towards reporting a greater loss or a greater need for space.
 package space
 
 import (
@@ -38,7 +38,7 @@ type Reporter struct {
 	Level   func() level.Level
 	// UploadBytes returns how many bytes have arrived of the uploads that are not complete.
 	UploadBytes func() int64
-	// UploadSenders says whose uploads those are.
+	// UploadSenders says who is sending the uploads that are not complete.
 	UploadSenders func() ([]api.UploadSender, error)
 }
 
@@ -58,7 +58,8 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 	if err != nil {
 		return out, err
 	}
-	// A guest neither decides nor knows where the owner stores a shared folder.
+	// Select the folders to advise on. That excludes a folder that someone else shares with this machine (a mirror),
+	// because a guest neither decides nor knows where the owner stores it.
 	folders = slices.DeleteFunc(folders, func(f meta.Folder) bool {
 		wanted := req.Folder == "" || req.Folder == f.Name
 		return !wanted || f.Removed || f.IsMirror()
@@ -89,8 +90,8 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 	return out, nil
 }
 
-// losses returns what the given folders would lose with each member, and with each remote that has an only copy.
-// They are sorted by name.
+// losses predicts what the given folders would lose if a machine were destroyed. It returns a result for each member,
+// and for each backup that has the only copy of something, sorted by name.
 func (r *Reporter) losses(ctx context.Context, v *meta.View, folders []meta.Folder) ([]api.Loss, error) {
 	if len(folders) == 0 {
 		return nil, nil

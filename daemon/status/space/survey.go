@@ -25,8 +25,8 @@ func (s *sizes) add(size int64) {
 	}
 }
 
-// A survey measures a directory and the folder that it is about to join. It reads no content, so it takes files
-// with the same path for the same file.
+// A survey measures a local directory, and the cluster's folder that the directory is about to be synced with. It reads
+// no file content, so it assumes that files with the same path are the same file.
 type survey struct {
 	dir   vfs.FS
 	only  *ignore.Only
@@ -59,7 +59,8 @@ func (s *survey) scan(ctx context.Context) error {
 	return s.walk(ctx, "")
 }
 
-// walk counts the files below dir that would sync. Those that cannot be read would not.
+// walk counts the files below dir that would sync. It ignores errors from reading the directory, because files that
+// cannot be read would not sync either.
 func (s *survey) walk(ctx context.Context, dir id.Path) error {
 	names, _ := s.dir.ReadDir(dir)
 	s.rules.Put(dir, watcher.ReadRules(s.dir, dir))
