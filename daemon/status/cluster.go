@@ -39,9 +39,10 @@ type ClusterReporter struct {
 	Interruptions *Interruptions
 	// Notice describes recent changes to the cluster. See Notices.Cluster.
 	Notice func() []*reason.Reason
-	// Superseded returns the value of api.ClusterStatus.Superseded.
+	// Superseded names the backup from which a newer cluster was recovered without this node, or returns "".
 	Superseded func() string
-	// IsFullBucket reports whether a keeper is a bucket that has no room. Its record does not say that.
+	// IsFullBucket reports whether a keeper is a backup that has run out of room. The keeper's replicated record does
+	// not contain that fact.
 	IsFullBucket func(command.Keeper) bool
 }
 
@@ -59,10 +60,13 @@ func (c *ClusterReporter) Nodes(ctx context.Context, _ api.NodesRequest) ([]api.
 	return nodes, nil
 }
 
-// confirm finds out whether the members that seem to be online still are. An idle node checks that only rarely.
+// confirm checks that the members which seem to be online still are. An idle node checks its connections only rarely,
+// so a report could otherwise show a machine as online long after it has gone.
 func (c *ClusterReporter) confirm(ctx context.Context) { c.Peers.Confirm(ctx, c.Members.Nodes()...) }
 
-// freshness contacts the members as far as req calls for.
+// freshness reports how up to date this node's view of the cluster is. A background request is answered from what the
+// node already knows, so that polling causes no network traffic. Any other request, and any linearizable one, contacts
+// the members first.
 func (c *ClusterReporter) freshness(ctx context.Context, req api.StatusRequest) (api.Freshness, error) {
 	if req.Background && !req.Linearizable {
 		return c.Quorum.KnownFreshness(), nil
@@ -74,7 +78,8 @@ func (c *ClusterReporter) freshness(ctx context.Context, req api.StatusRequest) 
 // connectivity returns the members, their connections and the quorum.
 func (c *ClusterReporter) connectivity() api.ClusterStatus {
 	raft := c.Raft.Status()
-	if c.Members.SelfRemoved() { // Raft notices only after a timeout
+	if c.Members.SelfRemoved() {
+		// Raft itself would go on reporting the old leader until a timeout.
 		raft.Leader = id.Node{}
 		raft.HasQuorum = false
 	}
@@ -135,11 +140,13 @@ func (c *ClusterReporter) connected(m id.Node) bool {
 	return c.Transport.Link(m).Route != transport.Unreachable
 }
 
-// snapshot is like connectivity but adds notices.
+// snapshot returns the result of connectivity, with the cluster's level, the progress of an upgrade and the notices for
+// the user added. It also tells c.Interruptions which voters are online.
 func (c *ClusterReporter) snapshot() api.ClusterStatus {
 	st := c.connectivity()
 	st.Level = int(c.Transport.Levels.Present())
-	if summary.UpgradeNeeded(st) == nil { // That is a problem, and is reported as one.
+	if summary.UpgradeNeeded(st) == nil {
+		// An upgrade that is required is reported as a problem instead, and not as progress.
 		st.Upgrade = c.Upgrades.Progress()
 	}
 	voters := slices.DeleteFunc(slices.Clone(st.Nodes), func(m api.ClusterMember) bool { return m.Role != "voter" })
@@ -182,7 +189,8 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 	return st
 }
 
-// longCatchUp is the amount of metadata, in bytes, from which its arrival is worth a notice.
+// longCatchUp is how many bytes of metadata a node that is behind must have received before the status says that it is
+// catching up. A smaller amount arrives too quickly to be worth a notice.
 const longCatchUp = 64 << 10
 
 func (c *ClusterReporter) member(rec command.NodeRecord) api.ClusterMember {
@@ -202,7 +210,8 @@ func (c *ClusterReporter) member(rec command.NodeRecord) api.ClusterMember {
 	link := c.Transport.Link(rec.ID)
 	conn := api.Connection{Route: api.Route(link.Route.String()), RTTS: link.RTT.Seconds(), Cause: connectionCause(link.Err)}
 	switch {
-	case c.Members.SelfRemoved(): // it no longer dials
+	case c.Members.SelfRemoved():
+		// A removed node no longer dials, so there is no connection error to show.
 		conn.Cause = reason.NotRecognized()
 	case link.Route == transport.Direct && link.Outbound:
 		m.Address = link.Address
@@ -244,7 +253,9 @@ func peerNode(name string, online bool, st peers.FolderState) api.FolderNode {
 		Blocked: p.Blocked, NeverSynced: p.NeverSynced, LocalOnly: p.LocalOnly, Held: p.Held, Skipped: p.Skipped,
 	}
 	if len(summary.Obstacles(n)) == 0 {
-		n.Blocked = max(st.Blocked, 0) // a local change was in the way, and the retry is still to come
+		// The peer names no lasting problem. Any paths that it counts as blocked met a local change, and will be
+		// retried.
+		n.Blocked = max(st.Blocked, 0)
 	}
 	for _, x := range p.Sample {
 		if x.Reason != "" {
@@ -264,8 +275,8 @@ func (c *ClusterReporter) sources(f id.Folder) (names []string) {
 	return names
 }
 
-// holders lists the peers that may have the content of a revision: its author, those that
-// reported applying it, and those that have not sent a heartbeat yet.
+// holders lists the peers that may have the content of revision rev: the revision's author, the peers that have
+// reported applying it, and the peers about which nothing is known because they have sent no heartbeat yet.
 func (c *ClusterReporter) holders(f id.Folder, rev id.Revision, author id.Node) (out []api.WhyHolder) {
 	for _, m := range c.Members.Nodes() {
 		if h, known := c.Peers.Last(m); known {

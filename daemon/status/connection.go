@@ -66,7 +66,7 @@ const (
 	// logDelay is how long a change of connectivity must last before it is logged. It hides
 	// restarts, elections and the first seconds after startup.
 	logDelay = 4 * time.Second
-	// logPoll is the interval between checks while a change has not yet lasted that long.
+	// logPoll is the interval between checks while a change has not yet lasted for logDelay.
 	logPoll = 2 * time.Second
 )
 
@@ -159,7 +159,8 @@ type debounced struct {
 	since          time.Time // when latest was first seen
 }
 
-// update records the current value and reports whether it has just become the stable one.
+// update records the current value. It reports true once for each change, when the new value has lasted for logDelay
+// and replaces d.stable.
 func (d *debounced) update(value string, now time.Time) bool {
 	if value != d.latest {
 		d.latest = value

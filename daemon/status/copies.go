@@ -9,10 +9,12 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// copyNoticePeriod is how long the status mentions a copy of a machine that does not join.
+// copyNoticePeriod is how long the status mentions a refused copy of a machine. See copyNotices.
 const copyNoticePeriod = 7 * 24 * time.Hour
 
-// copyNotices names the members of which this node has recently refused a copy, unless it has joined.
+// copyNotices returns a notice for each member of which this node has recently refused a copy. A copy is a second
+// machine that uses the member's key, for example after a disk was cloned. The notice ends early if the member has
+// since admitted a new machine, which is taken to be the copy joining under a key of its own.
 func (c *ClusterReporter) copyNotices() (out []*reason.Reason) {
 	copies := c.Transport.Copies()
 	members := c.Members.Records()

@@ -40,7 +40,7 @@ type Diagnostics struct {
 	Folders Folders
 	Chunks  *chunks.Store
 	Remotes func() ([]api.Remote, error)
-	// OftenAlone is that of cluster.UptimeMeter.
+	// OftenAlone reports whether this node is nearly always on, but often has no quorum. See cluster.UptimeMeter.
 	OftenAlone func() bool
 	// Public handles api.OpPublicStatus.
 	Public func(context.Context, api.PublicStatusRequest) (api.PublicStatus, error)

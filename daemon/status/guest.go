@@ -6,12 +6,14 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 )
 
-// ShareReporter describes the only folder of a node that syncs an accepted share. It is implemented by *guest.ShareState.
+// ShareReporter describes a folder that someone else has shared with this machine. Each accepted share is synced by a
+// separate node, which has only that folder. It is implemented by *guest.ShareState.
 type ShareReporter interface {
 	Status() api.AcceptedShare
 }
 
-// applyShare makes st describe a folder that someone else shares. The owner takes the place of the quorum.
+// applyShare adjusts st for a folder that someone else shares with this machine. Such a folder commits through its
+// owner, so its state depends on the connection to the owner and not on a quorum.
 func applyShare(st *api.FolderStatus, share api.AcceptedShare, info folder.Info) {
 	st.Share = &share
 	st.State = manager.State(info, share.State != api.LinkOffline)

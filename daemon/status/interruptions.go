@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// tickInterval is also how much longer than it was a pause can appear to be.
+	// tickInterval is the time between checks for a pause. A pause is measured from one check to the next, so its
+	// reported length can be too long by this much.
 	tickInterval = slowclock.Period
 	// minSuspension is the shortest pause that is reported if its cause is known.
 	minSuspension = 900 * time.Millisecond
@@ -22,12 +23,14 @@ const (
 	minStall = 10 * time.Second
 	// signalWait is how long a resumed process can run before SIGCONT is delivered.
 	signalWait = time.Second
-	// minDisconnection is the shortest loss of contact that is reported. It is longer
-	// than a peer's restart but shorter than the heartbeat timeout.
+	// minDisconnection is the shortest loss of contact that is reported. It is long enough to hide the restart of a
+	// peer, and short enough to include every loss that was noticed through the heartbeat timeout.
 	minDisconnection = 3 * time.Second
-	// reconnectGrace is how long after a pause a loss of contact is attributed to it.
+	// reconnectGrace is how long after a pause a loss of contact counts as an effect of the pause. The status then
+	// reports the pause, which is the real cause.
 	reconnectGrace = 15 * time.Second
-	// catchUpDelay is how long it may take to learn of commits missed during an interruption.
+	// catchUpDelay is how long the node may need, after an interruption, to learn of the commits that it has missed.
+	// Until then, idle folders do not prove that it has caught up.
 	catchUpDelay = 2 * time.Second
 )
 
@@ -105,7 +108,8 @@ func (in *Interruptions) tick() {
 	in.pause = in.gap
 }
 
-// noteResumed records that the process was suspended during the gap that has just ended.
+// noteResumed handles SIGCONT. If a gap between ticks has just ended, and the machine was not asleep during it, the
+// signal shows that the process was suspended, for example with Ctrl-Z.
 func (in *Interruptions) noteResumed() {
 	in.tick()
 	in.mu.Lock()
@@ -116,7 +120,9 @@ func (in *Interruptions) noteResumed() {
 	}
 }
 
-// refresh looks for a pause that has only just ended. It waits for the SIGCONT that would explain one.
+// refresh records a pause that has only just ended, so that the first status after the pause mentions it. If the pause
+// has no known cause yet, refresh waits up to signalWait for a SIGCONT. A suspended process would otherwise be reported
+// as starved by a busy machine.
 func (in *Interruptions) refresh() {
 	in.tick()
 	in.mu.Lock()

@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// lostAfter is how long downloads of a file must have failed before it can count as lost. A version
-	// that is overwritten before anyone has fetched it is also nowhere, but the next one soon replaces it.
+	// lostAfter is how long downloads of a file must have failed before the file can count as lost. The delay avoids a
+	// false alarm for a version that was overwritten before anyone fetched it: no machine has that content either, but
+	// a newer version soon replaces it.
 	lostAfter = 5 * time.Second
 	// lostSearchTime limits how long a request asks the other members about one folder.
 	lostSearchTime = 2 * time.Second
-	// lostAnswerTime is how long their answers are reused. Otherwise an open web page would repeat the
-	// questions every second.
+	// lostAnswerTime is how long the members' answers about some content are cached. Without the cache, an open web
+	// page would make this node ask them again every second.
 	lostAnswerTime = 30 * time.Second
 )
 
@@ -59,8 +60,9 @@ func NewLostFinder(
 	return &LostFinder{search: search, lastHeartbeat: lastHeartbeat, members: members, answers: map[id.Digest]lostAnswer{}}
 }
 
-// find returns the lost files among those that e fails to download, sorted by path. It returns none unless
-// this node knows the newest revision, and can ask every member.
+// find returns the lost files among those that e fails to download, sorted by path. It returns none unless this node
+// knows the newest revision and can ask every member, because a newer version or an absent member could still supply
+// the file.
 func (l *LostFinder) find(
 	ctx context.Context, v *meta.FolderView, e *folder.Engine, st api.FolderStatus, c api.ClusterStatus,
 ) (lost []api.LostFile, err error) {
@@ -91,8 +93,9 @@ func (l *LostFinder) find(
 	return lost, nil
 }
 
-// examine reports whether the version of p at head is lost, and finds the newest one that is not. If a member
-// does not answer, p does not count as lost. A guess could lead the user to give up a version that exists.
+// examine reports whether the version of p at head is lost. If so, it also finds the newest earlier revision to which p
+// can be rolled back. If a member does not answer, p does not count as lost, because a wrong guess could lead the user
+// to give up a version that still exists.
 func (l *LostFinder) examine(
 	ctx context.Context, v *meta.FolderView, p id.Path, head id.Revision,
 ) (file api.LostFile, isLost bool, err error) {
@@ -101,7 +104,8 @@ func (l *LostFinder) examine(
 		return file, false, err
 	}
 	if newest.Entry.Kind != entry.File {
-		return file, false, nil // It only waits for another path.
+		// Only files have content to lose. This entry merely waits for another path.
+		return file, false, nil
 	}
 	saved, err := savedContent(v, newest)
 	if err != nil {
@@ -157,15 +161,17 @@ func (l *LostFinder) examine(
 	return file, true, nil
 }
 
-// authorHasOnDisk reports whether the machine that made c has applied it. That machine has the content, or
-// is about to commit a newer version, as happens while a program keeps writing to a large file.
+// authorHasOnDisk reports whether the machine that made commit c says that it has applied c. If so, the file is not
+// lost: that machine either has the content or is about to commit a newer version, as happens while a program keeps
+// writing to a large file.
 func (l *LostFinder) authorHasOnDisk(c meta.Commit) bool {
 	if !l.members.IsMember(c.Node) {
 		return false
 	}
 	heartbeat, _ := l.lastHeartbeat(c.Node)
 	st, _ := folderState(heartbeat, c.Folder)
-	return st.Applied >= c.Revision && st.Problems.Skipped == 0 // A send-only machine counts what it skips as applied.
+	// A send-only machine counts the changes that it skips as applied, so its revision alone proves nothing.
+	return st.Applied >= c.Revision && st.Problems.Skipped == 0
 }
 
 // authorStoppedSyncing reports whether the machine that made c is a member that no longer syncs the folder.
@@ -199,8 +205,8 @@ func (l *LostFinder) ask(ctx context.Context, f id.Folder, c meta.Content) (isNo
 	return isNowhere, true
 }
 
-// savedContent returns the content of the file x, and the position at which it was saved. That precedes
-// x.Revision if a parent directory has been moved since.
+// savedContent returns the content of the file version x, and the position in history at which that content was saved.
+// The position is earlier than x.Revision if a parent directory has been moved since the save.
 func savedContent(v *meta.FolderView, x meta.Version) (meta.Content, error) {
 	entries := v.Entries()
 	record := entries.At(x.ID, x.Revision)
@@ -208,8 +214,8 @@ func savedContent(v *meta.FolderView, x meta.Version) (meta.Content, error) {
 	return meta.Content{Position: position, Content: x.Entry.Content}, entries.Err()
 }
 
-// rollbackResult returns the version that a rollback of p to target brings back. If nothing was at p then,
-// that is the version which the file had under its former name.
+// rollbackResult returns the version that rolling p back to revision target would restore. If nothing was at p in that
+// revision because the file was renamed later, it returns the version under the file's former name.
 func rollbackResult(v *meta.FolderView, p id.Path, target, head id.Revision) (meta.Version, error) {
 	then, _, err := v.At(p, target)
 	if err != nil || then.Entry.Kind != entry.Absent {

@@ -45,16 +45,17 @@ type Notices struct {
 	Repair func() *reason.Reason
 	// Purge says why purged data remains on this node, or returns nil.
 	Purge func() *reason.Reason
-	// Refusals is propose.Proposer.Refusals.
+	// Refusals returns the folders whose queued saves the cluster refuses to commit. See propose.Proposer.Refusals.
 	Refusals func() []propose.Refusal
-	// Visitors says why this node has stopped serving its shares, or returns nil.
+	// Visitors says why this node has stopped serving its shares to other people, or returns nil.
 	Visitors func() *reason.Reason
-	// Unaware names the machines that have not heard of a revocation.
+	// Unaware names the machines that have not heard that a share was revoked, and so may still serve it.
 	Unaware func() []*reason.Reason
 }
 
-// Storage describes damage to this node's data and how it is being repaired, folders that were removed,
-// shares that it has stopped serving, and revoked ones that other machines still serve.
+// Storage returns the notices about this node's data: damage and its repair, lack of space, saves that were refused,
+// folders that were removed, shares that this node has stopped serving, and revoked shares that other machines may
+// still serve.
 func (n *Notices) Storage() []*reason.Reason {
 	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.refusedSaves(), n.refusedMountSaves(), n.space(), n.Forecast())
 	out = slices.Concat(out, n.historyInTheWay(), n.removedFolders(), n.Unaware())
@@ -104,7 +105,8 @@ func (n *Notices) space() (out []*reason.Reason) {
 	return out
 }
 
-// historyInTheWay names the folders whose files wait for room on a disk of which history takes a noticeable part.
+// historyInTheWay returns a notice for each folder whose incoming files wait for disk space while stored history takes
+// a noticeable part of the same disk. The user could then make room by moving the history elsewhere.
 func (n *Notices) historyInTheWay() (out []*reason.Reason) {
 	for _, state := range n.Folders.States() {
 		if !state.AwaitsRoom() {
@@ -114,7 +116,8 @@ func (n *Notices) historyInTheWay() (out []*reason.Reason) {
 		dirs, _ := n.Chunks.PackDirs() // Failures of the stores are reported elsewhere.
 		var packs int64
 		for _, dir := range dirs {
-			if dir.Total == diskSize { // Equal sizes are taken for one disk.
+			if dir.Total == diskSize {
+				// Two disks of exactly the same size are assumed to be the same disk.
 				packs += dir.Packs
 			}
 		}
@@ -127,8 +130,8 @@ func (n *Notices) historyInTheWay() (out []*reason.Reason) {
 	return out
 }
 
-// savedRefs names the Git repositories that have refs which lost a conflict. Failures of the stores
-// are reported elsewhere.
+// savedRefs names the Git repositories in which a ref, such as a branch, lost a conflict and was saved under another
+// name. It ignores errors from the databases, which are reported elsewhere.
 func (n *Notices) savedRefs() (out []*reason.Reason) {
 	v := n.Machine.View()
 	defer v.Close()
@@ -187,7 +190,8 @@ func (n *Notices) Cluster() []*reason.Reason {
 	return out
 }
 
-// removedFolders names the folders that stopped syncing here because they were removed from all machines.
+// removedFolders returns a notice for each folder that stopped syncing here because it was removed from all machines.
+// The notice lasts for a day. If the folder has been restored since, the notice says that instead, and does not expire.
 func (n *Notices) removedFolders() (out []*reason.Reason) {
 	v := n.Machine.View()
 	defer v.Close()
@@ -228,7 +232,8 @@ func (n *Notices) pendingFolders() (out []*reason.Reason) {
 	return out
 }
 
-// refusedMountSaves names the folders that this node does not sync, and whose queued saves the cluster refuses.
+// refusedMountSaves returns a notice for each folder whose queued saves the cluster refuses to commit. This node does
+// not sync these folders; the saves were made through a mount.
 func (n *Notices) refusedMountSaves() (out []*reason.Reason) {
 	v := n.Machine.View()
 	defer v.Close()
@@ -243,7 +248,8 @@ func (n *Notices) refusedMountSaves() (out []*reason.Reason) {
 // refusedSavesPeriod is how long the status says where refused versions were kept.
 const refusedSavesPeriod = 7 * 24 * time.Hour
 
-// refusedSaves says where the versions are that a share's owner has refused, until the user removes them.
+// refusedSaves tells a guest which directory holds the versions that the share's owner has refused. The notice ends
+// when the user removes that directory, or after refusedSavesPeriod.
 func (n *Notices) refusedSaves() []*reason.Reason {
 	var kept outbox.Kept
 	if _, err := n.Local.ReadNote(outbox.KeptNote, &kept); err != nil || time.Since(kept.At) > refusedSavesPeriod {

@@ -26,7 +26,8 @@ const (
 	eventCapacity = 8192
 	// observeInterval is the minimum time between snapshots.
 	observeInterval = 100 * time.Millisecond
-	// recheckInterval is the minimum time between snapshots that look for changes without a signal.
+	// recheckInterval is the minimum time between the extra snapshots that Run takes to find changes which no component
+	// signals.
 	recheckInterval = 2 * time.Second
 	// maxCommitEvents limits the commit events per folder and snapshot to the newest ones.
 	maxCommitEvents = 500
@@ -108,9 +109,10 @@ func (o *Observer) Run(ctx context.Context) error {
 			first = false
 		}
 		o.watchEngines(ctx)
-		// Deleting an uncommitted file signals no change, but taking a snapshot notices it. Peers
-		// would otherwise keep reporting the file. The delay allows 100 checked paths per second.
-		// A scan that finds nothing also ends without a signal.
+		// Two changes are not signaled, so poll while either can happen. One is the end of a scan that found nothing.
+		// The other is the deletion of a file that could not be committed: taking a snapshot notices that the file is
+		// gone, and peers would otherwise keep reporting it as a problem. The delay grows with the number of such
+		// files, so that at most 100 are checked per second.
 		var recheck <-chan time.Time
 		if cur.unsynced > 0 || cur.scanning {
 			recheck = time.After(max(recheckInterval, time.Duration(cur.unsynced)*time.Second/100))
@@ -125,7 +127,8 @@ func (o *Observer) Run(ctx context.Context) error {
 		case <-o.reporter.Changes.wake:
 		}
 		o.reporter.Changes.publish()
-		o.cluster.Peers.KickSoon() // Heartbeats are made from the same state.
+		// Heartbeats report the state that has just changed, so send the peers a new one.
+		o.cluster.Peers.KickSoon()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -352,7 +355,8 @@ func sortedFolders(m map[id.Folder]folderSnapshot) []id.Folder {
 	})
 }
 
-// Record adds an event from another node on this machine, under a new number. It never blocks.
+// Record adds an event from another node in this daemon, such as the node of an accepted share, to this node's event
+// log. The event gets a new sequence number. Record never blocks.
 func (o *Observer) Record(e api.Event) {
 	path, err := api.DecodePath(e.Path, e.PathB64)
 	if err != nil {
@@ -364,7 +368,8 @@ func (o *Observer) Record(e api.Event) {
 	})
 }
 
-// Notify wakes those who wait for a new status, after a change outside the node. It never blocks.
+// Notify wakes the status requests that are waiting for a change. It is for changes that this node cannot see by
+// itself, such as a mount that has started or stopped. It never blocks.
 func (o *Observer) Notify() { o.reporter.Changes.Notify() }
 
 // Events handles api.OpEvents.

@@ -27,8 +27,8 @@ func (d *Diagnostics) outsideAdvice() *reason.Reason {
 	return portmap.Advice(d.Process.Mapper.Status(), d.Process.Listen, addresses)
 }
 
-// AdviseInvite returns a handler for api.OpInvite that calls create once the port mapping is up to
-// date, and adds a notice if the token may not work on other networks.
+// AdviseInvite wraps create, a handler for api.OpInvite. The wrapper first refreshes the router's port mapping, so that
+// the invite has current addresses. It adds a notice if the invite may not work from another network.
 func (d *Diagnostics) AdviseInvite(
 	create func(context.Context, api.InviteRequest) (api.Invite, error),
 ) func(context.Context, api.InviteRequest) (api.Invite, error) {

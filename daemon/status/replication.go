@@ -17,11 +17,12 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// flushInterval is how often a wait repeats its request to the keepers, some of which may be new
-// or have just reconnected.
+// flushInterval is how often a wait asks the keepers again to catch up. A keeper that is new, or has just reconnected,
+// has missed the earlier requests.
 const flushInterval = time.Second
 
-// offerTimeout limits how long a wait looks for new keepers before it finds that too few are planned.
+// offerTimeout limits how long a wait gives new machines and backups to offer to store history, before it fails because
+// the folder has too few keepers. See awaitOffers.
 const offerTimeout = 5 * time.Second
 
 // flushFunc asks all keepers of a folder to catch up now. See keeper.Service.Flush.
@@ -33,8 +34,9 @@ type Keepers interface {
 	Err(f id.Folder) error
 }
 
-// describeReplication explains how far r is from having r.Copies copies of revision r.Head.
-// obstacle returns the reason why a keeper's writer cannot copy, or "".
+// describeReplication explains how far a folder is from having r.Copies copies of its history up to revision r.Head. A
+// keeper is a machine or a backup that stores history, and its writer is the machine that does the copying. obstacle
+// returns the reason why a keeper's writer cannot copy at present, or "".
 func describeReplication(
 	folder string, r meta.Replication, name func(id.Node) string, obstacle func(command.Keeper) reason.Code,
 ) api.Replication {
@@ -63,7 +65,8 @@ func describeReplication(
 		}
 		candidates++
 		switch code := obstacle(k); {
-		case k.Gone && code == reason.KeepersFull.Code(): // It has been replaced because it is full, and is not away.
+		case k.Gone && code == reason.KeepersFull.Code():
+			// The keeper counts as gone because it is full. Say that, and not that it is away.
 			behind[code] = append(behind[code], k.Name)
 		case k.Gone:
 			behind[reason.KeepersGone.Code()] = append(behind[reason.KeepersGone.Code()], k.Name)
@@ -77,7 +80,9 @@ func describeReplication(
 		case !k.Active:
 		case code != "":
 			behind[code] = append(behind[code], name(k.Writer))
-		case len(k.Missing) > 0 && len(paused) > 0: // A paused machine hands out nothing, and may well have them.
+		case len(k.Missing) > 0 && len(paused) > 0:
+			// A paused machine serves no content, and may well have the missing versions. So name the pause as the
+			// cause.
 			behind[reason.KeepersPaused.Code()] = append(behind[reason.KeepersPaused.Code()], paused...)
 		case len(k.Missing) > 0:
 			behind[reason.KeepersIncomplete.Code()] = append(behind[reason.KeepersIncomplete.Code()], k.Name)
@@ -110,7 +115,9 @@ func describeReplication(
 	return out
 }
 
-// noteSoleKeeper says what is at stake if one machine stores the history, and that is as planned.
+// noteSoleKeeper adds a warning to r if the folder has all the copies that its settings ask for, but that is a single
+// copy on one machine, with no backup. The status would otherwise look healthy, although losing one disk would lose the
+// history.
 func noteSoleKeeper(r *api.Replication, state meta.Replication) {
 	hasRemote := slices.ContainsFunc(state.Records(), command.Keeper.IsBucket)
 	if !r.UnderReplicated && len(r.Keepers) == 1 && !hasRemote {
@@ -118,8 +125,9 @@ func noteSoleKeeper(r *api.Replication, state meta.Replication) {
 	}
 }
 
-// noteAbsentCandidates withdraws the advice to accept fewer copies while machines are away that may yet offer one.
-// A recovery ends all offers, so the shortage after it usually passes, whereas a lower setting would stay.
+// noteAbsentCandidates amends a "too few keepers" reason in r with the machines that are away and have not yet said
+// whether they will store history. This replaces the advice to lower the copies setting. After a recovery every machine
+// must offer again, so the shortage usually ends when they return, whereas a lowered setting would stay in force.
 func (c *ClusterReporter) noteAbsentCandidates(v *meta.View, r *api.Replication, state meta.Replication) error {
 	i := slices.IndexFunc(r.Reasons, func(cause *reason.Reason) bool { return cause.Is(reason.TooFewKeepers) })
 	if i < 0 {
@@ -169,15 +177,17 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 	return out
 }
 
-// noneHasRoom reports whether lack of room leaves a folder without a keeper that can store more.
+// noneHasRoom reports whether at least one keeper of a folder is out of room, and no active keeper is left that could
+// store new versions.
 func noneHasRoom(r meta.Replication) bool {
 	isFull := func(k command.Keeper) bool { return k.NoRoom }
 	mayStore := func(k command.Keeper) bool { return k.Active && !k.NoRoom && !k.Gone }
 	return slices.ContainsFunc(r.Keepers, isFull) && !slices.ContainsFunc(r.Keepers, mayStore)
 }
 
-// describeUnstored names the versions that no keeper holds, if none has room for them or this node fails to store
-// them. Otherwise it returns nil.
+// describeUnstored returns a reason that counts the versions which no keeper holds, and names the first one. Such
+// versions are normal while copying is in progress. So it returns nil unless no keeper has room, or failsHere says that
+// this node fails to store history.
 func describeUnstored(folder *meta.FolderView, r meta.Replication, failsHere bool) (*reason.Reason, error) {
 	if !failsHere && !noneHasRoom(r) {
 		return nil, nil
@@ -203,7 +213,8 @@ func describeUnstored(folder *meta.FolderView, r meta.Replication, failsHere boo
 	return out, err
 }
 
-// waitCopies waits until n keepers hold every retained version up to rev. It fails if fewer are planned.
+// waitCopies waits until n keepers hold every retained version up to rev. It fails early if the folder is not meant to
+// have n keepers, because the wait could then never succeed.
 func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n int) (*api.Replication, error) {
 	name := w.folders.Name(f)
 	changed, stop := w.reporter.Machine.Watch()
@@ -223,7 +234,8 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 		r.Copies = n
 		r.Head = rev
 		for i, k := range r.Keepers {
-			if k.IsBucket() && rev > 0 && w.reporter.LacksRecords(k) { // A recovery must find the latest tags too.
+			if k.IsBucket() && rev > 0 && w.reporter.LacksRecords(k) {
+				// Treat the backup as behind, because a recovery from it would lack the latest tags or settings.
 				r.Keepers[i].Watermark = min(k.Watermark, rev-1)
 			}
 		}
@@ -243,7 +255,8 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 		case <-changed:
 		case <-flush.C:
 			request, cancel := context.WithCancel(ctx)
-			time.AfterFunc(flushInterval, cancel) // The keepers carry on.
+			// Canceling only ends the request. The keepers continue to copy.
+			time.AfterFunc(flushInterval, cancel)
 			w.flush(request, f)
 			flush.Reset(flushInterval)
 		case <-ctx.Done():
@@ -272,7 +285,9 @@ func plannedCopies(r meta.Replication) int {
 	return max(r.Copies, active)
 }
 
-// openingRemotes counts the remotes that become keepers once their writers have opened them, which takes a while.
+// openingRemotes counts the working backups that are not yet recorded as keepers in r. A backup becomes a keeper only
+// when the machine that writes it has opened it, which takes a while. A wait must count such a backup as planned, or it
+// would fail just after the user has added one.
 func openingRemotes(r meta.Replication, remotes []api.Remote) (n int) {
 	for _, remote := range remotes {
 		works := remote.State == api.RemoteBehind || remote.State == api.RemoteCurrent
@@ -284,7 +299,8 @@ func openingRemotes(r meta.Replication, remotes []api.Remote) (n int) {
 	return n
 }
 
-// unplanned says what it takes to have r.Copies keepers instead of the planned number.
+// unplanned explains why a folder that is meant to have planned keepers will not get the r.Copies that a wait asks for.
+// Either the copies setting is too low, or too few machines and backups are willing to store history.
 func unplanned(folder string, r meta.Replication, planned int) *reason.Reason {
 	candidates := 0
 	for _, k := range r.Keepers {
@@ -299,7 +315,8 @@ func unplanned(folder string, r meta.Replication, planned int) *reason.Reason {
 	return &reason.Reason{Code: code, Folder: folder, Count: planned, Total: r.Copies}
 }
 
-// awaitOffers lets a machine or a remote that was just added make its offer, which may change the plan.
+// awaitOffers gives a machine or a backup that was just added time to offer to store the folder's history, and then
+// catches up with the log. A new offer may raise the number of planned keepers.
 func (w *Waiter) awaitOffers(ctx context.Context, f id.Folder) {
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()

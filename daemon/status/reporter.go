@@ -79,18 +79,21 @@ type Reporter struct {
 	Lost     *LostFinder
 	Scrub    func() api.ScrubStatus
 	Remotes  func() ([]api.Remote, error)
-	// LostRemotes is admin.Recovery.LostRemotes.
+	// LostRemotes returns the backups that no machine has written since this node recovered the cluster or was
+	// restored. current lists the backups that are being written.
 	LostRemotes func(current []api.Remote) []api.LostRemote
-	// LacksRecords reports whether a keeper is a bucket that has yet to store a tag or setting.
+	// LacksRecords reports whether a keeper is a backup that has yet to store the latest tags or settings.
 	LacksRecords func(command.Keeper) bool
-	// CountConflicts is history.ConflictService.CountOpen.
+	// CountConflicts counts a folder's open conflicts, without those that queued saves resolve. See
+	// history.ConflictService.CountOpen.
 	CountConflicts func(context.Context, *meta.View, id.Folder) (int, error)
 	// Notices describes recent storage incidents. See Notices.Storage.
 	Notices func() []*reason.Reason
-	// Alerts is alerts.Service.List.
+	// Alerts returns the current alerts. See alerts.Service.List.
 	Alerts func() []api.Alert
 	Share  ShareReporter
-	// CheckNetwork has the connections probed if the machine has slept. It must not block.
+	// CheckNetwork starts a probe of the connections if the machine has slept, because they may have died in the
+	// meantime. It must not block.
 	CheckNetwork func()
 
 	lag lagTracker
@@ -140,7 +143,8 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		if fst.Lost, err = r.Lost.find(ctx, v.In(f), e, fst, st.Cluster); err != nil {
 			return st, err
 		}
-		if fst.ConflictsOpen > 0 && !st.Cluster.HasQuorum { // Queued saves may resolve some.
+		if fst.ConflictsOpen > 0 && !st.Cluster.HasQuorum {
+			// Saves that wait for a quorum may already have resolved some conflicts.
 			if fst.ConflictsOpen, err = r.CountConflicts(ctx, v, f); err != nil {
 				return st, err
 			}

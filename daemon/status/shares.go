@@ -14,7 +14,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// addGuests names each folder's guests and logins in st, and adds notices about the shares that need the owner.
+// addGuests lists each folder's guests and logins in st. It also adds a notice for the shares that need their owner's
+// attention, because they are suspended or have nearly used up their quota.
 func addGuests(st *api.Status, shares []cluster.NamedShare, now time.Time) {
 	st.NoticeReasons = append(st.NoticeReasons, suspensionNotices(shares, now)...)
 	guests := make(map[string][]string)
@@ -34,7 +35,8 @@ func addGuests(st *api.Status, shares []cluster.NamedShare, now time.Time) {
 	}
 }
 
-// suspensionNotices says how to resume each suspended device, and then the other suspended shares.
+// suspensionNotices returns the notices that tell the owner how to resume suspended shares: one for each suspended
+// device, followed by one that counts all other suspended shares.
 func suspensionNotices(shares []cluster.NamedShare, now time.Time) (notices []*reason.Reason) {
 	var others *reason.Reason
 	countedDevices := make(map[command.ShareID]bool)
@@ -42,11 +44,15 @@ func suspensionNotices(shares []cluster.NamedShare, now time.Time) (notices []*r
 		if share.State(now) != meta.ShareSuspended {
 			continue
 		}
-		// One command resumes a device in all its folders, and the links that only wait for it.
+		// A device has one share for each of its folders, and one command resumes them all, so report each device once.
+		// Also skip the links that are not suspended themselves, but only because the device that made them is. They
+		// work again when the device does.
 		if !share.Suspended || countedDevices[share.Device] {
 			continue
 		}
-		if share.Kind == command.ShareDevice { // Its page sends the owner here, so each gets its own command.
+		if share.Kind == command.ShareDevice {
+			// The page that a suspended device shows tells the owner to look at the status, so each device gets a
+			// notice with its own command.
 			countedDevices[share.Device] = true
 			notices = append(notices, reason.DeviceSuspended(share.FolderName, share.Name, 1))
 			continue
@@ -59,14 +65,15 @@ func suspensionNotices(shares []cluster.NamedShare, now time.Time) (notices []*r
 		}
 		others.Count++
 	}
-	if others != nil { // It follows the devices, because their links work only once they do.
+	if others != nil {
+		// This notice comes last, because a link that a device made works only after the device has been resumed.
 		notices = append(notices, others)
 	}
 	return notices
 }
 
-// replacementNotices names the logins and links that have stopped working because something else has taken the
-// place of what they showed. The owner would not notice that otherwise, because the path still exists.
+// replacementNotices names the logins and links that have stopped working because another file or directory has taken
+// the place of the one that was shared. The path still exists, so the owner would not otherwise notice.
 func replacementNotices(v *meta.View, shares []cluster.NamedShare, now time.Time) (notices []*reason.Reason) {
 	for _, share := range shares {
 		followsEntry := share.Root != entry.Root && share.Revision == 0
@@ -91,13 +98,15 @@ func replacementNotices(v *meta.View, shares []cluster.NamedShare, now time.Time
 	return notices
 }
 
-// isNearQuota reports whether a writer has less than a tenth of its quota left. A save that would exceed
-// the quota is never sent, so the owner cannot wait for that.
+// isNearQuota reports whether a share that allows writing has less than a tenth of its quota left. The owner must be
+// warned before the quota is reached: a guest never sends a save that would exceed the quota, so the owner's machine
+// would see no failure to report.
 func isNearQuota(share meta.Share) bool {
 	return share.Write && share.Quota > 0 && share.Quota-share.Used < max(share.Quota/10, meta.GuestChangeOverhead)
 }
 
-// AdviseShare is like AdviseInvite, for api.OpShareAdd.
+// AdviseShare wraps create, a handler for api.OpShareAdd. Like AdviseInvite, it first refreshes the router's port
+// mapping, and adds a notice if the guest may be unable to connect from another network.
 func (d *Diagnostics) AdviseShare(
 	create func(context.Context, api.ShareAddRequest) (api.ShareInvitation, error),
 ) func(context.Context, api.ShareAddRequest) (api.ShareInvitation, error) {
@@ -118,12 +127,14 @@ func (d *Diagnostics) AdviseShare(
 	}
 }
 
-// guestAdvice words the result of outsideAdvice for someone who invites a guest.
+// guestAdvice rewords the result of outsideAdvice for someone who invites a guest. A guest is usually on another
+// network, so being unreachable from outside matters more than it does for the user's own machines.
 func guestAdvice(cause *reason.Reason) *reason.Reason {
 	switch {
 	case cause == nil:
 		return nil
-	case cause.Code == reason.NoPublicAddress.Code(): // Its message plays the matter down.
+	case cause.Code == reason.NoPublicAddress.Code():
+		// The usual message for this cause is too mild for a guest, who needs the address.
 		return reason.GuestNeedsAddress(cause)
 	}
 	return reason.GuestCannotReach(cause)

@@ -57,7 +57,9 @@ func conflictPaths(v *meta.FolderView) (paths []id.Path, _ error) {
 	return paths, nil
 }
 
-// fileStates gives each entry the worst state of itself, its contents, its folder and its copies on other nodes.
+// fileStates groups the entries of a directory listing by their sync state, for the icons in a file manager. Each entry
+// gets the worst of four states: its own, that of anything below it, that of the whole folder, and that of its copies
+// on other nodes.
 func fileStates(list folder.Listing, conflicts []id.Path, st api.FolderStatus, c api.ClusterStatus) api.FileStates {
 	within := unsyncedTrees(list, conflicts, st)
 	best := summary.BestState(st, c)
@@ -83,7 +85,8 @@ func fileStates(list folder.Listing, conflicts []id.Path, st api.FolderStatus, c
 	return api.FileStates{Names: names}
 }
 
-// unsyncedTrees returns the worst state at or below each path that has anything out of sync.
+// unsyncedTrees maps each path that is out of sync, and each directory above such a path, to the worst state found at
+// or below it.
 func unsyncedTrees(list folder.Listing, conflicts []id.Path, st api.FolderStatus) map[id.Path]api.FileState {
 	worst := map[id.Path]api.FileState{}
 	mark := func(p id.Path, state api.FileState) {
@@ -106,7 +109,8 @@ func unsyncedTrees(list folder.Listing, conflicts []id.Path, st api.FolderStatus
 	return worst
 }
 
-// stateOnPeers sums up pathOnPeers.
+// stateOnPeers reduces the reasons from pathOnPeers to one state, which says how far the other nodes are from having
+// path as of the given revision.
 func stateOnPeers(path id.Path, revision uint64, nodes []api.FolderNode) api.FileState {
 	state := api.FileSynced
 	for _, cause := range pathOnPeers(path, revision, nodes) {

@@ -9,8 +9,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 )
 
-// tentative returns api.FolderStatus.Tentative for a running folder without a quorum. It is nil if the
-// folder has nobody to exchange saves with, and carries none.
+// tentative describes how a running folder exchanges saves directly with its peers while there is no quorum to commit
+// them. It returns nil if the folder has no peer to exchange with, and holds no saves on behalf of other machines.
 func (r *Reporter) tentative(e *folder.Engine, info folder.Info) *api.Tentative {
 	t := &api.Tentative{Scanning: info.Phase != folder.StateRunning || info.Incomplete, Unsaved: info.Unqueued}
 	for _, state := range r.Exchange.Peers(info.ID) {
@@ -19,13 +19,16 @@ func (r *Reporter) tentative(e *folder.Engine, info folder.Info) *api.Tentative 
 		st, _ := folderState(h, info.ID)
 		delivered, obstacle := exchangeProgress(name, st, state)
 		if st.Halted {
-			continue // It is reported with the problems of the other nodes.
+			// A halted peer is reported with the problems of the other nodes.
+			continue
 		}
 		t.Peers = append(t.Peers, api.TentativePeer{Name: name, Exchanged: delivered && state.WeHaveTheirs, Waiting: state.Waiting, Cause: obstacle})
 	}
 	slices.SortFunc(t.Peers, func(a, b api.TentativePeer) int { return strings.Compare(a.Name, b.Name) })
 
-	// A save moves from the disk to the peers, and from the peers to the disk, so they are read in that order.
+	// Read the local state only now, after that of the peers. A save that has just arrived from a peer is then seen
+	// here as still being installed. In the other order both readings could miss the save, and the folder would look
+	// finished too early.
 	saves := e.Inspect().Tentative()
 	if len(t.Peers) == 0 && saves.CarriedSaves == 0 {
 		return nil

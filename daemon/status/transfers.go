@@ -8,7 +8,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// transfers names the files of folder f that are using the network. copies has the names of its buckets.
+// transfers lists the files of a folder that are being sent or received. copies supplies the names of the backups,
+// which are not members and so are unknown to c.Members.
 func (c *ClusterReporter) transfers(folder *meta.FolderView, copies meta.Replication) (out []api.Transfer, err error) {
 	running := c.Objects.Transfers(folder.ID())
 	if len(running) == 0 {
@@ -17,7 +18,8 @@ func (c *ClusterReporter) transfers(folder *meta.FolderView, copies meta.Replica
 	tree := folder.Entries()
 	for _, t := range running {
 		path := tree.Path(t.Entry)
-		if path == "" { // It is not in this node's history yet.
+		if path == "" {
+			// This node has not yet applied the revision that names the file.
 			continue
 		}
 		out = append(out, api.Transfer{

@@ -17,13 +17,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// unsyncedSavedTo returns the folders that this node has saved to, and that have none of the engines.
+// unsyncedSavedTo returns the folders that this node has saved to without syncing them, for example through a mount.
+// engines has the folders that it does sync.
 func (r *Reporter) unsyncedSavedTo(engines map[id.Folder]*folder.Engine) ([]id.Folder, error) {
 	folders, err := r.Local.SavedTo()
 	return slices.DeleteFunc(folders, func(f id.Folder) bool { return engines[f] != nil }), err
 }
 
-// unsyncedNotices describes the saves in folders without an engine that have yet to leave this node.
+// unsyncedNotices returns a notice for each folder that this node does not sync, but in which it has made saves that no
+// other machine has yet.
 func (r *Reporter) unsyncedNotices(engines map[id.Folder]*folder.Engine) (out []*reason.Reason, err error) {
 	folders, err := r.unsyncedSavedTo(engines)
 	if err != nil {
@@ -42,7 +44,9 @@ func (r *Reporter) unsyncedNotices(engines map[id.Folder]*folder.Engine) (out []
 	return out, nil
 }
 
-// unsyncedNotice reads the queue before the state, so that it cannot miss a save that moves from one to the other.
+// unsyncedNotice says that this node's saves in folder f are still queued, or are committed but not yet copied to
+// another keeper. It returns nil if neither is the case. It reads the queue before the replicated state, because a save
+// that is committed between the two reads would otherwise be missed by both.
 func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error) {
 	queued, err := r.Local.UnsentSaves(f)
 	if err != nil {
@@ -74,7 +78,7 @@ func (r *Reporter) unsyncedNotice(f id.Folder) (notice *reason.Reason, err error
 	return notice, err
 }
 
-// newestUnkept returns the newest revision by author that none of the keepers has reached, or 0.
+// newestUnkept returns the newest revision by author that no keeper has stored yet, or 0 if there is none.
 func newestUnkept(folder *meta.FolderView, author id.Node, copies meta.Replication) (id.Revision, error) {
 	kept := copies.Durable(1)
 	for rev := copies.Head; rev > kept; rev-- {
@@ -89,8 +93,9 @@ func newestUnkept(folder *meta.FolderView, author id.Node, copies meta.Replicati
 	return 0, nil
 }
 
-// waitUnsynced is like waitFolder for a folder without an engine. It waits until history has this node's
-// saves, and a keeper has their content.
+// waitUnsynced is like waitFolder for a folder that this node saves to without syncing it. It waits until this node's
+// saves are committed and at least one keeper has their content. It then waits for the given nodes and number of
+// copies.
 func (w *Waiter) waitUnsynced(ctx context.Context, f id.Folder, nodes []id.Node, copies int, res *api.WaitResult) error {
 	if err := w.waitSent(ctx, f); err != nil {
 		return err
@@ -131,7 +136,8 @@ func (w *Waiter) waitUnsynced(ctx context.Context, f id.Folder, nodes []id.Node,
 	return nil
 }
 
-// waitSent waits until the queue of a folder has no appended saves. It fails if the folder must be restored first.
+// waitSent waits until all of this node's queued saves for a folder have been committed. It fails if the folder has
+// been removed, because the saves cannot be committed until the user restores it.
 func (w *Waiter) waitSent(ctx context.Context, f id.Folder) error {
 	for {
 		queued, err := w.reporter.Local.UnsentSaves(f)

@@ -116,11 +116,13 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 	res.Disconnected = slices.Compact(res.Disconnected)
 	summary.CompleteWait(&res)
 	res.ElapsedS = time.Since(start).Seconds()
-	return res, w.checkCutOff(req) // The node may have found out during the wait.
+	// Check again, because the node may have learned during the wait that it is cut off.
+	return res, w.checkCutOff(req)
 }
 
-// selectFolders finds the named folder, or all if name is empty, among those that this node syncs or has saved to.
-// A named folder may also just be mounted.
+// selectFolders returns the folders to wait for: the engines of those that this node syncs, and the IDs of those that
+// it has only saved to. An empty name selects them all. Any other name selects one folder, which may also be a mounted
+// folder that nothing was saved to.
 func (w *Waiter) selectFolders(name string) (engines map[id.Folder]*folder.Engine, unsynced []id.Folder, err error) {
 	engines = w.folders.Engines()
 	unsynced, err = w.reporter.unsyncedSavedTo(engines)
@@ -139,7 +141,9 @@ func (w *Waiter) selectFolders(name string) (engines map[id.Folder]*folder.Engin
 	return nil, nil, notLocalError(name)
 }
 
-// checkCutOff fails if this node cannot sync with the nodes that req waits for until the user acts.
+// checkCutOff fails if waiting is pointless because the user must act first. That is so if a newer cluster has replaced
+// this one. If req waits for other nodes, it is also so if a recovery here has left them behind, or if they and this
+// node run incompatible versions.
 func (w *Waiter) checkCutOff(req api.WaitRequest) error {
 	if remote := w.cluster.Superseded(); remote != "" {
 		return api.NewError(summary.Superseded(remote))
@@ -154,8 +158,9 @@ func (w *Waiter) checkCutOff(req api.WaitRequest) error {
 	return nil
 }
 
-// waitMerged waits until the requested folder, or every folder if there is none, is no longer pending.
-// It fails if a merge has failed.
+// waitMerged waits until the requested folder, or every folder if req names none, has finished being added. A folder is
+// pending until its directory has been merged with the cluster's version. waitMerged fails if a merge has failed, or if
+// a merge needs a quorum and req is a kind of wait that must work without one.
 func (w *Waiter) waitMerged(ctx context.Context, req api.WaitRequest) error {
 	name := req.Folder
 	waitsForQuorum := !req.Peers && !req.Attempted
@@ -195,7 +200,8 @@ func onlineAfterProbe(nodes []id.Node, online func(id.Node) bool, probe func(sil
 // waitFolder waits for one folder on this node and on the given peers, and adds
 // the outcome to res.
 func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, copies int, res *api.WaitResult) error {
-	// Revisions that the leader has already announced are part of the wait.
+	// First apply the log as far as the leader has reported applying it. The engine could otherwise look up to date
+	// while revisions that are already committed are still on their way here.
 	if index, known := w.cluster.leaderIndex(); known {
 		if err := w.cluster.Raft.WaitApplied(ctx, index); err != nil {
 			return err
@@ -219,7 +225,8 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 		}
 		res.Disconnected = append(res.Disconnected, dropped...)
 	}
-	// This comes after the peers, whose transfer it would slow down.
+	// Wait until this node's saves are stored in history. Do so only after the peers have the files, because storing
+	// would slow down the transfer to them.
 	if err := e.AwaitStored(ctx, receipt, rev, ""); err != nil {
 		return err
 	}
@@ -275,7 +282,8 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 				dropped = append(dropped, name)
 				continue
 			}
-			// In another history, the same number means another revision.
+			// A peer whose history has diverged from ours, as after a recovery, uses the same revision numbers for
+			// other content. Its progress therefore says nothing about rev.
 			sameHistory := responded[m] && !c.Standings.Differs(m)
 			if h, ok := c.Peers.Last(m); ok && sameHistory {
 				done, obstacle := peerProgress(name, h, f, rev)
@@ -370,7 +378,8 @@ func isExplained(err error) bool {
 	return ok && failure.Reason.Code != reason.Failed.Code()
 }
 
-// adviseOnVoters says which machines to switch on, if err is a failure that a quorum may prevent.
+// adviseOnVoters adds a hint that says which machines to switch on, if the wait may have failed for lack of a quorum.
+// That applies to a timeout, and to a failure to hand saves to peers. It returns other errors unchanged.
 func (w *Waiter) adviseOnVoters(req api.WaitRequest, err error) error {
 	failure, ok := errors.AsType[*api.Error](err)
 	if !ok {

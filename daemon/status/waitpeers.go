@@ -15,8 +15,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// waitHandedOver waits until those of the online nodes that sync a folder have this node's saves, and adds
-// the outcome to res. It fails if no such node remains.
+// waitHandedOver waits until every online node that syncs folder f has this node's saves, and adds the outcome to res.
+// It works with or without a quorum. It fails unless at least one node has received the saves.
 func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engine, online []id.Node, res *api.WaitResult) error {
 	w.cluster.Quorum.Poll(ctx, online) // An older heartbeat may lack a folder that a peer has just added.
 	nodes := w.syncing(f, online)
@@ -24,7 +24,8 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 		return waitFailed(w.folders.Name(f), reason.NoPeers())
 	}
 	for {
-		// Saves travel through the log or directly, so the wait starts again if the leader changes.
+		// With a leader, saves reach the peers through the log. Without one, they are exchanged directly. Each way
+		// needs its own kind of wait, so start again whenever the leader changes.
 		leader := w.cluster.Raft.Leader()
 		term, cancel := w.cluster.Raft.WhileLeader(ctx, leader)
 		var err error
@@ -56,7 +57,8 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 	return failure
 }
 
-// reached names those of the awaited nodes that have this node's saves. If there are none, cause says why.
+// reached is called after a wait for nodes, and names the ones that now have this node's saves. It leaves out the nodes
+// in dropped, which went offline, and those that skip incoming changes. If no node is left, cause says why.
 func (w *Waiter) reached(f id.Folder, nodes []id.Node, dropped []string) (names []string, cause *reason.Reason) {
 	cause = reason.NoPeers()
 	for _, n := range w.syncing(f, nodes) {
@@ -65,7 +67,8 @@ func (w *Waiter) reached(f id.Folder, nodes []id.Node, dropped []string) (names 
 		st, _ := folderState(h, f)
 		switch skipped := st.Problems.Skipped; {
 		case slices.Contains(dropped, name):
-		case skipped > 0: // A send-only node keeps up without installing anything.
+		case skipped > 0:
+			// A send-only node reports the newest revision without having installed the saves.
 			cause = reason.PeerSkipped([]string{name}, skipped)
 		default:
 			names = append(names, name)
@@ -84,7 +87,8 @@ func (w *Waiter) syncing(f id.Folder, nodes []id.Node) []id.Node {
 	})
 }
 
-// waitExchanged is like waitFolder, for a node without a leader.
+// waitExchanged is like waitFolder, for a node without a leader. Nothing can be committed then, so it waits until the
+// given nodes have received this node's queued saves directly, and have written them to their folders.
 func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, res *api.WaitResult) error {
 	unsettled, err := e.CaptureSettled(ctx)
 	if err != nil {
@@ -121,13 +125,15 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	return nil
 }
 
-// checkInstalled fails if one of the nodes, which have installed all that they can, needs its user or a leader
-// for the rest. It skips those named in dropped. One that has gone offline since is judged by its last heartbeat.
+// checkInstalled is called when the nodes have written to disk all the saves that they can. It fails if one of them
+// still lacks some paths, and needs its user or a leader to get them. It skips the nodes named in dropped. A node that
+// has gone offline since the wait is judged by its last heartbeat.
 func (w *Waiter) checkInstalled(ctx context.Context, f id.Folder, nodes []id.Node, dropped []string) error {
 	c := w.cluster
 	wasDropped := func(n id.Node) bool { return slices.Contains(dropped, c.Members.Name(n)) }
 	nodes = slices.DeleteFunc(w.syncing(f, nodes), wasDropped)
-	c.Quorum.Poll(ctx, nodes) // A heartbeat may have listed the problems just before the installs ended.
+	// Get new heartbeats. The last ones may list problems that the nodes have resolved while installing.
+	c.Quorum.Poll(ctx, nodes)
 	for _, n := range nodes {
 		name := c.Members.Name(n)
 		h, _ := c.Peers.Last(n)
@@ -143,7 +149,8 @@ func (w *Waiter) checkInstalled(ctx context.Context, f id.Folder, nodes []id.Nod
 	return nil
 }
 
-// pathsWait returns the error for a peer that leaves some paths as they are until there is a leader.
+// pathsWait returns the error for a peer that cannot apply the saves to some paths until there is a leader, for example
+// because both machines have edited them.
 func (w *Waiter) pathsWait(f id.Folder, peer string, saves peers.SaveState) error {
 	var paths []api.BlockedPath
 	for _, x := range saves.WaitingSample {
@@ -156,8 +163,8 @@ func (w *Waiter) pathsWait(f id.Folder, peer string, saves peers.SaveState) erro
 	return waitFailed(w.folders.Name(f), cause).WithPaths(paths).WithHint("%s", render.Text(hint))
 }
 
-// waitTaken waits until each pending node has all that is queued here now, or has gone offline. It returns
-// the names of those that went offline.
+// waitTaken waits until each pending node has either gone offline, or received and installed all saves that were in
+// this node's queue at the start of the call. It returns the names of the nodes that went offline.
 func (w *Waiter) waitTaken(ctx context.Context, f id.Folder, pending []id.Node) (dropped []string, err error) {
 	c := w.cluster
 	changed, stop := c.Peers.Watch()
@@ -204,7 +211,8 @@ func (w *Waiter) waitTaken(ctx context.Context, f id.Folder, pending []id.Node) 
 	}
 }
 
-// exchangeProgress is like peerProgress, for a node without a leader.
+// exchangeProgress is like peerProgress, for saves that are exchanged directly because there is no leader. done is true
+// if the peer has received and installed this node's saves. obstacle is set if waiting longer will not achieve that.
 func exchangeProgress(name string, st peers.FolderState, state exchange.PeerState) (done bool, obstacle *reason.Reason) {
 	var code reason.Code
 	switch {

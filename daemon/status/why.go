@@ -8,8 +8,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// pathOnPeers returns the reasons why other nodes may lack the version of path that was committed
-// in rev, or something below it.
+// pathOnPeers returns the reasons why other nodes may lack the version of path that was committed in rev. If path is a
+// directory, the reasons also cover the paths below it.
 func pathOnPeers(path id.Path, rev uint64, nodes []api.FolderNode) (out []*reason.Reason) {
 	path = id.Path(peers.DisplayText(string(path))) // the form in which peers report paths
 	for _, n := range nodes {
@@ -37,8 +37,9 @@ func pathOnPeers(path id.Path, rev uint64, nodes []api.FolderNode) (out []*reaso
 	return out
 }
 
-// skippingPeers names the send-only peers that have skipped changes. They do not report which paths
-// they lack, so this is not part of pathOnPeers, which would mark every file in a file manager.
+// skippingPeers names the send-only peers that have skipped incoming changes. Such peers do not report which paths they
+// lack. If pathOnPeers included them, it would have to do so for every path, and a file manager would show every file
+// as out of sync.
 func skippingPeers(nodes []api.FolderNode) (out []*reason.Reason) {
 	for _, n := range nodes {
 		if !n.Self && n.Active() && n.Skipped > 0 {
