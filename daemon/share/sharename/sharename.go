@@ -1,7 +1,9 @@
-// Package sharename derives the plain name of a guest, login, link or device from its name as people write it.
+// Package sharename derives the plain name of a guest, login, link or device, such as "sam-muller", from the name that
+// a person has written, such as "Sam Müller".
 //
-// Only the plain name gets into history, conflict copies, suggested commands and the guest protocol. It follows the
-// rule for machines, so it needs no quoting, and other alphabets cannot make it look like a machine's.
+// Only the plain name appears in history, conflict copies, suggested commands and the guest protocol. A plain name
+// obeys the same rule as a machine's name (id.CheckName). It therefore needs no quoting in a shell, and nobody can
+// imitate a machine's name with look-alike letters from another alphabet.
 package sharename
 
 import (
