@@ -19,17 +19,18 @@ import (
 )
 
 const (
-	// maxCalls limits a client's calls at a time. Each uses a connection.
+	// maxCalls limits how many calls a Client makes at the same time. Each call needs a connection of its own.
 	maxCalls = 8
-	// spareTime is how long unused connections are kept. One is kept for good, so that an edit
-	// never waits for a handshake.
+	// spareTime is how long idle connections stay open. The most recently used one is never closed for being idle, so
+	// that sending an edit does not have to wait for a TLS handshake.
 	spareTime = time.Minute
 )
 
 var (
 	// ErrUnreachable means that Dial reached no member.
 	ErrUnreachable = errors.New("cannot reach any of the owner's machines")
-	// ErrIncompatible means that Dial reached no member, and that one does not speak this version of the protocol.
+	// ErrIncompatible means that Dial could connect to no member, and that at least one member answered but does not
+	// speak this version of the protocol.
 	ErrIncompatible = errors.New("the owner's machine and this one have versions of Lockstep that cannot share folders; upgrade both")
 	// ErrUnavailable means that the member cannot answer now, for example because it is behind, is cut
 	// off from its cluster or has been removed. Another member may.
@@ -48,14 +49,15 @@ type Client struct {
 
 	mu     sync.Mutex // guards the fields below
 	limits Limits
-	idle   []*link // the most recently used last
+	idle   []*link // connections that no call is using; the most recently used is last
 	trim   *time.Timer
 }
 
 var _ Owner = (*Client)(nil)
 
-// Dial tries all addresses of the contacts at once, and returns a client of the first member that proves
-// its key. ctx limits only the dialing. Unless it is done, an error matches ErrUnreachable or ErrIncompatible.
+// Dial tries all addresses of the contacts at once, and returns a Client for the first member that proves to have the
+// expected key. ctx limits only the dialing, not the life of the Client. The error matches ErrUnreachable or
+// ErrIncompatible.
 func Dial(ctx context.Context, identity *transport.Identity, contacts []Contact) (*Client, error) {
 	type attempt struct {
 		conn    *transport.Conn
@@ -152,7 +154,8 @@ func (c *Client) connect(ctx context.Context) (*link, Limits, error) {
 	}
 	conn, err := transport.DialKey(ctx, c.identity, c.address, c.member, transport.ProtoGuest)
 	if err != nil {
-		return nil, limits, ErrUnreachable // the cause may quote the other end's certificate
+		// Drop err, because its text may quote the certificate of an untrusted machine.
+		return nil, limits, ErrUnreachable
 	}
 	return newLink(c.ctx, conn, math.MaxInt64), limits, nil
 }
@@ -178,7 +181,8 @@ func (c *Client) call(ctx context.Context, k kind, request any, finish func(*exc
 		err = finish(&exchange{link: l, limits: limits})
 	}
 	interrupted := !stop()
-	// The member hangs up on a stranger, which is who accepts an invitation or gets some of the refusals.
+	// Reuse the connection only after a successful call. The member treats a key without an active share as a
+	// stranger, and hangs up on a stranger after one request. That applies to every Accept, and to some refusals.
 	if err != nil || interrupted || k == kindAccept {
 		l.close(net.ErrClosed)
 	} else {
@@ -262,7 +266,8 @@ func (c *Client) Read(ctx context.Context, parts []Part, got func(i int, data []
 	return nil
 }
 
-// reportProgress tells a caller that has used peers.WithProgress of every second with traffic, until stop is called.
+// reportProgress calls peers.NoteProgress for every second in which the connection has carried any bytes, until stop
+// is called. It does nothing unless ctx comes from peers.WithProgress.
 func (x *exchange) reportProgress(ctx context.Context) (stop func()) {
 	if !peers.WantsProgress(ctx) {
 		return func() {}
@@ -285,7 +290,8 @@ func (x *exchange) reportProgress(ctx context.Context) (stop func()) {
 	}
 }
 
-// Commit implements Owner. content may be nil. It is not read further once the member has answered.
+// Commit implements Owner. content may be nil. If the member answers before the upload has finished, for example with
+// a refusal, the rest of content is not read.
 func (c *Client) Commit(ctx context.Context, save Save, content io.Reader) (Receipt, error) {
 	var receipt Receipt
 	err := c.call(ctx, kindCommit, save, func(x *exchange) error {
@@ -315,7 +321,8 @@ type exchange struct {
 
 func refuseFrames(k kind, _ []byte) error { return unexpected(k) }
 
-// receive passes frames to handle until the result arrives. A payload is valid only during the call.
+// receive passes each frame of the member's answer to handle, until the result frame ends the call. handle must not
+// keep the payload, because its buffer may be reused.
 func (x *exchange) receive(handle func(kind, []byte) error) (result, error) {
 	var buf []byte
 	for {
@@ -333,7 +340,9 @@ func (x *exchange) receive(handle func(kind, []byte) error) (result, error) {
 		if err := handle(h.kind, payload); err != nil {
 			return result{}, err
 		}
-		if h.kind == kindPart { // a feed lasts too long to keep its largest buffer
+		// Reuse the buffer only for parts. A feed runs indefinitely, and would otherwise hold on to a buffer the size
+		// of its largest batch.
+		if h.kind == kindPart {
 			buf = payload
 		}
 	}
@@ -360,8 +369,9 @@ func (x *exchange) answered() bool {
 
 var contentBuffers = sync.Pool{New: func() any { return new([maxContent]byte) }}
 
-// upload sends content until it ends or the member answers. It fails only if content does. If the
-// connection has failed, receive finds that out, or the answer that explains it.
+// upload sends content until content ends or the member begins to answer. It returns an error only if content cannot
+// be read. Write errors are ignored on purpose: the caller goes on to receive, which reports either the broken
+// connection or the member's refusal that explains it.
 func (x *exchange) upload(content io.Reader) error {
 	buf := contentBuffers.Get().(*[maxContent]byte)
 	defer contentBuffers.Put(buf)

@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
-// Limits of version 1. The other end refuses what exceeds them.
+// Limits on the length of lists in version 1 of the protocol. The other end rejects a message that exceeds them.
 const (
 	// MaxList limits each list in a Save or an Item.
 	MaxList = 20000
@@ -24,10 +24,11 @@ const (
 	maxShortList = 1024
 )
 
-// ErrMalformed means that the other end has broken the protocol. The error never quotes what it sent.
+// ErrMalformed means that the other end has broken the protocol. The error's text never quotes the untrusted message,
+// so it is safe to log and show.
 var ErrMalformed = errors.New("malformed message")
 
-// The payloads of requests. That of a commit is a Save.
+// The payloads of requests. A commit request has no type here, because its payload is a Save.
 type (
 	acceptRequest struct {
 		Secret Secret `codec:"secret"`
@@ -45,10 +46,11 @@ type purgedList struct {
 	Versions []VersionRef `codec:"versions,omitempty"`
 }
 
-// result ends a call. It is zero after a successful read.
+// result is the payload of the frame that ends a call. It is zero if the call succeeded and has nothing to return, as
+// after a read.
 type result struct {
 	Refusal *Refusal `codec:"refusal,omitempty"`
-	// Unavailable stands for every temporary failure. The cause stays with the member.
+	// Unavailable is set for every temporary failure. The member does not tell the guest the cause.
 	Unavailable bool     `codec:"unavailable,omitempty"`
 	Grant       *Grant   `codec:"grant,omitempty"`
 	Receipt     *Receipt `codec:"receipt,omitempty"`
@@ -61,7 +63,9 @@ var handle = func() *codec.MsgpackHandle {
 	h.Canonical = true
 	h.WriteExt = true // distinguishes strings from bytes, and selects the standard timestamps
 	h.ErrorIfNoArrayExpand = true
-	h.MaxInitLen = maxSave // wire.Prescan checks the lengths; growing in steps would take quadratic time
+	// Let the decoder allocate each list in one step, because growing it piecemeal would take quadratic time. This is
+	// safe because wire.Prescan has already checked the declared lengths.
+	h.MaxInitLen = maxSave
 	h.MaxDepth = 16
 	return h
 }()
@@ -69,7 +73,7 @@ var handle = func() *codec.MsgpackHandle {
 // encode returns the msgpack form of a message of this package.
 func encode(message any) []byte {
 	var b []byte
-	codec.NewEncoderBytes(&b, handle).MustEncode(message) // their fields always encode
+	codec.NewEncoderBytes(&b, handle).MustEncode(message) // cannot panic: all fields of the messages can be encoded
 	return b
 }
 
@@ -139,7 +143,8 @@ func decodeItem(k kind, b []byte) (Item, error) {
 	return Item{}, unexpected(k)
 }
 
-// failure returns the result that tells a guest of err, without its text.
+// failure converts err into the result to send to a guest. Only a *Refusal is passed on. Any other error becomes
+// Unavailable, because its text could reveal details of the owner's machine.
 func failure(err error) result {
 	if refusal, ok := errors.AsType[*Refusal](err); ok {
 		return result{Refusal: refusal}

@@ -26,8 +26,11 @@ const MaxSegment = 256 << 10
 // ErrBadContent means that the content of a save is malformed.
 var ErrBadContent = errors.New("malformed content")
 
-// A Segment is a piece of an uploaded file. It has Data, or else is a range of the version Change.Source.
-// The ranges of a file may not touch more chunks, in bytes, than that version has.
+// A Segment is a piece of an uploaded file. It either carries new bytes in Data, or refers to a range of bytes in the
+// version Change.Source, which the owner already has.
+//
+// The member must read a whole chunk of Source even if a range covers only part of it. To limit that work, it refuses
+// a file if the chunks read for all its ranges add up to more than the size of Source.
 type Segment struct {
 	Data []byte
 	// Offset is the start of a range. Length is the size of either kind of segment, and is positive.
@@ -38,7 +41,7 @@ type Segment struct {
 // for concurrent use.
 type FileWriter struct {
 	w       io.Writer
-	pending Segment // a range that the next one may extend
+	pending Segment // a range that is not written yet, so that an adjacent range can be merged into it
 	header  [17]byte
 }
 
@@ -106,8 +109,9 @@ type FileReader struct {
 // NewFileReader returns a FileReader that is at the start of the first file.
 func NewFileReader(r io.Reader) *FileReader { return &FileReader{r: bufio.NewReaderSize(r, 64<<10)} }
 
-// Next returns the next segment, whose data is valid until the next call. It returns io.EOF once at the end
-// of each file, io.ErrUnexpectedEOF if the input has ended, and ErrBadContent if that is malformed.
+// Next returns the next segment, whose data is valid until the next call. It returns io.EOF once at the end of each
+// file, and the call after that begins the next file. It returns io.ErrUnexpectedEOF if the input has run out, and
+// ErrBadContent if the input is malformed.
 func (f *FileReader) Next() (Segment, error) {
 	tag, err := f.read(1)
 	if err != nil {

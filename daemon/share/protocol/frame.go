@@ -27,10 +27,12 @@ const (
 	kindSupply  kind = 8
 	lastRequest kind = 31
 
-	// kindContent is a piece of the content that follows a commit or a supply. An empty one ends it.
+	// kindContent carries a piece of the upload that follows a commit or supply request. An empty frame of this kind
+	// ends the upload.
 	kindContent kind = 32
 
-	// A member sends any number of these, and ends the call with kindResult.
+	// The remaining kinds are sent by the member. It answers a call with any number of frames, the last of which is a
+	// kindResult.
 	kindResult    kind = 64
 	kindPart      kind = 65 // data, and then the index of the part in 16 bits
 	kindGrant     kind = 66
@@ -76,7 +78,8 @@ func (k kind) limit() (int, bool) {
 
 func (k kind) isRequest() bool { return k != kindPing && k <= lastRequest }
 
-// mayCompress keeps the input of strangers away from the decompressor.
+// mayCompress reports whether frames of this kind may be compressed. The two requests that a stranger (a key without a
+// share) can make may not, so that unauthenticated input never reaches the decompressor.
 func (k kind) mayCompress() bool { return k != kindAccept && k != kindProve }
 
 // isContent reports whether the payload counts towards the bandwidth limits.
@@ -86,7 +89,7 @@ func unexpected(k kind) error { return fmt.Errorf("%w: unexpected frame of kind 
 
 const headerSize = 9
 
-// header begins a frame: the kind, and then both lengths as big-endian 32-bit numbers.
+// header begins a frame. It is encoded as the kind in one byte, then sent and size as big-endian 32-bit numbers.
 type header struct {
 	kind kind
 	// sent is the length of the payload that follows. If it is less than size, the payload is one or
@@ -123,12 +126,13 @@ var unzipper = sync.OnceValue(func() *zstd.Decoder {
 	return d
 })
 
-// unpackPayload expands packed into all of out, and never allocates more, whatever packed claims.
+// unpackPayload decompresses packed into out, and fails unless the result fills out exactly. It never allocates more
+// than len(out), even if packed claims to be larger, so a decompression bomb is harmless.
 func unpackPayload(out, packed []byte) error {
 	got, err := unzipper().DecodeAll(packed, out[:0:len(out)])
 	if err != nil || len(got) != len(out) {
 		return fmt.Errorf("%w: compressed payload", ErrMalformed)
 	}
-	copy(out, got) // in case the decoder has moved it
+	copy(out, got) // in case the decoder has used a buffer other than out
 	return nil
 }

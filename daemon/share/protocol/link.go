@@ -16,12 +16,14 @@ import (
 )
 
 const (
-	// pingInterval is fixed, so that pings reveal nothing about what else a machine does. It must stay
-	// well below the idleTimeout of every release.
+	// pingInterval is the time between pings. It is fixed, so that the timing of pings tells the other end nothing
+	// about what else this machine is doing. It must stay well below the idleTimeout of every release, or the other
+	// end would close healthy connections.
 	pingInterval = 8 * slowclock.Period
 	// idleTimeout ends a connection on which nothing arrives.
 	idleTimeout = 35 * time.Second
-	// stallTimeout ends one whose other end pings, but does not take writePiece bytes.
+	// stallTimeout ends a connection on which a single write, of about writePiece bytes, stays blocked for this long.
+	// idleTimeout would not catch a peer that keeps pinging but has stopped reading.
 	stallTimeout = 5 * time.Minute
 	writePiece   = 64 << 10
 	// recordSize is the most that fits in one TLS record.
@@ -41,12 +43,15 @@ type link struct {
 	workers sync.WaitGroup
 	traffic *traffic
 
-	// in belongs to the receiver from when it takes a header until it signals consumed.
+	// in is shared by the readHeaders goroutine and the receiver (the caller of next), which take turns. readHeaders
+	// reads a header, sends it on headers and waits. The receiver then reads the payload from in, and signals consumed
+	// to hand in back.
 	in       *bufio.Reader
 	headers  chan header
 	consumed chan struct{}
 
-	// writing has an element while the fields below are in use. That can last as long as a slow write.
+	// writing is a lock for the fields below: send to it to lock, and receive from it to unlock. It may be held for as
+	// long as a slow write takes.
 	writing chan struct{}
 	out     *bufio.Writer
 	speed   speedometer
@@ -76,7 +81,8 @@ func (l *link) err() error { return context.Cause(l.ctx) }
 
 func (l *link) ping() error {
 	for {
-		// slowclock.After can wait half an interval longer, which would exceed idleTimeout.
+		// Do not use slowclock.After here. It can wait half an interval longer than asked, and the gap between two
+		// pings would then exceed the other end's idleTimeout.
 		due := slowclock.Next(time.Now(), pingInterval)
 		select {
 		case <-l.ctx.Done():
@@ -89,8 +95,9 @@ func (l *link) ping() error {
 	}
 }
 
-// readHeaders offers the header of each frame to the receiver. It skips pings, and frames of unknown
-// kinds other than requests.
+// readHeaders reads the header of each frame, and hands it to the caller of next. It discards pings and frames of
+// unknown kinds, so that newer releases can add kinds. Unknown requests are passed on, because the guest is waiting
+// for an answer and must be told Unsupported.
 func (l *link) readHeaders() error {
 	var b [headerSize]byte
 	for {
@@ -122,7 +129,8 @@ func (l *link) readHeaders() error {
 	}
 }
 
-// lost describes a failed read. The result never matches io.EOF, which would pass for the end of an upload.
+// lost wraps the error of a failed read. It replaces io.EOF with io.ErrUnexpectedEOF, because callers would mistake
+// io.EOF for the normal end of an upload.
 func lost(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
@@ -143,7 +151,8 @@ func (l *link) next(ctx context.Context) (header, error) {
 	}
 }
 
-// payload returns the payload of h, in buf if it fits. It closes the link if it fails.
+// payload reads and decompresses the payload that follows h, using buf if buf is large enough. Any failure closes the
+// link.
 func (l *link) payload(h header, buf []byte, down peers.Limit) ([]byte, error) {
 	if cap(buf) < h.size {
 		buf = make([]byte, h.size)
@@ -217,7 +226,8 @@ func (l *link) queue(k kind, payload []byte, up peers.Limit) error {
 	return l.queueSized(k, payload, len(payload), up)
 }
 
-// queueSized is like queue. A payload that is shorter than size is already compressed.
+// queueSized is like queue, but takes the uncompressed size of the payload separately. If payload is shorter than
+// size, it is already compressed and is sent as it is.
 func (l *link) queueSized(k kind, payload []byte, size int, up peers.Limit) error {
 	if limit, _ := k.limit(); size > limit {
 		return fmt.Errorf("frame of kind %d is too large: %d bytes", k, size)
@@ -243,7 +253,9 @@ func (l *link) queueSized(k kind, payload []byte, size int, up peers.Limit) erro
 		if _, err := l.out.Write(payload[:n]); err != nil {
 			return err
 		}
-		if up.IsSet() { // at a low limit, filling the buffer would look like silence
+		// Under a low bandwidth limit, the buffer could take so long to fill that the other end would hear nothing and
+		// time out. So flush each piece.
+		if up.IsSet() {
 			if err := l.out.Flush(); err != nil {
 				return err
 			}
@@ -255,13 +267,15 @@ func (l *link) queueSized(k kind, payload []byte, size int, up peers.Limit) erro
 }
 
 const (
-	// speedWindow is large enough to fill the socket's buffer on a slow link.
+	// speedWindow is the number of bytes over which the speed is measured. It must be enough to fill the socket's
+	// buffer, because until then writes return at once and even a slow network looks fast.
 	speedWindow = 4 << 20
 	// fastLink is the rate in bytes per second above which compressing takes longer than sending.
 	fastLink = 100 << 20
 )
 
-// speedometer tells from the time that writes take whether compression is worth its time.
+// speedometer estimates the speed of the network from how long writes take. It sets fast if the network is so quick
+// that compressing a payload would take longer than sending it uncompressed.
 type speedometer struct {
 	fast  bool
 	bytes int

@@ -1,10 +1,14 @@
-// Package protocol defines what a guest and a member say to each other. It has its own version, and
-// contains nothing of the owner's log, rows, packs or conflict rules, so the two can be upgraded separately.
+// Package protocol defines the messages between a guest and a member. A guest is someone else's machine that syncs one
+// shared folder. A member is one of the machines of the folder's owner. A stranger is a caller whose key has no active
+// share.
 //
-// Both ends are untrusted. Every message is bounded in size and is checked before it is used.
+// The protocol has its own version, and exposes nothing of the owner's log, rows, packs or conflict rules, so the
+// guest and the owner can upgrade independently.
 //
-// The field tags are the wire format. A field may be added if the other end can safely ignore it.
-// See docs/design/sharing.md for the frames and calls.
+// Neither end trusts the other. Every message is bounded in size and is checked before it is used.
+//
+// The field tags are the wire format. A field may be added if the other end can safely ignore it. See
+// docs/design/sharing.md for the frames and calls.
 package protocol
 
 import (
@@ -20,20 +24,24 @@ import (
 // guest, and Client implements it over the network. An error that is not a *Refusal is temporary, and
 // every call is safe to repeat. It is safe for concurrent use.
 type Owner interface {
-	// Accept redeems an invitation for the caller's key. A stranger may make no other of these calls.
+	// Accept redeems an invitation, which binds the share to the caller's key. It is the only method of Owner that a
+	// key without a share may call.
 	Accept(ctx context.Context, secret Secret) (Grant, error)
-	// Follow passes the feed after the cursor to emit, and then waits for more, until ctx is done or
-	// emit fails. The first item is a Grant.
+	// Follow streams the feed, which is the folder's changes after the given cursor, to emit. It then waits for
+	// further changes, until ctx is done or emit fails. The first item is a Grant.
 	Follow(ctx context.Context, after Cursor, emit func(Item) error) error
-	// Read passes parts of visible versions to got, with their indexes in parts. data is valid only
-	// during the call, and is not verified. Parts that cannot be supplied now are left out.
+	// Read fetches parts of the file versions that the guest may see. It calls got with each part's index in parts and
+	// its data. data is valid only during that call, and the caller must verify its hash. Parts that cannot be
+	// supplied now are skipped without an error.
 	Read(ctx context.Context, parts []Part, got func(i int, data []byte) error) error
-	// Commit uploads the content that a save needs and commits it, once however often it is called. content
-	// has one file for each change with Upload set, in order, as written by FileWriter.
+	// Commit uploads the content that a save needs, and commits the save. Repeating the call with the same Save.ID
+	// does not commit it twice. content has one file for each change with Upload set, in order, as written by
+	// FileWriter.
 	Commit(ctx context.Context, save Save, content io.Reader) (Receipt, error)
 }
 
-// Secret is the single-use secret of an invitation, of which the owner stores only the hash, or a Grant.Recognition.
+// Secret is a 256-bit secret with one of two uses: the single-use secret of an invitation, of which the owner stores
+// only the hash, or a Grant.Recognition.
 type Secret [32]byte
 
 // Contact says where to reach a member.
@@ -59,7 +67,8 @@ type Grant struct {
 	Used  int64 `codec:"used,omitempty"`
 	// Members lists all members that can be dialed.
 	Members []Contact `codec:"members,omitempty"`
-	// Recognition is known only to the guest and the owner's machines. It may be nil. See FindSuccessor.
+	// Recognition is a secret that only the guest and the owner's machines know. With it, the guest can recognize a
+	// machine of the owner that has a new key; see FindSuccessor. It may be nil.
 	Recognition *Secret `codec:"recognition,omitempty"`
 }
 
@@ -73,12 +82,14 @@ type Cursor struct {
 type Item struct {
 	Grant *Grant
 	Batch *Batch
-	// Purged lists visible versions whose content the owner has erased, along with that of the earlier
-	// versions of their entries.
+	// Purged lists versions, among those that the guest may see, whose content the owner has erased. The content of
+	// all earlier versions of the same entries has been erased too.
 	Purged []VersionRef
-	// Conflicts is sent when the open conflicts may have changed, which takes no revision.
+	// Conflicts is sent when the set of open conflicts may have changed. It is not part of a Batch, because a conflict
+	// can be closed without a new revision.
 	Conflicts *Conflicts
-	// Wanted is sent at the start of a feed, after the Grant and before anything that could replace the version.
+	// Wanted asks the guest to upload content that the owner lacks. It is sent at the start of a feed, right after the
+	// Grant, so that no Batch can first make the guest overwrite what may be the only copy.
 	Wanted *Wanted
 	// CaughtUp means that the guest has everything that this member knows of.
 	CaughtUp *CaughtUp
@@ -90,12 +101,17 @@ type CaughtUp struct {
 	Current bool `codec:"current,omitempty"`
 }
 
-// Batch is one revision, or a page of one. The first revision of a feed has the entries that were live at
-// the grant, or at the next revision that is retained. Pruned revisions are merged into the next one.
+// Batch is one revision of the folder, or one page of a large revision.
+//
+// The first revision that a guest receives is a snapshot of the entries that existed when the share was granted. If
+// the owner has pruned that revision, the snapshot is of the next retained one. Later revisions have only changes, and
+// the changes of a pruned revision are merged into the next retained one.
 type Batch struct {
-	// Page counts the pages of the revision from 0. Page 0 abandons a revision that is unfinished.
+	// Page numbers the pages of the revision from 0. On receiving page 0, the guest discards the pages of any earlier
+	// revision that was left unfinished.
 	Page int `codec:"page,omitempty"`
-	// More is true on all pages but the last. A revision is published as a whole, with the header of its last page.
+	// More is true on all pages but the last. The guest applies a revision only once it has every page, and takes the
+	// fields from After to Time from the last page.
 	More     bool      `codec:"more,omitempty"`
 	Versions []Version `codec:"versions,omitempty"`
 
@@ -107,7 +123,8 @@ type Batch struct {
 	Time       time.Time `codec:"time,omitempty"`
 }
 
-// Conflicts has the open conflicts as of the last batch. Any other conflict is closed.
+// Conflicts lists all conflicts that are open as of the last Batch. The guest treats any conflict that is not listed
+// as closed.
 type Conflicts struct {
 	Open []Conflict `codec:"open,omitempty"`
 }
@@ -128,7 +145,7 @@ type Value struct {
 	ModTime    entry.Time `codec:"mod_time,omitempty"`
 }
 
-// Version is what a revision made of an entry. Value is zero if the guest may not see it.
+// Version is the state in which a revision left one entry. Value is zero if the guest may not see the value.
 type Version struct {
 	Entry   entry.ID        `codec:"entry,omitempty"`
 	Version entry.VersionID `codec:"version,omitempty"`
@@ -158,7 +175,8 @@ type Conflict struct {
 	Base entry.VersionID `codec:"base,omitempty"`
 }
 
-// Part selects a chunk of a version, or a node of its chunk tree, by position and never by hash.
+// Part selects a chunk of a file version, or a node of the version's chunk tree. It does so by position and never by
+// hash, so that a guest cannot obtain content outside its share by knowing or guessing a hash.
 type Part struct {
 	Of VersionRef `codec:"of,omitempty"`
 	// Offset is the position in the file at which the chunk or node begins.
@@ -173,27 +191,31 @@ type Save struct {
 	// ID is the same for every attempt, and differs between saves.
 	ID      [16]byte `codec:"id,omitempty"`
 	Changes []Change `codec:"changes,omitempty"`
-	// Offset is the number of bytes that are left out at the start of the content; see Resume.
+	// Offset is nonzero when an interrupted upload is resumed. It is the number of bytes at the start of the content
+	// that the member already has, and that are not sent again. See Resume.
 	Offset int64 `codec:"offset,omitempty"`
 }
 
-// Change is like entry.Change.
+// Change is one entry's change in a Save. It is the wire form of entry.Change: Version names New, and Base names the
+// version that the content of Old came from.
 type Change struct {
 	Entry   entry.ID        `codec:"entry,omitempty"`
 	Version entry.VersionID `codec:"version,omitempty"`
 	Base    entry.VersionID `codec:"base,omitempty"`
 	Old     Value           `codec:"old,omitempty"`
 	New     Value           `codec:"new,omitempty"`
-	// Upload is true if the content of New follows. Otherwise a file must keep the content of Old, or
-	// take that of the version Source. In an upload, Source is what ranges refer to. An entry can be the
-	// Source of only one upload in a save.
+	// Upload and Source say where the content of a file comes from. If Upload is true, the content of New follows the
+	// request, and Source is the version that its ranges refer to (see Segment). Within a save, an entry can be the
+	// Source of only one upload. If Upload is false, New must have the content of Old, or else that of the version
+	// Source.
 	Upload bool       `codec:"upload,omitempty"`
 	Source VersionRef `codec:"source,omitempty"`
 }
 
 // Receipt means that a save is committed, and that a member holds its content durably.
 type Receipt struct {
-	// Revision is the owner's revision from which on the save is part of the feed.
+	// Revision is a revision of the owner that includes the save. Once the guest has followed the feed this far, it
+	// has seen the save's result.
 	Revision uint64 `codec:"revision,omitempty"`
 }
 
@@ -202,21 +224,22 @@ type Refusal struct {
 	Code Code `codec:"code,omitempty"`
 	// Path is the path concerned, if there is one.
 	Path string `codec:"path,omitempty"`
-	// Offset belongs to Resume.
+	// Offset is set only if Code is Resume. It is the byte at which the guest must continue its upload.
 	Offset int64 `codec:"offset,omitempty"`
 }
 
 // Error implements error.
 func (r *Refusal) Error() string { return "the owner's machine refused: " + string(r.Code) }
 
-// Code says why a call was refused. A guest must accept codes that it does not know, and never
-// shows text that the owner has chosen in place of its own explanation.
+// Code says why a call was refused. A guest must accept codes that it does not know, because the owner may run a newer
+// release. The guest explains a refusal in its own words, so that an owner cannot put text of its choice in front of
+// the user.
 type Code string
 
 // Codes.
 const (
-	// UnknownGuest means that this member knows neither the key nor the secret. It may be behind, so
-	// another member may answer differently.
+	// UnknownGuest means that this member knows neither the caller's key nor the invitation's secret. The member may
+	// just not have heard of the share yet, so another member may answer differently.
 	UnknownGuest Code = "unknown_guest"
 	// Used means that the invitation was accepted with another key.
 	Used      Code = "used"

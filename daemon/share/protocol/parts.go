@@ -8,18 +8,22 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 )
 
-// A CompressedReader is an Owner that can supply parts as they are stored, which spares a member from
-// compressing them again for each guest. Serve uses it in place of Owner.Read.
+// A CompressedReader is an Owner that can supply parts in the compressed form in which they are stored. This spares
+// the member from decompressing and recompressing them for each guest. If an Owner implements it, Serve calls
+// ReadCompressed instead of Read.
 type CompressedReader interface {
-	// ReadCompressed is like Owner.Read, and also passes each part's size. If data is shorter than that, it is
-	// a zstd frame, and must be shorter by at least MinSaving.
+	// ReadCompressed is like Owner.Read, but also passes each part's uncompressed size to got. If data is shorter than
+	// size, data is a zstd frame, and must be at least MinSaving bytes shorter.
 	ReadCompressed(ctx context.Context, parts []Part, got func(i int, data []byte, size int) error) error
 }
 
-// indexFrame is the start of a zstd frame with one uncompressed block, which is the index of a part.
+// indexFrame is the header of a zstd frame that holds two uncompressed bytes. The payload of a kindPart frame is the
+// part followed by its two-byte index. When the part is already compressed, wrapping the index in this second zstd
+// frame makes the whole payload valid zstd without recompressing the part.
 const indexFrame = "\x28\xb5\x2f\xfd\x20\x02\x11\x00\x00"
 
-// MinSaving is the number of bytes that a compressed part must save.
+// MinSaving is how many bytes shorter than the original a compressed part must be. The receiver decompresses a payload
+// only if it is shorter than its declared size, and that must still hold once indexFrame is added.
 const MinSaving = len(indexFrame) + 1
 
 // A partWriter sends the answer to a read. It is safe for concurrent use.

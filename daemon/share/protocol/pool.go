@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	// poolRate is the least that the holders of a whole pool must transfer, in bytes per second. Each
-	// answers for its part.
+	// poolRate is the minimum transfer rate, in bytes per second, for a call that holds an entire pool. A call that
+	// holds a fraction of the pool must keep up the same fraction of this rate.
 	poolRate = 256 << 10
-	// graceSeconds is how far a holder may fall behind that rate.
+	// graceSeconds is how many seconds' worth of transfer a call may fall behind its share of poolRate before its
+	// connection can be closed.
 	graceSeconds = 30
 )
 
@@ -23,8 +24,9 @@ var errTooSlow = errors.New("the guest is too slow, and others are waiting")
 type traffic struct {
 	// bytes counts both directions.
 	bytes atomic.Int64
-	// waits counts the operations that only the other end can finish. Time that goes into this end's own
-	// work or bandwidth limits is not held against the other.
+	// waits is the number of reads and writes that are currently waiting for the other end. pool.watch counts a second
+	// against a guest only if waits is nonzero, so that a guest is not blamed for time lost to this machine's own work
+	// or bandwidth limits.
 	waits atomic.Int32
 }
 
@@ -34,8 +36,9 @@ func (t *traffic) wait() (done func()) {
 	return func() { t.waits.Add(-1) }
 }
 
-// A pool is a resource that all guests share, in order of arrival. A guest may be as slow as it likes
-// until it holds up another call. It is safe for concurrent use.
+// A pool is a limited resource, such as memory for commits, that all guests share. Calls get it in order of arrival. A
+// guest that holds part of the pool may be arbitrarily slow while nobody is waiting, but is disconnected for being too
+// slow once another call is queued. It is safe for concurrent use.
 type pool struct {
 	size   int64
 	free   *semaphore.Weighted
@@ -44,7 +47,8 @@ type pool struct {
 
 func newPool(size int64) *pool { return &pool{size: size, free: semaphore.NewWeighted(size)} }
 
-// take waits for a part of the pool, for a call on l. It fails only if ctx is done.
+// take waits until weight units of the pool are free, and reserves them for a call on l. Until release is called, l
+// may be closed for being too slow. take fails only if ctx is done.
 func (p *pool) take(ctx context.Context, l *link, weight int64) (release func(), err error) {
 	p.queued.Add(1)
 	err = p.free.Acquire(ctx, weight)
@@ -60,7 +64,9 @@ func (p *pool) take(ctx context.Context, l *link, weight int64) (release func(),
 	}, nil
 }
 
-// watch closes l if it falls behind rate, in bytes per second, while a call is queued.
+// watch closes l if l transfers less than rate bytes per second while another call is waiting for the pool. The link
+// earns credit for each byte that it transfers, and spends credit for each second in which this machine is waiting for
+// the other end. watch returns when released is closed.
 func (p *pool) watch(l *link, rate int64, released <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

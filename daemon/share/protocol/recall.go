@@ -7,8 +7,9 @@ type recallRequest struct {
 	Cursor Cursor `codec:"cursor,omitempty"`
 }
 
-// Recall asks whether the folder's history still includes a cursor from an earlier share. If it does not, the
-// member refuses with Diverged. One that does not know the call refuses with Unsupported.
+// Recall asks whether the folder's history still includes a cursor that this machine received under an earlier share
+// of the same folder. If the history does not, the member refuses with Diverged. A member that is too old to know the
+// call refuses with Unsupported.
 func (c *Client) Recall(ctx context.Context, cursor Cursor) error {
 	return c.call(ctx, kindRecall, recallRequest{cursor}, func(x *exchange) error {
 		_, err := x.receive(refuseFrames)

@@ -11,22 +11,25 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// What one guest may use at a time. Its further calls wait, and a further connection replaces its oldest.
+// Limits for each guest. Reads and commits beyond the limit wait for their turn. A connection beyond the limit
+// replaces the guest's oldest connection.
 const (
 	connectionsPerGuest = 2 * maxCalls
 	readsPerGuest       = 4
 	commitsPerGuest     = 1
 )
 
-// What all guests together may use. One guest can take less than half of each.
+// Limits for all guests together. The limits for each guest keep it below half of these, so that one guest cannot
+// starve the others.
 const (
 	maxReads = 24
 	// commitMemory is in bytes, as estimated by commitCost.
 	commitMemory = 160 << 20
 )
 
-// commitCost estimates the memory of a commit whose request has the given size: buffers for the
-// upload, the request before and after decoding, and a Change for as little as one byte of it.
+// commitCost estimates the memory, in bytes, that a commit needs if its request has size bytes. It counts the buffers
+// for the upload, the request both encoded and decoded, and the decoded changes. In the worst case, every byte of a
+// hostile request decodes to a whole Change.
 func commitCost(size int) int64 {
 	const buffers, change = 4 << 20, 512
 	return int64(buffers + 2*size + change*min(size, MaxList))
@@ -39,14 +42,14 @@ type room struct {
 	reads, commits *pool
 
 	mu     sync.Mutex
-	guests map[id.Node]*allowance // those with a connection; guarded by mu
+	guests map[id.Node]*allowance // the guests that have a connection; guarded by mu
 }
 
 // allowance is what one guest uses of a room.
 type allowance struct {
 	reads, commits *semaphore.Weighted
 	links          []*link // oldest first; guarded by room.mu
-	seats          int     // also counts replaced links whose calls have not ended; guarded by room.mu
+	seats          int     // len(links), plus replaced links that are still in a call; guarded by room.mu
 }
 
 func newRoom() *room {
@@ -57,7 +60,7 @@ func newRoom() *room {
 	}
 }
 
-// seat is the place of one connection in a room.
+// seat is one connection's registration in a room. Calls on the connection reserve resources through it.
 type seat struct {
 	room  *room
 	key   id.Node
@@ -65,7 +68,9 @@ type seat struct {
 	link  *link
 }
 
-// enter adds a guest's connection. The oldest gives way, because it may be left over from another network.
+// enter registers a new connection of the guest with the given key. If the guest is at its limit, its oldest
+// connection is closed instead of the new one being refused. The oldest may well be dead, for example because the
+// guest has moved to another network.
 func (r *room) enter(key id.Node, l *link) *seat {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,8 +98,9 @@ func (s *seat) leave() {
 	}
 }
 
-// reserve waits until there is room for the call that h begins. A commit must also pass mayCommit, while it
-// holds nothing that guests share.
+// reserve waits for the resources needed by the call whose request has the header h. For a commit it also calls
+// mayCommit, which may block or refuse. It does so before taking anything from the shared pool, so that a guest that
+// is being throttled does not hold up other guests.
 func (s *seat) reserve(ctx context.Context, h header, mayCommit func(context.Context) error) (release func(), err error) {
 	switch h.kind {
 	case kindRead:
@@ -107,7 +113,9 @@ func (s *seat) reserve(ctx context.Context, h header, mayCommit func(context.Con
 	return func() {}, ctx.Err()
 }
 
-// reserveBoth takes one of a guest's own turns first, so that its backlog never queues ahead of other guests.
+// reserveBoth takes a slot from the guest's own semaphore, calls check, and then takes weight from the shared pool. In
+// this order, a guest with many pending calls queues them on its own semaphore, and not in the shared pool ahead of
+// other guests.
 func (s *seat) reserveBoth(
 	ctx context.Context, own *semaphore.Weighted, check func(context.Context) error, shared *pool, weight int64,
 ) (release func(), err error) {

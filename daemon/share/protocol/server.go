@@ -15,29 +15,34 @@ import (
 )
 
 const (
-	// A stranger has strangerWait to send its request, and strangerTime in all. Of its strangerBytes,
-	// only an invitation or a challenge is decoded. The rest lets it finish writing a request that is refused.
+	// Limits for a stranger, which is a caller whose key has no active share. A stranger must send its request within
+	// strangerWait, and is disconnected after strangerTime. At most strangerBytes are read from it. That is more than
+	// the small Accept and Prove requests need, so that the sender of any other request can finish writing it and then
+	// read the refusal.
 	strangerWait  = 10 * time.Second
 	strangerTime  = 30 * time.Second
 	strangerBytes = 64 << 10
-	// lingerTime is how long a connection outlasts a final answer, so that a TCP reset does not discard it.
+	// lingerTime is how long a connection stays open after the member's last answer. Closing it at once with unread
+	// input would send a TCP reset, which could make the guest lose that answer.
 	lingerTime = 2 * time.Second
 )
 
 // ServeOptions configures Serve. The zero value treats every key as a guest.
 type ServeOptions struct {
-	// Admit is asked about each connection. For a guest, it returns a context that ends when the guest
-	// loses its access, with the error to tell it as the cause. For anyone else, it returns that error,
-	// and the connection is good for one Accept or challenge at most.
+	// Admit is called for each new connection with the caller's key. If the key is a guest's, Admit returns a context
+	// that ends when the guest loses its access. The context's cause is the error to send to the guest. For any other
+	// key, Admit returns the error to send. The connection can then be used for a single Accept or Prove request at
+	// most.
 	Admit func(key id.Node) (context.Context, error)
-	// MayCommit is asked before a guest's commit is read or given any memory, and after its previous one has
-	// ended. It may wait. Its error answers the call. It may be nil.
+	// MayCommit is called before a guest's commit request is read or given any memory, and only after the guest's
+	// previous commit has ended. It may block to throttle the guest. If it returns an error, the commit fails with
+	// that error. It may be nil.
 	MayCommit func(ctx context.Context, guest id.Node) error
-	// Told receives what a guest says about itself, which is one of the known conditions. It may wait. Its
-	// error answers the call. If it is nil, the call is unsupported.
+	// Told handles Client.Tell, and is called only with conditions that this version knows. It may block. Its error is
+	// the answer to the call. If Told is nil, the call is refused as Unsupported.
 	Told func(ctx context.Context, guest id.Node, c Condition) error
-	// Prove answers a stranger's challenge; see Secret.Answer. Recall answers Client.Recall. Both may wait. If
-	// one is nil, its call is unsupported.
+	// Prove answers a stranger's challenge; see Secret.Answer. Recall handles Client.Recall. Both may block. If either
+	// is nil, its call is refused as Unsupported.
 	Prove  func(ctx context.Context, caller id.Node, challenge Proof) (Proof, error)
 	Recall func(ctx context.Context, guest id.Node, cursor Cursor) error
 	// Supply answers Client.Supply. It may wait. If it is nil, the call is unsupported.
@@ -47,9 +52,9 @@ type ServeOptions struct {
 	Failed func(key id.Node, err error)
 }
 
-// Serve answers the calls on a transport's guest listener with what owner returns for the caller's key.
-// A guest learns of an error only the *Refusal in it, or else ErrUnavailable. Serve closes the listener and
-// returns nil when ctx is done and all calls have returned.
+// Serve accepts connections from a transport's guest listener. It passes each call to the Owner that the function
+// owner returns for the caller's key. If a call fails, the guest receives only the *Refusal that the error wraps, or
+// else ErrUnavailable. When ctx is done, Serve closes the listener, waits for all calls to return, and returns nil.
 func Serve(ctx context.Context, listener net.Listener, owner func(guest id.Node) Owner, o ServeOptions) error {
 	s := &server{opts: o, owner: owner, room: newRoom()}
 	var connections sync.WaitGroup
@@ -122,7 +127,8 @@ func (c *caller) closeAfter(d time.Duration) *time.Timer {
 	return time.AfterFunc(d, func() { c.link.close(context.DeadlineExceeded) })
 }
 
-// serveStranger answers one request. All but an invitation and a challenge get the error why.
+// serveStranger answers a single request from a caller that has no active share. It handles Accept and Prove. Any
+// other request is answered with the error why, which says why the caller was not admitted.
 func (c *caller) serveStranger(why error) error {
 	defer c.closeAfter(strangerTime).Stop()
 	waiting := c.closeAfter(strangerWait)
@@ -174,7 +180,9 @@ func (c *caller) serveGuest(access context.Context) error {
 	defer cancel(nil)
 	defer context.AfterFunc(access, func() {
 		cancel(context.Cause(access))
-		c.closeAfter(lingerTime) // also ends a call that waits for the guest to read or write
+		// Canceling ctx does not interrupt a call that is blocked on the network, so close the connection too, after
+		// leaving time to send the reason.
+		c.closeAfter(lingerTime)
 	})()
 	for {
 		h, err := c.link.next(c.link.ctx)
@@ -182,7 +190,8 @@ func (c *caller) serveGuest(access context.Context) error {
 		case err != nil:
 		case h.kind.isRequest():
 			err = c.serveCall(ctx, seat, h)
-		case h.kind == kindContent: // of a commit that has been answered
+		case h.kind == kindContent:
+			// This is the rest of an upload whose call was answered early, for example with a refusal.
 			err = c.link.skip(h)
 		default:
 			err = unexpected(h.kind)
@@ -213,7 +222,7 @@ func (c *caller) answer(r result, err error) error {
 	return c.link.send(kindResult, encode(r))
 }
 
-// run waits until there is room for a call, reads its request and makes it.
+// run waits until the resources for a call are free, reads the request that follows h, and performs the call.
 func (c *caller) run(ctx context.Context, seat *seat, h header) (result, error) {
 	release, err := seat.reserve(ctx, h, c.mayCommit)
 	if err != nil {
@@ -314,10 +323,13 @@ type upload struct {
 	err    error
 }
 
-// explain returns the error with which to answer a call that has read u and returned err.
+// explain chooses the error to send to the guest, after a handler has read from u and returned err. If reading the
+// upload failed, that failure takes precedence.
 func (u *upload) explain(err error) error {
 	if u.err != nil && !errors.Is(u.err, io.EOF) && err != nil {
-		return u.err // an upload that broke off says nothing about its content, so it must not be refused
+		// The handler may have refused the truncated content as invalid. A refusal is final, whereas the guest should
+		// retry an upload that merely broke off.
+		return u.err
 	}
 	return err
 }

@@ -12,14 +12,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// A successor is a machine of the owner with a key that the guest has never been told, as after a recovery
-// from a bucket. It proves that it has the owner's state by knowing Grant.Recognition.
+// A successor is a machine of the owner whose key the guest has never been told, typically because the machine was
+// recovered from a backup. It proves that it has the owner's state by knowing Grant.Recognition.
 
-// Proof shows that its sender knows a Grant.Recognition. It is bound to the keys of both ends of a
-// connection, so it is worthless on any other.
+// Proof shows that its sender knows a Grant.Recognition. It is an HMAC of the keys of both ends of a connection, so it
+// cannot be replayed on a connection between other keys.
 type Proof [sha256.Size]byte
 
-// Domain separators, which keep a challenge from serving as its own answer.
+// Challenges and answers are computed with different prefixes. Otherwise an impostor could answer a challenge by
+// sending it back.
 const (
 	challengeDomain = "lockstep 2026 successor challenge v1\x00"
 	answerDomain    = "lockstep 2026 successor answer v1\x00"
@@ -31,7 +32,8 @@ func (s Secret) proof(domain string, caller, member id.Node) Proof {
 	return Proof(mac.Sum(nil))
 }
 
-// Answer returns the member's proof, if the caller has made the challenge from s.
+// Answer checks that the caller has derived challenge from s, and returns the proof that the member knows s too. It
+// returns false if the challenge was not derived from s.
 func (s Secret) Answer(challenge Proof, caller, member id.Node) (Proof, bool) {
 	want := s.proof(challengeDomain, caller, member)
 	if !hmac.Equal(challenge[:], want[:]) {
@@ -48,7 +50,8 @@ type proveRequest struct {
 // dialError is the failure of Dial.
 type dialError struct {
 	error
-	// strangers has the keys that answered in place of the expected ones.
+	// strangers lists the machines that answered at a dialed address with a key other than the expected one. One of
+	// them may be a successor.
 	strangers []Contact
 }
 
@@ -62,8 +65,9 @@ func StrangersIn(err error) []Contact {
 	return nil
 }
 
-// FindSuccessor returns the first of the strangers that proves to know recognition. Whatever else they say
-// is ignored. They are asked at once, so that a silent one hides no other.
+// FindSuccessor challenges the strangers, and returns the first that proves to know recognition. Their errors and
+// refusals are ignored, because they are not trusted. All are asked concurrently, so that a stranger that never
+// answers cannot keep the real successor from being found.
 func FindSuccessor(ctx context.Context, recognition Secret, strangers []Contact) (Contact, bool) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -87,8 +91,9 @@ func FindSuccessor(ctx context.Context, recognition Secret, strangers []Contact)
 
 var errWrongProof = errors.New("the machine has not proven that it is the owner's")
 
-// Challenge fails unless the machine at the first address of a contact proves to know recognition. It calls
-// with a new key, so that the machine cannot tell who is asking, and no earlier answer fits.
+// Challenge returns nil only if the machine at the contact's first address proves that it knows recognition. It
+// connects with a throwaway key. That way an impostor does not learn which guest is asking, and cannot replay the
+// answer to an earlier challenge.
 func Challenge(ctx context.Context, recognition Secret, machine Contact) error {
 	anonymous, err := transport.NewIdentity()
 	if err != nil {
@@ -96,7 +101,8 @@ func Challenge(ctx context.Context, recognition Secret, machine Contact) error {
 	}
 	conn, err := transport.DialKey(ctx, anonymous, machine.Addresses[0], machine.Key, transport.ProtoGuest)
 	if err != nil {
-		return ErrUnreachable // the cause may quote the other end's certificate
+		// Drop err, because its text may quote the certificate of an untrusted machine.
+		return ErrUnreachable
 	}
 	l := newLink(ctx, conn, strangerBytes)
 	defer l.close(net.ErrClosed)

@@ -7,8 +7,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Wanted is a visible version whose content none of the owner's reachable machines has. It is lost, or on a
-// machine that is off. The other fields are as in Value, because the guest may not have the version yet.
+// Wanted asks the guest to upload a version that it may see, because none of the owner's reachable machines has the
+// content. The content is either lost, or on a machine that is switched off. Size, Hash and Tree mean the same as in
+// Value. They are included because the guest may have the content without having received the version from the feed
+// yet.
 type Wanted struct {
 	Of   VersionRef `codec:"of,omitempty"`
 	Size int64      `codec:"size,omitempty"`
@@ -21,8 +23,9 @@ type supplyRequest struct {
 	Of VersionRef `codec:"of,omitempty"`
 }
 
-// Supply uploads the content of a Wanted version, as one file without ranges, written by FileWriter. It changes
-// no history, so a reader may call it too. Success means that the member has it durably or no longer wants it.
+// Supply uploads the content of a Wanted version. content is one file without ranges, as written by FileWriter.
+// Supplying content changes no history, so a read-only guest may do it too. Success means that the member has stored
+// the content durably, or no longer wants it.
 func (c *Client) Supply(ctx context.Context, version VersionRef, content io.Reader) error {
 	return c.call(ctx, kindSupply, supplyRequest{version}, func(x *exchange) error {
 		if err := x.upload(content); err != nil {

@@ -5,9 +5,9 @@ import "context"
 // Condition is what a guest says about itself. The owner only displays it. The values are part of the protocol.
 type Condition uint8
 
-// Conditions. Each replaces the previous one.
+// The conditions. A guest has one at a time, so telling a condition replaces the previous one.
 const (
-	// Fine means that none of the others holds.
+	// Fine means that no other condition applies.
 	Fine Condition = 0
 	// NeedsQuota means that the guest holds changes back because they exceed its quota.
 	NeedsQuota Condition = 1
@@ -23,7 +23,7 @@ type tellRequest struct {
 	Condition Condition `codec:"condition,omitempty"`
 }
 
-// Tell passes the guest's condition to the member. One that does not know the call or the condition
+// Tell reports the guest's condition to the member. A member that is too old to know the call, or this condition,
 // refuses with Unsupported.
 func (c *Client) Tell(ctx context.Context, condition Condition) error {
 	return c.call(ctx, kindTell, tellRequest{condition}, func(x *exchange) error {

@@ -27,7 +27,8 @@ const (
 var (
 	// ErrBadToken means that an invitation is truncated, mistyped or in an unsupported format.
 	ErrBadToken = errors.New("not a valid invitation to a shared folder")
-	// ErrJoinToken means that a token admits a machine to a whole cluster instead. It matches ErrBadToken.
+	// ErrJoinToken means that the text is not an invitation to a share, but a token for joining a whole cluster. It
+	// matches ErrBadToken.
 	ErrJoinToken = fmt.Errorf("%w: it is a token for joining a cluster, with all of its folders", ErrBadToken)
 )
 
@@ -50,11 +51,12 @@ func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 // Token is a single-use invitation to one folder.
 type Token struct {
 	Secret Secret `codec:"s"`
-	// Folder, Owner and Write let the guest see what it is about to accept. The Grant is authoritative.
+	// Folder, Owner and Write let the guest preview what it is about to accept. They are only informative: the actual
+	// terms are those of the Grant that the owner returns.
 	Folder string `codec:"f,omitempty"`
 	Owner  string `codec:"o,omitempty"`
 	Write  bool   `codec:"w,omitempty"`
-	// Title is Folder as people write it, if that differs.
+	// Title is the folder's name as people write it, such as "Family Photos". It is empty if it equals Folder.
 	Title string `codec:"t,omitempty"`
 	// Members lists where to redeem the invitation. The secret is sent only to these keys.
 	Members []Contact `codec:"m"`
@@ -85,7 +87,8 @@ func ParseToken(s string) (Token, error) {
 		return Token{}, fmt.Errorf("%w: it does not begin with %s", ErrBadToken, TokenPrefix)
 	case len(text) > maxToken:
 		return Token{}, fmt.Errorf("%w: it is too long", ErrBadToken)
-	case strings.ContainsAny(text, "\r\n"): // the base64 decoder would ignore these
+	case strings.ContainsAny(text, "\r\n"):
+		// The base64 decoder would silently skip line breaks.
 		return Token{}, fmt.Errorf("%w: it has a line break", ErrBadToken)
 	}
 	damaged := fmt.Errorf("%w: a part is missing or mistyped; copy the whole invitation", ErrBadToken)
