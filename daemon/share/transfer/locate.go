@@ -22,17 +22,20 @@ type objectKey struct {
 	id   id.Digest
 }
 
-// A locator finds the versions and positions under which a guest can ask for objects.
+// A locator translates objects (chunks and nodes of chunk trees), which the guest knows by hash, into protocol.Parts.
+// The owner does not accept hashes, so the guest must find a file version that contains each object, and the object's
+// position in that version.
 type locator struct {
 	folder  *meta.FolderView
 	entries *history.Tree
 	trees   *fetch.Trees
 	parts   []protocol.Part
-	// sought has the objects whose position is not known yet, with their indexes in parts.
+	// sought maps each object whose position is still unknown to the indexes in parts that are waiting for it.
 	sought map[objectKey][]int
 }
 
-// locate returns a part for each object. It is zero if no version in the mirror includes the object.
+// locate returns, for each wanted object, the protocol.Part with which to request it. The Part is zero if no version
+// in the mirror (the guest's copy of the owner's history) contains the object.
 func (p *Puller) locate(ctx context.Context, want []fetch.Want) (_ []protocol.Part, err error) {
 	v := p.Machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
@@ -77,7 +80,8 @@ func (l *locator) versionOf(e entry.ID, file chunks.File) (protocol.VersionRef, 
 	return versionWith(l.folder, l.entries, e, file.Content)
 }
 
-// versionWith is like mirrorSource, but prefers the head of e.
+// versionWith returns a version whose whole-file hash is hash: the current version of entry e if it matches, or else
+// whichever version mirrorSource finds. It returns zero if there is none.
 func versionWith(
 	folder *meta.FolderView, entries *history.Tree, e entry.ID, hash id.Digest,
 ) (protocol.VersionRef, error) {
@@ -110,7 +114,9 @@ func (l *locator) searchHistory(ctx context.Context) error {
 	return err
 }
 
-// search looks for the sought objects in the stored part of one file's tree. It reads leaves only withChunks.
+// search walks the chunk tree of one file, as far as its nodes are stored here, and fills in l.parts for each sought
+// object that it meets. Unless withChunks is set, it looks only for nodes, and so does not read the leaf nodes that
+// list the chunks.
 func (l *locator) search(ctx context.Context, e entry.ID, file chunks.File, withChunks bool) error {
 	s := treeSearch{locator: l, withChunks: withChunks, seen: make(map[id.Digest]bool)}
 	if file.Manifest.IsZero() {
@@ -132,7 +138,8 @@ func (l *locator) search(ctx context.Context, e entry.ID, file chunks.File, with
 type treeSearch struct {
 	*locator
 	withChunks bool
-	// seen has the nodes that were read. A hostile tree can list one node any number of times.
+	// seen has the nodes that have been read, so that each is read only once. A hostile owner could otherwise make the
+	// walk very long with a tree that lists the same node many times.
 	seen  map[id.Digest]bool
 	found []int // indexes in parts
 }
@@ -145,7 +152,8 @@ func (s *treeSearch) visit(key objectKey, at protocol.Part) {
 	delete(s.sought, key)
 }
 
-// node visits a node and, if open is set, what is below it.
+// node records the position at of the tree node d, if d is sought. If open is set, it also reads the node and searches
+// its children.
 func (s *treeSearch) node(ctx context.Context, d id.Digest, at protocol.Part, open bool) error {
 	s.visit(objectKey{chunks.Node, d}, at)
 	if !open || len(s.sought) == 0 || s.seen[d] || at.Depth == fetch.ChunkDepth {

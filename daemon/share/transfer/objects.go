@@ -13,7 +13,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// pullBytes is about the most that a member pulls for a guest at once, and holds in memory.
+// pullBytes is roughly the most content that a member fetches from other members for a guest in one step. That content
+// is held in memory.
 const pullBytes = 4 << 20
 
 // sizeOf returns an upper bound on the length of an object.
@@ -32,7 +33,8 @@ type objects struct {
 	reader *chunks.Reader
 	puller fetch.Puller
 	folder id.Folder
-	// compressed lets each pass a chunk in the form in which it is packed. It is then shorter than its Want.Len.
+	// compressed allows the method each to deliver a chunk still compressed, as it is stored in its pack. The caller
+	// recognizes such a chunk by its being shorter than Want.Len.
 	compressed bool
 	buf        []byte
 }
@@ -43,13 +45,14 @@ func openObjects(store *chunks.Store, puller fetch.Puller, folder id.Folder) *ob
 
 func (o *objects) close() { _ = o.reader.Close() } // read-only
 
-// pullNodes implements chunks.Fetch.
+// pullNodes fetches nodes of chunk trees from other members into the store. It implements chunks.Fetch.
 func (o *objects) pullNodes(ctx context.Context, ids []id.Digest) error {
 	return fetch.PullNodes(ctx, o.store, o.puller, o.folder, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
 }
 
-// each passes the verified content of the objects to do, in order. data is nil if nobody has the object, and
-// is valid only during the call. No pull is running while do is, so a slow guest holds up no peer.
+// each calls do with the verified content of every wanted object, in order, fetching from other members what is not
+// stored here. data is nil if no member has the object, and is valid only during the call. Each fetch finishes before
+// do is called, so a guest that reads slowly never ties up another member.
 func (o *objects) each(ctx context.Context, want []fetch.Want, do func(i int, data []byte) error) error {
 	var pulled map[id.Digest][]byte
 	for i, w := range want {
@@ -72,8 +75,10 @@ func (o *objects) each(ctx context.Context, want []fetch.Want, do func(i int, da
 	return nil
 }
 
-// stored verifies all but compressed chunks, which are in packs and have a checksum. A working file that has
-// changed may belong to another folder.
+// stored reads an object from this member's store. It verifies the hash, because the store may read a chunk from a
+// file on disk that has changed since. That file may belong to another folder, whose bytes must not reach the guest.
+// Only chunks that are returned compressed skip this check: they come from packs, which do not change and have
+// checksums.
 func (o *objects) stored(ctx context.Context, w fetch.Want) ([]byte, error) {
 	if o.compressed && w.Kind == chunks.Chunk {
 		data, zstd, err := o.reader.Raw(ctx, w.ID, w.Kind, o.buf)
@@ -95,7 +100,8 @@ func (o *objects) stored(ctx context.Context, w fetch.Want) ([]byte, error) {
 	return data, err
 }
 
-// pullFrom pulls the first object, and the next few that are not stored. Those that nobody has map to nil.
+// pullFrom fetches next[0] from other members. In the same request it fetches the objects after it that are not stored
+// here, up to about pullBytes. In the result, an object that no member has maps to nil.
 func (o *objects) pullFrom(ctx context.Context, next []fetch.Want) (map[id.Digest][]byte, error) {
 	pulled := make(map[id.Digest][]byte)
 	var want []fetch.Want

@@ -16,44 +16,49 @@ import (
 // maxSaveBytes limits the total size of the files in a save, so that no sum overflows.
 const maxSaveBytes = 1 << 56
 
-// A plan is a save that has passed the checks that need no content.
+// A plan describes a save that has passed all checks that can be made before its content is received.
 type plan struct {
-	// cmd lacks the manifests of the uploads. Its charge is a lower bound until they are verified.
+	// cmd is the command that will commit the save. Until the uploads are verified, its Charge is only a lower bound.
+	// Until they are stored, their changes have no Manifest.
 	cmd     command.GuestCommitCmd
 	uploads []upload
-	// copies has the content that is taken from visible versions as a whole.
+	// copies has the files that need no upload, because they have the same content as a version that the guest may
+	// see.
 	copies map[chunks.File]bool
-	// room is the largest charge that the quota allows.
+	// room is how many bytes the save may be charged before it exceeds the share's quota.
 	room int64
 	// size is the total size of the new content.
 	size int64
-	// reused is the total size of the copies and of the bases of uploads.
+	// reused is the total size of the existing content that the save refers to: the copies, and the bases of the
+	// uploads. It is counted against the guest's reuse budget.
 	reused int64
 }
 
-// An upload is a file that follows a save.
+// An upload is a file whose content the guest sends after the commit request.
 type upload struct {
 	change int // index in plan.cmd.Changes
 	size   int64
 	hash   id.Digest
-	// base is the visible version that ranges refer to, and whose chunks cost nothing. It may be zero.
+	// base is the content of an existing version that the upload's ranges refer to. Chunks that the upload shares with
+	// base are not charged to the quota. base may be zero.
 	base chunks.File
-	// growth is what the plan has charged for the file in advance.
+	// growth is how much larger the file is than the content that it replaces. The plan charges this much before the
+	// upload arrives.
 	growth int64
 }
 
 func refuse(code protocol.Code) error { return &protocol.Refusal{Code: code} }
 
-// planner makes a plan. The state machine has the last word on rights, paths and old values. The checks here
-// spare the member from receiving content in vain.
+// planner makes a plan. Its checks only spare the member from receiving the content of a save that is bound to fail.
+// The authoritative checks of rights, paths and old values are made by the state machine, when the save is applied.
 type planner struct {
 	*plan
 	paths    meta.GuestPaths
 	versions *meta.VersionFinder
 	entries  *history.Tree
 	dirs     map[entry.ID]entry.Location // where the save puts directories
-	// bases has the entries that are the base of an upload. Each may be that once, which limits the work
-	// that a save can cause to the size of the folder.
+	// bases has the entries that already serve as the base of an upload in this save. Each entry may do so only once.
+	// Otherwise a small save could make the member read one large file thousands of times.
 	bases map[entry.ID]bool
 }
 
@@ -83,7 +88,8 @@ func makePlan(ctx context.Context, folder *meta.FolderView, share meta.Share, sa
 	return p.plan, p.entries.Err()
 }
 
-// roomOf returns the largest charge that the quota of a share allows.
+// roomOf returns how many bytes are left of a share's quota. For a share without a quota, it returns more than any
+// save can be charged.
 func roomOf(share meta.Share) int64 {
 	if share.Quota > 0 {
 		return share.Quota - share.Used
@@ -150,7 +156,9 @@ func (p *planner) checkPath(change entry.Change, upload bool) error {
 	return nil
 }
 
-// replacedSize returns the size of the file that a change replaces. The guest's claim can only lower it.
+// replacedSize returns the size of the existing file that a change replaces, which is deducted from the change's
+// charge. It takes the smaller of the real size and the size that the guest claims, so that a guest cannot reduce its
+// charge by lying.
 func (p *planner) replacedSize(c protocol.Change) int64 {
 	head := p.entries.Head(c.Entry)
 	if head.State == entry.Redirected {
@@ -183,7 +191,9 @@ func (p *planner) addUpload(c protocol.Change, change *entry.Change) error {
 		return err
 	}
 	if change.New.SameContent(change.Old) {
-		// The state machine would look for the content in history, and the guest sends it because it is gone.
+		// The guest uploads unchanged content only if the owner's history has lost it. If Old and New had the same
+		// hash, the state machine would look for the content in history and ignore the upload. So give Old a hash that
+		// matches nothing.
 		change.Old.Hash = id.Sum(append([]byte("gone "), c.Old.Hash[:]...))
 	}
 	u := upload{change: len(p.cmd.Changes), size: c.New.Size, hash: c.New.Hash, base: base}
@@ -201,7 +211,9 @@ func forbidden(path id.Path) error {
 	return &protocol.Refusal{Code: protocol.Forbidden, Path: string(path)}
 }
 
-// baseOf returns the content of an upload's source, or else that of its base if the guest can see it.
+// baseOf returns the existing content that an upload may refer to with ranges. That is the version c.Source if the
+// guest has named one, or else the version c.Base that the guest has edited, provided that the guest may see it. The
+// result is zero if there is no such content, or if another upload in the save already uses the entry.
 func (p *planner) baseOf(c protocol.Change) (chunks.File, error) {
 	hasSource := c.Source != protocol.VersionRef{}
 	ref := c.Source
@@ -224,8 +236,9 @@ func (p *planner) baseOf(c protocol.Change) (chunks.File, error) {
 	return workspace.FileOf(x.Content), nil
 }
 
-// pathOf returns the path of a location after the save. It leaves out directories that are not live, whose
-// names the guest may not know.
+// pathOf returns the path that a location will have after the save. If the parent directory no longer exists, the path
+// is cut short there. The path may be sent to the guest in a refusal, and must not reveal the names of deleted
+// directories.
 func (p *planner) pathOf(l entry.Location) id.Path {
 	path := l.Name
 	for range meta.MaxGuestDepth {

@@ -29,9 +29,10 @@ var errCorruptPart = errors.New("the owner's machine sent wrong content")
 type Puller struct {
 	Machine *meta.StateMachine
 	Chunks  *chunks.Store
-	// Folder is the mirror, which is the only folder of a guest's node.
+	// Folder is the ID of the mirror: the guest's copy of the shared folder, and the only folder of its node.
 	Folder id.Folder
-	// Owner returns a connection, or fails soon if there is none.
+	// Owner returns a connection to one of the owner's machines. If none is connected, it fails instead of waiting for
+	// long.
 	Owner func(context.Context) (protocol.Owner, error)
 	// Log may be nil.
 	Log *slog.Logger
@@ -39,8 +40,9 @@ type Puller struct {
 
 var _ fetch.Puller = (*Puller)(nil)
 
-// Pull implements fetch.Puller. As between members, what cannot be had because the owner is unreachable, refuses
-// or lies is missing, and no error. Objects without a File cost a search of the whole history.
+// Pull implements fetch.Puller. If the owner is unreachable, refuses, or sends wrong content, the objects concerned
+// are reported in missing and err is nil, just as for a pull between members. Callers should set Want.File, because
+// otherwise the whole history must be searched for a version that contains the object.
 func (p *Puller) Pull(ctx context.Context, _ id.Folder, _ []id.Node, want []fetch.Want, got func(i int, data []byte) error) (missing []int, err error) {
 	if len(want) == 0 {
 		return nil, context.Cause(ctx)
@@ -89,7 +91,8 @@ func (p *Puller) download(ctx context.Context, d *download) error {
 	return g.Wait()
 }
 
-// group divides the parts into requests, and leaves out those that have no version.
+// group divides the parts into read requests of limited size. It leaves out the parts for which locate found no
+// version, since the owner cannot be asked for them.
 func group(want []fetch.Want, parts []protocol.Part) []*request {
 	var all []*request
 	var r *request
@@ -108,7 +111,8 @@ func group(want []fetch.Want, parts []protocol.Part) []*request {
 	return all
 }
 
-// read makes one request. It fails only if download.got does.
+// read sends one request to the owner, and passes the verified parts to d.got. It returns an error only if d.got does.
+// Failures of the owner are logged, and leave the parts missing.
 func (p *Puller) read(ctx context.Context, owner protocol.Owner, d *download, r *request) error {
 	var failed atomic.Pointer[error]
 	err := owner.Read(ctx, r.parts, func(k int, data []byte) error {
@@ -134,7 +138,8 @@ func (p *Puller) read(ctx context.Context, owner protocol.Owner, d *download, r 
 	return nil
 }
 
-// isContentOf also checks the length, because a hostile chunk tree can misstate it.
+// isContentOf reports whether data is the object that w asks for. It checks the length as well as the hash, because a
+// hostile owner's chunk tree can list a chunk with the right hash and a wrong length.
 func isContentOf(w fetch.Want, data []byte) bool {
 	if w.Len > 0 && len(data) != w.Len {
 		return false

@@ -17,16 +17,18 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// A rebuilder turns the content of a save into the bytes of its files, one after another. It is not safe for
-// concurrent use.
+// A rebuilder reconstructs the files of a save, one after another, from the uploaded segments. It takes new bytes from
+// the upload, and resolves ranges by reading the file's base. It is not safe for concurrent use.
 type rebuilder struct {
 	segments *protocol.FileReader
 	objects  *objects
 
 	file upload
-	// announced counts the bytes of the file in the segments so far, and offset those that were read.
+	// announced is the total length of the current file's segments that have been parsed so far. offset is how many
+	// bytes of the file read has returned.
 	announced, offset int64
-	// touched is the size of the base's chunks that the ranges so far lie in.
+	// touched is the total size of the base's chunks that have been read for the current file's ranges. It may not
+	// exceed the size of the base; see protocol.Segment.
 	touched int64
 	rest    protocol.Segment // the part of a range that has not been loaded
 	unread  []byte
@@ -82,7 +84,8 @@ func (b *rebuilder) next() (protocol.Segment, error) {
 	return s, err
 }
 
-// load sets unread.
+// load refills b.unread with the next bytes of the file, from the rest of the current range or else from the next
+// segment.
 func (b *rebuilder) load(ctx context.Context) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -109,7 +112,8 @@ func (b *rebuilder) load(ctx context.Context) error {
 	return b.loadRange(ctx)
 }
 
-// loadRange loads the start of rest. If the base cannot be read, it refuses, so that the guest sends bytes.
+// loadRange reads the first part of the range b.rest, about pullBytes at most, from the base into b.unread. If the
+// base's content is unavailable, it refuses with NotVisible, which makes the guest send the file again without ranges.
 func (b *rebuilder) loadRange(ctx context.Context) error {
 	start := b.rest.Offset
 	end := start + b.rest.Length
@@ -144,8 +148,9 @@ func (b *rebuilder) loadRange(ctx context.Context) error {
 	return err
 }
 
-// verify reads the next file and checks its size and hash, without storing any of it. It calls fresh with the
-// length of each chunk that the base lacks, and stops if that fails.
+// verify reads the next file and checks its size and hash, without storing any of it. It cuts the file into chunks,
+// and calls fresh with the length of each chunk that the base lacks, so that the caller can charge for it. An error
+// from fresh aborts the verification.
 func (b *rebuilder) verify(ctx context.Context, file upload, fresh func(bytes int64) error) error {
 	known, err := chunksOf(ctx, b.objects, file.base)
 	if err != nil {
@@ -181,7 +186,8 @@ func (b *rebuilder) verify(ctx context.Context, file upload, fresh func(bytes in
 	return b.end()
 }
 
-// store packs the next file, which must have been verified. The caller must hold a lease.
+// store writes the next file into the chunk store. The file must already have passed verify. The caller must hold a
+// lease on the store, or garbage collection could delete the new chunks.
 func (b *rebuilder) store(ctx context.Context, file upload) (chunks.File, error) {
 	b.begin(file)
 	inOrder := readerAtFunc(func(p []byte, offset int64) (int, error) {
@@ -207,12 +213,14 @@ type readerAtFunc func(p []byte, offset int64) (int, error)
 
 func (f readerAtFunc) ReadAt(p []byte, offset int64) (int, error) { return f(p, offset) }
 
-// chunkSet has the first halves of chunk IDs, in order. It takes 1/4096 of the size of the chunks.
+// chunkSet is a sorted set of chunk IDs. To save memory it keeps only the first 16 bytes of each ID, which comes to
+// about 1/4096 of the size of the chunks themselves.
 type chunkSet [][16]byte
 
 func compareHalves(a, b [16]byte) int { return bytes.Compare(a[:], b[:]) }
 
-// chunksOf returns the chunks of a file, as far as its tree is available. It leaves that in the store.
+// chunksOf returns the set of a file's chunks. It fetches missing nodes of the file's chunk tree from other members
+// into the store. If a node is unavailable, the set has only the chunks found up to that point.
 func chunksOf(ctx context.Context, o *objects, file chunks.File) (chunkSet, error) {
 	var set chunkSet
 	for row, err := range o.store.Rows(ctx, file, o.pullNodes) {

@@ -26,14 +26,16 @@ import (
 )
 
 const (
-	// An interrupted upload is kept for resumeTime, if resumeBytes of it have arrived.
+	// An interrupted upload is kept for resumeTime so that the guest can continue it, but only if at least resumeBytes
+	// of it have arrived.
 	resumeBytes = 4 << 20
 	resumeTime  = 24 * time.Hour
-	// minUncharged and maxUncharged bound Receiver.unchargedLimit. The lower one keeps a tiny quota from
-	// causing a collection for every request.
+	// minUncharged and maxUncharged bound the result of Receiver.unchargedLimit. Without the lower bound, a guest with
+	// a tiny quota could trigger a garbage collection with every request.
 	minUncharged = 1 << 20
 	maxUncharged = 1 << 30
-	// maxUploadHeader is how many bytes of framing each file of a save may have, besides those that grow with its size.
+	// maxUploadHeader is the fixed allowance, in bytes per uploaded file, for segment headers. verify adds a further
+	// allowance in proportion to the size of the files.
 	maxUploadHeader = 1 << 10
 )
 
@@ -41,14 +43,14 @@ const (
 type ReceiverOptions struct {
 	Machine *meta.StateMachine
 	Chunks  *chunks.Store
-	// Peers supplies visible content that a save refers to and this member lacks.
+	// Peers fetches content from other members, when a save refers to a version that this member does not store.
 	Peers    fetch.Puller
 	Proposer *propose.Proposer
 	// WaitLeader fails if the cluster cannot commit at present.
 	WaitLeader func(context.Context) error
 	// Collect frees the chunks that nothing refers to.
 	Collect func(context.Context) error
-	// Dir takes unfinished uploads. It is created on demand, and the caller must empty it at startup.
+	// Dir is the directory for unfinished uploads. It is created on demand, and the caller must empty it at startup.
 	Dir     string
 	Reserve vfs.Reserve
 	Now     func() time.Time
@@ -56,8 +58,10 @@ type ReceiverOptions struct {
 
 // Receiver commits the saves of a member's guests. It is safe for concurrent use.
 //
-// A save's content first goes to a spool, while it is verified and priced. Only then is it read again and stored,
-// under a lease. So a guest's speed never holds up garbage collection, and a bad upload never reaches the store.
+// A save's content is read twice. As it arrives, it is written to a temporary file (the spool), checked against its
+// hashes, and charged to the quota. Only then is it copied from the spool into the chunk store, under a lease, which
+// blocks garbage collection. A slow guest therefore never holds up garbage collection, and a bad upload never reaches
+// the store.
 type Receiver struct {
 	opts         ReceiverOptions
 	spools       spool.Dir
@@ -70,18 +74,21 @@ type Receiver struct {
 // guest is what a Receiver remembers of one share.
 type guest struct {
 	waste, reuse budget
-	// abandoned counts the bytes of failed StoredSaves since the last collection, which holds cleaning.
+	// abandoned counts the bytes that failed StoredSaves have left in the store since the last garbage collection.
+	// cleaning is the lock that StoredSave.CleanUp holds while it checks that count and collects.
 	abandoned atomic.Int64
 	cleaning  *semaphore.Weighted
 
 	// turn admits one save at a time, and guards the fields below.
 	turn *semaphore.Weighted
-	// spool is that of the save in progress, or of an interrupted one until expiry fires. Both may be nil.
+	// spool holds the upload of the save in progress, or of an interrupted save that the guest may resume. expiry
+	// deletes an interrupted upload after resumeTime. Both may be nil.
 	spool  *saveSpool
 	expiry *time.Timer
-	// proposed is the last proposal, or 0.
+	// proposed is the sequence number of the last command that was proposed for this share, or 0.
 	proposed id.Sequence
-	// stored counts the new bytes that were stored since Share.Used was usedBefore.
+	// stored counts the bytes that the share's saves have added to the store since Share.Used had the value
+	// usedBefore. cleanUp compares it with the growth of Share.Used, to find how much was stored but never charged.
 	stored, usedBefore int64
 }
 
@@ -112,15 +119,17 @@ func (r *Receiver) Close() {
 	}
 }
 
-// Commit implements protocol.Owner.Commit for a share, whose rights it checks itself. Of an error, only a
-// *protocol.Refusal may be passed to the guest. The save may still be committed after ctx is done.
+// Commit implements protocol.Owner.Commit for a share, and checks the share's rights itself. If it fails, the caller
+// may pass to the guest only the *protocol.Refusal that the error wraps, and never the error's text. A save that has
+// already been proposed may still be committed after ctx is done.
 func (r *Receiver) Commit(ctx context.Context, share meta.Share, save protocol.Save, content io.Reader) (protocol.Receipt, error) {
 	g := r.guest(share.ID)
 	if err := g.turn.Acquire(ctx, 1); err != nil {
 		return protocol.Receipt{}, err
 	}
 	defer g.turn.Release(1)
-	// A guest that hangs up and tries again must not fill the queue.
+	// Wait until the share's previous proposal has been applied. Otherwise a guest that keeps hanging up and retrying
+	// could fill the queue of proposals.
 	if err := r.opts.Proposer.WaitApplied(ctx, g.proposed); err != nil {
 		return protocol.Receipt{}, err
 	}
@@ -139,7 +148,8 @@ func (r *Receiver) Commit(ctx context.Context, share meta.Share, save protocol.S
 	return protocol.Receipt{Revision: uint64(head.Revision)}, err
 }
 
-// commit returns nil once this member has applied the save.
+// commit checks, receives, stores and proposes a save. It returns nil once this member has applied the save, which
+// includes the case that an earlier attempt has already committed it.
 func (r *Receiver) commit(ctx context.Context, g *guest, share meta.Share, save protocol.Save, content io.Reader) error {
 	share, p, err := r.plan(ctx, share.ID, save)
 	if err != nil || p == nil {
@@ -166,7 +176,8 @@ func (r *Receiver) commit(ctx context.Context, g *guest, share meta.Share, save 
 		return err
 	}
 	if err := r.apply(ctx, o, p, g, share); err != nil {
-		// That includes a guest that hangs up in order not to hear the refusal.
+		// Count every failure as waste, and not only refusals. Otherwise a guest could escape the limit by hanging up
+		// before the refusal arrives.
 		g.waste.spend(p.size + int64(len(p.cmd.Changes))*wastePerChange)
 		g.stored += p.size
 		return err
@@ -182,7 +193,7 @@ func (r *Receiver) apply(ctx context.Context, o *objects, p *plan, g *guest, sha
 	if err != nil {
 		return err
 	}
-	_ = failpoint.Hit("share/proposed") // only for crashing
+	_ = failpoint.Hit("share/proposed") // lets tests crash the process here
 	outcome, err := r.opts.Proposer.Outcome(ctx, g.proposed)
 	if err != nil {
 		return err
@@ -190,7 +201,7 @@ func (r *Receiver) apply(ctx context.Context, o *objects, p *plan, g *guest, sha
 	return r.outcomeError(share, outcome)
 }
 
-// endUpload drops the spool, unless the save can continue after err.
+// endUpload deletes the spool, unless err is an interruption after which the guest can resume the upload.
 func (g *guest) endUpload(err error) {
 	if !isInterruption(err) {
 		g.dropSpool()
@@ -224,7 +235,8 @@ func (r *Receiver) plan(ctx context.Context, shareID command.ShareID, save proto
 	return share, p, err
 }
 
-// codeOf explains why a share has ended. One that still looks active has expired by the leader's clock.
+// codeOf returns the refusal code for a share that is known to have ended. If state is still ShareActive, the share
+// has expired by the leader's clock, which is ahead of this member's.
 func codeOf(state meta.ShareState) protocol.Code {
 	switch state {
 	case meta.ShareActive, meta.ShareExpired:
@@ -243,8 +255,9 @@ func (r *Receiver) unchargedLimit(share meta.Share) int64 {
 	return min(max(share.Quota, minUncharged), r.maxUncharged)
 }
 
-// cleanUp collects garbage if the share has stored much more than it was charged for. That takes saves that
-// were abandoned or refused at the last moment.
+// cleanUp collects garbage if the share's saves have stored much more than was charged to its quota. This happens when
+// saves are abandoned or refused after their content has been stored. Without it, a guest could fill the disk while
+// staying within its quota.
 func (r *Receiver) cleanUp(ctx context.Context, g *guest, share meta.Share) error {
 	uncharged := g.stored - (share.Used - g.usedBefore)
 	if uncharged > r.unchargedLimit(share) {
@@ -258,8 +271,10 @@ func (r *Receiver) cleanUp(ctx context.Context, g *guest, share meta.Share) erro
 	return nil
 }
 
-// openSpool sets g.spool if the save has uploads. It refuses unless the guest continues where the spool ends,
-// and the disk has room for all files, since this member may lack what they take from visible versions.
+// openSpool prepares to receive a save's content, and sets g.spool if the save has uploads. It refuses with Resume
+// unless save.Offset is exactly the number of bytes already spooled. It also fails unless the disk has room for the
+// full size of all files, including copies and ranges, because this member may have to fetch and store the content
+// that they refer to.
 func (r *Receiver) openSpool(g *guest, p *plan, save protocol.Save) error {
 	if g.spool != nil && g.spool.save != save.ID {
 		g.dropSpool()
@@ -280,7 +295,8 @@ func (r *Receiver) openSpool(g *guest, p *plan, save protocol.Save) error {
 	for _, u := range p.uploads {
 		least += max(0, u.size-u.base.Size)
 	}
-	if err := r.spools.Admit(least - have + p.size); err != nil { // in the spool, and then in the store
+	// The rest of the upload needs room in the spool, and then all of the files need room in the store.
+	if err := r.spools.Admit(least - have + p.size); err != nil {
 		return err
 	}
 	if g.spool != nil {
@@ -294,8 +310,9 @@ func (r *Receiver) openSpool(g *guest, p *plan, save protocol.Save) error {
 	return nil
 }
 
-// verify receives the uploads into s, and completes the plan's charge. It returns the size of the chunks
-// that their bases lack, which does not depend on what else the store has.
+// verify receives the uploads into the spool s, checks their sizes and hashes, and adds their remaining cost to the
+// plan's charge. It returns the total size of the chunks that are not in the uploads' bases. Other content in the
+// store is deliberately not considered, or the charge would tell a guest whether the owner has some file.
 func verify(ctx context.Context, o *objects, p *plan, s *saveSpool, content io.Reader) (fresh int64, err error) {
 	if len(p.uploads) == 0 {
 		return 0, nil
@@ -320,9 +337,12 @@ func verify(ctx context.Context, o *objects, p *plan, s *saveSpool, content io.R
 	return fresh, nil
 }
 
-// storeAndPropose makes all new content durable, and queues the command, which protects it from then on.
+// storeAndPropose makes all of the save's content durable, and queues the command. A lease protects the content from
+// garbage collection until the command is queued. From then on, the queued command protects it.
 func (r *Receiver) storeAndPropose(ctx context.Context, o *objects, p *plan, g *guest) error {
-	// Collection waits for the lease, so the copies are pulled first. The second pass replaces what was collected.
+	// Fetching the copies from other members can be slow, and garbage collection is blocked while a lease is held. So
+	// fetch them before taking the long lease. The second call, under that lease, only has to fetch again what was
+	// collected in between.
 	if err := r.storeCopies(ctx, o, p); err != nil {
 		return err
 	}
@@ -339,13 +359,13 @@ func (r *Receiver) storeAndPropose(ctx context.Context, o *objects, p *plan, g *
 	if err := failpoint.Hit("share/stored"); err != nil {
 		return err
 	}
-	if _, err := command.Encode(p.cmd); err != nil { // It is too large.
+	if _, err := command.Encode(p.cmd); err != nil { // The command is too large for the log.
 		return refuse(protocol.Invalid)
 	}
 	return r.propose(ctx, g, p.cmd)
 }
 
-// propose queues cmd, and sets g.proposed. The caller must have g.turn.
+// propose queues cmd, and records its sequence number in g.proposed. The caller must hold g.turn.
 func (r *Receiver) propose(ctx context.Context, g *guest, cmd command.GuestCommitCmd) error {
 	if err := r.opts.WaitLeader(ctx); err != nil {
 		return err
@@ -360,7 +380,8 @@ func (r *Receiver) propose(ctx context.Context, g *guest, cmd command.GuestCommi
 	return nil
 }
 
-// storeCopies stores the content of copies, whose versions could be pruned before the save is committed.
+// storeCopies makes sure that this member stores the content of each copied file. The save cannot rely on the version
+// that it copies, because that version could be pruned before the save is committed.
 func (r *Receiver) storeCopies(ctx context.Context, o *objects, p *plan) error {
 	for file := range p.copies {
 		if err := r.storeCopy(ctx, o, file); err != nil {
@@ -375,7 +396,8 @@ func (r *Receiver) storeCopy(ctx context.Context, o *objects, file chunks.File) 
 	if o.store.IsStored(ctx, file) {
 		return nil
 	}
-	if err := r.spools.Admit(file.Size); err != nil { // Other saves may have taken the room.
+	// Check for room again, because other saves may have used up the space since openSpool checked.
+	if err := r.spools.Admit(file.Size); err != nil {
 		return err
 	}
 	err := fetch.Pack(ctx, o.store, o.puller, o.folder, nil, file)
@@ -400,7 +422,8 @@ func storeUploads(ctx context.Context, o *objects, p *plan, s *saveSpool) error 
 	return nil
 }
 
-// outcomeError translates the state machine's answer.
+// outcomeError converts the state machine's verdict on a save into the error for the guest. It returns nil if the save
+// was accepted.
 func (r *Receiver) outcomeError(share meta.Share, outcome meta.Outcome) error {
 	if outcome.Kind != meta.Refused {
 		return nil
@@ -422,13 +445,16 @@ func (r *Receiver) outcomeError(share meta.Share, outcome meta.Outcome) error {
 		return forbidden(id.Path(outcome.Detail))
 	case meta.ReasonNotVisible:
 		return refuse(protocol.NotVisible)
-	case meta.ReasonReused, meta.ReasonForgotten: // They concern this member, and not the save.
+	case meta.ReasonReused, meta.ReasonForgotten:
+		// These are faults in this member's numbering of proposals, and the save itself may be fine. Return a
+		// temporary error instead of a refusal, so that the guest tries again.
 		return fmt.Errorf("propose a guest's save: %s", outcome.Reason)
 	}
 	return fmt.Errorf("%s: %w", outcome.Reason, refuse(protocol.Invalid))
 }
 
-// keepSpool leaves the spool to the next attempt, if it is worth that.
+// keepSpool keeps the spool of an interrupted save for resumeTime, so that the guest can resume the upload. It deletes
+// a spool that is damaged, or too small to be worth resuming.
 func (g *guest) keepSpool() {
 	switch {
 	case g.spool == nil:

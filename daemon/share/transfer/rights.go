@@ -25,7 +25,7 @@ type checkedContent struct {
 	receiver *Receiver
 	plan     *plan
 	share    meta.Share
-	index    uint64 // the applied index before share was read, or 0
+	index    uint64 // the state machine's applied index when share was last read, or 0
 }
 
 func (c *checkedContent) Read(p []byte) (int, error) {
@@ -36,13 +36,14 @@ func (c *checkedContent) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	c.plan.room = roomOf(c.share)
-	if err := c.plan.charge(0); err != nil { // What has arrived so far must fit the new quota.
+	// Charging nothing checks that the cost so far still fits the quota, which may just have been lowered.
+	if err := c.plan.charge(0); err != nil {
 		return 0, err
 	}
 	return c.content.Read(p)
 }
 
-// refresh reads the share again if the state has changed.
+// refresh reloads c.share if the state machine has applied any log entry since the share was last read.
 func (c *checkedContent) refresh() error {
 	machine := c.receiver.opts.Machine
 	index := machine.AppliedIndex()

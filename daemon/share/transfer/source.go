@@ -21,12 +21,14 @@ import (
 type Source struct {
 	Machine *meta.StateMachine
 	Chunks  *chunks.Store
-	// Peers supplies what this member lacks. Of that, only nodes of chunk trees are stored.
+	// Peers fetches from other members the content that this member lacks. Fetched chunks are passed to the guest
+	// without being stored. Only nodes of chunk trees are stored.
 	Peers fetch.Puller
 }
 
-// Read implements protocol.Owner.Read for a share, which the caller must have found to be active. A part that
-// the guest may not see is left out like one that does not exist. got is not called concurrently.
+// Read implements protocol.Owner.Read for a share. The caller must have checked that the share is active. A part that
+// the guest may not see is skipped exactly like a part that does not exist, so that the guest cannot tell the two
+// apart. got is not called concurrently.
 func (s *Source) Read(ctx context.Context, share meta.Share, parts []protocol.Part, got func(i int, data []byte) error) error {
 	return s.read(ctx, share, parts, false, func(i int, data []byte, _ int) error { return got(i, data) })
 }
@@ -56,7 +58,8 @@ func (s *Source) read(ctx context.Context, share meta.Share, parts []protocol.Pa
 	})
 }
 
-// visibleFiles returns the content of the versions that parts name. It is zero for those that cannot be read.
+// visibleFiles maps each version that parts refer to onto its content. The content is zero for a version that the
+// guest may not read.
 func (s *Source) visibleFiles(ctx context.Context, share meta.Share, parts []protocol.Part) (map[protocol.VersionRef]chunks.File, error) {
 	v := s.Machine.View()
 	defer v.Close()
@@ -90,8 +93,9 @@ func readableVersion(versions *meta.VersionFinder, ref protocol.VersionRef) (his
 	return x, nil
 }
 
-// resolveParts returns the objects that parts select, and the index of the part for each. It pulls the nodes
-// on the way that the store lacks, with one request for each level.
+// resolveParts translates parts, which are positions in files, into the objects at those positions. indexes[i] is the
+// index in parts of want[i]. Parts that select nothing are left out. If the store lacks nodes of the chunk trees,
+// resolveParts fetches them from other members and tries again, which takes one round for each level of the trees.
 func resolveParts(ctx context.Context, o *objects, files map[protocol.VersionRef]chunks.File, parts []protocol.Part) (want []fetch.Want, indexes []int, err error) {
 	asked := make(map[id.Digest]bool)
 	for {

@@ -11,12 +11,12 @@ import (
 var (
 	// ErrNoSpace means that the member has no room for a save at present.
 	ErrNoSpace = spool.ErrNoSpace
-	// errSpoolChanged means that a spool no longer has what was verified.
+	// errSpoolChanged means that a spool's content differed when it was read again after being verified.
 	errSpoolChanged = errors.New("an upload has changed on disk")
 )
 
-// A saveSpool has the start of a save's content, as the guest has sent it. Everything in it is verified
-// whenever the save is continued.
+// A saveSpool is a temporary file with as much of a save's upload as has arrived, exactly as the guest has sent it.
+// When an interrupted save is resumed, the spool is verified again from its start.
 type saveSpool struct {
 	*spool.File
 	save [16]byte
@@ -24,13 +24,15 @@ type saveSpool struct {
 	broken bool
 }
 
-// extend returns what the spool has, and then the rest, which it appends up to a total of limit bytes.
+// extend returns a reader of the whole upload: first the bytes that are already in the spool, and then rest. Whatever
+// is read from rest is appended to the spool, until the spool has limit bytes.
 func (s *saveSpool) extend(rest io.Reader, limit int64) io.Reader {
 	return io.MultiReader(s.Content(), &spooler{spool: s, from: io.LimitReader(rest, limit-s.Size())})
 }
 
-// A spooler copies what is read to a spool. Nobody reads beyond the last file, so for a spooler, the end of
-// the input is malformed content.
+// A spooler is a reader that copies everything that it reads into a spool. Its callers stop at the end marker of the
+// last file, so reaching the end of the input means that the upload was truncated or too long. Read reports that as
+// protocol.ErrBadContent.
 type spooler struct {
 	spool *saveSpool
 	from  io.Reader
@@ -45,7 +47,8 @@ func (s *spooler) Read(p []byte) (int, error) {
 	if err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
 		return n, protocol.ErrBadContent
 	}
-	if errors.Is(err, io.EOF) { // It must not pass for the end of a file.
+	// Do not return an error that wraps io.EOF, because callers would mistake it for the normal end of a file.
+	if errors.Is(err, io.EOF) {
 		return n, io.ErrUnexpectedEOF
 	}
 	return n, err

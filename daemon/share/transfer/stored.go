@@ -13,8 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// A StoredSave is a save of a login or a link, whose content the caller stores by itself. It has the same
-// limits and refusals as a guest's. Several can be in progress for one share.
+// A StoredSave is a save made through a login or a link. Unlike with Receiver.Commit, the caller puts the content into
+// the chunk store itself. The save is subject to the same limits and refusals as a guest's. Several can be in progress
+// for one share.
 type StoredSave struct {
 	receiver *Receiver
 	guest    *guest
@@ -39,17 +40,19 @@ func (r *Receiver) Begin(ctx context.Context, share meta.Share) (*StoredSave, er
 		return nil, err
 	}
 	defer g.turn.Release(1)
-	// A client that hangs up and tries again must not fill the queue.
+	// Wait until the share's previous proposal has been applied. Otherwise a client that keeps hanging up and retrying
+	// could fill the queue of proposals.
 	if err := r.opts.Proposer.WaitApplied(ctx, g.proposed); err != nil {
 		return nil, err
 	}
 	return save, nil
 }
 
-// CleanUp collects garbage if the share's failed saves have left too much in the store. It is cheap
-// otherwise. The caller must not hold a lease.
+// CleanUp collects garbage if the share's failed saves have left too much content in the store, and otherwise returns
+// quickly. The caller must not hold a lease on the store, because garbage collection waits for all leases.
 func (s *StoredSave) CleanUp(ctx context.Context) error {
-	// This cannot take guest.turn. Collection waits for the leases of other saves, which need that to end.
+	// Locking guest.turn here instead would deadlock. Garbage collection waits for the leases of other saves, and
+	// those saves need guest.turn in Propose before they release their leases.
 	if err := s.guest.cleaning.Acquire(ctx, 1); err != nil {
 		return err
 	}
@@ -65,13 +68,14 @@ func (s *StoredSave) CleanUp(ctx context.Context) error {
 	return nil
 }
 
-// Propose queues the changes, whose content must be durable and leased. charge is as in command.GuestCommitCmd.
-// wait returns once this member has applied them. Both may fail with a *protocol.Refusal.
+// Propose queues the changes for commit. Their content must be durable in the store, and the caller must hold a lease.
+// charge is the cost to the quota, as in command.GuestCommitCmd. The returned function wait blocks until this member
+// has applied the changes. Both Propose and wait may fail with a *protocol.Refusal.
 func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge int64) (wait func(context.Context) error, err error) {
 	r := s.receiver
 	cmd := command.GuestCommitCmd{Share: s.share.ID, Guest: s.share.Guest, Changes: changes, Charge: charge}
 	rand.Read(cmd.Save[:])                         // never fails: crypto/rand aborts the process instead
-	if _, err := command.Encode(cmd); err != nil { // It is too large.
+	if _, err := command.Encode(cmd); err != nil { // The command is too large for the log.
 		return nil, refuse(protocol.Invalid)
 	}
 	if err := s.guest.turn.Acquire(ctx, 1); err != nil {
@@ -92,17 +96,21 @@ func (s *StoredSave) Propose(ctx context.Context, changes []entry.Change, charge
 	}, nil
 }
 
-// Revision returns the revision that the save has made, once it has been waited for. It is 0 if there is none.
+// Revision returns the revision that the save has created, or 0 if it has created none. It is valid only after the
+// wait function from Propose has returned.
 func (s *StoredSave) Revision() id.Revision { return s.revision }
 
-// Keep makes content from the folder's history durable on this member, and leases it until release is called.
-// Its versions could otherwise be pruned before a save that brings them back is committed.
+// Keep stores the given files from the folder's history durably on this member, and protects them from garbage
+// collection until release is called. Use it for a save that restores old content. Otherwise the old versions could be
+// pruned, and their content deleted, before the save is committed.
 func (s *StoredSave) Keep(ctx context.Context, files map[chunks.File]bool) (release func(), _ error) {
 	r := s.receiver
 	o := openObjects(r.opts.Chunks.For(s.share.Folder), r.opts.Peers, s.share.Folder)
 	defer o.close()
 	p := &plan{copies: files}
-	// Collection waits for the lease, so the copies are pulled first. The second pass replaces what was collected.
+	// Fetching the files from other members can be slow, and garbage collection is blocked while a lease is held. So
+	// fetch them before taking the long lease. The second call, under that lease, only has to fetch again what was
+	// collected in between.
 	if err := r.storeCopies(ctx, o, p); err != nil {
 		return nil, err
 	}
@@ -118,8 +126,9 @@ func (s *StoredSave) Keep(ctx context.Context, files map[chunks.File]bool) (rele
 	return release, nil
 }
 
-// Abandon accounts for a save that has failed after it may have stored the given bytes and proposed
-// the given number of changes.
+// Abandon records that the save has failed, after storing up to the given number of bytes and proposing the given
+// number of changes. A failed save costs no quota, so this work is counted instead towards throttling the share (see
+// Receiver.Pace) and towards the next CleanUp.
 func (s *StoredSave) Abandon(bytes int64, changes int) {
 	s.guest.waste.spend(bytes + int64(changes)*wastePerChange)
 	s.guest.abandoned.Add(bytes)

@@ -13,8 +13,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Supply durably stores a guest's upload of content that the folder's history already refers to. It is verified
-// like that of a save, and costs no quota.
+// Supply durably stores content that the folder's history refers to but the owner's machines lack, from a guest's
+// upload. The upload must have the size and hash in want. It is not charged to the guest's quota.
 func (r *Receiver) Supply(ctx context.Context, share meta.Share, want entry.Content, content io.Reader) error {
 	g := r.guest(share.ID)
 	if err := g.turn.Acquire(ctx, 1); err != nil {
@@ -29,7 +29,8 @@ func (r *Receiver) Supply(ctx context.Context, share meta.Share, want entry.Cont
 }
 
 func (r *Receiver) supply(ctx context.Context, share meta.Share, want entry.Content, content io.Reader) error {
-	if err := r.spools.Admit(2 * want.Size); err != nil { // in the spool, and then in the store
+	// The content needs room in the spool, and again in the store.
+	if err := r.spools.Admit(2 * want.Size); err != nil {
 		return err
 	}
 	file, err := r.spools.Create()
@@ -55,7 +56,8 @@ func fileOf(w protocol.Wanted) chunks.File {
 	return chunks.File{Size: w.Size, Content: w.Hash, Manifest: w.Tree}
 }
 
-// Has reports whether the guest's store knows where all of a wanted version is.
+// Has reports whether the guest's store has a local location for every chunk of the wanted version. The chunks are not
+// read, so Supply can still find them to be gone.
 func (u *Uploader) Has(ctx context.Context, w protocol.Wanted) bool {
 	for piece, err := range u.Chunks.Assemble(ctx, fileOf(w), nil) {
 		if err != nil || !piece.Local {
@@ -65,7 +67,8 @@ func (u *Uploader) Has(ctx context.Context, w protocol.Wanted) bool {
 	return true
 }
 
-// Supply uploads a wanted version. It refuses with ContentGone if that cannot be read.
+// Supply uploads a version that the owner has asked for. If the content cannot be read on this machine, the error is a
+// *protocol.Refusal with the code ContentGone.
 func (u *Uploader) Supply(ctx context.Context, owner *protocol.Client, w protocol.Wanted) error {
 	return u.stream(ctx, []delta{{file: fileOf(w)}}, 0, func(content io.Reader) error {
 		return owner.Supply(ctx, w.Of, content)

@@ -15,8 +15,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// ContentGone is the code of the refusal that an Uploader makes itself if it no longer has a save's content. That
-// happens to a file that has changed again before it was packed.
+// ContentGone is a refusal code that comes from the Uploader itself, and never from the owner. It means that this
+// machine no longer has the content to upload. That happens if a file is changed again before its saved content has
+// been copied into a pack.
 const ContentGone protocol.Code = "content_gone"
 
 var errCannotResume = errors.New("the owner's machine cannot continue the upload")
@@ -27,9 +28,14 @@ type Uploader struct {
 	Chunks  *chunks.Store
 }
 
-// Send has the owner commit a queued commit of the mirror, under its ID. It sends only the content that the owner's
-// history lacks, so the mirror should have caught up with the previous save. A *protocol.Refusal is final. After
-// any other error, such as ErrNoSpace, Send can be repeated, and continues a large upload where it broke off.
+// Send asks the owner to commit cmd, a save that is queued on this guest. The save is identified by cmd.ID, so sending
+// it again does not commit it twice.
+//
+// Send uploads only the content that the owner lacks, judging by the mirror (the guest's copy of the owner's history).
+// The mirror should therefore already include the previous save.
+//
+// A *protocol.Refusal is final. After any other error, such as ErrNoSpace, Send can be repeated, and continues a large
+// upload where it broke off.
 func (u *Uploader) Send(ctx context.Context, owner protocol.Owner, cmd command.CommitCmd) (protocol.Receipt, error) {
 	s, err := u.prepare(cmd, byReference)
 	if err != nil {
@@ -59,12 +65,14 @@ func codeIn(err error) protocol.Code {
 	return ""
 }
 
-// A method says how content that the owner seems to have is sent.
+// A method says how to send content that, according to the mirror, the owner already has. byReference only names the
+// owner's version that has the content.
 type method int
 
 const (
 	byReference method = iota
-	// asBytes is for when the owner has pruned or purged a version that the mirror still has.
+	// asBytes uploads the content anyway. It is the fallback for when the owner has pruned or purged a version that
+	// the mirror still lists.
 	asBytes
 )
 
@@ -74,7 +82,8 @@ type outgoing struct {
 	files []delta
 }
 
-// A delta is a file to upload, and the content of its change's Source, which may be zero.
+// A delta is a file to upload, together with the content of its Change.Source. Chunks that are also in base are sent
+// as ranges instead of bytes. base may be zero.
 type delta struct{ file, base chunks.File }
 
 func valueOf(e entry.Entry) protocol.Value {
@@ -104,12 +113,14 @@ func (u *Uploader) prepare(cmd command.CommitCmd, how method) (_ outgoing, err e
 			change.Upload = change.Source == protocol.VersionRef{}
 		}
 		if change.Upload && how == byReference && c.Old.Size > 0 {
-			// Base may name a save that was merged or changed nothing, so the old content is found by its hash.
+			// Look the old content up by its hash instead of using c.Base. The owner's history has no version c.Base
+			// if the save that made it was merged with another or changed nothing.
 			old, err := versionWith(folder, entries, c.ID, c.Old.Hash)
 			if err != nil {
 				return s, err
 			}
-			if old != (protocol.VersionRef{}) && !bases[old.Entry] { // The owner allows each entry once.
+			// The owner lets each entry be the Source of only one upload in a save.
+			if old != (protocol.VersionRef{}) && !bases[old.Entry] {
 				bases[old.Entry] = true
 				change.Source = old
 				d.base = workspace.FileOf(c.Old.Content)
@@ -135,7 +146,9 @@ func (u *Uploader) send(ctx context.Context, owner protocol.Owner, s outgoing) (
 	case "", protocol.NoSpace, ContentGone:
 		return receipt, err
 	}
-	return u.sendFrom(ctx, owner, s, 0) // The earlier attempt may have differed from this one.
+	// The resumed upload was refused. The bytes that the member kept from the earlier attempt may not match this
+	// attempt's encoding, so send everything once more from the start.
+	return u.sendFrom(ctx, owner, s, 0)
 }
 
 func (u *Uploader) sendFrom(ctx context.Context, owner protocol.Owner, s outgoing, offset int64) (protocol.Receipt, error) {
@@ -148,7 +161,8 @@ func (u *Uploader) sendFrom(ctx context.Context, owner protocol.Owner, s outgoin
 	return receipt, err
 }
 
-// stream makes a call that uploads files from offset on. It refuses with ContentGone if they cannot be read.
+// stream runs call with a reader of the encoded files, leaving out the first offset bytes. If call fails because the
+// files cannot be read on this machine, the error is a *protocol.Refusal with the code ContentGone.
 func (u *Uploader) stream(ctx context.Context, files []delta, offset int64, call func(content io.Reader) error) error {
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
@@ -196,11 +210,12 @@ func (e *encoder) encode(ctx context.Context, d delta) error {
 	offsets := make(map[id.Digest]int64)
 	for row, err := range e.store.Rows(ctx, d.base, nil) {
 		if err != nil {
-			break // Less of the base is used.
+			break // Chunks of the base that could not be listed are sent as bytes.
 		}
 		offsets[row.ID] = row.Offset
 	}
-	allowance := d.base.Size // see protocol.Segment
+	// The owner refuses a file whose ranges add up to more than the size of its base; see protocol.Segment.
+	allowance := d.base.Size
 	for row, err := range e.store.Rows(ctx, d.file, nil) {
 		if err != nil {
 			return err
@@ -224,7 +239,9 @@ func (e *encoder) writeChunk(ctx context.Context, row chunks.Row) (err error) {
 		e.buf = make([]byte, 2*row.Len)
 	}
 	data := e.buf[:row.Len]
-	const headers = 1 << 10 // more than a chunk can have
+	// When an upload is resumed, a chunk that falls entirely within the skipped bytes need not be read, because only
+	// its length matters. headers is an upper bound on the segment headers written for one chunk.
+	const headers = 1 << 10
 	if skipped := e.out.skip >= int64(row.Len+headers); !skipped {
 		if data, err = e.reader.Get(ctx, row.ID, chunks.Chunk, e.buf); err != nil {
 			return err
