@@ -10,11 +10,13 @@ import (
 // readAhead is the number of items that Follow receives while it is writing earlier ones.
 const readAhead = 32
 
-// Follow imports the owner's feed from Cursor on, until ctx is done or something fails. All that arrives
-// during one write shares the next, so the mirror keeps up however often the owner commits.
+// Follow reads the owner's feed, starting at Importer.Cursor, and writes it into the mirror until ctx is done or
+// something fails. All items that arrive during one write are combined into the next write, so the mirror keeps up
+// however often the owner commits.
 //
-// It passes each Grant to report at once, and a CaughtUp when the mirror has everything before it, unless
-// more has arrived by then. It also passes each Batch before it is written. An error from report ends the call.
+// Follow also passes some items to report: each Grant at once, each Batch without waiting for it to be written, and a
+// CaughtUp once everything before it is written. A CaughtUp is dropped if another Batch has arrived in the meantime.
+// An error from report ends the call.
 func (im *Importer) Follow(ctx context.Context, owner protocol.Owner, report func(protocol.Item) error) error {
 	after, err := im.Cursor()
 	if err != nil {
@@ -49,7 +51,9 @@ func (im *Importer) Follow(ctx context.Context, owner protocol.Owner, report fun
 
 // importAll imports items until the channel is closed.
 func (im *Importer) importAll(ctx context.Context, items <-chan protocol.Item, report func(protocol.Item) error) error {
-	// due is true if a CaughtUp has not been followed by a write. caughtUp is that item, until a batch follows.
+	// due is true if a CaughtUp has arrived since the last flush, so that the pending items must be written as soon as
+	// the channel is empty. caughtUp is the item to report after that write. A later Batch resets it to nil, because
+	// the mirror is then no longer caught up.
 	due := false
 	var caughtUp *protocol.CaughtUp
 	for item := range items {

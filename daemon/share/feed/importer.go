@@ -13,14 +13,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// ErrInvalid is wrapped by the error for an item that no correct owner sends. The mirror keeps the last
-// valid revision. Names in the error's text are quoted.
+// ErrInvalid is wrapped by the error for an item that a correct owner would never send. The mirror stays at the last
+// valid revision. Any names from the owner are quoted in the error's text, so the text is safe to show.
 var ErrInvalid = errors.New("the owner's machine sent invalid data")
 
 // flushBytes is roughly how many bytes of versions are collected for one log entry.
 const flushBytes = 4 << 20
 
-// unnamedAuthor is the author of the first revision, which the feed does not name.
+// unnamedAuthor is a placeholder for the author of the first revision. That revision is a snapshot of the folder when
+// it was shared, and the feed gives it no author.
 var unnamedAuthor = id.Node(id.Sum([]byte("the first revision of a share")))
 
 // ImporterOptions configures an Importer. All fields but Trusted are required.
@@ -34,13 +35,14 @@ type ImporterOptions struct {
 	Apply func(context.Context, command.Command) (meta.Outcome, error)
 }
 
-// Importer writes a feed into a mirror. After an error, the feed must be read again from Cursor. Only
-// Cursor is safe for concurrent use.
+// Importer writes a feed into a mirror, which is the guest's copy of the owner's history of the folder. After an
+// error, unwritten items are dropped, so the feed must be read again from Cursor. Only the method Cursor is safe for
+// concurrent use.
 type Importer struct {
 	opts ImporterOptions
 	// owner is the name of the machine that made the share.
 	owner string
-	// pending is the next command, and size is roughly that of its versions in bytes.
+	// pending collects the items that have not been written yet. size estimates the size of their versions in bytes.
 	pending command.MirrorCmd
 	size    int
 }
@@ -48,7 +50,8 @@ type Importer struct {
 // NewImporter returns an Importer.
 func NewImporter(o ImporterOptions) *Importer { return &Importer{opts: o, owner: "owner"} }
 
-// Cursor returns the last revision that the mirror has published.
+// Cursor returns the owner's position of the last revision that the mirror has in full. A new feed continues from
+// there.
 func (im *Importer) Cursor() (protocol.Cursor, error) {
 	v := im.opts.Machine.View()
 	defer v.Close()
@@ -56,8 +59,8 @@ func (im *Importer) Cursor() (protocol.Cursor, error) {
 	return cursorOf(b), err
 }
 
-// Import takes the next item of the feed, of any kind. It may hold items back so that they share a log entry,
-// but when it returns from a CaughtUp, the mirror has them all.
+// Import takes the next item of the feed, of any kind. It may buffer items so that several are written in one log
+// entry. After it has returned nil for a CaughtUp, all earlier items are in the mirror.
 func (im *Importer) Import(ctx context.Context, item protocol.Item) error {
 	var err error
 	switch {
@@ -99,7 +102,8 @@ func (im *Importer) addBatch(ctx context.Context, b *protocol.Batch) error {
 		}
 		size += 256 + len(v.Value.Name) + len(v.Value.Target)
 	}
-	// A command sets conflicts after its pages, so later pages need another.
+	// A MirrorCmd applies its conflicts after its pages. So if conflicts are pending, a page that arrived after them
+	// must go into a new command to keep the order.
 	full := im.size+size > flushBytes || len(im.pending.Pages) == command.MaxMirrorPages
 	if full || im.pending.SetConflicts {
 		if err := im.flush(ctx); err != nil {
@@ -111,7 +115,8 @@ func (im *Importer) addBatch(ctx context.Context, b *protocol.Batch) error {
 	return nil
 }
 
-// recordOf converts v. It leaves out Purged, because the purge itself follows once the mirror has replaced v.
+// recordOf converts a version from the feed into a record for the mirror. It ignores v.Purged: the feed sends the
+// purge as an item of its own, after the revision that replaces v.
 func (im *Importer) recordOf(v protocol.Version) history.Record {
 	x := history.Record{CopyOf: v.CopyOf}
 	x.Version = entry.Version{ID: v.Entry, Version: v.Version, State: v.State, Redirect: v.Redirect, Saved: v.Saved}
@@ -157,7 +162,8 @@ func (im *Importer) addConflicts(open []protocol.Conflict) error {
 	return nil
 }
 
-// conflictKind takes a word that it does not know for an edit on both sides.
+// conflictKind parses protocol.Conflict.Kind. An unknown word, as from a newer release, is treated as an edit/edit
+// conflict.
 func conflictKind(word string) command.ConflictKind {
 	for k := command.ConflictEditEdit; k <= command.ConflictKinds; k++ {
 		if k.String() == word {
@@ -167,7 +173,7 @@ func conflictKind(word string) command.ConflictKind {
 	return command.ConflictEditEdit
 }
 
-// take returns the pending command and begins another.
+// take returns the pending command and resets it. Callers that ignore the result use take to discard unwritten items.
 func (im *Importer) take() command.MirrorCmd {
 	cmd := im.pending
 	im.pending = command.MirrorCmd{}
@@ -191,7 +197,9 @@ func (im *Importer) apply(ctx context.Context, cmd command.MirrorCmd) error {
 		return fmt.Errorf("store the owner's changes: %w", err)
 	case out.Kind != meta.Refused:
 		return nil
-	case out.Reason == meta.ReasonOutOfPlace: // A command from an earlier connection can cause this.
+	case out.Reason == meta.ReasonOutOfPlace:
+		// The page does not follow what the mirror has. That need not be the owner's fault, so it is not ErrInvalid: a
+		// command from an earlier connection may have been applied since this feed began.
 		return fmt.Errorf("store the owner's changes: %s", out.Reason)
 	}
 	return fmt.Errorf("%w: %s", ErrInvalid, out.Reason)

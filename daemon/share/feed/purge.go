@@ -13,7 +13,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// purge repeats a purge in the mirror. It proposes nothing if that has been done before.
+// purge erases from the mirror the content of the versions that the owner has purged. It writes nothing if they are
+// already purged, so receiving the same item twice is harmless.
 func (im *Importer) purge(ctx context.Context, refs []protocol.VersionRef) error {
 	if err := im.flush(ctx); err != nil {
 		return err
@@ -30,7 +31,8 @@ func (im *Importer) purge(ctx context.Context, refs []protocol.VersionRef) error
 	return nil
 }
 
-// planPurge returns the versions to purge, and a path under which to record that.
+// planPurge returns the mirror's versions that must be purged for refs, and a path with which to label the record of
+// the purge.
 func (im *Importer) planPurge(refs []protocol.VersionRef) (path id.Path, versions []meta.Position, err error) {
 	named := map[entry.ID]map[entry.VersionID]bool{}
 	var entries []entry.ID
@@ -56,8 +58,12 @@ func (im *Importer) planPurge(refs []protocol.VersionRef) (path id.Path, version
 	return path, versions, tree.Err()
 }
 
-// coveredVersions returns the named versions of an entry and those before them, which the owner may have
-// pruned before it purged the file. It spares the content that the owner has kept.
+// coveredVersions returns the versions of entry e that the mirror must purge: the named ones, and all older ones.
+// Older versions are included because the owner cannot name versions that it pruned before the purge, although the
+// mirror may still have them.
+//
+// Content that the owner evidently still has is spared. A version is not purged if it has the content of the current
+// file, and an unnamed version is not purged if it has the content of a version newer than all named ones.
 func coveredVersions(tree *history.Tree, e entry.ID, named map[entry.VersionID]bool) (covered []meta.Position) {
 	head := tree.Head(e)
 	kept := map[entry.Content]bool{}
@@ -77,7 +83,8 @@ func coveredVersions(tree *history.Tree, e entry.ID, named map[entry.VersionID]b
 	return covered
 }
 
-// widen returns the deepest path that contains both, or the first if that would be the root.
+// widen returns the deepest path that contains both path and other. If they have only the folder's root in common, it
+// returns path unchanged. If path is empty, it returns other.
 func widen(path, other id.Path) id.Path {
 	if path == "" {
 		return other

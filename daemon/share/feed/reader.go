@@ -1,8 +1,9 @@
-// Package feed turns a folder's history into the items of the guest protocol, and those into a mirror.
+// Package feed carries a folder's history from the owner to a guest. The feed is the stream of items in the guest
+// protocol. The mirror is the guest's copy of the history, which is built from those items.
 //
-// A member runs a [Reader] for each connection. It decides what a guest may see: the entries that were live
-// at the grant, and the versions that came later. A guest passes the items to an [Importer], which trusts
-// none of them.
+// A member (one of the owner's machines) runs a [Reader] for each connection. The Reader decides what the guest may
+// see: the entries that existed when the share was granted, and all later versions. The guest passes the items to an
+// [Importer], which validates each of them because the owner is not trusted.
 package feed
 
 import (
@@ -17,22 +18,25 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// ErrBehind means that the guest's cursor is beyond this member's head. If the member is known to be up to
-// date, the cursor is from another history.
+// ErrBehind means that the guest's cursor is beyond this member's newest revision. Usually the member is lagging
+// behind its cluster. If the member is known to be up to date, the cursor belongs to a different history, such as one
+// that was lost in a recovery.
 var ErrBehind = errors.New("this machine has not reached the guest's revision")
 
 // pageSize is the number of versions that one call of Reader.Next examines.
 const pageSize = 512
 
-// Reader produces the feed of one connection. It holds no view between calls, so a slow guest keeps nothing
-// open. It is not safe for concurrent use.
+// Reader produces the feed of one connection. It holds no meta.View between calls, so a slow guest cannot keep a view
+// of the database open. It is not safe for concurrent use.
 type Reader struct {
-	// cursor is the last revision that was sent in full, and sending is the next one, or nil.
+	// cursor is the last revision that was sent in full. sending tracks the revision after it if only some of its
+	// pages have been sent, and is nil otherwise.
 	cursor  protocol.Cursor
 	sending *revision
 	started bool
 
-	// purges is the number of the folder's purges that have been dealt with. purged is yet to be sent.
+	// purges is how many of the folder's purges findPurged has processed. purged has the versions from those purges
+	// that have not been sent yet.
 	purges uint64
 	purged []protocol.VersionRef
 
@@ -45,7 +49,9 @@ type Reader struct {
 type revision struct {
 	cursor protocol.Cursor
 	page   int
-	// dirs is the stack of the walk through the first revision. next is the position in any other.
+	// dirs and next say where the next page begins. The first revision is a snapshot, which is read by walking the
+	// directory tree, and dirs is the stack of that walk. Later revisions are read as a list of changes, and next is
+	// the position in that list.
 	dirs []dirPosition
 	next history.Position
 }
@@ -56,7 +62,8 @@ type dirPosition struct {
 	after string
 }
 
-// NewReader returns a reader of what follows a cursor, which need not be valid.
+// NewReader returns a Reader for the feed after the given cursor. The cursor may come straight from the guest, because
+// Next validates it.
 func NewReader(after protocol.Cursor) *Reader {
 	return &Reader{cursor: after, names: map[id.Node]string{}}
 }
@@ -64,9 +71,9 @@ func NewReader(after protocol.Cursor) *Reader {
 // Cursor returns the last revision that Next has returned in full.
 func (r *Reader) Cursor() protocol.Cursor { return r.cursor }
 
-// Next returns a bounded run of items, or none if the guest has everything in v. They are batches, purges and
-// conflicts. The caller must check that the share is active. Next may be called again after ErrBehind. It
-// returns a *protocol.Refusal if the cursor is not in the history that the guest can see.
+// Next returns the next few items of the feed (batches, purges and conflicts), or none if the guest already has
+// everything in v. The caller must check that the share is active. If the cursor is not in the history that the guest
+// may see, the error is a *protocol.Refusal. After ErrBehind, Next may be called again with a newer view.
 func (r *Reader) Next(v *meta.View, s meta.Share) ([]protocol.Item, error) {
 	head, err := v.In(s.Folder).Head()
 	if err != nil {
@@ -105,7 +112,8 @@ func (r *Reader) read(src *source) ([]protocol.Item, error) {
 	return items, nil
 }
 
-// revisionCost is what a header counts against pageSize.
+// revisionCost is how many versions the header of a page counts as, towards pageSize. It limits the number of batches
+// from one call of Next, even if the revisions have no visible versions.
 const revisionCost = 8
 
 // readPage returns the next page, and subtracts its cost from budget.
@@ -115,7 +123,9 @@ func (r *Reader) readPage(src *source, budget *int) (*protocol.Batch, error) {
 		return nil, err
 	}
 	cursor := cursorOf(commit.Base())
-	if r.sending == nil || r.sending.cursor != cursor { // It may have been pruned since its last page.
+	// Begin at page 0 for a new revision. Also begin again if the revision that was partly sent has been pruned since,
+	// so that another revision now follows the cursor.
+	if r.sending == nil || r.sending.cursor != cursor {
 		r.sending = &revision{cursor: cursor, dirs: []dirPosition{{id: entry.Root}}}
 		r.sending.next.Revision = id.Revision(r.cursor.Revision) + 1
 	}
@@ -147,8 +157,10 @@ func (r *Reader) nameOf(v *meta.View, n id.Node) (string, error) {
 	return names[n], err
 }
 
-// findPurged collects the purges that happened up to the cursor. Each is sent before any later revision, so
-// a guest that reconnects needs only those since the revision before its cursor.
+// findPurged adds to r.purged the visible versions of the purges that happened at or before the cursor's revision.
+//
+// A purge is always sent before any later revision. A guest that reconnects has therefore received all purges up to
+// the revision before its cursor, and only the newer ones are sent again.
 func (r *Reader) findPurged(src *source) error {
 	if r.sending != nil || src.isBeforeGrant(r.cursor) {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// source is what one share shows of one view. Errors of methods that return none go to tree.
+// source reads, from one view of the state, the part of a folder's history that one share may see. Methods without an
+// error result record their failures with tree.Fail, and closing tree reports them.
 type source struct {
 	view   *meta.View
 	folder *meta.FolderView
@@ -26,11 +27,12 @@ func openSource(v *meta.View, s meta.Share, head id.Revision) *source {
 	return &source{view: v, folder: v.In(s.Folder), share: s, head: head, tree: history.Open(v.Rows(), s.Folder, head)}
 }
 
-// isBeforeGrant reports whether the first revision is still to be sent. A folder that was shared before it
-// had any revision needs none.
+// isBeforeGrant reports whether c is older than the revision at which the share was granted, which means that the
+// guest still needs the initial snapshot. It is always false for a folder that had no revision when it was shared.
 func (s *source) isBeforeGrant(c protocol.Cursor) bool { return c.Revision < uint64(s.share.First) }
 
-// checkCursor gives the same answer for all cursors from before the grant, so that they cannot be probed.
+// checkCursor returns nil if the feed can continue from c. It refuses every nonzero cursor from before the share was
+// granted, whether or not its hash is right, so that a guest cannot probe the history that is hidden from it.
 func (s *source) checkCursor(c protocol.Cursor) error {
 	diverged := &protocol.Refusal{Code: protocol.Diverged}
 	switch {
@@ -58,7 +60,8 @@ func (s *source) retained(r id.Revision) (before, after id.Revision) {
 	return before, after
 }
 
-// following returns the retained revision to send after a cursor that is not at the head.
+// following returns the revision to send after c: the next one that has not been pruned, and that is no older than the
+// grant. c must not be at the head.
 func (s *source) following(c protocol.Cursor) (meta.Commit, error) {
 	_, r := s.retained(max(id.Revision(c.Revision)+1, s.share.First))
 	commit, ok, err := s.folder.Commit(r)
@@ -83,8 +86,9 @@ func (s *source) purgesAfter(n uint64) ([]meta.Purge, error) {
 	return s.purges[min(n, uint64(len(s.purges))):], nil
 }
 
-// readLive adds up to limit of the entries that are live at a revision to batch, and returns their number. It
-// leaves out whatever tells how they came about.
+// readLive adds the next page of the initial snapshot to batch: up to limit of the entries that exist at revision r.
+// It returns how many it added. It leaves out save times and conflict origins, because they would reveal history from
+// before the grant.
 func (s *source) readLive(r *revision, batch *protocol.Batch, limit int) int {
 	tree := history.Open(s.view.Rows(), s.share.Folder, id.Revision(r.cursor.Revision))
 	for len(r.dirs) > 0 && len(batch.Versions) < limit {
@@ -109,8 +113,8 @@ func (s *source) readLive(r *revision, batch *protocol.Batch, limit int) int {
 	return len(batch.Versions)
 }
 
-// readChanges adds the versions of a revision, and of the pruned ones before it, to batch. It examines up to
-// limit versions, and returns their number.
+// readChanges adds the next page of revision r to batch: the visible versions that r created, and those of the pruned
+// revisions just before r. It examines at most limit versions, and returns how many it examined.
 func (s *source) readChanges(r *revision, batch *protocol.Batch, limit int) (examined int) {
 	last := id.Revision(r.cursor.Revision)
 	for p := range s.tree.Positions(r.next, history.Position{Revision: last + 1}) {
@@ -128,14 +132,18 @@ func (s *source) readChanges(r *revision, batch *protocol.Batch, limit int) (exa
 	return examined
 }
 
-// versionOf converts a visible version that is part of the revision at.
+// versionOf converts x, a version that the guest may see, into its wire form. at is the revision in which x is sent.
 func (s *source) versionOf(x history.Record, at id.Revision) protocol.Version {
 	v := protocol.Version{Entry: x.ID, Version: x.Version.Version, State: x.State, Saved: x.Saved}
 	if isRemoved(x) && !s.wasLiveBefore(x) {
-		return v // Its value is that of a hidden copy, which may be older than the grant.
+		// x deletes an entry that was already hidden, such as the losing side of a conflict. Send no value, because
+		// the name and content may date from before the grant.
+		return v
 	}
 	if x.State == entry.Hidden {
-		if _, taken := s.tree.ChildAt(x.Location, at); taken { // Only merged revisions can have both.
+		// Send a hidden version as deleted if another entry has its name. One batch can have both only if pruned
+		// revisions were merged into it.
+		if _, taken := s.tree.ChildAt(x.Location, at); taken {
 			v.State = entry.Deleted
 		}
 	}
@@ -148,7 +156,8 @@ func (s *source) versionOf(x history.Record, at id.Revision) protocol.Version {
 
 func isRemoved(x history.Record) bool { return x.State == entry.Deleted || x.State == entry.Forgotten }
 
-// wasLiveBefore reports whether x's entry had its name in the revision before, even if that is pruned.
+// wasLiveBefore reports whether x's entry existed at x's location in the revision just before x. It also works if that
+// revision has been pruned.
 func (s *source) wasLiveBefore(x history.Record) bool {
 	holder, _ := s.tree.ChildAt(x.Location, x.Revision-1)
 	return holder == x.ID
@@ -161,7 +170,9 @@ func (s *source) isVisible(x history.Record) bool {
 		atGrant := history.Paths{Tree: s.tree, Retained: s.retained}.Locate(x.ID, first)
 		return x.IsLive() && atGrant.Revision == x.Revision
 	}
-	if !isRemoved(x) || x.Gap != 0 { // If its predecessor is pruned, the guest may have it.
+	// A deletion is normally visible only if the version before it was. If that version has been pruned (x.Gap is
+	// nonzero), the guest may have received it, and so must be told of the deletion.
+	if !isRemoved(x) || x.Gap != 0 {
 		return true
 	}
 	previous := s.tree.At(x.ID, x.Revision-1)
