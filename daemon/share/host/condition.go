@@ -10,12 +10,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Condition returns what a share's guest has last told any member, or protocol.Fine if that no longer holds.
+// Condition returns the condition that a share's guest last reported to any member. It returns protocol.Fine if that
+// report is out of date.
 func (s *Server) Condition(share meta.Share) protocol.Condition {
 	return s.presence.everywhere()[tagOf(share.ID)].condition(share)
 }
 
-// condition returns what the guest has said, unless it is evidently out of date.
+// condition returns the condition that the guest last reported, or protocol.Fine if events have overtaken it. Left no
+// longer applies while the guest is connected. NeedsQuota no longer applies once the quota has been raised or removed,
+// or the share has become read-only.
 func (c contact) condition(share meta.Share) protocol.Condition {
 	switch c.said.condition {
 	case protocol.Left:
@@ -45,7 +48,8 @@ func (s *Server) told(ctx context.Context, key id.Node, condition protocol.Condi
 	return nil
 }
 
-// hear records a condition so that it replaces all that are known, even if another member's clock is ahead.
+// hear records a condition that the share's guest has just reported. The statement with the latest time wins across
+// members, so hear picks a time after that of every known statement, in case another member's clock is ahead.
 func (p *presence) hear(share meta.Share, condition protocol.Condition) {
 	tag := tagOf(share.ID)
 	known := p.everywhere()[tag].said
@@ -55,12 +59,14 @@ func (p *presence) hear(share meta.Share, condition protocol.Condition) {
 	signal(p.changed)
 }
 
-// statement is a condition as a member has heard it. The zero statement means that the guest has said nothing.
+// statement is a condition that a guest has reported, as recorded by the member that received it. The zero statement
+// means that the guest has reported nothing.
 type statement struct {
 	condition protocol.Condition
-	// at orders the statements of a guest. It is in milliseconds since 1970.
+	// at is when the condition was received, in milliseconds since 1970. The guest's latest statement is the one that
+	// counts.
 	at int64
-	// quota is the share's at that time, in bytes.
+	// quota is the share's quota, in bytes, when the condition was received.
 	quota int64
 }
 

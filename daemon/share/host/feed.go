@@ -13,12 +13,15 @@ import (
 )
 
 const (
-	// feedsPerGuest allows for one that is left over from another network. A further one replaces the oldest.
+	// feedsPerGuest limits the open feeds of one guest. A guest needs only one, but a dead feed may linger after the
+	// guest has moved to another network. A feed beyond the limit replaces the oldest.
 	feedsPerGuest = 2
 	// maxFeedReaders limits the feeds that read the state at a time.
 	maxFeedReaders = 4
-	// maxBacklog limits the records that all feeds together have read and not yet sent, to about 32 MB.
-	// Runs of up to smallRun records do not count, and one counts as largeRun at most.
+	// maxBacklog limits the records that all feeds together have read but not yet sent, which bounds their memory to
+	// about 32 MB. A run is the items from one call of feed.Reader.Next. Runs of up to smallRun records are exempt, so
+	// that small edits never wait behind large transfers. No run counts as more than largeRun, so that one guest can
+	// occupy at most a quarter of the backlog.
 	maxBacklog = 32 << 10
 	smallRun   = 16
 	largeRun   = maxBacklog / (4 * feedsPerGuest)
@@ -36,10 +39,11 @@ type openFeed struct {
 	wake   chan struct{}
 	cancel context.CancelCauseFunc
 
-	// grant and caughtUp were sent last. caughtUp is nil if items have followed it.
+	// grant and caughtUp are the last items of their kinds that were sent, and are kept to avoid repeating them.
+	// caughtUp is reset to nil when further changes are sent.
 	grant    *protocol.Grant
 	caughtUp *protocol.CaughtUp
-	// hasAsked is true once the wanted versions have been sent.
+	// hasAsked is true once this feed has asked the guest for the content that the owner lacks; see sendWanted.
 	hasAsked bool
 }
 
@@ -89,7 +93,9 @@ func (s *Server) removeFeed(f *openFeed) {
 	f.guest.feeds = slices.DeleteFunc(f.guest.feeds, func(other *openFeed) bool { return other == f })
 }
 
-// confirmHead reports whether this member has now applied everything that a guest can have seen.
+// confirmHead catches this member up with the leader, and reports whether that succeeded. If it did, the member has
+// every revision that another member can have sent to the guest, so a cursor that is still beyond the head belongs to
+// a different history.
 func (f *openFeed) confirmHead(ctx context.Context) bool {
 	if !f.server.current.Load() || !f.guest.barriers.Allow() {
 		return false
@@ -102,7 +108,9 @@ func (f *openFeed) confirmHead(ctx context.Context) bool {
 // run sends the feed until it fails or ctx is done.
 func (f *openFeed) run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		current := f.server.current.Load() // before the view, which is then at least as new
+		// Load this flag before sendRun reads the state. In the other order, the member could catch up in between, and
+		// the guest would be told that it is current on the basis of an older state.
+		current := f.server.current.Load()
 		sent, err := f.sendRun(ctx)
 		if err != nil {
 			return err
@@ -130,9 +138,11 @@ func (f *openFeed) run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// sendRun sends the grant if it has changed, and the next run of items. It reports whether there was a run.
+// sendRun sends the grant if it has changed, and then the next run of items (the result of one call of
+// feed.Reader.Next). It reports whether the run had any items.
 func (f *openFeed) sendRun(ctx context.Context) (bool, error) {
-	// A feed that was replaced may still be stuck in a write. The turns keep such feeds from piling up runs.
+	// A feed that has been replaced by a newer one may still be blocked in a write, holding its run in memory. Limit
+	// the runs in flight for each guest, so that a guest cannot pile them up by opening feeds and not reading.
 	if err := f.guest.turns.Acquire(ctx, 1); err != nil {
 		return false, context.Cause(ctx)
 	}
@@ -163,7 +173,8 @@ func (f *openFeed) sendRun(ctx context.Context) (bool, error) {
 	return len(items) > 0, nil
 }
 
-// readRun is like read within the limits on readers and backlog. The caller must call release after sending.
+// readRun calls read, within the limits maxFeedReaders and maxBacklog. The caller must call release once it has sent
+// the items, to free their share of the backlog.
 func (f *openFeed) readRun(ctx context.Context) (grant protocol.Grant, items []protocol.Item, release func(), err error) {
 	s := f.server
 	if err := s.readers.Acquire(ctx, 1); err != nil {

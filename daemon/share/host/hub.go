@@ -13,18 +13,19 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// What one guest may ask of a member, per second and at once. Package protocol limits its connections
-// and concurrent calls.
+// Rate limits on the requests of one guest. Each rate is per second, and each burst is the number of requests allowed
+// before the rate applies. Package protocol separately limits a guest's connections and concurrent calls.
 const (
 	commitRate  = 50
 	commitBurst = 200
-	// A new feed may have to read the whole folder.
+	// New feeds have a low rate, because each may have to read the whole folder.
 	followRate  = 2
 	followBurst = 20
-	// Noting a condition reads the reports of all members.
+	// Tell calls have a low rate, because recording a condition decodes the reports of all members.
 	tellRate  = 2
 	tellBurst = 10
-	// A cursor beyond the head costs a log entry to check.
+	// A barrier checks with the leader whether a guest's cursor is really beyond the head; see confirmHead. Barriers
+	// must be rare, because each costs a log entry.
 	barrierInterval = time.Minute
 	barrierBurst    = 3
 
@@ -42,7 +43,7 @@ type guest struct {
 
 	commits, follows, tells, barriers, logLines *rate.Limiter
 
-	turns *semaphore.Weighted // for sending a run of a feed
+	turns *semaphore.Weighted // limits the runs of items being sent at once; see sendRun
 	feeds []*openFeed         // oldest first; guarded by Server.mu
 }
 
@@ -67,7 +68,8 @@ func (g *guest) wakeFeeds() {
 	}
 }
 
-// folderMark changes whenever a folder's feed has news.
+// folderMark summarizes the state of a folder that its feeds depend on. If the mark has not changed, the feeds have no
+// new revisions, purges or conflicts to send, and need not be woken.
 type folderMark struct {
 	head      command.Base
 	purges    uint64
@@ -83,8 +85,9 @@ func markOf(v *meta.View, f id.Folder) (folderMark, error) {
 	return mark, errors.Join(headErr, folderErr, conflictsErr)
 }
 
-// runHub passes changes of the state on to the guests that they concern, until ctx is done. A feed that
-// is woken in vain sends nothing.
+// runHub watches the state until ctx is done. It wakes the feeds that may have something new to send, and ends the
+// access of guests whose shares have ended. Waking a feed needlessly is harmless, because a feed without news sends
+// nothing. runHub stays idle until s.recheck is first signalled.
 func (s *Server) runHub(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -128,7 +131,9 @@ func (s *Server) checkFolders(old map[id.Folder]folderMark) map[id.Folder]folder
 	for _, g := range s.guests {
 		mark, known := marks[g.folder]
 		if !known {
-			mark, _ = markOf(v, g.folder) // An error changes the mark, so the feeds run into it too.
+			// Ignore the error here. A failure changes the mark, which wakes the feeds, and they report it when their
+			// own reads fail.
+			mark, _ = markOf(v, g.folder)
 			marks[g.folder] = mark
 		}
 		if before, ok := old[g.folder]; !ok || before != mark {
@@ -138,8 +143,9 @@ func (s *Server) checkFolders(old map[id.Folder]folderMark) map[id.Folder]folder
 	return marks
 }
 
-// checkGuests ends the access of the guests that may no longer be served, and lets the feeds of the others
-// compare their grants. The result is signalled when the next of them expires.
+// checkGuests ends the access of the guests that may no longer be served. It wakes the feeds of all other guests, so
+// that each sends its grant again if the grant has changed. The returned channel fires when the next of their shares
+// expires, and is nil if none will.
 func (s *Server) checkGuests() <-chan time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,7 +187,8 @@ func (s *Server) followLeader(ctx context.Context) {
 	}
 }
 
-// catchUp waits until this member has applied what its leader had. It reports false if there is no leader.
+// catchUp waits until this member has applied everything that the leader is known to have applied. It returns false if
+// there is no leader, or if the leader changes or ctx ends first.
 func (s *Server) catchUp(ctx context.Context) bool {
 	leader := s.opts.Raft.Leader()
 	if leader.IsZero() {

@@ -17,7 +17,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// acceptRate and acceptBurst limit the log entries that all holders of unused invitations can cause, per second.
+// acceptRate (per second) and acceptBurst limit the attempts to redeem an invitation, across all callers. Each attempt
+// with a valid, unused secret costs a log entry.
 const (
 	acceptRate  = 10
 	acceptBurst = 256
@@ -29,7 +30,8 @@ type owner struct {
 	key    id.Node
 }
 
-// Accept implements protocol.Owner. Only an invitation that is still open leads to a proposal.
+// Accept implements protocol.Owner. It checks the secret against the local state first, and proposes a log entry only
+// for a valid invitation that is still unused. Strangers therefore cannot grow the log by guessing.
 func (o owner) Accept(ctx context.Context, secret protocol.Secret) (protocol.Grant, error) {
 	grant, err := o.grantFor(secret)
 	if !errors.Is(err, errNotRedeemed) {
@@ -51,7 +53,8 @@ func (o owner) Accept(ctx context.Context, secret protocol.Secret) (protocol.Gra
 
 var errNotRedeemed = errors.New("the invitation is still open")
 
-// grantFor returns the grant if the key has redeemed the secret, and errNotRedeemed if it still can.
+// grantFor returns the grant if o.key has already redeemed the invitation with this secret. It returns errNotRedeemed
+// if the invitation is unused and o.key may redeem it. Any other error says why the key cannot have the share.
 func (o owner) grantFor(secret protocol.Secret) (protocol.Grant, error) {
 	s := o.server
 	v := s.opts.Machine.View()
@@ -92,7 +95,8 @@ func (o owner) redeem(ctx context.Context, secret protocol.Secret) (meta.Outcome
 	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
 		return meta.Outcome{}, err
 	}
-	// Wait reserves nothing beyond the deadline, so callers that hang up leave no longer a queue than that.
+	// Wait fails at once if the caller's turn would come after the deadline of ctx. So callers that hang up while
+	// waiting cannot build a queue longer than cluster.CommitTimeout.
 	if err := s.accepts.Wait(ctx); err != nil {
 		return meta.Outcome{}, err
 	}
@@ -128,7 +132,9 @@ func (o owner) Commit(ctx context.Context, save protocol.Save, content io.Reader
 	receipt, err := s.opts.Receiver.Commit(ctx, share, save, content)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g.wakeFeeds() // Its usage can change without a revision.
+	// Have the feeds send the grant again. A save can change Grant.Used without creating a revision, and then nothing
+	// else might wake them.
+	g.wakeFeeds()
 	return receipt, err
 }
 
@@ -144,17 +150,21 @@ func (s *Server) grantOf(v *meta.View, share meta.Share) (protocol.Grant, error)
 	}, nil
 }
 
-// The members and addresses of each in an invitation, which must stay short enough to paste.
+// An invitation names at most tokenMembers members, with at most tokenAddresses addresses each, so that it stays short
+// enough to paste.
 const (
 	tokenMembers   = 3
 	tokenAddresses = 4
 )
 
-// TokenContacts returns the members to name in an invitation. It has a public address if any member has one.
+// TokenContacts returns the members to name in an invitation. If any member has a public address, the result includes
+// such an address.
 func (s *Server) TokenContacts() []protocol.Contact { return s.contacts(tokenMembers, tokenAddresses) }
 
-// contacts returns up to limit members with their best addresses: this one, and then those with a public
-// or relayed address, servers first. The order depends on nothing else that changes, such as who is online.
+// contacts returns up to limit members, each with at most the given number of its best addresses. This member comes
+// first, then servers with a public or relayed address, then other members with such an address, then the rest. The
+// order ignores who is online. Otherwise the grant would change, and be sent to every guest, whenever a member came or
+// went.
 func (s *Server) contacts(limit, addresses int) []protocol.Contact {
 	self := s.opts.Members.Self()
 	var all []protocol.Contact

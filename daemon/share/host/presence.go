@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// presenceNote names the report in the local store.
+	// presenceNote is the key under which the guests' last contacts are saved in the local store.
 	presenceNote = "guest-contacts"
 	// reportGap is the least time between changes of the report, however often guests come and go.
 	reportGap = 2 * time.Second
-	// saveInterval bounds what a crash loses while a guest stays connected. It lets an idle disk spin down.
+	// saveInterval is how often the last contacts are saved while a guest stays connected. After a crash, a saved time
+	// is out of date by at most this much. The interval is long so that an idle disk can spin down.
 	saveInterval = 6 * time.Hour
 )
 
@@ -33,15 +34,16 @@ func (s *Server) LastContact(share command.ShareID) (last time.Time, online bool
 // Touch records that a login or a link is in use.
 func (s *Server) Touch(share command.ShareID) { s.presence.touch(share) }
 
-// Report returns the value of peers.Heartbeat.Guests, which the caller must not modify. It stays the
-// same while no guest connects, disconnects or tells its condition.
+// Report returns this member's encoded list of when each guest was last in contact, to be sent to the other members as
+// peers.Heartbeat.Guests. The caller must not modify it. It does not change until a guest connects, disconnects or
+// reports its condition.
 func (s *Server) Report() []byte {
 	s.presence.mu.Lock()
 	defer s.presence.mu.Unlock()
 	return s.presence.report
 }
 
-// shareTag is the start of a share's random ID.
+// shareTag is the first 8 bytes of a share's random ID. Reports identify shares by it to keep heartbeats small.
 type shareTag [8]byte
 
 func tagOf(share command.ShareID) shareTag { return shareTag(share[:]) }
@@ -53,8 +55,9 @@ type contact struct {
 	said   statement
 }
 
-// A report is empty, or has the byte reportFormat and a record for each share: its tag, the last contact in
-// seconds since 1970 as a big-endian 32-bit number, which is 0 while the guest is connected, and a statement.
+// A report is how a member tells the others about its guests. It is either empty, or the byte reportFormat followed by
+// one record for each share. A record has the shareTag, the time of the last contact, and an encoded statement. The
+// time is in seconds since 1970, as a big-endian 32-bit number, and is 0 while the guest is connected.
 const (
 	reportFormat   = 2
 	statementStart = len(shareTag{}) + 4
@@ -77,8 +80,10 @@ func encodeReport(contacts map[shareTag]contact) []byte {
 	return b
 }
 
-// decodeReport adds a report to contacts. Its sender was last known to stand by it at the time asOf, and is
-// still there if online is true. A report in another format is ignored.
+// decodeReport merges another member's report into contacts, keeping the latest contact and statement for each share.
+// asOf is when that member was last heard from, and online is whether it is reachable now. A guest that the report
+// lists as connected counts as last seen at asOf, and as online only if the member is. A report in an unknown format
+// is ignored.
 func decodeReport(contacts map[shareTag]contact, report []byte, asOf time.Time, online bool) {
 	records, ok := bytes.CutPrefix(report, []byte{reportFormat})
 	if !ok {
@@ -157,7 +162,7 @@ func (p *presence) update(tag shareTag, feeds int) {
 	}
 }
 
-// here returns this member's own knowledge.
+// here returns the contacts that this member has recorded itself, without the reports of other members.
 func (p *presence) here() map[shareTag]contact {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -171,7 +176,7 @@ func (p *presence) here() map[shareTag]contact {
 	return contacts
 }
 
-// everywhere adds the last heartbeat of each other member.
+// everywhere returns the contacts from here, merged with the report in the last heartbeat of each other member.
 func (p *presence) everywhere() map[shareTag]contact {
 	contacts := p.here()
 	for _, member := range p.opts.Members.Nodes() {
@@ -215,7 +220,8 @@ func (p *presence) run(ctx context.Context) {
 	}
 }
 
-// save stores what all members have reported, for the next start.
+// save writes the contacts known to any member to the local store, so that they survive a restart. A guest that is
+// connected now is saved as last seen now.
 func (p *presence) save() {
 	contacts := p.everywhere()
 	if len(contacts) == 0 {
@@ -229,7 +235,8 @@ func (p *presence) save() {
 	}
 }
 
-// withoutRevoked returns the contacts of the shares that are not revoked, which are limited in number.
+// withoutRevoked returns contacts without the shares that are revoked or unknown. Only the number of unrevoked shares
+// is limited, so a report would otherwise grow without bound.
 func (p *presence) withoutRevoked(contacts map[shareTag]contact) map[shareTag]contact {
 	v := p.opts.Machine.View()
 	defer v.Close()

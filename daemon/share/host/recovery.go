@@ -13,10 +13,12 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// errSuperseded keeps guests from being in sync with a cluster that a recovery has left behind.
+// errSuperseded means that a newer cluster was recovered from this cluster's backup. This cluster then serves no
+// guests, because they would believe that they are in sync while following a history that the owner has abandoned.
 var errSuperseded = errors.New("a newer cluster was recovered from this one's backup")
 
-// watchSupersession has the hub send the guests away when the cluster is superseded, until ctx is done.
+// watchSupersession signals the hub whenever Options.Superseded changes, until ctx is done. The hub then disconnects
+// all guests if a recovered cluster has replaced this one.
 func (s *Server) watchSupersession(ctx context.Context) {
 	was := ""
 	for {
@@ -33,10 +35,12 @@ func (s *Server) watchSupersession(ctx context.Context) {
 	}
 }
 
-// prove implements protocol.ServeOptions.Prove. It also answers for a share that has ended, so that the guest
-// can go on to learn that. The answer gives no access.
+// prove implements protocol.ServeOptions.Prove: it shows a guest that this machine, whose key the guest does not know,
+// belongs to the owner. It answers even for a share that has ended, so that the guest goes on to connect and learns
+// that the share has ended. The answer itself grants no access.
 //
-// It has no rate, which strangers could use up to keep guests out. Each call costs them a connection instead.
+// prove has no rate limit. Its callers are anonymous, so an attacker could use the limit up and lock real guests out.
+// The only brake is that each call needs a new connection.
 func (s *Server) prove(_ context.Context, caller id.Node, challenge protocol.Proof) (protocol.Proof, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
@@ -55,8 +59,9 @@ func (s *Server) prove(_ context.Context, caller id.Node, challenge protocol.Pro
 	return protocol.Proof{}, &protocol.Refusal{Code: protocol.UnknownGuest}
 }
 
-// recognitionOf returns the Recognition for a share's grant. It is nil while the share needs a salt, which
-// makes the guest forget the one that it has.
+// recognitionOf returns the protocol.Grant.Recognition of a share. It returns nil if the share has no salt yet, or if
+// a former member knows the salt. A grant without a Recognition makes the guest forget its old one, with which the
+// former member could pose as the owner.
 func recognitionOf(share meta.Share) *protocol.Secret {
 	if share.NeedsSalt() {
 		return nil
@@ -69,8 +74,9 @@ func newSalt() (salt id.Digest) {
 	return salt
 }
 
-// renewRecognition gives the share of a guest a Recognition that no former member knows. That waits until the
-// guest is connected, because one that is away could not recognize a successor by the new one.
+// renewRecognition commits a new salt for the guest's share, which gives the share a Recognition that no former member
+// knows. It is called only while the guest is connected and can be sent the new secret. If the salt changed while the
+// guest was away, the guest could not recognize the owner's machine after a recovery.
 func (s *Server) renewRecognition(ctx context.Context, key id.Node) error {
 	cmd, err := s.saltCommand(key)
 	if err != nil {
@@ -95,8 +101,10 @@ func (s *Server) saltCommand(key id.Node) (command.ShareCmd, error) {
 	return command.ShareCmd{Op: command.ShareSalt, ID: share.ID, Salt: newSalt()}, nil
 }
 
-// recall implements protocol.ServeOptions.Recall. A cursor has 64 bits of a hash that depends on random IDs,
-// so at this rate it confirms only what the guest was once sent.
+// recall implements protocol.ServeOptions.Recall: it tells a guest whether the folder's history includes a cursor. The
+// cursor may be from before the share was granted, but the answer leaks nothing. A cursor has 64 bits of a hash of
+// random IDs, which cannot be guessed at the rate allowed here, so a guest can only confirm a cursor that it was once
+// sent.
 func (s *Server) recall(ctx context.Context, key id.Node, cursor protocol.Cursor) error {
 	g, share, err := s.lookUp(key)
 	if err != nil {

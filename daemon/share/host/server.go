@@ -1,8 +1,9 @@
-// Package host is a member's side of sharing: it serves guests, and knows when each was last in contact.
+// Package host is the owner's side of sharing. It runs on each member (each of the owner's machines), serves guests,
+// and knows when each guest was last in contact.
 //
-// A guest's key is all that identifies it. Every call, and every run of its feed, reads the share from the
-// state again. One goroutine, the hub, ends the access of guests whose shares have ended and wakes the
-// feeds that have news. It sleeps until the first guest connects.
+// A guest is identified only by its key. The share is read from the state again for every call, and for every group of
+// items in a feed, so that changed rights take effect at once. One goroutine, the hub, ends the access of guests whose
+// shares have ended, and wakes the feeds that have news. The hub sleeps until the first guest connects.
 package host
 
 import (
@@ -50,8 +51,8 @@ type Options struct {
 	Source    *transfer.Source
 	Receiver  *transfer.Receiver
 	Keepers   Keepers
-	// Superseded returns the name of the bucket from which a newer cluster was recovered, or "". StatusChanged
-	// returns a channel that is closed when that may have changed.
+	// Superseded returns the name of the backup from which a newer cluster was recovered to replace this one, or "" if
+	// there is none. StatusChanged returns a channel that is closed when the result of Superseded may have changed.
 	Superseded    func() string
 	StatusChanged func() <-chan struct{}
 	// Changed is called soon after a guest has connected or disconnected.
@@ -64,20 +65,22 @@ type Server struct {
 	opts     Options
 	presence *presence
 
-	// current is true while this member has a leader, and has caught up with it once. It ignores
-	// later lag, which would tell guests when other folders are busy.
+	// current is true while this member has a leader and has caught up with that leader at least once. Guests see it
+	// as protocol.CaughtUp.Current. It stays true if the member later lags briefly, because each change is sent to
+	// guests and would reveal when the owner's other folders are busy.
 	current atomic.Bool
 	// recheck makes the hub look at all guests. Its first signal starts the hub.
 	recheck chan struct{}
 
-	readers, backlog *semaphore.Weighted // see feed.go
+	readers, backlog *semaphore.Weighted // enforce maxFeedReaders and maxBacklog
 	accepts          *rate.Limiter
 	strangerLog      *rate.Limiter
 
-	// mu is held while a view is compared with guests, so that no guest is added from an older view
-	// than the hub has dealt with.
+	// mu guards guests. It is also held while the state is read to decide whether to add or remove a guest. Otherwise
+	// lookUp could read a share just before its revocation, and add the guest after the hub has handled that
+	// revocation, so that the guest would keep its access.
 	mu     sync.Mutex
-	guests map[id.Node]*guest // those that have connected since their share became active
+	guests map[id.Node]*guest // the guests that have connected since their share became active
 }
 
 // New returns a Server. It accepts no connection until Run is called.
@@ -107,7 +110,7 @@ func (s *Server) Run(ctx context.Context) error {
 		defer s.opts.Receiver.Close()
 		defer s.presence.save()
 		err := protocol.Serve(ctx, s.opts.Listener, ownerFor, options)
-		if errors.Is(err, net.ErrClosed) { // The transport has stopped, and reports why.
+		if errors.Is(err, net.ErrClosed) { // The transport has stopped, and reports the cause itself.
 			return nil
 		}
 		return err
@@ -132,8 +135,8 @@ var (
 	errLapsed  = errors.New("this machine has not heard from the others for too long")
 )
 
-// CheckInformed fails if this machine cannot be expected to know of a revocation: it has been removed, or has been
-// cut off for too long.
+// CheckInformed fails if this machine could have missed the revocation of a share, and so must not serve anyone. That
+// is the case if it has been removed from the cluster, or has been cut off from the others for too long.
 func (s *Server) CheckInformed(v *meta.View) error {
 	_, isMember, err := v.Members().Get(s.opts.Members.Self())
 	if err != nil {
@@ -148,7 +151,8 @@ func (s *Server) CheckInformed(v *meta.View) error {
 	return nil
 }
 
-// Notice says that this machine turns visitors away because it has been cut off for too long, or returns nil.
+// Notice returns a warning for the owner if this machine has been cut off for so long that it has stopped serving its
+// active shares. Otherwise it returns nil.
 func (s *Server) Notice() *reason.Reason {
 	if !s.opts.Contact.HasLapsed() {
 		return nil
@@ -187,8 +191,8 @@ func (s *Server) activeShare(v *meta.View, key id.Node) (meta.Share, error) {
 	return share, s.checkNotEnded(share)
 }
 
-// servedShare is like activeShare, but also fails while the folder is paused here. That is no refusal,
-// so the guest keeps its saves and tries the other members.
+// servedShare is like activeShare, but also fails while the folder is paused on this machine. That error is
+// deliberately not a *protocol.Refusal, so the guest treats it as temporary, keeps its saves and tries other members.
 func (s *Server) servedShare(v *meta.View, key id.Node) (meta.Share, error) {
 	share, err := s.activeShare(v, key)
 	if err == nil && s.opts.Pauses.Paused(share.Folder) {
@@ -210,7 +214,8 @@ func (s *Server) checkNotEnded(share meta.Share) error {
 	return &protocol.Refusal{Code: protocol.Revoked}
 }
 
-// now returns the time by which the log decides whether a share has expired.
+// now returns the current time by the leader's clock. The state machine decides by that clock whether a share has
+// expired, so using this machine's own clock could give a different answer.
 func (s *Server) now() time.Time { return s.opts.Quorum.LeaderTime() }
 
 // admit implements protocol.ServeOptions.Admit.
@@ -237,7 +242,8 @@ func (s *Server) mayCommit(ctx context.Context, key id.Node) error {
 	return s.opts.Receiver.Pace(ctx, share.ID)
 }
 
-// lookUp returns the guest with the given key and its share, which is active.
+// lookUp returns the guest with the given key and its share, and fails unless this machine serves the share now. It
+// registers the guest on first use, and records the contact.
 func (s *Server) lookUp(key id.Node) (*guest, meta.Share, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -257,7 +263,8 @@ func (s *Server) lookUp(key id.Node) (*guest, meta.Share, error) {
 	return g, share, nil
 }
 
-// logFailure logs a few of the failed calls of each guest, and of all strangers together.
+// logFailure logs a failed call. Lines are rate-limited for each guest, and for all unknown keys together, so that
+// nobody can flood the log.
 func (s *Server) logFailure(key id.Node, err error) {
 	s.mu.Lock()
 	g := s.guests[key]

@@ -15,8 +15,9 @@ type Keepers interface {
 	EachUnavailable(ctx context.Context, f id.Folder, fn func(meta.Content) error) error
 }
 
-// sendWanted names the visible versions of which the guest may have the only copy. That tells it nothing new,
-// because reading them would fail.
+// sendWanted sends a protocol.Wanted for each version that the guest may see and whose content the cluster cannot
+// supply, because the guest may have the only copy. This leaks nothing: the guest could find out the same by trying to
+// read those versions.
 func (f *openFeed) sendWanted(ctx context.Context) error {
 	return f.server.opts.Keepers.EachUnavailable(ctx, f.guest.folder, func(c meta.Content) error {
 		version, visible, err := f.visibleVersion(c.Position)
@@ -27,7 +28,8 @@ func (f *openFeed) sendWanted(ctx context.Context) error {
 	})
 }
 
-// visibleVersion returns the guest's name for the version at p, and whether it may read that.
+// visibleVersion returns the reference by which a guest knows the version at p, and whether this guest may see that
+// version.
 func (f *openFeed) visibleVersion(p meta.Position) (protocol.VersionRef, bool, error) {
 	v := f.server.opts.Machine.View()
 	defer v.Close()
@@ -63,7 +65,9 @@ func (s *Server) supply(ctx context.Context, key id.Node, version protocol.Versi
 	if !found || x.Purged || x.Size == 0 {
 		return &protocol.Refusal{Code: protocol.NotVisible}
 	}
-	// Otherwise a guest could make a member that keeps no history store all of it.
+	// Take only content that the cluster really lacks, and otherwise report success without reading the upload.
+	// Supplied content costs no quota, so a guest could otherwise make a member that keeps no history store all of the
+	// folder's history.
 	c := meta.Content{Position: meta.Position{Revision: x.Revision, ID: x.ID}, Content: x.Content}
 	if !s.opts.Keepers.IsUnavailable(ctx, share.Folder, c) {
 		return context.Cause(ctx)
