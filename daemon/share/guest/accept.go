@@ -41,11 +41,12 @@ type AcceptOptions struct {
 	Only []string
 }
 
-// Accept redeems an invitation, and sets up a home directory whose node syncs the share. It checks all
-// that it can before it uses the invitation up.
+// Accept redeems an invitation, and sets up a home directory whose node syncs the share. An invitation works only
+// once, so Accept makes all local checks before it contacts the owner.
 //
-// A call that has failed or was interrupted can be repeated with the same Home, which has the only key that
-// the owner may have accepted. If IsUndecided is false for the error, that directory can be deleted instead.
+// If Accept fails or is interrupted, repeat it with the same Home. That directory holds this guest's key, and the
+// owner may already have bound the invitation to that key. If IsUndecided returns false for the error, the directory
+// may be deleted instead.
 func Accept(ctx context.Context, o AcceptOptions) (Settings, error) {
 	if s, err := LoadSettings(o.Home); !errors.Is(err, ErrNoShare) {
 		return s, err
@@ -86,13 +87,14 @@ func Accept(ctx context.Context, o AcceptOptions) (Settings, error) {
 	return s, nil
 }
 
-// IsUndecided reports whether the owner may have accepted the key although Accept has returned err.
+// IsUndecided reports whether err, an error from Accept, leaves open the possibility that the owner has accepted this
+// guest's key. If so, the key must be kept for another attempt.
 func IsUndecided(err error) bool {
 	failure, ok := errors.AsType[*reason.Error](err)
 	return ok && failure.Reason.Code == reason.AcceptUndecided.Code()
 }
 
-// createHome returns the key in h, and creates both if necessary.
+// createHome creates the home directory h and the guest's key in it, unless they exist, and returns the key.
 func createHome(h home.Dir) (*transport.Identity, error) {
 	if err := os.MkdirAll(string(h), 0o700); err != nil {
 		return nil, err
@@ -111,7 +113,8 @@ func createHome(h home.Dir) (*transport.Identity, error) {
 	return identity, transport.SaveIdentity(h.IdentityDir(), identity)
 }
 
-// folderOf derives the folder's ID from the key, so that a repeated Accept recognizes its own marker.
+// folderOf derives the folder's ID from the guest's key instead of choosing it at random. A repeated Accept thus gets
+// the same ID, and recognizes the marker that the earlier attempt has left in the folder's directory.
 func folderOf(identity *transport.Identity) (f id.Folder) {
 	key := identity.ID()
 	sum := id.Sum(key[:])
@@ -119,7 +122,7 @@ func folderOf(identity *transport.Identity) (f id.Folder) {
 	return f
 }
 
-// createDirectory returns path without symlinks.
+// createDirectory creates the directory at path if necessary, and returns its path with symlinks resolved.
 func createDirectory(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		return "", fmt.Errorf("%q is not an absolute path", path)
@@ -150,7 +153,9 @@ func finishHome(folder manager.FirstFolder, s Settings) error {
 // unusedAddress stands in for the address of a node that does not listen.
 const unusedAddress = "127.0.0.1:1"
 
-// redeem asks one member after another, because some may be behind or cut off.
+// redeem presents the invitation to one of the owner's machines after another, until one accepts it or refuses it for
+// good. A single failure is not final, because a machine may not have heard of the invitation yet, or may be cut off
+// from its cluster.
 func redeem(
 	ctx context.Context, identity *transport.Identity, token protocol.Token, folder manager.FirstFolder,
 ) (protocol.Grant, error) {
@@ -194,7 +199,7 @@ func dial(ctx context.Context, identity *transport.Identity, contacts []protocol
 	return protocol.Dial(ctx, identity, contacts)
 }
 
-// acceptAt closes client.
+// acceptAt presents the invitation's secret to one member, and closes client.
 func acceptAt(
 	ctx context.Context, client *protocol.Client, secret protocol.Secret, folder manager.FirstFolder,
 ) (protocol.Grant, error) {
@@ -205,7 +210,8 @@ func acceptAt(
 	if err != nil {
 		return grant, err
 	}
-	// This member has applied the invitation, and so all that an earlier share can have received.
+	// Ask this member about an earlier share right now. It has just applied the invitation, so it has also applied
+	// every revision that the earlier share can have received, and cannot deny one merely because it is lagging.
 	return grant, confirmBases(ctx, client, folder.ID, folder.Root)
 }
 

@@ -16,10 +16,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// clusterEvents lists the kinds of events that would describe the private cluster.
+// clusterEvents lists the kinds of events that are hidden from clients. They describe the one-machine cluster that a
+// share's node runs internally, and would be mistaken for news about the owner's or the user's machines.
 var clusterEvents = []string{"leader", "quorum", "node_joined", "node_online", "node_offline", "node_removed"}
 
-// API returns the operations of a share's node, given those that it would have as a member.
+// API returns the handlers for the node of an accepted share. member has the handlers that an ordinary node would use.
+// According to each operation's Guest field, the operation is passed to member, adapted, or refused.
 func API(share *ShareState, member api.Handlers) api.Handlers {
 	s := service{share: share, member: member}
 	adapted := api.Handlers{}
@@ -98,8 +100,8 @@ func (s service) status(ctx context.Context, r api.StatusRequest) (api.Status, e
 	return st, err
 }
 
-// wait succeeds once the mirror has what the owner had at the start, the owner has committed this
-// machine's saves, and the disk has the result.
+// wait handles api.OpWait. It succeeds once three things hold: the mirror has everything that the owner had when the
+// call began, the owner has committed this machine's saves, and the files on disk match the result.
 func (s service) wait(ctx context.Context, r api.WaitRequest) (api.WaitResult, error) {
 	if r.Copies > 1 {
 		return api.WaitResult{}, s.onlyOwner("tell how many copies its history has")
@@ -200,8 +202,9 @@ func (s service) folderRemove(ctx context.Context, r api.FolderRemoveRequest) (a
 	return api.OpFolderRemove.Call(ctx, s.member, r)
 }
 
-// Quorum stands in for the cluster in the history commands. A guest can propose nothing but saves, so
-// they change files as they do without a quorum.
+// Quorum replaces cluster.Quorum for the history commands, such as undo and rollback, on a guest. A guest can send the
+// owner nothing but ordinary saves. Quorum therefore always reports the cluster as unreachable, which makes those
+// commands edit the files on disk, as they do on a member that is offline.
 type Quorum struct {
 	*cluster.Quorum
 	Share *ShareState
@@ -210,7 +213,8 @@ type Quorum struct {
 // Unreachable returns true.
 func (Quorum) Unreachable(context.Context) bool { return true }
 
-// Leader returns zero unless queued saves are about to be committed.
+// Leader returns the leader of the share's private cluster only while the connected member can commit, and zero
+// otherwise. Callers take a nonzero leader to mean that queued saves are about to be committed.
 func (q Quorum) Leader() id.Node {
 	if q.Share.get().standing != current {
 		return id.Node{}

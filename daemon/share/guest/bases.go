@@ -17,8 +17,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// SaveBases records in root which versions the stopped share in h has confirmed of its folder f, so that a
-// later share of the same folder can carry on from there.
+// SaveBases is called when a share is given up. It writes into the folder's directory, root, which versions of the
+// files the owner had confirmed. If the folder is later shared with this machine again, the new share can then tell
+// local edits from files that are merely out of date. h is the share's home directory, whose node must be stopped, and
+// f is the ID of its folder.
 func SaveBases(h home.Dir, f id.Folder, root string, log *slog.Logger) (err error) {
 	db, err := local.Open(h.LocalDir(), local.Options{Log: log})
 	if err != nil {
@@ -48,8 +50,10 @@ func SaveBases(h home.Dir, f id.Folder, root string, log *slog.Logger) (err erro
 	return adopt.SaveShareBases(db, mirror.In(f), root, queued)
 }
 
-// confirmBases asks the owner whether it still has all that an earlier share in root had received, and records
-// that for the new share's folder f. It returns no *protocol.Refusal.
+// confirmBases asks the owner whether its history still includes everything that an earlier share in the directory
+// root had received (see SaveBases). If so, it records that for the new share's folder f. Without that record, files
+// that the owner lacks are assumed to be lost in a recovery, and not deleted on purpose. A refusal only means "not
+// confirmed", and is not returned as an error.
 func confirmBases(ctx context.Context, client *protocol.Client, f id.Folder, root string) error {
 	bases, err := adopt.LoadBases(root)
 	if err != nil {

@@ -26,12 +26,14 @@ const (
 	// minRetry and maxRetry bound the pause between attempts to reach the owner.
 	minRetry = 200 * time.Millisecond
 	maxRetry = 20 * time.Second
-	// minRecheck and maxRecheck replace them while the share has stopped.
+	// minRecheck and maxRecheck bound that pause instead while the share is stopped, for example after it has been
+	// revoked or has expired.
 	minRecheck = 15 * time.Second
 	maxRecheck = 15 * time.Minute
 	// answerTimeout limits the wait for the first item of a feed.
 	answerTimeout = 15 * time.Second
-	// minPatience is how long a member may be cut off before another is tried. It allows for an election.
+	// minPatience and maxPatience bound how long the Link stays with a member that is cut off from its cluster before
+	// it looks for another member. minPatience leaves time for the owner's machines to elect a leader.
 	minPatience = 3 * time.Second
 	maxPatience = time.Minute
 )
@@ -41,21 +43,25 @@ type LinkOptions struct {
 	Share    *ShareState
 	Identity *transport.Identity
 	Machine  *meta.StateMachine
-	// Uploader supplies the content that the owner wants, unless Pauses holds it back.
+	// Uploader sends the content that the owner has lost and asks for. Pauses delays those uploads while the folder is
+	// paused.
 	Uploader *transfer.Uploader
 	Pauses   Pauses
 	// Apply is propose.Proposer.Do.
 	Apply  func(context.Context, command.Command) (meta.Outcome, error)
 	Limits protocol.Limits
-	// Reserve is the machine's setting. The feed pauses while less than twice that is free.
+	// Reserve is the disk space that this machine is set to keep free. The feed pauses while less than twice that
+	// amount is free.
 	Reserve vfs.Reserve
 	Log     *slog.Logger
 }
 
-// Link keeps one of the owner's machines connected, and imports its feed into the mirror.
+// Link stays connected to one of the owner's machines (a member), and imports that member's feed of changes into the
+// mirror.
 //
-// It works in attempts. An attempt follows one member after another, until none is left or one gives a
-// final answer. The Link then records the outcome and pauses, for long if the share has stopped.
+// It works in attempts. An attempt tries one member after another, until none is left or one gives a final answer such
+// as "revoked". The Link then records the outcome and pauses before the next attempt. The pause is much longer if the
+// share has stopped.
 type Link struct {
 	opts  LinkOptions
 	share *ShareState
@@ -65,9 +71,10 @@ type Link struct {
 	importer *feed.Importer
 	// tried has the members that have failed in this attempt, and the one that is being followed.
 	tried []id.Node
-	// worked is true if a member has been current in this attempt.
+	// worked is true if, during this attempt, a feed has caught up with a member that was in contact with its cluster.
 	worked bool
-	// serving is the last request for news that the feed in progress will answer.
+	// serving is the value of state.asked when the current feed began. Once this feed catches up or the attempt fails,
+	// all calls of ShareState.ask up to that number have their answer.
 	serving                  uint64
 	retry, recheck, patience *retry.Backoff
 }
@@ -82,11 +89,12 @@ func NewLink(o LinkOptions) *Link {
 	}
 }
 
-// localError is a failure of this machine, which stops the node.
+// localError marks a failure of this machine, as opposed to one of the owner or the network. It stops the node instead
+// of being retried.
 type localError struct{ error }
 
-// Run follows the owner until ctx is done, and then returns nil. It fails if this machine's stores do,
-// or to have the node restarted with a new mirror.
+// Run follows the owner until ctx is done, and then returns nil. It returns an error if this machine's stores fail, or
+// if the node must restart in order to replace its mirror (see ShareState.StartOver).
 func (l *Link) Run(ctx context.Context) error {
 	err := l.run(ctx)
 	if ctx.Err() != nil {
@@ -111,7 +119,8 @@ func (l *Link) run(ctx context.Context) error {
 			return err
 		}
 		pause := l.retry
-		// A suspension is meant to be short, and its owner expects the guest back as soon as it ends.
+		// Use the long pauses for a stopped share, except in two cases that should end soon. An owner who lifts a
+		// suspension expects the guest back at once, and so does a user who frees disk space.
 		now := l.share.get()
 		if now.isStopped() && now.Refused != protocol.Suspended && !errors.Is(failure, errNoRoom) {
 			pause = l.recheck
@@ -125,7 +134,9 @@ func (l *Link) run(ctx context.Context) error {
 	}
 }
 
-// openMirror creates the mirror, unless it exists. Either way, what an earlier run has queued is then applied.
+// openMirror creates the mirror's folder unless it exists, and sets up the importer. The create command is proposed
+// even if the folder exists. Waiting for it ensures that any commands queued before a restart have been applied, so
+// that the cursor is up to date before the first feed begins.
 func (l *Link) openMirror(ctx context.Context) error {
 	settings := l.share.Settings()
 	create := command.FolderCmd{
@@ -137,7 +148,9 @@ func (l *Link) openMirror(ctx context.Context) error {
 	}
 	l.importer = feed.NewImporter(feed.ImporterOptions{
 		Machine: l.opts.Machine, Folder: settings.Folder, Trusted: settings.Trusted,
-		// A write outlasts its feed, so that the cursor does not move once the next one has begun.
+		// Ignore the feed's context and use the Link's, so that the end of a feed waits for a write in progress. An
+		// abandoned write could be applied later, and move the cursor after the next feed has started from the old
+		// one.
 		Apply: func(_ context.Context, cmd command.Command) (meta.Outcome, error) {
 			if l.lacksRoom() {
 				return meta.Outcome{}, errNoRoom
@@ -156,7 +169,9 @@ func (l *Link) openMirror(ctx context.Context) error {
 	return nil
 }
 
-// attempt returns the most telling of its failures, or nil if a connection that worked has ended.
+// attempt follows one member after another, until a failure is final or no member is left. It returns nil if a
+// connection that had been working has ended, since that is no failure to report. Otherwise it returns the most
+// informative error: a final one, then UnknownGuest, then ErrUnavailable, then ErrUnreachable.
 func (l *Link) attempt(ctx context.Context) error {
 	l.tried = nil
 	l.worked = false
@@ -256,7 +271,8 @@ func (l *Link) conclude(failure error) error {
 	})
 }
 
-// takeRequests notes that what is asked of the owner from now on answers the requests for news so far.
+// takeRequests is called just before the owner is contacted. It notes that this contact will answer all calls of
+// ShareState.ask made so far, and clears their pending wake-up so that it does not cause a second contact.
 func (l *Link) takeRequests() {
 	select {
 	case <-l.share.wake:
@@ -265,10 +281,12 @@ func (l *Link) takeRequests() {
 	l.serving = l.share.get().asked
 }
 
-// errAskAgain ends a feed so that a new one shows whether the member is there and has news.
+// errAskAgain ends a healthy feed in order to open a new one to the same member. An idle feed proves nothing, whereas
+// a new feed that catches up shows that the member is reachable and that the mirror is up to date.
 var errAskAgain = errors.New("asking again")
 
-// use follows a member until that fails, or until it returns another member to try instead. It closes client.
+// use follows the feed of one member. It returns an error when that fails, or a client for another member if the
+// background search has found one to switch to. It always closes client.
 func (l *Link) use(ctx context.Context, client *protocol.Client) (next *protocol.Client, err error) {
 	client.SetLimits(l.opts.Limits)
 	search := &search{link: l, from: client.Member()}
@@ -302,7 +320,8 @@ func (l *Link) disconnected() {
 
 var errSilent = errors.New("the owner's machine does not answer")
 
-// follow runs one feed. It returns either the member that search has found, or an error.
+// follow runs one feed from client until it ends. It returns either a client for the other member that search has
+// found, or the error that ended the feed.
 func (l *Link) follow(ctx context.Context, client *protocol.Client, search *search) (*protocol.Client, error) {
 	l.takeRequests()
 	items := make(chan protocol.Item)
@@ -323,7 +342,9 @@ func (l *Link) follow(ctx context.Context, client *protocol.Client, search *sear
 	})
 
 	silent := time.After(answerTimeout)
-	var wake <-chan struct{} // nil while items are to come, so that a large revision is not abandoned
+	// A signal on wake restarts the feed. wake is nil unless the feed has caught up, because restarting in the middle
+	// of a large revision would discard the pages received so far.
+	var wake <-chan struct{}
 	for {
 		select {
 		case item := <-items:
@@ -354,7 +375,7 @@ func (l *Link) follow(ctx context.Context, client *protocol.Client, search *sear
 	}
 }
 
-// note records what the importer has reported.
+// note updates the share's state for an item that the importer has reported: a Grant, a Batch or a CaughtUp.
 func (l *Link) note(client *protocol.Client, item protocol.Item) error {
 	if item.Grant != nil {
 		return l.record(func(s *state) {
@@ -391,7 +412,9 @@ func (l *Link) caughtUp(client *protocol.Client, isCurrent bool) error {
 		s.reading = false
 		s.answered = l.serving
 		s.standing = cutOff
-		if isCurrent { // A member that is cut off may not know that the share has ended.
+		// Only a member that is in contact with its cluster may clear an earlier refusal. A member that is cut off may
+		// not know that the share has ended.
+		if isCurrent {
 			s.standing = current
 			s.Refused = ""
 		}
@@ -405,8 +428,8 @@ func (l *Link) record(change func(*state)) error {
 	return nil
 }
 
-// search looks for another member in the background, while the Link goes on following one that is of
-// limited use. It belongs to Link.Run.
+// search dials other members in the background, while the Link goes on following a member that is cut off from its
+// cluster or keeps failing to commit. Only the goroutine of Link.Run may call its methods.
 type search struct {
 	link *Link
 	from id.Node
@@ -463,10 +486,12 @@ func (s *search) stop() {
 	s.found = nil
 }
 
-// spreadPauses returns doubling pauses that are up to a quarter longer, so that the guests of a machine that
-// returns do not all call at once.
+// spreadPauses returns a backoff whose pauses double from first to limit, each lengthened by a random amount of up to
+// a quarter. The randomness keeps all guests of a machine from reconnecting at the same moment when that machine comes
+// back.
 func spreadPauses(first, limit time.Duration) *retry.Backoff {
-	// The library varies a pause in both directions, so start from the middle of that range.
+	// The backoff library randomizes a pause in both directions. A pause of 9/8, varied by 1/9 either way, ranges from
+	// 1 to 5/4.
 	pauses := retry.Doubling(first*9/8, limit*9/8)
 	pauses.RandomizationFactor = 1.0 / 9
 	return pauses

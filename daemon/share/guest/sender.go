@@ -20,8 +20,9 @@ import (
 // avoidAfter is the number of failures to commit after which another member is tried.
 const avoidAfter = 3
 
-// admittedAfter is how long an attempt must last to show that the member has room for it. One that has none
-// says so before the upload.
+// admittedAfter is how long an attempt to send a save must last before the warning that the owner's disk is full is
+// cleared. A member without room refuses before it reads the upload, so an attempt that lasts this long has been
+// admitted.
 const admittedAfter = 5 * time.Second
 
 // SenderOptions holds the dependencies of a Sender. All are required.
@@ -39,21 +40,24 @@ type SenderOptions struct {
 	Log   *slog.Logger
 }
 
-// Sender is the propose.Sender of a share's node. It lets a save into the private log only once the owner
-// has decided it and the mirror shows the result. To the engine, that is a save which another machine has
-// committed first. It is safe for concurrent use.
+// Sender is the propose.Sender of a share's node. It sends each of the folder's saves to the owner first. Only when
+// the owner has accepted or refused the save, and the mirror shows the result, does Sender pass the save on to the
+// node's own (private) log. To the sync engine, an accepted save then looks as if another machine had committed the
+// same changes first. It is safe for concurrent use.
 type Sender struct {
 	opts   SenderOptions
 	share  *ShareState
 	folder id.Folder
-	// next passes deliveries to Run. An upload can take longer than any call of Propose.
+	// next passes deliveries to Run. They are performed there, and not in Propose, because an upload must continue
+	// when a call of Propose times out.
 	next chan *delivery
 
 	mu     sync.Mutex
 	latest *delivery // guarded by mu
 }
 
-// delivery is the work of having the owner decide one proposal.
+// delivery is the job of sending one proposal to the owner. decided is closed once the owner has accepted or refused
+// the proposal.
 type delivery struct {
 	sequence id.Sequence
 	body     command.Body
@@ -77,8 +81,9 @@ func (s *Sender) Propose(ctx context.Context, env meta.Envelope, body command.Bo
 
 var errNotYet = errors.New("an earlier save is being sent")
 
-// awaitDecision waits for the delivery of the lane's next proposal. It fails for a later one instead of
-// waiting for its turn, because the proposer withdraws that if an earlier one is refused.
+// awaitDecision sends a proposal to the owner, and waits until the owner has accepted or refused it. Only the folder's
+// next proposal in sequence may be sent. For a later one, awaitDecision fails with errNotYet instead of waiting for
+// its turn, because the proposer withdraws later proposals if an earlier one is refused.
 func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body command.Body) error {
 	if decided, err := s.checkTurn(sequence, body); err != nil || decided {
 		return err
@@ -95,7 +100,8 @@ func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body c
 	}
 }
 
-// checkTurn fails unless a proposal may be delivered now, or has been decided.
+// checkTurn reports decided if the proposal is already in the private log. Otherwise it returns an error unless the
+// proposal is the next in sequence and may be sent to the owner now.
 func (s *Sender) checkTurn(sequence id.Sequence, body command.Body) (decided bool, err error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
@@ -119,13 +125,17 @@ func (s *Sender) checkTurn(sequence id.Sequence, body command.Body) (decided boo
 
 var errAfterRefusal = errors.New("an earlier save was refused")
 
-// refusalReach exceeds the number of proposals that a lane sends at once. The lane itself holds back
-// those that follow a refusal at a greater distance.
+// refusalReach is how many earlier proposals checkAccepted searches for a refusal. It must exceed the number of
+// proposals that the proposer has in flight for one folder. A save that is further behind a refusal is held back by
+// the proposer itself.
 const refusalReach = 16
 
-// checkAccepted fails for a save that was queued behind one that the owner has refused. It may build on
-// that one, and the outbox is about to replace it with an empty command. Those pass, as do the saves that
-// were queued after the outbox had seen the refusal.
+// checkAccepted returns errAfterRefusal for a save that was queued behind a save which the owner has refused. Such a
+// save may build on the refused changes, so it must not be sent, and the outbox is about to replace it with an empty
+// command.
+//
+// Those empty commands pass the check. So do saves that were queued after the outbox had seen the refusal, which is
+// the case if their Acked has reached the refused save.
 func checkAccepted(
 	sequence id.Sequence, cmd command.Command, outcomeOf func(id.Sequence) (meta.Outcome, bool, error),
 ) error {
@@ -145,7 +155,8 @@ func checkAccepted(
 	return nil
 }
 
-// deliveryOf starts a delivery, unless that has been done.
+// deliveryOf returns the delivery of a proposal, and starts it unless an earlier call has. It fails with errNotYet
+// while a different proposal is being delivered.
 func (s *Sender) deliveryOf(sequence id.Sequence, body command.Body) (*delivery, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +171,7 @@ func (s *Sender) deliveryOf(sequence id.Sequence, body command.Body) (*delivery,
 		}
 	}
 	s.latest = &delivery{sequence: sequence, body: body, decided: make(chan struct{})}
-	s.next <- s.latest // Run has taken the previous one.
+	s.next <- s.latest // cannot block: the previous delivery is decided, so Run has received it
 	return s.latest, nil
 }
 
@@ -183,7 +194,8 @@ func (s *Sender) Run(ctx context.Context) error {
 	}
 }
 
-// deliver has the owner decide body, if that changes files. The mirror refuses the other commands.
+// deliver sends the save in body to the owner, and retries until the owner has accepted or refused it. It does nothing
+// for a command that changes no files. Such a command goes straight to the private log, where the mirror refuses it.
 func (s *Sender) deliver(ctx context.Context, body command.Body) error {
 	cmd, err := body.Command()
 	if err != nil {
@@ -193,7 +205,9 @@ func (s *Sender) deliver(ctx context.Context, body command.Body) error {
 	if !ok || len(save.Changes) == 0 {
 		return nil
 	}
-	if len(command.Edits(save)) == 0 { // A transaction, or paths that are forgotten.
+	// A guest can send only ordinary edits of files. This save is something else: a transaction, or a request to
+	// forget paths.
+	if len(command.Edits(save)) == 0 {
 		return s.refuse(ctx, save, protocol.Forbidden)
 	}
 	pause := spreadPauses(minRetry, maxRetry)
@@ -217,12 +231,14 @@ func (s *Sender) deliver(ctx context.Context, body command.Body) error {
 		}
 		refusal, refused := errors.AsType[*protocol.Refusal](err)
 		switch {
-		case interrupted && ctx.Err() == nil: // by a pause, which is not the member's fault
+		case interrupted && ctx.Err() == nil:
+			// The folder was paused during the upload. That is not the member's fault, so skip the backoff.
 			continue
 		case refused && !concernsShare(refusal.Code):
 			return s.refuse(ctx, save, refusal.Code)
 		case refused:
-			s.share.Retry() // The feed finds out the same.
+			// The whole share was refused. Make the Link ask again, so that it gets the same refusal and records it.
+			s.share.Retry()
 		case failures%avoidAfter == 0:
 			s.opts.Log.Warn("cannot send a save to the owner; trying again", "error", err)
 			s.share.avoid(now.client.Member())
@@ -231,8 +247,8 @@ func (s *Sender) deliver(ctx context.Context, body command.Body) error {
 	}
 }
 
-// concernsShare reports whether a refusal is about the whole share. The save then stays queued, since a
-// share can be resumed.
+// concernsShare reports whether a refusal applies to the whole share, and not to one save. The save then stays queued
+// instead of being dropped, because the owner may resume or extend the share.
 func concernsShare(code protocol.Code) bool {
 	ended := []protocol.Code{protocol.UnknownGuest, protocol.Revoked, protocol.Expired, protocol.Suspended, protocol.Diverged}
 	return slices.Contains(ended, code)
@@ -247,25 +263,28 @@ func (s *Sender) send(ctx context.Context, client *protocol.Client, save command
 	if err := failpoint.Hit("share/acknowledged"); err != nil {
 		return err
 	}
-	// The revision means nothing to another member, whose history may have diverged.
+	// Stop waiting if the Link switches to another connection. The receipt's revision number holds only for the member
+	// that issued it, and another member's history may have diverged.
 	ctx, stop := s.share.while(ctx, func(now state) bool { return now.client == client })
 	defer stop()
 	return s.awaitRevision(ctx, receipt.Revision)
 }
 
-// refuse makes the mirror refuse a save, so that the engine drops it and compares its files again.
+// refuse records in the mirror that a save was refused. When the save then reaches the private log, it is refused
+// there too, which makes the sync engine drop it and compare its files with the disk again.
 func (s *Sender) refuse(ctx context.Context, save command.CommitCmd, code protocol.Code) error {
 	s.opts.Log.Warn("the owner has refused a save; its files stay on this machine", "code", string(code), "changes", len(save.Changes))
 	s.share.update(func(now *state) { now.saveRefusal = code })
 	if code == protocol.ReadOnly || code == protocol.OverQuota {
-		// The engine needs the new rights first. If the owner is gone by now, they come later.
+		// Fetch the current grant first, so that the engine knows the new rights and does not queue the same save
+		// again. If the owner has become unreachable, the grant arrives with the next connection.
 		_ = s.share.Confirm(ctx)
 	}
 	_, err := s.opts.Apply(ctx, command.MirrorCmd{Folder: s.folder, Refused: save.ID()})
 	return err
 }
 
-// sleep waits for d, or until the link has given up on client.
+// sleep waits for the duration d, but returns early if the Link stops using client.
 func (s *Sender) sleep(ctx context.Context, d time.Duration, client *protocol.Client) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()

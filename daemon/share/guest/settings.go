@@ -12,14 +12,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// settingsFile is the entry that makes a home directory that of a share. It is created last.
+// settingsFile names the file whose presence marks a home directory as that of an accepted share. Accept writes it
+// last, so a directory without it is an unfinished attempt.
 const settingsFile = "share.json"
 
 // ErrNoShare means that a home directory is not that of a share, or that accepting it has not finished.
 var ErrNoShare = errors.New("the home directory has no accepted share")
 
-// Settings is what a share's node remembers outside its stores. Only that node changes it, so other
-// processes may read it at any time.
+// Settings is what a share's node remembers outside its databases, in settingsFile. Only that node writes the file,
+// and other processes may read it at any time.
 type Settings struct {
 	// Folder and Name identify the folder on this machine. Path is its directory.
 	Folder id.Folder `json:"folder"`
@@ -30,7 +31,8 @@ type Settings struct {
 	// Only has the patterns that were chosen when the share was accepted.
 	Only []string `json:"only,omitempty"`
 
-	// Grant is the latest one. Its Used may be out of date.
+	// Grant is the latest grant from the owner. Grant.Used may be out of date, because a change in usage alone is not
+	// saved.
 	Grant protocol.Grant `json:"grant"`
 	// Invited has the addresses in the invitation, which may include some that the Grant lacks.
 	Invited []protocol.Contact `json:"invited,omitempty"`
@@ -38,9 +40,11 @@ type Settings struct {
 	Refused     protocol.Code `json:"refused,omitempty"`
 	LastContact time.Time     `json:"last_contact,omitzero"`
 
-	// Mirrored is true once the mirror has caught up, so that the files can be compared with it.
+	// Mirrored is true once the mirror has caught up with the owner for the first time. Until then, the files on disk
+	// must not be compared with the mirror; see ShareState.AwaitMirror.
 	Mirrored bool `json:"mirrored,omitempty"`
-	// StartingOver is true while the mirror is being replaced. StartedOver is when that last began.
+	// StartingOver is true while the mirror is being replaced with an empty one; see ShareState.StartOver. StartedOver
+	// is when the latest replacement began.
 	StartingOver bool      `json:"starting_over,omitempty"`
 	StartedOver  time.Time `json:"started_over,omitzero"`
 }
@@ -63,8 +67,8 @@ func LoadSettings(dir string) (Settings, error) {
 
 func (s Settings) save(h home.Dir) error { return home.WriteJSON(h.Path(settingsFile), s) }
 
-// contacts returns the members of the Grant, with their addresses from the invitation added. If the
-// Grant lists none, it returns those of the invitation.
+// contacts returns the owner's machines to dial. These are the members in the Grant, each with any further addresses
+// that the invitation had for it. If the Grant lists no members, contacts returns the members in the invitation.
 func (s Settings) contacts() []protocol.Contact {
 	if len(s.Grant.Members) == 0 {
 		return slices.Clone(s.Invited)

@@ -14,13 +14,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// standing is what the connected member has said about itself.
+// standing says whether the connected member is in contact with its own cluster, according to the last
+// protocol.CaughtUp that the member sent.
 type standing int
 
 const (
-	unconfirmed standing = iota // its feed has not caught up yet
-	current                     // it is in contact with its cluster
-	cutOff                      // it may be behind, and cannot commit
+	unconfirmed standing = iota // no member's feed has caught up yet
+	current                     // the member is in contact with its cluster
+	cutOff                      // the member is not, so it may be behind and cannot commit
 )
 
 // state is all that is known about the share and its owner at one moment.
@@ -32,17 +33,19 @@ type state struct {
 	// client is the connection to the member that is being followed, or nil.
 	client   *protocol.Client
 	standing standing
-	// reading is true while the feed has more to come.
+	// reading is true from when the feed delivers a batch or asks for content, until the feed has caught up.
 	reading bool
 	// failure is why the last attempt to reach the owner failed, unless a member has answered since.
 	failure reason.Code
-	// ownerIsFull is true while a save waits for room on a member's disk. The link works meanwhile.
+	// ownerIsFull is true while a save cannot be sent because the member's disk is full. The feed continues meanwhile.
 	ownerIsFull bool
-	// ownerWants is true if a feed has asked for content since the engine last started.
+	// ownerWants is true if the owner has asked for content that it has lost (see protocol.Wanted) since the sync
+	// engine last started. OfferFiles resets it.
 	ownerWants bool
 	// saveRefusal is why the owner last refused a save, or empty.
 	saveRefusal protocol.Code
-	// asked counts the requests for news from the owner. Those up to answered have been served.
+	// asked counts the calls of ShareState.ask, and so gives each a number. answered is the highest number for which
+	// the Link has since tried to contact the owner, and has either caught up or failed.
 	asked, answered uint64
 }
 
@@ -55,7 +58,8 @@ var refusalReasons = map[protocol.Code]reason.Code{
 	protocol.Diverged:  reason.OwnerKeepsDiverging.Code(),
 }
 
-// link returns the state of the link, and the code of its cause if it has one.
+// link returns the state of the connection to the owner, as shown to users. If the connection is offline or stopped,
+// it also returns the code of the reason.
 func (s state) link() (api.LinkState, reason.Code) {
 	if code, ok := refusalReasons[s.Refused]; ok {
 		return api.LinkStopped, code
@@ -89,7 +93,8 @@ func (s state) cause() *reason.Reason {
 	return &reason.Reason{Code: code, Folder: s.Name, Nodes: []string{s.Grant.Owner}, Time: s.LastContact}
 }
 
-// rights returns whether saves may be queued, and how many bytes of them or -1.
+// rights returns whether the guest may queue saves, and how many bytes are left of its quota. room is -1 if there is
+// no quota.
 func (s state) rights() (write bool, room int64) {
 	room = -1
 	if s.Grant.Quota > 0 {
@@ -104,10 +109,11 @@ type ShareState struct {
 	home home.Dir
 	// wake tells the Link to ask the owner now. Its capacity is 1.
 	wake chan struct{}
-	// unhelpful tells it of a member that keeps failing to commit. Its capacity is 1.
+	// unhelpful tells the Link about a member that keeps failing to commit saves, so that the Link looks for another.
+	// Its capacity is 1.
 	unhelpful chan id.Node
 
-	saving sync.Mutex // serializes changes, and is held while they are saved; lock it before mu
+	saving sync.Mutex // serializes calls of record, including the write to disk; lock it before mu
 
 	mu      sync.Mutex // guards the fields below
 	state   state
@@ -147,8 +153,9 @@ func (s *ShareState) update(change func(*state)) {
 	s.changed = make(chan struct{})
 }
 
-// record is like update, but first saves the settings if that has changed them. The usage alone changes
-// too often for that. change is called twice.
+// record is like update, but if change modifies the Settings, it first writes them to disk. A change to Grant.Used
+// alone is not written, because that value changes with every save. change is called twice, first on a copy of the
+// state, so it must have no other effects.
 func (s *ShareState) record(change func(*state)) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
@@ -230,8 +237,8 @@ func (s *ShareState) AllowsHooks() bool { return s.get().Grant.AllowHooks }
 
 // Events holds the functions that ShareState.Notify calls. They must not block.
 type Events struct {
-	// Changed is called when the result of Status may have changed, and RightsChanged when that of Rights
-	// or AllowsHooks has.
+	// Changed is called when the result of Status may have changed. RightsChanged is called when the result of Rights
+	// or AllowsHooks has changed.
 	Changed, RightsChanged func()
 	// Connected is called when content that was missing may have become available.
 	Connected func()
@@ -260,8 +267,8 @@ func (s *ShareState) Notify(ctx context.Context, events Events) error {
 	}
 }
 
-// AwaitMirror waits until the mirror has caught up for the first time. Before that, files that the owner
-// has too would pass for new ones. It fails only if ctx is done.
+// AwaitMirror waits until the mirror has caught up with the owner for the first time. The sync engine must not start
+// earlier, or it would take local files that the owner also has for new files. It fails only if ctx is done.
 func (s *ShareState) AwaitMirror(ctx context.Context) error {
 	_, err := s.until(ctx, func(now state) bool { return now.Mirrored })
 	return err
@@ -283,7 +290,8 @@ func (s *ShareState) avoid(member id.Node) {
 	}
 }
 
-// ask has the Link ask the owner for news, and waits for a later state for which done returns true.
+// ask makes the Link contact the owner afresh. It waits until that contact has caught up or failed, and until done
+// returns true, and then returns the state. It fails only if ctx is done.
 func (s *ShareState) ask(ctx context.Context, done func(state) bool) (state, error) {
 	var request uint64
 	s.update(func(now *state) {
@@ -294,8 +302,8 @@ func (s *ShareState) ask(ctx context.Context, done func(state) bool) (state, err
 	return s.until(ctx, func(now state) bool { return now.answered >= request && done(now) })
 }
 
-// Confirm waits until the mirror has all that the owner had committed at the time of the call. It fails
-// with an explanation if one attempt does not achieve that.
+// Confirm waits until the mirror has everything that the owner had committed at the time of the call. It does not wait
+// through retries: if the Link's next attempt fails, Confirm returns an error that says why.
 func (s *ShareState) Confirm(ctx context.Context) error {
 	now, err := s.ask(ctx, func(now state) bool { return now.standing == current || now.cause() != nil })
 	if err != nil {
@@ -315,8 +323,8 @@ func (s *ShareState) ConfirmOwner(ctx context.Context) (string, error) {
 
 var errNoOwner = errors.New("none of the owner's machines is connected")
 
-// Owner returns the connected member, for reading content. It waits for an attempt to connect that is
-// expected to succeed, but not for the retries after a failure.
+// Owner returns the connected member, for reading content. If the Link is still connecting and nothing has failed yet,
+// Owner waits for it. If the Link is known to be offline or stopped, Owner fails at once.
 func (s *ShareState) Owner(ctx context.Context) (protocol.Owner, error) {
 	now, err := s.until(ctx, func(now state) bool { return now.client != nil || now.cause() != nil })
 	if err != nil {

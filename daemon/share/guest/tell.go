@@ -11,11 +11,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 )
 
-// leaveTimeout limits all of TellLeft.
+// leaveTimeout limits the total time that TellLeft spends on contacting the owner's machines.
 const leaveTimeout = 3 * time.Second
 
-// TellLeft tells one of the owner's machines that the stopped share in h has been given up. It tries for a
-// few seconds at most.
+// TellLeft tells one of the owner's machines that the user has given up the share whose home directory is h. The
+// share's node must be stopped. TellLeft tries for a few seconds at most.
 func TellLeft(ctx context.Context, h home.Dir) error {
 	settings, err := LoadSettings(string(h))
 	if err != nil {
@@ -45,7 +45,8 @@ func TellLeft(ctx context.Context, h home.Dir) error {
 	}
 }
 
-// Holdups says why the folder keeps changes back. Its functions must not block.
+// Holdups lets TellQuota find out why the folder is not sending some of its local changes. Its functions must not
+// block.
 type Holdups struct {
 	// Has reports whether any change is kept back for the given reason.
 	Has func(reason.Code) bool
@@ -53,14 +54,16 @@ type Holdups struct {
 	Changed func() <-chan struct{}
 }
 
-// quotaNews is what a member is told. It is told again if any field changes.
+// quotaNews is a report to one member of whether this guest needs more quota. TellQuota sends a new report whenever
+// any field changes, so also after a reconnection or a change of the quota.
 type quotaNews struct {
 	to        *protocol.Client
 	quota     int64
 	condition protocol.Condition
 }
 
-// quotaNews returns what to tell, or zero if there is nobody to tell or no quota to wait for.
+// quotaNews returns the report that the connected member should have now. It returns zero if no member is connected,
+// or if the share is read-only or has no quota.
 func (s state) quotaNews(holdups Holdups) quotaNews {
 	if s.client == nil || !s.Grant.Write || s.Grant.Quota == 0 {
 		return quotaNews{}
@@ -99,7 +102,8 @@ func (s *ShareState) TellQuota(ctx context.Context, holdups Holdups) error {
 	}
 }
 
-// send reports whether the news is dealt with. A refusal, as from an older member, is final.
+// send tells the member the guest's condition, and returns false if that should be retried. A refusal is not retried,
+// because it usually means that the member is too old to know the call.
 func (n quotaNews) send(ctx context.Context) bool {
 	if n.to == nil {
 		return true
