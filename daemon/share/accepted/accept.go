@@ -21,12 +21,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/spelling"
 )
 
-// maxCounted limits the count of existing files.
+// maxCounted is the number of files at which countFiles stops, so that a huge directory does not delay accepting.
 const maxCounted = 100_000
 
 // plan says where a share will be.
 type plan struct {
-	// home follows from the invitation, so that a second attempt finds the key of the first.
+	// home is the share's home directory. Its name is derived from the invitation, so that a second attempt finds and
+	// reuses the key that the first attempt created.
 	home home.Dir
 	// isRetry is true if home has the key of an earlier attempt, which the owner may have accepted.
 	isRetry bool
@@ -34,7 +35,7 @@ type plan struct {
 	root    string
 	// missing lists the directories to create for root, innermost first.
 	missing []string
-	// replaces is the revoked share that has root now, or nil.
+	// replaces is the revoked share that currently uses the directory root and must be given up first, or nil.
 	replaces *share
 }
 
@@ -60,7 +61,8 @@ func (r *router) accept(ctx context.Context, req api.ShareAcceptRequest) (api.Sh
 	if req.DryRun {
 		return res, nil
 	}
-	// The invitation's rights do not matter: the owner can allow writing at any time, and would then get the files.
+	// Ask for consent even if the invitation is read-only. The owner can allow writing at any time, and would then
+	// receive the existing files.
 	if res.Existing > 0 && !req.SendExisting {
 		return res, reason.Errorf(reason.ShareHasFiles(), "accept share: %s already has files, which the owner could receive", p.root)
 	}
@@ -120,7 +122,9 @@ func (r *router) plan(ctx context.Context, token protocol.Token, req api.ShareAc
 	if err := r.checkShareRoot(p.root, p.replaces); err != nil {
 		return p, fmt.Errorf("accept share: %w", err)
 	}
-	// guest.Accept makes these checks itself. After an earlier attempt, the directory may have its marker.
+	// Check the directory here only for a dry run, since guest.Accept makes the same checks in a real run. Skip the
+	// check if an earlier attempt or a revoked share may have left its marker in the directory, because the check
+	// would wrongly reject that marker.
 	if req.DryRun && len(p.missing) == 0 && !p.isRetry && p.replaces == nil {
 		folder := manager.FirstFolder{Home: r.set.opts.Home, Name: p.name, Root: p.root, Only: req.Only}
 		if err := folder.Check(ctx); err != nil {
@@ -130,7 +134,8 @@ func (r *router) plan(ctx context.Context, token protocol.Token, req api.ShareAc
 	return p, nil
 }
 
-// revokedAt returns the share whose directory is root, or nil. It fails if that share could still continue.
+// revokedAt returns the revoked share whose directory is root, or nil if no share uses root. It fails if root belongs
+// to a share that is not revoked, because that share could still resume.
 func (sn snapshot) revokedAt(root string) (*share, error) {
 	for _, s := range sn.shares {
 		if s.path() != root {
@@ -172,8 +177,8 @@ func chooseName(wanted string, token protocol.Token, taken []string) (string, er
 	return name, nil
 }
 
-// countFiles counts what is below root, other than directories and Lockstep's own files. A directory counts
-// if it cannot be read.
+// countFiles counts the files below root, up to maxCounted. Directories and Lockstep's own files do not count. An
+// unreadable directory counts as one file, because it may contain files.
 func countFiles(ctx context.Context, root string) (n int) {
 	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // The function returns no errors.
 		switch {
@@ -194,7 +199,8 @@ func countFiles(ctx context.Context, root string) (n int) {
 // redeem uses the invitation. If it fails, it removes what it has created, except for a key that the owner
 // may have accepted.
 func (r *router) redeem(ctx context.Context, p plan, req api.ShareAcceptRequest) (guest.Settings, error) {
-	if err := ctx.Err(); err != nil { // The files may not have been counted.
+	// If ctx has ended, countFiles may have stopped early and missed files that need the user's consent.
+	if err := ctx.Err(); err != nil {
 		return guest.Settings{}, err
 	}
 	if err := r.createHome(p.home); err != nil {
@@ -209,15 +215,16 @@ func (r *router) redeem(ctx context.Context, p plan, req api.ShareAcceptRequest)
 		return settings, nil
 	}
 	for _, dir := range p.missing {
-		_ = os.Remove(dir) // It stays if it is not empty.
+		_ = os.Remove(dir) // fails, as intended, if the directory is not empty
 	}
 	if !p.isRetry && !guest.IsUndecided(err) {
-		_ = os.RemoveAll(string(p.home)) // A home without settings is ignored.
+		_ = os.RemoveAll(string(p.home)) // If this fails, no harm is done: a home without settings is ignored.
 	}
 	return settings, err
 }
 
-// createHome creates the home directory of a share durably, because a lost key would waste the invitation.
+// createHome creates the home directory of a share, and syncs its parents to disk. If a power loss removed the
+// directory, the key in it would be lost, and the invitation cannot be redeemed again with another key.
 func (r *router) createHome(dir home.Dir) error {
 	if err := os.MkdirAll(string(dir), 0o700); err != nil {
 		return err

@@ -12,7 +12,8 @@ func (r *router) find(ctx context.Context, req api.FindRequest) (api.FindResult,
 	if err != nil || req.Folder != "" || req.Folders != nil {
 		return res, err
 	}
-	// A share hides the folder of the same name, so the paths in that would lead to other files.
+	// If one of the cluster's folders has the same name as a share, that name means the share on this machine. Drop
+	// the results from the hidden folder, because opening their paths would lead to the share's files.
 	now := r.set.snapshot()
 	res.Items = slices.DeleteFunc(res.Items, func(x api.Found) bool { return now.named(x.Folder) != nil })
 	res.Notice, err = askShares(ctx, r, api.OpFind, req, func(part api.FindResult) { res.Merge(part, req.Limit) })
@@ -30,7 +31,8 @@ func (r *router) recent(ctx context.Context, req api.RecentRequest) (api.RecentR
 	return res, err
 }
 
-// askShares passes the answer of each share to merge. The notice names those that failed.
+// askShares calls op on each share that is answering, and passes each result to merge. Shares that fail do not cause
+// an error. They are named in notice, which is meant for the user.
 func askShares[Req, Res any](
 	ctx context.Context, r *router, op api.Unary[Req, Res], req Req, merge func(Res),
 ) (notice string, err error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
-// sharedFolder has the operations on one share that are more than a call of its node.
+// sharedFolder handles the operations on one share that the router cannot simply forward to the share's node.
 type sharedFolder struct {
 	router *router
 	share  *share
@@ -35,7 +35,8 @@ func (f sharedFolder) move(ctx context.Context, req api.FolderMoveRequest) (api.
 	if err := f.router.checkShareRoot(root, f.share); err != nil {
 		return api.FolderMoveResult{}, fmt.Errorf("move folder: %w", err)
 	}
-	// The router must learn the outcome even if the client gives up.
+	// Do not let the client cancel the call. The node might move the folder anyway, and the router would be left with
+	// the old path.
 	res, err := api.OpFolderMove.Call(context.WithoutCancel(ctx), f.share, req)
 	if err == nil {
 		f.share.setPath(root)
@@ -43,8 +44,9 @@ func (f sharedFolder) move(ctx context.Context, req api.FolderMoveRequest) (api.
 	return res, err
 }
 
-// remove handles api.OpFolderRemove. It keeps the files, and archives the share's home directory, which may
-// have the only copy of some saves. Only then does it try to tell the owner.
+// remove handles api.OpFolderRemove. It leaves the files in place. It archives the share's home directory instead of
+// deleting it, because that directory may hold the only copy of unsent saves. It tells the owner last, and succeeds
+// even if the owner cannot be reached.
 func (f sharedFolder) remove(ctx context.Context, req api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
 	s := f.share
 	set := f.router.set
@@ -78,8 +80,8 @@ func (f sharedFolder) remove(ctx context.Context, req api.FolderRemoveRequest) (
 	return res, err
 }
 
-// giveUp stops a share for good, frees its directory, and returns where its home is archived. The caller
-// holds changeMu.
+// giveUp stops a share for good, archives its home directory, and returns the archive's path. It also removes the
+// marker from the folder's directory, so that another folder can use the directory. The caller must hold changeMu.
 func (set *Set) giveUp(s *share) (archive string, err error) {
 	s.stop()
 	set.drop(s)
@@ -103,7 +105,7 @@ func (set *Set) giveUp(s *share) (archive string, err error) {
 
 // checkAllSent returns an error unless the owner has all the changes that this machine would send.
 func (s *share) checkAllSent(ctx context.Context) error {
-	_ = s.awaitStart(ctx) // The report has the outcome.
+	_ = s.awaitStart(ctx) // If the node has not started, the report below shows that.
 	r := s.report(ctx)
 	f := r.folder
 	unknown := !r.answered || r.node.Cluster.Halted

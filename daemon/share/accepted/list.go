@@ -14,8 +14,9 @@ const listTimeout = 30 * time.Second
 
 var errListTimeout = fmt.Errorf("no answer within %s", listTimeout)
 
-// listShares calls list for one share after another, and passes the items to emit. It stops early only
-// if emit fails or ctx is done. If shares fail or stall, api.IsPartial is true of the error.
+// listShares calls list for one share after another, and passes the items to emit. It stops early only if emit fails
+// or ctx is done. A share that fails or stalls is skipped. The returned error then names those shares, and
+// api.IsPartial is true for it.
 func listShares[T any](ctx context.Context, shares []*share, emit func(T) error, list func(context.Context, *share, func(T) error) error) error {
 	var failures []string
 	for _, s := range shares {
@@ -23,7 +24,8 @@ func listShares[T any](ctx context.Context, shares []*share, emit func(T) error,
 		stalled := time.AfterFunc(listTimeout, func() { cancel(errListTimeout) })
 		var emitErr error
 		err := list(limited, s, func(item T) error {
-			stalled.Stop() // A slow client is not the share's fault.
+			// Stop the timer while emit runs, so that a slow client does not make the share look stalled.
+			stalled.Stop()
 			defer stalled.Reset(listTimeout)
 			emitErr = emit(item)
 			return emitErr

@@ -12,13 +12,15 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
-// This file has the operations over all folders. A share that does not answer is left out of lists, as the
-// status reports it. It fails the operations that vouch for every folder.
+// This file has the operations that cover all folders, and so merge the answers of the machine's own node and of every
+// share. A share that does not answer is left out of lists, since the status already reports its problem. But such a
+// share makes wait, verify and doctor fail, because their success is a claim about every folder.
 
 const (
 	// maxLargest is the length of api.Space.Largest.
 	maxLargest = 10
-	// doctorTimeout leaves the machine's own checks time to be reported.
+	// doctorTimeout limits the checks of one share, so that a share that hangs cannot keep the machine's own findings
+	// from being reported.
 	doctorTimeout = 15 * time.Second
 )
 
@@ -39,7 +41,7 @@ func (r *router) settledReports(ctx context.Context) []report {
 	limited, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	for _, s := range now.shares {
-		_ = s.awaitStart(limited) // The report has the outcome.
+		_ = s.awaitStart(limited) // If the node has not started, its report shows that.
 	}
 	return now.reports(ctx)
 }
@@ -112,7 +114,8 @@ func (r *router) wait(ctx context.Context, req api.WaitRequest) (api.WaitResult,
 	}
 	waitFor(0, r.own, req)
 	for i, s := range shares {
-		// How many copies a share's history has is up to its owner.
+		// Leave out req.Copies. The owner decides how many copies a share's history has, and the share's node would
+		// refuse to wait for more than one.
 		waitFor(1+i, s, api.WaitRequest{Folder: s.name, Timeout: req.Timeout, All: req.All, Linearizable: req.Linearizable, Attempted: req.Attempted})
 	}
 	waiting.Wait()
@@ -127,7 +130,8 @@ func (r *router) wait(ctx context.Context, req api.WaitRequest) (api.WaitResult,
 	return res, joinInLine(failures)
 }
 
-// joinInLine is like errors.Join, but keeps the text on one line. The first error decides the class.
+// joinInLine is like errors.Join, but separates the messages with semicolons instead of newlines. The first error is
+// wrapped first, so it determines the error code that the client sees.
 func joinInLine(failures []error) (joined error) {
 	for _, err := range failures {
 		switch {
@@ -144,7 +148,9 @@ func joinInLine(failures []error) (joined error) {
 func (r *router) conflicts(ctx context.Context, req api.ConflictsRequest, emit func(api.Conflict) error) error {
 	now := r.set.snapshot()
 	err := api.OpConflicts.Call(ctx, r.own, req, func(c api.Conflict) error {
-		if now.named(c.Folder) != nil { // Its ID would select a conflict of the share.
+		// Skip the conflicts of a folder that is hidden by a share with the same name. A request to resolve one would
+		// be routed to the share, where its ID could select a different conflict.
+		if now.named(c.Folder) != nil {
 			return nil
 		}
 		return emit(c)
@@ -198,7 +204,8 @@ func (r *router) space(ctx context.Context, req api.SpaceRequest) (api.Space, er
 	return res, nil
 }
 
-// checkpoints leaves out the shares that fail, because the list is needed most when something is damaged.
+// checkpoints handles api.OpCheckpoints. It skips the shares that fail instead of failing itself, because users need
+// the list of checkpoints most when something is damaged.
 func (r *router) checkpoints(ctx context.Context, req api.CheckpointsRequest) ([]api.Checkpoint, error) {
 	all, ownErr := api.OpCheckpoints.Call(ctx, r.own, req)
 	if req.Name != "" && ownErr == nil {
@@ -326,7 +333,8 @@ func (s *share) diagnose(ctx context.Context) []api.Finding {
 	if !report.answered {
 		return findings
 	}
-	checks, _ := api.OpDoctor.Call(ctx, s, api.DoctorRequest{}) // The first finding covers a node that has halted.
+	// Ignore the error. If the node has halted, the finding in contact already says so.
+	checks, _ := api.OpDoctor.Call(ctx, s, api.DoctorRequest{})
 	for _, f := range checks.Findings {
 		if f.Subject == s.name {
 			findings = append(findings, f)

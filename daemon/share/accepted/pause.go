@@ -9,7 +9,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/retry"
 )
 
-// pause returns once the shares that answer have followed the machine. The others do so when they answer again.
+// pause handles api.OpFolderPause. When the whole machine is paused or resumed, it returns only after every share that
+// is answering has done the same. forwardPauses updates the other shares once they answer again.
 func (r *router) pause(ctx context.Context, req api.FolderPauseRequest) (api.FolderPauseResult, error) {
 	res, err := api.OpFolderPause.Call(ctx, r.own, req)
 	if err != nil || req.Name != "" {
@@ -18,7 +19,8 @@ func (r *router) pause(ctx context.Context, req api.FolderPauseRequest) (api.Fol
 	var failures []error
 	for _, s := range r.answering(ctx) {
 		err := s.refreshPause(ctx)
-		if err == nil && !req.Paused { // Its folder may have a pause of its own.
+		// Resuming the machine resumes every folder, so also lift any pause that was set on this share's folder alone.
+		if err == nil && !req.Paused {
 			_, err = api.OpFolderPause.Call(ctx, s, api.FolderPauseRequest{Name: s.name})
 		}
 		failures = append(failures, err)
@@ -26,13 +28,15 @@ func (r *router) pause(ctx context.Context, req api.FolderPauseRequest) (api.Fol
 	return res, errors.Join(failures...)
 }
 
-// refreshPause makes the node read the machine's pause again, which is all that a request without a name does there.
+// refreshPause makes the share's node read again whether the machine is paused. On a share's node, a pause request
+// without a folder name has only that effect.
 func (s *share) refreshPause(ctx context.Context) error {
 	_, err := api.OpFolderPause.Call(ctx, s, api.FolderPauseRequest{})
 	return err
 }
 
-// forwardPauses tells the node of each change of the machine's pause, from first on, until ctx is done.
+// forwardPauses calls refreshPause whenever the machine is paused or resumed, until ctx is done. first is the channel
+// for the first such change. The caller obtains it before starting the node, so that no change is missed.
 func (s *share) forwardPauses(ctx context.Context, first <-chan struct{}) {
 	delays := retry.Doubling(retryInterval, time.Minute)
 	changed := first
@@ -46,7 +50,9 @@ func (s *share) forwardPauses(ctx context.Context, first <-chan struct{}) {
 		case <-again:
 		}
 		changed = s.pauseChanged()
-		if s.refreshPause(ctx) != nil { // The node is restarting or halted, as its status says.
+		// If the node is restarting or halted, try again later. The error is not logged, because the share's status
+		// already shows the problem.
+		if s.refreshPause(ctx) != nil {
 			again = time.After(delays.NextBackOff())
 		}
 	}

@@ -21,18 +21,20 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/spelling/offer"
 )
 
-// No node knows the folders of another, so the router keeps their names and directories apart.
+// The machine's own node and the node of each share know only their own folders. So it is up to the router to make
+// sure that no two folders on this machine have the same name or overlapping directories.
 
 // place is a folder on this machine.
 type place struct{ name, root string }
 
-// ownPlaces lists the machine's own folders from its files, which works even while its node is halted.
+// ownPlaces lists the machine's own folders. It reads them from the files in the home directory instead of asking the
+// node, so it works even while the node is halted.
 func (r *router) ownPlaces() []place {
 	var all []place
 	for _, m := range mappings.List(r.set.opts.Home) {
 		all = append(all, place{name: m.Name, root: m.Root})
 	}
-	pending, _ := mappings.LoadPending(r.set.opts.Home) // The node reports an unreadable list.
+	pending, _ := mappings.LoadPending(r.set.opts.Home) // The node itself reports an unreadable list.
 	for _, p := range pending {
 		all = append(all, place{name: p.Name, root: p.Root})
 	}
@@ -45,7 +47,8 @@ func (r *router) ownNames(ctx context.Context) []string {
 	for _, p := range r.ownPlaces() {
 		names = append(names, p.name)
 	}
-	folders, _ := api.OpFolders.Call(ctx, r.own, api.FoldersRequest{}) // A halted node knows no more.
+	// If the node is halted and the call fails, the names from ownPlaces are all that can be known.
+	folders, _ := api.OpFolders.Call(ctx, r.own, api.FoldersRequest{})
 	for _, f := range folders {
 		names = append(names, f.Name)
 	}
@@ -78,8 +81,9 @@ func (r *router) checkShareRoot(root string, except *share) error {
 	return checkApart(root, slices.Concat(r.ownPlaces(), r.set.snapshot().places(except)))
 }
 
-// newDirectory returns a path that does not exist, for a share whose user has chosen none. It is never directly in
-// the user's home, where the owner could pick a name that other programs read from or save to.
+// newDirectory chooses the directory for a share when the user has not named one. The path does not exist yet, and is
+// normally in ~/Shared. It is never directly in the user's home, because the owner chooses the folder's name, and
+// could pick one such as "bin" or "Downloads" that other programs read from or save to.
 func newDirectory(token protocol.Token) (string, error) {
 	user, err := os.UserHomeDir()
 	if err != nil {
@@ -130,7 +134,8 @@ func realPath(path string) (resolved string, missing []string, err error) {
 func (r *router) addOwnFolder(ctx context.Context, req api.FolderAddRequest) (api.FolderAddResult, error) {
 	root, _, err := realPath(string(req.Path))
 	if err != nil {
-		return api.OpFolderAdd.Call(ctx, r.own, req) // It has the better explanation.
+		// Let the node reject the path, because its error explains the problem better.
+		return api.OpFolderAdd.Call(ctx, r.own, req)
 	}
 	now := r.set.snapshot()
 	if err := checkApart(root, now.places(nil)); err != nil {
@@ -143,7 +148,8 @@ func (r *router) addOwnFolder(ctx context.Context, req api.FolderAddRequest) (ap
 	return api.OpFolderAdd.Call(ctx, r.own, req)
 }
 
-// join handles api.OpJoin, which can give one of the machine's folders a new name.
+// join handles api.OpJoin. Joining can rename one of the machine's folders, so join first checks that no share has the
+// new name.
 func (r *router) join(ctx context.Context, req api.JoinRequest) (api.JoinResult, error) {
 	if err := r.set.snapshot().checkNameFree("join", req.Folder.Name); err != nil {
 		return api.JoinResult{}, err
@@ -161,7 +167,8 @@ func (sn snapshot) checkNameFree(action, name string) error {
 func (r *router) moveOwnFolder(ctx context.Context, req api.FolderMoveRequest) (api.FolderMoveResult, error) {
 	root, _, err := realPath(string(req.Path))
 	if err != nil {
-		return api.OpFolderMove.Call(ctx, r.own, req) // It has the better explanation.
+		// Let the node reject the path, because its error explains the problem better.
+		return api.OpFolderMove.Call(ctx, r.own, req)
 	}
 	if err := checkApart(root, r.set.snapshot().places(nil)); err != nil {
 		return api.FolderMoveResult{}, fmt.Errorf("move folder: %w", err)

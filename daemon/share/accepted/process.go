@@ -25,22 +25,29 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/sysmem"
 )
 
-// A daemon and its child talk through the child's standard streams. The end of stdin tells the child to
-// exit; the system brings that about however the daemon dies. The child writes a line to stdout when it is
-// ready, and its log to stderr as JSON. Each line on stdin is the number of processes that share the memory.
+// The daemon and the child process of a share talk through the child's standard streams.
+//
+// On stdin, the daemon sends a line with the number of Lockstep processes that share the machine's memory, whenever
+// that number changes. The child exits when stdin is closed. The operating system closes it however the daemon dies,
+// so no child is left behind.
+//
+// On stdout, the child writes one line when it is ready. On stderr, it writes its log as JSON.
 
 const (
-	// processesVariable holds that number at the child's start. The child cannot wait for the first line,
-	// because a daemon of an earlier release, whose program has been replaced, sends none.
+	// processesVariable names the environment variable that gives the child the initial number of processes. The child
+	// cannot wait for the first line on stdin instead: after an upgrade, a daemon of an earlier release may start the
+	// new program, and such a daemon sends no lines.
 	processesVariable = "LOCKSTEP_SHARE_PROCESSES"
 	// stopTimeout is how long a child may take to exit.
 	stopTimeout = 15 * time.Second
 	// maxLogLine is the length in bytes at which a child's log lines are cut.
 	maxLogLine = 16 << 10
-	// logRate, in lines per second, and logBurst limit a child's part of the log, except when debugging.
+	// logRate, in lines per second, and logBurst limit how much a child can write to the daemon's log. The limit is
+	// lifted when debug logging is on.
 	logRate  = 10
 	logBurst = 1000
-	// exitMessage is the message of the record in which a child says why it fails.
+	// exitMessage marks the log record in which a child reports the error that makes it exit. The parent returns that
+	// error instead of logging the record.
 	exitMessage = "exiting"
 )
 
@@ -97,7 +104,8 @@ func sendProcesses(lifeline io.Writer, exited <-chan struct{}) {
 	}
 }
 
-// divideMemory applies a number of processes from the parent, if it gave one.
+// divideMemory parses the number of processes that the parent has sent, and limits this process to its share of the
+// memory. It ignores text that is not a number, such as an unset environment variable.
 func divideMemory(text string) {
 	if processes, err := strconv.Atoi(text); err == nil {
 		sysmem.Divide(processes)
@@ -180,11 +188,15 @@ func valueOf(record slog.Record, key string) (value string) {
 	return value
 }
 
-// ServeParent is the child's end of InChildProcess. It calls run for the home directory dir, and cancels it
-// when the parent is gone or wants the process to exit. It returns without waiting for run if that hangs
-// then, or if abort yields an error, so the process must exit afterwards. log must write JSON to stderr.
+// ServeParent is the child's end of InChildProcess. It calls run for the home directory dir, and cancels run's context
+// when the parent is gone or wants the child to exit. log must write JSON to stderr.
+//
+// ServeParent returns while run is still going in two cases: if run does not stop within stopTimeout of being
+// canceled, or if abort yields an error. The process must therefore exit once ServeParent has returned.
 func ServeParent(ctx context.Context, dir string, log *slog.Logger, run RunFunc, abort <-chan error) error {
-	signal.Ignore(syscall.SIGPIPE) // Logging must not prevent a clean shutdown after the parent has died.
+	// Once the parent has died, stderr is a broken pipe. Without this, the next log line would kill the process before
+	// it has shut down cleanly.
+	signal.Ignore(syscall.SIGPIPE)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	divideMemory(os.Getenv(processesVariable))
@@ -192,7 +204,7 @@ func ServeParent(ctx context.Context, dir string, log *slog.Logger, run RunFunc,
 	go func() { ended <- run(ctx, dir, log, func() { fmt.Println("ready") }) }()
 	go func() {
 		lifeline := bufio.NewScanner(os.Stdin)
-		for lifeline.Scan() { // An error ends the lifeline too.
+		for lifeline.Scan() { // A read error is treated like the closing of stdin.
 			divideMemory(lifeline.Text())
 		}
 		cancel()

@@ -14,14 +14,15 @@ type router struct {
 	set *Set
 	// own is the machine's own node.
 	own api.Service
-	// always has the operations that the router performs even if there are no shares.
+	// always has the handlers that the router uses even if this machine has no shares.
 	always api.Handlers
-	// unnamed has the operations that involve the shares although the request names none of them.
+	// unnamed has the handlers for requests that name no share but must still take the shares into account, such as
+	// listing all folders, or adding a folder whose name must be free.
 	unnamed api.Handlers
 }
 
-// Route returns a Service in which the shares are folders like those of own, the machine's own node. The
-// shares work even if own refuses everything but its status.
+// Route returns a Service that presents the shares as additional folders of own, the machine's own node. The shares
+// keep working even while own is halted and answers nothing but status requests.
 func (set *Set) Route(own api.Service) api.Service {
 	r := &router{set: set, own: own, always: api.Handlers{}, unnamed: api.Handlers{}}
 	api.OpStatus.Handle(r.always, r.status)
@@ -81,7 +82,8 @@ func (r *router) doOnShare(ctx context.Context, s *share, c *api.Call) error {
 	return s.Do(ctx, c)
 }
 
-// shareOf returns the share that has all the targets, or nil if no share has any.
+// shareOf returns the share that all the targets belong to, or nil if none of them is in a share. It fails if the
+// targets are split between nodes, since a call can go to only one.
 func (r *router) shareOf(ctx context.Context, now snapshot, targets []api.Target) (*share, error) {
 	var found *share
 	for i, t := range targets {
@@ -94,7 +96,8 @@ func (r *router) shareOf(ctx context.Context, now snapshot, targets []api.Target
 	return found, nil
 }
 
-// resolve returns the share that has t, or nil. As in api.Target, a folder's name takes precedence.
+// resolve returns the share that t refers to, or nil. As in api.Target, a known folder name in t.Folder takes
+// precedence over the local path in t.Local.
 func (r *router) resolve(ctx context.Context, now snapshot, t api.Target) *share {
 	if s := now.named(t.Folder); s != nil {
 		return s
@@ -103,7 +106,8 @@ func (r *router) resolve(ctx context.Context, now snapshot, t api.Target) *share
 		return nil
 	}
 	for _, s := range now.shares {
-		if _, inside, _ := manager.PathIn(s.path(), string(t.Local)); !inside { // The node reports a bad path.
+		// Ignore the error. A bad path matches no share, and the node that gets the call reports it.
+		if _, inside, _ := manager.PathIn(s.path(), string(t.Local)); !inside {
 			continue
 		}
 		if t.Folder != "" && slices.Contains(r.ownNames(ctx), t.Folder) {

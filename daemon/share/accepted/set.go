@@ -53,7 +53,8 @@ type Set struct {
 // snapshot is the content of a Set at one moment. It must not be modified.
 type snapshot struct {
 	shares []*share // sorted by name
-	// version changes, and outdated is done, when a share comes, goes or enters another phase.
+	// version increases, and the context outdated is canceled, when a share is added, is removed or enters another
+	// phase.
 	version  uint64
 	outdated context.Context
 }
@@ -66,7 +67,8 @@ func Start(o Options) *Set {
 	if err != nil {
 		o.Log.Error("cannot start the shared folders", "error", err)
 	}
-	// Add all before any runs, so that each sizes its caches for its final part of the memory.
+	// Add all shares before starting any. The memory is divided by the number of shares, so a share that started
+	// earlier would size its caches for too large a part.
 	var supervisors []func()
 	for _, dir := range dirs {
 		_, supervise := set.add(dir)
@@ -84,7 +86,8 @@ func Exist(h home.Dir) bool {
 	return len(dirs) > 0
 }
 
-// homes lists the shares' home directories, except those that only hold the key of an unfinished attempt.
+// homes lists the home directories of the accepted shares. It skips directories without settings, which only hold the
+// key from an unfinished attempt to accept an invitation.
 func homes(h home.Dir) ([]home.Dir, error) {
 	entries, err := os.ReadDir(h.Path(home.SharesDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -119,7 +122,8 @@ func (set *Set) Close() {
 	stopping.Wait()
 }
 
-// start adds the share in dir. After Close, it is left for the next daemon to run.
+// start adds the share whose home directory is dir, and runs it. If the Set has been closed, the share does not run
+// until the daemon next starts.
 func (set *Set) start(dir home.Dir) *share {
 	s, supervise := set.add(dir)
 	go supervise()
@@ -158,7 +162,7 @@ func (set *Set) phaseChanged() {
 
 // publish replaces the snapshot. The caller holds mu.
 func (set *Set) publish(shares []*share) {
-	sysmem.Divide(1 + len(shares)) // The daemon takes a part too.
+	sysmem.Divide(1 + len(shares)) // The daemon itself also needs a part of the memory.
 	set.outdate()
 	set.current.shares = shares
 	set.current.version++

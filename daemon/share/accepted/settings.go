@@ -11,9 +11,11 @@ import (
 // reloadTimeout keeps a share that hangs from holding up the machine's own settings.
 const reloadTimeout = 5 * time.Second
 
-// ReloadSettings has the shares read the machine's settings again. One that is down does so when it starts.
+// ReloadSettings makes the node of each share read the machine's settings again. A node that is down reads them anyway
+// when it next starts.
 func (set *Set) ReloadSettings(ctx context.Context) {
-	// The settings have changed even if the client does not wait.
+	// Carry on even if the client hangs up. The settings have already changed, and the shares must not keep the old
+	// ones.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reloadTimeout)
 	defer cancel()
 	var reloading sync.WaitGroup

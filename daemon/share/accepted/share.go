@@ -32,7 +32,8 @@ const (
 	hangTimeout = 2 * time.Minute
 	// retryInterval separates attempts to reach a node.
 	retryInterval = 100 * time.Millisecond
-	// eventRate, per second, and eventBurst keep a share from displacing the events of other folders at once.
+	// eventRate, per second, and eventBurst limit the events forwarded from one share. Otherwise a flood from one
+	// share could quickly push the events of other folders out of the daemon's buffer.
 	eventRate  = 100
 	eventBurst = 1000
 )
@@ -45,11 +46,11 @@ type phase int
 const (
 	starting phase = iota
 	running
-	stalled // it runs, but has failed to report its status in time
-	down    // it keeps failing and waits for the next attempt, or was stopped
+	stalled // the node is running, but has failed to report its status in time
+	down    // the node keeps failing and awaits its next restart, or was stopped
 )
 
-// state is a phase with its circumstances.
+// state is the phase that a share's node is in, with when and why it entered that phase.
 type state struct {
 	phase phase
 	since time.Time
@@ -90,7 +91,9 @@ func newShare(dir home.Dir, o Options, phaseChanged func()) *share {
 		s.folder = settings.Folder
 		s.root = settings.Path
 	}
-	for _, m := range mappings.List(dir) { // They follow a move first.
+	// Prefer the node's folder mapping to the settings. When the folder is moved, the mapping is updated first, so the
+	// settings may still have the old path.
+	for _, m := range mappings.List(dir) {
 		s.folder = m.ID
 		s.root = m.Root
 	}
@@ -123,7 +126,8 @@ func (s *share) enter(next phase, err error) {
 	s.enterLocked(next, err)
 }
 
-// advance enters the next phase unless the state has changed since the caller saw it.
+// advance enters the phase next, but only if the state is still the one that the caller has seen. This keeps an
+// outdated observation from overwriting a newer phase.
 func (s *share) advance(seen state, next phase) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +164,9 @@ func (s *share) supervise(ctx context.Context) {
 		}
 		backoff := pauses.NextBackOff()
 		s.log.Error("the process of a shared folder has stopped", "error", err, "restart_in", backoff)
-		if backoff == minBackoff { // A single failure needs no attention.
+		// Show a first failure as "starting" and not as "down", so that the user is not alarmed by something that a
+		// quick restart fixes.
+		if backoff == minBackoff {
 			s.enter(starting, nil)
 		} else {
 			s.enter(down, err)
@@ -179,7 +185,9 @@ func (s *share) runOnce(ctx context.Context) error {
 	defer cancel(nil)
 
 	s.awaitPredecessor(ctx)
-	pauseChanged := s.pauseChanged() // The node reads the pause by itself as it starts.
+	// Subscribe before starting the node. The node reads whether the machine is paused as it starts, and forwardPauses
+	// must not miss a change after that.
+	pauseChanged := s.pauseChanged()
 	err := s.run(ctx, string(s.home), s.log, func() {
 		s.enter(running, nil)
 		helpers.Go(func() { s.forwardEvents(ctx) })
@@ -195,7 +203,8 @@ func (s *share) runOnce(ctx context.Context) error {
 	return err
 }
 
-// awaitPredecessor gives the child of a daemon that was killed the time to exit.
+// awaitPredecessor waits, for a limited time, until no process holds the lock on the share's home directory. If the
+// previous daemon was killed, its child may still be shutting down, and a new child would fail to get the lock.
 func (s *share) awaitPredecessor(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*stopTimeout)
 	defer cancel()
@@ -210,8 +219,9 @@ func (s *share) awaitPredecessor(ctx context.Context) {
 	}
 }
 
-// watch ends each stall as soon as the node answers again. It returns errHung if that does not happen,
-// and nil when ctx is done.
+// watch polls the node whenever it is in the phase stalled, and returns it to running as soon as it answers. If the
+// node does not answer within hangTimeout, watch returns errHung, which makes the caller restart the node. It
+// otherwise runs until ctx is done.
 func (s *share) watch(ctx context.Context) error {
 	for {
 		seen := s.current()
@@ -240,14 +250,16 @@ func (s *share) answersAgain(ctx context.Context) bool {
 	return false
 }
 
-// forwardEvents passes on the events of the folder until ctx is done. The rest concern only the share's
-// private cluster.
+// forwardEvents passes the events of the share's folder on to the daemon, until ctx is done. It also passes on "gap"
+// events, which say that events were lost. The node's other events are dropped, because they concern only the
+// one-machine cluster that the node runs internally.
 func (s *share) forwardEvents(ctx context.Context) {
 	limiter := rate.NewLimiter(eventRate, eventBurst)
 	next := api.EventsRequest{Since: new(uint64)}
 	pauses := retry.Doubling(retryInterval, maxBackoff)
 	for {
-		// The stream ends when the node restarts, and is refused while it is halted.
+		// Ignore the error and subscribe again. The stream ends whenever the node restarts, and is refused while the
+		// node is halted.
 		_ = api.OpEvents.Call(ctx, s.node, next, func(e api.Event) error {
 			pauses.Reset()
 			next = api.EventsRequest{Since: &e.Seq, Epoch: e.Epoch}
@@ -270,7 +282,9 @@ func (s *share) Do(ctx context.Context, c *api.Call) error {
 		return err
 	}
 	err := s.node.Do(ctx, c)
-	if api.CodeOf(err) == api.CodeNotRunning { // That would be taken to mean the machine's daemon.
+	// Replace this error, because the client would take "not running" to mean the machine's daemon, and not the
+	// process of one share.
+	if api.CodeOf(err) == api.CodeNotRunning {
 		return s.failure(reason.ShareUnresponsive())
 	}
 	return err
@@ -302,7 +316,8 @@ func (s *share) failure(cause *reason.Reason) error {
 	return api.NewError(reason.FolderProblem(s.name, cause))
 }
 
-// cause explains why a node in this state has not answered. It is nil if it is merely starting.
+// cause explains why a node in this state has not answered. It returns nil if the node is still starting, and has not
+// yet taken too long to do so.
 func (st state) cause() *reason.Reason {
 	switch {
 	case st.phase == down:

@@ -15,15 +15,16 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/guest"
 )
 
-// statusTimeout is how long a node has to report its status. After that nobody waits for it, until it has
-// answered again.
+// statusTimeout is how long a share's node has to report its status. A node that takes longer is marked as stalled,
+// and later status requests skip it until it answers again.
 const statusTimeout = 3 * time.Second
 
 // report is the status of one share.
 type report struct {
 	share  *share
 	folder api.FolderStatus
-	// node is zero, and folder is made up from the share's files, unless answered is true.
+	// node is the status that the share's node has reported, if answered is true. Otherwise node is zero, and folder
+	// is a stand-in that is built from the share's saved settings.
 	node     api.Status
 	answered bool
 }
@@ -39,7 +40,8 @@ func (sn snapshot) reports(ctx context.Context) []report {
 	return all
 }
 
-// report takes at most statusTimeout.
+// report asks the share's node for its status, and waits at most statusTimeout. If the node is not running or does not
+// answer, the report has a stand-in for the folder's status.
 func (s *share) report(ctx context.Context) report {
 	seen := s.current()
 	if seen.phase != running {
@@ -60,7 +62,7 @@ func (s *share) report(ctx context.Context) report {
 		return r
 	}
 	r.folder = st.Folders[0]
-	r.folder.Name = s.name // A node that has just started may know only the ID.
+	r.folder.Name = s.name // A node that has just started may not know its folder's name yet.
 	if r.folder.Share == nil {
 		r.folder.Share = s.lastKnown(haltCause(st))
 	}
@@ -75,7 +77,8 @@ func haltCause(st api.Status) *reason.Reason {
 	return st.Cluster.Reasons[0]
 }
 
-// standIn describes the folder of a node that cannot do so itself. A nil cause means that it is starting.
+// standIn builds a status for the share's folder when the node cannot report one. cause says why the node cannot, and
+// is nil if the node is merely starting.
 func (s *share) standIn(cause *reason.Reason) api.FolderStatus {
 	f := api.FolderStatus{Name: s.name, ID: s.folder.String(), Path: s.path(), State: api.StateScanning, Mode: "both"}
 	if cause != nil {
@@ -89,9 +92,11 @@ func (s *share) standIn(cause *reason.Reason) api.FolderStatus {
 	return f
 }
 
-// lastKnown describes the share from its settings. cause is as for standIn.
+// lastKnown describes the share from its saved settings, for when the node cannot describe it. cause says why the node
+// cannot, and is nil if the node is merely starting.
 func (s *share) lastKnown(cause *reason.Reason) *api.AcceptedShare {
-	settings, _ := guest.LoadSettings(string(s.home)) // Unreadable settings are the cause.
+	// Ignore the error. Unreadable settings also keep the node from starting, so cause already reports them.
+	settings, _ := guest.LoadSettings(string(s.home))
 	grant := settings.Grant
 	known := &api.AcceptedShare{
 		Owner: grant.Owner, Folder: grant.Folder, Guest: grant.Guest, Write: grant.Write, Trusted: settings.Trusted,
@@ -133,7 +138,8 @@ func (r *router) status(ctx context.Context, req api.StatusRequest) (api.Status,
 	return o.merge(), nil
 }
 
-// ownStatusUntil cuts a long poll short when outdated is done.
+// ownStatusUntil asks the machine's own node for its status. The request may be a long poll that waits for a change,
+// so it is canceled when outdated is done, which means that the set of shares has changed.
 func (r *router) ownStatusUntil(ctx, outdated context.Context, req api.StatusRequest) (api.Status, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -154,8 +160,9 @@ func (r *router) overview(ctx context.Context, req api.StatusRequest) (overview,
 	return overview{snapshot: now, own: own, reports: now.reports(ctx)}, ctx.Err()
 }
 
-// catchUp gives the shares a moment to learn their owners' latest changes. An owner that is out of reach
-// must not fail the status of other folders, and shows in that of its share.
+// catchUp gives the shares up to statusTimeout to fetch their owners' latest changes. It ignores errors, because an
+// unreachable owner must not make the status of all other folders fail. The share's own status shows that its owner is
+// unreachable.
 func (sn snapshot) catchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -166,7 +173,8 @@ func (sn snapshot) catchUp(ctx context.Context) {
 	asking.Wait()
 }
 
-// awaitChange polls all nodes, and returns as soon as one answers.
+// awaitChange blocks until the status may differ from o. It long-polls the machine's own node and the node of each
+// share, and returns as soon as one poll ends or the set of shares changes.
 func (r *router) awaitChange(ctx context.Context, o overview) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -175,7 +183,7 @@ func (r *router) awaitChange(ctx context.Context, o overview) {
 	poll := func(node api.Service, after uint64) {
 		polling.Go(func() {
 			defer cancel()
-			// The next overview shows a failure.
+			// Ignore the result. The caller fetches a new overview next, which shows any failure.
 			_, _ = api.OpStatus.Call(ctx, node, api.StatusRequest{After: after, Background: true})
 		})
 	}
@@ -188,8 +196,9 @@ func (r *router) awaitChange(ctx context.Context, o overview) {
 	polling.Wait()
 }
 
-// change combines the nodes' counters into a value for api.Status.Change. It is exact as a float64, and
-// never zero.
+// change hashes the change counters of all nodes into one value for api.Status.Change. The value is below 2^53, so
+// that JavaScript clients can represent it exactly. It is never zero, because a request with After set to zero does
+// not wait.
 func (o overview) change() uint64 {
 	counters := binary.AppendUvarint(nil, o.snapshot.version)
 	counters = binary.AppendUvarint(counters, o.own.Change)
@@ -202,8 +211,8 @@ func (o overview) change() uint64 {
 	return hash.Sum64()%highBit + highBit
 }
 
-// merge adds the shares to the machine's own status. Each folder keeps the summary that its node gave it,
-// because the state of the machine's cluster says nothing about a share.
+// merge adds the shares to the machine's own status. Each share's folder keeps the summary that its own node computed.
+// Recomputing it here would take into account the state of this machine's cluster, which has no bearing on a share.
 func (o overview) merge() api.Status {
 	st := o.own
 	st.Change = o.change()
