@@ -81,7 +81,7 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 	return s.invite(ctx, action, r)
 }
 
-// invite is Add for a guest that syncs.
+// invite implements Add for a guest that runs Lockstep and syncs the folder, as opposed to a WebDAV login.
 func (s *Service) invite(ctx context.Context, action string, r api.ShareAddRequest) (api.ShareInvitation, error) {
 	var none api.ShareInvitation
 	name, label, err := s.names(action, r.Name)
@@ -104,7 +104,8 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 	if exists && !earlier.Guest.IsZero() {
 		return none, reason.Errorf(reason.GuestExists(folder.Name, name), "%s: %s has already accepted an invitation to %s", action, name, folder.Name)
 	}
-	// The user most likely wants to give the device another folder, and it has no use for an invitation.
+	// Refuse the name of a paired device. The user most likely wants to give that device another folder, and a device
+	// cannot redeem an invitation.
 	_, isDevice, err := s.deviceCalled(name)
 	if err != nil {
 		return none, err
@@ -140,8 +141,9 @@ func (s *Service) invite(ctx context.Context, action string, r api.ShareAddReque
 	return invitation, nil
 }
 
-// names returns the plain name and the label of a new share. Older machines cannot store a label, and the share
-// works as well without.
+// names derives a new share's plain name from the name that the user has written, and returns the written form as the
+// label to display. The label is empty if it equals the plain name. It is also empty while some machines run a release
+// that cannot store labels, since a share works just as well without one.
 func (s *Service) names(action, written string) (name, label string, _ error) {
 	if err := sharename.Check(written); err != nil {
 		return "", "", reason.Errorf(reason.InvalidRequest(), "%s: invalid %w", action, err)
@@ -258,7 +260,7 @@ func (s *Service) List(_ context.Context, r api.SharesRequest) (api.Shares, erro
 	return out, err
 }
 
-// current returns the shares that are not revoked, either by a command or by expiring long ago.
+// current returns the shares that are not revoked. A share that expired long ago counts as revoked too.
 func (s *Service) current() ([]cluster.NamedShare, error) {
 	shares, err := cluster.Shares(s.opts.Machine)
 	now := s.opts.Quorum.LeaderTime()
@@ -275,8 +277,8 @@ func (s *Service) checkLimits(action string, quota int64, expires time.Time) err
 	return nil
 }
 
-// find returns a folder, and its share with the named guest if there is one. It catches up first,
-// because another machine may just have created that share or admitted its guest.
+// find returns the named folder, and the folder's share with the named guest if there is one. It first catches up with
+// the leader, because another machine may just have created that share or admitted its guest.
 func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Folder, meta.Share, bool, error) {
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
 		return meta.Folder{}, meta.Share{}, false, err
@@ -324,7 +326,8 @@ func (s *Service) change(
 	return out, nil
 }
 
-// isLowered reports whether a change of terms has taken anything away from a share.
+// isLowered reports whether a change to a share has reduced its rights: it has lost the right to write or to send
+// hooks, or has a smaller quota or an earlier expiry.
 func isLowered(before, after meta.Share) bool {
 	switch {
 	case before.Write && !after.Write, before.AllowHooks && !after.AllowHooks:
@@ -337,8 +340,9 @@ func isLowered(before, after meta.Share) bool {
 	return before.Expires.IsZero() || after.Expires.Before(before.Expires)
 }
 
-// WarnOfRemoval adds the warnings of a revocation to a handler of api.OpFolderRemove, because removing a folder
-// from all machines revokes its shares.
+// WarnOfRemoval wraps a handler of api.OpFolderRemove. Removing a folder from all machines revokes its shares. The
+// wrapper adds a warning to the result for each machine that serves those shares and has not yet heard of the removal,
+// because that machine still grants access.
 func (s *Service) WarnOfRemoval(
 	remove func(context.Context, api.FolderRemoveRequest) (api.FolderRemoveResult, error),
 ) func(context.Context, api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
@@ -362,8 +366,10 @@ func (s *Service) WarnOfRemoval(
 	}
 }
 
-// WarnOfMachineRemoval is like WarnOfRemoval for api.OpNodeRemove. Removing a machine ends its access and suspends
-// the shares that it has granted, and the machine itself serves visitors until it hears of its removal.
+// WarnOfMachineRemoval wraps a handler of api.OpNodeRemove. Removing a machine ends its access, and suspends the
+// shares that it has granted. The wrapper adds a warning to the result for each machine that has not yet heard of the
+// removal and so still grants access. That can include the removed machine itself, which goes on serving links and
+// logins until it hears.
 func (s *Service) WarnOfMachineRemoval(
 	remove func(context.Context, api.NodeRemoveRequest) (api.NodeRemoveResult, error),
 ) func(context.Context, api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
@@ -388,7 +394,9 @@ func (s *Service) WarnOfMachineRemoval(
 	}
 }
 
-// WarnOfLeaving is like WarnOfRemoval for api.OpLeave, which suspends the shares that this machine has granted.
+// WarnOfLeaving wraps a handler of api.OpLeave. Leaving suspends the shares that this machine has granted. The wrapper
+// adds a warning to the result for each offline machine that serves those shares, because that machine grants access
+// until it hears of the departure.
 func (s *Service) WarnOfLeaving(
 	leave func(context.Context, api.LeaveRequest) (api.LeaveResult, error),
 ) func(context.Context, api.LeaveRequest) (api.LeaveResult, error) {
@@ -458,7 +466,8 @@ func (s *Service) describe(folder string, share meta.Share) api.Guest {
 		Created: share.Created, CreatedBy: s.opts.Members.NameInHistory(share.CreatedBy),
 		Kind: kinds[share.Kind], UploadOnly: share.UploadOnly, AllowHooks: share.AllowHooks,
 	}
-	if sharename.Check(share.Label) == nil { // A hostile machine can store anything.
+	// Check the label before showing it, because a compromised member could have stored any text.
+	if sharename.Check(share.Label) == nil {
 		guest.Label = share.Label
 	}
 	if maker, err := s.get(share.Maker); err == nil {

@@ -11,8 +11,9 @@ import (
 const (
 	// codeAlphabet is Crockford's base 32, which leaves out the letters that are mistaken for digits.
 	codeAlphabet = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
-	// codeLength gives 60 bits. The gateway never refuses a right secret, so only its length protects a code:
-	// a million guesses a second for its ten minutes succeed less than once in a billion times.
+	// codeLength is the number of characters in a pairing code, which gives 60 random bits. The gateway does not lock
+	// out a correct code after wrong guesses, so only its length protects a code. A million guesses a second, for the
+	// ten minutes that a code is valid, succeed less than once in a billion times.
 	codeLength = 12
 	codeGroup  = 4
 	codeDomain = "lockstep pairing code v1\x00"
@@ -32,7 +33,8 @@ func newCode() string {
 	return code.String()
 }
 
-// hashCode returns what is stored of a code. It forgives case, separators and look-alike letters.
+// hashCode returns the hash under which a pairing code is stored. It first normalizes the code, so that case, spaces,
+// dashes and look-alike letters (O for 0, I or L for 1) make no difference.
 func hashCode(typed string) id.Digest {
 	code := strings.Map(func(r rune) rune {
 		switch {

@@ -64,7 +64,8 @@ func (s *Service) AddDevice(ctx context.Context, r api.DeviceAddRequest) (none a
 	return api.Pairing{Device: added.Device, Serving: serving, Code: code, URL: at.URL + "/#pair=" + code}, nil
 }
 
-// pairingSite returns the site for a new device.
+// pairingSite returns the site (a machine that serves browsers) at which a new device should pair. The site must have
+// a certificate that browsers trust.
 func (s *Service) pairingSite(action string) (site.Site, error) {
 	sites, err := s.opts.Sites.All()
 	if err != nil {
@@ -101,16 +102,19 @@ func (s *Service) deviceCommand(action string, r api.DeviceAddRequest, code stri
 	return cmd, nil
 }
 
-// Pair redeems a code, which may be a stranger's guess. It returns the device's secret, whose id.Sum is stored, and
-// its name. A wrong, used or expired code fails with reason.WrongPairingCode. Other errors are not for strangers.
+// Pair redeems a pairing code. The caller is not authenticated, so the code may be a stranger's guess. Pair returns
+// the device's name and its new secret, of which only the hash (id.Sum) is stored. A wrong, used or expired code fails
+// with reason.WrongPairingCode. Any other error may reveal internal details, and must not be shown to the caller.
 func (s *Service) Pair(ctx context.Context, code string) (secret, name string, _ error) {
 	cmd := command.ShareCmd{Op: command.DevicePair, Kind: command.ShareDevice, Invitation: hashCode(code)}
-	// A guess must cost no more than a lookup. AddDevice has waited for this machine to learn the code.
+	// Check the code against the local state before contacting the leader, so that a wrong guess costs only a lookup.
+	// The local state is recent enough, because AddDevice has waited for this machine to learn the code.
 	waiting, err := s.waitingFor(cmd.Invitation)
 	if err != nil {
 		return "", "", err
 	}
-	// Without a quorum the command would stay queued, and use up the code when nobody waits for the secret.
+	// Make sure that the cluster can commit now. Otherwise the command would stay queued, and use up the code later,
+	// when the device is no longer waiting to receive its secret.
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
 		return "", "", err
 	}
@@ -122,7 +126,8 @@ func (s *Service) Pair(ctx context.Context, code string) (secret, name string, _
 	return secret, waiting.Name, nil
 }
 
-// waitingFor returns a share of the device that the code with the given hash can still pair.
+// waitingFor finds the device that is waiting to be paired with the code whose hash is given, and returns one of its
+// shares. It returns wrongCode if the code is unknown, used or expired.
 func (s *Service) waitingFor(code id.Digest) (meta.Share, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
@@ -146,10 +151,12 @@ func wrongCode() error {
 	return reason.Errorf(reason.WrongPairingCode(), "that code is wrong, has been used, or has expired")
 }
 
-// DeviceLink is Link for a device. maker is its share of the folder in r.Target. The request may be hostile.
-// Its Name only becomes the link's label, so that a device cannot write history under a name of its choice.
+// DeviceLink makes a link at the request of a paired device. maker is the device's share of the folder in r.Target.
+// The request is not trusted. r.Name becomes only the link's label, and the link's real name is generated. Uploads
+// through a link appear in history under the link's name, so a device could otherwise pose as someone else.
 func (s *Service) DeviceLink(ctx context.Context, maker meta.Share, r api.ShareLinkRequest) (api.ShareLink, error) {
-	// The state machine checks the folder too, but by then an error could have told which paths exist.
+	// Check the folder before resolving any path. The state machine would refuse a link to another folder too, but an
+	// earlier error could already have told the device which paths exist in that folder.
 	folder, err := s.opts.Folders.ByName(r.Target.Folder)
 	isPlain := r.Target == api.Target{Folder: r.Target.Folder, Rel: r.Target.Rel}
 	if err != nil || !isPlain || folder.ID != maker.Folder {
@@ -196,7 +203,8 @@ type device struct {
 	share meta.Share
 }
 
-// findDevice catches up first, because another machine may just have added or paired the device.
+// findDevice returns the device with the given name, as the user has written it. It first catches up with the leader,
+// because another machine may just have added or paired the device.
 func (s *Service) findDevice(ctx context.Context, written string) (device, bool, error) {
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
 		return device{}, false, err

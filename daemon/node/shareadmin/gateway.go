@@ -31,16 +31,17 @@ var kinds = map[command.ShareKind]api.ShareKind{
 // randomText returns 26 characters of lower-case base32, which have 130 random bits.
 func randomText() string { return strings.ToLower(rand.Text()) }
 
-// noSite explains that no site was found.
+// noSite returns the explanation for finding no site, that is, no machine that serves links and logins.
 func (s *Service) noSite() *reason.Reason {
-	if s.opts.Proposer.Level() < level.Reach { // Other machines cannot publish theirs.
+	// At this level, machines cannot announce their sites, so another machine may be serving without this one knowing.
+	if s.opts.Proposer.Level() < level.Reach {
 		return reason.GatewayUnknown()
 	}
 	return reason.GatewayOff()
 }
 
-// chooseSite returns the site for a new link or login. It catches up first, because another machine may just
-// have begun to serve.
+// chooseSite returns the site (a machine that serves links and logins) whose URL a new link or login should use. It
+// first catches up with the leader, because another machine may just have begun to serve.
 func (s *Service) chooseSite(ctx context.Context) (site.Site, error) {
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
 		return site.Site{}, err
@@ -56,7 +57,8 @@ func (s *Service) chooseSite(ctx context.Context) (site.Site, error) {
 	return best, nil
 }
 
-// contentOf returns what cmd, which adds a link or a login, shows of a folder. root is zero for all of it.
+// contentOf returns the content that a site must have in order to serve the link or login that cmd adds. root is the
+// shared file or directory, or zero for the whole folder. An upload-only share shows nothing, so it needs no content.
 func (s *Service) contentOf(folder meta.Folder, root meta.Version, cmd command.ShareCmd) (site.Content, error) {
 	if cmd.UploadOnly {
 		return site.Content{}, nil
@@ -124,7 +126,8 @@ func (s *Service) loginRoot(ctx context.Context, action string, target api.Targe
 	if target.Rel == "" {
 		return meta.Version{}, nil
 	}
-	// The directory may have been made a moment ago. If this fails, history may have it anyway.
+	// Commit local changes first, because the directory may have been created a moment ago. Ignore a failure, since
+	// the directory may well be in history already.
 	_ = s.opts.Flush(ctx, target)
 	_, root, _, err := s.opts.Resolve(target, api.Rev{})
 	switch {
@@ -139,14 +142,16 @@ func (s *Service) loginRoot(ctx context.Context, action string, target api.Targe
 	return root, nil
 }
 
-// ensureInbox creates the directory that is to receive uploads, if history has nothing at target.
+// ensureInbox creates the directory that is to receive uploads, unless the folder's history already has something at
+// target.
 func (s *Service) ensureInbox(ctx context.Context, target api.Target) error {
 	lacksTarget := func() bool {
 		_, _, _, err := s.opts.Resolve(target, api.Rev{})
 		return isMissing(err)
 	}
-	// The disk may have something there that history has yet to get. If the flush fails, the caller reports that
-	// the directory is missing, and nothing is left in the queue.
+	// Commit local changes and look again before creating the directory, because the disk may already have something
+	// at target. If that commit fails, create nothing. The caller then reports that the directory is missing, and no
+	// queued change creates it unexpectedly later.
 	if lacksTarget() && s.opts.Flush(ctx, target) == nil && lacksTarget() {
 		return s.opts.MakeDirectory(ctx, target)
 	}
@@ -158,7 +163,7 @@ func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLi
 	return s.link(ctx, r, command.ShareID{})
 }
 
-// link makes a link for the owner or, unless maker is zero, for a device.
+// link makes a link. maker is zero if the owner is asking, and otherwise is the share of the device that is asking.
 func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker command.ShareID) (api.ShareLink, error) {
 	const action = "make link"
 	var none api.ShareLink
@@ -170,13 +175,16 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker comman
 		return none, err
 	}
 	isOwner := maker == command.ShareID{}
-	if r.UploadOnly && isOwner { // A device makes directories itself, under the rules for its own changes.
+	// Create the directory only for the owner. A device must create it with a change of its own, so that the limits on
+	// the device's changes apply.
+	if r.UploadOnly && isOwner {
 		if err := s.ensureInbox(ctx, r.Target); err != nil {
 			return none, err
 		}
 	}
-	// The file may have been saved a moment ago. A paused or busy folder still gets links to what history has.
-	// A device sees only history, and must not be able to keep this machine scanning.
+	// Commit local changes first, because the file may have been saved a moment ago. If that fails, as in a paused or
+	// busy folder, the link is still made, to the version that history has. Skip this step for a device: it sees only
+	// committed files anyway, and must not be able to keep this machine busy with scans.
 	flushed := !isOwner || s.opts.Flush(ctx, r.Target) == nil
 	folder, root, revision, err := s.opts.Resolve(r.Target, r.Rev)
 	switch {
@@ -224,7 +232,8 @@ func isMissing(err error) bool {
 	return failure.Reason.Is(reason.PathNeverTracked) || failure.Reason.Is(reason.PathWasDeleted)
 }
 
-// linkNames is like names. It generates the plain name unless the owner has chosen one.
+// linkNames returns the plain name and the label of a new link. The plain name is random unless the owner has chosen
+// one. A name that a device has chosen becomes only the label; see DeviceLink.
 func (s *Service) linkNames(action, written string, maker command.ShareID) (name, label string, err error) {
 	generated := "link-" + randomText()[:linkNameLength]
 	if written == "" {
@@ -266,7 +275,8 @@ func checkLinkRequest(action string, r api.ShareLinkRequest) error {
 	return nil
 }
 
-// addWithSecret completes and commits the command for a login or a link.
+// addWithSecret generates the secret of a new login or link, fills in the rest of cmd, and commits it. Only the
+// secret's hash is stored, so the returned secret cannot be retrieved later.
 func (s *Service) addWithSecret(
 	ctx context.Context, action, folderName string, cmd command.ShareCmd,
 ) (_ api.Guest, secret string, _ error) {
@@ -297,7 +307,8 @@ func nameInUse(action, folder string, by meta.Share) error {
 	return reason.Errorf(reason.ShareNameInUse(folder, by.Name), "%s: %s already has a %s called %s", action, folder, kinds[by.Kind], by.Name)
 }
 
-// describeRoot adds what a link or login shows.
+// describeRoot fills in the fields of out that say which file or directory a link or login shows, at which revision,
+// and whether that file or directory still exists.
 func (s *Service) describeRoot(out *api.Guest, link meta.Share) {
 	v := s.opts.Machine.View()
 	defer v.Close()

@@ -29,7 +29,8 @@ func (u Uploads) List() ([]api.UploadSender, error) {
 				return nil, err
 			}
 			isOfUnknownShare := account != "" && sender.Name == ""
-			if isOfUnknownShare { // The Store is about to delete its uploads.
+			// Skip the uploads of a share that no longer exists. The resumable.Store is about to delete them.
+			if isOfUnknownShare {
 				continue
 			}
 			sender.Files = usage.Files
@@ -44,7 +45,8 @@ func (u Uploads) List() ([]api.UploadSender, error) {
 	return senders, nil
 }
 
-// identify names the share that a resumable.Store calls account. The administrator has no share, and no name.
+// identify describes the share behind account, which is a resumable.Store's key for a sender. The empty account is the
+// administrator, who has no share. For the administrator and for an unknown share, only the result's ID is set.
 func (u Uploads) identify(account string) (api.UploadSender, error) {
 	sender := api.UploadSender{ID: account}
 	if account == "" {
