@@ -151,7 +151,7 @@ func (d *draft) write(data []byte, offset int64) (int, error) {
 	if err := d.open(); err != nil {
 		return 0, err
 	}
-	// File.WriteAt does not count what was written before the disk filled up.
+	// os.File.WriteAt does not count what was written before the disk filled up.
 	if _, err := d.file.Seek(offset, io.SeekStart); err != nil {
 		return 0, err
 	}

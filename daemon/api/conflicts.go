@@ -79,7 +79,7 @@ type ResolveRequest struct {
 	ConflictRequest
 	Keep string `json:"keep"`
 	// IfUnchangedSince is the revision that the user reviewed. The request fails if another node has
-	// changed the files since. Zero means the revision of the last ConflictShow on this node,
+	// changed the files since. Zero means the revision of the last OpConflictShow on this node,
 	// or else the head.
 	IfUnchangedSince uint64 `json:"if_unchanged_since,omitempty"`
 	// Strict makes the request fail after a change by this node too. A merge needs that, because

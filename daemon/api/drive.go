@@ -8,7 +8,7 @@ import (
 
 // Operations on a folder's drive: its files as metadata and the chunk store have them, whether or not
 // this machine syncs the folder. They keep no state for a client, so one can outlast the daemon.
-// Failures that a file system has a name for carry one of the reason.Drive codes.
+// Failures that a file system has a name for carry a drive code, such as reason.DriveNotFound.
 var (
 	// OpDriveStat follows no symlinks. The root is a directory with a zero ID.
 	OpDriveStat = unary[DriveStatRequest, DriveEntry](Operation{

@@ -118,7 +118,8 @@ func AsError(err error) *Error {
 	return &c
 }
 
-// DriveCode returns the reason.Drive code of err, or "" if it has none. These codes always reach clients.
+// DriveCode returns the drive code of err, such as that of reason.DriveNotFound, or "" if it has none. These codes
+// always reach clients.
 func DriveCode(err error) reason.Code {
 	if cause := driveCause(outermost(err)); cause != nil {
 		return cause.Code
@@ -126,7 +127,7 @@ func DriveCode(err error) reason.Code {
 	return ""
 }
 
-// driveCause returns the cause of e if that has a reason.Drive code. e may be nil.
+// driveCause returns the cause of e if that has a drive code. e may be nil.
 func driveCause(e *Error) *reason.Reason {
 	if e == nil || e.Cause == nil || !isDriveCode(e.Cause.Code) {
 		return nil

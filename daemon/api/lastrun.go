@@ -17,7 +17,7 @@ import (
 // shutdown. If it is still present later, the daemon stopped unexpectedly.
 type LastRun struct {
 	Started time.Time `json:"started"`
-	// Boot identifies the system boot and the mount of the home directory. See vfs.Boot.
+	// Boot identifies the system boot and the mount of the home directory. See vfs.BootID.
 	Boot string `json:"boot,omitempty"`
 	// Ended is the error that stopped the daemon, if it could be recorded.
 	Ended string `json:"ended,omitempty"`
@@ -41,7 +41,7 @@ func ReadLastRun(home string) (r LastRun, ok bool) {
 	return r, !r.Started.IsZero()
 }
 
-// Reason reports how the run ended. boot is the current value of vfs.Boot, or ""
+// Reason reports how the run ended. boot is the current value of vfs.BootID, or ""
 // if that is unknown.
 func (r LastRun) Reason(boot string) *reason.Reason {
 	switch {

@@ -42,7 +42,7 @@ type AdmissionOptions struct {
 }
 
 // Admission issues invites and admits joining and rejoining nodes. It
-// implements join.Admit.
+// implements join.Admitter.
 type Admission struct{ opts AdmissionOptions }
 
 // NewAdmission returns an Admission.

@@ -191,7 +191,7 @@ func (t visibleTree) find(p id.Path) (entry.Version, error) {
 	return x.Version, nil
 }
 
-// refusedAt returns a failure with one of the reason.Drive codes.
+// refusedAt returns a failure with a drive code, such as reason.DriveNotFound.
 func refusedAt(kind reason.Func1[string], p id.Path) error {
 	return reason.Because(kind(string(p)), kind(string(p)))
 }

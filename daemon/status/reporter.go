@@ -85,7 +85,7 @@ type Reporter struct {
 	// LacksRecords reports whether a keeper is a backup that has yet to store the latest tags or settings.
 	LacksRecords func(command.Keeper) bool
 	// CountConflicts counts a folder's open conflicts, without those that queued saves resolve. See
-	// history.ConflictService.CountOpen.
+	// conflicts.Service.CountOpen.
 	CountConflicts func(context.Context, *meta.View, id.Folder) (int, error)
 	// Notices describes recent storage incidents. See Notices.Storage.
 	Notices func() []*reason.Reason

@@ -168,7 +168,7 @@ func (p *proposer) translateError(err error) error {
 	case errors.Is(err, ErrUnknown):
 		return err
 	}
-	// After ErrLeadershipLost, ErrAbortedByRestore, ErrRaftShutdown or a failed log write, the
+	// After raft.ErrLeadershipLost, raft.ErrAbortedByRestore, raft.ErrRaftShutdown or a failed log write, the
 	// entry may or may not be committed.
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }

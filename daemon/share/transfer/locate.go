@@ -22,9 +22,9 @@ type objectKey struct {
 	id   id.Digest
 }
 
-// A locator translates objects (chunks and nodes of chunk trees), which the guest knows by hash, into protocol.Parts.
-// The owner does not accept hashes, so the guest must find a file version that contains each object, and the object's
-// position in that version.
+// A locator translates objects (chunks and nodes of chunk trees), which the guest knows by hash, into values of type
+// protocol.Part. The owner does not accept hashes, so the guest must find a file version that contains each object, and
+// the object's position in that version.
 type locator struct {
 	folder  *meta.FolderView
 	entries *history.Tree

@@ -74,7 +74,7 @@ type Receiver struct {
 // guest is what a Receiver remembers of one share.
 type guest struct {
 	waste, reuse budget
-	// abandoned counts the bytes that failed StoredSaves have left in the store since the last garbage collection.
+	// abandoned counts the bytes that each failed StoredSave has left in the store since the last garbage collection.
 	// cleaning is the lock that StoredSave.CleanUp holds while it checks that count and collects.
 	abandoned atomic.Int64
 	cleaning  *semaphore.Weighted

@@ -26,7 +26,7 @@ const (
 	pruneInterval = 6 * time.Hour
 	// prunePause is the least time between routine prunes. Pruning is only daily because each prune makes every
 	// keeper take a checkpoint. The pause is a little under a day, so that it has surely ended after four
-	// pruneIntervals.
+	// periods of pruneInterval.
 	prunePause = 23 * time.Hour
 	// clockCheckInterval replaces pruneInterval while the clock is untrusted. Each pass saves
 	// the uptime, so even a machine that is powered off abruptly every hour eventually trusts

@@ -24,7 +24,7 @@ func (e *publicError) Error() string { return e.text }
 // Is makes ErrSuspended match ErrEnded, so that whatever stops an ended share also stops a suspended one.
 func (e *publicError) Is(target error) bool { return e == ErrSuspended && target == ErrEnded }
 
-// Failures besides those with reason.Drive codes.
+// Failures besides those with a drive code, such as reason.DriveNotFound.
 var (
 	// ErrDenied means that a name, a password or the secret of a link is wrong.
 	ErrDenied error = &publicError{http.StatusUnauthorized, "The user name, password or link is wrong."}
@@ -182,7 +182,7 @@ func codeOf(err error) reason.Code {
 	return ""
 }
 
-// pathError returns a failure with one of the reason.Drive codes.
+// pathError returns a failure with a drive code, such as reason.DriveNotFound.
 func pathError(kind reason.Func1[string], p id.Path) error {
 	return reason.Errorf(kind(string(p)), "%.200q: %s", string(p), driveErrors[kind.Code()].text)
 }

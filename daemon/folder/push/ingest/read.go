@@ -46,7 +46,7 @@ type Round struct {
 	backlog int64
 	// admitted reports whether there is room for new files. It decides when the first one is read.
 	admitted func() bool
-	// budget is what remains of workspace.PackBudget.
+	// budget is what remains of workspace.Workspace.PackBudget.
 	budget atomic.Int64
 	// release ends the lease that protects the chunks from garbage collection. users counts the
 	// readings that still need it.
