@@ -87,6 +87,9 @@ func (f *Folder) Given(script string) {
 	f.unchecked = nil
 }
 
+// History returns the cluster's state, for a test that decides by itself what is committed.
+func (f *Folder) History() *historytest.Fixture { return f.history }
+
 // ReplaceHistory gives the stopped folder a new history that consists of the given commits, and returns it.
 func (f *Folder) ReplaceHistory(commits []command.CommitCmd) *historytest.Fixture {
 	f.history = historytest.New(f.t)

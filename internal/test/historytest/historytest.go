@@ -118,6 +118,16 @@ func (f *Fixture) Apply(env meta.Envelope, c command.Command) meta.Outcome {
 	if err != nil {
 		f.T.Fatal(err)
 	}
+	o := f.applyBody(env, b)
+	if o.Kind == meta.Refused {
+		f.T.Fatalf("%T: %s", c, o.Reason)
+	}
+	return o
+}
+
+// applyBody applies an encoded command, which the state machine may refuse.
+func (f *Fixture) applyBody(env meta.Envelope, b command.Body) meta.Outcome {
+	f.T.Helper()
 	entries, err := meta.LogEntries(env, b, f.Now)
 	if err != nil {
 		f.T.Fatal(err)
@@ -129,9 +139,6 @@ func (f *Fixture) Apply(env meta.Envelope, c command.Command) meta.Outcome {
 		}
 	}
 	o, _ := f.Machine.Result(f.index)
-	if o.Kind == meta.Refused {
-		f.T.Fatalf("%T: %s", c, o.Reason)
-	}
 	return o
 }
 
