@@ -511,7 +511,8 @@ func TestBrowserAttacks(t *testing.T) {
 	// Navigating to a file's address downloads it instead of displaying it.
 	for name, content := range files {
 		u.call(`async (folder, rel) => {
-			const {call, revision} = await import("./lib/api.js");
+			const {call} = await import("./lib/api.js");
+			const {revision} = await import("./lib/path.js");
 			location.href = (await call("link", {target: {folder, rel}, rev: revision()})).url;
 		}`, folderName, name)
 		waitContent(t, u.ctx, filepath.Join(u.downloads, name), content)

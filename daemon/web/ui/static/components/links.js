@@ -1,8 +1,8 @@
 // Dialogs that create links and WebDAV logins, and show their secrets once.
-import { call, revision } from "../lib/api.js";
+import { call } from "../lib/api.js";
 import { dateTime, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { baseName, display, target } from "../lib/path.js";
+import { baseName, display, revision, target } from "../lib/path.js";
 import { admin } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, openDialog } from "./actions.js";

@@ -1,8 +1,8 @@
 // Creating, renaming, moving and deleting. Each change is a revision, and Undo takes that revision back.
-import { call, revision } from "../lib/api.js";
+import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useListing } from "../lib/listing.js";
-import { baseName, decode, display, isInside, join, parentOf, pathOf, target } from "../lib/path.js";
+import { baseName, decode, display, isInside, join, parentOf, pathOf, revision, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
 import { refresh, titleOf } from "../lib/session.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";

@@ -1,8 +1,8 @@
 // Thumbnails, and the viewer for the images of a listing.
-import { call, download, revision } from "../lib/api.js";
+import { call, download } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
 import { loadPage } from "../lib/listing.js";
-import { baseName, display, pathOf, versionAt } from "../lib/path.js";
+import { baseName, display, pathOf, revision, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { folderNamed } from "../lib/session.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";

@@ -1,8 +1,8 @@
 // Rollback and recovery of deleted files.
-import { call, revision } from "../lib/api.js";
+import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
-import { baseName, display, pathOf, target } from "../lib/path.js";
+import { baseName, display, pathOf, revision, target } from "../lib/path.js";
 import { admin, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";

@@ -75,14 +75,6 @@ export function signOut() {
 }
 
 /**
- * revision returns the API's form of a revision number. Without a number, it means the head.
- * @param {number | string | null} [number]
- */
-export function revision(number) {
-  return number == null ? { kind: "head", text: "head" } : { kind: "number", number: +number, text: `${number}` };
-}
-
-/**
  * download saves a version, given as {target, rev}, through the browser's download manager. A directory needs zip-
  * link.
  * @param {Api.RequestOf<"zip-link">} version

@@ -1,6 +1,7 @@
 // Pages of a directory, as the browse operation returns them.
-import { call, revision } from "./api.js";
+import { call } from "./api.js";
 import { usePages, useStore } from "./hooks.js";
+import { revision } from "./path.js";
 import { refreshes } from "./session.js";
 import { useRef } from "./view.js";
 

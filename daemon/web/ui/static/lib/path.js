@@ -1,6 +1,5 @@
 // A file name can contain any bytes. The UI therefore keeps paths percent-encoded, as in its URLs,
 // and decodes them only for display and for requests.
-import { revision } from "./api.js";
 
 /** @param {string} char */
 const hex = (char) => char.charCodeAt(0).toString(16).padStart(2, "0");
@@ -21,6 +20,14 @@ export function pathOf(object, field = "path") {
 /** @param {string} folder */
 export function target(folder, path = "") {
   return { folder, rel: { b64: btoa(toBytes(path)) } };
+}
+
+/**
+ * revision returns the API's form of a revision number. Without a number, it means the head.
+ * @param {number | string | null} [number]
+ */
+export function revision(number) {
+  return number == null ? { kind: "head", text: "head" } : { kind: "number", number: +number, text: `${number}` };
 }
 
 /**

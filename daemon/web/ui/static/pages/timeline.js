@@ -3,10 +3,10 @@ import { ActionBadge, Badge, Card, Empty, Loaded, Pager, Provisional } from "../
 import { loadLog, TimePicker } from "../components/history.js";
 import { RollbackDialog } from "../components/restore.js";
 import { UndoDialog } from "../components/undo.js";
-import { call, revision } from "../lib/api.js";
+import { call } from "../lib/api.js";
 import { clock, count, dateTime, day, number, revisionName, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
-import { display, pathOf, target } from "../lib/path.js";
+import { display, pathOf, revision, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
 import { admin, canRestore, useChange } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";

@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ago, bytes, capitalize, count, inputTime, rate, revisionName } from "../static/lib/format.js";
+
+test("count groups digits and knows the singular", () => {
+  assert.equal(count(0, "file"), "0 files");
+  assert.equal(count(1, "file"), "1 file");
+  assert.equal(count(12345, "file"), "12,345 files");
+});
+
+test("capitalize leaves file names alone", () => {
+  assert.equal(capitalize("the disk is full"), "The disk is full");
+  assert.equal(capitalize("warning: the disk is full"), "Warning: the disk is full");
+  for (const text of ["notes.txt was deleted", "docs/plan is open", "iPhone is offline", ""]) {
+    assert.equal(capitalize(text), text);
+  }
+});
+
+test("bytes uses decimal units, with a fraction only below ten", () => {
+  assert.equal(bytes(0), "0 B");
+  assert.equal(bytes(999), "999 B");
+  assert.equal(bytes(1000), "1.0 kB");
+  assert.equal(bytes(1_540_000), "1.5 MB");
+  assert.equal(bytes(25e9), "25 GB");
+  assert.equal(bytes(3e15), "3000 TB");
+  assert.equal(rate(2500), "2.5 kB/s");
+});
+
+test("ago rounds down to the largest unit", () => {
+  /** @param {number} minutes */
+  const before = (minutes) => ago(new Date(Date.now() - minutes * 60_000).toISOString());
+  assert.equal(before(-60), "just now"); // Another machine's clock may be ahead.
+  assert.equal(before(1), "1 minute ago");
+  assert.equal(before(90), "1 hour ago");
+  assert.equal(before(23 * 60), "23 hours ago");
+  assert.equal(before(71 * 60), "2 days ago");
+});
+
+test("inputTime is local time, in winter and in summer", () => {
+  process.env.TZ = "Europe/Berlin";
+  assert.equal(inputTime("2026-01-15T23:30:00Z"), "2026-01-16T00:30");
+  assert.equal(inputTime("2026-07-15T23:30:00Z"), "2026-07-16T01:30");
+});
+
+test("revisionName hides the numbers of queued saves", () => {
+  assert.equal(revisionName(7), "revision 7");
+  assert.equal(revisionName(2 ** 52), "a queued save");
+});
