@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 	"github.com/lockstep-sync/lockstep/internal/textdiff"
 )
 
@@ -77,7 +78,27 @@ func runTranscript(t *testing.T, terminal bool) []byte {
 			fmt.Fprintln(&out, l)
 		}
 	}
-	return out.Bytes()
+	hasNetwork := len(discovery.LocalAddresses()) > 0
+	if hasNetwork {
+		return out.Bytes()
+	}
+	return withoutLoopbackWarnings(t, out.Bytes())
+}
+
+// loopbackWarning matches what `lockstep up` adds on a machine without a network. Its line may break at any space.
+var loopbackWarning = regexp.MustCompile(strings.ReplaceAll(
+	`warning: this machine advertises a loopback address \(127\.0\.0\.1:\d+\)\. Other machines cannot connect to it\. `+
+		`If they need to, run: lockstep config set advertise HOST:PORT lockstep restart\n`, " ", `\s+`))
+
+// withoutLoopbackWarnings checks that each `lockstep up` has warned that there is no network. It removes those
+// warnings, because the recorded transcripts show machines that have one.
+func withoutLoopbackWarnings(t *testing.T, transcript []byte) []byte {
+	starts := bytes.Count(transcript, []byte("$ lockstep up "))
+	warnings := len(loopbackWarning.FindAll(transcript, -1))
+	if warnings != starts {
+		t.Errorf("%d machines started without a network, and %d warned of it:\n%s", starts, warnings, transcript)
+	}
+	return loopbackWarning.ReplaceAll(transcript, nil)
 }
 
 // volatile matches output that differs between runs.
