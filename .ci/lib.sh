@@ -24,10 +24,13 @@ readonly GATE_TESTS=(
 )
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
+# The scenarios are the tests that drive the loop of daemon/folder.
 readonly GATE_RACE_PACKAGES=(
   ./daemon/network/... ./daemon/folder/push/{content,deleteguard,ingest} ./daemon/share/host ./daemon/share/protocol
-  ./daemon/storage/keeper ./daemon/api/server ./watcher
+  ./daemon/storage/keeper ./daemon/api/server ./watcher ./internal/test/scenario
 )
+# .ci/run tests these too, with race_test_virtual_time.
+readonly GATE_VIRTUAL_TIME_PACKAGES=(./meta/raftnode)
 
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
@@ -160,6 +163,10 @@ any_of() {
 
 # race_test ARGS... runs go test with the race detector, without its one-second sleep at exit.
 race_test() { GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 go test -race -vet=off -timeout 20m "$@"; }
+
+# race_test_virtual_time PACKAGE... is race_test for packages that run many timers in synctest. It uses one CPU,
+# because with Go 1.26 the detector can crash if such timers fire on two (golang/go#78156).
+race_test_virtual_time() { race_test -cpu 1 -parallel 2 "$@"; }
 
 # main [STEP...] runs the given steps, or all of $STEPS, and stops at the first failure.
 main() {
