@@ -35,9 +35,8 @@ func newAccessFixture(t *testing.T) *accessFixture {
 	t.Parallel()
 	f := &accessFixture{hostFixture: newHostFixture(t), baseURL: "https://example.com"}
 	n := f.n
-	options := accessOptions(n)
-	options.Admin = func() access.Admin { return f.admin }
-	f.shares = access.New(options)
+	f.shares = access.New(accessOptionsOf(n))
+	f.shares.Register(access.Handlers{Admin: func() access.Admin { return f.admin }, Status: n.reporter.Status})
 	f.admin = newShareAdmin(n, func() string { return f.baseURL })
 	for _, p := range []string{"pub", "pub/sub", "pub-private"} {
 		f.owner(api.DriveChange{Action: api.DriveMakeDirectory, Path: api.RawPath(p)}, "")
@@ -49,6 +48,10 @@ func newAccessFixture(t *testing.T) *accessFixture {
 	f.owner(api.DriveChange{Action: api.DriveMakeSymlink, Path: "pub/file", Target: "../secret"}, "")
 	f.settle()
 	return f
+}
+
+func accessOptionsOf(n *node) access.Options {
+	return accessOptions(n.environment, n.storeLayer, n.consensusLayer, n.historyLayer, n.receiver, n.host)
 }
 
 func saveOf(p, text string) api.DriveChange {

@@ -13,7 +13,7 @@ func TestPurgeNeedsAttentionOnOtherMachines(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t)
 	a, b, _ := sharedByTwo(t, ctx)
-	folder, err := a.folders.ByName("docs")
+	folder, err := a.registry.ByName("docs")
 	if err != nil {
 		t.Fatal(err)
 	}

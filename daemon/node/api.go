@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/server"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/status/space"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
@@ -22,26 +23,27 @@ func (n *node) api() api.Handlers {
 	folders := n.folderService()
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Local: n.local, Raft: n.raft, Peers: n.peers.Presence,
-		Proposer: n.proposer, Folders: n.folders, Manager: n.manager, Addresses: n.addresses, Fail: n.failed.send,
+		Proposer: n.proposer, Folders: n.registry, Manager: n.manager, Addresses: n.addresses, Fail: n.failed.send,
 		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait, Relay: n.relay.Status,
 	})
-	storage := backup.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
+	storage := backup.Storage{Remotes: n.backups, Collector: n.purger, Verifier: n.scrubber}
 	offloader := offload.New(offload.Options{
-		Machine: n.machine, Quorum: n.quorum, Folders: n.folders, Manager: n.manager, Keepers: n.keepers,
+		Machine: n.machine, Quorum: n.quorum, Folders: n.registry, Manager: n.manager, Keepers: n.keepers,
 		Collector: n.collector, Checkpoints: n.checkpoints, WaitError: n.waiter.WaitError,
 	})
 	figures := &space.Reporter{
-		Usage: n.usage, Machine: n.machine, Members: n.members, Folders: n.folders, Peers: n.peers.Presence,
+		Usage: n.usage, Machine: n.machine, Members: n.members, Folders: n.registry, Peers: n.peers.Presence,
 		Chunks: n.chunks, Level: n.proposer.Level,
 		UploadBytes:   n.uploadBytes,
 		UploadSenders: n.uploads.List,
 	}
 	estimator := &space.Estimator{
-		Home: n.home, Machine: n.machine, Members: n.members, Quorum: n.quorum, Folders: n.folders,
+		Home: n.home, Machine: n.machine, Members: n.members, Quorum: n.quorum, Folders: n.registry,
 		Chunks: n.chunks, Level: n.proposer.Level,
 	}
 	shares := newShareAdmin(n, n.gateway.URL)
 	publisher := newSitePublisher(n)
+	recovery := newRecovery(n.environment, n.storeLayer, n.networkLayer, n.consensusLayer, n.folderLayer, n.storageLayer)
 	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.local, n.standings, n.failed.send)
 
 	h := api.Handlers{}
@@ -104,11 +106,11 @@ func (n *node) api() api.Handlers {
 	api.OpGC.Handle(h, storage.GC)
 	api.OpVerify.Handle(h, storage.Verify)
 	api.OpArchiveMissed.Handle(h, n.alerts.ArchiveMissed)
-	api.OpRemoteAdd.Handle(h, n.recovery().AddRemote)
-	api.OpRemoteKey.Handle(h, n.remotes.UnconfirmedKey)
-	api.OpRemoteConfirmKey.Handle(h, n.remotes.ConfirmKey)
-	api.OpRemoteTest.Handle(h, n.remotes.Test)
-	api.OpRemoteRemove.Handle(h, n.recovery().RemoveRemote)
+	api.OpRemoteAdd.Handle(h, recovery.AddRemote)
+	api.OpRemoteKey.Handle(h, n.backups.UnconfirmedKey)
+	api.OpRemoteConfirmKey.Handle(h, n.backups.ConfirmKey)
+	api.OpRemoteTest.Handle(h, n.backups.Test)
+	api.OpRemoteRemove.Handle(h, recovery.RemoveRemote)
 
 	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)
 	api.OpInvite.Handle(h, n.diagnostics.AdviseInvite(n.admission.Invite))
@@ -124,8 +126,8 @@ func (n *node) api() api.Handlers {
 	api.OpRelayUse.Handle(h, n.relaySetting.Use)
 	api.OpRelayOff.Handle(h, n.relaySetting.Off)
 	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)
-	api.OpRecover.Handle(h, n.recovery().Recover)
-	api.OpRemoteReconnect.Handle(h, n.recovery().Reconnect)
+	api.OpRecover.Handle(h, recovery.Recover)
+	api.OpRemoteReconnect.Handle(h, recovery.Reconnect)
 	api.OpUpgradeFinish.Handle(h, n.upgrades.Finish)
 
 	api.OpShareAdd.Handle(h, n.diagnostics.AdviseShare(shares.Add))
@@ -143,6 +145,14 @@ func (n *node) api() api.Handlers {
 	api.OpPublicOff.Handle(h, site.Publishing(publisher, n.public.Off))
 	api.OpPublicStatus.Handle(h, n.public.Status)
 	return h
+}
+
+// folderService returns the service that adds and configures folders.
+func (n *node) folderService() *manager.Service {
+	return manager.NewService(n.manager, manager.ServiceOptions{
+		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
+		Detach: n.keepers.Detach, WaitError: n.waiter.WaitError,
+	})
 }
 
 // serveAPI serves a node's handlers, the accepted shares and the operations on the process on l until ctx is done.

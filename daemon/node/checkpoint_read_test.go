@@ -114,7 +114,7 @@ func TestReadCheckpoint(t *testing.T) {
 
 	check(api.OpFolderRemove.Call(ctx, attacker, api.FolderRemoveRequest{Name: "docs", Everywhere: true}))
 	check(api.OpFolderDestroy.Call(ctx, attacker, api.RemovedFolderRequest{Name: "docs"}))
-	waitUntil(t, "the folder to stop", func() bool { return len(a.folders.Removed()) > 0 && len(a.folders.Engines()) == 0 })
+	waitUntil(t, "the folder to stop", func() bool { return len(a.registry.Removed()) > 0 && len(a.registry.Engines()) == 0 })
 	expectReadError(t, victim, docs("dir/f"), good, "lockstep history checkpoints")
 	expectVersion(t, victim, byName, good, "original")
 

@@ -102,17 +102,3 @@ func (d *daemon) updateLive(changes []config.Change) error {
 	d.live.Update(settings)
 	return nil
 }
-
-// followLimits keeps the bandwidth limits as the settings have them, until ctx is done.
-func (n *node) followLimits(ctx context.Context) error {
-	for {
-		changed := n.live.Changed()
-		settings := n.live.Get()
-		n.peers.Objects.SetLimits(settings.LimitUp, settings.LimitDown)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		}
-	}
-}

@@ -61,7 +61,7 @@ func newConflictFixture(t *testing.T) *conflictFixture {
 	}
 	_, err = api.OpFolderAdd.Call(ctx, x.c, api.FolderAddRequest{Path: api.RawPath(x.root), Name: "docs"})
 	x.must(err)
-	x.f, err = x.n.folders.ByName("docs")
+	x.f, err = x.n.registry.ByName("docs")
 	x.must(err)
 	return x
 }
@@ -84,7 +84,7 @@ func (x *conflictFixture) makeConflict(name, wins, loses string) {
 	x.Helper()
 	x.must(os.WriteFile(filepath.Join(x.root, name), []byte(wins), 0o644))
 	x.wait()
-	e := x.n.folders.Engine(x.f.ID)
+	e := x.n.registry.Engine(x.f.ID)
 	f, err := e.Store(x.ctx, strings.NewReader(loses), int64(len(loses)))
 	x.must(err)
 	v := x.n.machine.View()

@@ -20,7 +20,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/home/pause"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
-	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/share/accepted"
 	"github.com/lockstep-sync/lockstep/daemon/status"
@@ -212,7 +211,8 @@ func (d *daemon) runOnce(ctx context.Context, fatal func(error)) (restart bool, 
 // serveStopped applies the remedy of cause, and serves the node's status and history meanwhile.
 func (d *daemon) serveStopped(ctx context.Context, fatal func(error), cause *cluster.FatalError) error {
 	stopped := &stoppedHistory{
-		newNode:         func() (*node, error) { return d.newNode(fatal) },
+		newEnvironment:  func() (*environment, error) { return d.newEnvironment(fatal) },
+		log:             d.log,
 		checkpointsOnly: d.opts.CheckpointsOnly,
 	}
 	defer stopped.close()
@@ -231,8 +231,8 @@ func (d *daemon) serveStopped(ctx context.Context, fatal func(error), cause *clu
 	}, cause)
 }
 
-// newNode returns a node with the current configuration, and without components.
-func (d *daemon) newNode(fatal func(error)) (*node, error) {
+// newEnvironment reads the current configuration. The result has no identity and no role yet.
+func (d *daemon) newEnvironment(fatal func(error)) (*environment, error) {
 	cfg, err := d.home.LoadConfig()
 	if err != nil {
 		return nil, err
@@ -241,22 +241,22 @@ func (d *daemon) newNode(fatal func(error)) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{
+	env := &environment{
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings, live: d.live,
-		log: d.log, now: d.opts.now, started: time.Now(), locations: &manager.Locations{},
+		log: d.log, now: d.opts.now, started: time.Now(), changes: status.NewNotifier(),
 		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal,
-		serveAPI: d.serveAPI, autostart: d.autostart,
 		pause: d.pause, metered: d.metered,
 	}
-	return n, nil
+	return env, nil
 }
 
 // runNode runs a new node with the current configuration.
 func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
-	n, err := d.newNode(fatal)
+	env, err := d.newEnvironment(fatal)
 	if err != nil {
 		return err
 	}
+	n := &node{environment: env}
 	if d.opts.beforeRun != nil {
 		d.opts.beforeRun(n)
 	}

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
@@ -19,33 +18,35 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/guest"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
-	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // guestRole is the role of a node that syncs an accepted share. See package guest.
-func (n *node) guestRole(share *guest.ShareState) role {
+func guestRole(share *guest.ShareState) role {
 	settings := share.Settings()
-	apply := func(ctx context.Context, cmd command.Command) (meta.Outcome, error) { return n.proposer.Do(ctx, cmd) }
-	var sender *guest.Sender
+	var sender *guest.Sender // built with the consensus layer, and run with the services
 	return role{
-		listen:         func() (net.Listener, error) { return newClosedPort(), nil },
-		networkChanged: share.Retry,
-		sender: func(toLeader propose.Sender) propose.Sender {
+		listen:         func(*environment) (net.Listener, error) { return newClosedPort(), nil },
+		networkChanged: func(*networkLayer, *sharingLayer) { share.Retry() },
+		sender: func(
+			env *environment, stores *storeLayer, network *networkLayer, toLeader propose.Sender, commit commitFunc,
+		) propose.Sender {
 			sender = guest.NewSender(guest.SenderOptions{
-				Share: share, Self: n.self, Machine: n.machine, Local: toLeader, Apply: apply, Log: n.log,
-				Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks}, Pauses: n.peers.Pauses,
+				Share: share, Self: env.self, Machine: stores.machine, Local: toLeader, Apply: commit, Log: env.log,
+				Uploader: &transfer.Uploader{Machine: stores.machine, Chunks: stores.chunks},
+				Pauses:   network.peers.Pauses,
 			})
 			return sender
 		},
-		quorum:       func() author.Quorum { return guest.Quorum{Quorum: n.quorum, Share: share} },
+		quorum: func(consensus *consensusLayer) author.Quorum {
+			return guest.Quorum{Quorum: consensus.quorum, Share: share}
+		},
 		awaitHistory: share.AwaitMirror,
-		services: func() []func(context.Context) error {
+		services: func(n *node) []func(context.Context) error {
 			up, down := n.peers.Objects.Limits()
 			link := guest.NewLink(guest.LinkOptions{
-				Share: share, Identity: n.ident, Machine: n.machine, Apply: apply, Limits: protocol.Limits{Up: up, Down: down}, Log: n.log,
-				Reserve: n.settings.Reserve, Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks},
-				Pauses: n.peers.Pauses,
+				Share: share, Identity: n.ident, Machine: n.machine, Apply: n.proposer.Do,
+				Limits: protocol.Limits{Up: up, Down: down}, Log: n.log, Reserve: n.settings.Reserve,
+				Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks}, Pauses: n.peers.Pauses,
 			})
 			notify := func(ctx context.Context) error {
 				return share.Notify(ctx, guest.Events{
@@ -65,8 +66,11 @@ func (n *node) guestRole(share *guest.ShareState) role {
 			}
 			return err
 		},
-		origin: func() peers.Origin {
-			return &transfer.Puller{Machine: n.machine, Chunks: n.chunks, Folder: settings.Folder, Owner: share.Owner, Log: n.log}
+		origin: func(env *environment, stores *storeLayer) peers.Origin {
+			return &transfer.Puller{
+				Machine: stores.machine, Chunks: stores.chunks, Folder: settings.Folder, Owner: share.Owner,
+				Log: env.log,
+			}
 		},
 		confirmOwner: share.ConfirmOwner,
 		policy: &guestgate.Policy{
@@ -85,21 +89,6 @@ func stoppedPolicy(h home.Dir) *guestgate.Policy {
 		return nil
 	}
 	return &guestgate.Policy{Trusted: err == nil && settings.Trusted}
-}
-
-func (n *node) rightsChanged() {
-	for _, e := range n.folders.Engines() {
-		e.RightsChanged()
-	}
-}
-
-func (n *node) keepsBack(code reason.Code) bool {
-	for _, e := range n.folders.Engines() {
-		if e.Inspect().KeepsBack(code) {
-			return true
-		}
-	}
-	return false
 }
 
 // loadSettings returns the settings of the node in h. The node of a share has no config.toml of its own.

@@ -107,7 +107,7 @@ func TestSupersededClusterAnswersNoGuest(t *testing.T) {
 	f.propose(command.ShareCmd{
 		Op: command.ShareAdd, ID: command.ShareID{1}, Folder: f.docs(), Name: "x", Invitation: open.Hash(),
 	})
-	f.n.remotes.ObserveSupersession(peers.Supersession{Version: 1, Name: "bucket", Writer: id.Node{9}})
+	f.n.backups.ObserveSupersession(peers.Supersession{Version: 1, Name: "bucket", Writer: id.Node{9}})
 
 	if _, err := f.stranger().Accept(f.ctx, open); err == nil {
 		t.Error("an invitation was redeemed")

@@ -168,7 +168,7 @@ func newKeptFolder(t *testing.T, ctx context.Context, keepers ...*node) *keptFol
 		f.root, _ = filepath.EvalSymlinks(t.TempDir())
 		f.check(api.OpFolderAdd.Call(ctx, n.api(), api.FolderAddRequest{Path: api.RawPath(f.root), Name: "docs"}))
 	}
-	record, err := keepers[0].folders.ByName("docs")
+	record, err := keepers[0].registry.ByName("docs")
 	f.check(nil, err)
 	f.id = record.ID
 	return f
@@ -412,7 +412,7 @@ func TestCheckpointsExpireByThemselves(t *testing.T) {
 	pruned := f.saveAndReplace("file")
 	// b stores a file that it has replaced some seconds later, which a real erase delay outlasts.
 	waitUntil(t, "b to sweep the replaced file", func() bool {
-		displaced, _ := filepath.Glob(filepath.Join(b.folders.Engine(f.id).Root(), id.ReservedName, "kept", "*"))
+		displaced, _ := filepath.Glob(filepath.Join(b.registry.Engine(f.id).Root(), id.ReservedName, "kept", "*"))
 		return len(displaced) == 0
 	})
 	f.check(api.OpFolderSet.Call(ctx, a.api(), api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}))

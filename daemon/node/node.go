@@ -3,9 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"io"
-	"log/slog"
-	"net"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,51 +10,11 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
-	"github.com/lockstep-sync/lockstep/daemon/cluster/upgrade"
-	"github.com/lockstep-sync/lockstep/daemon/drive"
-	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
-	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
-	"github.com/lockstep-sync/lockstep/daemon/history"
-	"github.com/lockstep-sync/lockstep/daemon/history/conflicts"
-	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
-	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
-	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
-	"github.com/lockstep-sync/lockstep/daemon/home/pause"
-	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
-	"github.com/lockstep-sync/lockstep/daemon/home/readcache"
-	"github.com/lockstep-sync/lockstep/daemon/manager"
-	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
-	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
-	"github.com/lockstep-sync/lockstep/daemon/network/peers"
-	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
-	"github.com/lockstep-sync/lockstep/daemon/network/relay"
-	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node/memory"
-	"github.com/lockstep-sync/lockstep/daemon/node/replication"
-	"github.com/lockstep-sync/lockstep/daemon/node/shareadmin"
-	"github.com/lockstep-sync/lockstep/daemon/share/host"
-	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/daemon/status"
-	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
-	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
-	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
-	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
-	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
-	"github.com/lockstep-sync/lockstep/daemon/storage/scrub"
-	"github.com/lockstep-sync/lockstep/daemon/web/access"
-	"github.com/lockstep-sync/lockstep/daemon/web/gateway"
-	"github.com/lockstep-sync/lockstep/daemon/web/public"
-	"github.com/lockstep-sync/lockstep/daemon/web/site"
-	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/raftnode"
-	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // shutdownTimeout limits the leadership transfer at shutdown. It allows for several elections.
@@ -66,192 +23,98 @@ const shutdownTimeout = 8 * time.Second
 // errNetworkStopped stops the services after a network component has failed.
 var errNetworkStopped = errors.New("network stopped")
 
-// node holds the components of one run. They are created in wire.go, and each
-// receives only its own dependencies.
+// node is one run of a machine. It consists of layers, listed from the bottom up, each in a file of its own.
+// A layer is built from the finished layers below it, and reaches those above it only through handlers.go.
+// No layer receives the node, which is for the code that runs the layers and binds them to the API.
 type node struct {
-	home     home.Dir
-	cfg      home.Config
-	settings config.Config // config.toml
-	live     *config.Live  // for the settings that apply at once
-	ident    *transport.Identity
-	self     id.Node
-	log      *slog.Logger
-	now      func() time.Time
-	started  time.Time
-	role     role
-	pause    *pause.Switch
-	metered  *meteredRule
-
-	// Callbacks that cannot return an error use these to stop the node.
-	failed  signal[error]                    // stops it in order
-	corrupt signal[*quarantine.CorruptError] // also quarantines a store
-	fatal   func(error)                      // abandons or interrupts it; see diskguard.Guard.Run
-
-	serveAPI func(context.Context, net.Listener, api.Handlers) error
-	// autostart handles api.OpAutostart.
-	autostart func(context.Context, api.AutostartRequest) (api.Autostart, error)
-
-	// Stores.
-	stores      []io.Closer // those that are open, in dependency order
-	metaStore   *store.Store
-	machine     *meta.StateMachine
-	checkpoints *checkpoint.Store
-	local       *local.DB
-	chunks      *chunks.Store
-	locations   *manager.Locations
-
-	// Network and cluster.
-	addresses  *addrbook.Book
-	members    *cluster.Members
-	transport  *transport.Transport
-	discovery  *discovery.Service
-	mapper     *portmap.Mapper
-	backend    *replication.Backend
-	peers      *peers.Peers
-	detector   *rejoin.Detector
-	witnesses  *rejoin.Witnesses
-	uptime     *cluster.UptimeMeter
-	absence    *cluster.Absence
-	contact    *cluster.Contact
-	raft       *raftnode.Node
-	proposer   *propose.Proposer
-	quorum     *cluster.Quorum
-	admission  *cluster.Admission
-	follower   *cluster.LogFollower
-	standings  *cluster.Standings
-	introducer *cluster.Introducer
-	upgrades   *upgrade.Service
-	// previousAddresses are this node's own addresses at the end of its last run.
-	previousAddresses []string
-
-	// The relay that is not a member.
-	relay        *relay.Client
-	relaySetting *cluster.RelaySetting
-
-	// Folders.
-	share    *fetch.ForwardCache
-	folders  *manager.Registry
-	manager  *manager.Manager
-	exchange *exchange.Service
-
-	// History and storage.
-	history   *history.Service
-	rewind    *rewind.Service
-	conflicts *conflicts.Service
-	leases    *history.Leases
-	keepers   *keeper.Service
-	remotes   *backup.Service
-	clock     *gc.Clock
-	collector *gc.Collector
-	purger    *purge.Service
-	pruner    *gc.Pruner
-	usage     *gc.Usage
-	forecast  *gc.Forecast
-	scrubber  *scrub.Scrubber
-	repairer  *scrub.Repairer
-	readCache *readcache.Cache
-
-	// The virtual filesystem.
-	trees  *drive.Trees
-	writer *drive.Writer
-	reader *drive.Reader
-
-	// revocations knows which machines still grant access that was taken away here.
-	revocations *site.Revocations
-
-	// host serves the guests of this cluster's folders.
-	host     *host.Server
-	access   *access.Shares
-	uploads  shareadmin.Uploads
-	gateway  *gateway.Server // for logins and links
-	public   *public.Service
-	receiver *transfer.Receiver
-
-	// Status.
-	changes     *status.Notifier
-	alerts      *alerts.Service
-	reporter    *status.Reporter
-	observer    *status.Observer
-	waiter      *status.Waiter
-	diagnostics *status.Diagnostics
+	*environment    // identity, settings and log
+	*storeLayer     // metadata, local state and content on disk
+	*networkLayer   // members and the connections to them
+	*consensusLayer // the replicated log, and membership
+	*folderLayer    // the engines that sync folders
+	*storageLayer   // backups, verification and garbage collection
+	*historyLayer   // reading and rewinding history, and the drive
+	*sharingLayer   // guests, logins, links and devices
+	*statusLayer    // reports on all of the others
 }
 
-// run creates the components and runs them until ctx is done or one fails.
+// run builds the layers, runs them until ctx is done or a component fails, and closes them in reverse order.
 func (n *node) run(ctx context.Context, d *daemon) (err error) {
-	previousExit := d.record.Start(n.started, n.log)
-	if n.ident, err = transport.LoadIdentity(n.home.IdentityDir()); err != nil {
+	env := n.environment
+	previousExit := d.record.Start(env.started, env.log)
+	if err := env.loadIdentity(); err != nil {
 		return err
 	}
-	n.self = n.ident.ID()
-	if n.role, err = n.chooseRole(); err != nil {
+	if env.role, err = chooseRole(env); err != nil {
 		return err
 	}
-	defer func() { err = n.role.stopped(err) }()
-	if err := n.openStores(n.home.MetaDir()); err != nil {
+	defer func() { err = env.role.stopped(err) }()
+
+	stores, err := openStores(env, env.home.MetaDir())
+	if err != nil {
 		return err
 	}
 	defer func() {
-		if n.trees != nil {
-			n.trees.Close()
-		}
-		if n.reader != nil {
-			n.reader.Close()
-		}
-		if n.history != nil {
-			n.history.Close()
-		}
-		closeErr := n.closeStores()
+		closeErr := stores.close()
 		// Closing a broken chunk store only repeats the error.
 		if !errors.Is(err, chunks.ErrBroken) {
 			err = errors.Join(err, closeErr)
 		}
 	}()
-	listener, err := n.role.listen()
+
+	listener, err := env.role.listen(env)
 	if err != nil {
 		return err
 	}
-	// Once they are running, Raft and the transport close themselves.
-	abort := func(err error) error {
-		if n.raft != nil {
-			err = errors.Join(err, n.raft.Close())
-		}
+	network, err := newNetworkLayer(env, stores, listener)
+	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
+	consensus, err := newConsensusLayer(env, stores, network)
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	// Once they are running, Raft and the transport close themselves.
+	abort := func(err error) error { return errors.Join(err, consensus.raft.Close(), listener.Close()) }
 
-	if err := n.wireNetwork(listener); err != nil {
+	folders, err := newFolderLayer(env, stores, network, consensus)
+	if err != nil {
 		return abort(err)
 	}
-	if err := n.wireCluster(); err != nil {
+	storage, err := newStorageLayer(env, stores, network, consensus, folders)
+	if err != nil {
 		return abort(err)
 	}
-	if err := n.wireFolders(); err != nil {
-		return abort(err)
-	}
-	if err := n.wireStorage(); err != nil {
-		return abort(err)
-	}
-	n.wireRelay()
-	n.wireDrive()
-	n.wireHost()
-	n.wireGateway(d.opts.UIPort)
-	n.wireUploads(d.ui)
-	n.wirePublic(listener)
-	defer n.public.Close()
-	n.wireStatus(d.diskErrors, previousExit)
-	d.observer.Store(n.observer)
-	n.wireBackend()
-	n.detector.Start(n.raft, n.quorum) // Raft may now trigger heartbeats, which use the backend
+	hist := newHistoryLayer(env, stores, network, consensus, folders, storage)
+	defer hist.close()
+	web := webUI{server: d.ui, defaultPort: d.opts.UIPort}
+	sharing := newSharingLayer(env, stores, network, consensus, folders, storage, hist, web)
+	defer sharing.close()
+	reports := newStatusLayer(env, stores, network, consensus, folders, storage, hist, sharing, d, previousExit)
+	d.observer.Store(reports.observer)
+
+	n.storeLayer = stores
+	n.networkLayer = network
+	n.consensusLayer = consensus
+	n.folderLayer = folders
+	n.storageLayer = storage
+	n.historyLayer = hist
+	n.sharingLayer = sharing
+	n.statusLayer = reports
+	n.registerHandlers()
+	n.detector.Start(n.raft, n.quorum) // Raft may now trigger heartbeats, which use the handlers
 
 	socket, err := d.listenControl()
 	if err != nil {
 		return abort(err)
 	}
-	return n.serve(ctx, socket, func() { d.ready(listener.Addr().String()) })
+	serveAPI := func(ctx context.Context, h api.Handlers) error { return d.serveAPI(ctx, socket, h) }
+	return n.serve(ctx, serveAPI, func() { d.ready(listener.Addr().String()) })
 }
 
 // serve runs the components. The network outlives the services, so that they
 // can finish their work and leadership can be transferred.
-func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) error {
+func (n *node) serve(ctx context.Context, serveAPI func(context.Context, api.Handlers) error, ready func()) error {
 	networkCtx, stopNetwork := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNetwork()
 	// A full disk can block the services for days. To its peers, the node must look offline meanwhile.
@@ -278,7 +141,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		Compare: n.standings.Answer, Voters: n.quorum.Attendance,
 	})
 	trimmer := &memory.Trimmer{
-		Home: n.home, MetaStore: n.metaStore, Local: n.local.KV(), Chunks: n.chunks, Release: n.remotes.ReleaseMemory, Log: n.log,
+		Home: n.home, MetaStore: n.metaStore, Local: n.local.KV(), Chunks: n.chunks, Release: n.backups.ReleaseMemory, Log: n.log,
 	}
 	handlers := n.role.api(n.api())
 	services, servicesCtx := errgroup.WithContext(ctx)
@@ -303,7 +166,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		status.NewConnectionLog(n.reporter.Cluster, n.changes, n.log).Run,
 		n.reporter.Cluster.Interruptions.Run,
 		trimmer.Run,
-		func(ctx context.Context) error { return n.serveAPI(ctx, socket, handlers) },
+		func(ctx context.Context) error { return serveAPI(ctx, handlers) },
 	)
 	ready()
 
@@ -345,20 +208,20 @@ func (n *node) runCluster(ctx context.Context) error {
 	startAll(ctx, g,
 		n.witnesses.Run,
 		n.proposer.Run,
-		n.mergeRepositories,
+		func(ctx context.Context) error { return n.writer.MergeRepositories(ctx, n.log) },
 		n.detector.Run,
 		n.detector.WatchRefusals,
 		n.follower.Run,
 		n.admission.Run,
 		n.standings.Run,
 		n.exchange.Run,
-		n.remotes.Run,
+		n.backups.Run,
 		n.introducer.Run,
 		func(ctx context.Context) error {
 			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)
 		},
 	)
-	startAll(ctx, g, n.role.services()...)
+	startAll(ctx, g, n.role.services(n)...)
 	return g.Wait()
 }
 
@@ -368,13 +231,13 @@ func (n *node) releaseEngines(ctx context.Context) error {
 		return nil // shutting down
 	}
 	restrictor := rejoin.Restrictor{
-		Local: n.local, Machine: n.machine, Proposer: n.proposer, WaitReplayed: n.folders.WaitReplayed,
+		Local: n.local, Machine: n.machine, Proposer: n.proposer, WaitReplayed: n.registry.WaitReplayed,
 		OnlyVoter: n.raft.OnlyVoter, Raise: n.alerts.Raise,
 	}
 	if err := restrictor.Restrict(ctx); err != nil { // first, so that a revoked share never sees this node's files
 		return err
 	}
-	return n.folders.RecreateMissing(ctx, n.proposer)
+	return n.registry.RecreateMissing(ctx, n.proposer)
 }
 
 // waitForFailure returns the first failure that is reported outside the services' Run methods.
@@ -395,16 +258,5 @@ func (n *node) waitForFailure(ctx context.Context, networkDone <-chan struct{}) 
 func startAll(ctx context.Context, g *errgroup.Group, components ...func(context.Context) error) {
 	for _, run := range components {
 		g.Go(func() error { return run(ctx) })
-	}
-}
-
-// signal is a channel of capacity 1 that keeps the first value sent to it.
-type signal[T any] chan T
-
-// send never blocks.
-func (s signal[T]) send(v T) {
-	select {
-	case s <- v:
-	default:
 	}
 }

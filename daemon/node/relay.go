@@ -10,24 +10,12 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/daemon/network/relay"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
-
-// wireRelay creates the components through which this node uses a relay.
-func (n *node) wireRelay() {
-	n.relay = relay.NewClient(relay.ClientOptions{
-		Identity: n.ident, Transport: n.transport, Changed: n.changes.Notify, Log: n.log,
-	})
-	n.relaySetting = &cluster.RelaySetting{
-		Machine: n.machine, Local: n.local, Members: n.members, Proposer: n.proposer, Addresses: n.addresses,
-		Client: n.relay, Log: n.log,
-	}
-}
 
 // RelayHome is the home directory of a relay. It needs no node.
 type RelayHome string

@@ -70,7 +70,7 @@ func TestUndoKeepsEditCommittedDuringRollback(t *testing.T) {
 	file := filepath.Join(root, "f")
 	commitEach(t, ctx, c, file, []byte("one"), []byte("two"))
 	svc := rewind.New(rewind.Options{
-		Views: n.history.Views(), Resolve: n.folders.Resolve, NodeName: n.members.NameInHistory, Checker: n.scrubber,
+		Views: n.history.Views(), Resolve: n.registry.Resolve, NodeName: n.members.NameInHistory, Checker: n.scrubber,
 		HasCheckpoints: n.history.HasCheckpoints,
 		Quorum:         delayedQuorum{n.quorum, func() { commitEach(t, ctx, c, file, []byte("concurrent")) }},
 	})

@@ -503,7 +503,7 @@ func TestSessionOfLoginUndoesOnlyForAnHour(t *testing.T) {
 	removal := anna.does(changeOf(api.DriveRemove, "", "pub/a"), "")
 	removedAt := f.lastCommit().Time
 	undoAfter := func(delay time.Duration) error {
-		options := accessOptions(f.n)
+		options := accessOptionsOf(f.n)
 		options.Now = func() time.Time { return removedAt.Add(delay) }
 		later, err := access.New(options).Resume(anna.Owner())
 		f.must(err)

@@ -13,7 +13,7 @@ import (
 func newShareAdmin(n *node, ownURL func() string) *shareadmin.Service {
 	authors := author.NewSource(n.proposer, n.chunks, n.quorum)
 	flush := func(ctx context.Context, target api.Target) error {
-		folder, engine, _, err := n.folders.Resolve(target)
+		folder, engine, _, err := n.registry.Resolve(target)
 		if err != nil {
 			return err
 		}
@@ -24,7 +24,7 @@ func newShareAdmin(n *node, ownURL func() string) *shareadmin.Service {
 		return author.Flush(ctx, by)
 	}
 	makeDirectory := func(ctx context.Context, target api.Target) error {
-		folder, _, path, err := n.folders.Resolve(target)
+		folder, _, path, err := n.registry.Resolve(target)
 		if err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func newShareAdmin(n *node, ownURL func() string) *shareadmin.Service {
 		OwnURL: ownURL, OwnCutOff: n.public.CutOff,
 	}
 	return shareadmin.New(shareadmin.Options{
-		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders,
+		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.registry,
 		Host: n.host, Resolve: n.history.Committed, Flush: flush, MakeDirectory: makeDirectory, Sites: sites,
 		Revocations: n.revocations,
 	})

@@ -3,19 +3,20 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"path/filepath"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/history"
-	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 )
 
 // stoppedHistory reads history while the node is halted or waits to rejoin. It opens the stores for the
 // first request, and keeps them until close. It is safe for concurrent use.
 type stoppedHistory struct {
-	// newNode returns a node that is used only for its stores.
-	newNode func() (*node, error)
+	// newEnvironment reads the current configuration.
+	newEnvironment func() (*environment, error)
+	log            *slog.Logger
 	// checkpointsOnly puts an empty history in the place of the current one, which may be unusable.
 	checkpointsOnly bool
 
@@ -23,7 +24,7 @@ type stoppedHistory struct {
 	closeOnce sync.Once
 
 	mu       sync.Mutex // guards the fields below, which open sets
-	node     *node
+	stores   *storeLayer
 	library  *history.Library
 	handlers api.Handlers
 }
@@ -61,37 +62,38 @@ func (s *stoppedHistory) open() (api.Handlers, error) {
 	if s.handlers != nil {
 		return s.handlers, nil
 	}
-	n, err := s.newNode()
+	env, err := s.newEnvironment()
 	if err != nil {
 		return nil, err
 	}
-	ident, err := transport.LoadIdentity(n.home.IdentityDir())
-	if err != nil {
+	if err := env.loadIdentity(); err != nil {
 		return nil, err
 	}
-	n.self = ident.ID()
-	metaDir := n.home.MetaDir()
-	sizes := n.checkpointSizes
+	metaDir := env.home.MetaDir()
 	if s.checkpointsOnly {
-		metaDir = filepath.Join(n.home.ScratchDir(), "empty-meta")
+		metaDir = filepath.Join(env.home.ScratchDir(), "empty-meta")
+	}
+	stores, err := openStores(env, metaDir)
+	if err != nil {
+		return nil, err
+	}
+	stores.locations.Stopped = stores.local
+	stores.locations.Home = env.home
+	if stores.machine.AppliedIndex() == 0 && len(stores.checkpoints.List()) == 0 { // as after the metadata was quarantined
+		return nil, errors.Join(errNoHistory, stores.close())
+	}
+	sizes := stores.checkpointSizes(env.self)
+	if s.checkpointsOnly {
 		sizes = func(context.Context) (map[string]int64, error) { return nil, errNoHistory }
 	}
-	if err := n.openStores(metaDir); err != nil {
-		return nil, err
-	}
-	n.locations.Stopped = n.local
-	n.locations.Home = n.home
-	if n.machine.AppliedIndex() == 0 && len(n.checkpoints.List()) == 0 { // as after the metadata was quarantined
-		return nil, errors.Join(errNoHistory, n.closeStores())
-	}
 	library, err := history.NewStopped(history.StoppedOptions{
-		Self: n.self, Machine: n.machine, Local: n.local, Chunks: n.chunks, Checkpoints: n.checkpoints, Sizes: sizes,
-		Guest: stoppedPolicy(n.home),
+		Self: env.self, Machine: stores.machine, Local: stores.local, Chunks: stores.chunks,
+		Checkpoints: stores.checkpoints, Sizes: sizes, Guest: stoppedPolicy(env.home),
 	})
 	if err != nil {
-		return nil, errors.Join(err, n.closeStores())
+		return nil, errors.Join(err, stores.close())
 	}
-	s.node = n
+	s.stores = stores
 	s.library = library
 	s.handlers = api.Handlers{}
 	library.Handle(s.handlers)
@@ -103,12 +105,12 @@ func (s *stoppedHistory) open() (api.Handlers, error) {
 func (s *stoppedHistory) close() {
 	s.closeOnce.Do(func() {
 		s.reading.Lock()
-		if s.node == nil {
+		if s.stores == nil {
 			return
 		}
 		s.library.Close()
-		if err := s.node.closeStores(); err != nil {
-			s.node.log.Warn("cannot close the stores of the stopped node", "error", err)
+		if err := s.stores.close(); err != nil {
+			s.log.Warn("cannot close the stores of the stopped node", "error", err)
 		}
 	})
 }

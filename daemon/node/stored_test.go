@@ -128,7 +128,7 @@ func TestLostVersionFailsOnlyItsOwnWait(t *testing.T) {
 	<-held
 
 	// These are the steps of a wait, with a save in between.
-	for _, e := range n.folders.Engines() {
+	for _, e := range n.registry.Engines() {
 		receipt := e.NewReceipt()
 		defer receipt.Close()
 		reached, err := e.Wait(ctx)

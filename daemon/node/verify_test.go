@@ -67,7 +67,7 @@ func TestVerifyReportsAllBatches(t *testing.T) {
 
 	var n *node
 	defer startNode(t, ctx, h, func(x *node) { n = x })()
-	opts := n.scrubOptions()
+	opts := scrubOptions(n.environment, n.storeLayer, n.networkLayer, n.consensusLayer, n.folderLayer, n.repairer)
 	opts.RepairBatch = 2
 	scrubber, err := scrub.New(opts)
 	if err != nil {
@@ -176,7 +176,7 @@ func TestRepairMultipleChunks(t *testing.T) {
 			must(api.OpFolderPause.Call(ctx, b.api(), api.FolderPauseRequest{Name: "docs", Paused: true}))
 			must(nil, os.Remove(filepath.Join(root, "file")))
 			must(a.waiter.Wait(ctx, api.WaitRequest{}))
-			for _, e := range b.folders.Engines() {
+			for _, e := range b.registry.Engines() {
 				if !complete {
 					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
 				}

@@ -18,8 +18,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
-// Remotes is the part of backup.Service that a Recovery uses.
-type Remotes interface {
+// Backups is the part of backup.Service that a Recovery uses.
+type Backups interface {
 	List() ([]api.Remote, error)
 	RemoteAdd(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error)
 	TakeOver(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error)
@@ -35,7 +35,7 @@ type Recovery struct {
 	Machine  *meta.StateMachine
 	Local    *local.DB
 	Raft     *raftnode.Node
-	Remotes  Remotes
+	Backups  Backups
 	Online   func(id.Node) bool
 	// OwnFolders is manager.Registry.States, and LastHeartbeat is peers.Presence.Last.
 	OwnFolders    func() []peers.FolderState
@@ -202,7 +202,7 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 	if err != nil {
 		return res, fmt.Errorf("list the shares: %w", err)
 	}
-	remotes, err := r.Remotes.List()
+	remotes, err := r.Backups.List()
 	if err != nil {
 		return res, fmt.Errorf("list the backups: %w", err)
 	}
@@ -266,14 +266,14 @@ func (r *Recovery) LostRemotes(current []api.Remote) (lost []api.LostRemote) {
 
 // RemoveRemote handles api.OpRemoteRemove. For a lost remote, it ends the reminder.
 func (r *Recovery) RemoveRemote(ctx context.Context, req api.RemoteRemoveRequest) (api.RemoteRemoveResult, error) {
-	current, err := r.Remotes.List()
+	current, err := r.Backups.List()
 	if err != nil {
 		return api.RemoteRemoveResult{}, fmt.Errorf("list the backups: %w", err)
 	}
 	lost := r.LostRemotes(current)
 	isNamed := func(l api.LostRemote) bool { return l.Name == req.Name }
 	if !slices.ContainsFunc(lost, isNamed) {
-		return r.Remotes.RemoteRemove(ctx, req)
+		return r.Backups.RemoteRemove(ctx, req)
 	}
 	return api.RemoteRemoveResult{Name: req.Name, Lost: true}, r.saveLostRemotes(slices.DeleteFunc(lost, isNamed))
 }
@@ -302,7 +302,7 @@ func (r *Recovery) AddRemote(ctx context.Context, req api.RemoteAddRequest) (non
 	if lost {
 		return r.continueLost(ctx, req)
 	}
-	return r.Remotes.RemoteAdd(ctx, req)
+	return r.Backups.RemoteAdd(ctx, req)
 }
 
 // continueLost makes this node the writer of a lost remote.
@@ -310,13 +310,13 @@ func (r *Recovery) continueLost(ctx context.Context, req api.RemoteAddRequest) (
 	lostByRestore := func(l backup.Lost) bool { return l.Name == req.Name && l.Restored }
 	if slices.ContainsFunc(r.notedRemotes(), lostByRestore) {
 		// The backup may be much older than the remote, whose history a takeover would replace. RemoteAdd refuses then.
-		return r.Remotes.RemoteAdd(ctx, req)
+		return r.Backups.RemoteAdd(ctx, req)
 	}
-	return r.Remotes.TakeOver(ctx, req)
+	return r.Backups.TakeOver(ctx, req)
 }
 
 func (r *Recovery) isLost(name string) (bool, error) {
-	current, err := r.Remotes.List()
+	current, err := r.Backups.List()
 	if err != nil {
 		return false, fmt.Errorf("list the backups: %w", err)
 	}

@@ -45,7 +45,7 @@ type Backend struct {
 	Detector *rejoin.Detector
 	Follower *cluster.LogFollower
 	Exchange *exchange.Service
-	Remotes  *backup.Service
+	Backups  *backup.Service
 	Purger   *purge.Service
 	Guests   *host.Server
 	Upgrades *upgrade.Service
@@ -106,7 +106,7 @@ func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
 	b.Upgrades.Observe(from, h)
 	b.Follower.Heard()
 	b.Exchange.Observe()
-	b.Remotes.ObserveSupersession(h.Supersession)
+	b.Backups.ObserveSupersession(h.Supersession)
 	b.Purger.ObserveErasure(from, h)
 	out := b.Tailor(from, b.State())
 	out.Lineage = b.Detector.Reply(from, out.Lineage, h.Lineage)
@@ -126,9 +126,9 @@ func (b *Backend) State() peers.Heartbeat {
 		Learner:      !b.Quorum.IsVoter(b.Self),
 		Folders:      b.Folders.States(),
 		Paused:       b.Pauses.MachinePaused(),
-		Remotes:      b.Remotes.States(),
+		Remotes:      b.Backups.States(),
 		Erasure:      b.Purger.Erasure(),
-		Supersession: b.Remotes.Supersession(),
+		Supersession: b.Backups.Supersession(),
 		Guests:       b.Guests.Report(),
 		Lineage:      b.Detector.Position(),
 	}
@@ -156,14 +156,14 @@ func (b *Backend) Saves(to id.Node, r peers.SavesRequest) (peers.SaveBatch, erro
 
 // ReadRemotes implements peers.RemoteReader.
 func (b *Backend) ReadRemotes(ctx context.Context, want []peers.Want, got func(int, []byte) error) ([]int, error) {
-	return b.Remotes.ReadRemotes(ctx, want, got)
+	return b.Backups.ReadRemotes(ctx, want, got)
 }
 
 // Holds implements peers.Holder.
 func (b *Backend) Holds(want []peers.Want) []bool {
 	out := make([]bool, len(want))
 	for i, w := range want {
-		out[i] = b.Chunks.HasKind(w.Kind, []id.Digest{w.ID})[0] || b.Chunks.Detached(w.Kind, w.ID) || b.Remotes.Holds(w)
+		out[i] = b.Chunks.HasKind(w.Kind, []id.Digest{w.ID})[0] || b.Chunks.Detached(w.Kind, w.ID) || b.Backups.Holds(w)
 	}
 	return out
 }

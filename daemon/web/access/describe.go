@@ -93,7 +93,7 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 	}
 	if s.isDevice() {
 		d.Kind = "device"
-		status, err := s.shares.opts.Status(ctx, api.StatusRequest{Background: true})
+		status, err := s.shares.handlers.Status(ctx, api.StatusRequest{Background: true})
 		if err != nil {
 			return Description{}, err
 		}

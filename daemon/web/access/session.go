@@ -34,7 +34,7 @@ func (s *Shares) SignIn(user, password string) (token string, _ error) {
 // Pair redeems a pairing code, and returns the device's bearer token and its name. A code that is wrong, used or
 // expired fails with ErrDenied.
 func (s *Shares) Pair(ctx context.Context, code string) (token, name string, _ error) {
-	token, name, err := s.opts.Admin().Pair(ctx, code)
+	token, name, err := s.handlers.Admin().Pair(ctx, code)
 	if codeOf(err) == reason.WrongPairingCode.Code() {
 		return "", "", ErrDenied
 	}
@@ -234,7 +234,7 @@ func (s *Session) operations() api.Handlers {
 	api.OpUndo.Handle(h, past.undo)
 	api.OpUndelete.Handle(h, past.undelete)
 	api.OpRollback.Handle(h, past.rollback)
-	links := linkOperations{session: s, admin: s.shares.opts.Admin}
+	links := linkOperations{session: s, admin: s.shares.handlers.Admin}
 	api.OpShareLink.Handle(h, links.add)
 	api.OpShares.Handle(h, links.list)
 	api.OpShareRemove.Handle(h, links.remove)

@@ -69,18 +69,23 @@ type Options struct {
 	// History must have neither queued saves nor checkpoints.
 	History *history.Library
 	Rewind  *rewind.Service
-	// Admin is not called before the node runs.
-	Admin func() Admin
 	// HasLeader reports whether changes can be committed.
 	HasLeader func() bool
+	Log       *slog.Logger
+}
+
+// Handlers are the calls of Shares to components that are built on it. All are required.
+type Handlers struct {
+	// Admin returns what pairs devices and manages links.
+	Admin func() Admin
 	// Status handles api.OpStatus.
 	Status func(context.Context, api.StatusRequest) (api.Status, error)
-	Log    *slog.Logger
 }
 
 // Shares admits logins, links and devices. It is safe for concurrent use.
 type Shares struct {
-	opts Options
+	opts     Options
+	handlers Handlers
 
 	mu       sync.Mutex
 	memories map[command.ShareID]*memory // guarded by mu
@@ -108,6 +113,9 @@ type memory struct {
 
 // New returns a Shares. It does no I/O.
 func New(o Options) *Shares { return &Shares{opts: o, memories: make(map[command.ShareID]*memory)} }
+
+// Register sets the handlers. Call it once, before any request is served.
+func (s *Shares) Register(h Handlers) { s.handlers = h }
 
 // Login admits a WebDAV login. It fails with ErrDenied, or with ErrEnded if the password was once right.
 func (s *Shares) Login(user, password string) (*Access, error) {

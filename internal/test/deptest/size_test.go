@@ -30,6 +30,29 @@ func TestTypesStaySmall(t *testing.T) {
 	}
 }
 
+// maxNodeFields limits the fields of one struct in daemon/node and the packages below it.
+const maxNodeFields = 25
+
+// A struct that holds every component lets any of them use one that has not been built yet.
+func TestNodeStaysLayered(t *testing.T) {
+	t.Parallel()
+	for _, s := range sources(t) {
+		if !within(s.pkg, "daemon/node") {
+			continue
+		}
+		for node := range ast.Preorder(s.file) {
+			declared, ok := node.(*ast.StructType)
+			if !ok {
+				continue
+			}
+			if count := declared.Fields.NumFields(); count > maxNodeFields {
+				t.Errorf("%s: the struct has %d fields, want at most %d: split it into layers",
+					s.fset.Position(declared.Pos()), count, maxNodeFields)
+			}
+		}
+	}
+}
+
 // receiverType returns the name of a method's type, without a star or type parameters.
 func receiverType(method *ast.FuncDecl) string {
 	for node := range ast.Preorder(method.Recv.List[0].Type) {
