@@ -28,8 +28,8 @@ func (r *router) pause(ctx context.Context, req api.FolderPauseRequest) (api.Fol
 	return res, errors.Join(failures...)
 }
 
-// refreshPause makes the share's node read again whether the machine is paused. On a share's node, a pause request
-// without a folder name has only that effect.
+// refreshPause tells the child process that syncs this share to read again whether the whole machine is paused. It
+// sends a pause request without a folder name, which has only that effect on such a child.
 func (s *share) refreshPause(ctx context.Context) error {
 	_, err := api.OpFolderPause.Call(ctx, s, api.FolderPauseRequest{})
 	return err

@@ -20,7 +20,7 @@ const (
 	rangeTag = 2
 )
 
-// MaxSegment is the largest number of new bytes in one segment.
+// MaxSegment limits Segment.Data, in bytes. A segment that only refers to bytes which the owner has may be longer.
 const MaxSegment = 256 << 10
 
 // ErrBadContent means that the content of a save is malformed.

@@ -29,9 +29,10 @@ const (
 	// Stop making undo copies this far above the low-disk threshold. Otherwise a new copy could trigger the
 	// eviction that deletes it.
 	undoMargin = 64 << 20
-	// undoDelay is the wait before undo copies are made, which lets live sync install a change first. A folder gets
-	// no undo copies while it is receiving more than busyFiles files, so as not to slow live sync down.
+	// undoDelay is the wait between a change and copying the folder's current files into the chunk store, from which an
+	// undo can take them (see undoCopies). The wait lets syncing install the change first.
 	undoDelay = 2 * time.Second
+	// A folder gets no undo copies while it is receiving more than busyFiles files, so as not to slow syncing down.
 	busyFiles = 64
 )
 

@@ -279,7 +279,8 @@ func spanUpTo(first meta.Position, limit id.Revision) command.Span {
 	return command.Span{First: first, Last: command.SpanOf(0, limit).Last}
 }
 
-// continueAt returns rest, or the first position after limit if there is no rest.
+// continueAt returns where the next batch of versions begins, after a batch that was to end with the revision limit.
+// rest is the first version that this batch left out, or zero if it took them all.
 func continueAt(rest meta.Position, limit id.Revision) meta.Position {
 	if rest.Revision == 0 {
 		return meta.Position{Revision: limit + 1}

@@ -115,10 +115,12 @@ func (g importGate) judge(
 	return err
 }
 
-// importEnd returns the last revision of s that belongs to the import, as opposed to the ordinary saves after it.
-// Going back from the end of s, it splits off the revisions that follow a pause, for as long as their new files
-// together are too small to be an import. The sizes are added up because a library that has grown over years
-// consists of small saves. Judged one by one, they would all be admitted and would fill a machine that joins.
+// importEnd finds where an import ends in s, and returns its last revision. An import is a large batch of new files,
+// which a machine with little room does not store. It does store the ordinary saves that follow.
+//
+// Going back from the end of s, importEnd counts each burst of revisions as ordinary saves, for as long as the new
+// files of all these bursts together are too small to be an import. It adds the sizes up because a library that has
+// grown over years consists of small saves. Judged one by one, they would all be stored, and fill a machine that joins.
 func importEnd(folder *meta.FolderView, s command.Span, diskSize int64) (id.Revision, error) {
 	tree := folder.Entries()
 	isNew := func(c meta.Content) bool { return !workspace.IsEdited(tree, c) }

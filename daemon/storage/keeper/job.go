@@ -31,7 +31,8 @@ type job struct {
 	// want is what the keeper's record should say. Its watermark claims only what is durable in the target, because
 	// it comes either from the existing record or from finishCommit.
 	want command.Keeper
-	// progress is what has been passed to the target. It runs ahead of want until the target commits.
+	// progress says which versions have been handed to the target. They may not be durable yet, so want claims them
+	// only after Target.Commit has succeeded.
 	progress
 	// newest is the last revision that was considered for storing ahead of a backlog.
 	newest id.Revision
@@ -134,7 +135,9 @@ func (j *job) tryAgain(now time.Time) {
 	j.handle(onRetry)
 }
 
-// losePacks gives up the watermark, because packs on the folder's disk are gone or the disk is absent.
+// losePacks handles the loss of history that this node keeps on the folder's own disk: pack files are gone, or the
+// disk is unplugged. It resets the watermark, the keeper's claim to hold everything up to some revision, to zero.
+// Other machines would otherwise count on this copy, and might discard theirs.
 func (j *job) losePacks(err error, now time.Time) {
 	j.want.Watermark = 0
 	j.want.Missing = nil

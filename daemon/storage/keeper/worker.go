@@ -187,8 +187,10 @@ func (w *worker) observe(j *job, peerConnected bool) (observation, error) {
 		o.stillRefused = !w.chunks.For(j.folder).Imports().Fits(j.retryVerdict.bytes)
 	}
 
-	// Open the view last. If it were opened first, a proposal could finish in between, and the job would take the
-	// outdated record for the current one. A new request could also ask for revisions that the view lacks.
+	// Open the view of the metadata only after reading the fields above, so that it is at least as new as they are.
+	// Otherwise a proposed change to this keeper's record could be applied in between. The job would then see the old
+	// record with no proposal under way, and take it for current. A new request could also name revisions that the
+	// view lacks.
 	view := w.machine.View()
 	folder, _, folderErr := view.Folder(j.folder)
 	replication, replicationErr := view.Keepers(j.folder).Replication()
