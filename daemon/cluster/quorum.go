@@ -292,7 +292,7 @@ func (q *Quorum) CommitError(action string, err error, timeoutHint string) error
 	case errors.Is(err, ErrNoQuorum):
 		failure = reason.CommitNotProposed()
 	case errors.Is(err, folder.ErrPaused):
-		return reason.Errorf(reason.CommitPaused(), "%s: %w", action, err)
+		return reason.Errorf(reason.FolderPaused(""), "%s: %w", action, err)
 	}
 	cause := reason.CommitTimedOut(action)
 	if missing := q.MissingVoters(); len(missing) > 0 {

@@ -128,7 +128,7 @@ func (fg *Forgetter) checkForgotten(entries []entry.ID) error {
 	for _, top := range entries {
 		if remote.Head(top).IsLive() {
 			return &NotForgettableError{
-				Advice: reason.ForgetChanged(),
+				Advice: reason.OtherPathNeeded(),
 				Why:    fmt.Errorf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))),
 			}
 		}
@@ -150,7 +150,7 @@ func (fg *Forgetter) planForget(p id.Path) (changes []entry.Change, err error) {
 	switch {
 	case !top.Exists() && !fg.scope.includes(p, true):
 		why := reason.Because(reason.Failed(), fg.scope.excluded(p, true))
-		return nil, &NotForgettableError{Advice: reason.ForgetExcluded(), Why: why}
+		return nil, &NotForgettableError{Advice: reason.NotSyncedHere(), Why: why}
 	case !top.Exists():
 		return nil, &NotForgettableError{Advice: reason.Failed(), Why: errors.New("it is not tracked in the folder's current revision")}
 	}
@@ -186,7 +186,7 @@ func (fg *Forgetter) planForget(p id.Path) (changes []entry.Change, err error) {
 	for queue := []entry.ID{top.ID}; len(queue) > 0; queue = queue[1:] {
 		row := synced.Get(queue[0])
 		if !row.Exists() {
-			return nil, &NotForgettableError{Advice: reason.ForgetPartlyExcluded(), Why: errors.New("this machine syncs only part of it")}
+			return nil, &NotForgettableError{Advice: reason.NotSyncedHere(), Why: errors.New("this machine syncs only part of it")}
 		}
 		changes = append(changes, entry.Change{ID: row.ID, Version: newID(), Base: row.Version, Old: row.Entry, Saved: now})
 		queue = slices.AppendSeq(queue, remote.Children(row.ID))

@@ -67,7 +67,7 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 // emptyBuckets validates r, applies its defaults and divides its time range.
 func emptyBuckets(r api.ActivityRequest, first, now time.Time) ([]api.ActivityBucket, error) {
 	if r.Buckets < 0 || r.Buckets > api.MaxActivityBuckets {
-		return nil, reason.Errorf(reason.InvalidBucketCount(api.MaxActivityBuckets), "invalid number of buckets %d", r.Buckets)
+		return nil, reason.Errorf(reason.NumberOutOfRange(1, api.MaxActivityBuckets), "invalid number of buckets %d", r.Buckets)
 	}
 	if r.Until.IsZero() {
 		r.Until = now

@@ -87,7 +87,7 @@ func (s *frozenSource) resolve(t api.Target) (meta.Folder, *folder.Engine, id.Pa
 	if s.checkpoint == "" {
 		return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder(), "there is no %s", missing)
 	}
-	return meta.Folder{}, nil, "", reason.Errorf(reason.NotInCheckpoint(), "checkpoint %s has no %s", s.checkpoint, missing)
+	return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownCheckpoint(), "checkpoint %s has no %s", s.checkpoint, missing)
 }
 
 // locate finds the folder whose directory contains path. If several have used that directory, it prefers

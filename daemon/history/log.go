@@ -20,7 +20,7 @@ import (
 // follows renames, omits pruned revisions, and joins the steps of a save.
 func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 	if r.Sample < 0 || r.Sample > api.MaxLogSample {
-		return api.Freshness{}, reason.Errorf(reason.InvalidSampleSize(api.MaxLogSample), "invalid sample size %d", r.Sample)
+		return api.Freshness{}, reason.Errorf(reason.NumberOutOfRange(0, api.MaxLogSample), "invalid sample size %d", r.Sample)
 	}
 	fresh, err := s.source.freshness(ctx, r.Linearizable)
 	if err != nil {

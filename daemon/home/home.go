@@ -28,7 +28,7 @@ func (h Dir) Addresses() *addrbook.Book {
 // already contains a node or unrelated files.
 func (h Dir) Create() error {
 	if err := os.MkdirAll(string(h), 0o700); err != nil {
-		return reason.Errorf(reason.HomeNotCreated(), "create home directory: %w", err)
+		return reason.Errorf(reason.HomeUnusable(), "create home directory: %w", err)
 	}
 	if _, err := os.Lstat(h.ConfigFile()); err == nil {
 		if err := h.CheckFormat(); err != nil {
@@ -75,7 +75,7 @@ func checkUnused(h Dir) error {
 		case path == h.RestoreDir():
 			return reason.Errorf(reason.HomePartlyRestored(), "%s contains a partly restored backup", h)
 		default:
-			return reason.Errorf(reason.HomeNotEmpty(), "%s is not empty (it contains %q)", h, entry.Name())
+			return reason.Errorf(reason.HomeUnusable(), "%s is not empty (it contains %q)", h, entry.Name())
 		}
 	}
 	return nil

@@ -105,9 +105,9 @@ func readIgnoreFile(root vfs.FS, name id.Path) (api.IgnoreRules, vfs.Stat, error
 	case err != nil:
 		return none, st, err
 	case len(text) > ignore.MaxBytes:
-		return none, st, reason.Errorf(reason.IgnoreFileTooLarge(), "%s is larger than %d bytes", name, ignore.MaxBytes)
+		return none, st, reason.Errorf(reason.IgnoreFileNotEditable(), "%s is larger than %d bytes", name, ignore.MaxBytes)
 	case !utf8.Valid(text): // JSON would replace the invalid bytes
-		return none, st, reason.Errorf(reason.IgnoreFileNotText(), "%s is not valid UTF-8", name)
+		return none, st, reason.Errorf(reason.IgnoreFileNotEditable(), "%s is not valid UTF-8", name)
 	}
 	return newIgnoreRules(text), st, nil
 }

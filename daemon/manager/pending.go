@@ -274,7 +274,7 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 // merge merges p into the cluster's folder of the same name, or creates that.
 func (s *Service) merge(ctx context.Context, p mappings.Pending, dryRun bool) (none api.FolderAddResult, _ error) {
 	if _, err := s.folders.ByName(p.Name); err != nil && folder.Mode(p.Settings.Mode) == folder.ModeReceive {
-		return none, reason.Errorf(reason.PendingReceiveOnly(p.Name), "%s is receive-only, but the cluster has no folder %q", p.Root, p.Name)
+		return none, reason.Errorf(reason.PendingAlready(p.Name), "%s is receive-only, but the cluster has no folder %q", p.Root, p.Name)
 	}
 	if !dryRun {
 		if err := removePreviousMarker(s.home, p); err != nil {

@@ -306,7 +306,7 @@ func heldError(action, name string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, revert.ErrNothingHeld):
-		return reason.Errorf(reason.NothingHeld(), "%s: nothing is held in folder %q", action, name)
+		return reason.Errorf(reason.WrongState(), "%s: nothing is held in folder %q", action, name)
 	case errors.Is(err, folder.ErrPaused):
 		return PausedError(action, name)
 	}

@@ -10,7 +10,7 @@ const hintTwoMachines = "to always store it on two machines, sync the folder on 
 
 const hintEraseNow = "if it was intended, `lockstep history gc --now` on {nodes:all} erases it without the delay"
 
-// Why a checkpoint was taken. Nodes has the machine that caused it.
+// Why a checkpoint was taken. Each names the machine that caused it.
 var (
 	CheckpointPurge     = define3("checkpoint_purge", folder, path, nodes, Message{Text: "{nodes} purged {path} from {folder}"})
 	CheckpointPrune     = define2("checkpoint_prune", folder, nodes, Message{Text: "{nodes} pruned old revisions of {folder}"})
@@ -211,7 +211,7 @@ var (
 	})
 )
 
-// Values of Reason.Since. Folder, Revision and Detail are those of the alert.
+// Values of Reason.Since. Their data is that of the alert.
 var (
 	SinceUndone = define("since_undone", Message{Text: "that has since been undone"})
 	// by the removal of the folder

@@ -35,7 +35,7 @@ var (
 	PausedOnNodes = define1("paused_on_nodes", nodes, Message{Text: "syncing is paused on {nodes}"})
 )
 
-// Causes of a missing direct connection. Detail is the underlying error.
+// Causes of a missing direct connection.
 var (
 	Connecting      = define("connecting", Message{Text: "the first attempt to connect is still running"})
 	NoAddress       = define1("no_address", text("error"), Message{Text: "no address is known for it"})
@@ -188,7 +188,7 @@ var (
 	})
 )
 
-// Where purged content remains. Detail names the machine or bucket.
+// Where purged content remains.
 var (
 	ContentRemains = define1("content_remains", nodes, Message{
 		Text:   "the content is not erased everywhere yet",
@@ -218,7 +218,7 @@ var (
 	})
 )
 
-// The state of a node that has stopped syncing. Detail says why it stopped.
+// The state of a node that has stopped syncing.
 var (
 	StoppedPreparing = define1("stopped_preparing", text("why"), Message{
 		Text: "this machine stopped: {why:plain}. It is preparing to repair its state",
@@ -369,7 +369,7 @@ var (
 	})
 )
 
-// Causes of a command that could not commit. Detail names the attempted action.
+// Causes of a command that could not commit.
 var (
 	CommitNoQuorum = define3("commit_no_quorum", nodes, text("action"), cause, Message{
 		Text: "{action:plain}: too few machines are online",

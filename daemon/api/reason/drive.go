@@ -1,13 +1,13 @@
 package reason
 
-// Failures of a drive that file systems and HTTP have names for. Each has Path.
+// Failures of a drive that file systems and HTTP have names for.
 var (
 	DriveNotFound     = define1("drive_not_found", path, Message{Text: "{path} does not exist"})
 	DriveExists       = define1("drive_exists", path, Message{Text: "{path} already exists"})
 	DriveNotDirectory = define1("drive_not_directory", path, Message{Text: "{path} is not a directory"})
 	DriveIsDirectory  = define1("drive_is_directory", path, Message{Text: "{path} is a directory"})
 	DriveNotEmpty     = define1("drive_not_empty", path, Message{Text: "the directory {path} is not empty"})
-	// DriveTooMany means that one commit cannot delete or copy a tree. Count is the limit.
+	// DriveTooMany means that one commit cannot delete or copy a tree. count is the limit.
 	DriveTooMany = define2("drive_too_many", path, count, Message{
 		Text:   "changing {path} would delete or create more than {count} entries at once",
 		Advice: "delete or copy the directory in parts",
@@ -25,13 +25,13 @@ var (
 		Text:   "{path} cannot be saved, because the disk that has the home directory is full",
 		Advice: "free some space and save it again",
 	})
-	// DriveSavesRefused has Folder and Detail instead. It is a notice, not the failure of a request.
+	// DriveSavesRefused is a notice, not the failure of a request.
 	DriveSavesRefused = define2("drive_saves_refused", folder, text("why"), Message{
 		Text:   "changes made through a mount of {folder} are only on this machine, because the cluster refuses them: {why}",
 		Advice: "they are kept and sent again; if the folder was removed, restore it",
 	})
-	// DriveSavesQueued and DriveSavesUncopied are notices too, about a Folder that this machine does not sync.
-	// The first has Count. The second means that no other keeper has the content of committed saves.
+	// DriveSavesQueued and DriveSavesUncopied are notices too, about a folder that this machine does not sync.
+	// The second means that no other keeper has the content of committed saves.
 	DriveSavesQueued = define2("drive_saves_queued", folder, count, Message{
 		Text: "changes made through a mount of {folder} are waiting to be sent ({count} in the queue)",
 	})

@@ -9,16 +9,29 @@ var (
 	Explained = define("explained", Message{Advice: "{cause:hint}"})
 )
 
+// Failures that commands of any topic can have.
+var (
+	// NumberOutOfRange has the lowest and the highest number that is allowed.
+	NumberOutOfRange = define2("number_out_of_range", count, total, Message{
+		Class:  ClassUsage,
+		Advice: "use a number from {count:plain} to {total:plain}",
+	})
+	WrongState = define("wrong_state", Message{Advice: "see `lockstep status`"})
+	NotReady   = define("not_ready", Message{
+		Class:  ClassTimeout,
+		Advice: "try again when `lockstep status` shows that it is in sync",
+	})
+	// OtherPathNeeded is for an error whose text names the path to use.
+	OtherPathNeeded    = define("other_path_needed", Message{Advice: "try again with that path"})
+	OtherMachineNeeded = define("other_machine_needed", Message{Advice: "do this on another machine"})
+	NotSyncedHere      = define("not_synced_here", Message{Advice: "run the command on a machine that syncs all of it"})
+	UnsentChanges      = define("unsent_changes", Message{
+		Advice: "see `lockstep status`, or use --force; the changes then stay only in the files here",
+	})
+)
+
 // Failures of commands that read or rewind history.
 var (
-	InvalidBucketCount = define1("invalid_bucket_count", count, Message{
-		Class:  ClassUsage,
-		Advice: "use a number from 1 to {count:plain}",
-	})
-	InvalidSampleSize = define1("invalid_sample_size", count, Message{
-		Class:  ClassUsage,
-		Advice: "use a number from 0 to {count:plain}",
-	})
 	InvalidTimeRange = define("invalid_time_range", Message{
 		Class:  ClassUsage,
 		Advice: "choose a start before the end, and at most 200 years before it",
@@ -28,9 +41,6 @@ var (
 	UnknownConflict       = define("unknown_conflict", Message{Advice: "see `lockstep conflicts --all`"})
 	ConflictNotResolvable = define1("conflict_not_resolvable", text("conflict"), Message{
 		Advice: "see `lockstep conflicts show {conflict:plain}`",
-	})
-	ConflictChanged = define1("conflict_changed", text("conflict"), Message{
-		Advice: "review it again with `lockstep conflicts show {conflict:plain}`",
 	})
 	EditUnavailable = define("edit_unavailable", Message{
 		Advice: "try again later, name fewer paths, or use `lockstep restore` to copy what is available",
@@ -46,9 +56,8 @@ var (
 			"see `lockstep log {folder}`",
 	})
 	UnknownCheckpoint = define("unknown_checkpoint", Message{
-		Advice: "see `lockstep history checkpoints`; each machine has its own",
+		Advice: "see `lockstep history checkpoints`, which shows the folders of each; each machine has its own",
 	})
-	NotInCheckpoint    = define("not_in_checkpoint", Message{Advice: "`lockstep history checkpoints` shows the folders of each"})
 	FailedInCheckpoint = define1("failed_in_checkpoint", text("checkpoint"), Message{
 		Advice: "see `lockstep log FOLDER --checkpoint {checkpoint:plain}`, or try another from `lockstep history checkpoints`",
 	})
@@ -91,7 +100,7 @@ var (
 	UndeleteObstructed = define("undelete_obstructed", Message{
 		Advice: "move that file away, or get a copy with `lockstep restore`",
 	})
-	// The Detail of UndoTooLarge is PATH@REV before the change.
+	// target: PATH@REV before the change.
 	UndoTooLarge = define1("undo_too_large", text("target"), Message{
 		Advice: "undo one subdirectory at a time, or run `lockstep rollback {target:plain}`, " +
 			"which also takes back later changes",
@@ -168,15 +177,10 @@ var (
 	StoreQuarantined = define1("store_quarantined", path, Message{
 		Advice: "remove {path:plain} once you no longer need anything from it",
 	})
-	LogNotCaughtUp = define("log_not_caught_up", Message{
-		Class:  ClassTimeout,
-		Advice: "try again when `lockstep status` shows that it is in sync",
-	})
 	FolderNotCompared = define1("folder_not_compared", folder, Message{
 		Advice: "try again when `lockstep status {folder}` shows that it is in sync",
 	})
-	PruneNotLocal = define("prune_not_local", Message{Advice: "apply its retention policy on a machine that syncs it"})
-	TrialPolicy   = define2("trial_policy", folder, text("policy"), Message{
+	TrialPolicy = define2("trial_policy", folder, text("policy"), Message{
 		Class:  ClassUsage,
 		Advice: "set it first with `lockstep folder set {folder} retention={policy:plain}`",
 	})
@@ -189,21 +193,12 @@ var (
 	PurgeStillExists = define("purge_still_exists", Message{
 		Advice: "delete it or move it out of the folder first, or use --keep-current to purge only earlier content",
 	})
-	PurgeCopyExists    = define("purge_copy_exists", Message{Advice: "purge that path instead"})
-	CheckpointsChanged = define("checkpoints_changed", Message{
-		Advice: "nothing was dropped; look at `lockstep history checkpoints` and try again",
-	})
-	PurgePreviewStale      = define("purge_preview_stale", Message{Advice: "nothing was purged; try again"})
-	UnknownRemovedFolder   = define("unknown_removed_folder", Message{Advice: "see `lockstep folder ls --removed`"})
-	AmbiguousRemovedFolder = define("ambiguous_removed_folder", Message{
-		Advice: "use an ID from `lockstep folder ls --removed`",
-	})
-	RestoredNameTaken = define("restored_name_taken", Message{Advice: "choose a new name with --as"})
-	RemotesNotReady   = define("remotes_not_ready", Message{Class: ClassTimeout, Advice: "see `lockstep status`"})
-	RemoteExists      = define1("remote_exists", text("backup"), Message{
+	PreviewStale         = define("preview_stale", Message{Advice: "nothing was erased; try again"})
+	UnknownRemovedFolder = define("unknown_removed_folder", Message{Advice: "use an ID from `lockstep folder ls --removed`"})
+	RestoredNameTaken    = define("restored_name_taken", Message{Advice: "choose a new name with --as"})
+	RemoteExists         = define1("remote_exists", text("backup"), Message{
 		Advice: "choose another, or run `lockstep backup rm {backup:plain}` first",
 	})
-	TooManyRemotes    = define("too_many_remotes", Message{Advice: "add this one on another machine"})
 	UnknownRemote     = define("unknown_remote", Message{Advice: "run the command on the machine that `lockstep backup ls` shows"})
 	RemoteHasOnlyCopy = define1("remote_has_only_copy", folder, Message{
 		Advice: "run `lockstep folder set {folder} history=full` and `lockstep wait {folder} --copies 2` on a machine with " +
@@ -226,7 +221,6 @@ var (
 		Advice: "its cluster wrote it during the download; join that cluster, or add --read-only",
 	})
 	RecoverNotFound      = define("recover_not_found", Message{Advice: "check the location, and that its disk is plugged in"})
-	BackupIsInside       = define("backup_is_inside", Message{Advice: "choose that directory instead"})
 	RecoverTooEarly      = define("recover_too_early", Message{Advice: "give --before a later time; --list shows all snapshots"})
 	RecoverNoDirectory   = define("recover_no_directory", Message{Advice: "choose a directory for the folders with --to"})
 	RecoverClusterExists = define("recover_cluster_exists", Message{
@@ -277,11 +271,10 @@ var (
 	StignoreUntranslatable = define("stignore_untranslatable", Message{
 		Advice: "nothing was synced; correct or remove that rule, and add the folder again",
 	})
-	IgnoreFileNotRegular = define("ignore_file_not_regular", Message{Advice: "remove it, or replace it with a regular file"})
-	IgnoreFileTooLarge   = define("ignore_file_too_large", Message{Advice: "shorten it in a text editor"})
-	IgnoreFileNotText    = define("ignore_file_not_text", Message{Advice: "change it in a text editor"})
-	RemoveNotLocal       = define("remove_not_local", Message{Advice: "use --everywhere to remove it from all machines"})
-	HistoryNotMoved      = define("history_not_moved", Message{
+	IgnoreFileNotRegular  = define("ignore_file_not_regular", Message{Advice: "remove it, or replace it with a regular file"})
+	IgnoreFileNotEditable = define("ignore_file_not_editable", Message{Advice: "change it in a text editor"})
+	RemoveNotLocal        = define("remove_not_local", Message{Advice: "use --everywhere to remove it from all machines"})
+	HistoryNotMoved       = define("history_not_moved", Message{
 		Advice: "free space there, wait until another machine or a backup has the history, " +
 			"or use --everywhere if no machine needs the folder",
 	})
@@ -298,7 +291,6 @@ var (
 	FolderReadOnly = define1("folder_read_only", folder, Message{
 		Advice: "if it is writable now, run `lockstep folder rm {folder}` and add it again",
 	})
-	NothingHeld       = define("nothing_held", Message{Advice: "see `lockstep status`"})
 	FolderPaused      = define1("folder_paused", folder, Message{Advice: "resume it with `lockstep folder resume {folder}`"})
 	ForgetWholeFolder = define1("forget_whole_folder", folder, Message{
 		Advice: "`lockstep folder rm {folder}` stops syncing it here",
@@ -339,18 +331,10 @@ var (
 			"otherwise give it another --name",
 	})
 	PendingAlready = define1("pending_already", folder, Message{
-		Advice: "to add it differently, run `lockstep folder rm {folder}` first",
+		Advice: "to add it with another path or mode, run `lockstep folder rm {folder}` first",
 	})
 	PendingNameTaken = define1("pending_name_taken", folder, Message{
 		Advice: "adding the directory again merges the two; to keep them apart, give it another --name",
-	})
-	PendingReceiveOnly = define1("pending_receive_only", folder, Message{
-		Advice: "to send its files, run `lockstep folder rm {folder}` and add it again",
-	})
-	ForgetChanged        = define("forget_changed", Message{Advice: "try again with that path"})
-	ForgetExcluded       = define("forget_excluded", Message{Advice: "run the command on a machine that syncs it"})
-	ForgetPartlyExcluded = define("forget_partly_excluded", Message{
-		Advice: "run the command on a machine that syncs all of it",
 	})
 	ForgetNotIgnored = define1("forget_not_ignored", text("rule"), Message{
 		Advice: "add the line {rule:plain} to .lockstepignore at the folder's root first",
@@ -411,7 +395,6 @@ var (
 		Advice: "the machine may have been admitted; " +
 			"to finish, run the same command again with the same home directory ({path:plain})",
 	})
-	AlreadyJoining   = define("already_joining", Message{Advice: "see `lockstep status`"})
 	InAnotherCluster = define("in_another_cluster", Message{
 		Advice: "to add the other machine to this cluster, run `lockstep invite` here and join there; " +
 			"to move this machine, first remove the other members with `lockstep machine rm`, " +
@@ -420,16 +403,14 @@ var (
 	JoinFolderExists = define1("join_folder_exists", folder, Message{
 		Advice: "to merge it, run the command again with that path; otherwise run `lockstep folder rm {folder}` first",
 	})
-	CommitPaused      = define("commit_paused", Message{Advice: "resume it with `lockstep folder resume {folder}`"})
 	UnknownMember     = define1("unknown_member", list("members"), Message{Advice: "the other members are {members:plain}"})
 	NodeChangeRefused = define("node_change_refused", Message{Advice: "see `lockstep machine ls`"})
 	AmbiguousNode     = define("ambiguous_node", Message{
 		Class:  ClassUsage,
 		Advice: "choose one by its ID, or by a longer prefix of it",
 	})
-	NotLeader          = define1("not_leader", node, Message{Advice: "run this command on the leader, {node:plain}"})
-	LeadNotTransferred = define("lead_not_transferred", Message{Advice: "see `lockstep machine ls`, and try again"})
-	RecoveryNotNeeded  = define("recovery_not_needed", Message{
+	NotLeader         = define1("not_leader", node, Message{Advice: "run this command on the leader, {node:plain}"})
+	RecoveryNotNeeded = define("recovery_not_needed", Message{
 		Advice: "to remove a lost machine, run `lockstep machine rm NAME`; if a stolen machine prevents that, add --remove-others",
 	})
 	AlreadyRecovered = define1("already_recovered", node, Message{
@@ -440,7 +421,6 @@ var (
 	RecoveryBehind = define1("recovery_behind", node, Message{
 		Advice: "nothing was changed; try again, or recover on {node:plain} instead",
 	})
-	NothingToRecover  = define("nothing_to_recover", Message{Advice: "run it on another machine"})
 	UnknownInvite     = define("unknown_invite", Message{Advice: "`lockstep invite ls` lists the unused ones"})
 	InviteAlreadyUsed = define1("invite_already_used", node, Message{
 		Advice: "to shut that machine out, run `lockstep machine rm {node:plain}`",
@@ -463,9 +443,6 @@ var (
 	})
 	LeaveCutOff = define("leave_cut_off", Message{
 		Advice: "try again when `lockstep status` shows it in sync with them, or use --force to leave without telling them",
-	})
-	LeaveUnsent = define("leave_unsent", Message{
-		Advice: "see `lockstep status`, or use --force to leave anyway; the changes then stay only in the files here",
 	})
 	NodeHasOnlyCopy = define("node_has_only_copy", Message{
 		Advice: "another machine must be online and have the whole folder, which `lockstep status` shows; " +
@@ -515,7 +492,6 @@ var (
 		Advice: "{advice:plain}; see `lockstep machine ls`",
 	})
 	NodeRepairing = define("node_repairing", Message{Class: ClassNoQuorum, Advice: "see `lockstep status` for progress"})
-	NodeStopped   = define("node_stopped", Message{Advice: "see `lockstep status` for progress"})
 )
 
 // Failures of commands for a folder that someone else shares.
@@ -545,14 +521,13 @@ var (
 	HomeTooNew = define("home_too_new", Message{
 		Advice: "install the version that last used it, or a later one; nothing was changed",
 	})
-	HomeNotCreated = define("home_not_created", Message{Advice: "choose another one with --home"})
-	HomeHasNode    = define("home_has_node", Message{
+	HomeHasNode = define("home_has_node", Message{
 		Advice: "run `lockstep service daemon`, or choose another directory with --home",
 	})
 	HomePartlyRestored = define("home_partly_restored", Message{
 		Advice: "run `lockstep backup recover` again, or remove the directory",
 	})
-	HomeNotEmpty        = define("home_not_empty", Message{Advice: "choose an empty or new directory with --home"})
+	HomeUnusable        = define("home_unusable", Message{Advice: "choose an empty or new directory with --home"})
 	HomeLocked          = define("home_locked", Message{Advice: "stop it first, or choose another directory with --home"})
 	LocationsUnreadable = define("locations_unreadable", Message{
 		Advice: "if it is corrupt, remove it and run `lockstep folder add` for each folder (your files are not affected)",
@@ -611,9 +586,6 @@ var (
 		Advice: "choose another directory, or run `lockstep folder rm {folder}` and accept again; " +
 			"your files stay, and if the invitation is for the same folder, only your own changes are sent",
 	})
-	ShareUnsent = define("share_unsent", Message{
-		Advice: "see `lockstep status`, or use --force to stop anyway; your files stay either way",
-	})
 	AcceptJoinToken = define("accept_join_token", Message{
 		Class: ClassUsage,
 		Advice: "ask the owner for an invitation from `lockstep share add`, or if the machines are all yours, " +
@@ -621,8 +593,7 @@ var (
 	})
 	NoSuchGuest    = define("no_such_guest", Message{Advice: "see `lockstep share ls`"})
 	GuestNameTaken = define("guest_name_taken", Message{Advice: "choose another name"})
-	// The Detail of GuestExists and ShareNameInUse is the name.
-	GuestExists = define2("guest_exists", folder, text("share"), Message{
+	GuestExists    = define2("guest_exists", folder, text("share"), Message{
 		Advice: "each machine needs its own name; " +
 			"to change this guest's rights, run `lockstep share set {folder} {share:plain}`, or to invite it again, " +
 			"run `lockstep share rm {folder} {share:plain}` first",
@@ -644,7 +615,6 @@ var (
 	NoUploadDirectory = define1("no_upload_directory", text("target"), Message{
 		Advice: "create that directory first; if it exists, `lockstep why {target:plain}` says why it does not sync",
 	})
-	// The Detail of GuestNeedsFolder is the guest's name.
 	GuestNeedsFolder = define2("guest_needs_folder", folder, text("share"), Message{
 		Class: ClassUsage,
 		Advice: "add --webdav to share only that directory, which then opens in a browser; " +

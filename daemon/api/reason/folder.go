@@ -56,7 +56,7 @@ var (
 		Text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode",
 	})
 	DatabaseOpen = define("database_open", Message{Text: "a program has a database open here; close it to receive the change"})
-	// Path, which may also be an ordinary file
+	// path: it may also be an ordinary file.
 	AwaitingClose = define1("awaiting_close", path, Message{
 		Text: "{path} is out of date until you close the program that is using it",
 	})
@@ -73,7 +73,7 @@ var (
 	BytesLeft = define1("bytes_left", bytes, Message{Text: "{bytes} left"})
 	BytesDone = define2("bytes_done", bytes, totalBytes, Message{Text: "{bytes} of {total_bytes} done"})
 	TimeLeft  = define2("time_left", rate, seconds, Message{Text: "about {seconds} to go at {rate}"})
-	// Nodes that are offline
+	// nodes: those that are offline.
 	NoSources = define1("no_sources", nodes, Message{
 		Text: "no other machine with this folder is online, so downloads wait for {nodes:or}",
 	})
@@ -85,7 +85,7 @@ var (
 		Text: "receiving the list of files and their history from the other machines ({bytes} so far)",
 	})
 	Sources = define1("sources", nodes, Message{Text: "downloading from {nodes}"})
-	// These name a file that is using the network. They have Path, Nodes, and perhaps FileDeleted as Since.
+	// These name a file that is using the network. They may have FileDeleted as Since.
 	FetchingFile    = define1("fetching_file", path, Message{Text: "now downloading {path}"})
 	FetchingHistory = define2("fetching_history", path, nodes, Message{Text: "copying the history of {path} from {nodes}"})
 	SendingFile     = define2("sending_file", path, nodes, Message{Text: "sending {path} to {nodes}"})

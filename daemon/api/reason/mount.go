@@ -27,7 +27,6 @@ var (
 		Text:   "{path} was not saved, and its data is kept in {file}: {cause}",
 		Advice: "copy that file back into the folder, and then delete it",
 	})
-	// as MountNotSaved, and Folder
 	MountIncomplete = define2("mount_incomplete", folder, cause, Message{
 		Text: "a change to {path} in a mount of {folder:quoted} is waiting for the rest of that file: {cause}",
 		Advice: "keep the folder mounted, and the file is saved once it can be downloaded; " +

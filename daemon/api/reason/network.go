@@ -9,7 +9,7 @@ const setUpRelay = "run `lockstep relay serve` on a machine that has a public ad
 
 const useRelayToken = "run `lockstep relay token` on the relay, and the line that it prints on this machine"
 
-// The state of the connection to the relay, and what a removal leaves to do there. Detail is the relay's address.
+// The state of the connection to the relay, and what a removal leaves to do there.
 var (
 	RelayConnecting = define1("relay_connecting", text("address"), Message{
 		Text: "this machine is connecting to the relay at {address}",
@@ -17,7 +17,7 @@ var (
 	RelayRegistered = define1("relay_registered", text("address"), Message{
 		Text: "this machine can be reached through the relay at {address}",
 	})
-	// Detail also has the error.
+	// address: followed by the error.
 	RelayUnreachable = define1("relay_unreachable", text("address"), Message{
 		Text: "this machine cannot reach the relay at {address}",
 		Advice: "it keeps trying; if this machine is online, check that the relay is running and that its firewall " +

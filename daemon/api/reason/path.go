@@ -34,7 +34,7 @@ var (
 		Advice: "to wait only until the reachable machines have this machine's saves, run `lockstep wait --peers`",
 	})
 	PathWaiting = define1("path_waiting", cause, Message{Text: "waiting: {cause}"})
-	// Nodes: the author, Cause
+	// node: the author.
 	CarriedSaveWaits = define2("carried_save_waits", node, cause, Message{
 		Text: "this machine has a save of it from {node}, but {cause}",
 	})
@@ -191,7 +191,7 @@ var (
 		Advice: "stop the processes that have {file} open",
 	})
 	AwaitingCommit = define("awaiting_commit", Message{Text: "a change to it is waiting to be committed"})
-	// Cause, Path: the Git directory
+	// path: the Git directory.
 	GitCheckFailed = define2("git_check_failed", path, cause, Message{
 		Text: "concurrent changes to the Git repository {path} cannot be merged yet: {cause}",
 	})

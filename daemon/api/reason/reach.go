@@ -23,7 +23,7 @@ var (
 	})
 )
 
-// Why visitors cannot reach a machine's web site. Detail is the address that its name leads to, unless noted.
+// Why visitors cannot reach a machine's web site. An address is the one that the site's name leads to, unless noted.
 var (
 	// cause: a remedy.
 	NameNotFound = define2("name_not_found", text("host"), cause, Message{
@@ -121,7 +121,7 @@ var (
 	})
 )
 
-// Remedies for those. The ones that forward a port have Detail (this machine's address) and Count (its port).
+// Remedies for those. In the ones that forward a port, address is this machine's, and count is its port.
 var (
 	PointNameAt = define1("point_name_at", text("address"), Message{
 		Text:   "this network's public address is {address}",

@@ -37,7 +37,7 @@ var (
 	})
 )
 
-// Other is a condition that has no code of its own. Detail describes it.
+// Other is a condition that has no code of its own.
 var (
 	Other = define1("other", text("text"), Message{Text: "{text:worded}"})
 )

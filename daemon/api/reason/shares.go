@@ -49,14 +49,14 @@ var (
 	})
 )
 
-// Notices for the owner of a shared folder. Detail is the guest's name.
+// Notices for the owner of a shared folder.
 var (
-	// Detail, and one Folder of the device; Count is 1
+	// folder: one of the device's. count: always 1.
 	DeviceSuspended = define3("device_suspended", folder, text("share"), count, Message{
 		Text:   "the device {share:quoted} is suspended because of a recovery or a machine's removal",
 		Advice: "if it should still have access, run `lockstep share set {folder} {share:plain} --resume`",
 	})
-	// Count, and the first one's Folder and Detail
+	// folder, share: those of the first one.
 	SharesSuspended = define2("shares_suspended", folder, text("share"), Message{
 		Text:     "{count} shares are suspended because of a recovery or a machine's removal",
 		Singular: "the share of {folder} with {share:quoted} is suspended because of a recovery or a machine's removal",

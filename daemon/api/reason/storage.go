@@ -17,7 +17,7 @@ var (
 		Advice: "run `lockstep folder set {folder} history=full` on a machine with room, " +
 			"or add a backup with `lockstep backup add`",
 	})
-	// Folder, Count; Since is nil or a CandidatesAway
+	// Its Since is nil or a CandidatesAway.
 	TooFewKeepers = define2("too_few_keepers", folder, count, Message{
 		Text: "too few machines can store it",
 		Advice: "to add a copy, sync the whole folder on another machine or add a backup with `lockstep backup add`; " +
@@ -163,7 +163,7 @@ var (
 		Text:   "the Raft log is growing because a snapshot cannot be written: {error:plain}",
 		Advice: "free some space (or inodes, if `df -i` shows none) and it will be retried",
 	})
-	// Folder, Path: the Git directory
+	// path: the Git directory.
 	GitRefsSaved = define2("git_refs_saved", folder, path, Message{
 		Text:   "the Git repository {path} in folder {folder} changed on two machines at once, so some commits were saved under refs/lockstep",
 		Advice: "list them with `git for-each-ref refs/lockstep`, merge what you need, and delete each with `git update-ref -d REF`",
@@ -171,7 +171,7 @@ var (
 )
 
 // Failures of a bucket. The others are causes of RemoteProblem, and on the writer they have the
-// error as their Detail.
+// error as a parameter.
 var (
 	// node: its writer.
 	RemoteProblem = define3("remote_problem", node, text("backup"), cause, Message{

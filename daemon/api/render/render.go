@@ -199,6 +199,8 @@ func fill(template string, r *reason.Reason, folder string) string {
 			return strconv.Itoa(r.Count)
 		case "{total}":
 			return humanize.Comma(int64(r.Total))
+		case "{total:plain}":
+			return strconv.Itoa(r.Total)
 		case "{total:rest}":
 			return strconv.Itoa(r.Total - r.Count)
 		case "{revision}":

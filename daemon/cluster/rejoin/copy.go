@@ -94,7 +94,7 @@ func (n *stoppedNode) Rejoin(ctx context.Context, r api.RejoinRequest) (res api.
 	case n.remedy != cluster.Halt:
 		return res, n.Why()
 	case n.joiner.switched:
-		return res, reason.Errorf(reason.AlreadyJoining(), "rejoin: this machine is already joining a cluster")
+		return res, reason.Errorf(reason.WrongState(), "rejoin: this machine is already joining a cluster")
 	case r.TakeOver && r.Name != "":
 		return res, reason.Errorf(reason.InvalidRequest(), "rejoin: a machine that takes over keeps the name of its original")
 	case r.Resume && r != (api.RejoinRequest{Resume: true}):

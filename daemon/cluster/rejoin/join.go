@@ -170,7 +170,7 @@ func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResu
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.switched {
-		return none, reason.Errorf(reason.AlreadyJoining(), "join: this machine is already joining a cluster")
+		return none, reason.Errorf(reason.WrongState(), "join: this machine is already joining a cluster")
 	}
 	var a joinAttempt
 	if a.token, err = join.ParseToken(r.Token); err != nil {

@@ -281,7 +281,7 @@ func (n *stoppedNode) Status(context.Context, api.StatusRequest) (api.Status, er
 // unless the node is halted.
 func (n *stoppedNode) Why() error {
 	if n.remedy == cluster.Halt || n.remedy == cluster.Suspend {
-		return reason.Because(reason.NodeStopped(), n.notice())
+		return reason.Because(reason.WrongState(), n.notice())
 	}
 	return reason.Because(reason.NodeRepairing(), n.notice())
 }

@@ -22,7 +22,7 @@ func (j *Joiner) Rejoin(ctx context.Context, r api.RejoinRequest) (none api.Rejo
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.switched {
-		return none, reason.Errorf(reason.AlreadyJoining(), "rejoin: this machine is already joining a cluster")
+		return none, reason.Errorf(reason.WrongState(), "rejoin: this machine is already joining a cluster")
 	}
 	contacts, names, err := j.otherSide(ctx)
 	if err != nil {

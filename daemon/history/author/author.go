@@ -136,8 +136,8 @@ func Flush(ctx context.Context, by Author) error {
 
 // NamePausedFolder makes the advice to resume a paused folder name it. It returns other errors unchanged.
 func NamePausedFolder(err error, name string) error {
-	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Reason.Code == reason.CommitPaused.Code() {
-		return reason.Errorf(reason.CommitPaused().InFolder(name), "%w", failure.Unwrap())
+	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Reason.Code == reason.FolderPaused.Code() {
+		return reason.Errorf(reason.FolderPaused(name), "%w", failure.Unwrap())
 	}
 	return err
 }

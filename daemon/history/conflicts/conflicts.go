@@ -423,7 +423,7 @@ func shownRevision(folder *meta.FolderView, r api.ResolveRequest, n uint64) (id.
 		}
 	}
 	const message = "resolve %s: saves have been added to history since you viewed the conflict"
-	return 0, reason.Errorf(reason.ConflictChanged(r.ID()), message, r.ID())
+	return 0, reason.Errorf(reason.ConflictNotResolvable(r.ID()), message, r.ID())
 }
 
 // baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
@@ -453,7 +453,7 @@ func (s *Service) baseCommit(
 			return c, err
 		}
 		if r.Strict || commit.Node != s.self {
-			return c, reason.Errorf(reason.ConflictChanged(r.ID()),
+			return c, reason.Errorf(reason.ConflictNotResolvable(r.ID()),
 				"resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
 				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node),
 				revisions.Label(folder, at.Revision))

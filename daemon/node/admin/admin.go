@@ -122,7 +122,7 @@ func (s *Service) NodeLead(ctx context.Context, r api.NodeLeadRequest) (api.Node
 		return none, err
 	}
 	if !leads {
-		return none, reason.Errorf(reason.LeadNotTransferred(), "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout)
+		return none, reason.Errorf(reason.NodeChangeRefused(), "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout)
 	}
 	return api.NodeLeadResult{Leader: s.opts.Members.Name(target), ID: target.String()}, nil
 }

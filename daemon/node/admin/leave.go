@@ -93,7 +93,7 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 
 // unsentError explains why the given folders keep this node from leaving.
 func unsentError(folders []string, unsettled []api.BlockedPath) error {
-	err := reason.Errorf(reason.LeaveUnsent(), "leave: this machine may have changes in %s that it has not sent", strings.Join(folders, ", "))
+	err := reason.Errorf(reason.UnsentChanges(), "leave: this machine may have changes in %s that it has not sent", strings.Join(folders, ", "))
 	if len(unsettled) == 0 {
 		return err
 	}

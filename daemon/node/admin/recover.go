@@ -67,7 +67,7 @@ func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none ap
 	removeOthers := !trustsOthers || r.Quorum.Removed()
 	switch {
 	case r.Quorum.LogEmpty():
-		return none, reason.Errorf(reason.NothingToRecover(),
+		return none, reason.Errorf(reason.OtherMachineNeeded(),
 			"recover: this machine has not received any cluster data yet")
 	case r.Raft.Status().HasQuorum && !removeOthers: // a hostile member may be the leader
 		return none, reason.Errorf(reason.RecoveryNotNeeded(),

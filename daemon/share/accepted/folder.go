@@ -110,10 +110,10 @@ func (s *share) checkAllSent(ctx context.Context) error {
 	f := r.folder
 	unknown := !r.answered || r.node.Cluster.Halted
 	if unknown {
-		return reason.Errorf(reason.ShareUnsent(), "remove folder: %q is not syncing, and may have changes that its owner does not have", s.name)
+		return reason.Errorf(reason.UnsentChanges(), "remove folder: %q is not syncing, and may have changes that its owner does not have", s.name)
 	}
 	if f.QueuedSaves > 0 || f.LocalChanges > len(f.LocalOnly) {
-		return reason.Errorf(reason.ShareUnsent(), "remove folder: %q has changes that its owner does not have yet", s.name)
+		return reason.Errorf(reason.UnsentChanges(), "remove folder: %q has changes that its owner does not have yet", s.name)
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Conte
 		defer func() { s.admin <- run }()
 		return fn(ctx, run)
 	case <-ctx.Done():
-		return reason.Errorf(reason.RemotesNotReady(), "the machine is not ready to change its backups")
+		return reason.Errorf(reason.NotReady(), "the machine is not ready to change its backups")
 	}
 }
 
@@ -171,7 +171,7 @@ func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 	case old != nil:
 		return reason.Errorf(reason.RemoteExists(old.Name), "backup %s (%s) already has this name or recovery key", old.Name, old.URL)
 	case len(s.all()) >= peers.MaxRemotes:
-		return reason.Errorf(reason.TooManyRemotes(), "a machine can make at most %d backups", peers.MaxRemotes)
+		return reason.Errorf(reason.OtherMachineNeeded(), "a machine can make at most %d backups", peers.MaxRemotes)
 	}
 	return s.awaitMetadata(ctx, "add the backup") // Or outdated metadata could replace the repository's.
 }

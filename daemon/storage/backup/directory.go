@@ -24,7 +24,7 @@ func WrongDirectory(dir string, err error) error {
 	for _, entry := range entries {
 		inside := filepath.Join(dir, entry.Name())
 		if entry.IsDir() && backend.HasStore(inside) {
-			return reason.Errorf(reason.BackupIsInside(), "this directory is not a backup, but there is one in %s", inside)
+			return reason.Errorf(reason.OtherPathNeeded(), "this directory is not a backup, but there is one in %s", inside)
 		}
 	}
 	return reason.Errorf(reason.RecoverNotFound(), "this directory is not a backup")

@@ -130,7 +130,7 @@ func (c *Collector) dropCheckpoints(ctx context.Context, r api.GCRequest, res *a
 	all := c.checkpoints.List()
 	res.Plan = dropPlan(all)
 	if r.Plan != "" && r.Plan != res.Plan {
-		return reason.Errorf(reason.CheckpointsChanged(), "gc: this machine's checkpoints have changed since the preview")
+		return reason.Errorf(reason.PreviewStale(), "gc: this machine's checkpoints have changed since the preview")
 	}
 	if !r.DryRun {
 		res.Dropped, err = c.checkpoints.Drop(all)

@@ -74,7 +74,7 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := mk.waitReady(wait); err != nil {
-		return reason.Errorf(reason.LogNotCaughtUp(), "%s: this machine has not caught up with the cluster's log yet", op)
+		return reason.Errorf(reason.NotReady(), "%s: this machine has not caught up with the cluster's log yet", op)
 	}
 	v := mk.machine.View()
 	defer v.Close()

@@ -283,7 +283,7 @@ func (job *pruneJob) engine() (*folder.Engine, error) {
 	if e := job.pruner.folders.Engine(job.folder.ID); e != nil {
 		return e, nil
 	}
-	return nil, reason.Errorf(reason.PruneNotLocal(), "folder %q is not on this machine", job.folder.Name)
+	return nil, reason.Errorf(reason.NotSyncedHere(), "folder %q is not on this machine", job.folder.Name)
 }
 
 // submit commits c. The command names the planned policy, so it is refused if the policy has

@@ -122,7 +122,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 		return res, reason.Errorf(reason.PurgeStillExists(), "purge: %q still exists", string(plan.Current[0]))
 	}
 	if len(plan.Versions) == 0 && len(plan.Elsewhere) > 0 {
-		return res, reason.Errorf(reason.PurgeCopyExists(), "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0]))
+		return res, reason.Errorf(reason.OtherPathNeeded(), "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0]))
 	}
 	selected, onlyHeld, err := s.selectVersions(v, f.ID, p, plan)
 	if err != nil {
@@ -131,7 +131,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	res = describe(f, p, plan, onlyHeld)
 	res.Plan = planHash(selected, res.CheckpointVersions)
 	if r.Plan != "" && r.Plan != res.Plan {
-		return res, reason.Errorf(reason.PurgePreviewStale(), "purge: %q has changed since the preview", string(p))
+		return res, reason.Errorf(reason.PreviewStale(), "purge: %q has changed since the preview", string(p))
 	}
 	res.DryRun = r.DryRun
 	if res.Remaining, err = s.forecast(f.ID); err != nil {

@@ -75,7 +75,7 @@ func (s *Service) findRemoved(ctx context.Context, action string, r api.RemovedF
 	case len(all) == 0:
 		return f, res, reason.Errorf(reason.UnknownRemovedFolder(), "%s: there is no removed folder %q", action, r.Name)
 	case len(all) > 1:
-		return f, res, reason.Errorf(reason.AmbiguousRemovedFolder(), "%s: %d removed folders are named %q", action, len(all), r.Name)
+		return f, res, reason.Errorf(reason.UnknownRemovedFolder(), "%s: %d removed folders are named %q", action, len(all), r.Name)
 	}
 	res, err = s.describeRemoved(v, all[0])
 	res.DryRun = r.DryRun

@@ -95,7 +95,7 @@ var driveErrors = map[reason.Code]*publicError{
 // sessionErrors replaces texts that name commands, and may name machines or local paths.
 var sessionErrors = map[reason.Code]*publicError{
 	reason.InvalidCursor.Code():         errInvalid,
-	reason.InvalidSampleSize.Code():     errInvalid,
+	reason.NumberOutOfRange.Code():      errInvalid,
 	reason.UnknownFolder.Code():         errNoFolder,
 	reason.FolderOrFileName.Code():      errNoFolder,
 	reason.NotInHistory.Code():          errNotInHistory,

@@ -62,7 +62,7 @@ func createHome(h home.Dir) error {
 		_, err := os.Lstat(path)
 		isKeyOfFailedJoin := path == h.IdentityDir() && identityErr == nil
 		if err == nil && !isKeyOfFailedJoin {
-			return reason.Errorf(reason.HomeNotEmpty(), "%s is not empty (it contains %q)", h, filepath.Base(path))
+			return reason.Errorf(reason.HomeUnusable(), "%s is not empty (it contains %q)", h, filepath.Base(path))
 		}
 	}
 	return nil
