@@ -47,7 +47,7 @@ var (
 		Advice: "if that was not intended, stop the program that does it and run `lockstep rollback {folder}@{revision}`" + hintOutsideRollback,
 	})
 	// path: the first. count: above 1 if there are others.
-	HistoryPurged = define2("history_purged", path, count, Message{
+	HistoryPurged = define2("history_purged", path, unworded(count), Message{
 		Text:     "{author} purged {path} and other paths from the history of {folder} {when}",
 		Singular: "{author} purged {path} from the history of {folder} {when}",
 		Advice:   hintCheckpoints,
@@ -168,11 +168,11 @@ var (
 		Advice: hintCheckpoints,
 	})
 	// cause: the newest alert of a kind. count: those left out.
-	AlertsFolded = define3("alerts_folded", folder, count, cause, Message{
+	AlertsFolded = define3("alerts_folded", unworded(folder), count, cause, Message{
 		Text:     "{cause}, after {count} similar actions that are not listed",
 		Singular: "{cause}, after a similar action that is not listed",
 	})
-	UrgentAlert = define2("urgent_alert", folder, cause, Message{Text: "urgent alert: {cause}"})
+	UrgentAlert = define2("urgent_alert", unworded(folder), cause, Message{Text: "urgent alert: {cause}"})
 )
 
 // Alerts about what happened when this machine gave up its history for another.

@@ -38,28 +38,28 @@ var (
 // Causes of a missing direct connection.
 var (
 	Connecting      = define("connecting", Message{Text: "the first attempt to connect is still running"})
-	NoAddress       = define1("no_address", text("error"), Message{Text: "no address is known for it"})
-	NameNotResolved = define1("name_not_resolved", text("error"), Message{Text: "its host name cannot be resolved"})
-	NoRoute         = define1("no_route", text("error"), Message{Text: "there is no network route to its address"})
-	NoResponse      = define1("no_response", text("error"), Message{Text: "nothing answers at its address"})
+	NoAddress       = define1("no_address", unworded(text("error")), Message{Text: "no address is known for it"})
+	NameNotResolved = define1("name_not_resolved", unworded(text("error")), Message{Text: "its host name cannot be resolved"})
+	NoRoute         = define1("no_route", unworded(text("error")), Message{Text: "there is no network route to its address"})
+	NoResponse      = define1("no_response", unworded(text("error")), Message{Text: "nothing answers at its address"})
 	ProxyFailed     = define1("proxy_failed", text("error"), Message{
 		Text: "it answers neither directly nor through the proxy ({error})",
 	})
-	PortClosed       = define1("port_closed", text("error"), Message{Text: "nothing is listening on its port"})
-	ConnectionClosed = define1("connection_closed", text("error"), Message{Text: "the connection was closed"})
-	NotAtRelay       = define1("not_at_relay", text("error"), Message{Text: "it answers neither directly nor through the relay"})
-	OwnAddress       = define1("own_address", text("error"), Message{
+	PortClosed       = define1("port_closed", unworded(text("error")), Message{Text: "nothing is listening on its port"})
+	ConnectionClosed = define1("connection_closed", unworded(text("error")), Message{Text: "the connection was closed"})
+	NotAtRelay       = define1("not_at_relay", unworded(text("error")), Message{Text: "it answers neither directly nor through the relay"})
+	OwnAddress       = define1("own_address", unworded(text("error")), Message{
 		Text: "it is off or on another network; here, its address is this machine's own",
 	})
-	WrongNode    = define1("wrong_node", text("error"), Message{Text: "a different machine or program answers at its address"})
-	Incompatible = define1("incompatible", text("error"), Message{
+	WrongNode    = define1("wrong_node", unworded(text("error")), Message{Text: "a different machine or program answers at its address"})
+	Incompatible = define1("incompatible", unworded(text("error")), Message{
 		Text: "an incompatible version of Lockstep or another program answers at its address",
 	})
-	OlderVersion = define1("older_version", failure, Message{
+	OlderVersion = define1("older_version", unworded(failure), Message{
 		Text:   "it runs an older version of Lockstep that cannot sync with this one",
 		Advice: "upgrade Lockstep on that machine",
 	})
-	NewerVersion = define1("newer_version", failure, Message{
+	NewerVersion = define1("newer_version", unworded(failure), Message{
 		Text:   "it runs a newer version of Lockstep that cannot sync with this one",
 		Advice: "upgrade Lockstep on this machine",
 	})
@@ -154,6 +154,7 @@ var (
 		Singular: "the server {server:quoted} has been out of reach since {time:date}",
 		Advice: "this machine may merely be away, and then there is nothing to do; " +
 			"if the server is gone for good, run `lockstep recover` to carry on without it",
+		SetLater: []string{"nodes"},
 	})
 	RecoveredAlone = define2("recovered_alone", text("why"), at, Message{
 		Text: "this machine carried on alone at {time:date} because {why:plain}",
@@ -371,7 +372,7 @@ var (
 
 // Causes of a command that could not commit.
 var (
-	CommitNoQuorum = define3("commit_no_quorum", nodes, text("action"), cause, Message{
+	CommitNoQuorum = define3("commit_no_quorum", unworded(nodes), text("action"), cause, Message{
 		Text: "{action:plain}: too few machines are online",
 	})
 	CommitTimedOut = define1("commit_timed_out", text("action"), Message{

@@ -23,6 +23,9 @@ type Message struct {
 	Class Class
 	// Retry makes the advice for an Error end with trying again once enough machines are online.
 	Retry bool
+	// SetLater has the JSON names of the fields that the texts use although they are no parameters, because the
+	// code that publishes the reason fills them in. It need not list the folder, which InFolder can add to any reason.
+	SetLater []string
 }
 
 // Class selects the exit status of a failure. Clients see it as an api.Code, which describes each class.
@@ -59,6 +62,18 @@ func (c Code) Message() (Message, bool) {
 	return d.message, known
 }
 
+// WordedFields returns the JSON names of the fields of Reason that the wording of c is declared to use.
+func (c Code) WordedFields() []string {
+	d := definitions[c]
+	fields := slices.Clone(d.message.SetLater)
+	for _, p := range d.params {
+		if !p.unworded {
+			fields = append(fields, p.field)
+		}
+	}
+	return fields
+}
+
 // Class returns the class of an error that has this code.
 func (c Code) Class() Class {
 	if class := definitions[c].message.Class; class != "" {
@@ -68,7 +83,10 @@ func (c Code) Class() Class {
 }
 
 // placeholder connects a parameter's name in a Message with the JSON name of the field that holds its value.
-type placeholder struct{ name, field string }
+type placeholder struct {
+	name, field string
+	unworded    bool
+}
 
 // param is a parameter of a reason, whose values have the type T.
 type param[T any] struct {
@@ -77,7 +95,7 @@ type param[T any] struct {
 }
 
 func field[T any](name string, set func(*Reason, T)) param[T] {
-	return param[T]{placeholder{name, name}, set}
+	return param[T]{placeholder{name: name, field: name}, set}
 }
 
 // The parameters that a reason can have, besides those of text and list. See Reason for their units.
@@ -97,9 +115,9 @@ var (
 	cause      = field("cause", func(r *Reason, v *Reason) { r.Cause = v })
 
 	// node is the name of one machine.
-	node = param[string]{placeholder{"node", "nodes"}, func(r *Reason, v string) { r.Nodes = []string{v} }}
+	node = param[string]{placeholder{name: "node", field: "nodes"}, func(r *Reason, v string) { r.Nodes = []string{v} }}
 	// failure is an error, whose text is shown as {error}. It uses the same field as text and list.
-	failure = param[error]{placeholder{"error", "detail"}, func(r *Reason, err error) {
+	failure = param[error]{placeholder{name: "error", field: "detail"}, func(r *Reason, err error) {
 		if err != nil {
 			r.Detail = err.Error()
 		}
@@ -108,12 +126,19 @@ var (
 
 // text is a parameter for anything else, such as a URL or the name of a tag. A reason can have only one.
 func text(name string) param[string] {
-	return param[string]{placeholder{name, "detail"}, func(r *Reason, v string) { r.Detail = v }}
+	return param[string]{placeholder{name: name, field: "detail"}, func(r *Reason, v string) { r.Detail = v }}
 }
 
 // list is like text for several values, which are shown with commas between them.
 func list(name string) param[[]string] {
-	return param[[]string]{placeholder{name, "detail"}, func(r *Reason, v []string) { r.Detail = strings.Join(v, ", ") }}
+	set := func(r *Reason, v []string) { r.Detail = strings.Join(v, ", ") }
+	return param[[]string]{placeholder{name: name, field: "detail"}, set}
+}
+
+// unworded marks a parameter that is only for programs, such as the web interface, and that the wording leaves out.
+func unworded[T any](p param[T]) param[T] {
+	p.unworded = true
+	return p
 }
 
 // register records the message of a code. It panics if the code is taken.

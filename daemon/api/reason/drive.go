@@ -45,7 +45,10 @@ var (
 		Advice: "turn on a machine that syncs the folder, or check the network",
 	})
 	// DrivePaused replaces DriveUnavailable if a pause is in the way. Its Cause is a Paused or a SourcesPaused.
-	DrivePaused = define1("drive_paused", path, Message{Text: "{path} cannot be read: {cause}", Advice: "{cause:hint}"})
+	DrivePaused = define1("drive_paused", path, Message{
+		Text: "{path} cannot be read: {cause}", Advice: "{cause:hint}",
+		SetLater: []string{"cause"},
+	})
 	// DrivePurged means that a version has been purged since it was opened.
 	DrivePurged = define1("drive_purged", path, Message{Text: "the content of {path} was purged"})
 )

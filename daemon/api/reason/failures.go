@@ -6,7 +6,10 @@ var (
 	InvalidRequest = define("invalid_request", Message{Class: ClassUsage})
 	TimedOut       = define("timed_out", Message{Class: ClassTimeout})
 	// Explained takes the advice of its Cause.
-	Explained = define("explained", Message{Advice: "{cause:hint}"})
+	Explained = define("explained", Message{
+		Advice:   "{cause:hint}",
+		SetLater: []string{"cause"},
+	})
 )
 
 // Failures that commands of any topic can have.
@@ -333,7 +336,7 @@ var (
 	PendingAlready = define1("pending_already", folder, Message{
 		Advice: "to add it with another path or mode, run `lockstep folder rm {folder}` first",
 	})
-	PendingNameTaken = define1("pending_name_taken", folder, Message{
+	PendingNameTaken = define1("pending_name_taken", unworded(folder), Message{
 		Advice: "adding the directory again merges the two; to keep them apart, give it another --name",
 	})
 	ForgetNotIgnored = define1("forget_not_ignored", text("rule"), Message{

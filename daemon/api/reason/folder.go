@@ -14,7 +14,7 @@ var (
 		Text: "revision {revision} has reached {count} of {total} machines",
 	})
 	// count: nodes in sync.
-	OutOfSync       = define3("out_of_sync", count, total, revision, Message{Text: "out of sync at revision {revision}"})
+	OutOfSync       = define3("out_of_sync", unworded(count), unworded(total), revision, Message{Text: "out of sync at revision {revision}"})
 	AwaitingLog     = define("awaiting_log", Message{Text: "checking the cluster for newer revisions"})
 	Scanning        = define("scanning", Message{Text: "scanning for local changes"})
 	TransactionOpen = define1("transaction_open", path, Message{Text: "a transaction is open on {path}"})
@@ -25,7 +25,7 @@ var (
 	})
 	Receiving = define1("receiving", count, Message{Text: "receiving {count} paths", Singular: "receiving 1 path"})
 	// path: the first.
-	NewestLost = define3("newest_lost", folder, path, count, Message{
+	NewestLost = define3("newest_lost", unworded(folder), path, count, Message{
 		Text:     "no machine has the newest version of {count} files, such as {path}",
 		Singular: "no machine has the newest version of {path}",
 		Advice:   "`lockstep status` shows how to go back",
@@ -219,7 +219,7 @@ var (
 		Text:   "revision {revision} has not reached {nodes} yet",
 		Advice: "run `lockstep status` there for details",
 	})
-	PeerHalted = define2("peer_halted", node, text("error"), Message{
+	PeerHalted = define2("peer_halted", node, unworded(text("error")), Message{
 		Text:   "the folder is halted on {node}",
 		Advice: "run `lockstep status` there for details",
 	})

@@ -19,7 +19,7 @@ var (
 		Text: "{nodes} cannot take changes until more of the owner's machines are online, " +
 			"or the owner resumes the folder",
 	})
-	OwnerOutOfSpace = define2("owner_out_of_space", folder, node, Message{
+	OwnerOutOfSpace = define2("owner_out_of_space", unworded(folder), unworded(node), Message{
 		Text:   "the owner's machine is out of disk space",
 		Advice: "ask the owner to free some space; your changes stay on this machine and are then sent automatically",
 	})
@@ -91,8 +91,9 @@ var (
 		Advice: "the files stay on this machine, and syncing resumes if the owner extends the share",
 	})
 	OwnerSuspended = define("owner_suspended", Message{
-		Text:   "{nodes} has suspended this share",
-		Advice: "the files stay on this machine, and syncing resumes when the owner resumes the share",
+		Text:     "{nodes} has suspended this share",
+		Advice:   "the files stay on this machine, and syncing resumes when the owner resumes the share",
+		SetLater: []string{"nodes"},
 	})
 	OwnerRefuses = define2("owner_refuses", folder, nodes, Message{
 		Text:   "{nodes} no longer accepts this machine",

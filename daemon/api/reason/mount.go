@@ -19,7 +19,7 @@ var (
 		Advice:   "move what you need out of that directory, and then delete it",
 	})
 	MountDisconnected  = define("mount_disconnected", Message{Text: "it could not reach the daemon"})
-	MountRequestFailed = define2("mount_request_failed", path, text("error"), Message{
+	MountRequestFailed = define2("mount_request_failed", unworded(path), text("error"), Message{
 		Text: "a request has failed: {error:worded}",
 	})
 	// file: the file that has the data.
@@ -31,9 +31,11 @@ var (
 		Text: "a change to {path} in a mount of {folder:quoted} is waiting for the rest of that file: {cause}",
 		Advice: "keep the folder mounted, and the file is saved once it can be downloaded; " +
 			"to give up the change, delete {detail}, which has only the changed parts",
+		SetLater: []string{"path", "detail"},
 	})
 	MountWriteLost = define2("mount_write_lost", folder, path, Message{
-		Text:   "a change that a program made to {path} in a mount of {folder:quoted} was lost: {cause}",
-		Advice: "check that file and make the change again; then mount the folder again to clear this message",
+		Text:     "a change that a program made to {path} in a mount of {folder:quoted} was lost: {cause}",
+		Advice:   "check that file and make the change again; then mount the folder again to clear this message",
+		SetLater: []string{"cause"},
 	})
 )

@@ -47,7 +47,7 @@ var (
 		Text: "new saves will be added to history when {cause}",
 	})
 	PathAwaitsHistory = define1("path_awaits_history", cause, Message{Text: "it will be added to history when {cause}"})
-	VotersBack        = define2("voters_back", nodes, count, Message{Text: "{nodes:all} are back", Singular: "{nodes} is back"})
+	VotersBack        = define2("voters_back", nodes, unworded(count), Message{Text: "{nodes:all} are back", Singular: "{nodes} is back"})
 	// count: how many of them are needed.
 	SomeVotersBack = define2("some_voters_back", nodes, count, Message{
 		Text:     "{count} of {nodes:all} are back",
@@ -59,7 +59,10 @@ var (
 // Causes of a blocked path, which needs action from the user. DiskFull is also
 // one.
 var (
-	NeverSynced  = define("never_synced", Message{Text: "{detail}"})
+	NeverSynced = define("never_synced", Message{
+		Text:     "{detail}",
+		SetLater: []string{"detail"},
+	})
 	ScanFailed   = define1("scan_failed", text("error"), Message{Text: "{error}"})
 	Inaccessible = define("inaccessible", Message{Text: "it cannot be read"})
 	ReadFailed   = define1("read_failed", text("error"), Message{Text: "it cannot be read: {error}"})
@@ -259,11 +262,14 @@ var (
 		Text:   "a program has it open for writing",
 		Advice: "it is committed once it is closed, or has not changed for 2 s (a minute if the file is new)",
 	})
-	PathSettling  = define("path_settling", Message{Text: "it was changed locally and will be committed once writes stop"})
-	PathHashing   = define("path_hashing", Message{Text: "it was changed locally and is being read"})
-	PathHashed    = define("path_hashed", Message{Text: "it was changed locally and is about to be committed"})
-	PathQueued    = define("path_queued", Message{Text: "the change is queued"})
-	PathMissing   = define("path_missing", Message{Text: "waiting for content stored on {nodes}"})
+	PathSettling = define("path_settling", Message{Text: "it was changed locally and will be committed once writes stop"})
+	PathHashing  = define("path_hashing", Message{Text: "it was changed locally and is being read"})
+	PathHashed   = define("path_hashed", Message{Text: "it was changed locally and is about to be committed"})
+	PathQueued   = define("path_queued", Message{Text: "the change is queued"})
+	PathMissing  = define("path_missing", Message{
+		Text:     "waiting for content stored on {nodes}",
+		SetLater: []string{"nodes"},
+	})
 	PathReceiving = define2("path_receiving", nodes, revision, Message{
 		Text: "receiving revision {revision}, committed by {nodes}",
 	})

@@ -2,7 +2,7 @@ package reason
 
 // States of the web site on the sync port, and why it has no certificate.
 var (
-	SiteOff        = define1("site_off", text("url"), Message{Text: "public access is off on this machine"})
+	SiteOff        = define1("site_off", unworded(text("url")), Message{Text: "public access is off on this machine"})
 	SiteOnInternet = define1("site_on_internet", text("url"), Message{Text: "links and WebDAV are served at {url}"})
 	SiteOnLAN      = define1("site_on_lan", text("url"), Message{Text: "links and WebDAV are served to the local network at {url}"})
 	SiteOnLoopback = define1("site_on_loopback", text("url"), Message{
@@ -42,7 +42,7 @@ var (
 		Advice: "correct that, and run `lockstep public on HOST` again",
 	})
 	// at: when it ends, if that is known.
-	AuthorityRateLimit = define2("authority_rate_limit", text("error"), at, Message{
+	AuthorityRateLimit = define2("authority_rate_limit", text("error"), unworded(at), Message{
 		Text:   "the certificate authority has had too many requests ({error})",
 		Advice: "wait until the time that it names, or else for an hour",
 	})

@@ -16,11 +16,11 @@ var (
 
 // What may keep a link or a login from working. Nodes is the machine that serves it.
 var (
-	SiteOnlyMachine = define1("site_only_machine", text("url"), Message{
+	SiteOnlyMachine = define1("site_only_machine", unworded(text("url")), Message{
 		Text:   "only this machine can open that address",
 		Advice: "for other devices, run `lockstep public on HOST`, or `lockstep public on --lan` for your home network",
 	})
-	SiteOnlyNetwork = define1("site_only_network", text("url"), Message{
+	SiteOnlyNetwork = define1("site_only_network", unworded(text("url")), Message{
 		Text:   "only devices on your home network or VPN can open that address",
 		Advice: "for links that open anywhere, run `lockstep public on HOST` on a machine that stays on",
 	})
@@ -35,7 +35,7 @@ var (
 	SiteBehind = define1("site_behind", node, Message{
 		Text: "{node} has not heard of it yet, so it works only once that machine has caught up",
 	})
-	SiteStillCopying = define2("site_still_copying", folder, nodes, Message{
+	SiteStillCopying = define2("site_still_copying", unworded(folder), nodes, Message{
 		Text:   "{nodes} does not have all of these files yet, and gets them from your other machines",
 		Advice: "leave this machine on until `lockstep status` shows that they are copied",
 	})
@@ -52,7 +52,7 @@ var (
 // Notices for the owner of a shared folder.
 var (
 	// folder: one of the device's. count: always 1.
-	DeviceSuspended = define3("device_suspended", folder, text("share"), count, Message{
+	DeviceSuspended = define3("device_suspended", folder, text("share"), unworded(count), Message{
 		Text:   "the device {share:quoted} is suspended because of a recovery or a machine's removal",
 		Advice: "if it should still have access, run `lockstep share set {folder} {share:plain} --resume`",
 	})
@@ -61,6 +61,7 @@ var (
 		Text:     "{count} shares are suspended because of a recovery or a machine's removal",
 		Singular: "the share of {folder} with {share:quoted} is suspended because of a recovery or a machine's removal",
 		Advice:   "check `lockstep share ls`, and resume what you still want with `lockstep share set {folder} {share:plain} --resume`",
+		SetLater: []string{"count"},
 	})
 	ShareReplaced = define3("share_replaced", folder, path, text("share"), Message{
 		Text:   "{path} in {folder} may have been replaced, so its share {share:quoted} is suspended",

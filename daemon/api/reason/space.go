@@ -16,69 +16,85 @@ var (
 	SpaceReflinked = define("space_reflinked", Message{
 		Text: "{bytes} of {folder} is stored as reflinks, which take no extra space until the files change; " +
 			"they protect against overwriting, but not against a damaged disk",
+		SetLater: []string{"bytes"},
 	})
 	SpaceOlder = define("space_older", Message{
 		Text: "older versions of {folder} take {bytes}",
 		Advice: "to keep them for a shorter time, see `lockstep folder retention --help`, " +
 			"and to erase one file's, `lockstep history purge --help`; " + afterCheckpoint,
+		SetLater: []string{"bytes"},
 	})
 	SpaceCached = define("space_cached", Message{
 		Text: "this machine leaves the history of {folder} to others, but still has {bytes} of it",
 		Advice: "once they have it, `lockstep history gc` frees what this machine does not need for undo, " +
 			"and `lockstep history gc --now` also what checkpoints hold; " +
 			"to keep less, lower cache_size with `lockstep config set`",
+		SetLater: []string{"bytes"},
 	})
 	SpaceCopy = define("space_copy", Message{
-		Text: textStoredCopy + ", from which they can be restored if they are overwritten",
+		Text:     textStoredCopy + ", from which they can be restored if they are overwritten",
+		SetLater: []string{"bytes"},
 	})
 	// nodes: the remaining keepers.
 	SpaceCopyAuto = define1("space_copy_auto", nodes, Message{
 		Text: textStoredCopy,
 		Advice: "to leave it and the older versions to {nodes}, run `lockstep folder set {folder} copies=auto`; " +
 			afterCheckpoint,
+		SetLater: []string{"bytes"},
 	})
 	// nodes: the other keepers.
 	SpaceCopyPinned = define1("space_copy_pinned", nodes, Message{
 		Text: textStoredCopy,
 		Advice: "to leave it and the older versions to {nodes}, run `lockstep folder set {folder} history=auto`; " +
 			afterCheckpoint,
+		SetLater: []string{"bytes"},
 	})
 	// node: the machine to mark.
 	SpaceCopyServer = define1("space_copy_server", node, Message{
 		Text: textStoredCopy,
 		Advice: "if {node} stays on, it can store that instead: run `lockstep machine set {node:plain} server=true`, " +
 			"then look at `lockstep status --space` again",
+		SetLater: []string{"bytes"},
 	})
 	SpaceCopyUpgrade = define("space_copy_upgrade", Message{
 		Text: textStoredCopy,
 		Advice: "a machine that stays on can store that instead: upgrade all machines, run `lockstep machine upgrade finish`, " +
 			"then look at `lockstep status --space` again",
+		SetLater: []string{"bytes"},
 	})
 	SpaceCopyReflink = define("space_copy_reflink", Message{
-		Text:   textStoredCopy,
-		Advice: "to let it share its space with the large files, upgrade all machines and run `lockstep machine upgrade finish`",
+		Text:     textStoredCopy,
+		Advice:   "to let it share its space with the large files, upgrade all machines and run `lockstep machine upgrade finish`",
+		SetLater: []string{"bytes"},
 	})
 	// nodes: the successors.
 	SpaceCopyHandover = define1("space_copy_handover", nodes, Message{
-		Text:   textStoredCopy + ", which is being handed over to {nodes}",
-		Advice: afterCheckpoint,
+		Text:     textStoredCopy + ", which is being handed over to {nodes}",
+		Advice:   afterCheckpoint,
+		SetLater: []string{"bytes"},
 	})
 	// nodes: the other candidates.
 	SpaceLeave = define1("space_leave", nodes, Message{
-		Text:   textInTheWay,
-		Advice: "to leave it to {nodes}, run `lockstep folder set {folder} history=thin`; " + afterHandover,
+		Text:     textInTheWay,
+		Advice:   "to leave it to {nodes}, run `lockstep folder set {folder} history=thin`; " + afterHandover,
+		SetLater: []string{"bytes"},
 	})
 	// count: the copies that remain.
 	SpaceLeaveFewer = define2("space_leave_fewer", nodes, count, Message{
 		Text: textInTheWay,
 		Advice: "to leave it to {nodes} and accept fewer copies, " +
 			"run `lockstep folder set {folder} history=thin copies={count:plain}`; " + afterHandover,
+		SetLater: []string{"bytes"},
 	})
 	SpaceNowhereElse = define("space_nowhere_else", Message{
-		Text:   textInTheWay + ", and no other machine can store it",
-		Advice: "sync the whole folder on a machine with more room, then look at `lockstep status --space` again",
+		Text:     textInTheWay + ", and no other machine can store it",
+		Advice:   "sync the whole folder on a machine with more room, then look at `lockstep status --space` again",
+		SetLater: []string{"bytes"},
 	})
-	SpaceAwaited    = define("space_awaited", Message{Text: "{bytes} of {folder} has yet to arrive, and is not counted"})
+	SpaceAwaited = define("space_awaited", Message{
+		Text:     "{bytes} of {folder} has yet to arrive, and is not counted",
+		SetLater: []string{"bytes"},
+	})
 	SpaceAwaitsRoom = define2("space_awaits_room", folder, bytes, Message{
 		Text:   "{bytes} of {folder} has not arrived, because the disk has no room for it",
 		Advice: "free that much, or sync only some paths with `lockstep folder set {folder} only=PATTERNS`",

@@ -34,7 +34,7 @@ var (
 		Singular: "only one copy of the history of {folder} is planned",
 		Advice:   "run `lockstep folder set {folder} copies={total}`",
 	})
-	CopiesImpossible = define3("copies_impossible", folder, count, total, Message{
+	CopiesImpossible = define3("copies_impossible", folder, unworded(count), total, Message{
 		Text: "too few machines can store {total} copies of the history of {folder}",
 		Advice: "to add a copy, sync the whole folder on another machine or run `lockstep backup add`; " +
 			"then run `lockstep folder set {folder} copies={total}`",
@@ -59,6 +59,7 @@ var (
 	VersionsUnstored = define("versions_unstored", Message{
 		Text:     "{count} versions ({bytes}), starting with {path}, have no stored copy and are lost if you overwrite them",
 		Singular: "a version of {path} ({bytes}) has no stored copy and is lost if you overwrite it",
+		SetLater: []string{"path", "count", "bytes"},
 	})
 	KeepersFull = define1("keepers_full", nodes, Message{
 		Text:     "{nodes} have no room for history",
@@ -133,13 +134,15 @@ var (
 	})
 	// bytes: free. seconds: until the disk is full.
 	HistoryFillsDisk = define2("history_fills_disk", bytes, seconds, Message{
-		Text:   "the disk of {path:plain} has only {bytes} free, and history will fill it in about {seconds}",
-		Advice: hintShrinkHistory,
+		Text:     "the disk of {path:plain} has only {bytes} free, and history will fill it in about {seconds}",
+		Advice:   hintShrinkHistory,
+		SetLater: []string{"path"},
 	})
 	// bytes: free. totalBytes: of history.
 	HistoryCrowdsDisk = define2("history_crowds_disk", bytes, totalBytes, Message{
-		Text:   "the disk of {path:plain} has only {bytes} free, and history takes {total_bytes} of it",
-		Advice: hintShrinkHistory,
+		Text:     "the disk of {path:plain} has only {bytes} free, and history takes {total_bytes} of it",
+		Advice:   hintShrinkHistory,
+		SetLater: []string{"path"},
 	})
 	// bytes: of history.
 	HistoryBlocksFiles = define2("history_blocks_files", folder, bytes, Message{

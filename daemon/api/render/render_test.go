@@ -2,6 +2,7 @@ package render
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,42 @@ func TestEveryCodeRenders(t *testing.T) {
 			}
 			if got := Advice(reason.Errorf(r, "failed")); strings.ContainsAny(got, "{}\n") {
 				t.Errorf("code %s with count %d has the advice %q", code, count, got)
+			}
+		}
+	}
+}
+
+// optionalFields has the placeholders that need no parameter, with the fields that each may read.
+var optionalFields = map[string][]string{
+	"folder": {"folder", "title"}, // Reason.InFolder adds the folder to any reason.
+	"author": {"nodes"},
+	"maker":  {"nodes"},
+	"when":   {"nodes", "time"},
+	"copy":   {"time"},
+	"pause":  {"folder", "time"},
+	"voters": {"nodes", "count"},
+}
+
+// Without its parameter, a placeholder would silently show a zero or an empty name.
+func TestPlaceholdersMatchParameters(t *testing.T) {
+	for _, code := range reason.Codes() {
+		m, _ := code.Message()
+		declared := code.WordedFields()
+		used := []string{"cause"} // Hint falls back on the advice of the cause.
+		for _, p := range placeholder.FindAllString(m.Text+m.Singular+m.Advice, -1) {
+			name, _, _ := strings.Cut(strings.Trim(p, "{}"), ":")
+			if fields, optional := optionalFields[name]; optional {
+				used = append(used, fields...)
+				continue
+			}
+			used = append(used, name)
+			if !slices.Contains(declared, name) {
+				t.Errorf("code %s has the placeholder %s, which names no parameter", code, p)
+			}
+		}
+		for _, field := range declared {
+			if !slices.Contains(used, field) {
+				t.Errorf("code %s does not use its parameter in the field %q; remove it, or mark it as unworded", code, field)
 			}
 		}
 	}
