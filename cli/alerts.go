@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -44,16 +45,16 @@ func runAlerts(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, st.Alerts)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, st.Alerts)
 	}
 	if len(st.Alerts) == 0 {
-		_, err := fmt.Fprintln(a.out.stderr, "no alerts")
+		_, err := fmt.Fprintln(a.out.Stderr, "no alerts")
 		return err
 	}
 	var text strings.Builder
 	writeAlerts(&text, st.Alerts)
-	_, err = io.WriteString(a.out.stdout, text.String())
+	_, err = io.WriteString(a.out.Stdout, text.String())
 	return err
 }
 
@@ -74,10 +75,10 @@ func runDismiss(ctx context.Context, a *app, args []string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "dismissed %s on this machine\n", plural(uint64(res.Dismissed), "alert", "alerts"))
+	_, err = fmt.Fprintf(a.out.Stdout, "dismissed %s on this machine\n", output.Plural(uint64(res.Dismissed), "alert", "alerts"))
 	return err
 }
 
@@ -102,9 +103,9 @@ func writeAlerts(w *strings.Builder, alerts []api.Alert) {
 		if alert.Activity {
 			label += " (activity)"
 		}
-		wrap(w, "", 2, label+": "+oneLine(alert.Message))
+		output.Wrap(w, "", 2, label+": "+output.OneLine(alert.Message))
 		if alert.Hint != "" {
-			wrap(w, "  ", 2, oneLine(alert.Hint))
+			output.Wrap(w, "  ", 2, output.OneLine(alert.Hint))
 		}
 	}
 	fmt.Fprintln(w, "dismiss alerts on this machine with `lockstep alerts dismiss`")

@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/cli/autostart"
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/cli/tray"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -238,14 +239,14 @@ func (s *autostarter) addToDesktop(ctx context.Context) error {
 func (s *autostarter) removeFromDesktop() error {
 	d := s.desktop()
 	if d.StartsAtLogin() {
-		s.app.out.notice("Lockstep no longer starts when you log in")
+		s.app.out.Notice("Lockstep no longer starts when you log in")
 	}
 	return errors.Join(d.RemoveLoginEntry(), d.RemoveFiles(desktopfiles.Share()))
 }
 
 // offer asks on a terminal whether to turn autostart on. It returns false if nobody can answer.
 func (s *autostarter) offer(ctx context.Context) (bool, error) {
-	if !s.app.prompt.shouldAsk() || s.app.out.json {
+	if !s.app.prompt.ShouldAsk() || s.app.out.JSON {
 		return false, nil
 	}
 	if isBelow(s.home, os.TempDir()) { // An experiment must not take the place of the real machine's service.
@@ -254,7 +255,7 @@ func (s *autostarter) offer(ctx context.Context) (bool, error) {
 	if now := s.inspect(ctx); now.State != api.AutostartOff || !now.CanChange {
 		return false, nil
 	}
-	return s.app.prompt.askDefaultYes(ctx, "Start Lockstep automatically, so that it keeps syncing after a reboot?")
+	return s.app.prompt.AskDefaultYes(ctx, "Start Lockstep automatically, so that it keeps syncing after a reboot?")
 }
 
 // advice says whether the daemon starts automatically, or else how to make it.
@@ -278,7 +279,7 @@ func (s *autostarter) advice(ctx context.Context) string {
 func (s *autostarter) finishSetUp(ctx context.Context, wanted bool) string {
 	if wanted {
 		if err := s.turnOn(ctx); err != nil {
-			fmt.Fprintf(s.app.out.stderr, "warning: could not set up autostart: %s\n", oneLine(api.ErrorText(err)))
+			fmt.Fprintf(s.app.out.Stderr, "warning: could not set up autostart: %s\n", output.OneLine(api.ErrorText(err)))
 		}
 	}
 	return s.advice(ctx)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -83,22 +84,22 @@ func runBackupTest(ctx context.Context, a *app, name, keyFile string) error {
 	if err != nil {
 		return err
 	}
-	bar := a.out.progress("testing the backup")
+	bar := a.out.StartProgress("testing the backup")
 	res, err := api.OpRemoteTest.Call(ctx, svc, api.RemoteTestRequest{Name: name, Key: key})
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		err = printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		err = output.PrintJSON(a.out.Stdout, res)
 	} else {
-		_, err = fmt.Fprintf(a.out.stdout, "the recovery key works\nrestored a sample of %s (%s) from the copy of %s\n",
-			plural(uint64(res.Files), "file", "files"), size(res.Bytes), formatTime(res.Saved))
+		_, err = fmt.Fprintf(a.out.Stdout, "the recovery key works\nrestored a sample of %s (%s) from the copy of %s\n",
+			output.Plural(uint64(res.Files), "file", "files"), output.Size(res.Bytes), output.Time(res.Saved))
 	}
 	const hint = "let the backup catch up if `lockstep backup ls` says that it is behind; otherwise run `lockstep history verify --repair`"
 	switch {
 	case len(res.Failed) > 0:
-		return api.Errorf(api.CodeProblems, "the backup cannot restore %s", printable(strings.Join(res.Failed, ", "))).WithHint(hint)
+		return api.Errorf(api.CodeProblems, "the backup cannot restore %s", output.Printable(strings.Join(res.Failed, ", "))).WithHint(hint)
 	case res.Outdated:
 		return api.Errorf(api.CodeProblems, "the newest copy in the backup is damaged, so an older one was tested").WithHint(hint)
 	}

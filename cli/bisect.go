@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/cli/bisect"
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/client/restore"
 	"github.com/lockstep-sync/lockstep/internal/procgroup"
@@ -161,7 +162,7 @@ func (b *bisector) revision(t api.Target, text string) (c api.ShowCommit, err er
 	if err == nil && c.Queued != "" {
 		err = fmt.Errorf("bisect: %q is not committed yet; choose a numbered revision from `lockstep log`", text)
 	}
-	b.a.out.notice(c.Notice)
+	b.a.out.Notice(c.Notice)
 	return c, err
 }
 
@@ -217,7 +218,7 @@ func (b *bisector) createScratch(parent string) error {
 			root = f.Path
 		}
 		if f.Path != "" && strings.HasPrefix(parent+string(filepath.Separator), f.Path+string(filepath.Separator)) {
-			return badUsage("bisect: --scratch %s is in the synced folder %q; choose a directory that is not synced", printable(parent), f.Name)
+			return badUsage("bisect: --scratch %s is in the synced folder %q; choose a directory that is not synced", output.Printable(parent), f.Name)
 		}
 	}
 	b.scratch, err = restore.NewScratch(b.svc, parent, b.res.Folder, root)
@@ -262,9 +263,9 @@ func (b *bisector) search(s *bisect.Search) error {
 
 // testRevision runs the command on a revision.
 func (b *bisector) testRevision(rev uint64) (bisect.Verdict, error) {
-	bar := b.a.out.progress("bisect")
-	err := b.scratch.Checkout(b.ctx, b.res.Folder, rev, bar.showRestore)
-	bar.stop()
+	bar := b.a.out.StartProgress("bisect")
+	err := b.scratch.Checkout(b.ctx, b.res.Folder, rev, showRestore(bar))
+	bar.Stop()
 	if err != nil {
 		return "", err
 	}
@@ -284,9 +285,9 @@ func (b *bisector) testRevision(rev uint64) (bisect.Verdict, error) {
 func (b *bisector) printStep(s *bisect.Search) {
 	last, left := b.res.Steps[len(b.res.Steps)-1], ""
 	if n := uint64(s.Remaining()); n > 0 {
-		left = fmt.Sprintf("; %s left, about %s", plural(n, "revision", "revisions"), plural(uint64(bits.Len64(n)), "step", "steps"))
+		left = fmt.Sprintf("; %s left, about %s", output.Plural(n, "revision", "revisions"), output.Plural(uint64(bits.Len64(n)), "step", "steps"))
 	}
-	fmt.Fprintf(b.a.out.stderr, "bisect: %s@%d: %s (exit %d)%s\n", b.res.Folder, last.Revision, last.Verdict, last.ExitCode, left)
+	fmt.Fprintf(b.a.out.Stderr, "bisect: %s@%d: %s (exit %d)%s\n", b.res.Folder, last.Revision, last.Verdict, last.ExitCode, left)
 }
 
 // killAfter is the grace period between asking the command to stop and killing it.
@@ -296,15 +297,15 @@ const killAfter = 5 * time.Second
 func (b *bisector) run() (int, error) {
 	cmd := exec.CommandContext(b.ctx, b.command[0], b.command[1:]...)
 	cmd.Dir = b.scratch.Dir()
-	cmd.Stdout = b.a.out.stderr
-	cmd.Stderr = b.a.out.stderr
+	cmd.Stdout = b.a.out.Stderr
+	cmd.Stderr = b.a.out.Stderr
 	cmd.WaitDelay = killAfter
 	procgroup.Set(cmd)
 	if err := cmd.Start(); err != nil {
 		if b.ctx.Err() != nil {
 			return 0, context.Cause(b.ctx)
 		}
-		fmt.Fprintf(b.a.out.stderr, "bisect: %s\n", oneLine(err.Error()))
+		fmt.Fprintf(b.a.out.Stderr, "bisect: %s\n", output.OneLine(err.Error()))
 		return 127, nil // the shell's "not found"; the program may exist in other revisions
 	}
 	defer procgroup.Kill(cmd)
@@ -324,8 +325,8 @@ func (b *bisector) run() (int, error) {
 func (b *bisector) print() error {
 	r := b.res
 	var err error
-	if b.a.out.json {
-		err = printJSON(b.a.out.stdout, r)
+	if b.a.out.JSON {
+		err = output.PrintJSON(b.a.out.Stdout, r)
 	} else {
 		err = b.printCulprit()
 	}
@@ -342,13 +343,13 @@ func (b *bisector) printCulprit() error {
 	if len(r.Suspects) > 1 {
 		return nil // the caller returns an error that lists the candidates
 	}
-	fmt.Fprintf(b.a.out.stdout, "%s@%d is the first bad revision\n\n", r.Folder, r.Bad)
+	fmt.Fprintf(b.a.out.Stdout, "%s@%d is the first bad revision\n\n", r.Folder, r.Bad)
 	if err := runShow(b.ctx, b.a, api.ShowRequest{Target: api.Target{Folder: r.Folder}, Rev: revNumber(r.Bad)}); err != nil {
 		return err
 	}
 	if r.Pruned > 0 {
-		_, err := fmt.Fprintf(b.a.out.stdout, "\nthe cause may also be in %s pruned just before it; `%s` shows the combined changes\n",
-			plural(r.Pruned, "revision", "revisions"), shell.Commandf("lockstep history diff %s@%d @%d", r.Folder, r.Good, r.Bad))
+		_, err := fmt.Fprintf(b.a.out.Stdout, "\nthe cause may also be in %s pruned just before it; `%s` shows the combined changes\n",
+			output.Plural(r.Pruned, "revision", "revisions"), shell.Commandf("lockstep history diff %s@%d @%d", r.Folder, r.Good, r.Bad))
 		return err
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -48,11 +49,11 @@ func runCheckpoints(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, list)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, list)
 	}
 	if len(list) == 0 {
-		a.out.notice("this machine has no checkpoints; your other machines may have some")
+		a.out.Notice("this machine has no checkpoints; your other machines may have some")
 		return nil
 	}
 	var text strings.Builder
@@ -60,12 +61,12 @@ func runCheckpoints(ctx context.Context, a *app) error {
 		writeCheckpoint(&text, c)
 	}
 	writeRestoreSteps(&text, list)
-	_, err = io.WriteString(a.out.stdout, text.String())
+	_, err = io.WriteString(a.out.Stdout, text.String())
 	return err
 }
 
 func writeCheckpoint(w *strings.Builder, c api.Checkpoint) {
-	line := func(label, text string) { fmt.Fprintf(w, "  %-8s %s\n", label, printable(text)) }
+	line := func(label, text string) { fmt.Fprintf(w, "  %-8s %s\n", label, output.Printable(text)) }
 	fmt.Fprintln(w, c.Name)
 	for _, cause := range c.Causes {
 		why := cause.Why
@@ -77,22 +78,22 @@ func writeCheckpoint(w *strings.Builder, c api.Checkpoint) {
 	if c.Share != "" {
 		line("share", c.Share)
 	}
-	line("taken", formatTime(c.Taken))
+	line("taken", output.Time(c.Taken))
 	if c.Expires == nil {
 		line("expires", "never")
 	} else {
-		line("expires", formatTime(*c.Expires))
+		line("expires", output.Time(*c.Expires))
 	}
 	if c.Size == nil {
 		line("size", "unknown")
 	} else {
-		line("size", size(*c.Size))
+		line("size", output.Size(*c.Size))
 	}
 	for _, f := range c.Folders {
-		line("folder", fmt.Sprintf("%s, up to revision %d of %s", f.Name, f.HeadRevision, formatTime(f.HeadTime)))
+		line("folder", fmt.Sprintf("%s, up to revision %d of %s", f.Name, f.HeadRevision, output.Time(f.HeadTime)))
 	}
 	if c.Error != "" {
-		line("error", oneLine(c.Error))
+		line("error", output.OneLine(c.Error))
 	}
 	fmt.Fprintln(w)
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/cli/prompt"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
@@ -57,8 +59,8 @@ func System() Deps {
 // app holds the parts that commands are built from, for one invocation.
 type app struct {
 	env      *environment
-	out      *printer
-	prompt   *prompter
+	out      *output.Printer
+	prompt   *prompt.Asker
 	daemon   *connector
 	complete *completer
 	node     Node
@@ -73,8 +75,8 @@ func newApp(d Deps) *app {
 	env.service = daemon.service
 	return &app{
 		env:      env,
-		out:      &printer{stdin: d.In, stdout: d.Out, stderr: d.Err, getenv: d.Getenv},
-		prompt:   &prompter{stdin: d.In, stderr: d.Err},
+		out:      &output.Printer{Stdin: d.In, Stdout: d.Out, Stderr: d.Err, Getenv: d.Getenv},
+		prompt:   &prompt.Asker{Stdin: d.In, Stderr: d.Err},
 		daemon:   daemon,
 		complete: &completer{env: env, daemon: daemon},
 		node:     d.Node,
@@ -98,7 +100,7 @@ func Main(ctx context.Context, d Deps, args []string) int {
 			err = api.Errorf(api.CodeNotRunning, "the daemon is not running: %w", old)
 		}
 	}
-	printError(a.out.stderr, err)
+	printError(a.out.Stderr, err)
 	return exitCode(err)
 }
 
@@ -121,11 +123,11 @@ change becomes a numbered revision that you can look at or take back.
 	}
 	root.Version = a.node.Version
 	root.SetVersionTemplate(versionLine(a) + "\n")
-	root.SetOut(a.out.stdout)
-	root.SetErr(a.out.stderr)
+	root.SetOut(a.out.Stdout)
+	root.SetErr(a.out.Stderr)
 	f := root.PersistentFlags()
 	f.StringVar(&a.env.homeFlag, "home", "", "use `DIR` as Lockstep's home directory (settings and history)\n(default: $LOCKSTEP_HOME or the XDG data directory)")
-	f.BoolVar(&a.out.json, "json", false, "print the result as JSON")
+	f.BoolVar(&a.out.JSON, "json", false, "print the result as JSON")
 	addGroup := func(id, title string, cmds ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})
 		for _, cmd := range cmds {
@@ -205,4 +207,9 @@ func requireSubcommand(cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.RunE = func(*cobra.Command, []string) error { return nil } // unreachable: Args always fails
 	return cmd
+}
+
+// addYesFlag adds --yes to a command that may ask for confirmation.
+func addYesFlag(a *app, cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask before merging or sharing existing files")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/lockfile"
 )
@@ -73,7 +74,7 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 	child.Stdin = os.Stdin
 	child.Stdout = os.Stdout
 	child.Stderr = os.Stderr
-	if a.out.json {
+	if a.out.JSON {
 		child.Stdout = os.Stderr
 	}
 	lock, err := lockfile.Create(home, api.TransactionLockPattern, child)
@@ -108,7 +109,7 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 // abortTransaction reports what became of a transaction whose command failed. Its lock must be closed.
 func abortTransaction(ctx context.Context, a *app, svc api.Service, r api.TransactionRequest, res api.TransactionResult, failure error) error {
 	if !lockfile.Abandon(string(r.Lock)) {
-		fmt.Fprintf(a.out.stderr, "waiting for the command's background processes, which have %s open\n", printable(string(r.Lock)))
+		fmt.Fprintf(a.out.Stderr, "waiting for the command's background processes, which have %s open\n", output.Printable(string(r.Lock)))
 	}
 	consequence := "do not edit the path yet: it does not sync, and all changes to it, including later ones, will move to .lockstep/reverted; " +
 		"stop the command's background processes, close its databases, and run `lockstep wait`"
@@ -123,18 +124,18 @@ func describeDiscard(res api.TransactionResult) string {
 	if res.DiscardedDir == "" {
 		return "the path returns to the latest revision"
 	}
-	return "the path returns to the latest revision, and the discarded files are in " + printable(res.DiscardedDir)
+	return "the path returns to the latest revision, and the discarded files are in " + output.Printable(res.DiscardedDir)
 }
 
 // reportTransaction prints a result. If that is a failure, it returns an error that ends with consequence.
 func reportTransaction(a *app, target api.Target, res api.TransactionResult, consequence string) (err error) {
 	switch {
-	case a.out.json:
-		err = printJSON(a.out.stdout, res)
+	case a.out.JSON:
+		err = output.PrintJSON(a.out.Stdout, res)
 	case res.Revision != 0:
-		_, err = fmt.Fprintf(a.out.stdout, "committed %s to %s as revision %d\n", plural(uint64(res.Changes), "change", "changes"), res.Folder, res.Revision)
+		_, err = fmt.Fprintf(a.out.Stdout, "committed %s to %s as revision %d\n", output.Plural(uint64(res.Changes), "change", "changes"), res.Folder, res.Revision)
 	case res.Committed:
-		_, err = fmt.Fprintf(a.out.stdout, "nothing changed under %s, so there is no new revision\n", printable(fmt.Sprint(target)))
+		_, err = fmt.Fprintf(a.out.Stdout, "nothing changed under %s, so there is no new revision\n", output.Printable(fmt.Sprint(target)))
 	}
 	if res.Committed {
 		return err

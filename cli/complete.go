@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -177,7 +178,7 @@ var errCompletionLimit = errors.New("enough")
 // conflictIDs lists the open conflicts. Shells show the text after the tab as a description.
 func conflictIDs(ctx context.Context, svc api.Service) (out []string, err error) {
 	err = api.OpConflicts.Call(ctx, svc, api.ConflictsRequest{}, func(c api.Conflict) error {
-		out = append(out, c.ID+"\t"+printable(c.Path))
+		out = append(out, c.ID+"\t"+output.Printable(c.Path))
 		if len(out) == maxCompletions {
 			return errCompletionLimit
 		}
@@ -224,7 +225,7 @@ func (c *completer) revisionsOf(ctx context.Context, svc api.Service, path strin
 			return nil, err
 		}
 		for _, tag := range tags {
-			out = append(out, fmt.Sprintf("%s@%s\trevision %d, committed %s", path, tag.Name, tag.Revision, formatTime(tag.RevisionTime)))
+			out = append(out, fmt.Sprintf("%s@%s\trevision %d, committed %s", path, tag.Name, tag.Revision, output.Time(tag.RevisionTime)))
 		}
 		out = append(out, fmt.Sprintf("%s@head\trevision %d", path, f.HeadRevision))
 		wholeFolder := t.Folder == f.Name && t.Rel == ""

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -76,7 +77,7 @@ func TestCompletion(t *testing.T) {
 		return api.FolderSettings{Settings: []api.FolderSetting{{Key: "conflicts", Values: "copy|history"}, {Key: "only", Values: "PATTERN,..."}}}, nil
 	})
 	const moreOnly = ":6"
-	v1, w4 := "\trevision 3, committed "+formatTime(time.Time{}), "\trevision 4, committed "+formatTime(time.Time{})
+	v1, w4 := "\trevision 3, committed "+output.Time(time.Time{}), "\trevision 4, committed "+output.Time(time.Time{})
 	for line, want := range map[string][]string{
 		"rollback docs@":              {"docs@v1" + v1, "docs@w" + w4, "docs@head\trevision 12", "docs@head~1\trevision 11", noFiles},
 		"rollback docs@v":             {"docs@v1" + v1, noFiles},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -22,7 +23,7 @@ the defaults. An invalid config.toml is reported with its line number.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if sample {
-				_, err := fmt.Fprint(a.out.stdout, node.SampleSettings())
+				_, err := fmt.Fprint(a.out.Stdout, node.SampleSettings())
 				return err
 			}
 			return runConfig(a)
@@ -75,15 +76,15 @@ func runConfig(a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, report.object())
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, report.object())
 	}
 	return printConfig(a, report)
 }
 
 // object returns the output of `config --json`.
-func (r configReport) object() jsonObject {
-	object := jsonObject{{"path", r.path}, {"exists", r.exists}}
+func (r configReport) object() output.JSONObject {
+	object := output.JSONObject{{Key: "path", Value: r.path}, {Key: "exists", Value: r.exists}}
 	for _, s := range r.settings.Values() {
 		saved, isSaved := r.saved[s.Key]
 		switch {
@@ -92,18 +93,18 @@ func (r configReport) object() jsonObject {
 			if len(r.advertise) > 0 {
 				first = r.advertise[0]
 			}
-			object = append(object, jsonMember{"advertise", first}, jsonMember{"advertise_all", r.advertise})
+			object = append(object, output.JSONMember{Key: "advertise", Value: first}, output.JSONMember{Key: "advertise_all", Value: r.advertise})
 		case isSaved:
-			object = append(object, jsonMember{s.JSONKey, saved})
+			object = append(object, output.JSONMember{Key: s.JSONKey, Value: saved})
 		default:
-			object = append(object, jsonMember{s.JSONKey, s.JSON})
+			object = append(object, output.JSONMember{Key: s.JSONKey, Value: s.JSON})
 		}
 	}
 	return object
 }
 
 func printConfig(a *app, report configReport) error {
-	t := newTable("KEY", "VALUE", "SOURCE")
+	t := output.NewTable("KEY", "VALUE", "SOURCE")
 	hasPublicSettings := false
 	for _, s := range report.settings.Values() {
 		if s.Hidden {
@@ -123,15 +124,15 @@ func printConfig(a *app, report configReport) error {
 		case isSaved:
 			from = "saved state"
 		}
-		t.add(s.Key, printable(value), from)
+		t.Add(s.Key, output.Printable(value), from)
 	}
-	if err := t.print(a.out.stdout); err != nil {
+	if err := t.Print(a.out.Stdout); err != nil {
 		return err
 	}
 	if hasPublicSettings {
-		fmt.Fprint(a.out.stdout, "\nfor how links and logins are served, see `lockstep public status`\n")
+		fmt.Fprint(a.out.Stdout, "\nfor how links and logins are served, see `lockstep public status`\n")
 	}
-	_, err := fmt.Fprint(a.out.stdout, "\nto change one, run `lockstep config set KEY VALUE`\n"+
+	_, err := fmt.Fprint(a.out.Stdout, "\nto change one, run `lockstep config set KEY VALUE`\n"+
 		"`lockstep config --sample` explains them\n")
 	return err
 }
@@ -151,24 +152,24 @@ func runPaths(a *app) error {
 		return err
 	}
 	p := node.Paths(home)
-	if a.out.json {
-		return printJSON(a.out.stdout, struct {
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, struct {
 			node.PathSet
 			Logs string `json:"logs"`
 		}{p, "stderr"})
 	}
-	t := newTable("ITEM", "LOCATION")
+	t := output.NewTable("ITEM", "LOCATION")
 	for _, row := range [][2]string{
 		{"home", p.Home}, {"settings", p.Config}, {"saved state", p.Node}, {"private key", p.Identity}, {"socket", p.Socket},
 		{"metadata", p.Metadata}, {"raft log", p.Raft}, {"local index", p.Local}, {"chunks", p.Chunks},
 		{"log file", p.LogFile}, {"crash log", p.CrashLog},
 	} {
-		where := printable(row[1])
+		where := output.Printable(row[1])
 		if _, err := os.Lstat(row[1]); errors.Is(err, os.ErrNotExist) {
 			where += "  (does not exist)"
 		}
-		t.add(row[0], where)
+		t.Add(row[0], where)
 	}
-	t.add("logs", "stderr unless detached; systemd: journalctl --user -u lockstep")
-	return t.print(a.out.stdout)
+	t.Add("logs", "stderr unless detached; systemd: journalctl --user -u lockstep")
+	return t.Print(a.out.Stdout)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/node"
@@ -81,10 +82,10 @@ func runConfigGet(a *app, key string) error {
 		setting.Text = saved
 		setting.JSON = saved
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, jsonObject{{"key", key}, {"value", setting.JSON}, {"default", setting.IsDefault}})
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, output.JSONObject{{Key: "key", Value: key}, {Key: "value", Value: setting.JSON}, {Key: "default", Value: setting.IsDefault}})
 	}
-	_, err = fmt.Fprintln(a.out.stdout, printable(setting.Text))
+	_, err = fmt.Fprintln(a.out.Stdout, output.Printable(setting.Text))
 	return err
 }
 
@@ -129,8 +130,8 @@ func runConfigSet(ctx context.Context, a *app, key string, words []string) error
 	case unknown != nil, err == nil && setting.AtOnce:
 		applies, advice = appliesNow, ""
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, jsonObject{{"key", key}, {"value", setting.JSON}, {"applies", applies}})
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, output.JSONObject{{Key: "key", Value: key}, {Key: "value", Value: setting.JSON}, {Key: "applies", Value: applies}})
 	}
 	outcome := key + " is now " + setting.Text
 	switch {
@@ -139,7 +140,7 @@ func runConfigSet(ctx context.Context, a *app, key string, words []string) error
 	case setting.Text == "":
 		outcome = key + " has its default again"
 	}
-	_, err = fmt.Fprintln(a.out.stdout, printable(outcome)+advice)
+	_, err = fmt.Fprintln(a.out.Stdout, output.Printable(outcome)+advice)
 	return err
 }
 

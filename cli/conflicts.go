@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
@@ -50,19 +50,21 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		out := jsonArray{w: a.out.stdout}
-		err := api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error { return out.add(c) })
-		if err := a.out.warnIfPartial(err); err != nil {
+	if a.out.JSON {
+		out := output.NewJSONArray(a.out.Stdout)
+		err := api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error { return out.Add(c) })
+		if err := warnIfPartial(a.out, err); err != nil {
 			return err
 		}
-		return out.close()
+		return out.Close()
 	}
 	head := []string{"ID", "KIND", "CURRENT", "OTHER", "SINCE", "PATH"}
 	if r.All {
 		head = []string{"ID", "KIND", "CURRENT", "OTHER", "RESOLUTION", "PATH"}
 	}
-	t, n, open := conflictTable{table: newTable(head...), maxWidth: terminalWidth(a.out.stdout)}, 0, false
+	t := output.NewTable(head...)
+	t.MaxWidth = output.TerminalWidth(a.out.Stdout)
+	n, open := 0, false
 	err = api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error {
 		n++
 		open = open || c.State == "open"
@@ -70,27 +72,27 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 		if r.All {
 			row[4] = formatResolution(c)
 		}
-		return t.addTo(a.out.stdout, append(row, printable(c.Path))...)
+		return t.AddTo(a.out.Stdout, append(row, output.Printable(c.Path))...)
 	})
-	if err := a.out.warnIfPartial(err); err != nil {
+	if err := warnIfPartial(a.out, err); err != nil {
 		return err
 	}
-	defer writeComingConflicts(ctx, a.out.stdout, svc, r.Folder)
+	defer writeComingConflicts(ctx, a.out.Stdout, svc, r.Folder)
 	if n == 0 {
 		what := "no open conflicts\n"
 		if r.All {
 			what = "no conflicts\n"
 		}
-		_, err = io.WriteString(a.out.stdout, what)
+		_, err = io.WriteString(a.out.Stdout, what)
 		return err
 	}
-	if err := t.print(a.out.stdout); err != nil {
+	if err := t.Print(a.out.Stdout); err != nil {
 		return err
 	}
 	if !open {
 		return nil
 	}
-	_, err = io.WriteString(a.out.stdout, `
+	_, err = io.WriteString(a.out.Stdout, `
 inspect: lockstep conflicts show ID
 resolve: lockstep conflicts resolve ID --keep current|other|both
          (or --merge, --tool or --with FILE)
@@ -114,12 +116,12 @@ func writeComingConflicts(ctx context.Context, w io.Writer, svc api.Service, fol
 		unlisted := f.Tentative.EditedOnBothSides
 		for _, p := range f.Tentative.Waiting {
 			if p.Cause.Is(reason.EditedOnBothSides) {
-				fmt.Fprintf(&paths, "  %s:%s\n", f.Name, printable(p.Path))
+				fmt.Fprintf(&paths, "  %s:%s\n", f.Name, output.Printable(p.Path))
 				unlisted--
 			}
 		}
 		if unlisted > 0 {
-			fmt.Fprintf(&paths, "  and %s more in %s\n", count(uint64(unlisted)), f.Name)
+			fmt.Fprintf(&paths, "  and %s more in %s\n", output.Count(uint64(unlisted)), f.Name)
 		}
 	}
 	if paths.Len() == 0 {
@@ -134,48 +136,8 @@ provisional, and each machine keeps its own version.
 `, paths.String())
 }
 
-// conflictTable truncates its last column, the path, to fit rows into maxWidth.
-type conflictTable struct {
-	*table
-	maxWidth int // in terminal columns
-}
-
-func (t conflictTable) addTo(w io.Writer, cells ...string) error {
-	t.add(cells...)
-	if len(t.rows) < blockRows {
-		return nil
-	}
-	return t.print(w)
-}
-
-func (t conflictTable) print(w io.Writer) error {
-	last := 0
-	wide := slices.Clone(t.width)
-	for _, r := range t.rows {
-		last = len(r) - 1
-		for i, c := range r[:last] {
-			if i >= len(wide) {
-				wide = append(wide, 0)
-			}
-			wide[i] = max(wide[i], displayWidth(c))
-		}
-	}
-	left := t.maxWidth
-	for _, n := range wide[:last] {
-		left -= n + 2
-	}
-	for _, r := range t.rows {
-		r[last] = truncateLeft(r[last], max(left, minPathWidth))
-	}
-	return t.table.print(w)
-}
-
-const (
-	// minPathWidth is the minimum width of the path column.
-	minPathWidth = 12
-	// maxNodeWidth is the width to which node names are truncated.
-	maxNodeWidth = 10
-)
+// maxNodeWidth is the width to which node names are truncated.
+const maxNodeWidth = 10
 
 func formatSide(node string, rev uint64) string {
 	switch {
@@ -184,7 +146,7 @@ func formatSide(node string, rev uint64) string {
 	case node == "":
 		return fmt.Sprintf("r%d", rev)
 	}
-	return fmt.Sprintf("%s r%d", truncateRight(node, maxNodeWidth), rev)
+	return fmt.Sprintf("%s r%d", output.Truncate(node, maxNodeWidth), rev)
 }
 
 func formatResolution(c api.Conflict) string {
@@ -193,7 +155,7 @@ func formatResolution(c api.Conflict) string {
 		if kept == api.KeepWith {
 			kept = "file"
 		}
-		return fmt.Sprintf("%s (%s)", kept, truncateRight(c.ResolvedBy, maxNodeWidth))
+		return fmt.Sprintf("%s (%s)", kept, output.Truncate(c.ResolvedBy, maxNodeWidth))
 	}
 	return c.State
 }

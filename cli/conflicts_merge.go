@@ -188,7 +188,7 @@ func (f mergeFiles) edit(ctx context.Context, a *app, command []string, draft me
 	tool.Stdin = os.Stdin
 	tool.Stdout = os.Stdout
 	tool.Stderr = os.Stderr
-	if a.out.json {
+	if a.out.JSON {
 		tool.Stdout = os.Stderr
 	}
 	if err := tool.Run(); err != nil {

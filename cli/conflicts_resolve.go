@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -121,7 +122,7 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 		api.KeepCurrent: "kept the current version",
 		api.KeepOther:   "kept the other version",
 		api.KeepBoth:    "kept both versions",
-		api.KeepWith:    "used the contents of " + printable(o.with),
+		api.KeepWith:    "used the contents of " + output.Printable(o.with),
 	}[r.Keep]
 	return submitResolution(ctx, a, svc, r, with, what)
 }
@@ -129,20 +130,20 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 // submitResolution sends r and reports the result, which what describes.
 func submitResolution(ctx context.Context, a *app, svc api.Service, r api.ResolveRequest, with io.Reader, what string) error {
 	const label = "conflicts resolve"
-	stop := a.out.syncProgress(ctx, svc, label, r.Folder)
+	stop := syncProgress(ctx, a.out, svc, label, r.Folder)
 	res, err := api.OpConflictResolve.Call(ctx, svc, r, with)
 	stop()
 	if err != nil {
 		return err
 	}
-	if a.out.json {
+	if a.out.JSON {
 		if res.Revision != 0 && !res.OnDisk {
 			res.OnDisk = followRevision(ctx, a, svc, label, res.Folder, res.Revision) == ""
 		}
-		return printJSON(a.out.stdout, res)
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	if res.KeptAs != "" {
-		what += "; the copy is now " + printable(res.KeptAs)
+		what += "; the copy is now " + output.Printable(res.KeptAs)
 	}
 	switch {
 	case res.Local:
@@ -150,7 +151,7 @@ func submitResolution(ctx context.Context, a *app, svc api.Service, r api.Resolv
 	case res.Revision != 0:
 		what += fmt.Sprintf(" (revision %d)", res.Revision)
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "resolved %s (%s): %s\n", res.ID, printable(res.Path), what)
+	_, err = fmt.Fprintf(a.out.Stdout, "resolved %s (%s): %s\n", res.ID, output.Printable(res.Path), what)
 	if err == nil && !res.OnDisk {
 		err = reportLocalUpdate(ctx, a, svc, label, res.Folder, res.Revision)
 	}
@@ -176,13 +177,13 @@ func openStable(env *environment, path string) (*stableFile, error) {
 	if !filepath.IsAbs(full) {
 		wd, err := env.getwd()
 		if err != nil {
-			return nil, fmt.Errorf("--with %s: get working directory: %w", printable(path), err)
+			return nil, fmt.Errorf("--with %s: get working directory: %w", output.Printable(path), err)
 		}
 		full = filepath.Join(wd, path)
 	}
 	st, err := os.Stat(full) // stat first, because opening a FIFO would block
 	if err == nil && !st.Mode().IsRegular() {
-		return nil, fmt.Errorf("--with %s: not a regular file", printable(path))
+		return nil, fmt.Errorf("--with %s: not a regular file", output.Printable(path))
 	}
 	var f *os.File
 	if err == nil {
@@ -192,13 +193,13 @@ func openStable(env *environment, path string) (*stableFile, error) {
 		if pe, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pe.Err
 		}
-		return nil, fmt.Errorf("--with %s: %w", printable(path), err)
+		return nil, fmt.Errorf("--with %s: %w", output.Printable(path), err)
 	}
 	if st, err = f.Stat(); err == nil && !st.Mode().IsRegular() {
 		err = errors.New("not a regular file")
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("--with %s: %w", printable(path), err), f.Close())
+		return nil, errors.Join(fmt.Errorf("--with %s: %w", output.Printable(path), err), f.Close())
 	}
 	s := &stableFile{path: path, file: f, stat: st, remaining: st.Size()}
 	if s.remaining == 0 {
@@ -234,7 +235,7 @@ func (s *stableFile) check() error {
 	}
 	st, err := s.file.Stat()
 	if err != nil {
-		return fmt.Errorf("--with %s: %w", printable(s.path), err)
+		return fmt.Errorf("--with %s: %w", output.Printable(s.path), err)
 	}
 	if st.Size() != s.stat.Size() || !st.ModTime().Equal(s.stat.ModTime()) {
 		return s.changed()
@@ -243,5 +244,5 @@ func (s *stableFile) check() error {
 }
 
 func (s *stableFile) changed() error {
-	return fmt.Errorf("--with %s: the file changed while it was read, so the conflict is still open; try again", printable(s.path))
+	return fmt.Errorf("--with %s: the file changed while it was read, so the conflict is still open; try again", output.Printable(s.path))
 }

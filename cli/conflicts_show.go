@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/client/merge"
 	"github.com/lockstep-sync/lockstep/internal/shell"
@@ -48,7 +49,7 @@ type conflictDiff struct {
 }
 
 func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
-	if a.out.json && sideName != "" {
+	if a.out.JSON && sideName != "" {
 		return badUsage("conflicts show: --side prints raw file contents and cannot be combined with --json")
 	}
 	svc, err := a.daemon.service()
@@ -79,8 +80,8 @@ func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, struct {
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, struct {
 			api.ConflictDetail
 			Diffs []conflictDiff `json:"diffs"`
 			Merge merge.State    `json:"merge"`
@@ -118,7 +119,7 @@ func (s *conflictText) write(ctx context.Context, a *app, svc api.Service, d api
 	started := false
 	err := s.cat(ctx, svc, d, func(api.CatInfo) io.Writer {
 		started = true
-		return a.out.stdout
+		return a.out.Stdout
 	})
 	if err != nil && started {
 		return fmt.Errorf("conflicts show %s: the output is incomplete: %w", d.ID, err)
@@ -150,7 +151,7 @@ func (s *conflictText) load(ctx context.Context, svc api.Service, d api.Conflict
 	case ctx.Err() != nil:
 		return err
 	case err != nil:
-		s.note = s.name + " cannot be read: " + oneLine(err.Error())
+		s.note = s.name + " cannot be read: " + output.OneLine(err.Error())
 		return nil
 	case s.side.Kind == "symlink":
 		s.text = []byte("symlink to " + buf.String() + "\n")
@@ -165,7 +166,7 @@ func (s *conflictText) load(ctx context.Context, svc api.Service, d api.Conflict
 // label returns the side's name for a diff header.
 func (s *conflictText) label() string {
 	revision := api.FormatRevision(s.side.Revision)
-	return fmt.Sprintf("%s\t%s revision %s by %s", s.name, printable(s.side.Path), revision, s.side.Node)
+	return fmt.Sprintf("%s\t%s revision %s by %s", s.name, output.Printable(s.side.Path), revision, s.side.Node)
 }
 
 // conflictDiffs compares the base with each side, and the two sides with each other.
@@ -204,49 +205,49 @@ func conflictDiffs(ctx context.Context, svc api.Service, d api.ConflictDetail, s
 func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []conflictDiff, state merge.State) error {
 	var sb strings.Builder
 	fmt.Fprintf(&sb, "%s: %s, %s\n", d.ID, d.Kind, conflictState(d))
-	fmt.Fprintf(&sb, "path: %s\n", printable(d.Path))
+	fmt.Fprintf(&sb, "path: %s\n", output.Printable(d.Path))
 	switch {
 	case d.CopyPath != "" && d.State == "resolved" && d.Resolution != api.KeepBoth:
-		fmt.Fprintf(&sb, "copy: %s (removed)\n", printable(d.CopyPath))
+		fmt.Fprintf(&sb, "copy: %s (removed)\n", output.Printable(d.CopyPath))
 	case d.CopyPath != "":
-		fmt.Fprintf(&sb, "copy: %s\n", printable(d.CopyPath))
+		fmt.Fprintf(&sb, "copy: %s\n", output.Printable(d.CopyPath))
 	case d.State != "automatic":
 		sb.WriteString("copy: none; the other version is only in history (conflicts=history)\n")
 	}
 	sb.WriteByte('\n')
-	t := newTable("SIDE", "REVISION", "TIME", "MACHINE", "KIND", "SIZE")
-	t.right = map[int]bool{1: true, 5: true}
+	t := output.NewTable("SIDE", "REVISION", "TIME", "MACHINE", "KIND", "SIZE")
+	t.Right = map[int]bool{1: true, 5: true}
 	for _, s := range sides {
 		switch {
 		case s.side == nil && s.name == "base":
-			t.add(s.name, "-", "-", "-", "none", "-")
+			t.Add(s.name, "-", "-", "-", "none", "-")
 		case s.side == nil && s.name == "other" && d.Kind == "edit/delete":
 			at := "-" // a discarded deletion has no revision
 			if d.LoserRevision > 0 {
 				at = fmt.Sprint(d.LoserRevision)
 			}
-			t.add(s.name, at, "-", truncateRight(merge.Machine(d, d.LoserNode), 20), "deleted", "-")
+			t.Add(s.name, at, "-", output.Truncate(merge.Machine(d, d.LoserNode), 20), "deleted", "-")
 		case s.side == nil:
-			t.add(s.name, "-", "-", "-", "absent", "-")
+			t.Add(s.name, "-", "-", "-", "absent", "-")
 		default:
-			length := size(s.side.Size)
+			length := output.Size(s.side.Size)
 			if s.side.Kind == "directory" {
 				length = "-"
 			}
 			revision := api.FormatRevision(s.side.Revision)
-			t.add(s.name, revision, formatTime(s.side.Time), truncateRight(merge.Machine(d, s.side.Node), 20), s.side.Kind, length)
+			t.Add(s.name, revision, output.Time(s.side.Time), output.Truncate(merge.Machine(d, s.side.Node), 20), s.side.Kind, length)
 		}
 	}
-	if err := t.print(&sb); err != nil {
+	if err := t.Print(&sb); err != nil {
 		return err
 	}
-	writeSideChanges(&sb, d, diffs, a.out.terminal(a.out.stdout))
+	writeSideChanges(&sb, d, diffs, a.out.IsTerminal(a.out.Stdout))
 	if d.State == "open" {
 		if err := writeChoices(&sb, d, state); err != nil {
 			return err
 		}
 	}
-	_, err := io.WriteString(a.out.stdout, sb.String())
+	_, err := io.WriteString(a.out.Stdout, sb.String())
 	return err
 }
 
@@ -266,7 +267,7 @@ func writeSideChanges(sb *strings.Builder, d api.ConflictDetail, diffs []conflic
 			fmt.Fprintf(sb, "\nHow the versions of %s (-) and %s (+) differ:", current, other)
 		}
 		if x.Note != "" {
-			sb.WriteString(" " + printable(x.Note) + "\n")
+			sb.WriteString(" " + output.Printable(x.Note) + "\n")
 			continue
 		}
 		sb.WriteByte('\n')
@@ -279,27 +280,27 @@ func writeSideChanges(sb *strings.Builder, d api.ConflictDetail, diffs []conflic
 func writeChoices(sb *strings.Builder, d api.ConflictDetail, state merge.State) error {
 	current, other := merge.Authors(d)
 	fmt.Fprintf(sb, "\nTo resolve it, run `%s` with one of:\n", shell.Commandf("lockstep conflicts resolve %s", d.ID))
-	t := &table{}
+	t := &output.Table{}
 	switch state {
 	case merge.Clean:
-		t.add("  --merge", "keep both edits, which do not overlap")
+		t.Add("  --merge", "keep both edits, which do not overlap")
 	case merge.Overlapping:
-		t.add("  --tool", "combine the edits, which overlap, in an editor or merge tool")
+		t.Add("  --tool", "combine the edits, which overlap, in an editor or merge tool")
 	case merge.Unavailable:
 	}
-	t.add("  --keep current", "keep the version from "+current)
-	t.add("  --keep other", "keep the version from "+other)
-	t.add("  --keep both", "keep both as separate files")
-	t.add("  --with FILE", "use the contents of FILE")
-	return t.print(sb)
+	t.Add("  --keep current", "keep the version from "+current)
+	t.Add("  --keep other", "keep the version from "+other)
+	t.Add("  --keep both", "keep both as separate files")
+	t.Add("  --with FILE", "use the contents of FILE")
+	return t.Print(sb)
 }
 
 func conflictState(d api.ConflictDetail) string {
 	switch d.State {
 	case "open":
-		return "open since " + formatTime(d.Time)
+		return "open since " + output.Time(d.Time)
 	case "automatic":
-		return "resolved automatically at " + formatTime(d.Time)
+		return "resolved automatically at " + output.Time(d.Time)
 	}
 	return fmt.Sprintf("resolved by %s at revision %s: %s", d.ResolvedBy, api.FormatRevision(d.Resolved), d.Resolution)
 }
@@ -317,7 +318,7 @@ func writeDiff(sb *strings.Builder, text string, terminal bool) {
 			if i > 0 {
 				sb.WriteByte('\t')
 			}
-			sb.WriteString(printable(part))
+			sb.WriteString(output.Printable(part))
 		}
 		if end {
 			sb.WriteByte('\n')

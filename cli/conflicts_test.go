@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -49,7 +50,7 @@ func TestConflictsTable(t *testing.T) {
 	x := sampleConflict()
 	x.ID, x.Path, x.WinnerNode, x.LoserNode = "photos#12", c.Path, "workstation", "laptop"
 	x.State, x.Resolution, x.ResolvedBy = "resolved", "current", "laptop"
-	for list, limit := range map[*api.Conflict]int{&x: defaultWidth, &c: defaultWidth + 22} {
+	for list, limit := range map[*api.Conflict]int{&x: output.DefaultWidth, &c: output.DefaultWidth + 22} {
 		before := w.oneConflict(*list)
 		for line := range strings.Lines(w.run(t, 0, "conflicts", "--all")) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > limit || strings.Contains(line, "\x1b") {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -56,7 +57,7 @@ to stdout. NAME is one of:
 			if seconds > 0 {
 				name = fmt.Sprintf("%s?seconds=%d", name, seconds)
 			}
-			return api.NewClient(home).Profile(cmd.Context(), name, a.out.stdout)
+			return api.NewClient(home).Profile(cmd.Context(), name, a.out.Stdout)
 		},
 	}
 	cmd.Flags().IntVar(&seconds, "seconds", 0, "record for `N` seconds")
@@ -72,11 +73,11 @@ func runTrace(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, steps)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, steps)
 	}
-	tab := newTable("STEP", "TIME", "ELAPSED", "DETAIL")
-	tab.right = map[int]bool{2: true}
+	tab := output.NewTable("STEP", "TIME", "ELAPSED", "DETAIL")
+	tab.Right = map[int]bool{2: true}
 	var last time.Time
 	for _, s := range steps {
 		after := ""
@@ -84,7 +85,7 @@ func runTrace(ctx context.Context, a *app, arg string) error {
 			after = s.Time.Sub(last).Round(10 * time.Microsecond).String()
 		}
 		last = s.Time
-		tab.add(s.Name, s.Time.Local().Format("15:04:05.000000"), after, printable(s.Detail))
+		tab.Add(s.Name, s.Time.Local().Format("15:04:05.000000"), after, output.Printable(s.Detail))
 	}
-	return tab.print(a.out.stdout)
+	return tab.Print(a.out.Stdout)
 }

@@ -43,8 +43,8 @@ func runDemo(ctx context.Context, a *app, o demo.Options) error {
 		}
 		o.Dir = dir
 	}
-	o.Out = a.out.stdout
-	o.Colour = a.out.colour(a.out.stdout)
-	o.JSON = a.out.json
+	o.Out = a.out.Stdout
+	o.Colour = a.out.UsesColour(a.out.Stdout)
+	o.JSON = a.out.JSON
 	return demo.Run(ctx, o)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -69,7 +70,7 @@ func deviceFolders(read, write []string) []api.DeviceFolder {
 }
 
 func runDeviceAdd(ctx context.Context, a *app, r api.DeviceAddRequest) error {
-	if len(r.Folders) == 0 && !a.prompt.shouldAsk() {
+	if len(r.Folders) == 0 && !a.prompt.ShouldAsk() {
 		return badUsage("device add: there is no terminal to ask for its folders; name them with --read or --write")
 	}
 	svc, err := a.daemon.service()
@@ -89,12 +90,12 @@ func runDeviceAdd(ctx context.Context, a *app, r api.DeviceAddRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, pairing)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, pairing)
 	}
 	titles := titlesOf(ctx, svc)
-	fmt.Fprint(a.out.stderr, drawQR(pairing.URL, a.out.colour(a.out.stderr)), explainPairing(pairing, titles))
-	_, err = fmt.Fprintf(a.out.stdout, "url   %s\ncode  %s\n", pairing.URL, pairing.Code)
+	fmt.Fprint(a.out.Stderr, drawQR(pairing.URL, a.out.UsesColour(a.out.Stderr)), explainPairing(pairing, titles))
+	_, err = fmt.Fprintf(a.out.Stdout, "url   %s\ncode  %s\n", pairing.URL, pairing.Code)
 	return err
 }
 
@@ -107,11 +108,11 @@ func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.Devic
 	if len(folders) == 0 {
 		return nil, errors.New("device add: you have no folders of your own yet; add one with `lockstep up PATH`")
 	}
-	fmt.Fprintln(a.prompt.stderr, "What may it do in each folder? Reading includes old versions and deleted files.")
+	fmt.Fprintln(a.prompt.Stderr, "What may it do in each folder? Reading includes old versions and deleted files.")
 	var chosen []api.DeviceFolder
 	for len(folders) > 0 {
 		name := folders[0].Name
-		answer, err := a.prompt.ask(ctx, cmp.Or(folders[0].Title, name)+": write, read or nothing? [w/r/N]")
+		answer, err := a.prompt.Ask(ctx, cmp.Or(folders[0].Title, name)+": write, read or nothing? [w/r/N]")
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +132,7 @@ func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.Devic
 
 func explainPairing(p api.Pairing, titles folderTitles) string {
 	var sb strings.Builder
-	say := func(format string, args ...any) { wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say(`scan this with %s, or open %s there, tap "I have a pairing code" and type it`,
 		shareLabel(p.Name, p.Label), p.ServedBy.URL)
 	say("it works once, until %s; whoever uses it gets %s, with all history",
@@ -162,10 +163,10 @@ func newDeviceLsCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.out.json {
-				return printJSON(a.out.stdout, list)
+			if a.out.JSON {
+				return output.PrintJSON(a.out.Stdout, list)
 			}
-			return printDevices(a.out.stdout, list.Devices, titlesOf(cmd.Context(), svc))
+			return printDevices(a.out.Stdout, list.Devices, titlesOf(cmd.Context(), svc))
 		},
 	}
 }
@@ -176,16 +177,16 @@ func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error 
 		return err
 	}
 	var advice strings.Builder
-	t := newTable("NAME", "STATE", "LINKS", "LAST CONTACT", "FOLDERS")
+	t := output.NewTable("NAME", "STATE", "LINKS", "LAST CONTACT", "FOLDERS")
 	for _, d := range devices {
 		name := shareLabel(d.Name, d.Label)
-		t.add(name, string(d.State), fmt.Sprint(d.Links), formatMinute(d.LastContact), deviceFoldersLabel(d, titles))
+		t.Add(name, string(d.State), fmt.Sprint(d.Links), formatMinute(d.LastContact), deviceFoldersLabel(d, titles))
 		if d.State == api.GuestSuspended {
 			resume := shell.Commandf("lockstep share set %s %s --resume", d.Folders[0].Name, d.Name)
-			wrap(&advice, "", 2, fmt.Sprintf("%s is suspended; if it is yours, `%s` resumes all of it", d.Name, resume))
+			output.Wrap(&advice, "", 2, fmt.Sprintf("%s is suspended; if it is yours, `%s` resumes all of it", d.Name, resume))
 		}
 	}
-	if err := t.print(w); err != nil {
+	if err := t.Print(w); err != nil {
 		return err
 	}
 	_, err := io.WriteString(w, advice.String())
@@ -211,15 +212,15 @@ To take away only one folder, use "lockstep share rm FOLDER NAME".`,
 			if err != nil {
 				return err
 			}
-			if a.out.json {
-				return printJSON(a.out.stdout, d)
+			if a.out.JSON {
+				return output.PrintJSON(a.out.Stdout, d)
 			}
 			text := "revoked the device " + d.Name
 			if d.Links > 0 {
-				text += " and its " + plural(uint64(d.Links), "link", "links")
+				text += " and its " + output.Plural(uint64(d.Links), "link", "links")
 			}
-			_, err = fmt.Fprintln(a.out.stdout, text)
-			fmt.Fprint(a.out.stderr, explainWarnings(d.Warnings))
+			_, err = fmt.Fprintln(a.out.Stdout, text)
+			fmt.Fprint(a.out.Stderr, explainWarnings(d.Warnings))
 			return err
 		},
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/textdiff"
@@ -93,8 +94,8 @@ func runDiff(ctx context.Context, a *app, r api.DiffRequest, o diffOptions) erro
 	if err != nil {
 		return err
 	}
-	d := &differ{ctx: ctx, a: a, svc: svc, o: o, checkpoint: r.Old.Checkpoint, t: newChangeTable(), stat: newTable("PATH", "LINES", "SIZE")}
-	d.stat.right = map[int]bool{1: true, 2: true}
+	d := &differ{ctx: ctx, a: a, svc: svc, o: o, checkpoint: r.Old.Checkpoint, t: newChangeTable(), stat: output.NewTable("PATH", "LINES", "SIZE")}
+	d.stat.Right = map[int]bool{1: true, 2: true}
 	err = api.OpDiff.Call(ctx, svc, r, func(it api.DiffItem) error {
 		if it.Info != nil {
 			return d.start(*it.Info)
@@ -118,7 +119,7 @@ type differ struct {
 	o    diffOptions
 	info api.DiffInfo
 	t    *changeTable
-	stat *table
+	stat *output.Table
 	n    int
 	doc  *jsonDoc
 
@@ -140,12 +141,12 @@ type diffJSON struct {
 
 func (d *differ) start(info api.DiffInfo) (err error) {
 	d.info = info
-	d.a.out.notice(info.Notices...)
+	d.a.out.Notice(info.Notices...)
 	if info.File && !d.o.stat && !d.o.nameOnly {
 		d.o.patch = true
 	}
-	if d.a.out.json {
-		d.doc, err = newJSONDoc(d.a.out.stdout, info)
+	if d.a.out.JSON {
+		d.doc, err = newJSONDoc(d.a.out.Stdout, info)
 	}
 	return err
 }
@@ -153,7 +154,7 @@ func (d *differ) start(info api.DiffInfo) (err error) {
 func (d *differ) change(x api.PathChange) error {
 	d.n++
 	switch {
-	case d.a.out.json:
+	case d.a.out.JSON:
 		it := diffJSON{PathChange: x}
 		if d.o.patch {
 			p, err := d.patch(x)
@@ -164,9 +165,9 @@ func (d *differ) change(x api.PathChange) error {
 				it.Patch = &p.body
 			}
 		}
-		return d.doc.items.add(it)
+		return d.doc.items.Add(it)
 	case d.o.nameOnly:
-		_, err := fmt.Fprintln(d.a.out.stdout, printable(x.Path))
+		_, err := fmt.Fprintln(d.a.out.Stdout, output.Printable(x.Path))
 		return err
 	case d.o.stat:
 		return d.addStat(x)
@@ -177,7 +178,7 @@ func (d *differ) change(x api.PathChange) error {
 		}
 		return d.printPatch(x, p)
 	}
-	return d.t.add(d.a.out.stdout, x)
+	return d.t.add(d.a.out.Stdout, x)
 }
 
 func (d *differ) addStat(x api.PathChange) error {
@@ -195,38 +196,38 @@ func (d *differ) addStat(x api.PathChange) error {
 		d.removed = d.removed + del
 		lines = fmt.Sprintf("+%d -%d", add, del)
 	}
-	return d.stat.addTo(d.a.out.stdout, changePath(x), lines, changeSize(x))
+	return d.stat.AddTo(d.a.out.Stdout, changePath(x), lines, changeSize(x))
 }
 
 func (d *differ) finish(r api.DiffRequest) error {
-	if d.a.out.json {
+	if d.a.out.JSON {
 		return d.doc.close()
 	}
 	from, to := d.name(d.info.Folder, d.info.OldPath, d.info.OldRevision), d.name(d.info.NewFolder, d.info.NewPath, d.info.NewRevision)
 	switch {
 	case d.n == 0:
-		fmt.Fprintf(d.a.out.stderr, "%s and %s do not differ\n", from, to)
+		fmt.Fprintf(d.a.out.Stderr, "%s and %s do not differ\n", from, to)
 	case d.o.stat:
-		if err := d.stat.print(d.a.out.stdout); err != nil {
+		if err := d.stat.Print(d.a.out.Stdout); err != nil {
 			return err
 		}
-		fmt.Fprintf(d.a.out.stdout, "%s to %s: %s, +%d -%d lines\n", from, to, plural(uint64(d.n), "path", "paths"), d.added, d.removed)
+		fmt.Fprintf(d.a.out.Stdout, "%s to %s: %s, +%d -%d lines\n", from, to, output.Plural(uint64(d.n), "path", "paths"), d.added, d.removed)
 	case !d.o.patch && !d.o.nameOnly:
-		if err := d.t.t.print(d.a.out.stdout); err != nil {
+		if err := d.t.t.Print(d.a.out.Stdout); err != nil {
 			return err
 		}
-		fmt.Fprintf(d.a.out.stdout, "%s to %s: %s\n", from, to, d.t.summary())
+		fmt.Fprintf(d.a.out.Stdout, "%s to %s: %s\n", from, to, d.t.summary())
 	}
 	if n := d.info.LocalChanges; n > 0 && r.NewRev.Kind == api.RevHead && r.NewRev.Back == 0 {
-		fmt.Fprintf(d.a.out.stderr, "this diff excludes %s; run `lockstep wait` first\n",
-			plural(uint64(n), "uncommitted local change", "uncommitted local changes"))
+		fmt.Fprintf(d.a.out.Stderr, "this diff excludes %s; run `lockstep wait` first\n",
+			output.Plural(uint64(n), "uncommitted local change", "uncommitted local changes"))
 	}
 	return nil
 }
 
 func (d *differ) name(folder, path string, rev uint64) string {
 	if path != "" {
-		folder += ":" + printable(path)
+		folder += ":" + output.Printable(path)
 	}
 	return folder + "@" + api.FormatRevision(rev)
 }
@@ -305,7 +306,7 @@ func (d *differ) skipUnavailable(path string, s *api.PathState, err error) (patc
 	d.unavailable++
 	if d.firstUnavailable == nil {
 		d.firstUnavailable = api.Errorf(e.Code, "cannot compare %s@%s, because its content is only on machines that are offline",
-			printable(path), api.FormatRevision(s.Revision)).WithHint("%s", e.Hint)
+			output.Printable(path), api.FormatRevision(s.Revision)).WithHint("%s", e.Hint)
 	}
 	return patch{reason: "unavailable"}, nil
 }
@@ -317,7 +318,7 @@ func (d *differ) unavailableError() error {
 	}
 	e := *d.firstUnavailable
 	if d.unavailable > 1 {
-		e.Message += fmt.Sprintf(" (and likewise %s)", plural(d.unavailable-1, "other file", "other files"))
+		e.Message += fmt.Sprintf(" (and likewise %s)", output.Plural(d.unavailable-1, "other file", "other files"))
 	}
 	return &e
 }
@@ -325,10 +326,10 @@ func (d *differ) unavailableError() error {
 // symlinkTargets formats the old and new targets of a symlink.
 func symlinkTargets(x api.PathChange) (s string) {
 	if x.Old != nil && x.Old.Kind == "symlink" {
-		s = " " + printable(x.Old.Target)
+		s = " " + output.Printable(x.Old.Target)
 	}
 	if x.New != nil && x.New.Kind == "symlink" {
-		s += " -> " + printable(x.New.Target)
+		s += " -> " + output.Printable(x.New.Target)
 	}
 	return s
 }
@@ -347,7 +348,7 @@ func (d *differ) content(folder, path, b64 string, s *api.PathState) ([]byte, er
 		Target: api.Target{Folder: folder, Rel: api.RawPath(raw), Checkpoint: d.checkpoint}, Rev: revNumber(s.Revision),
 	}, func(api.CatInfo) io.Writer { return &buf })
 	if err != nil {
-		return nil, fmt.Errorf("read %s@%s: %w", printable(path), api.FormatRevision(s.Revision), api.AsError(err))
+		return nil, fmt.Errorf("read %s@%s: %w", output.Printable(path), api.FormatRevision(s.Revision), api.AsError(err))
 	}
 	return buf.Bytes(), nil
 }
@@ -362,7 +363,7 @@ func patchLabel(side, path, b64 string) string {
 	if raw, err := api.DecodePath(path, b64); err == nil {
 		path = raw
 	}
-	if !strings.ContainsAny(path, "\"\\") && printable(path) == path {
+	if !strings.ContainsAny(path, "\"\\") && output.Printable(path) == path {
 		return side + path
 	}
 	var sb strings.Builder
@@ -401,11 +402,11 @@ func (d *differ) printPatch(x api.PathChange, p patch) error {
 		}
 	}
 	sb.WriteByte('\n')
-	if d.a.out.colour(d.a.out.stdout) {
+	if d.a.out.UsesColour(d.a.out.Stdout) {
 		p.body = colourPatch(p.body)
 	}
 	sb.WriteString(p.body)
-	_, err := io.WriteString(d.a.out.stdout, sb.String())
+	_, err := io.WriteString(d.a.out.Stdout, sb.String())
 	return err
 }
 
@@ -416,17 +417,17 @@ func colourPatch(s string) string {
 		c := ""
 		switch l[0] {
 		case '+':
-			c = green
+			c = output.Green
 		case '-':
-			c = red
+			c = output.Red
 		case '@':
-			c = yellow
+			c = output.Yellow
 		}
 		if c == "" {
 			sb.WriteString(l)
 			continue
 		}
-		sb.WriteString(c + strings.TrimSuffix(l, "\n") + resetColour + "\n")
+		sb.WriteString(c + strings.TrimSuffix(l, "\n") + output.ResetColour + "\n")
 	}
 	return sb.String()
 }

@@ -5,8 +5,8 @@
 // Deps, so that tests can substitute fakes.
 //
 // Commands are built from the parts in app: an environment locates the home directory and
-// interprets paths, a connector reaches the daemon, a printer writes output and progress, a
-// prompter asks questions, and a completer suggests arguments to the shell.
+// interprets paths, a connector reaches the daemon, an output.Printer writes results and progress,
+// a prompt.Asker asks questions, and a completer suggests arguments to the shell.
 //
 // Each command has a newXCommand constructor, which defines its help and flags, and
 // usually a runX function. Shell completions are derived from the placeholders in its Use
@@ -18,7 +18,7 @@
 //   - Results go to stdout. Progress, warnings and errors go to stderr.
 //   - A command that printed an incomplete result never exits with 0.
 //   - Long lists are streamed, not buffered.
-//   - File names are escaped with printable before they reach a terminal.
+//   - File names are escaped with output.Printable before they reach a terminal.
 package cli
 
 //go:generate go test -run=^TestCommandReference$ -update

@@ -6,10 +6,10 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
@@ -45,16 +45,16 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 		return err
 	}
 	rep.Findings = append(rep.Findings, unusedProxy(rep, a.env.getenv)...)
-	if a.out.json {
-		err = printJSON(a.out.stdout, rep)
+	if a.out.JSON {
+		err = output.PrintJSON(a.out.Stdout, rep)
 	} else {
-		_, err = fmt.Fprint(a.out.stdout, doctorText(rep, all, a.out.colour(a.out.stdout)))
+		_, err = fmt.Fprint(a.out.Stdout, doctorText(rep, all, a.out.UsesColour(a.out.Stdout)))
 	}
 	if err != nil {
 		return err
 	}
 	if n := rep.Problems(); n > 0 {
-		return api.Errorf(api.CodeProblems, "doctor: %s", plural(uint64(n), "problem", "problems"))
+		return api.Errorf(api.CodeProblems, "doctor: %s", output.Plural(uint64(n), "problem", "problems"))
 	}
 	return nil
 }
@@ -91,14 +91,14 @@ func doctorText(rep api.DoctorReport, all, colour bool) string {
 		}
 		label := strings.Replace(f.Check, "remotes", "backups", 1) // JSON keeps the former name.
 		if f.Subject != "" {
-			label += " " + printable(f.Subject)
+			label += " " + output.Printable(f.Subject)
 		}
-		wrap(&sb, paintLevel(f.Level, colour)+"  ", 9, label+": "+oneLine(f.Message))
+		output.Wrap(&sb, paintLevel(f.Level, colour)+"  ", 9, label+": "+output.OneLine(f.Message))
 		if f.Fix != "" {
-			wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, oneLine(f.Fix))
+			output.Wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, output.OneLine(f.Fix))
 		}
 		if f.Command != "" { // not wrapped, so that it can be copied
-			fmt.Fprintf(&sb, "            %s\n", oneLine(f.Command))
+			fmt.Fprintf(&sb, "            %s\n", output.OneLine(f.Command))
 		}
 	}
 	return sb.String()
@@ -111,59 +111,11 @@ func paintLevel(l api.Level, colour bool) string {
 	}
 	switch l {
 	case api.LevelOK:
-		return green + word + resetColour
+		return output.Green + word + output.ResetColour
 	case api.LevelProblem:
-		return red + word + resetColour
+		return output.Red + word + output.ResetColour
 	case api.LevelNote, api.LevelSkipped:
-		return yellow + word + resetColour
+		return output.Yellow + word + output.ResetColour
 	}
 	return word
-}
-
-// columns is the width at which text is wrapped.
-const columns = 80
-
-// wrap writes head followed by text, breaking lines between words but not within `commands`. It escapes control
-// characters in text. Continuation lines are indented by indent, which is also taken as the width of head.
-func wrap(sb *strings.Builder, head string, indent int, text string) {
-	sb.WriteString(head)
-	at := indent
-	for i, word := range unbreakable(text) {
-		word = printable(word)
-		n := len([]rune(word))
-		switch {
-		case i == 0:
-		case at+1+n > columns:
-			sb.WriteString("\n" + strings.Repeat(" ", indent))
-			at = indent
-		default:
-			sb.WriteByte(' ')
-			at++
-		}
-		sb.WriteString(word)
-		at += n
-	}
-	sb.WriteByte('\n')
-}
-
-// unbreakable splits text into words, except that it keeps each `command` whole, so that it can be copied.
-func unbreakable(text string) []string {
-	if strings.Count(text, "`")%2 == 1 { // One of them is part of a name.
-		return strings.Fields(text)
-	}
-	inCommand := false
-	var words []string
-	var word strings.Builder
-	for _, r := range text + " " {
-		if r == '`' {
-			inCommand = !inCommand
-		}
-		if inCommand || !unicode.IsSpace(r) {
-			word.WriteRune(r)
-		} else if word.Len() > 0 {
-			words = append(words, word.String())
-			word.Reset()
-		}
-	}
-	return words
 }

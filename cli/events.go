@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -51,5 +52,5 @@ func runEvents(ctx context.Context, a *app, since string, noFollow bool) error {
 	if err != nil {
 		return err
 	}
-	return api.OpEvents.Call(ctx, svc, r, func(e api.Event) error { return printJSON(a.out.stdout, e) })
+	return api.OpEvents.Call(ctx, svc, r, func(e api.Event) error { return output.PrintJSON(a.out.Stdout, e) })
 }

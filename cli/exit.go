@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -76,7 +76,7 @@ func printError(w io.Writer, err error) {
 	if errors.Is(err, context.Canceled) {
 		msg = "interrupted"
 	}
-	fmt.Fprintf(w, "lockstep: %s\n", oneLine(msg))
+	fmt.Fprintf(w, "lockstep: %s\n", output.OneLine(msg))
 	printPaths(w, e.Paths)
 }
 
@@ -86,14 +86,14 @@ func printPaths(w io.Writer, paths []api.BlockedPath) {
 			fmt.Fprintf(w, "  %s\n", advice)
 			continue
 		}
-		name := printable(p.Path)
+		name := output.Printable(p.Path)
 		switch {
 		case p.Folder != "" && name == "":
 			name = p.Folder // the whole folder
 		case p.Folder != "":
 			name = p.Folder + ":" + name
 		}
-		fmt.Fprintf(w, "  %s: %s\n", name, oneLine(p.Reason))
+		fmt.Fprintf(w, "  %s: %s\n", name, output.OneLine(p.Reason))
 	}
 }
 
@@ -111,8 +111,11 @@ func stoppedFolderAdvice(p api.BlockedPath) string {
 	return ""
 }
 
-// oneLine joins the lines of a message, and makes it safe to print.
-func oneLine(s string) string {
-	lines := strings.FieldsFunc(s, func(r rune) bool { return r == '\n' || r == '\r' })
-	return printable(strings.Join(lines, "; "))
+// warnIfPartial turns the error of a list that only lacks some shares into a notice. It returns other errors.
+func warnIfPartial(out *output.Printer, err error) error {
+	if !api.IsPartial(err) {
+		return err
+	}
+	out.Notice(api.ErrorText(err))
+	return nil
 }

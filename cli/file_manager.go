@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/cli/filemanager"
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/desktop"
 )
@@ -39,7 +40,7 @@ func newFileManagerCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return filemanager.Emblems(cmd.Context(), svc, a.prompt.stdin, a.out.stdout)
+			return filemanager.Emblems(cmd.Context(), svc, a.prompt.Stdin, a.out.Stdout)
 		},
 	})
 	for _, item := range []menuItem{
@@ -55,7 +56,7 @@ func newFileManagerCommand(a *app) *cobra.Command {
 			RunE: func(cmd *cobra.Command, args []string) error {
 				var dialogs filemanager.Dialogs = filemanager.KDialog{Title: item.label}
 				if !*kdialog {
-					dialogs = filemanager.Extension{In: bufio.NewReader(a.prompt.stdin), Out: a.out.stdout}
+					dialogs = filemanager.Extension{In: bufio.NewReader(a.prompt.Stdin), Out: a.out.Stdout}
 				}
 				action := &menuAction{app: a, dialogs: dialogs}
 				return action.perform(cmd.Context(), item, args[0])
@@ -177,7 +178,7 @@ func (m *menuAction) open(ctx context.Context, page string) error {
 }
 
 // name returns the selected file's name, in quotation marks.
-func (m *menuAction) name() string { return "“" + printable(filepath.Base(m.path)) + "”" }
+func (m *menuAction) name() string { return "“" + output.Printable(filepath.Base(m.path)) + "”" }
 
 func (m *menuAction) openVersions(ctx context.Context) (outcome, error) {
 	page, err := versionsPage(ctx, m.app, m.path)
@@ -194,7 +195,7 @@ func (m *menuAction) undo(ctx context.Context) (outcome, error) {
 		button := "Undo"
 		effect := "This undoes the last change to " + m.name() + " on every machine."
 		if deleted := preview.Counts["delete"]; deleted > 0 {
-			items := plural(deleted, "item", "items")
+			items := output.Plural(deleted, "item", "items")
 			button = "Undo and delete " + items
 			effect = fmt.Sprintf("Undoing the last change to %s deletes %s on every machine. "+
 				"You can get deleted files back from History.", m.name(), items)
@@ -215,7 +216,7 @@ func (m *menuAction) undo(ctx context.Context) (outcome, error) {
 	case report.Changes == 0:
 		sentences[0] = "The last change to " + m.name() + " has already been undone."
 	case report.Skipped > 0:
-		sentences = append(sentences, plural(report.Skipped, "item", "items")+" could not be changed back.")
+		sentences = append(sentences, output.Plural(report.Skipped, "item", "items")+" could not be changed back.")
 	}
 	if report.Arrival != nil {
 		sentences = append(sentences, "The folder arrived in several steps, and this covers only the last.")
@@ -268,9 +269,9 @@ func (m *menuAction) free(ctx context.Context) (outcome, error) {
 		return noDialog, err
 	}
 	sentences := []string{fmt.Sprintf("Removed %s (%s) from this machine. %s is still on %s.",
-		plural(uint64(res.Files), "file", "files"), humanize.Bytes(uint64(res.Bytes)), m.name(), strings.Join(res.Holders, " and "))}
+		output.Plural(uint64(res.Files), "file", "files"), humanize.Bytes(uint64(res.Bytes)), m.name(), strings.Join(res.Holders, " and "))}
 	if res.StayedCount > 0 {
-		stayed := plural(uint64(res.StayedCount), "item", "items")
+		stayed := output.Plural(uint64(res.StayedCount), "item", "items")
 		sentences = append(sentences, stayed+" had to stay here, and will not sync until you bring the folder back.")
 	}
 	return done("Open Lockstep", res.Folder, "files", sentences...), nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -50,53 +51,53 @@ func runFind(ctx context.Context, a *app, r api.FindRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	a.out.notice(res.Notice)
+	a.out.Notice(res.Notice)
 	if len(res.Items) == 0 {
-		a.out.notice("no names match")
+		a.out.Notice("no names match")
 		return nil
 	}
-	t := newTable("MODIFIED", "SIZE", "PATH")
-	t.right = map[int]bool{1: true}
+	t := output.NewTable("MODIFIED", "SIZE", "PATH")
+	t.Right = map[int]bool{1: true}
 	for _, x := range res.Items {
-		if err := t.addTo(a.out.stdout, foundRow(x)...); err != nil {
+		if err := t.AddTo(a.out.Stdout, foundRow(x)...); err != nil {
 			return err
 		}
 	}
-	if err := t.print(a.out.stdout); err != nil {
+	if err := t.Print(a.out.Stdout); err != nil {
 		return err
 	}
 	if res.More {
-		a.out.notice("more names match; add a word, or list all in a folder with `lockstep ls FOLDER --search WORDS`")
+		a.out.Notice("more names match; add a word, or list all in a folder with `lockstep ls FOLDER --search WORDS`")
 	}
 	if i := slices.IndexFunc(res.Items, func(x api.Found) bool { return x.Deleted != nil }); i >= 0 {
 		target := foundPath(res.Items[i])
-		a.out.notice(fmt.Sprintf("to bring back a deleted file, run for example `%s`",
+		a.out.Notice(fmt.Sprintf("to bring back a deleted file, run for example `%s`",
 			shell.Commandf("lockstep undo --deleted %s", target)))
 	}
 	return nil
 }
 
-func foundPath(x api.Found) string { return x.Folder + ":" + printable(x.Path) }
+func foundPath(x api.Found) string { return x.Folder + ":" + output.Printable(x.Path) }
 
 func foundRow(x api.Found) []string {
 	modified := "-"
 	if x.MTime != nil {
-		modified = formatTime(*x.MTime)
+		modified = output.Time(*x.MTime)
 	}
 	path := foundPath(x)
-	length := size(x.Size)
+	length := output.Size(x.Size)
 	if x.Kind == "directory" {
 		path += "/"
 		length = "-"
 	}
 	if x.EarlierPath != "" {
-		path += " (was " + printable(x.EarlierPath) + ")"
+		path += " (was " + output.Printable(x.EarlierPath) + ")"
 	}
 	if x.Deleted != nil {
-		path += " (deleted " + formatTime(x.Deleted.Time) + ")"
+		path += " (deleted " + output.Time(x.Deleted.Time) + ")"
 	}
 	if x.Provisional {
 		path += provisionalNote

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
@@ -77,15 +78,15 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, list)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, list)
 	}
-	t := newTable("FOLDER", "STATE", "REVISION", "FILES", "SIZE", "PATH")
-	t.right = map[int]bool{2: true, 3: true, 4: true}
+	t := output.NewTable("FOLDER", "STATE", "REVISION", "FILES", "SIZE", "PATH")
+	t.Right = map[int]bool{2: true, 3: true, 4: true}
 	for _, f := range list {
-		state, path := string(f.State), printable(f.Path)
+		state, path := string(f.State), output.Printable(f.Path)
 		if f.State == api.StatePending {
-			path += "  (" + oneLine(f.Notice) + ")"
+			path += "  (" + output.OneLine(f.Notice) + ")"
 		} else if !f.Subscribed {
 			state, path = "-", "(not on this machine)"
 		}
@@ -96,11 +97,11 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 			path += fmt.Sprintf("  (shared by %q, %s)", f.Share.Owner, accessLabel(f.Share.Write))
 		}
 		if only := f.Settings[api.SettingOnly]; only != "" && only != "*" {
-			path += "  only=" + printable(only)
+			path += "  only=" + output.Printable(only)
 		}
-		t.add(cmp.Or(f.Title, f.Name), state, count(f.HeadRevision), count(f.Files), size(int64(f.Bytes)), path)
+		t.Add(cmp.Or(f.Title, f.Name), state, output.Count(f.HeadRevision), output.Count(f.Files), output.Size(int64(f.Bytes)), path)
 	}
-	return t.print(a.out.stdout)
+	return t.Print(a.out.Stdout)
 }
 
 func newFolderRmCommand(a *app) *cobra.Command {
@@ -127,14 +128,14 @@ that a read-only or revoked share cannot send do not count. They stay in your fi
 	}
 	cmd.Flags().BoolVar(&everywhere, "everywhere", false, "stop syncing the folder on all machines")
 	cmd.Flags().BoolVar(&force, "force", false, "give up a shared folder even if it has unsent changes")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
 }
 
 // confirmEndOfShares asks before r revokes shares, because restoring the folder does not bring them back.
 func confirmEndOfShares(ctx context.Context, a *app, svc api.Service, r api.FolderRemoveRequest, title string) error {
-	if !r.Everywhere || r.DryRun || !a.prompt.shouldAsk() {
+	if !r.Everywhere || r.DryRun || !a.prompt.ShouldAsk() {
 		return nil
 	}
 	r.DryRun = true
@@ -142,8 +143,8 @@ func confirmEndOfShares(ctx context.Context, a *app, svc api.Service, r api.Fold
 	if err != nil || len(preview.Guests) == 0 {
 		return err
 	}
-	fmt.Fprintf(a.out.stderr, "%s would lose access to %s, even if you restored it\n", listNames(preview.Guests), title)
-	return a.prompt.confirm(ctx, "Remove it from all machines?", errors.New("the folder was not removed"))
+	fmt.Fprintf(a.out.Stderr, "%s would lose access to %s, even if you restored it\n", listNames(preview.Guests), title)
+	return a.prompt.Confirm(ctx, "Remove it from all machines?", errors.New("the folder was not removed"))
 }
 
 func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
@@ -159,8 +160,8 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	format := "stopped syncing %s on this machine; no files were deleted\n"
 	switch {
@@ -171,26 +172,26 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	case res.Everywhere:
 		format = "stopped syncing %s on all machines; no files were deleted\n"
 	}
-	_, err = fmt.Fprintf(a.out.stdout, format, titles.of(res.Name))
+	_, err = fmt.Fprintf(a.out.Stdout, format, titles.of(res.Name))
 	if res.Everywhere && !res.DryRun {
-		fmt.Fprintf(a.out.stdout, "to get the folder back within 30 days, run `%s`\n", shell.Commandf("lockstep folder restore %s", res.Name))
+		fmt.Fprintf(a.out.Stdout, "to get the folder back within 30 days, run `%s`\n", shell.Commandf("lockstep folder restore %s", res.Name))
 	}
-	printGuestsOfRemoved(a.out.stdout, res)
-	fmt.Fprint(a.out.stderr, explainWarnings(res.Warnings))
+	printGuestsOfRemoved(a.out.Stdout, res)
+	fmt.Fprint(a.out.Stderr, explainWarnings(res.Warnings))
 	if res.Unsent > 0 {
-		fmt.Fprintf(a.out.stdout, "the owner does not have %s that you made in %s\n", plural(uint64(res.Unsent), "change", "changes"), printable(res.Path))
+		fmt.Fprintf(a.out.Stdout, "the owner does not have %s that you made in %s\n", output.Plural(uint64(res.Unsent), "change", "changes"), output.Printable(res.Path))
 	}
 	if res.Archive != "" {
-		fmt.Fprintf(a.out.stdout, "this machine's history of it is kept in %s, which you can delete\n", printable(res.Archive))
+		fmt.Fprintf(a.out.Stdout, "this machine's history of it is kept in %s, which you can delete\n", output.Printable(res.Archive))
 	}
 	if res.HistoryDir != "" {
-		fmt.Fprintf(a.out.stderr, "warning: part of this machine's history could not be moved and remains in %s\n"+
-			"hint: keep that directory if you may need the history\n", printable(res.HistoryDir))
+		fmt.Fprintf(a.out.Stderr, "warning: part of this machine's history could not be moved and remains in %s\n"+
+			"hint: keep that directory if you may need the history\n", output.Printable(res.HistoryDir))
 	}
 	if n := res.NotPacked; n > 0 {
-		fmt.Fprintf(a.out.stderr, "warning: could not read %s in %s, so this machine's history is incomplete\n"+
+		fmt.Fprintf(a.out.Stderr, "warning: could not read %s in %s, so this machine's history is incomplete\n"+
 			"hint: unless another machine has the data, put %s back as it was and run `lockstep folder add` again\n",
-			plural(uint64(n), "file", "files"), printable(res.Path), printable(res.Path))
+			output.Plural(uint64(n), "file", "files"), output.Printable(res.Path), output.Printable(res.Path))
 	}
 	return err
 }
@@ -225,12 +226,12 @@ func runFolderMove(ctx context.Context, a *app, name, path string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	fmt.Fprintf(a.out.stdout, "%s is now at %s\n", titlesOf(ctx, svc).of(res.Name), printable(res.Path))
+	fmt.Fprintf(a.out.Stdout, "%s is now at %s\n", titlesOf(ctx, svc).of(res.Name), output.Printable(res.Path))
 	if res.PreviousExists {
-		fmt.Fprintf(a.out.stdout, "%s still exists but is no longer synced\n", printable(res.Previous))
+		fmt.Fprintf(a.out.Stdout, "%s still exists but is no longer synced\n", output.Printable(res.Previous))
 	}
 	return nil
 }
@@ -278,8 +279,8 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	title := titlesOf(ctx, svc).of(res.Name)
 	sent := "%s: sent %s held after a power loss\n"
@@ -293,25 +294,25 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 		if res.DryRun {
 			format = "%s: would send %s from the backup to all machines\n"
 		}
-		fmt.Fprintf(a.out.stdout, format, title, plural(uint64(res.Outdated), "outdated file", "outdated files"))
+		fmt.Fprintf(a.out.Stdout, format, title, output.Plural(uint64(res.Outdated), "outdated file", "outdated files"))
 	}
 	if res.SuspectFiles > 0 {
-		fmt.Fprintf(a.out.stdout, sent, title, plural(uint64(res.SuspectFiles), "file", "files"))
+		fmt.Fprintf(a.out.Stdout, sent, title, output.Plural(uint64(res.SuspectFiles), "file", "files"))
 		if res.Deletes+res.Restored == 0 {
 			return nil
 		}
 	}
-	_, err = fmt.Fprintf(a.out.stdout, deleted, title, plural(uint64(res.Deletes), "file", "files"))
+	_, err = fmt.Fprintf(a.out.Stdout, deleted, title, output.Plural(uint64(res.Deletes), "file", "files"))
 	if res.DryRun {
 		for _, p := range res.Missing.Sample {
-			fmt.Fprintf(a.out.stdout, "  %q\n", p.Path)
+			fmt.Fprintf(a.out.Stdout, "  %q\n", p.Path)
 		}
 		if more := res.Missing.Count - len(res.Missing.Sample); more > 0 {
-			fmt.Fprintf(a.out.stdout, "  and %d more\n", more)
+			fmt.Fprintf(a.out.Stdout, "  and %d more\n", more)
 		}
 	}
 	if err == nil && res.Restored > 0 {
-		_, err = fmt.Fprintf(a.out.stdout, "%s: keeping %s that another machine has since changed\n", title, plural(uint64(res.Restored), "file", "files"))
+		_, err = fmt.Fprintf(a.out.Stdout, "%s: keeping %s that another machine has since changed\n", title, output.Plural(uint64(res.Restored), "file", "files"))
 	}
 	return err
 }
@@ -347,8 +348,8 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	title := titlesOf(ctx, svc).of(res.Name)
 	if res.FromBackup {
@@ -359,36 +360,36 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 	if res.DryRun {
 		format = "%s: would restore %s from history\n"
 	}
-	fmt.Fprintf(a.out.stdout, format, title, plural(uint64(res.Restored), "path", "paths"))
+	fmt.Fprintf(a.out.Stdout, format, title, output.Plural(uint64(res.Restored), "path", "paths"))
 	switch {
 	case res.Displaced > 0 && res.DryRun:
-		fmt.Fprintf(a.out.stdout, "%s: would move %s with local changes to .lockstep/reverted\n", title, plural(uint64(res.Displaced), "path", "paths"))
+		fmt.Fprintf(a.out.Stdout, "%s: would move %s with local changes to .lockstep/reverted\n", title, output.Plural(uint64(res.Displaced), "path", "paths"))
 	case res.Displaced > 0:
-		fmt.Fprintf(a.out.stdout, "%s: moved %s with local changes to %s\n", title, plural(uint64(res.Displaced), "path", "paths"), printable(res.DisplacedDir))
+		fmt.Fprintf(a.out.Stdout, "%s: moved %s with local changes to %s\n", title, output.Plural(uint64(res.Displaced), "path", "paths"), output.Printable(res.DisplacedDir))
 	}
 	return nil
 }
 
 // printCatchUp describes how a folder that was restored from a backup catches up.
 func printCatchUp(a *app, title string, res api.FolderRevertResult) {
-	received := plural(uint64(res.Restored), "newer file", "newer files")
-	edited := plural(uint64(res.Edited), "file", "files")
-	outdated := plural(uint64(res.Displaced), "outdated file", "outdated files")
+	received := output.Plural(uint64(res.Restored), "newer file", "newer files")
+	edited := output.Plural(uint64(res.Edited), "file", "files")
+	outdated := output.Plural(uint64(res.Displaced), "outdated file", "outdated files")
 	if res.Undone > 0 {
 		format := "%s: undoing %s that the restore had already sent to other machines\n"
 		if res.DryRun {
 			format = "%s: would undo %s that the restore has already sent to other machines\n"
 		}
-		fmt.Fprintf(a.out.stdout, format, title, plural(uint64(res.Undone), "change", "changes"))
+		fmt.Fprintf(a.out.Stdout, format, title, output.Plural(uint64(res.Undone), "change", "changes"))
 	}
 	if res.DryRun {
-		fmt.Fprintf(a.out.stdout, "%s: would bring back %s, and keep %s changed since the restore\n", title, received, edited)
-		fmt.Fprintf(a.out.stdout, "%s: would move %s to .lockstep/reverted\n", title, outdated)
+		fmt.Fprintf(a.out.Stdout, "%s: would bring back %s, and keep %s changed since the restore\n", title, received, edited)
+		fmt.Fprintf(a.out.Stdout, "%s: would move %s to .lockstep/reverted\n", title, outdated)
 		return
 	}
-	fmt.Fprintf(a.out.stdout, "%s: bringing back %s, and keeping %s changed since the restore\n", title, received, edited)
+	fmt.Fprintf(a.out.Stdout, "%s: bringing back %s, and keeping %s changed since the restore\n", title, received, edited)
 	if res.DisplacedDir != "" {
-		fmt.Fprintf(a.out.stdout, "%s: moved %s to %s\n", title, outdated, printable(res.DisplacedDir))
+		fmt.Fprintf(a.out.Stdout, "%s: moved %s to %s\n", title, outdated, output.Printable(res.DisplacedDir))
 	}
 }
 
@@ -444,33 +445,33 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 		}
 		r.Set[k] = v
 	}
-	bar := a.out.progress("folder set")
-	bar.set(position{detail: "the machine may need to copy files into history"})
+	bar := a.out.StartProgress("folder set")
+	bar.Set(output.Position{Detail: "the machine may need to copy files into history"})
 	res, err := api.OpFolderSet.Call(ctx, svc, r)
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	t := newTable("SETTING", "VALUE", "SCOPE", "ALLOWED VALUES")
+	t := output.NewTable("SETTING", "VALUE", "SCOPE", "ALLOWED VALUES")
 	for _, s := range res.Settings {
 		scope := "all machines"
 		if s.Scope == api.ScopeNode {
 			scope = "this machine"
 		}
-		t.add(s.Key, printable(s.Value), scope, s.Values)
+		t.Add(s.Key, output.Printable(s.Value), scope, s.Values)
 	}
-	if err := t.print(a.out.stdout); err != nil {
+	if err := t.Print(a.out.Stdout); err != nil {
 		return err
 	}
-	warnUnmatched(a.out.stderr, res.Unmatched)
+	warnUnmatched(a.out.Stderr, res.Unmatched)
 	if r.Set[api.SettingXattrs] == "true" {
-		a.out.notice("if an entry already has different extended attributes on two machines, one set may replace the other; see `lockstep conflicts --all`")
+		a.out.Notice("if an entry already has different extended attributes on two machines, one set may replace the other; see `lockstep conflicts --all`")
 	}
 	if p := r.Set[api.SettingRetention]; p != "" && p != "all" {
-		a.out.notice(fmt.Sprintf("revisions outside this policy will be pruned on all machines after a day; preview them with `%s`, and add --apply to prune now",
+		a.out.Notice(fmt.Sprintf("revisions outside this policy will be pruned on all machines after a day; preview them with `%s`, and add --apply to prune now",
 			shell.Commandf("lockstep folder retention %s", name)))
 	}
 	return nil
@@ -518,18 +519,18 @@ func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) erro
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	name, err := api.DecodePath(res.Path, res.PathB64)
 	if err != nil {
 		return err
 	}
-	paths := plural(uint64(res.Paths), "path", "paths")
+	paths := output.Plural(uint64(res.Paths), "path", "paths")
 	if res.DryRun {
-		_, err = fmt.Fprintf(a.out.stdout, "would stop tracking %s:%s (%s); no files would be deleted\n", res.Folder, printable(name), paths)
+		_, err = fmt.Fprintf(a.out.Stdout, "would stop tracking %s:%s (%s); no files would be deleted\n", res.Folder, output.Printable(name), paths)
 		return err
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "stopped tracking %s:%s (%s) in revision %d; every machine keeps its copy\n", res.Folder, printable(name), paths, res.Revision)
+	_, err = fmt.Fprintf(a.out.Stdout, "stopped tracking %s:%s (%s) in revision %d; every machine keeps its copy\n", res.Folder, output.Printable(name), paths, res.Revision)
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -63,7 +64,7 @@ when enough are back.`,
 	cmd.Flags().StringVar(&only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
 	cmd.Flags().StringVar(&mode, "mode", "", "`DIRECTION` in which this machine syncs: both, send or receive (default: both)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the comparison without changing anything")
-	a.prompt.yesFlag(cmd)
+	addYesFlag(a, cmd)
 	return cmd
 }
 
@@ -97,10 +98,10 @@ func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r
 	if err != nil {
 		return api.FolderAddResult{}, err
 	}
-	stop := a.out.syncProgress(ctx, svc, label, r.Name)
+	stop := syncProgress(ctx, a.out, svc, label, r.Name)
 	res, err := api.OpFolderAdd.Call(ctx, svc, r)
 	stop()
-	if asked && !a.out.json {
+	if asked && !a.out.JSON {
 		res.Plan = nil
 	}
 	res.Space = estimate
@@ -110,32 +111,32 @@ func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r
 // announceSpace says how much space r will need, and asks whether to go on if that does not fit.
 // It returns nil if there is no estimate.
 func announceSpace(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (*api.FolderEstimate, error) {
-	if _, err := os.Stat(string(r.Path)); errors.Is(err, os.ErrNotExist) && a.prompt.shouldAsk() {
+	if _, err := os.Stat(string(r.Path)); errors.Is(err, os.ErrNotExist) && a.prompt.ShouldAsk() {
 		return nil, nil // Adding it will fail, whatever the answer.
 	}
-	stop := a.out.syncProgress(ctx, svc, "measuring files", r.Name)
+	stop := syncProgress(ctx, a.out, svc, "measuring files", r.Name)
 	estimate, err := api.OpFolderEstimate.Call(ctx, svc, r)
 	stop()
 	if err != nil {
 		return nil, ctx.Err() // If the cause also prevents adding the folder, that explains it better.
 	}
 	if estimate.FilesFit && estimate.HistoryFits {
-		if estimate.Summary != "" && !a.out.json {
-			_, err = fmt.Fprintln(a.out.stdout, estimate.Summary)
+		if estimate.Summary != "" && !a.out.JSON {
+			_, err = fmt.Fprintln(a.out.Stdout, estimate.Summary)
 		}
 		return &estimate, err
 	}
-	fmt.Fprintf(a.out.stderr, "warning: %s\n", estimate.Summary)
-	if r.DryRun || !a.prompt.shouldAsk() {
+	fmt.Fprintf(a.out.Stderr, "warning: %s\n", estimate.Summary)
+	if r.DryRun || !a.prompt.ShouldAsk() {
 		return &estimate, nil
 	}
 	declined := errors.New("the directory was not added; to sync only part of it, use --only")
-	return &estimate, a.prompt.confirm(ctx, "Add it anyway?", declined)
+	return &estimate, a.prompt.Confirm(ctx, "Add it anyway?", declined)
 }
 
 func printAdded(a *app, res api.FolderAddResult) error {
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	format := "created folder %s at %s\n"
 	switch {
@@ -148,10 +149,10 @@ func printAdded(a *app, res api.FolderAddResult) error {
 	case res.Joined:
 		format = "joined folder %s at %s\n"
 	}
-	if _, err := fmt.Fprintf(a.out.stdout, format, res.Name, printable(res.Path)); err != nil {
+	if _, err := fmt.Fprintf(a.out.Stdout, format, res.Name, output.Printable(res.Path)); err != nil {
 		return err
 	}
-	return printJoined(a.out.stdout, res)
+	return printJoined(a.out.Stdout, res)
 }
 
 // printTranslated reports what became of Syncthing's ignore rules.
@@ -164,10 +165,10 @@ func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 	if t.Shared {
 		where = "on all machines"
 	}
-	fmt.Fprintf(w, "%s %s from Syncthing's .stignore into %s, which applies %s\n", verb, plural(uint64(t.Rules), "rule", "rules"), t.File, where)
+	fmt.Fprintf(w, "%s %s from Syncthing's .stignore into %s, which applies %s\n", verb, output.Plural(uint64(t.Rules), "rule", "rules"), t.File, where)
 	if t.AlreadySynced > 0 {
 		fmt.Fprintf(w, "the folder already has %s that these rules match, which this machine will neither send nor receive\n",
-			plural(uint64(t.AlreadySynced), "file", "files"))
+			output.Plural(uint64(t.AlreadySynced), "file", "files"))
 	}
 }
 
@@ -183,9 +184,9 @@ func printPlainName(w io.Writer, name, root string) {
 func printJoined(w io.Writer, res api.FolderAddResult) error {
 	printPlainName(w, res.Name, res.Path)
 	if res.Cause.Is(reason.Paused) {
-		fmt.Fprintln(w, printable(render.Text(res.Cause)))
+		fmt.Fprintln(w, output.Printable(render.Text(res.Cause)))
 	} else if res.Notice != "" {
-		fmt.Fprintln(w, printable(res.Notice))
+		fmt.Fprintln(w, output.Printable(res.Notice))
 	}
 	if res.ReadOnly {
 		fmt.Fprintln(w, "the directory is read-only, so its .lockstep directory is in Lockstep's home; syncing stops while its disk is away")
@@ -202,7 +203,7 @@ func printJoined(w io.Writer, res api.FolderAddResult) error {
 	if k := res.Saved; k != nil {
 		at := fmt.Sprintf("%s:%s@%d", res.Name, k.Path, k.Revision)
 		_, err := fmt.Fprintf(w, "saved your version of %s in history; to recover, run:\n  %s\n",
-			plural(uint64(k.Files), "file", "files"), shell.Commandf("lockstep rollback %s", at))
+			output.Plural(uint64(k.Files), "file", "files"), shell.Commandf("lockstep rollback %s", at))
 		return err
 	}
 	return nil
@@ -282,20 +283,20 @@ func printContentPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) 
 		{"different", differ, p.Different},
 		{"not read", "compare later", p.Unreadable},
 	}
-	t := newTable("FILES", "STATUS", "ACTION")
-	t.right = map[int]bool{0: true}
+	t := output.NewTable("FILES", "STATUS", "ACTION")
+	t.Right = map[int]bool{0: true}
 	rowsAdded := false
 	for _, r := range rows {
 		showIfEmpty := verbose && r.status != "not read" && r.status != "edited here"
 		if r.paths.Count > 0 || showIfEmpty {
-			t.add(count(uint64(r.paths.Count)), r.status, r.action)
+			t.Add(output.Count(uint64(r.paths.Count)), r.status, r.action)
 			rowsAdded = true
 		}
 	}
 	if !rowsAdded {
 		return nil
 	}
-	if err := t.print(w); err != nil {
+	if err := t.Print(w); err != nil {
 		return err
 	}
 	if !verbose {
@@ -339,14 +340,14 @@ func printSample(w io.Writer, heading string, paths api.PlanPaths, limit int) er
 	fmt.Fprintf(&sb, "\n%s:\n", heading)
 	shown := paths.Sample[:min(limit, len(paths.Sample))]
 	for _, f := range shown {
-		line := printable(f.Path)
+		line := output.Printable(f.Path)
 		if f.Mode != "" {
 			line += fmt.Sprintf(" (%s becomes %s)", f.Mode, f.NewMode)
 		}
 		fmt.Fprintf(&sb, "  %s\n", line)
 	}
 	if more := paths.Count - len(shown); more > 0 {
-		fmt.Fprintf(&sb, "  and %s more\n", count(uint64(more)))
+		fmt.Fprintf(&sb, "  and %s more\n", output.Count(uint64(more)))
 	}
 	_, err := io.WriteString(w, sb.String())
 	return err
@@ -354,11 +355,11 @@ func printSample(w io.Writer, heading string, paths api.PlanPaths, limit int) er
 
 // confirmMerge asks before r merges a non-empty directory into an existing folder.
 func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (asked bool, err error) {
-	if r.DryRun || !a.prompt.shouldAsk() || !hasUserFiles(string(r.Path)) {
+	if r.DryRun || !a.prompt.ShouldAsk() || !hasUserFiles(string(r.Path)) {
 		return false, nil
 	}
 	r.DryRun = true
-	stop := a.out.syncProgress(ctx, svc, "comparing files", r.Name)
+	stop := syncProgress(ctx, a.out, svc, "comparing files", r.Name)
 	res, err := api.OpFolderAdd.Call(ctx, svc, r)
 	stop()
 	if err != nil {
@@ -371,11 +372,11 @@ func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 		return false, nil // the daemon refuses the merge and explains why
 	}
 	title := titlesOf(ctx, svc).of(res.Name)
-	fmt.Fprintf(a.out.stderr, "the cluster already has a folder %s, and %s is not empty\n", title, printable(res.Path))
-	if err := printPlan(a.out.stderr, *res.Plan, res.Mode, false); err != nil {
+	fmt.Fprintf(a.out.Stderr, "the cluster already has a folder %s, and %s is not empty\n", title, output.Printable(res.Path))
+	if err := printPlan(a.out.Stderr, *res.Plan, res.Mode, false); err != nil {
 		return false, err
 	}
-	return true, a.prompt.confirm(ctx, "Merge them?", errors.New("the directory was not added; to sync it as a separate folder, choose another name with --name"))
+	return true, a.prompt.Confirm(ctx, "Merge them?", errors.New("the directory was not added; to sync it as a separate folder, choose another name with --name"))
 }
 
 // hasUserFiles reports whether dir contains anything but Lockstep's own directory.

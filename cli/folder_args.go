@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 	"github.com/lockstep-sync/lockstep/internal/spelling"
@@ -234,6 +235,6 @@ func onlyMatch(folders []api.Folder, matches func(api.Folder) bool) (name string
 }
 
 func ambiguousFolder(word, name, path string) error {
-	return api.Errorf(api.CodeUsage, "%q could be the folder %s or the path %s", word, name, printable(path)).
+	return api.Errorf(api.CodeUsage, "%q could be the folder %s or the path %s", word, name, output.Printable(path)).
 		WithHint("write `%s:` for the folder, or `%s` for the path", name, shell.Quote("./"+word))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -32,33 +33,33 @@ func runForgetIgnored(ctx context.Context, a *app, args []string, dryRun bool) e
 			return err
 		}
 		results = append(results, res)
-		if !a.out.json {
+		if !a.out.JSON {
 			printForgotten(a, res)
 		}
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, results)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, results)
 	}
 	if len(names) == 0 {
-		fmt.Fprintln(a.out.stdout, "this machine syncs no folders")
+		fmt.Fprintln(a.out.Stdout, "this machine syncs no folders")
 	}
 	return nil
 }
 
 func printForgotten(a *app, res api.ForgetIgnoredResult) {
-	paths := plural(uint64(res.Paths), "path", "paths")
+	paths := output.Plural(uint64(res.Paths), "path", "paths")
 	switch {
 	case res.Paths == 0:
-		fmt.Fprintf(a.out.stdout, "%s: no synced path matches an ignore rule\n", res.Folder)
+		fmt.Fprintf(a.out.Stdout, "%s: no synced path matches an ignore rule\n", res.Folder)
 	case res.DryRun:
-		fmt.Fprintf(a.out.stdout, "%s: would stop tracking %s; no files would be deleted\n", res.Folder, paths)
+		fmt.Fprintf(a.out.Stdout, "%s: would stop tracking %s; no files would be deleted\n", res.Folder, paths)
 	default:
-		fmt.Fprintf(a.out.stdout, "%s: stopped tracking %s in revision %d; every machine keeps its copy\n", res.Folder, paths, res.Revision)
+		fmt.Fprintf(a.out.Stdout, "%s: stopped tracking %s in revision %d; every machine keeps its copy\n", res.Folder, paths, res.Revision)
 	}
 	for _, p := range res.Matches.Sample {
-		fmt.Fprintf(a.out.stdout, "  %s\n", printable(p.Path))
+		fmt.Fprintf(a.out.Stdout, "  %s\n", output.Printable(p.Path))
 	}
 	if more := res.Matches.Count - len(res.Matches.Sample); more > 0 {
-		fmt.Fprintf(a.out.stdout, "  and %d more\n", more)
+		fmt.Fprintf(a.out.Stdout, "  and %d more\n", more)
 	}
 }

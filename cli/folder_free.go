@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -35,7 +36,7 @@ asked first.`,
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be removed without removing it")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "accept fewer copies of history without asking")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "accept fewer copies of history without asking")
 	return cmd
 }
 
@@ -44,60 +45,60 @@ func runFolderFree(ctx context.Context, a *app, path string, dryRun bool) error 
 	if err != nil {
 		return err
 	}
-	r := api.FolderFreeRequest{Target: t, AcceptFewerCopies: a.prompt.yes, DryRun: dryRun}
-	if !dryRun && a.prompt.shouldAsk() {
+	r := api.FolderFreeRequest{Target: t, AcceptFewerCopies: a.prompt.Yes, DryRun: dryRun}
+	if !dryRun && a.prompt.ShouldAsk() {
 		r.AcceptFewerCopies, err = confirmFewerCopies(ctx, a, svc, t)
 		if err != nil {
 			return err
 		}
 	}
-	bar := a.out.progress("folder free")
+	bar := a.out.StartProgress("folder free")
 	res, err := api.OpFolderFree.Call(ctx, svc, r)
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	printFreed(a.out.stdout, res, titlesOf(ctx, svc))
+	printFreed(a.out.Stdout, res, titlesOf(ctx, svc))
 	return nil
 }
 
 // confirmFewerCopies asks if freeing t would leave too few copies, and reports whether the user has accepted that.
 func confirmFewerCopies(ctx context.Context, a *app, svc api.Service, t api.Target) (bool, error) {
-	bar := a.out.progress("checking the other machines")
+	bar := a.out.StartProgress("checking the other machines")
 	preview, err := api.OpFolderFree.Call(ctx, svc, api.FolderFreeRequest{Target: t, DryRun: true})
-	bar.stop()
+	bar.Stop()
 	if err != nil || !preview.TooFewCopies() {
 		return false, err
 	}
-	printFreed(a.out.stderr, preview, titlesOf(ctx, svc))
-	return true, a.prompt.confirm(ctx, "Free the space anyway?", errors.New("free: nothing was removed"))
+	printFreed(a.out.Stderr, preview, titlesOf(ctx, svc))
+	return true, a.prompt.Confirm(ctx, "Free the space anyway?", errors.New("free: nothing was removed"))
 }
 
 // inFolder formats a path as an argument.
 func inFolder(folder, path string) string {
-	return printable(api.Target{Folder: folder, Rel: api.RawPath(path)}.String())
+	return output.Printable(api.Target{Folder: folder, Rel: api.RawPath(path)}.String())
 }
 
 func printFreed(w io.Writer, res api.FolderFreeResult, titles folderTitles) {
 	what := inFolder(res.Folder, res.Path)
-	files := fmt.Sprintf("%s (%s)", plural(uint64(res.Files), "file", "files"), size(res.Bytes))
+	files := fmt.Sprintf("%s (%s)", output.Plural(uint64(res.Files), "file", "files"), output.Size(res.Bytes))
 	holders := strings.Join(res.Holders, ", ")
 	if res.DryRun {
 		fmt.Fprintf(w, "would remove %s of %s and their history from this machine; they stay on %s\n", files, what, holders)
 	} else {
-		fmt.Fprintf(w, "removed %s of %s and %s of history from this machine; they stay on %s\n", files, what, size(res.HistoryBytes), holders)
+		fmt.Fprintf(w, "removed %s of %s and %s of history from this machine; they stay on %s\n", files, what, output.Size(res.HistoryBytes), holders)
 	}
 	if res.StayedCount > 0 {
 		fmt.Fprintln(w, "these stay on disk, but do not sync while the directory is freed:")
 	}
 	for _, p := range res.Stayed {
-		fmt.Fprintf(w, "  %s: %s\n", printable(p.Path), printable(p.Reason))
+		fmt.Fprintf(w, "  %s: %s\n", output.Printable(p.Path), output.Printable(p.Reason))
 	}
 	if more := res.StayedCount - len(res.Stayed); more > 0 {
-		fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
+		fmt.Fprintf(w, "  and %s more\n", output.Count(uint64(more)))
 	}
 	if res.WasKeeper && res.DryRun {
 		fmt.Fprintf(w, "this machine would stop storing the whole history of %s\n", titles.of(res.Folder))
@@ -134,23 +135,23 @@ func runFolderKeep(ctx context.Context, a *app, path string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	what := inFolder(res.Folder, res.Path)
 	if res.Ignored > 0 {
-		fmt.Fprintf(a.out.stdout, "the rules in .lockstep/ignore still leave out %s of %s\n", plural(uint64(res.Ignored), "file", "files"), what)
+		fmt.Fprintf(a.out.Stdout, "the rules in .lockstep/ignore still leave out %s of %s\n", output.Plural(uint64(res.Ignored), "file", "files"), what)
 		if res.Files == 0 {
 			return nil
 		}
 	}
 	if res.Files == 0 {
-		_, err = fmt.Fprintf(a.out.stdout, "%s syncs on this machine, and no files were left out\n", what)
+		_, err = fmt.Fprintf(a.out.Stdout, "%s syncs on this machine, and no files were left out\n", what)
 		return err
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "bringing back %s (%s) of %s; `%s` waits for that\n",
-		plural(uint64(res.Files), "file", "files"),
-		size(res.Bytes),
+	_, err = fmt.Fprintf(a.out.Stdout, "bringing back %s (%s) of %s; `%s` waits for that\n",
+		output.Plural(uint64(res.Files), "file", "files"),
+		output.Size(res.Bytes),
 		what,
 		shell.Commandf("lockstep wait %s", res.Folder))
 	return err
@@ -159,6 +160,6 @@ func runFolderKeep(ctx context.Context, a *app, path string) error {
 // warnUnmatched reports "only" patterns that match nothing.
 func warnUnmatched(w io.Writer, patterns []string) {
 	for _, p := range patterns {
-		fmt.Fprintf(w, "warning: the pattern %s matches nothing in this folder; check its spelling, including capital letters\n", printable(p))
+		fmt.Fprintf(w, "warning: the pattern %s matches nothing in this folder; check its spelling, including capital letters\n", output.Printable(p))
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -16,14 +17,14 @@ func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, list)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, list)
 	}
-	t := newTable("FOLDER", "REMOVED", "MACHINE", "EXPIRES", "ID")
+	t := output.NewTable("FOLDER", "REMOVED", "MACHINE", "EXPIRES", "ID")
 	for _, f := range list {
-		t.add(cmp.Or(f.Title, f.Name), formatTime(f.Removed), f.Node, formatTime(f.Expires), f.ID)
+		t.Add(cmp.Or(f.Title, f.Name), output.Time(f.Removed), f.Node, output.Time(f.Expires), f.ID)
 	}
-	return t.print(a.out.stdout)
+	return t.Print(a.out.Stdout)
 }
 
 func (c *completer) removedFolder(_ *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
@@ -67,32 +68,32 @@ func runFolderRestore(ctx context.Context, a *app, r api.RemovedFolderRequest) e
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	fmt.Fprintf(a.out.stdout, "restored %s at revision %d\n", cmp.Or(res.Title, res.Name), res.HeadRevision)
+	fmt.Fprintf(a.out.Stdout, "restored %s at revision %d\n", cmp.Or(res.Title, res.Name), res.HeadRevision)
 	resumed, err := offerToResume(ctx, a, svc, res)
 	if resumed {
-		fmt.Fprintf(a.out.stdout, "it syncs again at %s\n", printable(res.Path))
+		fmt.Fprintf(a.out.Stdout, "it syncs again at %s\n", output.Printable(res.Path))
 	} else {
 		// Unlike "folder add", this also works if the directory has been deleted.
 		path := cmp.Or(res.Path, "PATH")
-		fmt.Fprintf(a.out.stdout, "to sync it here, run `%s`\n", shell.Commandf("lockstep up --name %s %s", res.Name, path))
+		fmt.Fprintf(a.out.Stdout, "to sync it here, run `%s`\n", shell.Commandf("lockstep up --name %s %s", res.Name, path))
 	}
-	fmt.Fprintln(a.out.stdout, "on other machines, `lockstep status` shows the command that resumes it")
-	fmt.Fprintln(a.out.stdout, "if it had guests, links or devices, add them again")
+	fmt.Fprintln(a.out.Stdout, "on other machines, `lockstep status` shows the command that resumes it")
+	fmt.Fprintln(a.out.Stdout, "if it had guests, links or devices, add them again")
 	return err
 }
 
 // offerToResume syncs the former directory of a restored folder again, if the user agrees. It always asks, because
 // the directory may have been put to private use in ways that a plan does not show.
 func offerToResume(ctx context.Context, a *app, svc api.Service, f api.RemovedFolder) (resumed bool, _ error) {
-	if f.Path == "" || !a.prompt.shouldAsk() {
+	if f.Path == "" || !a.prompt.ShouldAsk() {
 		return false, nil
 	}
 	r := api.FolderAddRequest{Path: api.RawPath(f.Path), Name: f.Name, DryRun: true}
 	add := func() (api.FolderAddResult, error) {
-		stop := a.out.syncProgress(ctx, svc, "comparing files", f.Name)
+		stop := syncProgress(ctx, a.out, svc, "comparing files", f.Name)
 		defer stop()
 		return api.OpFolderAdd.Call(ctx, svc, r)
 	}
@@ -103,10 +104,10 @@ func offerToResume(ctx context.Context, a *app, svc api.Service, f api.RemovedFo
 	if _, err := announceSpace(ctx, a, svc, r); err != nil {
 		return false, err
 	}
-	if err := printJoined(a.out.stderr, preview); err != nil {
+	if err := printJoined(a.out.Stderr, preview); err != nil {
 		return false, err
 	}
-	yes, err := a.prompt.askYesNo(ctx, fmt.Sprintf("Sync %s again?", printable(preview.Path)))
+	yes, err := a.prompt.AskYesNo(ctx, fmt.Sprintf("Sync %s again?", output.Printable(preview.Path)))
 	if err != nil || !yes {
 		return false, err
 	}
@@ -132,7 +133,7 @@ folder's former directories are not deleted. NAME may also be an ID from
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -141,29 +142,29 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 	if err != nil {
 		return err
 	}
-	ask := !a.prompt.yes && !dryRun
+	ask := !a.prompt.Yes && !dryRun
 	res, err := api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
 	title := cmp.Or(res.Title, res.Name)
-	revisions := plural(res.HeadRevision, "revision", "revisions")
+	revisions := output.Plural(res.HeadRevision, "revision", "revisions")
 	if err == nil && ask {
 		question := fmt.Sprintf("Erase %s of %s on every machine and backup, "+
 			"and all that this machine's checkpoints keep of it?", revisions, title)
-		if err = a.prompt.confirmDestruction(ctx, "destroy folder", question); err == nil {
+		if err = a.prompt.ConfirmDestruction(ctx, "destroy folder", question); err == nil {
 			res, err = api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: res.ID})
 		}
 	}
 	switch {
 	case err != nil:
 		return err
-	case a.out.json:
-		return printJSON(a.out.stdout, res)
+	case a.out.JSON:
+		return output.PrintJSON(a.out.Stdout, res)
 	case dryRun:
-		_, err = fmt.Fprintf(a.out.stdout, "would destroy %s: %s\n", title, revisions)
+		_, err = fmt.Fprintf(a.out.Stdout, "would destroy %s: %s\n", title, revisions)
 	default:
-		_, err = fmt.Fprintf(a.out.stdout, "destroyed %s: %s\n", title, revisions)
+		_, err = fmt.Fprintf(a.out.Stdout, "destroyed %s: %s\n", title, revisions)
 	}
 	if err != nil {
 		return err
 	}
-	return printRemaining(a.out.stdout, res.Remaining, dryRun)
+	return printRemaining(a.out.Stdout, res.Remaining, dryRun)
 }

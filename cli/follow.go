@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
@@ -24,7 +25,7 @@ const stallTimeout = time.Minute
 // returns "". If it stops waiting earlier, it returns a message that explains why.
 func followRevision(ctx context.Context, a *app, svc api.Service, label, folder string, rev uint64) (message string) {
 	hint := fmt.Sprintf("syncing continues in the background (see `%s`)", shell.Commandf("lockstep wait %s", folder))
-	defer a.out.syncProgress(ctx, svc, label, folder)()
+	defer syncProgress(ctx, a.out, svc, label, folder)()
 	var last [3]int64
 	lastProgress := a.env.now()
 	for r := (api.StatusRequest{}); ; {
@@ -67,12 +68,12 @@ func findFolder(st api.Status, name string) (api.FolderStatus, bool) {
 func revisionApplied(f api.FolderStatus, rev uint64) (applied bool, obstacle string) {
 	switch {
 	case f.Mode == "send" && f.Skipped > 0:
-		return false, fmt.Sprintf("the local files were not updated because this machine is send-only (%s)", plural(uint64(f.Skipped), "path differs", "paths differ"))
+		return false, fmt.Sprintf("the local files were not updated because this machine is send-only (%s)", output.Plural(uint64(f.Skipped), "path differs", "paths differ"))
 	case f.State == api.StatePaused:
 		return false, fmt.Sprintf("the folder is paused; the local files will be updated after `%s`",
 			shell.Commandf("lockstep folder resume %s", f.Name))
 	case f.State == api.StateHalted:
-		return false, "the local files cannot be updated while the folder is halted: " + oneLine(printable(f.Error))
+		return false, "the local files cannot be updated while the folder is halted: " + output.OneLine(output.Printable(f.Error))
 	case f.AppliedRevision < rev:
 		return false, ""
 	case len(f.LocalOnly) > 0 && f.Mode != "receive":
@@ -97,34 +98,27 @@ func isRegularFile(w io.Writer) bool {
 
 // syncProgress displays the activity of the named folder, or of all folders if the name is empty,
 // until stop is called. stop may be called more than once.
-func (p *printer) syncProgress(ctx context.Context, svc api.Service, label, folder string) (stop func()) {
-	if !p.showsProgress() {
+func syncProgress(ctx context.Context, out *output.Printer, svc api.Service, label, folder string) (stop func()) {
+	if !out.ShowsProgress() {
 		return func() {}
 	}
-	bar := p.progress(label)
+	bar := out.StartProgress(label)
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		var at position
-		for ctxutil.Sleep(ctx, progressDelay) == nil {
+		var at output.Position
+		for ctxutil.Sleep(ctx, output.ProgressDelay) == nil {
 			if st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{}); err == nil { // the command reports failures
-				at = at.advance(syncActivity(st, folder))
-				bar.set(at)
+				at = at.Advance(syncActivity(st, folder))
+				bar.Set(at)
 			}
 		}
 	})
 	return func() {
 		cancel()
 		wg.Wait()
-		bar.stop()
+		bar.Stop()
 	}
-}
-
-// advance returns the position of a download that has left bytes to go. The daemon reports no
-// total, so the largest amount seen so far stands in for it.
-func (p position) advance(detail string, left int64) position {
-	total := max(p.totalBytes, left)
-	return position{bytes: total - left, totalBytes: total, detail: detail}
 }
 
 // syncActivity summarizes the selected folders that are not idle, and totals their pending

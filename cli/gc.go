@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -37,7 +38,7 @@ versions, but only after every machine has confirmed that it has no copy.`,
 	cmd.Flags().BoolVar(&r.Now, "now", false, "also drop this machine's checkpoints, and free what they hold back")
 	cmd.Flags().BoolVar(&r.DestroyRemoved, "destroy-removed", false, "first destroy all removed folders, on every machine")
 	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all machines")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation of --now or --destroy-removed")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask for confirmation of --now or --destroy-removed")
 	return cmd
 }
 
@@ -55,19 +56,19 @@ func confirmDestroyRemoved(ctx context.Context, a *app, svc api.Service) (bool, 
 		names = append(names, f.Name)
 	}
 	question := fmt.Sprintf("Erase the history of all removed folders (%s) on every machine and backup?", strings.Join(names, ", "))
-	return true, a.prompt.confirmDestruction(ctx, "gc --destroy-removed", question)
+	return true, a.prompt.ConfirmDestruction(ctx, "gc --destroy-removed", question)
 }
 
 // confirmNow lists the checkpoints and asks whether to drop them. It returns the value for GCRequest.Plan.
 func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (plan string, err error) {
 	question := "Drop this machine's checkpoints and its backups' old snapshots, and erase the history that only they hold?"
-	if !a.prompt.shouldAsk() {
-		return "", a.prompt.confirmDestruction(ctx, "gc --now", question)
+	if !a.prompt.ShouldAsk() {
+		return "", a.prompt.ConfirmDestruction(ctx, "gc --now", question)
 	}
 	r.DryRun = true
-	bar := a.out.progress("gc")
+	bar := a.out.StartProgress("gc")
 	preview, err := api.OpGC.Call(ctx, svc, r)
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return "", err
 	}
@@ -85,16 +86,16 @@ func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (
 		question = "Go ahead?"
 	}
 	for _, x := range preview.Retention {
-		fmt.Fprintf(&text, "%s: would prune %s without keeping a checkpoint\n", x.Folder, plural(x.Pruned, "revision", "revisions"))
+		fmt.Fprintf(&text, "%s: would prune %s without keeping a checkpoint\n", x.Folder, output.Plural(x.Pruned, "revision", "revisions"))
 	}
 	for _, name := range preview.Remotes {
 		fmt.Fprintf(&text, "backup %s would lose all of its old snapshots\n", name)
 	}
-	fmt.Fprintf(&text, "would free %s\n", size(preview.Freed))
-	if _, err := io.WriteString(a.out.stderr, text.String()); err != nil {
+	fmt.Fprintf(&text, "would free %s\n", output.Size(preview.Freed))
+	if _, err := io.WriteString(a.out.Stderr, text.String()); err != nil {
 		return "", err
 	}
-	return preview.Plan, a.prompt.confirmDestruction(ctx, "gc --now", question)
+	return preview.Plan, a.prompt.ConfirmDestruction(ctx, "gc --now", question)
 }
 
 const hintHeldBack = "see `lockstep history checkpoints`, and if you need nothing from there, free it with `lockstep history gc --now`"
@@ -105,7 +106,7 @@ func printHeldBack(w io.Writer, held *api.HeldBack) error {
 		return nil
 	}
 	_, err := fmt.Fprintf(w, "checkpoints hold back %s of that %s; %s\n",
-		size(held.Bytes), heldUntil(held), hintHeldBack)
+		output.Size(held.Bytes), heldUntil(held), hintHeldBack)
 	return err
 }
 
@@ -113,7 +114,7 @@ func heldUntil(held *api.HeldBack) string {
 	if held.Until.IsZero() {
 		return "until you drop them"
 	}
-	return "until " + formatTime(held.Until)
+	return "until " + output.Time(held.Until)
 }
 
 func runGC(ctx context.Context, a *app, r api.GCRequest) error {
@@ -121,26 +122,26 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	if err != nil {
 		return err
 	}
-	if r.DestroyRemoved && !r.DryRun && !a.prompt.yes {
+	if r.DestroyRemoved && !r.DryRun && !a.prompt.Yes {
 		if r.DestroyRemoved, err = confirmDestroyRemoved(ctx, a, svc); err != nil {
 			return err
 		}
 	}
-	if r.Now && !r.DryRun && !a.prompt.yes {
+	if r.Now && !r.DryRun && !a.prompt.Yes {
 		if r.Plan, err = confirmNow(ctx, a, svc, r); err != nil {
 			return err
 		}
 	}
-	bar := a.out.progress("gc")
+	bar := a.out.StartProgress("gc")
 	res, err := api.OpGC.Call(ctx, svc, r)
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	a.out.notice(res.Notice)
+	a.out.Notice(res.Notice)
 	discarded := "discarded %s because its manifest is lost\n"
 	pruned := "%s: pruned %s (retention=%s)\n"
 	dropped := "dropped checkpoint %s\n"
@@ -154,40 +155,40 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 		freed = "would free %s; %s is still in use\n"
 	}
 	for _, x := range res.Abandoned {
-		if _, err := fmt.Fprintf(a.out.stdout, discarded, x); err != nil {
+		if _, err := fmt.Fprintf(a.out.Stdout, discarded, x); err != nil {
 			return err
 		}
 	}
 	for _, x := range res.Retention {
-		if _, err := fmt.Fprintf(a.out.stdout, pruned, x.Folder, plural(x.Pruned, "revision", "revisions"), x.Policy); err != nil {
+		if _, err := fmt.Fprintf(a.out.Stdout, pruned, x.Folder, output.Plural(x.Pruned, "revision", "revisions"), x.Policy); err != nil {
 			return err
 		}
 	}
 	for _, name := range res.Dropped {
-		if _, err := fmt.Fprintf(a.out.stdout, dropped, name); err != nil {
+		if _, err := fmt.Fprintf(a.out.Stdout, dropped, name); err != nil {
 			return err
 		}
 	}
 	for _, name := range res.Remotes {
-		if _, err := fmt.Fprintf(a.out.stdout, expired, name); err != nil {
+		if _, err := fmt.Fprintf(a.out.Stdout, expired, name); err != nil {
 			return err
 		}
 	}
 	for _, x := range res.NotApplied {
-		if _, err := fmt.Fprintf(a.out.stderr, "lockstep: the retention policy of %s was not applied: %s\n", x.Folder, oneLine(x.Reason)); err != nil {
+		if _, err := fmt.Fprintf(a.out.Stderr, "lockstep: the retention policy of %s was not applied: %s\n", x.Folder, output.OneLine(x.Reason)); err != nil {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(a.out.stdout, freed, size(res.Freed), size(res.Needed))
+	_, err = fmt.Fprintf(a.out.Stdout, freed, output.Size(res.Freed), output.Size(res.Needed))
 	if err == nil {
-		err = printHeldBack(a.out.stdout, res.HeldBack)
+		err = printHeldBack(a.out.Stdout, res.HeldBack)
 	}
 	switch {
 	case err != nil:
 	case res.Erasing:
-		_, err = fmt.Fprintln(a.out.stdout, "this machine is still erasing purged content; `lockstep history purge --list` shows when it is gone")
+		_, err = fmt.Fprintln(a.out.Stdout, "this machine is still erasing purged content; `lockstep history purge --list` shows when it is gone")
 	case res.Kept > 0:
-		_, err = fmt.Fprintf(a.out.stdout, "%s of unused data remains in pack files that are not yet worth rewriting\n", size(res.Kept))
+		_, err = fmt.Fprintf(a.out.Stdout, "%s of unused data remains in pack files that are not yet worth rewriting\n", output.Size(res.Kept))
 	}
 	return err
 }

@@ -117,3 +117,7 @@ func printCommandTree(w io.Writer, cmd *cobra.Command, indent string) {
 		printCommandTree(w, sub, indent+"  ")
 	}
 }
+
+// tokenHelp is part of the help of each command that takes a token.
+const tokenHelp = `Other users of this machine can see a command's arguments. If TOKEN is "-", it is
+read from standard input instead, or asked for on a terminal.`

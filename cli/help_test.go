@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/lockstep-sync/lockstep/cli/output"
 )
 
 var update = flag.Bool("update", false, "regenerate docs/reference/commands.md")
@@ -204,7 +206,7 @@ func TestCommandLists(t *testing.T) {
 		}
 	}
 	for line := range strings.SplitSeq(short+all, "\n") {
-		if displayWidth(line) > 80 {
+		if output.DisplayWidth(line) > 80 {
 			t.Errorf("wider than 80 columns: %q", line)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -105,20 +106,20 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	if len(folders) > 0 {
 		read = mergedLog(ctx, svc, r, folders)
 	}
-	if a.out.json {
-		out := jsonArray{w: a.out.stdout}
-		_, err := read(func(folder string, e api.LogEntry) error { return out.add(logItem(folder, e)) })
+	if a.out.JSON {
+		out := output.NewJSONArray(a.out.Stdout)
+		_, err := read(func(folder string, e api.LogEntry) error { return out.Add(logItem(folder, e)) })
 		if err != nil {
 			return err
 		}
-		return out.close()
+		return out.Close()
 	}
 	return printLog(a, read, o.hashes, titlesIn(folders))
 }
 
 // printLog prints a folder's revisions as they arrive, or a path's versions as a table.
 func printLog(a *app, read logReader, withHashes bool, titles folderTitles) error {
-	var versions *table
+	var versions *output.Table
 	shortened := false
 	fresh, err := read(func(folder string, e api.LogEntry) error {
 		if e.Commit != nil {
@@ -127,7 +128,7 @@ func printLog(a *app, read logReader, withHashes bool, titles folderTitles) erro
 			if folder != "" {
 				text = titles.of(folder) + "  " + text
 			}
-			_, err := io.WriteString(a.out.stdout, text)
+			_, err := io.WriteString(a.out.Stdout, text)
 			return err
 		}
 		if versions == nil {
@@ -136,20 +137,20 @@ func printLog(a *app, read logReader, withHashes bool, titles folderTitles) erro
 		if folder != "" {
 			e.Version.Path = folder + ":" + e.Version.Path
 		}
-		return versions.addTo(a.out.stdout, versionRow(*e.Version, withHashes)...)
+		return versions.AddTo(a.out.Stdout, versionRow(*e.Version, withHashes)...)
 	})
 	if err != nil {
 		return err
 	}
 	if versions != nil {
-		if err := versions.print(a.out.stdout); err != nil {
+		if err := versions.Print(a.out.Stdout); err != nil {
 			return err
 		}
 	}
 	if shortened {
-		a.out.notice("to list all changes of a revision, run `lockstep history show FOLDER@REV`")
+		a.out.Notice("to list all changes of a revision, run `lockstep history show FOLDER@REV`")
 	}
-	writeFreshness(a.out.stderr, "", fresh)
+	writeFreshness(a.out.Stderr, "", fresh)
 	return nil
 }
 
@@ -166,23 +167,23 @@ func logItem(folder string, e api.LogEntry) any {
 	}{folder, e.Commit}
 }
 
-func newVersionTable(withHashes bool) *table {
+func newVersionTable(withHashes bool) *output.Table {
 	head := []string{"REVISION", "TIME", "MACHINE", "ACTION", "KIND", "SIZE", "MODE"}
 	if withHashes {
 		head = append(head, "HASH")
 	}
-	t := newTable(append(head, "PATH")...)
-	t.right = map[int]bool{0: true, 5: true}
+	t := output.NewTable(append(head, "PATH")...)
+	t.Right = map[int]bool{0: true, 5: true}
 	return t
 }
 
 func versionRow(v api.LogVersion, withHash bool) []string {
-	path := printable(v.Path)
+	path := output.Printable(v.Path)
 	switch {
 	case v.From != "":
-		path += " <- " + printable(v.From)
+		path += " <- " + output.Printable(v.From)
 	case v.To != "":
-		path += " -> " + printable(v.To)
+		path += " -> " + output.Printable(v.To)
 	}
 	if v.Edited {
 		path += " (edited)"
@@ -193,14 +194,14 @@ func versionRow(v api.LogVersion, withHash bool) []string {
 	if v.Provisional {
 		path += provisionalNote
 	}
-	kind, length, mode := v.Kind, size(v.Size), v.Mode
+	kind, length, mode := v.Kind, output.Size(v.Size), v.Mode
 	switch v.Kind {
 	case "absent":
 		kind, length, mode = "-", "-", "-"
 	case "directory":
 		length = "-"
 	}
-	row := []string{api.FormatRevision(v.Revision), formatTime(v.Time), v.Node, v.Action, kind, length, mode}
+	row := []string{api.FormatRevision(v.Revision), output.Time(v.Time), v.Node, v.Action, kind, length, mode}
 	if withHash {
 		row = append(row, cmp.Or(short(v.Content), "-"))
 	}
@@ -215,7 +216,7 @@ func withSaved(cell string, s api.Save) string {
 	if cell != "" {
 		cell += " "
 	}
-	return cell + "(saved " + formatTime(s.Saved) + ")"
+	return cell + "(saved " + output.Time(s.Saved) + ")"
 }
 
 func revisionRange(first, last uint64) string {
@@ -246,7 +247,7 @@ syntax of PATH@REV.`,
 }
 
 func runCat(ctx context.Context, a *app, arg, checkpoint string, linearizable bool) error {
-	if a.out.json {
+	if a.out.JSON {
 		return badUsage("cat prints raw file contents and does not support --json")
 	}
 	svc, err := a.daemon.service()
@@ -259,20 +260,20 @@ func runCat(ctx context.Context, a *app, arg, checkpoint string, linearizable bo
 	}
 	r.Target.Checkpoint = checkpoint
 	started := false
-	bar := a.out.progress("cat")
+	bar := a.out.StartProgress("cat")
 	err = api.OpCat.Call(ctx, svc, r, func(info api.CatInfo) io.Writer {
 		started = true
-		if !isRegularFile(a.out.stdout) {
-			bar.stop()
+		if !isRegularFile(a.out.Stdout) {
+			bar.Stop()
 		}
-		writeFreshness(a.out.messages(), "", info.Fresh)
-		a.out.notice(info.Notice)
-		bar.set(position{totalBytes: info.Size})
-		return io.MultiWriter(a.out.stdout, bar)
+		writeFreshness(a.out.Messages(), "", info.Fresh)
+		a.out.Notice(info.Notice)
+		bar.Set(output.Position{TotalBytes: info.Size})
+		return io.MultiWriter(a.out.Stdout, bar)
 	})
-	bar.stop()
+	bar.Stop()
 	if err != nil && started {
-		return fmt.Errorf("cat %s: the output is incomplete: %w", printable(arg), err)
+		return fmt.Errorf("cat %s: the output is incomplete: %w", output.Printable(arg), err)
 	}
 	return err
 }
@@ -308,7 +309,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "list the changes without making them")
 	cmd.Flags().Uint64Var(&r.IfUnchangedSince, "if-unchanged-since", 0, "fail if PATH has changed after revision number `N`")
 	cmd.Flags().StringVarP(&r.Message, "message", "m", "", "use `TEXT` as the commit message")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before rolling back a directory or ignore rules")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask before rolling back a directory or ignore rules")
 	return cmd
 }
 
@@ -316,25 +317,25 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 type rollbackPreview struct {
 	a       *app
 	changes []api.RollbackChange
-	table   *table
+	table   *output.Table
 }
 
 func newRollbackPreview(a *app) *rollbackPreview {
-	t := newTable("ACTION", "KIND", "SIZE", "PATH")
-	t.right = map[int]bool{2: true}
+	t := output.NewTable("ACTION", "KIND", "SIZE", "PATH")
+	t.Right = map[int]bool{2: true}
 	return &rollbackPreview{a: a, changes: []api.RollbackChange{}, table: t}
 }
 
 func (p *rollbackPreview) add(c api.RollbackChange) error {
-	if p.a.out.json {
+	if p.a.out.JSON {
 		p.changes = append(p.changes, c)
 		return nil
 	}
 	sz := ""
 	if c.Kind == "file" {
-		sz = size(c.Size)
+		sz = output.Size(c.Size)
 	}
-	return p.table.addTo(p.a.out.results(), c.Action, c.Kind, sz, printable(c.Path))
+	return p.table.AddTo(p.a.out.Results(), c.Action, c.Kind, sz, output.Printable(c.Path))
 }
 
 func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
@@ -342,22 +343,22 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	if err != nil {
 		return err
 	}
-	if !r.DryRun && a.prompt.shouldAsk() {
+	if !r.DryRun && a.prompt.ShouldAsk() {
 		if r, err = confirmRollback(ctx, a, svc, r); err != nil {
 			return err
 		}
 	}
 	preview := newRollbackPreview(a)
-	stop := a.out.syncProgress(ctx, svc, "rollback", r.Target.Folder)
+	stop := syncProgress(ctx, a.out, svc, "rollback", r.Target.Folder)
 	res, err := api.OpRollback.Call(ctx, svc, r, preview.add)
 	stop()
 	if err != nil {
 		return explainInterruptedRollback(err, r)
 	}
-	a.out.notice(res.Notice)
-	writeWarning(a.out.stderr, res.Warning)
-	writeSuspensions(a.out.stderr, res.Suspended)
-	if a.out.json {
+	a.out.Notice(res.Notice)
+	writeWarning(a.out.Stderr, res.Warning)
+	writeSuspensions(a.out.Stderr, res.Suspended)
+	if a.out.JSON {
 		if res.Revision > 0 && !res.OnDisk {
 			res.OnDisk = followRevision(ctx, a, svc, "rollback", res.Folder, res.Revision) == ""
 		}
@@ -368,39 +369,39 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		if res.DryRun {
 			doc.List = &preview.changes
 		}
-		return printJSON(a.out.stdout, doc)
+		return output.PrintJSON(a.out.Stdout, doc)
 	}
 	place := res.Folder
 	if res.Path != "" {
 		place += ":" + res.Path
 	}
-	source := printable(place)
-	n, target := plural(res.Changes, "path", "paths"), api.FormatRevision(res.Target)
+	source := output.Printable(place)
+	n, target := output.Plural(res.Changes, "path", "paths"), api.FormatRevision(res.Target)
 	unchanged := res.Revision == 0
 	if res.DryRun {
 		unchanged = res.Changes == 0
 	}
 	switch {
 	case res.Local:
-		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %s: %s changed on this machine and queued to sync\nundo: %s\n",
+		_, err = fmt.Fprintf(a.out.Stdout, "rolled back %s to revision %s: %s changed on this machine and queued to sync\nundo: %s\n",
 			source, target, n, shell.Commandf("lockstep rollback %s@%s", place, api.FormatRevision(res.Previous)))
 	case unchanged && res.Skipped > 0:
-		_, err = fmt.Fprintf(a.out.stdout, "nothing in %s can be rolled back to revision %s by a guest\n", source, target)
+		_, err = fmt.Fprintf(a.out.Stdout, "nothing in %s can be rolled back to revision %s by a guest\n", source, target)
 	case unchanged && res.Purged > 0:
-		_, err = fmt.Fprintf(a.out.stdout, "nothing in %s can be rolled back to revision %s: the content of every file that differs was purged\n", source, target)
+		_, err = fmt.Fprintf(a.out.Stdout, "nothing in %s can be rolled back to revision %s: the content of every file that differs was purged\n", source, target)
 	case unchanged:
-		_, err = fmt.Fprintf(a.out.stdout, "%s already matches revision %s; nothing to do\n", source, target)
+		_, err = fmt.Fprintf(a.out.Stdout, "%s already matches revision %s; nothing to do\n", source, target)
 		if r.Rev.Kind == api.RevHead && res.Path != "" {
-			a.out.notice(fmt.Sprintf("head~N counts the revisions of the whole folder; to take back the last change to this path, run `%s`",
+			a.out.Notice(fmt.Sprintf("head~N counts the revisions of the whole folder; to take back the last change to this path, run `%s`",
 				shell.Commandf("lockstep undo %s", place)))
 		}
 	case res.DryRun:
-		if err := preview.table.print(a.out.stdout); err != nil {
+		if err := preview.table.Print(a.out.Stdout); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.out.stdout, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summarizeChanges(res.Counts, 0))
+		_, err = fmt.Fprintf(a.out.Stdout, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summarizeChanges(res.Counts, 0))
 	default:
-		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %d: %s changed in revision %d\nundo: %s\n",
+		_, err = fmt.Fprintf(a.out.Stdout, "rolled back %s to revision %d: %s changed in revision %d\nundo: %s\n",
 			source, res.Target, n, res.Revision, shell.Commandf("lockstep rollback %s@%d", place, res.Previous))
 		if err == nil && !res.OnDisk {
 			err = reportLocalUpdate(ctx, a, svc, "rollback", res.Folder, res.Revision)
@@ -424,6 +425,6 @@ func reportLocalUpdate(ctx context.Context, a *app, svc api.Service, label, fold
 	if outcome == "" {
 		outcome = "the local files are up to date"
 	}
-	_, err := fmt.Fprintln(a.out.stdout, outcome)
+	_, err := fmt.Fprintln(a.out.Stdout, outcome)
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -17,33 +18,33 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 		return err
 	}
 	r := api.IgnoredRequest{Folder: o.folder}
-	if a.out.json {
-		out := jsonArray{w: a.out.stdout}
-		err := api.OpIgnored.Call(ctx, svc, r, func(i api.Ignored) error { return out.add(i) })
-		if err := a.out.warnIfPartial(err); err != nil {
+	if a.out.JSON {
+		out := output.NewJSONArray(a.out.Stdout)
+		err := api.OpIgnored.Call(ctx, svc, r, func(i api.Ignored) error { return out.Add(i) })
+		if err := warnIfPartial(a.out, err); err != nil {
 			return err
 		}
-		return out.close()
+		return out.Close()
 	}
-	var t *table
+	var t *output.Table
 	err = api.OpIgnored.Call(ctx, svc, r, func(i api.Ignored) error {
 		if t == nil {
-			t = newTable("IGNORED", "RULE")
+			t = output.NewTable("IGNORED", "RULE")
 		}
 		cells, err := ignoredRow(i)
 		if err != nil {
 			return err
 		}
-		return t.addTo(a.out.stdout, cells...)
+		return t.AddTo(a.out.Stdout, cells...)
 	})
-	if err := a.out.warnIfPartial(err); err != nil {
+	if err := warnIfPartial(a.out, err); err != nil {
 		return err
 	}
 	if t == nil {
-		_, err := fmt.Fprintln(a.out.stdout, "nothing is ignored")
+		_, err := fmt.Fprintln(a.out.Stdout, "nothing is ignored")
 		return err
 	}
-	return t.print(a.out.stdout)
+	return t.Print(a.out.Stdout)
 }
 
 // ignoredRow formats a path and its rule as FILE:LINE:PATTERN. Directories get a trailing
@@ -64,12 +65,12 @@ func ignoredRow(i api.Ignored) ([]string, error) {
 	if i.Kind == "directory" {
 		path += "/"
 	}
-	by := fmt.Sprintf("%s:%d:%s", printable(file), i.RuleLine, printable(pattern))
+	by := fmt.Sprintf("%s:%d:%s", output.Printable(file), i.RuleLine, output.Printable(pattern))
 	switch {
 	case i.RuleFile == "":
-		by = printable(pattern)
+		by = output.Printable(pattern)
 	case i.RuleLine == 0:
-		by = fmt.Sprintf("%s cannot be used: %s", printable(file), printable(pattern))
+		by = fmt.Sprintf("%s cannot be used: %s", output.Printable(file), output.Printable(pattern))
 	}
-	return []string{i.Folder + ":" + printable(path), by}, nil
+	return []string{i.Folder + ":" + output.Printable(path), by}, nil
 }

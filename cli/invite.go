@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
@@ -65,13 +66,13 @@ func runInvite(ctx context.Context, a *app, r api.InviteRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, inv)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, inv)
 	}
-	printInviteNotice(a.out.stderr, inv)
-	fmt.Fprintf(a.out.stderr, "this token works once and expires at %s\n%s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n",
-		formatTime(inv.Expires), fullAccessNotice, shareInsteadNotice)
-	_, err = fmt.Fprintln(a.out.stdout, inv.Token)
+	printInviteNotice(a.out.Stderr, inv)
+	fmt.Fprintf(a.out.Stderr, "this token works once and expires at %s\n%s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n",
+		output.Time(inv.Expires), fullAccessNotice, shareInsteadNotice)
+	_, err = fmt.Fprintln(a.out.Stdout, inv.Token)
 	return err
 }
 
@@ -81,6 +82,6 @@ func printInviteNotice(w io.Writer, inv api.Invite) {
 		return
 	}
 	var sb strings.Builder
-	wrap(&sb, "note: ", 6, oneLine(inv.Notice))
+	output.Wrap(&sb, "note: ", 6, output.OneLine(inv.Notice))
 	fmt.Fprint(w, sb.String())
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -28,18 +29,18 @@ func runInviteLs(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, invites)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, invites)
 	}
 	if len(invites) == 0 {
-		_, err = fmt.Fprintln(a.out.stdout, "there are no unused invites")
+		_, err = fmt.Fprintln(a.out.Stdout, "there are no unused invites")
 		return err
 	}
-	t := newTable("ID", "CREATED ON", "CREATED", "EXPIRES", "ROLE")
+	t := output.NewTable("ID", "CREATED ON", "CREATED", "EXPIRES", "ROLE")
 	for _, inv := range invites {
-		t.add(inv.ID, inv.Node, formatTime(inv.Created), formatTime(inv.Expires), inv.Role)
+		t.Add(inv.ID, inv.Node, output.Time(inv.Created), output.Time(inv.Expires), inv.Role)
 	}
-	return t.print(a.out.stdout)
+	return t.Print(a.out.Stdout)
 }
 
 func newInviteRevokeCommand(a *app) *cobra.Command {
@@ -72,18 +73,18 @@ func runInviteRevoke(ctx context.Context, a *app, r api.InviteRevokeRequest) err
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, revoked)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, revoked)
 	}
 	switch {
 	case len(revoked) > 0:
 	case r.All:
-		fmt.Fprintln(a.out.stdout, "there are no unused invites")
+		fmt.Fprintln(a.out.Stdout, "there are no unused invites")
 	default:
-		fmt.Fprintln(a.out.stdout, "that invite has already expired or been revoked")
+		fmt.Fprintln(a.out.Stdout, "that invite has already expired or been revoked")
 	}
 	for _, inv := range revoked {
-		fmt.Fprintf(a.out.stdout, "revoked invite %s, which was created on %s\n", inv.ID, inv.Node)
+		fmt.Fprintf(a.out.Stdout, "revoked invite %s, which was created on %s\n", inv.ID, inv.Node)
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/cli/prompt"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -33,8 +35,8 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 			return err
 		}
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, struct {
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, struct {
 			Home string         `json:"home"`
 			Join api.JoinResult `json:"join"`
 		}{home, res})
@@ -43,14 +45,14 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 	if running {
 		next = "lockstep status"
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "joined the cluster (home directory: %s)\nnext: run `%s`\n", home, next)
+	_, err = fmt.Fprintf(a.out.Stdout, "joined the cluster (home directory: %s)\nnext: run `%s`\n", home, next)
 	return err
 }
 
 // joiner applies a token to a node that already exists.
 type joiner struct {
-	out         *printer
-	prompt      *prompter
+	out         *output.Printer
+	prompt      *prompt.Asker
 	home        string
 	running     bool // the daemon is running
 	svc         api.Service
@@ -81,17 +83,17 @@ func (j *joiner) join(ctx context.Context, r api.JoinRequest) (res api.JoinResul
 	res, err = j.send(ctx, r)
 	switch res.Outcome {
 	case api.JoinUnchanged:
-		fmt.Fprintln(j.out.stderr, "this machine has already joined that cluster, so the token was not used")
+		fmt.Fprintln(j.out.Stderr, "this machine has already joined that cluster, so the token was not used")
 	case api.JoinReconnected:
-		fmt.Fprintln(j.out.stderr, "this machine has joined that cluster before, and will reconnect to it")
+		fmt.Fprintln(j.out.Stderr, "this machine has joined that cluster before, and will reconnect to it")
 	case api.JoinNewMember:
 		if len(res.Folders) > 0 {
-			fmt.Fprintf(j.out.stderr, "this machine's folders will be merged into the cluster: %s\n", strings.Join(res.Folders, ", "))
+			fmt.Fprintf(j.out.Stderr, "this machine's folders will be merged into the cluster: %s\n", strings.Join(res.Folders, ", "))
 		}
 		if len(res.LeftBehind) > 0 {
-			fmt.Fprintf(j.out.stderr, "changes made through mounts are not merged, and may exist only in its earlier history: %s\n", strings.Join(res.LeftBehind, ", "))
+			fmt.Fprintf(j.out.Stderr, "changes made through mounts are not merged, and may exist only in its earlier history: %s\n", strings.Join(res.LeftBehind, ", "))
 		}
-		fmt.Fprintf(j.out.stderr, "its earlier history is kept in a separate home directory; to read it, run:\n  %s\n",
+		fmt.Fprintf(j.out.Stderr, "its earlier history is kept in a separate home directory; to read it, run:\n  %s\n",
 			shell.Commandf("lockstep --home %s daemon", res.PreviousHome))
 	}
 	return res, err
@@ -99,7 +101,7 @@ func (j *joiner) join(ctx context.Context, r api.JoinRequest) (res api.JoinResul
 
 // confirm asks before r shares the folders of the node with another cluster.
 func (j *joiner) confirm(ctx context.Context, r api.JoinRequest) error {
-	if !j.prompt.shouldAsk() {
+	if !j.prompt.ShouldAsk() {
 		return nil
 	}
 	if same, err := node.TokenIsOf(j.home, r.Token); same && err == nil {
@@ -113,20 +115,20 @@ func (j *joiner) confirm(ctx context.Context, r api.JoinRequest) error {
 	if len(res.Folders) == 0 {
 		return nil
 	}
-	fmt.Fprintln(j.out.stderr, "The token is for another cluster. All of its machines will be able to read and\nchange these folders, which will be merged with any of the same name:")
-	t := newTable("FOLDER", "PATH")
+	fmt.Fprintln(j.out.Stderr, "The token is for another cluster. All of its machines will be able to read and\nchange these folders, which will be merged with any of the same name:")
+	t := output.NewTable("FOLDER", "PATH")
 	for _, name := range res.Folders {
-		t.add(name, printable(res.Paths[name]))
+		t.Add(name, output.Printable(res.Paths[name]))
 	}
-	if err := t.print(j.out.stderr); err != nil {
+	if err := t.Print(j.out.Stderr); err != nil {
 		return err
 	}
-	return j.prompt.confirm(ctx, "Join and share them?", errors.New("join: nothing was changed; to keep a folder private, run `lockstep folder rm NAME` first, or join with a different --home"))
+	return j.prompt.Confirm(ctx, "Join and share them?", errors.New("join: nothing was changed; to keep a folder private, run `lockstep folder rm NAME` first, or join with a different --home"))
 }
 
 // send passes r to the daemon, or handles it in this process if none is running.
 func (j *joiner) send(ctx context.Context, r api.JoinRequest) (api.JoinResult, error) {
-	defer j.out.progress("joining").stop()
+	defer j.out.StartProgress("joining").Stop()
 	if j.running {
 		return api.OpJoin.Call(ctx, j.svc, r)
 	}
@@ -134,14 +136,14 @@ func (j *joiner) send(ctx context.Context, r api.JoinRequest) (api.JoinResult, e
 }
 
 // warnIgnoredOptions warns about the options that had no effect on an existing node.
-func warnIgnoredOptions(out *printer, o nodeOptions, res api.JoinResult) {
+func warnIgnoredOptions(out *output.Printer, o nodeOptions, res api.JoinResult) {
 	ignored := "its name, --listen and --advertise"
 	if res.Outcome == api.JoinNewMember {
 		o.name = ""
 		ignored = "--listen and --advertise"
 	}
 	if o != (nodeOptions{}) {
-		fmt.Fprintf(out.stderr, "this machine is already set up, so new values for %s are ignored; "+
+		fmt.Fprintf(out.Stderr, "this machine is already set up, so new values for %s are ignored; "+
 			"use `lockstep config set` instead\n", ignored)
 	}
 }
@@ -153,7 +155,7 @@ const joinRestartTimeout = time.Minute
 // each pending folder. That reads all their files, so it has no time limit.
 func waitForJoin(ctx context.Context, a *app, home string, res api.JoinResult) error {
 	svc := a.daemon.serviceAt(home)
-	defer a.out.syncProgress(ctx, svc, "adding folders", "")()
+	defer syncProgress(ctx, a.out, svc, "adding folders", "")()
 	deadline := a.env.now().Add(joinRestartTimeout)
 	for {
 		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
@@ -181,7 +183,7 @@ func waitForJoin(ctx context.Context, a *app, home string, res api.JoinResult) e
 
 // reportPendingFolders reports whether the daemon has tried each pending folder. If so, it warns
 // about those that failed.
-func reportPendingFolders(out *printer, home string) (done bool, err error) {
+func reportPendingFolders(out *output.Printer, home string) (done bool, err error) {
 	pending, err := node.PendingFolders(home)
 	for _, p := range pending {
 		if p.Error == "" && !p.AwaitsQuorum {
@@ -189,8 +191,8 @@ func reportPendingFolders(out *printer, home string) (done bool, err error) {
 		}
 	}
 	for _, p := range pending {
-		why := cmp.Or(oneLine(p.Error), render.Message(reason.NoQuorum()))
-		fmt.Fprintf(out.messages(), "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, why)
+		why := cmp.Or(output.OneLine(p.Error), render.Message(reason.NoQuorum()))
+		fmt.Fprintf(out.Messages(), "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, why)
 	}
 	return true, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -34,7 +35,7 @@ It asks first. Without a terminal, it needs --yes.`,
 	}
 	cmd.Flags().BoolVar(&r.Force, "force", false, "leave even if the others lack some data or cannot be told")
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show what would happen without changing anything")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -44,7 +45,7 @@ func runLeave(ctx context.Context, a *app, r api.LeaveRequest) error {
 		return err
 	}
 	svc := a.daemon.serviceAt(home)
-	if !r.DryRun && !a.prompt.yes {
+	if !r.DryRun && !a.prompt.Yes {
 		if err := confirmLeave(ctx, a, svc, r); err != nil {
 			return err
 		}
@@ -58,23 +59,23 @@ func runLeave(ctx context.Context, a *app, r api.LeaveRequest) error {
 			return fmt.Errorf("this machine has left the cluster, but: %w", err)
 		}
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	defer fmt.Fprint(a.out.stderr, explainWarnings(res.Warnings))
-	return printDeparture(a.out.stdout, res)
+	defer fmt.Fprint(a.out.Stderr, explainWarnings(res.Warnings))
+	return printDeparture(a.out.Stdout, res)
 }
 
 func callLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveRequest) (api.LeaveResult, error) {
-	bar := a.out.progress("leave")
-	defer bar.stop()
-	bar.set(position{detail: "the other machines may need to copy its data first"})
+	bar := a.out.StartProgress("leave")
+	defer bar.Stop()
+	bar.Set(output.Position{Detail: "the other machines may need to copy its data first"})
 	return api.OpLeave.Call(ctx, svc, r)
 }
 
 // confirmLeave shows what r would do, and asks.
 func confirmLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveRequest) error {
-	if !a.prompt.shouldAsk() {
+	if !a.prompt.ShouldAsk() {
 		return badUsage("leave: there is no terminal to ask for confirmation; use --yes to proceed")
 	}
 	r.DryRun = true
@@ -85,11 +86,11 @@ func confirmLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveReque
 	if err := checkPreview(preview, r.Force); err != nil {
 		return err
 	}
-	if err := printDeparture(a.prompt.stderr, preview); err != nil {
+	if err := printDeparture(a.prompt.Stderr, preview); err != nil {
 		return err
 	}
 	const question = "Leave? This machine keeps its files, but needs a new invite to come back."
-	return a.prompt.confirm(ctx, question, api.Errorf(api.CodeFailed, "leave: nothing was changed"))
+	return a.prompt.Confirm(ctx, question, api.Errorf(api.CodeFailed, "leave: nothing was changed"))
 }
 
 // checkPreview refuses a departure that needs --force because of risks which a dry run only reports.
@@ -166,7 +167,7 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 		if res.HandedOver {
 			advice = "which you can delete"
 		}
-		fmt.Fprintf(&sb, "its history is kept in %s, %s\n", printable(res.PreviousHome), advice)
+		fmt.Fprintf(&sb, "its history is kept in %s, %s\n", output.Printable(res.PreviousHome), advice)
 	}
 	if len(res.Shares) > 0 {
 		fmt.Fprintf(&sb, "the folders that others share with it keep syncing: %s\n", strings.Join(res.Shares, ", "))

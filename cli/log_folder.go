@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -31,13 +32,13 @@ func formatRevision(c api.LogCommit, withHash bool) string {
 		detail("hash", c.Hash)
 	}
 	if !c.Saved.IsZero() {
-		detail("saved", formatTime(c.Saved))
+		detail("saved", output.Time(c.Saved))
 	}
 	if c.Carrier != "" {
 		detail("carrier", describeCarrier(c.Save))
 	}
 	if c.Message != "" {
-		detail("message", printable(c.Message))
+		detail("message", output.Printable(c.Message))
 	}
 	for _, x := range c.Sample {
 		verb := changeVerbs[x.Action]
@@ -47,7 +48,7 @@ func formatRevision(c api.LogCommit, withHash bool) string {
 		detail(verb, describeChange(x))
 	}
 	if n := unlistedChanges(c); n > 0 {
-		fmt.Fprintf(&sb, "  and %s\n", plural(n, "more change", "more changes"))
+		fmt.Fprintf(&sb, "  and %s\n", output.Plural(n, "more change", "more changes"))
 	}
 	if c.PrunedBefore > 0 {
 		noun := "revisions"
@@ -72,7 +73,7 @@ func describeCarrier(s api.Save) string {
 
 // revisionHeading says when, where and how a revision was made.
 func revisionHeading(c api.LogCommit) string {
-	heading := fmt.Sprintf("revision %s  %s  on %s", api.FormatRevision(c.Revision), formatTime(c.Time), c.Node)
+	heading := fmt.Sprintf("revision %s  %s  on %s", api.FormatRevision(c.Revision), output.Time(c.Time), c.Node)
 	label := originLabels[c.Origin]
 	switch c.Origin {
 	case "rollback":
@@ -99,9 +100,9 @@ func describeChange(x api.PathChange) string {
 	if state != nil && state.Kind == "directory" {
 		suffix = "/"
 	}
-	text := printable(x.Path) + suffix
+	text := output.Printable(x.Path) + suffix
 	if x.Action == "rename" {
-		text = printable(x.From) + suffix + " -> " + text
+		text = output.Printable(x.From) + suffix + " -> " + text
 	}
 	if x.Edited {
 		text += " (edited)"

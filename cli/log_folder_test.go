@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -60,7 +61,7 @@ revision 1  TIME  on laptop (import)
   added     3
   added     4
   and 19,995 more changes
-`, "TIME", formatTime(commitTime))
+`, "TIME", output.Time(commitTime))
 	if out := w.run(t, 0, "log", "docs"); out != want {
 		t.Errorf("got\n%swant\n%s", out, want)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -78,20 +79,20 @@ func runLs(ctx context.Context, a *app, svc api.Service, r api.ListRequest) erro
 	if r.Deleted {
 		when, none = "DELETED", "no deleted files found"
 	}
-	t := newTable("REVISION", when, "MACHINE", "SIZE", "PATH")
-	t.right = map[int]bool{0: true, 3: true}
-	out, found := jsonArray{w: a.out.stdout}, false
+	t := output.NewTable("REVISION", when, "MACHINE", "SIZE", "PATH")
+	t.Right = map[int]bool{0: true, 3: true}
+	out, found := output.NewJSONArray(a.out.Stdout), false
 	for more := true; more; more = r.Cursor != "" {
 		page, err := api.OpList.Call(ctx, svc, r)
 		if err != nil {
 			return err
 		}
-		a.out.notice(page.Notice)
+		a.out.Notice(page.Notice)
 		for _, e := range page.List {
-			if a.out.json {
-				err = out.add(e)
+			if a.out.JSON {
+				err = out.Add(e)
 			} else {
-				err = t.addTo(a.out.stdout, lsRow(e)...)
+				err = t.AddTo(a.out.Stdout, lsRow(e)...)
 			}
 			if err != nil {
 				return err
@@ -101,24 +102,24 @@ func runLs(ctx context.Context, a *app, svc api.Service, r api.ListRequest) erro
 		r.Cursor = page.Next
 	}
 	switch {
-	case a.out.json:
-		return out.close()
+	case a.out.JSON:
+		return out.Close()
 	case !found:
-		a.out.notice(none)
+		a.out.Notice(none)
 		return nil
 	}
-	return t.print(a.out.stdout)
+	return t.Print(a.out.Stdout)
 }
 
 func lsRow(e api.ListEntry) []string {
-	path, length := printable(e.Path), "-"
+	path, length := output.Printable(e.Path), "-"
 	switch e.Kind {
 	case "directory":
 		path += "/"
 	case "symlink":
-		path += " -> " + printable(e.Target)
+		path += " -> " + output.Printable(e.Target)
 	default:
-		length = size(e.Size)
+		length = output.Size(e.Size)
 	}
 	if e.Purged {
 		path += " (purged)"
@@ -127,9 +128,9 @@ func lsRow(e api.ListEntry) []string {
 		path += provisionalNote
 	}
 	if d := e.Deleted; d != nil {
-		return []string{api.FormatRevision(d.Revision), formatTime(d.Time), d.Node, length, path}
+		return []string{api.FormatRevision(d.Revision), output.Time(d.Time), d.Node, length, path}
 	}
-	return []string{api.FormatRevision(e.Revision), formatTime(e.Time), e.Node, length, path}
+	return []string{api.FormatRevision(e.Revision), output.Time(e.Time), e.Node, length, path}
 }
 
 // pathInHistory completes a path that the shell may not find on disk. With deleted, it
@@ -154,7 +155,7 @@ func (c *completer) pathInHistory(toComplete string, deleted bool) ([]string, co
 		for _, e := range entries {
 			word := dir + e.Path[strings.LastIndexByte(e.Path, '/')+1:]
 			switch {
-			case e.PathB64 != "" || word != printable(word) || strings.ContainsAny(word[len(dir):], "$`<>"):
+			case e.PathB64 != "" || word != output.Printable(word) || strings.ContainsAny(word[len(dir):], "$`<>"):
 				// Other nodes choose these names, and completion scripts may expand them.
 			case e.Kind == "directory":
 				out = append(out, word+"/")
@@ -222,7 +223,7 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 		return err
 	}
 	preview := newRollbackPreview(a)
-	stop := a.out.syncProgress(ctx, svc, "undelete", r.Target.Folder)
+	stop := syncProgress(ctx, a.out, svc, "undelete", r.Target.Folder)
 	res, err := api.OpUndelete.Call(ctx, svc, r, preview.add)
 	stop()
 	if !r.DryRun && errors.Is(err, context.Canceled) {
@@ -231,13 +232,13 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 	if err != nil {
 		return err
 	}
-	writeSuspensions(a.out.stderr, res.Suspended)
+	writeSuspensions(a.out.Stderr, res.Suspended)
 	pending := res.Revision > 0 && !res.OnDisk
-	if a.out.json {
+	if a.out.JSON {
 		if pending {
 			res.OnDisk = followRevision(ctx, a, svc, "undelete", res.Folder, res.Revision) == ""
 		}
-		return printJSON(a.out.stdout, struct {
+		return output.PrintJSON(a.out.Stdout, struct {
 			api.UndeleteResult
 			List []api.RollbackChange `json:"list"`
 		}{res, preview.changes})
@@ -246,35 +247,35 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 	if res.Path != "" {
 		place += ":" + res.Path
 	}
-	source := printable(place)
-	n := plural(res.Changes, "path", "paths")
+	source := output.Printable(place)
+	n := output.Plural(res.Changes, "path", "paths")
 	switch {
 	case res.Changes == 0:
-		_, err = fmt.Fprintf(a.out.stdout, "nothing to undelete in %s\n", source)
+		_, err = fmt.Fprintf(a.out.Stdout, "nothing to undelete in %s\n", source)
 	case res.DryRun:
-		if err := preview.table.print(a.out.stdout); err != nil {
+		if err := preview.table.Print(a.out.Stdout); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.out.stdout, "would undelete %s: %s\n", source, n)
+		_, err = fmt.Fprintf(a.out.Stdout, "would undelete %s: %s\n", source, n)
 	case res.Local:
-		_, err = fmt.Fprintf(a.out.stdout, "undeleted %s: %s recovered on this machine and queued to sync\n", source, n)
+		_, err = fmt.Fprintf(a.out.Stdout, "undeleted %s: %s recovered on this machine and queued to sync\n", source, n)
 	default:
-		_, err = fmt.Fprintf(a.out.stdout, "undeleted %s: %s recovered as of revision %d\n", source, n, res.Revision)
+		_, err = fmt.Fprintf(a.out.Stdout, "undeleted %s: %s recovered as of revision %d\n", source, n, res.Revision)
 	}
 	if res.Older > 0 && r.Since.IsZero() {
-		a.out.notice(fmt.Sprintf("skipped %s deleted earlier; use --all to recover everything", plural(res.Older, "path", "paths")))
+		a.out.Notice(fmt.Sprintf("skipped %s deleted earlier; use --all to recover everything", output.Plural(res.Older, "path", "paths")))
 	}
 	if res.Occupied > 0 {
-		a.out.notice(fmt.Sprintf("skipped %s because other files are in the way; see `%s`",
-			plural(res.Occupied, "path", "paths"), shell.Commandf("lockstep ls --deleted %s", place)))
+		a.out.Notice(fmt.Sprintf("skipped %s because other files are in the way; see `%s`",
+			output.Plural(res.Occupied, "path", "paths"), shell.Commandf("lockstep ls --deleted %s", place)))
 	}
 	if res.Purged > 0 {
-		a.out.notice(fmt.Sprintf("skipped %s", plural(res.Purged, "purged file", "purged files")))
+		a.out.Notice(fmt.Sprintf("skipped %s", output.Plural(res.Purged, "purged file", "purged files")))
 	}
-	a.out.notice(res.Notice)
+	a.out.Notice(res.Notice)
 	if res.Held > 0 {
-		a.out.notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `%s`",
-			count(res.Held), shell.Commandf("lockstep folder revert %s", res.Folder)))
+		a.out.Notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `%s`",
+			output.Count(res.Held), shell.Commandf("lockstep folder revert %s", res.Folder)))
 	}
 	if err == nil && pending {
 		err = reportLocalUpdate(ctx, a, svc, "undelete", res.Folder, res.Revision)

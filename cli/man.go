@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
@@ -83,7 +84,7 @@ func writeManPages(a *app, root *cobra.Command, dir string) error {
 			return fmt.Errorf("write man page: %w", err)
 		}
 	}
-	_, err := fmt.Fprintf(a.out.stdout, "wrote %d man pages to %s\n", len(cmds), printable(dir))
+	_, err := fmt.Fprintf(a.out.Stdout, "wrote %d man pages to %s\n", len(cmds), output.Printable(dir))
 	return err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/cli/mount"
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
@@ -91,10 +92,10 @@ after a mount whose process was killed, and works without the daemon.`,
 				return err
 			}
 			warnIfKept(a.out, left)
-			if a.out.json {
-				return printJSON(a.out.stdout, left)
+			if a.out.JSON {
+				return output.PrintJSON(a.out.Stdout, left)
 			}
-			_, err = fmt.Fprintf(a.out.stdout, "unmounted %s\n", printable(left.Path))
+			_, err = fmt.Fprintf(a.out.Stdout, "unmounted %s\n", output.Printable(left.Path))
 			return err
 		},
 	}
@@ -117,7 +118,7 @@ func mountSpec(a *app, dir string) (spec mount.Spec, err error) {
 }
 
 func runMount(ctx context.Context, a *app, spec mount.Spec) error {
-	log := slog.New(slog.NewTextHandler(a.out.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	log := slog.New(slog.NewTextHandler(a.out.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	left, err := mount.Run(ctx, spec, log, func(m api.Mount) {
 		_ = printMounted(a.out, m, "press Ctrl-C to unmount it") // The mount works without its message.
 	})
@@ -164,17 +165,17 @@ func runMountDetached(ctx context.Context, a *app, spec mount.Spec) error {
 	return printMounted(a.out, m, fmt.Sprintf("unmount it with `%s`", shell.Commandf("lockstep unmount %s", spec.Dir)))
 }
 
-func printMounted(out *printer, m api.Mount, howToEnd string) error {
-	if out.json {
-		return printJSON(out.stdout, m)
+func printMounted(out *output.Printer, m api.Mount, howToEnd string) error {
+	if out.JSON {
+		return output.PrintJSON(out.Stdout, m)
 	}
-	_, err := fmt.Fprintf(out.stdout, "%s\n%s\n", describeMount(m), printable(howToEnd))
+	_, err := fmt.Fprintf(out.Stdout, "%s\n%s\n", describeMount(m), output.Printable(howToEnd))
 	return err
 }
 
-func warnIfKept(out *printer, m api.Mount) {
+func warnIfKept(out *output.Printer, m api.Mount) {
 	for _, kept := range summary.Kept(m) {
-		fmt.Fprintln(out.stderr, printable(render.Text(kept)))
+		fmt.Fprintln(out.Stderr, output.Printable(render.Text(kept)))
 	}
 }
 
@@ -187,7 +188,7 @@ func describeMount(m api.Mount) string {
 	if m.State == api.MountActive {
 		verb = "is"
 	}
-	return fmt.Sprintf("%s %s mounted at %s", what, verb, printable(m.Path))
+	return fmt.Sprintf("%s %s mounted at %s", what, verb, output.Printable(m.Path))
 }
 
 // writeMounts describes each mount and its problems, after an empty line.
@@ -198,10 +199,10 @@ func writeMounts(w *strings.Builder, mounts []api.Mount) {
 	for _, m := range mounts {
 		fmt.Fprintln(w, describeMount(m))
 		if m.Error != "" {
-			wrap(w, "  ", 2, printable(m.Error))
+			output.Wrap(w, "  ", 2, output.Printable(m.Error))
 		}
 		for _, kept := range summary.Kept(m) {
-			wrap(w, "  ", 2, printable(render.Text(kept)))
+			output.Wrap(w, "  ", 2, output.Printable(render.Text(kept)))
 		}
 	}
 }
@@ -212,7 +213,7 @@ func mountsLine(mounts []api.Mount) string {
 	for _, m := range mounts {
 		clauses = append(clauses, describeMount(m))
 		if problems := render.Text(slices.Insert(summary.Kept(m), 0, m.Cause)...); problems != "" {
-			clauses = append(clauses, printable(problems))
+			clauses = append(clauses, output.Printable(problems))
 		}
 	}
 	return strings.Join(clauses, "; ")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -52,11 +53,11 @@ func runNodeLs(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, nodes)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, nodes)
 	}
 	var sb strings.Builder
-	if err := writeNodes(&sb, nodes, tableStyle{colour: a.out.colour(a.out.stdout), roles: true}); err != nil {
+	if err := writeNodes(&sb, nodes, tableStyle{colour: a.out.UsesColour(a.out.Stdout), roles: true}); err != nil {
 		return err
 	}
 	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
@@ -66,12 +67,12 @@ func runNodeLs(ctx context.Context, a *app) error {
 	// The voters also appear offline to a removed node, and the notice tells the two apart.
 	votersOffline := summary.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil
 	if votersOffline && st.Cluster.Notice != "" {
-		wrap(&sb, "\n", 0, oneLine(st.Cluster.Notice))
+		output.Wrap(&sb, "\n", 0, output.OneLine(st.Cluster.Notice))
 	}
 	if st.Cluster.Upgrade != nil {
-		wrap(&sb, "\n", 0, oneLine(render.Text(st.Cluster.Upgrade)))
+		output.Wrap(&sb, "\n", 0, output.OneLine(render.Text(st.Cluster.Upgrade)))
 	}
-	_, err = fmt.Fprint(a.out.stdout, sb.String())
+	_, err = fmt.Fprint(a.out.Stdout, sb.String())
 	return err
 }
 
@@ -104,7 +105,7 @@ On a terminal, the command shows what will happen and asks first.`,
 	}
 	cmd.Flags().BoolVar(&r.Force, "force", false, "remove the machine even if data stored only there is lost")
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show what would happen without changing anything")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -113,23 +114,23 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	if !r.DryRun && a.prompt.shouldAsk() {
+	if !r.DryRun && a.prompt.ShouldAsk() {
 		if err := confirmNodeRm(ctx, a, svc, r); err != nil {
 			return err
 		}
 	}
-	bar := a.out.progress("machine rm")
-	bar.set(position{detail: "the other machines may need to copy its data first"})
+	bar := a.out.StartProgress("machine rm")
+	bar.Set(output.Position{Detail: "the other machines may need to copy its data first"})
 	res, err := api.OpNodeRemove.Call(ctx, svc, r)
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	defer fmt.Fprint(a.out.stderr, explainWarnings(res.Warnings))
-	return printNodeRemoval(a.out.stdout, res)
+	defer fmt.Fprint(a.out.Stderr, explainWarnings(res.Warnings))
+	return printNodeRemoval(a.out.Stdout, res)
 }
 
 // confirmNodeRm shows what r would do, and asks.
@@ -139,11 +140,11 @@ func confirmNodeRm(ctx context.Context, a *app, svc api.Service, r api.NodeRemov
 	if err != nil {
 		return err
 	}
-	if err := printNodeRemoval(a.prompt.stderr, preview); err != nil {
+	if err := printNodeRemoval(a.prompt.Stderr, preview); err != nil {
 		return err
 	}
 	question := fmt.Sprintf("Remove %s? It keeps its files, but stops syncing and needs a new invite to come back.", preview.Name)
-	return a.prompt.confirm(ctx, question, errors.New("machine rm: nothing was changed"))
+	return a.prompt.Confirm(ctx, question, errors.New("machine rm: nothing was changed"))
 }
 
 func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
@@ -176,17 +177,17 @@ func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
 func printRemainingAccess(w io.Writer, res api.NodeRemoveResult) error {
 	if len(res.Admitted) > 0 {
 		fmt.Fprintf(w, "\nthese machines joined through %s and keep their access; remove any that you do not know:\n", res.Name)
-		t := newTable("MACHINE", "INVITED BY", "INVITED", "TO REMOVE IT")
+		t := output.NewTable("MACHINE", "INVITED BY", "INVITED", "TO REMOVE IT")
 		for _, n := range res.Admitted {
-			t.add(n.Name, n.InvitedBy, formatTime(n.Invited), shell.Commandf("lockstep machine rm %s --force", n.Name).String())
+			t.Add(n.Name, n.InvitedBy, output.Time(n.Invited), shell.Commandf("lockstep machine rm %s --force", n.Name).String())
 		}
-		if err := t.print(w); err != nil {
+		if err := t.Print(w); err != nil {
 			return err
 		}
 	}
 	printRelayAdvice(w, res.Relay)
 	if res.OpenInvites > 0 {
-		invites := plural(uint64(res.OpenInvites), "unused invite", "unused invites")
+		invites := output.Plural(uint64(res.OpenInvites), "unused invite", "unused invites")
 		fmt.Fprintf(w, "other machines have %s; if %s was stolen, run `lockstep invite revoke --all`\n", invites, res.Name)
 	}
 	return nil
@@ -221,9 +222,9 @@ func runNodeTransfer(ctx context.Context, a *app, to string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "%s is now the leader\n", res.Leader)
+	_, err = fmt.Fprintf(a.out.Stdout, "%s is now the leader\n", res.Leader)
 	return err
 }

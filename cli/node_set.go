@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -172,30 +173,30 @@ func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	for _, s := range nodeSettings {
-		fmt.Fprintf(a.out.stdout, "%s=%s\n", s.key, s.get(res))
+		fmt.Fprintf(a.out.Stdout, "%s=%s\n", s.key, s.get(res))
 	}
 	if r.Server == "true" {
-		explainServer(a.out.stdout, res)
+		explainServer(a.out.Stdout, res)
 		return nil
 	}
 	hasOtherServer := len(res.Servers) == 1 && !res.Server
 	switch {
 	case res.Role == "": // the node is halted
 	case res.Vote == "always" && res.Role != "voter" && hasOtherServer:
-		fmt.Fprintf(a.out.stdout, "%s does not vote while %s is the only server\n", res.Name, res.Servers[0])
+		fmt.Fprintf(a.out.Stdout, "%s does not vote while %s is the only server\n", res.Name, res.Servers[0])
 	case res.Vote == "always" && res.Role != "voter":
-		fmt.Fprintf(a.out.stdout, "%s will become a voter when it is online and up to date, unless all voters have vote=always too or are servers\n", res.Name)
+		fmt.Fprintf(a.out.Stdout, "%s will become a voter when it is online and up to date, unless all voters have vote=always too or are servers\n", res.Name)
 	case res.Vote == "never" && res.Role == "voter":
-		fmt.Fprintf(a.out.stdout, "%s will become a learner when another machine can take over its vote\n", res.Name)
+		fmt.Fprintf(a.out.Stdout, "%s will become a learner when another machine can take over its vote\n", res.Name)
 	default:
-		fmt.Fprintf(a.out.stdout, "%s is a %s\n", res.Name, res.Role)
+		fmt.Fprintf(a.out.Stdout, "%s is a %s\n", res.Name, res.Role)
 	}
 	if r.Vote != "" || r.Server != "" {
-		noteSoleVoter(a.out.stdout, res.Voters)
+		noteSoleVoter(a.out.Stdout, res.Voters)
 	}
 	return nil
 }

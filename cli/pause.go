@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -90,10 +91,10 @@ func runPause(ctx context.Context, a *app, args []string, req api.FolderPauseReq
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	_, err = fmt.Fprintln(a.out.stdout, describePause(res, titlesOf(ctx, svc)))
+	_, err = fmt.Fprintln(a.out.Stdout, describePause(res, titlesOf(ctx, svc)))
 	return err
 }
 

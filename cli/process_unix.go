@@ -7,8 +7,6 @@ import (
 	"os"
 	"strconv"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // detachedProcess returns the attributes of a process that outlives its terminal.
@@ -27,12 +25,6 @@ func closeInheritedOnExec() {
 
 // terminate tells p to exit.
 func terminate(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
-
-// backgroundJob reports whether reading from the terminal tty would suspend this process.
-func backgroundJob(tty *os.File) bool {
-	foreground, err := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP)
-	return err == nil && foreground != syscall.Getpgrp()
-}
 
 // ownerID returns the user ID of a file's owner.
 func ownerID(st fs.FileInfo) int { return int(st.Sys().(*syscall.Stat_t).Uid) }

@@ -20,9 +20,6 @@ func closeInheritedOnExec() {}
 // terminate kills p, because a process without a console cannot be interrupted.
 func terminate(p *os.Process) error { return p.Kill() }
 
-// backgroundJob returns false, because Windows has no job control.
-func backgroundJob(*os.File) bool { return false }
-
 // ownerID returns -1, as os.Geteuid does.
 func ownerID(fs.FileInfo) int { return -1 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -104,8 +105,9 @@ func TestProgressOfDownload(t *testing.T) {
 	if got := narrow.remaining(); got != "lockstep: interrupted\n" {
 		t.Errorf("after Ctrl-C, the screen shows %q", got)
 	}
+	const eraseLine = "\r\x1b[K"
 	for frame := range strings.SplitSeq(string(narrow.output), eraseLine) {
-		if displayWidth(frame) >= 30 {
+		if output.DisplayWidth(frame) >= 30 {
 			t.Errorf("%q wraps", frame)
 		}
 	}
@@ -163,30 +165,5 @@ func TestProgressOfCommands(t *testing.T) {
 				t.Errorf("the screen shows %q", got)
 			}
 		})
-	}
-}
-
-func TestProgressIsSuppressed(t *testing.T) {
-	t.Parallel()
-	r, pipe, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	defer pipe.Close()
-	tty := newScreen(t, 80).tty
-	for name, change := range map[string]func(*printer){
-		"":          func(*printer) {},
-		"--json":    func(p *printer) { p.json = true },
-		"stdin":     func(p *printer) { p.stdin = r },
-		"stdout":    func(p *printer) { p.stdout = pipe },
-		"stderr":    func(p *printer) { p.stderr = pipe },
-		"TERM=dumb": func(p *printer) { p.getenv = func(string) string { return "dumb" } },
-	} {
-		p := &printer{stdin: tty, stdout: tty, stderr: tty, getenv: func(string) string { return "" }}
-		change(p)
-		if p.showsProgress() != (name == "") {
-			t.Errorf("%q: showsProgress() = %v", name, p.showsProgress())
-		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/level"
@@ -165,8 +166,8 @@ func (c *publicOnCommand) run(ctx context.Context) (err error) {
 	if err := printPublic(c.app, site); err != nil {
 		return err
 	}
-	if !c.app.out.json {
-		fmt.Fprint(c.app.out.stdout, "\nTo make a link: lockstep share link PATH\n")
+	if !c.app.out.JSON {
+		fmt.Fprint(c.app.out.Stdout, "\nTo make a link: lockstep share link PATH\n")
 	}
 	if err := c.offerServer(ctx); err != nil {
 		return fmt.Errorf("links are served, but this machine was not made a server: %w", err)
@@ -179,11 +180,11 @@ func (c *publicOnCommand) turnOn(ctx context.Context) (api.PublicStatus, error) 
 	site, failure := api.OpPublicOn.Call(ctx, c.svc, c.request)
 	known, ok := errors.AsType[*api.Error](failure)
 	mayHelp := ok && known.Cause.Is(reason.WebPortClosed) && known.Cause.Is(reason.ForwardOrMap)
-	if !mayHelp || !c.app.prompt.shouldAsk() {
+	if !mayHelp || !c.app.prompt.ShouldAsk() {
 		return site, failure
 	}
 	const question = "Port 443 is closed. Ask the router to forward it to this machine?"
-	if err := c.app.prompt.confirm(ctx, question, failure); err != nil {
+	if err := c.app.prompt.Confirm(ctx, question, failure); err != nil {
 		return site, err
 	}
 	c.request.MapPort = true
@@ -192,13 +193,13 @@ func (c *publicOnCommand) turnOn(ctx context.Context) (api.PublicStatus, error) 
 
 // agree tells the user what the plan involves, and asks. Without a terminal, the daemon refuses what lacks a flag.
 func (c *publicOnCommand) agree(ctx context.Context, plan api.PublicPlan) error {
-	w := c.app.out.stderr
-	asks := c.app.prompt.shouldAsk()
+	w := c.app.out.Stderr
+	asks := c.app.prompt.ShouldAsk()
 	confirm := func(question string) error {
 		if !asks {
 			return nil
 		}
-		return c.app.prompt.confirm(ctx, question, errors.New("public on: nothing was changed"))
+		return c.app.prompt.Confirm(ctx, question, errors.New("public on: nothing was changed"))
 	}
 	if plan.Replaces != "" {
 		fmt.Fprintf(w, "This replaces %s. Links that contain it will not open.\n", plan.Replaces)
@@ -215,7 +216,7 @@ func (c *publicOnCommand) agree(ctx context.Context, plan api.PublicPlan) error 
 	}
 	if plan.NeedsTerms && asks {
 		fmt.Fprintf(w, "The certificate authority lists %s in public logs. Its terms are at:\n", plan.Host)
-		fmt.Fprintf(w, "  %s\n", printable(plan.TermsURL))
+		fmt.Fprintf(w, "  %s\n", output.Printable(plan.TermsURL))
 		if err := confirm("Do you accept them?"); err != nil {
 			return err
 		}
@@ -254,8 +255,8 @@ func (c *publicOnCommand) offerServer(ctx context.Context) error {
 		}
 	}
 	res, err := setNode(ctx, c.app, c.svc, api.NodeSetRequest{Name: st.Node.ID, Server: "true"})
-	if err == nil && !c.app.out.json {
-		explainServer(c.app.out.stdout, res)
+	if err == nil && !c.app.out.JSON {
+		explainServer(c.app.out.Stdout, res)
 	}
 	return err
 }
@@ -265,12 +266,12 @@ func (c *publicOnCommand) askForServer(ctx context.Context, st api.Status) (bool
 	if hasServer || level.Level(st.Cluster.Level) < level.Household {
 		return false, nil
 	}
-	if c.app.prompt.shouldAsk() {
-		fmt.Fprint(c.app.prompt.stderr, serverOffer)
-		return c.app.prompt.askYesNo(ctx, "Make this machine your server?")
+	if c.app.prompt.ShouldAsk() {
+		fmt.Fprint(c.app.prompt.Stderr, serverOffer)
+		return c.app.prompt.AskYesNo(ctx, "Make this machine your server?")
 	}
-	if !c.app.out.json {
-		fmt.Fprintf(c.app.out.stdout, "If this machine stays on: %s\n",
+	if !c.app.out.JSON {
+		fmt.Fprintf(c.app.out.Stdout, "If this machine stays on: %s\n",
 			shell.Commandf("lockstep machine set %s server=true", st.Node.Name))
 	}
 	return false, nil
@@ -289,7 +290,7 @@ func runPublic[Request any](ctx context.Context, a *app, op api.Unary[Request, a
 	if err := printPublic(a, site); err != nil {
 		return err
 	}
-	if site.Mode != api.PublicOff || a.out.json {
+	if site.Mode != api.PublicOff || a.out.JSON {
 		return nil
 	}
 	// Where links already work, turning on a second site is rarely what the user needs.
@@ -297,23 +298,23 @@ func runPublic[Request any](ctx context.Context, a *app, op api.Unary[Request, a
 	if shares, err := api.OpShares.Call(ctx, svc, api.SharesRequest{}); err == nil && shares.ServedBy != nil {
 		next = explainSite(shares.Serving)
 	}
-	_, err = io.WriteString(a.out.stdout, next)
+	_, err = io.WriteString(a.out.Stdout, next)
 	return err
 }
 
 func printPublic(a *app, site api.PublicStatus) error {
-	if a.out.json {
-		return printJSON(a.out.stdout, site)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, site)
 	}
 	w := new(strings.Builder)
-	wrap(w, "", 0, oneLine(site.Message))
+	output.Wrap(w, "", 0, output.OneLine(site.Message))
 	switch site.Mode {
 	case api.PublicLAN:
 		fmt.Fprintf(w, "fingerprint  %s\n%s", site.Fingerprint, selfSignedWarning)
 	case api.PublicInternet:
-		fmt.Fprintf(w, "authority    %s\n", printable(site.ACMEDirectory))
-		fmt.Fprintf(w, "valid until  %s\n", formatTime(site.Expires))
-		fmt.Fprintf(w, "renews       %s\n", formatTime(site.Renews))
+		fmt.Fprintf(w, "authority    %s\n", output.Printable(site.ACMEDirectory))
+		fmt.Fprintf(w, "valid until  %s\n", output.Time(site.Expires))
+		fmt.Fprintf(w, "renews       %s\n", output.Time(site.Renews))
 	case api.PublicCertificate, api.PublicProxy:
 		printOwnSite(w, site)
 	}
@@ -322,7 +323,7 @@ func printPublic(a *app, site api.PublicStatus) error {
 	}
 	if site.Notice != "" {
 		fmt.Fprintln(w)
-		wrap(w, "", 0, "warning: "+oneLine(site.Notice))
+		output.Wrap(w, "", 0, "warning: "+output.OneLine(site.Notice))
 	}
 	usesRelay := site.Relayed && !site.Problem.Is(reason.SiteCutOff)
 	if usesRelay {
@@ -331,21 +332,21 @@ func printPublic(a *app, site api.PublicStatus) error {
 	if usesRelay && site.CAA != "" {
 		fmt.Fprintf(w, "To keep others from getting a certificate, add this DNS record:\n  %s\n", site.CAA)
 	}
-	_, err := io.WriteString(a.out.stdout, w.String())
+	_, err := io.WriteString(a.out.Stdout, w.String())
 	return err
 }
 
 // printOwnSite describes the user's own certificate or proxy.
 func printOwnSite(w io.Writer, site api.PublicStatus) {
-	fmt.Fprintf(w, "listens on   %s\n", printable(site.Listen))
+	fmt.Fprintf(w, "listens on   %s\n", output.Printable(site.Listen))
 	if site.Mode == api.PublicProxy || site.Proxy != "" {
 		fmt.Fprintf(w, "proxy        %s\n", cmp.Or(site.Proxy, "localhost"))
 	}
 	if site.Mode == api.PublicCertificate {
-		fmt.Fprintf(w, "certificate  %s\n", printable(site.Cert))
+		fmt.Fprintf(w, "certificate  %s\n", output.Printable(site.Cert))
 	}
 	if !site.Expires.IsZero() {
-		fmt.Fprintf(w, "valid until  %s\n", formatTime(site.Expires))
+		fmt.Fprintf(w, "valid until  %s\n", output.Time(site.Expires))
 	}
 	from, err := netip.ParsePrefix(site.Proxy)
 	crossesNetwork := err == nil && !from.Addr().IsLoopback()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -53,7 +54,7 @@ the content and until when, and so does "lockstep history purge --list [FOLDER]"
 	f.BoolVar(&r.KeepCurrent, "keep-current", false, "keep existing files and purge only their earlier content")
 	f.BoolVar(&r.DryRun, "dry-run", false, "list the versions without purging them")
 	f.BoolVar(&list, "list", false, "list past purges")
-	f.BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	f.BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -62,19 +63,19 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 	if err != nil {
 		return err
 	}
-	ask := !a.prompt.yes && !r.DryRun
+	ask := !a.prompt.Yes && !r.DryRun
 	r.Target = target
 	r.DryRun = r.DryRun || ask
 	res, err := api.OpPurge.Call(ctx, svc, r)
 	if err == nil && ask && res.Versions+res.CheckpointVersions > 0 {
-		if err := printPurge(a, a.out.stderr, res); err != nil {
+		if err := printPurge(a, a.out.Stderr, res); err != nil {
 			return err
 		}
 		question := "Erase this content from history?"
 		if res.CheckpointVersions > 0 {
-			question = fmt.Sprintf("Erase this content, including %s that only checkpoints still have?", plural(res.CheckpointVersions, "version", "versions"))
+			question = fmt.Sprintf("Erase this content, including %s that only checkpoints still have?", output.Plural(res.CheckpointVersions, "version", "versions"))
 		}
-		if err := a.prompt.confirmDestruction(ctx, "purge", question); err != nil {
+		if err := a.prompt.ConfirmDestruction(ctx, "purge", question); err != nil {
 			return err
 		}
 	}
@@ -86,16 +87,16 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	return printPurge(a, a.out.stdout, res)
+	return printPurge(a, a.out.Stdout, res)
 }
 
-func purgeName(p api.PurgePath) string { return p.Folder + ":" + printable(p.Path) }
+func purgeName(p api.PurgePath) string { return p.Folder + ":" + output.Printable(p.Path) }
 
 func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
-	name, versions := purgeName(res.PurgePath), plural(res.Versions, "version", "versions")
+	name, versions := purgeName(res.PurgePath), output.Plural(res.Versions, "version", "versions")
 	switch {
 	case res.Versions == 0 && res.CheckpointVersions > 0:
 		_, err = fmt.Fprintf(w, "the history of %s has no versions to purge, but this machine's checkpoints do\n", name)
@@ -105,10 +106,10 @@ func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 		_, err = fmt.Fprintf(w, "nothing to purge in the history of %s; would erase any data of pruned versions\n", name)
 	case res.DryRun:
 		if err = printPurgePaths(w, res.List, res.Paths); err == nil {
-			_, err = fmt.Fprintf(w, "would purge %s: %s, %s\n", name, versions, size(res.Bytes))
+			_, err = fmt.Fprintf(w, "would purge %s: %s, %s\n", name, versions, output.Size(res.Bytes))
 		}
 	default:
-		_, err = fmt.Fprintf(w, "purged %s: %s, %s\n", name, versions, size(res.Bytes))
+		_, err = fmt.Fprintf(w, "purged %s: %s, %s\n", name, versions, output.Size(res.Bytes))
 	}
 	if err == nil && res.CheckpointVersions > 0 {
 		err = printCheckpointVersions(w, res)
@@ -117,25 +118,25 @@ func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 		err = printRemaining(w, res.Remaining, res.DryRun)
 	}
 	for _, p := range res.Identical {
-		fmt.Fprintf(a.out.stderr, "warning: identical content remains in %s; purge that path too\n", purgeName(p))
+		fmt.Fprintf(a.out.Stderr, "warning: identical content remains in %s; purge that path too\n", purgeName(p))
 	}
 	for _, p := range res.OutsidePath {
-		fmt.Fprintf(a.out.stderr, "warning: %s is not purged; it was moved from this path or is a conflict copy, and still exists\n", purgeName(p))
+		fmt.Fprintf(a.out.Stderr, "warning: %s is not purged; it was moved from this path or is a conflict copy, and still exists\n", purgeName(p))
 	}
 	return err
 }
 
 // printPurgePaths prints the first of total paths.
 func printPurgePaths(w io.Writer, list []api.PurgePath, total int) error {
-	t := newTable("VERSIONS", "PATH")
-	t.right = map[int]bool{0: true}
+	t := output.NewTable("VERSIONS", "PATH")
+	t.Right = map[int]bool{0: true}
 	for _, p := range list {
-		t.add(count(p.Versions), printable(p.Path))
+		t.Add(output.Count(p.Versions), output.Printable(p.Path))
 	}
 	if more := total - len(list); more > 0 {
-		t.add("", fmt.Sprintf("and %d more", more))
+		t.Add("", fmt.Sprintf("and %d more", more))
 	}
-	return t.print(w)
+	return t.Print(w)
 }
 
 // printCheckpointVersions lists the versions that only this machine's checkpoints have.
@@ -144,7 +145,7 @@ func printCheckpointVersions(w io.Writer, res api.PurgeResult) error {
 	if res.DryRun {
 		format = "warning: this would erase %s that only checkpoints still have, possibly the last copy; see `lockstep history checkpoints`:\n"
 	}
-	if _, err := fmt.Fprintf(w, format, plural(res.CheckpointVersions, "version", "versions")); err != nil {
+	if _, err := fmt.Fprintf(w, format, output.Plural(res.CheckpointVersions, "version", "versions")); err != nil {
 		return err
 	}
 	return printPurgePaths(w, res.CheckpointList, res.CheckpointPaths)
@@ -159,7 +160,7 @@ func printRemaining(w io.Writer, r api.Remaining, dryRun bool) error {
 		b.WriteString("the content is not erased everywhere yet; follow that with `lockstep history purge --list`:\n")
 	}
 	for _, h := range r.Holders {
-		fmt.Fprintf(&b, "  %s\n", printable(h.Summary))
+		fmt.Fprintf(&b, "  %s\n", output.Printable(h.Summary))
 	}
 	if r.Advice != "" && !dryRun {
 		fmt.Fprintln(&b, r.Advice)
@@ -172,7 +173,7 @@ func printRemaining(w io.Writer, r api.Remaining, dryRun bool) error {
 func holderList(holders []api.Holder) string {
 	var items []string
 	for _, h := range holders {
-		name := printable(h.Name)
+		name := output.Printable(h.Name)
 		if h.Bucket {
 			name = "backup " + name
 		}
@@ -196,29 +197,29 @@ func runPurgeList(ctx context.Context, a *app, folder string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, list)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, list)
 	}
-	t := newTable("TIME", "MACHINE", "VERSIONS", "ON THIS MACHINE", "PATH", "STILL HELD BY")
+	t := output.NewTable("TIME", "MACHINE", "VERSIONS", "ON THIS MACHINE", "PATH", "STILL HELD BY")
 	var advice []string
-	t.right = map[int]bool{2: true}
+	t.Right = map[int]bool{2: true}
 	for _, p := range list {
 		state := "pending"
 		if p.Erased {
 			state = "erased"
 		}
-		versions := count(p.Versions)
+		versions := output.Count(p.Versions)
 		if p.Destroyed {
 			versions = "all"
 		}
-		t.add(formatTime(p.Time), p.Node, versions, state, purgeName(p.PurgePath), holderList(p.Holders))
+		t.Add(output.Time(p.Time), p.Node, versions, state, purgeName(p.PurgePath), holderList(p.Holders))
 		if p.Advice != "" && !slices.Contains(advice, p.Advice) {
 			advice = append(advice, p.Advice)
 		}
 	}
-	if err := t.print(a.out.stdout); err != nil || len(advice) == 0 {
+	if err := t.Print(a.out.Stdout); err != nil || len(advice) == 0 {
 		return err
 	}
-	_, err = fmt.Fprintln(a.out.stdout, strings.Join(advice, "\n"))
+	_, err = fmt.Fprintln(a.out.Stdout, strings.Join(advice, "\n"))
 	return err
 }

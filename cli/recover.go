@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
@@ -71,7 +72,7 @@ func unconfirmedRecovery() error {
 
 func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	guided := !o.confirmed && !o.dryRun
-	canGuide := a.prompt.shouldAsk() && !a.out.json && !o.removeOthers
+	canGuide := a.prompt.ShouldAsk() && !a.out.JSON && !o.removeOthers
 	if guided && !o.removeOthers {
 		if isHandled, err := recoverFromOtherAccident(ctx, a, o.continueWith); isHandled {
 			return err
@@ -101,16 +102,16 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 			return err
 		}
 	}
-	if a.out.json {
+	if a.out.JSON {
 		if res.Others == nil {
 			res.Others = []string{}
 		}
-		return printJSON(a.out.stdout, res)
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	printRecoveredMembers(a.out.stdout, res)
-	writeLostFolders(a.out.stdout, res.LostFolders)
+	printRecoveredMembers(a.out.Stdout, res)
+	writeLostFolders(a.out.Stdout, res.LostFolders)
 	if !res.DryRun {
-		printRelayAdvice(a.out.stdout, res.Relay)
+		printRelayAdvice(a.out.Stdout, res.Relay)
 	}
 	if guided {
 		if res.Suspended, err = offerShares(ctx, a, svc); err != nil {
@@ -120,11 +121,11 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 			return err
 		}
 	}
-	return printRecoveryAdvice(a.out.stdout, res)
+	return printRecoveryAdvice(a.out.Stdout, res)
 }
 
 func requestRecovery(ctx context.Context, a *app, svc api.Service, r api.RecoverRequest) (api.RecoverResult, error) {
-	defer a.out.progress("asking the other machines").stop()
+	defer a.out.StartProgress("asking the other machines").Stop()
 	return api.OpRecover.Call(ctx, svc, r)
 }
 

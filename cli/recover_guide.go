@@ -7,13 +7,14 @@ import (
 	"io"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
 // writeParagraph prints wrapped text.
 func writeParagraph(w io.Writer, format string, args ...any) {
 	var sb strings.Builder
-	wrap(&sb, "", 0, printable(fmt.Sprintf(format, args...)))
+	output.Wrap(&sb, "", 0, output.Printable(fmt.Sprintf(format, args...)))
 	fmt.Fprint(w, sb.String())
 }
 
@@ -33,7 +34,7 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 	if plan.Lost == "" { // This machine has stopped or was removed, so there is no name to type.
 		return false, unconfirmedRecovery()
 	}
-	w := a.prompt.stderr
+	w := a.prompt.Stderr
 	writeParagraph(w, "This machine cannot reach: %s.", strings.Join(plan.Unreachable, ", "))
 	writeParagraph(w, "It may merely be away from them, as on a holiday. If so, stop here: your changes are kept "+
 		"until it is back. Otherwise, first switch on every machine that still works. Files and older versions "+
@@ -42,7 +43,7 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 	writeParagraph(w, "If %s was stolen or mislaid, it must be locked out. Each of your other machines then needs "+
 		"a new invite.", plan.Lost)
 	declined := errors.New("declined")
-	err = a.prompt.confirm(ctx, "Could someone else have it?", declined)
+	err = a.prompt.Confirm(ctx, "Could someone else have it?", declined)
 	if err != nil && !errors.Is(err, declined) {
 		return false, err
 	}
@@ -57,7 +58,7 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 		writeParagraph(w, "If %s received files while it was alone, the backup %s may have them. "+
 			"You get them back when you reconnect it, in the last step.", remote.Writer, remote.Name)
 	}
-	answer, err := a.prompt.askText(ctx, fmt.Sprintf("If %s is gone for good, type its name:", plan.Lost))
+	answer, err := a.prompt.AskText(ctx, fmt.Sprintf("If %s is gone for good, type its name:", plan.Lost))
 	if err != nil {
 		return false, err
 	}
@@ -86,7 +87,7 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 			devices[g.Name] = true
 			question = fmt.Sprintf("Resume the device %q in all its folders? Say no if you had revoked any.", g.Name)
 		}
-		err := a.prompt.confirm(ctx, question, declined)
+		err := a.prompt.Confirm(ctx, question, declined)
 		if err == nil {
 			err = runShareSet(ctx, a, api.ShareSetRequest{Folder: g.Folder, Name: g.Name, Resume: true})
 		}
@@ -98,7 +99,7 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 		}
 		left = append(left, api.ShareName{Folder: g.Folder, Name: g.Name})
 		if !errors.Is(err, declined) {
-			a.out.notice(api.ErrorText(err))
+			a.out.Notice(api.ErrorText(err))
 		}
 	}
 	return left, nil
@@ -108,7 +109,7 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostRemote) ([]api.LostRemote, error) {
 	var skipped []api.LostRemote
 	for _, remote := range lost {
-		writeParagraph(a.prompt.stderr, "%s kept the backup %s. This machine can continue it.",
+		writeParagraph(a.prompt.Stderr, "%s kept the backup %s. This machine can continue it.",
 			remote.Writer, remote.Name)
 		for {
 			location, err := askLocation(ctx, a, "Its directory or URL (leave empty to skip):")
@@ -123,7 +124,7 @@ func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostR
 			if err == nil {
 				break
 			}
-			a.out.notice(api.ErrorText(err))
+			a.out.Notice(api.ErrorText(err))
 		}
 	}
 	return skipped, nil
@@ -149,14 +150,14 @@ func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteA
 	if err := askAccess(ctx, a, &r); err != nil {
 		return err
 	}
-	progress := a.out.progress("checking the backup, and fetching any newer files")
+	progress := a.out.StartProgress("checking the backup, and fetching any newer files")
 	res, err := api.OpRemoteReconnect.Call(ctx, svc, r)
-	progress.stop()
+	progress.Stop()
 	if err != nil {
 		return err
 	}
-	writeRescued(a.out.stdout, res.Rescued)
-	_, err = fmt.Fprintf(a.out.stdout, "this machine now makes backup %s\n", r.Name)
+	writeRescued(a.out.Stdout, res.Rescued)
+	_, err = fmt.Fprintf(a.out.Stdout, "this machine now makes backup %s\n", r.Name)
 	return err
 }
 
@@ -164,15 +165,15 @@ func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteA
 func writeRescued(w io.Writer, rescued []api.Rescued) {
 	for _, r := range rescued {
 		if r.Files > 0 {
-			files := plural(uint64(r.Files), "file", "files")
-			fmt.Fprintf(w, "rescued %s of %s that only the backup had:\n", files, printable(r.Folder))
-			fmt.Fprintf(w, "  %s\n", printable(r.Path))
+			files := output.Plural(uint64(r.Files), "file", "files")
+			fmt.Fprintf(w, "rescued %s of %s that only the backup had:\n", files, output.Printable(r.Folder))
+			fmt.Fprintf(w, "  %s\n", output.Printable(r.Path))
 		}
 		if r.Files > 0 && !r.Synced {
 			writeParagraph(w, "That directory is not synced or backed up. Move what you want to keep into a folder.")
 		}
 		for _, name := range r.Incomplete {
-			fmt.Fprintf(w, "lost, because its backup is incomplete: %s\n", printable(r.Folder+":"+name))
+			fmt.Fprintf(w, "lost, because its backup is incomplete: %s\n", output.Printable(r.Folder+":"+name))
 		}
 	}
 }
@@ -180,18 +181,18 @@ func writeRescued(w io.Writer, rescued []api.Rescued) {
 // askBucketAccess asks for the S3 settings that r lacks.
 func askBucketAccess(ctx context.Context, a *app, r *api.RemoteAddRequest) (err error) {
 	if r.Endpoint == "" {
-		if r.Endpoint, err = a.prompt.askText(ctx, "URL of the S3 server (leave empty for AWS):"); err != nil {
+		if r.Endpoint, err = a.prompt.AskText(ctx, "URL of the S3 server (leave empty for AWS):"); err != nil {
 			return err
 		}
 	}
 	if r.AccessKey != "" {
 		return nil
 	}
-	r.AccessKey, err = a.prompt.askText(ctx, "Access key ID (leave empty to use this machine's AWS settings):")
+	r.AccessKey, err = a.prompt.AskText(ctx, "Access key ID (leave empty to use this machine's AWS settings):")
 	if err != nil || r.AccessKey == "" {
 		return err
 	}
-	secret, err := a.prompt.askSecret(ctx, "Secret access key: ")
+	secret, err := a.prompt.AskSecret(ctx, "Secret access key: ")
 	r.SecretKey = strings.TrimSpace(string(secret))
 	return err
 }

@@ -50,10 +50,10 @@ func recoverEmptyHome(ctx context.Context, a *app) error {
 	notSetUp := api.Errorf(api.CodeUsage, "recover: Lockstep is not set up on this machine").
 		WithHint("if all your machines are gone, run `lockstep backup recover LOCATION` with your backup's disk or address; " +
 			"if one is left, run `lockstep recover` on that")
-	if !a.prompt.shouldAsk() || a.out.json {
+	if !a.prompt.ShouldAsk() || a.out.JSON {
 		return notSetUp
 	}
-	writeParagraph(a.prompt.stderr, "Lockstep is not set up on this machine. If one of your machines still works, stop here "+
+	writeParagraph(a.prompt.Stderr, "Lockstep is not set up on this machine. If one of your machines still works, stop here "+
 		"and recover on that one. If all are gone, your backup brings everything back.")
 	var o node.RecoverOptions
 	var err error
@@ -74,7 +74,7 @@ func recoverEmptyHome(ctx context.Context, a *app) error {
 
 // askLocation asks for a path or a URL. It expands a leading ~, as a shell would have.
 func askLocation(ctx context.Context, a *app, question string) (string, error) {
-	answer, err := a.prompt.askText(ctx, question)
+	answer, err := a.prompt.AskText(ctx, question)
 	if err != nil {
 		return "", err
 	}
@@ -87,24 +87,24 @@ func askLocation(ctx context.Context, a *app, question string) (string, error) {
 
 // recoverCopy offers the choices of "machine rejoin" to a machine that has halted because it is a copy of another.
 func recoverCopy(ctx context.Context, a *app) error {
-	if !a.prompt.shouldAsk() || a.out.json {
+	if !a.prompt.ShouldAsk() || a.out.JSON {
 		return badUsage("recover: this machine has stopped because it seems to be a copy of another; " +
 			"run `lockstep machine rejoin --help` to see your choices")
 	}
-	fmt.Fprint(a.prompt.stderr, `This machine has stopped because it seems to be a copy of another.
+	fmt.Fprint(a.prompt.Stderr, `This machine has stopped because it seems to be a copy of another.
 It keeps its files and edits, whichever you choose:
   1  Keep both. This one joins as a new machine.
   2  Replace the original, which is switched off and gone for good.
   3  Start again unchanged, because this machine was never copied.
 `)
-	answer, err := a.prompt.askText(ctx, "Which one, 1, 2 or 3?")
+	answer, err := a.prompt.AskText(ctx, "Which one, 1, 2 or 3?")
 	if err != nil {
 		return err
 	}
 	var request api.RejoinRequest
 	switch answer {
 	case "1":
-		if request.Name, err = a.prompt.askText(ctx, "New name of this machine:"); err != nil {
+		if request.Name, err = a.prompt.AskText(ctx, "New name of this machine:"); err != nil {
 			return err
 		}
 	case "2":
@@ -128,18 +128,18 @@ func endSplit(ctx context.Context, a *app, others, continueWith string) (err err
 		return api.Errorf(api.CodeFailed, "recover: only the side that gives way can end a split").
 			WithHint("run `lockstep recover --continue-with others` on %s", others)
 	}
-	a.prompt.yes = true // The user has just decided.
+	a.prompt.Yes = true // The user has just decided.
 	return runRejoin(ctx, a, api.RejoinRequest{})
 }
 
 func askWhichSide(ctx context.Context, a *app, others string) (string, error) {
-	if !a.prompt.shouldAsk() || a.out.json {
+	if !a.prompt.ShouldAsk() || a.out.JSON {
 		return "", badUsage("recover: this machine has split from %s; choose whose history continues with --continue-with %s or %s",
 			others, sideThis, sideOthers)
 	}
-	writeParagraph(a.prompt.stderr, "This machine has split from %s. One side's history, tags and settings continue. "+
+	writeParagraph(a.prompt.Stderr, "This machine has split from %s. One side's history, tags and settings continue. "+
 		"The other side keeps its files, and sends its edits.", others)
-	answer, err := a.prompt.askText(ctx, fmt.Sprintf("Which side continues, %s or %s?", sideThis, sideOthers))
+	answer, err := a.prompt.AskText(ctx, fmt.Sprintf("Which side continues, %s or %s?", sideThis, sideOthers))
 	if err != nil {
 		return "", err
 	}

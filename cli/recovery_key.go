@@ -29,8 +29,8 @@ func recoveryKey(ctx context.Context, a *app, file string) (key string, err erro
 	case file != "":
 		text, err = os.ReadFile(file)
 	case len(text) > 0:
-	case a.prompt.shouldAsk():
-		text, err = a.prompt.askSecret(ctx, "Recovery key: ")
+	case a.prompt.ShouldAsk():
+		text, err = a.prompt.AskSecret(ctx, "Recovery key: ")
 	default:
 		return "", badUsage("the recovery key is required; use --key-file or set LOCKSTEP_RECOVERY_KEY")
 	}

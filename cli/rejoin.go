@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -34,7 +35,7 @@ that you revoked or lowered, on either side, stay that way.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRejoin(cmd.Context(), a, request) },
 	}
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().StringVar(&request.Name, "name", "", "the `NAME` of a copy that joins as a new machine")
 	cmd.Flags().BoolVar(&request.TakeOver, "take-over", false, "make this copy the real machine, in place of its original")
 	cmd.Flags().BoolVar(&request.Resume, "resume", false, "start again unchanged, because this machine is not a copy")
@@ -50,23 +51,23 @@ func runRejoin(ctx context.Context, a *app, request api.RejoinRequest) error {
 	if err := confirmRejoin(ctx, a, svc); err != nil {
 		return err
 	}
-	bar := a.out.progress("rejoining")
+	bar := a.out.StartProgress("rejoining")
 	res, err := api.OpRejoin.Call(ctx, svc, request)
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
 	if err := waitForJoin(ctx, a, home, api.JoinResult{ID: res.ID}); err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	as := ""
 	if res.Name != "" {
-		as = " as " + printable(res.Name)
+		as = " as " + output.Printable(res.Name)
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "this machine has rejoined the cluster%s and is sending its edits; see `lockstep status`\n", as)
+	_, err = fmt.Fprintf(a.out.Stdout, "this machine has rejoined the cluster%s and is sending its edits; see `lockstep status`\n", as)
 	return err
 }
 
@@ -76,14 +77,14 @@ func haltedAsCopy(st api.Status) bool {
 
 // confirmRejoin asks before the machine leaves its side of a split.
 func confirmRejoin(ctx context.Context, a *app, svc api.Service) error {
-	if !a.prompt.shouldAsk() {
+	if !a.prompt.ShouldAsk() {
 		return nil
 	}
 	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
 	if err != nil || st.Cluster.Split == nil {
 		return err
 	}
-	fmt.Fprintf(a.out.stderr, "This machine will continue with the history, tags and settings of %s.\nIt keeps its files and edits. What you have removed or revoked on either side stays that way.\n",
-		printable(render.Nodes(st.Cluster.Split.Nodes)))
-	return a.prompt.confirm(ctx, "Rejoin?", errors.New("rejoin: nothing was changed"))
+	fmt.Fprintf(a.out.Stderr, "This machine will continue with the history, tags and settings of %s.\nIt keeps its files and edits. What you have removed or revoked on either side stays that way.\n",
+		output.Printable(render.Nodes(st.Cluster.Split.Nodes)))
+	return a.prompt.Confirm(ctx, "Rejoin?", errors.New("rejoin: nothing was changed"))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
@@ -60,7 +61,7 @@ func runRelayUse(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	token, err := a.prompt.token(ctx, arg)
+	token, err := a.prompt.Token(ctx, arg)
 	if err != nil {
 		return err
 	}
@@ -68,16 +69,16 @@ func runRelayUse(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	fmt.Fprintf(a.out.stdout, "this machine now uses the relay at %s\n", res.Address)
+	fmt.Fprintf(a.out.Stdout, "this machine now uses the relay at %s\n", res.Address)
 	if res.Queued {
-		fmt.Fprintln(a.out.stdout, "your other machines follow once enough of them are connected")
+		fmt.Fprintln(a.out.Stdout, "your other machines follow once enough of them are connected")
 	} else {
-		fmt.Fprintln(a.out.stdout, "your other machines and your guests follow as soon as they are connected")
+		fmt.Fprintln(a.out.Stdout, "your other machines and your guests follow as soon as they are connected")
 	}
-	_, err = fmt.Fprintln(a.out.stdout, "if a machine has not connected after a minute, run the same command there")
+	_, err = fmt.Fprintln(a.out.Stdout, "if a machine has not connected after a minute, run the same command there")
 	return err
 }
 
@@ -93,33 +94,33 @@ func runRelayOff(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	text := "your machines take no more connections through a relay"
 	if res.Queued {
 		text = "this machine takes no more connections through a relay\n" +
 			"your other machines follow once enough of them are connected"
 	}
-	_, err = fmt.Fprintln(a.out.stdout, text)
+	_, err = fmt.Fprintln(a.out.Stdout, text)
 	return err
 }
 
 // confirmRelayOff asks first, because open connections last, and so hide for a while who has been cut off.
 func confirmRelayOff(ctx context.Context, a *app, svc api.Service) error {
-	if !a.prompt.shouldAsk() {
+	if !a.prompt.ShouldAsk() {
 		return nil
 	}
 	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
 	if err != nil || st.Node.Relay == nil {
 		return err
 	}
-	fmt.Fprintln(a.out.stderr, "Machines and guests that have no other route will stop syncing.")
+	fmt.Fprintln(a.out.Stderr, "Machines and guests that have no other route will stop syncing.")
 	if st.Node.Relay.WebKey != "" {
-		fmt.Fprintln(a.out.stderr, "Links and WebDAV logins whose name leads to the relay will not open.")
+		fmt.Fprintln(a.out.Stderr, "Links and WebDAV logins whose name leads to the relay will not open.")
 	}
 	declined := errors.New("relay off: nothing was changed")
-	return a.prompt.confirm(ctx, "Stop using the relay on all your machines?", declined)
+	return a.prompt.Confirm(ctx, "Stop using the relay on all your machines?", declined)
 }
 
 func runRelayStatus(ctx context.Context, a *app) error {
@@ -132,11 +133,11 @@ func runRelayStatus(ctx context.Context, a *app) error {
 		return err
 	}
 	relay := st.Node.Relay
-	if a.out.json {
-		return printJSON(a.out.stdout, map[string]*api.RelayStatus{"relay": relay})
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, map[string]*api.RelayStatus{"relay": relay})
 	}
 	var text strings.Builder
-	say := func(line string) { wrap(&text, "", 2, oneLine(line)) }
+	say := func(line string) { output.Wrap(&text, "", 2, output.OneLine(line)) }
 	switch {
 	case relay == nil:
 		say("no relay is in use; to set one up, run `lockstep relay serve` on a machine that has a public address")
@@ -146,7 +147,7 @@ func runRelayStatus(ctx context.Context, a *app) error {
 	default:
 		say(render.Text(relay.Cause))
 	}
-	_, err = fmt.Fprint(a.out.stdout, text.String())
+	_, err = fmt.Fprint(a.out.Stdout, text.String())
 	return err
 }
 

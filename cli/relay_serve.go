@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/shell"
@@ -39,7 +40,7 @@ It takes its flags from a line OPTIONS="..." in /etc/default/lockstep-relay.`,
 			if err != nil {
 				return err
 			}
-			o.Log = slog.New(slog.NewTextHandler(a.out.stderr, nil))
+			o.Log = slog.New(slog.NewTextHandler(a.out.Stderr, nil))
 			o.Ready = func(access node.RelayAccess) error {
 				if err := notifySystemd(a.env.getenv("NOTIFY_SOCKET"), "READY=1"); err != nil {
 					o.Log.Warn("failed to notify systemd of readiness", "err", err)
@@ -89,19 +90,19 @@ func runRelayAccess(a *app, get func(node.RelayHome) (node.RelayAccess, error)) 
 	return printRelayAccess(a.out, access)
 }
 
-func printRelayAccess(out *printer, access node.RelayAccess) error {
+func printRelayAccess(out *output.Printer, access node.RelayAccess) error {
 	if !access.Public {
-		fmt.Fprintf(out.stderr, "warning: other networks may be unable to reach %s\n", access.Address)
-		fmt.Fprintln(out.stderr, "  give the relay its public name or IPv4 address with --advertise;")
-		fmt.Fprintln(out.stderr, "  see `lockstep relay serve --help`")
+		fmt.Fprintf(out.Stderr, "warning: other networks may be unable to reach %s\n", access.Address)
+		fmt.Fprintln(out.Stderr, "  give the relay its public name or IPv4 address with --advertise;")
+		fmt.Fprintln(out.Stderr, "  see `lockstep relay serve --help`")
 	}
-	if out.json {
-		return printJSON(out.stdout, access)
+	if out.JSON {
+		return output.PrintJSON(out.Stdout, access)
 	}
-	if out.terminal(out.stdout) {
-		fmt.Fprintf(out.stdout, "to use the relay at %s, run this on one of your machines:\n", access.Address)
+	if out.IsTerminal(out.Stdout) {
+		fmt.Fprintf(out.Stdout, "to use the relay at %s, run this on one of your machines:\n", access.Address)
 	}
-	_, err := fmt.Fprintf(out.stdout, "%s\n", shell.Commandf("lockstep relay use %s", access.Token))
+	_, err := fmt.Fprintf(out.Stdout, "%s\n", shell.Commandf("lockstep relay use %s", access.Token))
 	return err
 }
 
@@ -135,10 +136,10 @@ func runRelayWeb(a *app, arg string) error {
 	if err := home.SetWeb(key); err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, map[string]string{"web_key": webKey})
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, map[string]string{"web_key": webKey})
 	}
-	_, err = fmt.Fprintln(a.out.stdout, text)
+	_, err = fmt.Fprintln(a.out.Stdout, text)
 	return err
 }
 

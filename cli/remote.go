@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -116,47 +117,47 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 				return res, err
 			}
 		}
-		defer a.out.progress("checking the backup").stop()
+		defer a.out.StartProgress("checking the backup").Stop()
 		return api.OpRemoteAdd.Call(ctx, svc, r)
 	}
 	res, err := add(keyFile != "" || a.env.getenv("LOCKSTEP_RECOVERY_KEY") != "")
-	if e, ok := errors.AsType[*api.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.prompt.shouldAsk() {
-		a.out.notice(e.Message)
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.prompt.ShouldAsk() {
+		a.out.Notice(e.Message)
 		res, err = add(true)
 	}
 	if err != nil {
 		return err
 	}
 	if res.Versioned {
-		a.out.paragraph("this bucket keeps deleted objects, so retention and purge free nothing unless " +
+		a.out.Paragraph("this bucket keeps deleted objects, so retention and purge free nothing unless " +
 			"a lifecycle rule expires noncurrent versions")
 	}
 	if res.SameDisk {
-		a.out.paragraph(fmt.Sprintf("this directory is on the same disk as your files or their history, and would be lost with "+
+		a.out.Paragraph(fmt.Sprintf("this directory is on the same disk as your files or their history, and would be lost with "+
 			"it; if you meant another disk, run `%s`, mount the disk and add it again", shell.Commandf("lockstep backup rm %s", res.Name)))
 	}
 	if res.Removable {
-		a.out.paragraph("this disk may be unplugged, so it is an extra copy; to count it towards a folder's copies, " +
+		a.out.Paragraph("this disk may be unplugged, so it is an extra copy; to count it towards a folder's copies, " +
 			"run this command again with --stays-attached")
 	}
 	if r.SessionToken != "" && strings.HasPrefix(r.URL, "s3://") {
-		a.out.paragraph("these credentials are temporary; when they expire, run this command again with new ones")
+		a.out.Paragraph("these credentials are temporary; when they expire, run this command again with new ones")
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	writeRescued(a.out.stdout, res.Rescued)
+	writeRescued(a.out.Stdout, res.Rescued)
 	format := "added backup %s (%s); follow the upload with `lockstep backup ls`\n"
 	if res.Action == "updated" {
 		format = "updated backup %s (%s)\n"
 	}
-	if _, err := fmt.Fprintf(a.out.stdout, format, res.Name, res.URL); err != nil {
+	if _, err := fmt.Fprintf(a.out.Stdout, format, res.Name, res.URL); err != nil {
 		return err
 	}
 	if res.Key == "" {
 		return nil
 	}
-	_, err = fmt.Fprintf(a.out.stdout, `
+	_, err = fmt.Fprintf(a.out.Stdout, `
 Recovery key:
 
   %s
@@ -189,18 +190,18 @@ continue separately and stop reporting that. This works on any member.`,
 			if err != nil {
 				return err
 			}
-			if a.out.json {
-				return printJSON(a.out.stdout, res)
+			if a.out.JSON {
+				return output.PrintJSON(a.out.Stdout, res)
 			}
 			if res.Lost {
-				_, err = fmt.Fprintf(a.out.stdout, "forgot backup %s; its objects were not deleted\n", res.Name)
+				_, err = fmt.Fprintf(a.out.Stdout, "forgot backup %s; its objects were not deleted\n", res.Name)
 				return err
 			}
 			if res.URL == "" {
-				_, err = fmt.Fprintf(a.out.stdout, "this cluster continues separately from the one that was recovered from backup %s\n", res.Name)
+				_, err = fmt.Fprintf(a.out.Stdout, "this cluster continues separately from the one that was recovered from backup %s\n", res.Name)
 				return err
 			}
-			_, err = fmt.Fprintf(a.out.stdout, "removed backup %s; the objects in %s were not deleted\n", res.Name, res.URL)
+			_, err = fmt.Fprintf(a.out.Stdout, "removed backup %s; the objects in %s were not deleted\n", res.Name, res.URL)
 			return err
 		},
 	}
@@ -213,8 +214,8 @@ func runRemoteLs(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, st.Remotes)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, st.Remotes)
 	}
 	var sb strings.Builder
 	if len(st.Remotes) == 0 {
@@ -222,40 +223,40 @@ func runRemoteLs(ctx context.Context, a *app) error {
 	} else if err := writeRemotes(&sb, st.Remotes); err != nil {
 		return err
 	}
-	_, err = fmt.Fprint(a.out.stdout, sb.String())
+	_, err = fmt.Fprint(a.out.Stdout, sb.String())
 	return err
 }
 
 // writeRemotes prints a table of remotes, followed by their problems.
 func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
-	t := newTable("BACKUP", "MACHINE", "STATE", "STORED", "LAST SAVED", "URL")
+	t := output.NewTable("BACKUP", "MACHINE", "STATE", "STORED", "LAST SAVED", "URL")
 	for _, r := range remotes {
 		state, stored, saved := string(r.State), "-", "-"
 		if r.State == api.RemoteBehind && r.Behind > 0 {
-			state = plural(r.Behind, "revision behind", "revisions behind")
+			state = output.Plural(r.Behind, "revision behind", "revisions behind")
 		}
 		if r.Cause.Is(reason.RemoteFull) {
 			state = "full"
 		}
 		if r.Bytes > 0 {
-			stored = size(r.Bytes)
+			stored = output.Size(r.Bytes)
 		}
 		if !r.Saved.IsZero() {
-			saved = formatTime(r.Saved)
+			saved = output.Time(r.Saved)
 		}
-		t.add(printable(r.Name), r.Writer, state, stored, saved, cmp.Or(printable(r.URL), "-"))
+		t.Add(output.Printable(r.Name), r.Writer, state, stored, saved, cmp.Or(output.Printable(r.URL), "-"))
 	}
-	err := t.print(w)
+	err := t.Print(w)
 	for _, r := range remotes {
 		if r.State == api.RemoteUnplugged {
-			wrap(w, "", 2, printable("backup "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
+			output.Wrap(w, "", 2, output.Printable("backup "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
 		}
 		if r.KeyUnconfirmed {
 			const advice = "its recovery key is not stored yet; run `lockstep ui`, and choose Backup to see the key"
-			wrap(w, "", 2, printable("backup "+r.Name+": "+advice))
+			output.Wrap(w, "", 2, output.Printable("backup "+r.Name+": "+advice))
 		}
 		if p := summary.RemoteProblem(r); p != nil {
-			wrap(w, "", 2, oneLine(render.Text(p)))
+			output.Wrap(w, "", 2, output.OneLine(render.Text(p)))
 		}
 	}
 	return err

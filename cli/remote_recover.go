@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
@@ -89,7 +90,7 @@ func runSnapshotList(ctx context.Context, a *app, r api.RemoteAddRequest) error 
 	if err != nil {
 		return err
 	}
-	if a.out.json {
+	if a.out.JSON {
 		type snapshot struct {
 			Time time.Time `json:"time"`
 		}
@@ -97,13 +98,13 @@ func runSnapshotList(ctx context.Context, a *app, r api.RemoteAddRequest) error 
 		for _, t := range times {
 			list = append(list, snapshot{Time: t})
 		}
-		return printArray(a.out.stdout, list)
+		return output.PrintJSONArray(a.out.Stdout, list)
 	}
-	table := newTable("SAVED")
+	table := output.NewTable("SAVED")
 	for _, t := range times {
-		table.add(t.Local().Format(time.RFC3339))
+		table.Add(t.Local().Format(time.RFC3339))
 	}
-	return table.print(a.out.stdout)
+	return table.Print(a.out.Stdout)
 }
 
 func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions) (err error) {
@@ -115,10 +116,10 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions) (err e
 			return err
 		}
 	}
-	bar := a.out.progress("downloading")
-	stop := sync.OnceFunc(bar.stop)
+	bar := a.out.StartProgress("downloading")
+	stop := sync.OnceFunc(bar.Stop)
 	defer stop()
-	o.Progress = func(done, total int64) { bar.set(position{bytes: done, totalBytes: total}) }
+	o.Progress = func(done, total int64) { bar.Set(output.Position{Bytes: done, TotalBytes: total}) }
 	o.WriteFiles = func(res node.RestoreResult) error {
 		stop()
 		return writeRecoveredFiles(ctx, a, res)
@@ -132,11 +133,11 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions) (err e
 	}
 	switch {
 	case res.Incomplete > 0:
-		return api.Errorf(api.CodeProblems, "backup recover: the backup is missing %s", plural(res.Incomplete, "version", "versions")).
+		return api.Errorf(api.CodeProblems, "backup recover: the backup is missing %s", output.Plural(res.Incomplete, "version", "versions")).
 			WithHint("everything else was recovered; if a file's newest version is lost, go back to an older one with `lockstep rollback`")
 	case res.Outdated:
 		return api.Errorf(api.CodeProblems, "backup recover: a newer snapshot in the backup is corrupt").
-			WithHint("everything up to %s was recovered", formatTime(res.Created))
+			WithHint("everything up to %s was recovered", output.Time(res.Created))
 	}
 	return nil
 }
@@ -146,7 +147,7 @@ func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) er
 	const noTimeout = 365 * 24 * time.Hour
 	wait := func(ctx context.Context) (first error) {
 		svc := a.daemon.serviceAt(res.Home)
-		defer a.out.syncProgress(ctx, svc, "writing files", "")()
+		defer syncProgress(ctx, a.out, svc, "writing files", "")()
 		for _, f := range res.Folders { // a blocked folder must not cut the others short
 			_, err := api.OpWait.Call(ctx, svc, api.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
 			if first == nil {
@@ -172,14 +173,14 @@ func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) er
 	return result
 }
 
-func printRecovered(out *printer, res node.RestoreResult, readOnly bool) error {
-	if out.json {
-		return printJSON(out.stdout, res)
+func printRecovered(out *output.Printer, res node.RestoreResult, readOnly bool) error {
+	if out.JSON {
+		return output.PrintJSON(out.Stdout, res)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "recovered the state that %s saved at %s\n", res.Node, formatTime(res.Created))
+	fmt.Fprintf(&b, "recovered the state that %s saved at %s\n", res.Node, output.Time(res.Created))
 	for _, f := range res.Folders {
-		fmt.Fprintf(&b, "  %s: revision %d in %s (%s, %s)\n", f.Name, f.Revision, printable(f.Path), plural(uint64(f.Files), "file", "files"), size(f.Size))
+		fmt.Fprintf(&b, "  %s: revision %d in %s (%s, %s)\n", f.Name, f.Revision, output.Printable(f.Path), output.Plural(uint64(f.Files), "file", "files"), output.Size(f.Size))
 	}
 	for _, name := range res.Corruption {
 		fmt.Fprintf(&b, "corrupt object: %s\n", name)
@@ -192,15 +193,15 @@ func printRecovered(out *printer, res node.RestoreResult, readOnly bool) error {
 		b.WriteString("all of that state was recovered from intact copies\n")
 	}
 	for _, name := range res.IncompleteNames {
-		fmt.Fprintf(&b, "lost: %s\n", printable(name))
+		fmt.Fprintf(&b, "lost: %s\n", output.Printable(name))
 	}
 	if more := res.Incomplete - uint64(len(res.IncompleteNames)); more > 0 {
 		fmt.Fprintf(&b, "lost: %d more\n", more)
 	}
 	next := "next: run `lockstep up` to start syncing and to add other machines"
 	if readOnly {
-		next = "the backup is unchanged; if this was a test, delete the folders and " + printable(res.Home)
+		next = "the backup is unchanged; if this was a test, delete the folders and " + output.Printable(res.Home)
 	}
-	_, err := fmt.Fprintln(out.stdout, b.String()+next)
+	_, err := fmt.Fprintln(out.Stdout, b.String()+next)
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -12,7 +13,7 @@ func TestRecoverySaysWhatCorruptionHasCost(t *testing.T) {
 	for _, res := range []node.RestoreResult{{}, {Incomplete: 1}, {Outdated: true}, {Incomplete: 1, Outdated: true}} {
 		res.Corruption = []string{"packs/00"}
 		var out strings.Builder
-		if err := printRecovered(&printer{stdout: &out}, res, true); err != nil {
+		if err := printRecovered(&output.Printer{Stdout: &out}, res, true); err != nil {
 			t.Fatal(err)
 		}
 		got := out.String()

@@ -12,6 +12,7 @@ import (
 	"github.com/kardianos/service"
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -60,19 +61,19 @@ func runRestart(ctx context.Context, a *app) error {
 		return err
 	}
 	if status, err := a.daemon.status(ctx); err == nil && status.Node.Version != a.node.Version {
-		fmt.Fprintf(a.out.stderr, "warning: the daemon runs another copy of Lockstep, which has version %s\n",
-			printable(status.Node.Version))
-		fmt.Fprintln(a.out.stderr,
+		fmt.Fprintf(a.out.Stderr, "warning: the daemon runs another copy of Lockstep, which has version %s\n",
+			output.Printable(status.Node.Version))
+		fmt.Fprintln(a.out.Stderr,
 			"to use this copy, run `lockstep service install` if it is a service, or `lockstep stop` and restart again")
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, jsonObject{{"home", home}, {"was_running", wasRunning}})
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, output.JSONObject{{Key: "home", Value: home}, {Key: "was_running", Value: wasRunning}})
 	}
 	outcome := "started the daemon"
 	if wasRunning {
 		outcome = "restarted the daemon"
 	}
-	_, err = fmt.Fprintln(a.out.stdout, outcome)
+	_, err = fmt.Fprintln(a.out.Stdout, outcome)
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/client/restore"
 )
@@ -62,41 +63,41 @@ func runRestore(ctx context.Context, a *app, r api.TreeRequest, o restore.Option
 	}
 	o.WorkDir, _ = a.env.getwd() // only a relative DEST needs it, and Run reports that
 	o.Now = a.env.now
-	o.Notice = func(s string) { a.out.notice(s) }
-	bar := a.out.progress("restore")
-	o.Progress = bar.showRestore
+	o.Notice = func(s string) { a.out.Notice(s) }
+	bar := a.out.StartProgress("restore")
+	o.Progress = showRestore(bar)
 
 	var planned []restore.PlannedEntry
-	t := newTable("ACTION", "KIND", "SIZE", "PATH")
-	t.right = map[int]bool{2: true}
+	t := output.NewTable("ACTION", "KIND", "SIZE", "PATH")
+	t.Right = map[int]bool{2: true}
 	o.Planned = func(e restore.PlannedEntry) {
-		if a.out.json {
+		if a.out.JSON {
 			planned = append(planned, e)
 			return
 		}
 		length := ""
 		if e.Kind == "file" {
-			length = size(e.Size)
+			length = output.Size(e.Size)
 		}
-		_ = t.addTo(a.out.results(), e.Action, e.Kind, length, printable(e.Path)) // the final print reports a broken pipe
+		_ = t.AddTo(a.out.Results(), e.Action, e.Kind, length, output.Printable(e.Path)) // the final print reports a broken pipe
 	}
 
 	res, err := restore.Run(ctx, a.daemon.serviceAt(o.Home), r, o)
-	bar.stop()
+	bar.Stop()
 	for _, dir := range res.DisplacedDirs {
-		a.out.notice(fmt.Sprintf("moved the replaced files to %s; delete them when you no longer need them", dir))
+		a.out.Notice(fmt.Sprintf("moved the replaced files to %s; delete them when you no longer need them", dir))
 	}
 	if err != nil {
 		if n := res.Files + res.Symlinks; n > 0 && !o.DryRun {
-			fmt.Fprintf(a.out.stderr, "restored %s so far; run the same command again to continue\n", plural(n, "file", "files"))
+			fmt.Fprintf(a.out.Stderr, "restored %s so far; run the same command again to continue\n", output.Plural(n, "file", "files"))
 		}
 		return err
 	}
-	if a.out.json {
+	if a.out.JSON {
 		res.List = planned
-		err = printJSON(a.out.stdout, res)
+		err = output.PrintJSON(a.out.Stdout, res)
 	} else {
-		err = printRestoreResult(a.out.stdout, res, t)
+		err = printRestoreResult(a.out.Stdout, res, t)
 	}
 	if err != nil {
 		return err
@@ -106,43 +107,45 @@ func runRestore(ctx context.Context, a *app, r api.TreeRequest, o restore.Option
 	}
 	paths := res.Problems
 	if more := res.Failed - uint64(len(paths)); more > 0 {
-		paths = append(paths, api.BlockedPath{Path: "…", Reason: count(more) + " more"})
+		paths = append(paths, api.BlockedPath{Path: "…", Reason: output.Count(more) + " more"})
 	}
 	return api.Errorf(api.CodeFailed, "restore to %s: %s could not be written",
-		printable(res.To), plural(res.Failed, "path", "paths")).WithPaths(paths)
+		output.Printable(res.To), output.Plural(res.Failed, "path", "paths")).WithPaths(paths)
 }
 
 // printRestoreResult prints a summary line, preceded by the plan for a dry run.
-func printRestoreResult(w io.Writer, r restore.Result, plan *table) error {
+func printRestoreResult(w io.Writer, r restore.Result, plan *output.Table) error {
 	format := "restored %s@%s to %s: %s\n"
 	if r.Failed > 0 {
 		format = "incomplete restore of %s@%s to %s: %s\n"
 	}
 	if r.DryRun {
 		format = "would restore %s@%s to %s: %s\n"
-		if err := plan.print(w); err != nil {
+		if err := plan.Print(w); err != nil {
 			return err
 		}
 	}
 	source := r.Folder
 	if r.Path != "" {
-		source += ":" + printable(r.Path)
+		source += ":" + output.Printable(r.Path)
 	}
-	counts := []string{plural(r.Files+r.Symlinks, "file", "files"), size(r.Bytes)}
+	counts := []string{output.Plural(r.Files+r.Symlinks, "file", "files"), output.Size(r.Bytes)}
 	if r.Replaced > 0 {
-		counts = append(counts, count(r.Replaced)+" replaced")
+		counts = append(counts, output.Count(r.Replaced)+" replaced")
 	}
 	if r.Unchanged > 0 {
-		counts = append(counts, count(r.Unchanged)+" already up to date")
+		counts = append(counts, output.Count(r.Unchanged)+" already up to date")
 	}
-	_, err := fmt.Fprintf(w, format, source, api.FormatRevision(r.Revision), printable(r.To), strings.Join(counts, ", "))
+	_, err := fmt.Fprintf(w, format, source, api.FormatRevision(r.Revision), output.Printable(r.To), strings.Join(counts, ", "))
 	return err
 }
 
-// showRestore reports the progress of a restore or a bisect checkout.
-func (p *progress) showRestore(r restore.Progress) {
-	p.set(position{
-		bytes: r.Bytes, totalBytes: r.TotalBytes, files: r.Files, totalFiles: r.TotalFiles,
-		detail: count(r.Files) + " of " + plural(r.TotalFiles, "file", "files"),
-	})
+// showRestore returns a function that shows the progress of a restore or a bisect checkout on bar.
+func showRestore(bar *output.Progress) func(restore.Progress) {
+	return func(r restore.Progress) {
+		bar.Set(output.Position{
+			Bytes: r.Bytes, TotalBytes: r.TotalBytes, Files: r.Files, TotalFiles: r.TotalFiles,
+			Detail: output.Count(r.Files) + " of " + output.Plural(r.TotalFiles, "file", "files"),
+		})
+	}
 }

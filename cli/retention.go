@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -36,7 +37,7 @@ with open conflicts are always retained.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Folder = args[0]
 			r.Apply = r.Apply && !dryRun
-			r.List = list || a.out.json
+			r.List = list || a.out.JSON
 			return runRetention(cmd.Context(), a, r)
 		},
 	}
@@ -59,9 +60,9 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 		return err
 	}
 	doc := retentionJSON{Revisions: []api.RevisionDecision{}}
-	list := retentionList{w: a.out.stdout, t: newTable("REVISIONS", "FROM", "TO", "RETAINED BY")}
+	list := retentionList{w: a.out.Stdout, t: output.NewTable("REVISIONS", "FROM", "TO", "RETAINED BY")}
 	doc.RetentionResult, err = api.OpRetention.Call(ctx, svc, r, func(x api.RevisionDecision) error {
-		if !a.out.json {
+		if !a.out.JSON {
 			return list.add(x)
 		}
 		doc.Revisions = append(doc.Revisions, x)
@@ -73,18 +74,18 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, doc)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, doc)
 	}
 	res := doc.RetentionResult
-	a.out.notice(res.Notice)
-	t := newTable("RULE", "REVISIONS", "OLDEST", "OLDEST DATE")
-	t.right = map[int]bool{1: true, 2: true}
+	a.out.Notice(res.Notice)
+	t := output.NewTable("RULE", "REVISIONS", "OLDEST", "OLDEST DATE")
+	t.Right = map[int]bool{1: true, 2: true}
 	for _, x := range res.Rules {
-		t.add(printable(x.Rule), count(x.Kept), fmt.Sprint(x.Oldest), formatTime(x.OldestTime))
+		t.Add(output.Printable(x.Rule), output.Count(x.Kept), fmt.Sprint(x.Oldest), output.Time(x.OldestTime))
 	}
 	if len(res.Rules) > 0 {
-		if err := t.print(a.out.stdout); err != nil {
+		if err := t.Print(a.out.Stdout); err != nil {
 			return err
 		}
 	}
@@ -92,8 +93,8 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 	if res.DryRun {
 		format = "%s, retention=%s: %s retained, %s would be pruned, %s pruned earlier\n"
 	}
-	_, err = fmt.Fprintf(a.out.stdout, format, res.Folder, res.Policy,
-		plural(res.Kept, "revision", "revisions"), count(res.Pruned), count(res.AlreadyPruned))
+	_, err = fmt.Fprintf(a.out.Stdout, format, res.Folder, res.Policy,
+		output.Plural(res.Kept, "revision", "revisions"), output.Count(res.Pruned), output.Count(res.AlreadyPruned))
 	return err
 }
 
@@ -101,7 +102,7 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 // revisions with the same rules share a row.
 type retentionList struct {
 	w           io.Writer
-	t           *table
+	t           *output.Table
 	first, last api.RevisionDecision // range of the pending row
 }
 
@@ -122,9 +123,9 @@ func (l *retentionList) flushRow() error {
 	}
 	why := "no rule"
 	if len(l.last.KeptBy) > 0 {
-		why = printable(strings.Join(l.last.KeptBy, ", "))
+		why = output.Printable(strings.Join(l.last.KeptBy, ", "))
 	}
-	return l.t.addTo(l.w, revisionRange(l.first.Revision, l.last.Revision), formatTime(l.first.Time), formatTime(l.last.Time), why)
+	return l.t.AddTo(l.w, revisionRange(l.first.Revision, l.last.Revision), output.Time(l.first.Time), output.Time(l.last.Time), why)
 }
 
 // finish prints the remaining rows and a blank line.
@@ -135,7 +136,7 @@ func (l *retentionList) finish() error {
 	if err := l.flushRow(); err != nil {
 		return err
 	}
-	if err := l.t.print(l.w); err != nil {
+	if err := l.t.Print(l.w); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintln(l.w)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/shell"
@@ -21,7 +22,7 @@ another machine must take over with "lockstep recover".
 
 // setUpServer makes this machine a server if --server or the user says so.
 func (u *upCommand) setUpServer(ctx context.Context, rep *upReport) error {
-	asks := u.state.isNew && !u.opts.serverGiven && u.app.prompt.shouldAsk()
+	asks := u.state.isNew && !u.opts.serverGiven && u.app.prompt.ShouldAsk()
 	wanted := u.opts.server || asks
 	if rep.Server || !wanted {
 		return nil
@@ -31,8 +32,8 @@ func (u *upCommand) setUpServer(ctx context.Context, rep *upReport) error {
 		return err
 	}
 	// An error would stop the daemon that has just started, although it can sync.
-	fmt.Fprintf(u.app.out.stderr, "warning: this machine is not a server: %s\n", oneLine(api.ErrorText(err)))
-	fmt.Fprintf(u.app.out.stderr, "to make it one later: %s\n",
+	fmt.Fprintf(u.app.out.Stderr, "warning: this machine is not a server: %s\n", output.OneLine(api.ErrorText(err)))
+	fmt.Fprintf(u.app.out.Stderr, "to make it one later: %s\n",
 		shell.Commandf("lockstep machine set %s server=true", rep.Node))
 	return nil
 }
@@ -48,8 +49,8 @@ func (u *upCommand) becomeServer(ctx context.Context, rep *upReport, askFirst bo
 		if hasServer || level.Level(st.Cluster.Level) < level.Household {
 			return nil
 		}
-		fmt.Fprint(u.app.prompt.stderr, serverOffer)
-		staysOn, err := u.app.prompt.askYesNo(ctx, "Does this machine stay on?")
+		fmt.Fprint(u.app.prompt.Stderr, serverOffer)
+		staysOn, err := u.app.prompt.AskYesNo(ctx, "Does this machine stay on?")
 		if err != nil || !staysOn {
 			return err
 		}
@@ -74,7 +75,7 @@ func isServer(st api.Status) bool {
 
 // setNode calls api.OpNodeSet. Before adding a second server, it asks whether that replaces the first.
 func setNode(ctx context.Context, a *app, svc api.Service, r api.NodeSetRequest) (api.NodeSetResult, error) {
-	if r.Server != "true" || !a.prompt.shouldAsk() {
+	if r.Server != "true" || !a.prompt.ShouldAsk() {
 		return api.OpNodeSet.Call(ctx, svc, r)
 	}
 	before, err := api.OpNodeSet.Call(ctx, svc, api.NodeSetRequest{Name: r.Name})
@@ -83,8 +84,8 @@ func setNode(ctx context.Context, a *app, svc api.Service, r api.NodeSetRequest)
 	}
 	if !before.Server && len(before.Servers) == 1 {
 		first := before.Servers[0]
-		fmt.Fprintf(a.prompt.stderr, "%s is your server. With two, you cannot rely on either to work alone.\n", first)
-		r.OnlyServer, err = a.prompt.askYesNo(ctx, fmt.Sprintf("Does %s replace %s?", before.Name, first))
+		fmt.Fprintf(a.prompt.Stderr, "%s is your server. With two, you cannot rely on either to work alone.\n", first)
+		r.OnlyServer, err = a.prompt.AskYesNo(ctx, fmt.Sprintf("Does %s replace %s?", before.Name, first))
 		if err != nil {
 			return before, err
 		}

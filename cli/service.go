@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -112,15 +113,15 @@ func runServicePrint(a *app, o serviceOptions) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, struct {
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, struct {
 			Unit string `json:"unit"`
 		}{text})
 	}
-	if _, err := fmt.Fprint(a.out.stdout, text); err != nil {
+	if _, err := fmt.Fprint(a.out.Stdout, text); err != nil {
 		return err
 	}
-	fmt.Fprint(a.out.stderr, installHint(o, a.env.homeFlag))
+	fmt.Fprint(a.out.Stderr, installHint(o, a.env.homeFlag))
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/kardianos/service"
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -339,7 +340,7 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 	starter := newAutostarter(a, s.home)
 	starter.lingerIfUnattended(ctx, s)
 	if err := starter.addToDesktop(ctx); err != nil {
-		fmt.Fprintf(a.out.stderr, "warning: could not add Lockstep to your desktop: %s\n", oneLine(err.Error()))
+		fmt.Fprintf(a.out.Stderr, "warning: could not add Lockstep to your desktop: %s\n", output.OneLine(err.Error()))
 	}
 	return printInstalled(ctx, a, s)
 }
@@ -350,10 +351,10 @@ func printInstalled(ctx context.Context, a *app, s *nodeService) error {
 		return err
 	}
 	starter := newAutostarter(a, s.home)
-	if a.out.json || starter.optedOut() {
+	if a.out.JSON || starter.optedOut() {
 		return nil
 	}
-	_, err := fmt.Fprintln(a.out.stdout, printable(starter.advice(ctx)))
+	_, err := fmt.Fprintln(a.out.Stdout, output.Printable(starter.advice(ctx)))
 	return err
 }
 
@@ -361,7 +362,7 @@ func printInstalled(ctx context.Context, a *app, s *nodeService) error {
 func startService(ctx context.Context, a *app, svc service.Service, home string) error {
 	_ = svc.Stop() // launchd reports an error if it was not started
 	if _, err := stopDaemon(ctx, home); err == nil {
-		a.out.notice("stopped the running daemon so that the service can take over")
+		a.out.Notice("stopped the running daemon so that the service can take over")
 	} else if api.CodeOf(err) != api.CodeNotRunning {
 		return err
 	}
@@ -413,7 +414,7 @@ func runServiceUninstall(ctx context.Context, a *app, s *nodeService) error {
 			return fmt.Errorf("uninstall %s: %w", s.file, err)
 		}
 		s.installed = false
-		a.out.notice(notice)
+		a.out.Notice(notice)
 	}
 	if err := newAutostarter(a, s.home).removeFromDesktop(); err != nil {
 		return fmt.Errorf("remove Lockstep from your desktop: %w", err)
@@ -427,10 +428,10 @@ func printNoService(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
+	if a.out.JSON {
 		return printService(a.out, &nodeService{home: home}, serviceNotInstalled, a.daemon.responds(ctx, home))
 	}
-	_, err = fmt.Fprintln(a.out.stdout, "no service is installed: neither systemd nor launchd is running")
+	_, err = fmt.Fprintln(a.out.Stdout, "no service is installed: neither systemd nor launchd is running")
 	return err
 }
 
@@ -478,9 +479,9 @@ func runServiceStatus(ctx context.Context, a *app, s *nodeService) error {
 	return api.Errorf(api.CodeNotRunning, "the service is not running").WithHint("start it with `lockstep service install`")
 }
 
-func printService(out *printer, s *nodeService, state serviceState, daemonRunning bool) error {
-	if out.json {
-		return printJSON(out.stdout, struct {
+func printService(out *output.Printer, s *nodeService, state serviceState, daemonRunning bool) error {
+	if out.JSON {
+		return output.PrintJSON(out.Stdout, struct {
 			Home          string       `json:"home"`
 			Manager       string       `json:"manager"`
 			Scope         string       `json:"scope"`
@@ -491,11 +492,11 @@ func printService(out *printer, s *nodeService, state serviceState, daemonRunnin
 	}
 	text := fmt.Sprintf("%s %s service: %s\n", s.manager, s.scope(), strings.ReplaceAll(string(state), "_", " "))
 	if s.installed {
-		text += fmt.Sprintf("file: %s\nlogs: %s\n", printable(s.file), printable(s.logs()))
+		text += fmt.Sprintf("file: %s\nlogs: %s\n", output.Printable(s.file), output.Printable(s.logs()))
 	}
 	if daemonRunning && state != serviceRunning {
 		text += "the daemon is running outside this service\n"
 	}
-	_, err := fmt.Fprint(out.stdout, text)
+	_, err := fmt.Fprint(out.Stdout, text)
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -137,15 +138,15 @@ func runShareAdd(ctx context.Context, a *app, r api.ShareAddRequest, limits shar
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, invitation)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, invitation)
 	}
 	titles := titlesOf(ctx, svc)
 	if r.WebDAV {
 		return printLogin(a.out, invitation, titles)
 	}
-	fmt.Fprint(a.out.stderr, explainInvitation(invitation, titles))
-	_, err = fmt.Fprintln(a.out.stdout, invitation.Token)
+	fmt.Fprint(a.out.Stderr, explainInvitation(invitation, titles))
+	_, err = fmt.Fprintln(a.out.Stdout, invitation.Token)
 	return err
 }
 
@@ -153,7 +154,7 @@ func runShareAdd(ctx context.Context, a *app, r api.ShareAddRequest, limits shar
 func explainInvitation(inv api.ShareInvitation, titles folderTitles) string {
 	folder := titles.of(inv.Folder)
 	var sb strings.Builder
-	say := func(format string, args ...any) { wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("invited %s to %s: %s", shareLabel(inv.Name, inv.Label), folder, shareTerms(inv.Guest))
 	if inv.Replaced {
 		say("the earlier invitation for %s no longer works", inv.Name)
@@ -166,9 +167,9 @@ func explainInvitation(inv api.ShareInvitation, titles folderTitles) string {
 		accept += " --trust"
 	}
 	if inv.Notice != "" {
-		wrap(&sb, "warning: ", 2, oneLine(inv.Notice))
+		output.Wrap(&sb, "warning: ", 2, output.OneLine(inv.Notice))
 	}
-	say("send this invitation privately; it works once, until %s", formatTime(inv.AcceptBy))
+	say("send this invitation privately; it works once, until %s", output.Time(inv.AcceptBy))
 	say("on the guest's machine, run: %s", accept)
 	return sb.String()
 }
@@ -192,10 +193,10 @@ func hooksLabel(allowed bool) string {
 func shareTerms(g api.Guest) string {
 	terms := rightsLabel(g)
 	if g.Quota > 0 {
-		terms += ", with a quota of " + size(g.Quota)
+		terms += ", with a quota of " + output.Size(g.Quota)
 	}
 	if !g.Expires.IsZero() {
-		terms += ", until " + formatTime(g.Expires)
+		terms += ", until " + output.Time(g.Expires)
 	}
 	return terms
 }
@@ -288,37 +289,37 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, changed)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, changed)
 	}
 	g := changed.Guest
 	if r.Resume && g.State == api.GuestActive && !g.Gone {
-		fmt.Fprintf(a.out.stdout, "resumed %s\n", g.Name)
+		fmt.Fprintf(a.out.Stdout, "resumed %s\n", g.Name)
 	}
 	titles := titlesOf(ctx, svc)
 	if g.Kind == api.ShareKindLink {
-		fmt.Fprintf(a.out.stdout, "the link %s to %s is %s\n", g.Name, linkTarget(g, titles), shareTerms(g))
+		fmt.Fprintf(a.out.Stdout, "the link %s to %s is %s\n", g.Name, linkTarget(g, titles), shareTerms(g))
 	} else {
-		fmt.Fprintf(a.out.stdout, "%s is shared with %s: %s\n", sharedPlace(g, titles), g.Name, shareTerms(g))
+		fmt.Fprintf(a.out.Stdout, "%s is shared with %s: %s\n", sharedPlace(g, titles), g.Name, shareTerms(g))
 	}
 	setsExpiry := r.NeverExpires || !r.Expires.IsZero()
 	if setsExpiry && g.Kind == api.ShareKindLink && g.State == api.GuestActive {
-		fmt.Fprintln(a.out.stdout, "its URL stays the same, and works again if it had expired")
+		fmt.Fprintln(a.out.Stdout, "its URL stays the same, and works again if it had expired")
 	}
 	if r.AllowHooks != nil && g.AllowHooks && g.Accepted && !usesSite(g) {
-		fmt.Fprintf(a.out.stdout, "hooks sync only if %s accepted with --trust; if not, run `%s` and invite %[1]s again with --write --allow-hooks\n",
+		fmt.Fprintf(a.out.Stdout, "hooks sync only if %s accepted with --trust; if not, run `%s` and invite %[1]s again with --write --allow-hooks\n",
 			g.Name, commandForShare("rm", g))
 	}
 	if r.Write != nil && g.Write && g.Accepted && !usesSite(g) {
-		fmt.Fprintf(a.out.stdout, "any changes that %s made while the share was read-only will now be sent\n", g.Name)
+		fmt.Fprintf(a.out.Stdout, "any changes that %s made while the share was read-only will now be sent\n", g.Name)
 	}
 	if r.Resume && g.State == api.GuestActive && !g.Online && !usesSite(g) {
 		var sb strings.Builder
-		wrap(&sb, "", 2, resumeAdvice(g))
-		fmt.Fprint(a.out.stdout, sb.String())
+		output.Wrap(&sb, "", 2, resumeAdvice(g))
+		fmt.Fprint(a.out.Stdout, sb.String())
 	}
-	err = printShareAdvice(a.out.stdout, []api.Guest{g})
-	fmt.Fprint(a.out.stderr, explainWarnings(changed.Warnings))
+	err = printShareAdvice(a.out.Stdout, []api.Guest{g})
+	fmt.Fprint(a.out.Stderr, explainWarnings(changed.Warnings))
 	return err
 }
 
@@ -363,7 +364,7 @@ func printShareAdvice(w io.Writer, guests []api.Guest) error {
 		if !g.Left && !g.Gone && !g.Replaced {
 			advised[g.State] = true
 		}
-		wrap(&sb, "", 2, fmt.Sprintf(format, g.Folder, g.Name, remedy))
+		output.Wrap(&sb, "", 2, fmt.Sprintf(format, g.Folder, g.Name, remedy))
 	}
 	_, err := io.WriteString(w, sb.String())
 	return err
@@ -394,8 +395,8 @@ func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, revoked)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, revoked)
 	}
 	g := revoked.Guest
 	format := "revoked the invitation to %[1]s for %[2]s\n"
@@ -407,8 +408,8 @@ func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
 	case g.Accepted:
 		format = "stopped sharing %[1]s with %[2]s, who keeps the files received so far\n"
 	}
-	_, err = fmt.Fprintf(a.out.stdout, format, titlesOf(ctx, svc).of(g.Folder), g.Name, shell.Commandf("lockstep device rm %s", g.Name))
-	fmt.Fprint(a.out.stderr, explainWarnings(revoked.Warnings))
+	_, err = fmt.Fprintf(a.out.Stdout, format, titlesOf(ctx, svc).of(g.Folder), g.Name, shell.Commandf("lockstep device rm %s", g.Name))
+	fmt.Fprint(a.out.Stderr, explainWarnings(revoked.Warnings))
 	return err
 }
 
@@ -432,13 +433,13 @@ func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
 	if err != nil {
 		return err
 	}
-	w := a.out.stdout
+	w := a.out.Stdout
 	needsSite := slices.ContainsFunc(shares.Guests, usesSite)
 	if !needsSite {
 		shares.Warnings = nil // They concern only links and logins.
 	}
-	if a.out.json {
-		return printJSON(w, shares)
+	if a.out.JSON {
+		return output.PrintJSON(w, shares)
 	}
 	if len(shares.Guests)+len(shares.Accepted) == 0 {
 		_, err := fmt.Fprintln(w, "nothing is shared; invite a guest with `lockstep share add FOLDER NAME`")
@@ -469,7 +470,7 @@ func printGuests(w io.Writer, guests []api.Guest, titles folderTitles) error {
 		header[1] = "NAME"
 		header = append(header, "KIND")
 	}
-	t := newTable(header...)
+	t := output.NewTable(header...)
 	for _, g := range guests {
 		expires := g.Expires
 		if !g.Accepted {
@@ -482,23 +483,23 @@ func printGuests(w io.Writer, guests []api.Guest, titles folderTitles) error {
 		if withKinds {
 			row = append(row, kindLabel(g, titles))
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
-	if err := t.print(w); err != nil {
+	if err := t.Print(w); err != nil {
 		return err
 	}
 	return printShareAdvice(w, guests)
 }
 
 func printAcceptedShares(w io.Writer, folders []api.SharedFolder, titles folderTitles) error {
-	t := newTable("FOLDER", "SHARED BY", "STATE", "ACCESS", "USED", "EXPIRES", "LAST CONTACT")
+	t := output.NewTable("FOLDER", "SHARED BY", "STATE", "ACCESS", "USED", "EXPIRES", "LAST CONTACT")
 	for _, f := range folders {
 		s := f.Share
-		t.add(titles.of(f.Name), printable(s.Owner), string(s.State), accessLabel(s.Write)+hooksLabel(s.AllowHooks),
+		t.Add(titles.of(f.Name), output.Printable(s.Owner), string(s.State), accessLabel(s.Write)+hooksLabel(s.AllowHooks),
 			usageLabel(s.Used, s.Quota), formatMinute(s.Expires),
 			contactLabel(s.State == api.LinkConnected, s.LastContact))
 	}
-	return t.print(w)
+	return t.Print(w)
 }
 
 func guestStateLabel(g api.Guest) string {
@@ -510,9 +511,9 @@ func guestStateLabel(g api.Guest) string {
 
 func usageLabel(used, quota int64) string {
 	if quota == 0 {
-		return size(used)
+		return output.Size(used)
 	}
-	return size(used) + " of " + size(quota)
+	return output.Size(used) + " of " + output.Size(quota)
 }
 
 func contactLabel(online bool, last time.Time) string {
@@ -533,14 +534,14 @@ func formatMinute(t time.Time) string {
 // writeSharing says who shares a folder with this machine, or with whom it is shared.
 func writeSharing(w *strings.Builder, indent string, f api.FolderStatus) {
 	if len(f.Guests) > 0 {
-		wrap(w, indent, len(indent), "shared with "+listNames(f.Guests))
+		output.Wrap(w, indent, len(indent), "shared with "+listNames(f.Guests))
 	}
 	s := f.Share
 	if s == nil {
 		return
 	}
 	if isRevoked(f) {
-		wrap(w, indent, len(indent), fmt.Sprintf("was shared by %q", s.Owner))
+		output.Wrap(w, indent, len(indent), fmt.Sprintf("was shared by %q", s.Owner))
 		return
 	}
 	text := fmt.Sprintf("shared by %q, %s", s.Owner, accessLabel(s.Write))
@@ -550,7 +551,7 @@ func writeSharing(w *strings.Builder, indent string, f api.FolderStatus) {
 	if !s.Expires.IsZero() {
 		text += ", until " + formatMinute(s.Expires)
 	}
-	wrap(w, indent, len(indent), text)
+	output.Wrap(w, indent, len(indent), text)
 }
 
 // isRevoked reports whether f is a share that its owner has ended for good.
@@ -581,7 +582,7 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 		format = "these shares would be suspended until you resume them: %s"
 	}
 	var sb strings.Builder
-	wrap(&sb, "", 2, fmt.Sprintf(format, listNames(names)))
+	output.Wrap(&sb, "", 2, fmt.Sprintf(format, listNames(names)))
 	fmt.Fprint(w, sb.String())
 }
 
@@ -598,7 +599,7 @@ func printGuestsOfRemoved(w io.Writer, res api.FolderRemoveResult) {
 		format = "it is no longer shared with %[1]s, even if you restore it; guests keep their files"
 	}
 	var sb strings.Builder
-	wrap(&sb, "", 2, fmt.Sprintf(format, listNames(res.Guests), shell.Commandf("lockstep share rm %s NAME", res.Name)))
+	output.Wrap(&sb, "", 2, fmt.Sprintf(format, listNames(res.Guests), shell.Commandf("lockstep share rm %s NAME", res.Name)))
 	fmt.Fprint(w, sb.String())
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -49,7 +50,7 @@ To give the folder up, run "lockstep folder rm". Its files stay.`,
 	f.StringVar(&c.request.Name, "name", "", "`NAME` of the folder here (default: the owner's name for it)")
 	f.StringVar(&c.request.Only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
 	f.BoolVar(&c.request.Trust, "trust", false, "install symlinks, executable bits, hooks and Git directories")
-	f.BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before sending the files that PATH has")
+	f.BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask before sending the files that PATH has")
 	c.machine.flags(cmd, "node-name")
 	return cmd
 }
@@ -67,7 +68,7 @@ type shareAcceptor struct {
 }
 
 func (c *shareAcceptor) run(ctx context.Context, token, path string) error {
-	token, err := c.app.prompt.token(ctx, token)
+	token, err := c.app.prompt.Token(ctx, token)
 	if err != nil {
 		return err
 	}
@@ -117,7 +118,7 @@ func (c *shareAcceptor) setUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.app.out.notice("set up this machine; home directory: " + c.home)
+	c.app.out.Notice("set up this machine; home directory: " + c.home)
 	c.autostart, err = newAutostarter(c.app, c.home).offer(ctx)
 	return err
 }
@@ -127,17 +128,17 @@ func (c *shareAcceptor) accept(ctx context.Context) error {
 	if err := c.confirm(ctx); err != nil {
 		return err
 	}
-	bar := c.app.out.progress("contacting the owner")
+	bar := c.app.out.StartProgress("contacting the owner")
 	res, err := api.OpShareAccept.Call(ctx, c.svc, c.request)
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
-	w := c.app.out.results()
-	if c.app.out.json {
-		return printJSON(w, res)
+	w := c.app.out.Results()
+	if c.app.out.JSON {
+		return output.PrintJSON(w, res)
 	}
-	fmt.Fprintf(w, "accepted %s from %q, %s, at %s\n", res.Name, res.Owner, accessLabel(res.Write), printable(res.Path))
+	fmt.Fprintf(w, "accepted %s from %q, %s, at %s\n", res.Name, res.Owner, accessLabel(res.Write), output.Printable(res.Path))
 	printPlainName(w, res.Name, res.Path)
 	if c.request.Name == "" && res.Name != res.Folder {
 		fmt.Fprintf(w, "it is called %s here, because the name %q is in use\n", res.Name, res.Folder)
@@ -146,10 +147,10 @@ func (c *shareAcceptor) accept(ctx context.Context) error {
 		fmt.Fprintln(w, "changes that you make to it stay on this machine")
 	}
 	var sb strings.Builder
-	wrap(&sb, "", 2, res.Name+": "+c.firstSync(ctx, res.Name))
+	output.Wrap(&sb, "", 2, res.Name+": "+c.firstSync(ctx, res.Name))
 	if c.started {
 		sb.WriteString("running in the background; see `lockstep status`, and stop with `lockstep stop`\n")
-		sb.WriteString(printable(newAutostarter(c.app, c.home).finishSetUp(ctx, c.autostart)) + "\n")
+		sb.WriteString(output.Printable(newAutostarter(c.app, c.home).finishSetUp(ctx, c.autostart)) + "\n")
 	}
 	_, err = fmt.Fprint(w, sb.String())
 	return err
@@ -157,7 +158,7 @@ func (c *shareAcceptor) accept(ctx context.Context) error {
 
 // confirm gets the user's consent if the directory has files that the owner could receive.
 func (c *shareAcceptor) confirm(ctx context.Context) error {
-	if c.app.prompt.yes {
+	if c.app.prompt.Yes {
 		c.request.SendExisting = true
 		return nil
 	}
@@ -170,15 +171,15 @@ func (c *shareAcceptor) confirm(ctx context.Context) error {
 	if preview.Existing == 0 {
 		return nil
 	}
-	risk := fmt.Sprintf("%s already has %s, which would be sent to %q", printable(preview.Path), plural(uint64(preview.Existing), "file", "files"), preview.Owner)
+	risk := fmt.Sprintf("%s already has %s, which would be sent to %q", output.Printable(preview.Path), output.Plural(uint64(preview.Existing), "file", "files"), preview.Owner)
 	if !preview.Write {
 		risk += " if the owner ever allows writing"
 	}
-	if !c.app.prompt.shouldAsk() {
+	if !c.app.prompt.ShouldAsk() {
 		return api.Errorf(api.CodeUsage, "share accept: %s", risk).
 			WithHint("choose a new directory, or use --yes to agree; the invitation is still valid")
 	}
-	if err := c.app.prompt.confirm(ctx, risk+". Continue?", errors.New("share accept: nothing was sent; the invitation is still valid")); err != nil {
+	if err := c.app.prompt.Confirm(ctx, risk+". Continue?", errors.New("share accept: nothing was sent; the invitation is still valid")); err != nil {
 		return err
 	}
 	c.request.SendExisting = true
@@ -189,12 +190,12 @@ func (c *shareAcceptor) confirm(ctx context.Context) error {
 func (c *shareAcceptor) firstSync(ctx context.Context, name string) string {
 	ctx, cancel := context.WithTimeout(ctx, acceptSyncWait)
 	defer cancel()
-	defer c.app.out.syncProgress(ctx, c.svc, "syncing", name)()
+	defer syncProgress(ctx, c.app.out, c.svc, "syncing", name)()
 	for {
 		st, err := api.OpStatus.Call(ctx, c.svc, api.StatusRequest{})
 		f, listed := findFolder(st, name)
 		if err == nil && listed && hasSettled(f) {
-			return fmt.Sprintf("%s (%s)", printable(f.Summary), folderTotals(f))
+			return fmt.Sprintf("%s (%s)", output.Printable(f.Summary), folderTotals(f))
 		}
 		if ctxutil.Sleep(ctx, upPollInterval) != nil {
 			return fmt.Sprintf("syncing continues in the background; follow it with `%s`",

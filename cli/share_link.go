@@ -8,6 +8,7 @@ import (
 	qr "github.com/piglig/go-qr"
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -82,12 +83,12 @@ func runShareLink(ctx context.Context, a *app, r api.ShareLinkRequest, limits sh
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, link)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, link)
 	}
 	titles := titlesOf(ctx, svc)
-	fmt.Fprint(a.out.stderr, drawQR(link.URL, a.out.colour(a.out.stderr)), explainLink(link, titles))
-	_, err = fmt.Fprintln(a.out.stdout, link.URL)
+	fmt.Fprint(a.out.Stderr, drawQR(link.URL, a.out.UsesColour(a.out.Stderr)), explainLink(link, titles))
+	_, err = fmt.Fprintln(a.out.Stdout, link.URL)
 	return err
 }
 
@@ -100,13 +101,13 @@ func linkTarget(link api.Guest, titles folderTitles) string {
 	case link.Path == "":
 		return "all of " + folder
 	}
-	return folder + ":" + printable(string(link.Path))
+	return folder + ":" + output.Printable(string(link.Path))
 }
 
 // explainLink says what a link allows, and how to revoke it.
 func explainLink(link api.ShareLink, titles folderTitles) string {
 	var sb strings.Builder
-	say := func(format string, args ...any) { wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	what := linkTarget(link.Guest, titles)
 	until := "until you revoke it"
 	if !link.Expires.IsZero() {
@@ -114,7 +115,7 @@ func explainLink(link api.ShareLink, titles folderTitles) string {
 	}
 	switch {
 	case link.UploadOnly && link.Quota > 0:
-		say("anyone with this link can add up to %s to %s, %s", size(link.Quota), strings.TrimPrefix(what, "all of "), until)
+		say("anyone with this link can add up to %s to %s, %s", output.Size(link.Quota), strings.TrimPrefix(what, "all of "), until)
 	case link.UploadOnly:
 		say("anyone with this link can add any amount of files to %s, %s", strings.TrimPrefix(what, "all of "), until)
 	case link.Revision != 0:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -23,15 +24,15 @@ func checkLoginFlags(r api.ShareAddRequest) error {
 }
 
 // printLogin shows a new WebDAV login. Only what a client needs goes to stdout.
-func printLogin(out *printer, login api.ShareInvitation, titles folderTitles) error {
+func printLogin(out *output.Printer, login api.ShareInvitation, titles folderTitles) error {
 	var sb strings.Builder
-	say := func(format string, args ...any) { wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("created the WebDAV login %s for %s: %s",
 		shareLabel(login.Name, login.Label), sharedPlace(login.Guest, titles), shareTerms(login.Guest))
 	say("the password is not shown again; to revoke it, run `%s`",
 		shell.Commandf("lockstep share rm %s %s", login.Folder, login.Name))
-	fmt.Fprint(out.stderr, sb.String(), explainServing("it", login.Serving))
-	_, err := fmt.Fprintf(out.stdout, "url       %s\nuser      %s\npassword  %s\nbrowser   %s\n",
+	fmt.Fprint(out.Stderr, sb.String(), explainServing("it", login.Serving))
+	_, err := fmt.Fprintf(out.Stdout, "url       %s\nuser      %s\npassword  %s\nbrowser   %s\n",
 		login.URL, login.User, login.Password, login.BrowserURL)
 	return err
 }
@@ -41,7 +42,7 @@ func shareLabel(name, label string) string {
 	if label == "" || strings.ToLower(label) == name {
 		return name
 	}
-	return fmt.Sprintf("%s (%s)", name, printable(label))
+	return fmt.Sprintf("%s (%s)", name, output.Printable(label))
 }
 
 // sharedPlace names the folder of a share, or the directory of a login.
@@ -78,7 +79,7 @@ func kindLabel(g api.Guest, titles folderTitles) string {
 	case g.Gone:
 		return "link to a deleted path"
 	}
-	label := "link to " + titles.of(g.Folder) + ":" + printable(string(g.Path))
+	label := "link to " + titles.of(g.Folder) + ":" + output.Printable(string(g.Path))
 	if g.Revision != 0 {
 		label += fmt.Sprintf("@%d", g.Revision)
 	}

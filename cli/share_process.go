@@ -21,7 +21,7 @@ func newShareProcessCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			log, err := o.logger(a.out.stderr, node.DefaultSettings())
+			log, err := o.logger(a.out.Stderr, node.DefaultSettings())
 			if err != nil {
 				return err
 			}

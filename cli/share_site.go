@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
@@ -22,7 +23,7 @@ func explainSite(s api.Serving) string {
 func explainServing(what string, s api.Serving) string {
 	var sb strings.Builder
 	if site := s.ServedBy; site != nil {
-		wrap(&sb, "", 2, fmt.Sprintf("%s serves %s", site.Machine, what))
+		output.Wrap(&sb, "", 2, fmt.Sprintf("%s serves %s", site.Machine, what))
 	}
 	return sb.String() + explainWarnings(s.Warnings)
 }
@@ -31,7 +32,7 @@ func explainServing(what string, s api.Serving) string {
 func explainWarnings(warnings []api.SiteWarning) string {
 	var sb strings.Builder
 	for _, warning := range warnings {
-		wrap(&sb, "warning: ", 2, oneLine(render.Text(warning.Cause)))
+		output.Wrap(&sb, "warning: ", 2, output.OneLine(render.Text(warning.Cause)))
 	}
 	return sb.String()
 }
@@ -51,9 +52,9 @@ func explainLostSite(machine, url string) string {
 	}
 	var sb strings.Builder
 	text := fmt.Sprintf("without %s, the links and WebDAV logins at %s do not work; %s", machine, url, advice)
-	wrap(&sb, "warning: ", 2, text)
+	output.Wrap(&sb, "warning: ", 2, text)
 	theft := fmt.Sprintf("if %s was stolen, it can still pose as that site with its certificate, and collect links "+
 		"and passwords; %s, and revoke and replace the links and logins, and any paired devices", machine, remedy)
-	wrap(&sb, "warning: ", 2, theft)
+	output.Wrap(&sb, "warning: ", 2, theft)
 	return sb.String()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -46,7 +47,7 @@ func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
+	if a.out.JSON {
 		return showJSON(ctx, a, svc, r)
 	}
 	t := newChangeTable()
@@ -54,15 +55,15 @@ func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 	err = api.OpShow.Call(ctx, svc, r, func(it api.ShowItem) error {
 		if it.Commit != nil {
 			total = it.Commit.Changes
-			a.out.notice(it.Commit.Notice)
+			a.out.Notice(it.Commit.Notice)
 			return printCommit(a, it.Commit)
 		}
-		return t.add(a.out.stdout, *it.Change)
+		return t.add(a.out.Stdout, *it.Change)
 	})
 	if err != nil {
 		return err
 	}
-	if err := t.t.print(a.out.stdout); err != nil {
+	if err := t.t.Print(a.out.Stdout); err != nil {
 		return err
 	}
 	listed := t.carried
@@ -71,10 +72,10 @@ func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 	}
 	s := t.summary()
 	if r.Limit > 0 && listed < total && listed >= uint64(r.Limit) {
-		s += fmt.Sprintf("; the first %d of %s are listed", r.Limit, plural(total, "change", "changes"))
+		s += fmt.Sprintf("; the first %d of %s are listed", r.Limit, output.Plural(total, "change", "changes"))
 	}
 	if s != "" {
-		_, err = fmt.Fprintf(a.out.stdout, "%s\n", s)
+		_, err = fmt.Fprintf(a.out.Stdout, "%s\n", s)
 	}
 	return err
 }
@@ -91,14 +92,14 @@ func printCommit(a *app, c *api.ShowCommit) error {
 	case "undo":
 		why = fmt.Sprintf("undo of revision %d", c.Target)
 	}
-	fmt.Fprintf(a.out.stdout, "revision  %s\ntime      %s\nby        %s (%s)\n", name, withSaved(formatTime(c.Time), c.Save), c.Node, why)
+	fmt.Fprintf(a.out.Stdout, "revision  %s\ntime      %s\nby        %s (%s)\n", name, withSaved(output.Time(c.Time), c.Save), c.Node, why)
 	if c.Carrier != "" {
-		fmt.Fprintf(a.out.stdout, "carrier   %s\n", describeCarrier(c.Save))
+		fmt.Fprintf(a.out.Stdout, "carrier   %s\n", describeCarrier(c.Save))
 	}
 	if c.Message != "" {
-		fmt.Fprintf(a.out.stdout, "message   %s\n", printable(c.Message))
+		fmt.Fprintf(a.out.Stdout, "message   %s\n", output.Printable(c.Message))
 	}
-	_, err := fmt.Fprintf(a.out.stdout, "hash      %s\n\n", cmp.Or(c.Hash, "none until it is committed"))
+	_, err := fmt.Fprintf(a.out.Stdout, "hash      %s\n\n", cmp.Or(c.Hash, "none until it is committed"))
 	return err
 }
 
@@ -106,10 +107,10 @@ func showJSON(ctx context.Context, a *app, svc api.Service, r api.ShowRequest) e
 	var doc *jsonDoc
 	err := api.OpShow.Call(ctx, svc, r, func(it api.ShowItem) (err error) {
 		if it.Commit != nil {
-			doc, err = newJSONDoc(a.out.stdout, it.Commit)
+			doc, err = newJSONDoc(a.out.Stdout, it.Commit)
 			return err
 		}
-		return doc.items.add(it.Change)
+		return doc.items.Add(it.Change)
 	})
 	if err != nil {
 		return err
@@ -120,7 +121,7 @@ func showJSON(ctx context.Context, a *app, svc api.Service, r api.ShowRequest) e
 // changeTable prints changed paths. Paths that only moved with a renamed directory are counted
 // but not listed.
 type changeTable struct {
-	t       *table
+	t       *output.Table
 	carried uint64
 	counts  map[string]uint64
 }
@@ -131,8 +132,8 @@ var actions = []struct{ action, done string }{
 }
 
 func newChangeTable() *changeTable {
-	t := newTable("ACTION", "KIND", "SIZE", "PATH")
-	t.right = map[int]bool{2: true}
+	t := output.NewTable("ACTION", "KIND", "SIZE", "PATH")
+	t.Right = map[int]bool{2: true}
 	return &changeTable{t: t, counts: map[string]uint64{}}
 }
 
@@ -142,7 +143,7 @@ func (c *changeTable) add(w io.Writer, x api.PathChange) error {
 		return nil
 	}
 	c.counts[x.Action]++
-	return c.t.addTo(w, x.Action, changeKind(x), changeSize(x), changePath(x))
+	return c.t.AddTo(w, x.Action, changeKind(x), changeSize(x), changePath(x))
 }
 
 // summary returns a line such as "2 created, 1 renamed".
@@ -152,12 +153,12 @@ func summarizeChanges(counts map[string]uint64, carried uint64) string {
 	var parts []string
 	for _, x := range actions {
 		if n := counts[x.action]; n > 0 {
-			parts = append(parts, count(n)+" "+x.done)
+			parts = append(parts, output.Count(n)+" "+x.done)
 		}
 	}
 	s := strings.Join(parts, ", ")
 	if carried > 0 {
-		s += fmt.Sprintf(" (%s more moved with a parent)", count(carried))
+		s += fmt.Sprintf(" (%s more moved with a parent)", output.Count(carried))
 	}
 	return s
 }
@@ -191,27 +192,27 @@ func changeSize(x api.PathChange) string {
 	case x.Action == "attributes" && x.New != nil && x.New.MTime != nil:
 		return "mtime"
 	case file(x.Old) && file(x.New) && x.Old.Size != x.New.Size:
-		return size(x.Old.Size) + " -> " + size(x.New.Size)
+		return output.Size(x.Old.Size) + " -> " + output.Size(x.New.Size)
 	case file(x.New):
-		return size(x.New.Size)
+		return output.Size(x.New.Size)
 	case file(x.Old) && x.New == nil:
-		return size(x.Old.Size)
+		return output.Size(x.Old.Size)
 	}
 	return ""
 }
 
 func changePath(x api.PathChange) string {
-	s := printable(x.Path)
+	s := output.Printable(x.Path)
 	switch {
 	case x.From == "":
 	case x.Action == "rename" && x.Edited:
-		s += " <- " + printable(x.From) + " (edited)"
+		s += " <- " + output.Printable(x.From) + " (edited)"
 	case x.Action == "rename":
-		s += " <- " + printable(x.From)
+		s += " <- " + output.Printable(x.From)
 	case x.Action == "create":
-		s += " (copy of " + printable(x.From) + ")"
+		s += " (copy of " + output.Printable(x.From) + ")"
 	default:
-		s += " (compared with " + printable(x.From) + ")"
+		s += " (compared with " + output.Printable(x.From) + ")"
 	}
 	if x.New != nil && x.New.Provisional {
 		s += provisionalNote
@@ -222,7 +223,7 @@ func changePath(x api.PathChange) string {
 // jsonDoc streams a JSON object whose last field is a long array.
 type jsonDoc struct {
 	w     io.Writer
-	items jsonArray
+	items *output.JSONArray
 }
 
 // newJSONDoc prints head's fields; the list follows under the key "list".
@@ -232,12 +233,12 @@ func newJSONDoc(w io.Writer, head any) (*jsonDoc, error) {
 		return nil, err
 	}
 	_, err = fmt.Fprintf(w, "%s,\"list\":", raw[:len(raw)-1])
-	return &jsonDoc{w: w, items: jsonArray{w: w}}, err
+	return &jsonDoc{w: w, items: output.NewJSONArray(w)}, err
 }
 
 func (d *jsonDoc) close() error {
 	end := "\n]}\n"
-	if d.items.n == 0 {
+	if d.items.Len() == 0 {
 		end = "[]}\n"
 	}
 	_, err := io.WriteString(d.w, end)

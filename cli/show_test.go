@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -45,7 +46,7 @@ func TestShow(t *testing.T) {
 		return err
 	})
 	out := w.run(t, 0, "show", "docs@12")
-	want := "revision  docs@12, docs@v1\ntime      " + formatTime(commitTime) + "\nby        laptop (rollback to revision 7)\nmessage   undo\\u001b\nhash      abcd\n\n" +
+	want := "revision  docs@12, docs@v1\ntime      " + output.Time(commitTime) + "\nby        laptop (rollback to revision 7)\nmessage   undo\\u001b\nhash      abcd\n\n" +
 		"ACTION      KIND               SIZE  PATH\n" +
 		"create      file            2.0 KiB  a\\nb\n" +
 		"rename      directory                new <- old\n" +

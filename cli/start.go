@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -85,7 +86,7 @@ command again when they are back.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runJoin(cmd.Context(), a, args[0], o) },
 	}
-	a.prompt.yesFlag(cmd)
+	addYesFlag(a, cmd)
 	o.flags(cmd, "name")
 	return cmd
 }
@@ -95,7 +96,7 @@ func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
 	if err != nil {
 		return err
 	}
-	if token, err = a.prompt.token(ctx, token); err != nil {
+	if token, err = a.prompt.Token(ctx, token); err != nil {
 		return err
 	}
 	if hasNode(home) {
@@ -104,22 +105,22 @@ func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
 	if err := a.daemon.stopIfNotSetUp(ctx, home); err != nil {
 		return err
 	}
-	bar := a.out.progress("joining")
+	bar := a.out.StartProgress("joining")
 	err = a.node.Join(ctx, node.JoinOptions{Home: home, Token: token, Name: o.name, Listen: o.listen, Advertise: o.advertise})
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
 	return printNodeCreated(a.out, home, "joined the cluster")
 }
 
-func printNodeCreated(out *printer, home, what string) error {
-	if out.json {
-		return printJSON(out.stdout, struct {
+func printNodeCreated(out *output.Printer, home, what string) error {
+	if out.JSON {
+		return output.PrintJSON(out.Stdout, struct {
 			Home string `json:"home"`
 		}{home})
 	}
-	_, err := fmt.Fprintf(out.stdout, "%s (home directory: %s)\nnext: run `lockstep service daemon`, then `lockstep folder add PATH`\n", what, home)
+	_, err := fmt.Fprintf(out.Stdout, "%s (home directory: %s)\nnext: run `lockstep service daemon`, then `lockstep folder add PATH`\n", what, home)
 	return err
 }
 
@@ -213,7 +214,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	usesDesktop := a.node.Program != "" && a.env.getenv("LOCKSTEP_NOTIFICATIONS") != "off"
 	set, err := node.LoadSettings(home)
 	if err != nil {
-		if usesDesktop && !a.out.terminal(a.out.stderr) { // Nobody reads the log of a service that fails at login.
+		if usesDesktop && !a.out.IsTerminal(a.out.Stderr) { // Nobody reads the log of a service that fails at login.
 			node.ShowFailedStart(parent, home, err)
 		}
 		return err
@@ -222,7 +223,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	if err != nil {
 		return err
 	}
-	logOutput := a.out.messages()
+	logOutput := a.out.Messages()
 	if o.toFile {
 		file := newLogFile(home)
 		defer file.Close()

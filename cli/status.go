@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -124,11 +125,11 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 
 // warnOfOtherVersion tells someone who has replaced the program that the previous one is still running.
 func warnOfOtherVersion(a *app, running string) {
-	if a.out.json || running == a.node.Version {
+	if a.out.JSON || running == a.node.Version {
 		return
 	}
-	fmt.Fprintf(a.out.stderr, "warning: this is version %s, but the daemon runs %s\n", a.node.Version, printable(running))
-	fmt.Fprintln(a.out.stderr, render.HintRestart)
+	fmt.Fprintf(a.out.Stderr, "warning: this is version %s, but the daemon runs %s\n", a.node.Version, output.Printable(running))
+	fmt.Fprintln(a.out.Stderr, render.HintRestart)
 }
 
 // filter restricts st to the folder named on the command line, if any.
@@ -149,17 +150,17 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 // statusWatcher returns a function that displays successive states. On a terminal it redraws
 // the screen. Otherwise it prints a line for each change.
 func statusWatcher(a *app) func(api.Status) error {
-	if a.out.json {
+	if a.out.JSON {
 		return func(st api.Status) error { return showStatus(a.out, st) }
 	}
-	if a.out.colour(a.out.stdout) {
+	if a.out.UsesColour(a.out.Stdout) {
 		return func(st api.Status) error {
 			var sb strings.Builder
 			sb.WriteString("\x1b[H\x1b[2J") // move the cursor home and clear the screen
 			if err := writeStatus(&sb, st, true); err != nil {
 				return err
 			}
-			_, err := io.WriteString(a.out.stdout, sb.String())
+			_, err := io.WriteString(a.out.Stdout, sb.String())
 			return err
 		}
 	}
@@ -172,7 +173,7 @@ func statusWatcher(a *app) func(api.Status) error {
 			if last[name] == key {
 				return nil
 			}
-			_, err := fmt.Fprintf(a.out.stdout, "%s  %s  %s\n", formatTime(a.env.now()), name, line)
+			_, err := fmt.Fprintf(a.out.Stdout, "%s  %s  %s\n", output.Time(a.env.now()), name, line)
 			return err
 		}
 		tolerance := render.Message(summary.Tolerance(st.Cluster))
@@ -180,7 +181,7 @@ func statusWatcher(a *app) func(api.Status) error {
 			return err
 		}
 		for _, f := range st.Folders {
-			if err := printChange(f.Name+":", render.Text(summary.Stable(f, st.Cluster)...), printable(f.Summary)); err != nil {
+			if err := printChange(f.Name+":", render.Text(summary.Stable(f, st.Cluster)...), output.Printable(f.Summary)); err != nil {
 				return err
 			}
 		}
@@ -191,13 +192,13 @@ func statusWatcher(a *app) func(api.Status) error {
 		}
 		for _, alert := range st.Alerts {
 			if alert.ID > lastAlert {
-				fmt.Fprintf(a.out.stdout, "%s  alert  %s\n", formatTime(a.env.now()), oneLine(render.Text(alert.Cause)))
+				fmt.Fprintf(a.out.Stdout, "%s  alert  %s\n", output.Time(a.env.now()), output.OneLine(render.Text(alert.Cause)))
 				lastAlert = alert.ID
 			}
 		}
 		for name := range last {
 			if _, ok := next[name]; !ok {
-				fmt.Fprintf(a.out.stdout, "%s  %s  removed from this machine\n", formatTime(a.env.now()), name)
+				fmt.Fprintf(a.out.Stdout, "%s  %s  removed from this machine\n", output.Time(a.env.now()), name)
 			}
 		}
 		last = next
@@ -205,52 +206,52 @@ func statusWatcher(a *app) func(api.Status) error {
 	}
 }
 
-func showStatus(out *printer, st api.Status) error {
-	if out.json {
-		return printJSON(out.stdout, st)
+func showStatus(out *output.Printer, st api.Status) error {
+	if out.JSON {
+		return output.PrintJSON(out.Stdout, st)
 	}
 	var sb strings.Builder
-	if err := writeStatus(&sb, st, out.colour(out.stdout)); err != nil {
+	if err := writeStatus(&sb, st, out.UsesColour(out.Stdout)); err != nil {
 		return err
 	}
-	_, err := io.WriteString(out.stdout, sb.String())
+	_, err := io.WriteString(out.Stdout, sb.String())
 	return err
 }
 
 // writeMachines describes this machine, the cluster, its members and its remotes.
 func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	fmt.Fprintf(w, "machine  %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
-		seconds(st.Node.UptimeS), st.Node.Version)
+		output.Seconds(st.Node.UptimeS), st.Node.Version)
 	if pause := summary.PauseWithoutFolders(st); pause != nil {
-		wrap(w, "         ", 9, oneLine(render.Text(pause)))
+		output.Wrap(w, "         ", 9, output.OneLine(render.Text(pause)))
 	}
 	if relay := st.Node.Relay; relay != nil {
-		wrap(w, "         ", 9, oneLine(render.Text(relay.Cause)))
+		output.Wrap(w, "         ", 9, output.OneLine(render.Text(relay.Cause)))
 	}
 	if mapping := st.Node.PortMapping; mapping != nil {
-		wrap(w, "         ", 9, oneLine(mapping.Message))
+		output.Wrap(w, "         ", 9, output.OneLine(mapping.Message))
 	}
 	if site := st.Node.Public; site != nil {
-		wrap(w, "         ", 9, oneLine(site.Message))
+		output.Wrap(w, "         ", 9, output.OneLine(site.Message))
 	}
 	if st.Node.Notice != "" {
-		wrap(w, "         ", 9, oneLine(st.Node.Notice))
+		output.Wrap(w, "         ", 9, output.OneLine(st.Node.Notice))
 	}
 	fmt.Fprintf(w, "cluster  %s  %s\n", short(st.Cluster.ID), render.Message(summary.Tolerance(st.Cluster)))
 	if st.Cluster.Notice != "" && !isExchanging(st) {
-		wrap(w, "         ", 9, oneLine(st.Cluster.Notice))
+		output.Wrap(w, "         ", 9, output.OneLine(st.Cluster.Notice))
 	}
 	if st.Cluster.Upgrade != nil {
-		wrap(w, "         ", 9, oneLine(render.Text(st.Cluster.Upgrade)))
+		output.Wrap(w, "         ", 9, output.OneLine(render.Text(st.Cluster.Upgrade)))
 	}
 	for _, n := range st.Notices {
-		wrap(w, "         ", 9, oneLine(n))
+		output.Wrap(w, "         ", 9, output.OneLine(n))
 	}
 	for _, remote := range st.LostRemotes {
-		wrap(w, "         ", 9, oneLine(render.Text(summary.LostRemote(remote))))
+		output.Wrap(w, "         ", 9, output.OneLine(render.Text(summary.LostRemote(remote))))
 	}
 	if lacksBackup(st) {
-		wrap(w, "         ", 9, "no backup; add one with `lockstep backup add`")
+		output.Wrap(w, "         ", 9, "no backup; add one with `lockstep backup add`")
 	}
 	writeScrub(w, st.Scrub)
 	if !isExchanging(st) {
@@ -274,9 +275,9 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 	for _, f := range st.Folders {
 		title := cmp.Or(f.Title, f.Name)
-		indent := strings.Repeat(" ", displayWidth(title)+2)
+		indent := strings.Repeat(" ", output.DisplayWidth(title)+2)
 		var phrase strings.Builder
-		wrap(&phrase, "", len(indent), printable(f.Summary))
+		output.Wrap(&phrase, "", len(indent), output.Printable(f.Summary))
 		text := strings.TrimSuffix(phrase.String(), "\n")
 		if colour {
 			text = paintSummary(f, text)
@@ -285,18 +286,18 @@ func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 		isStoppedShare := f.Share != nil && f.State == api.StateHalted
 		nodeStopped := st.Cluster.Halted || isStoppedShare
 		if nodeStopped && f.Files == 0 { // A stopped node has not counted its files.
-			fmt.Fprintf(w, "%sat %s\n", indent, printable(f.Path))
+			fmt.Fprintf(w, "%sat %s\n", indent, output.Printable(f.Path))
 		} else if f.Only != "" {
-			fmt.Fprintf(w, "%s%s in the whole folder; this machine's part is at %s\n", indent, folderTotals(f), printable(f.Path))
+			fmt.Fprintf(w, "%s%s in the whole folder; this machine's part is at %s\n", indent, folderTotals(f), output.Printable(f.Path))
 		} else {
-			fmt.Fprintf(w, "%s%s at %s\n", indent, folderTotals(f), printable(f.Path))
+			fmt.Fprintf(w, "%s%s at %s\n", indent, folderTotals(f), output.Printable(f.Path))
 		}
 		if f.Only != "" {
 			writeLeftOut(w, indent, f)
 		}
 		writeSharing(w, indent, f)
 		if f.Replication != nil && !copiesAwaitMachines(f) {
-			wrap(w, indent, len(indent), f.Replication.Summary)
+			output.Wrap(w, indent, len(indent), f.Replication.Summary)
 		}
 		writeFolderDetails(w, f)
 		writePeerDetails(w, f)
@@ -370,10 +371,10 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		fmt.Fprintf(w, "\nfiles in %s whose newest version no machine has:\n", title)
 	}
 	for _, file := range f.Lost {
-		fmt.Fprintf(w, "  %s\n", printable(file.Path))
+		fmt.Fprintf(w, "  %s\n", output.Printable(file.Path))
 		if file.MayBeOn != "" {
 			fmt.Fprintf(w, "    %s saved it, but no longer syncs this folder; the file may still be in its old directory there\n",
-				printable(file.MayBeOn))
+				output.Printable(file.MayBeOn))
 			fmt.Fprintf(w, "    to bring it back, add that directory again on that machine: %s\n",
 				shell.Commandf("lockstep up --name %s PATH", f.Name))
 			w.WriteString("    go on only if the file is gone, because the next command gives up that version\n")
@@ -384,25 +385,25 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		fmt.Fprintf(w, "\nwaiting in %s:\n", title)
 		printPaths(w, t.Waiting)
 		if more := t.WaitingPaths() - len(t.Waiting); more > 0 {
-			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
+			fmt.Fprintf(w, "  and %s more\n", output.Count(uint64(more)))
 		}
 	}
 	for _, h := range f.Held {
-		wrap(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", title, formatTime(h.Since), oneLine(h.Reason)))
+		output.Wrap(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", title, output.Time(h.Since), output.OneLine(h.Reason)))
 	}
 	if len(f.Held) > 0 {
-		wrap(w, "  ", 2, fmt.Sprintf("commit the deletions with `%s`, or restore the files with `%s`",
+		output.Wrap(w, "  ", 2, fmt.Sprintf("commit the deletions with `%s`, or restore the files with `%s`",
 			shell.Commandf("lockstep folder allow %s", f.Name), shell.Commandf("lockstep folder revert %s", f.Name)))
 	}
 	if len(f.LocalOnly) > 0 && isRevoked(f) {
 		fmt.Fprintf(w, "\nchanges in %s that the owner does not have, and that stay on this machine:\n", title)
 		printPaths(w, f.LocalOnly)
 	} else if len(f.LocalOnly) > 0 && f.Mode != "receive" {
-		wrap(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `%s`, or restore them with `%s`):",
+		output.Wrap(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `%s`, or restore them with `%s`):",
 			title, shell.Commandf("lockstep folder allow %s", f.Name), shell.Commandf("lockstep folder revert %s", f.Name)))
 		printPaths(w, f.LocalOnly)
 	} else if len(f.LocalOnly) > 0 {
-		wrap(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `%s`):",
+		output.Wrap(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `%s`):",
 			title, shell.Commandf("lockstep folder revert %s", f.Name)))
 		printPaths(w, f.LocalOnly)
 	}
@@ -418,7 +419,7 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 			fmt.Fprintf(w, "  %q\n", p)
 		}
 		if more := f.Withheld - len(f.WithheldPaths); more > 0 {
-			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
+			fmt.Fprintf(w, "  and %s more\n", output.Count(uint64(more)))
 		}
 		fmt.Fprintln(w, "  to get them, ask the owner to rename them, or for a new invitation that you accept with --trust")
 	}
@@ -426,7 +427,7 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		writeSkipped(w, f)
 	}
 	if f.UnprotectedBytes > 0 {
-		wrap(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this machine's files and has not been copied into history or to another machine yet", title, size(f.UnprotectedBytes)))
+		output.Wrap(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this machine's files and has not been copied into history or to another machine yet", title, output.Size(f.UnprotectedBytes)))
 	}
 }
 
@@ -438,7 +439,7 @@ func writePeerDetails(w *strings.Builder, f api.FolderStatus) {
 			continue
 		}
 		if n.Error != "" {
-			wrap(w, "\n", 2, fmt.Sprintf("%s is halted on %q: %s", title, n.Name, printable(n.Error)))
+			output.Wrap(w, "\n", 2, fmt.Sprintf("%s is halted on %q: %s", title, n.Name, output.Printable(n.Error)))
 		}
 		if len(n.Paths) == 0 {
 			continue
@@ -446,7 +447,7 @@ func writePeerDetails(w *strings.Builder, f api.FolderStatus) {
 		fmt.Fprintf(w, "\nnot synced in %s on %q:\n", title, n.Name)
 		printPaths(w, n.Paths)
 		if more := n.Blocked + n.NeverSynced + n.LocalOnly - len(n.Paths); more > 0 {
-			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
+			fmt.Fprintf(w, "  and %s more\n", output.Count(uint64(more)))
 		}
 	}
 }
@@ -461,7 +462,7 @@ func writeFreshness(w io.Writer, indent string, f api.Freshness) {
 	case f.LeaderContactS < 0:
 		fmt.Fprintf(w, "%sthis may be out of date: no contact with %s since startup\n", indent, source)
 	case f.LeaderContactS > staleAfter.Seconds():
-		fmt.Fprintf(w, "%sthis may be out of date: last contact with %s was %s ago\n", indent, source, seconds(f.LeaderContactS))
+		fmt.Fprintf(w, "%sthis may be out of date: last contact with %s was %s ago\n", indent, source, output.Seconds(f.LeaderContactS))
 	}
 }
 
@@ -474,7 +475,7 @@ type tableStyle struct {
 
 // writeNodes writes the table of members, followed by the last error of each unreachable one.
 func writeNodes(w *strings.Builder, nodes []api.ClusterMember, style tableStyle) error {
-	if err := nodeTable(nodes, style).print(w); err != nil {
+	if err := nodeTable(nodes, style).Print(w); err != nil {
 		return err
 	}
 	if style.brief {
@@ -489,7 +490,7 @@ func writeNodes(w *strings.Builder, nodes []api.ClusterMember, style tableStyle)
 		if n.LastSeen != nil {
 			text = fmt.Sprintf("%q is unreachable (last seen %s ago): %s", n.Name, render.Duration(time.Since(*n.LastSeen)), n.Connection.Error)
 		}
-		wrap(w, separator, 2, printable(text))
+		output.Wrap(w, separator, 2, output.Printable(text))
 		separator = ""
 	}
 	return nil
@@ -521,7 +522,7 @@ func versionsDiffer(nodes []api.ClusterMember) bool {
 	return len(versions) > 1
 }
 
-func nodeTable(nodes []api.ClusterMember, style tableStyle) *table {
+func nodeTable(nodes []api.ClusterMember, style tableStyle) *output.Table {
 	columns := []string{"MACHINE", "ONLINE", "ADDRESS", "ID", "CONNECTION"}
 	if style.roles {
 		columns = slices.Insert(columns, 1, "ROLE")
@@ -534,14 +535,14 @@ func nodeTable(nodes []api.ClusterMember, style tableStyle) *table {
 	if slices.ContainsFunc(nodes, func(n api.ClusterMember) bool { return n.InvitedBy != "" }) {
 		columns = append(columns, "INVITED BY")
 	}
-	t := newTable(columns...)
+	t := output.NewTable(columns...)
 	if style.colour {
-		t.paint = func(col int, s string) string {
+		t.Paint = func(col int, s string) string {
 			switch {
 			case col == onlineColumn && s == "yes":
-				return green + s + resetColour
+				return output.Green + s + output.ResetColour
 			case col == onlineColumn && s != "ONLINE":
-				return red + s + resetColour
+				return output.Red + s + output.ResetColour
 			}
 			return s
 		}
@@ -561,7 +562,7 @@ func nodeTable(nodes []api.ClusterMember, style tableStyle) *table {
 		} else if n.Server {
 			row[0] += " (server)"
 		}
-		t.add(row[:len(columns)]...)
+		t.Add(row[:len(columns)]...)
 	}
 	return t
 }
@@ -571,11 +572,11 @@ func paintSummary(f api.FolderStatus, phrase string) string {
 	isCutOff := f.State == api.StateOffline && f.Tentative == nil
 	switch {
 	case f.State == api.StateHalted, isCutOff, len(f.Held) > 0:
-		return red + phrase + resetColour
+		return output.Red + phrase + output.ResetColour
 	case !f.InSync, len(f.Blocked) > 0, f.ConflictsOpen > 0:
-		return yellow + phrase + resetColour
+		return output.Yellow + phrase + output.ResetColour
 	}
-	return green + phrase + resetColour
+	return output.Green + phrase + output.ResetColour
 }
 
 // short returns the first eight digits of an ID.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -23,10 +24,10 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, s)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, s)
 	}
-	defer a.out.notice(s.Warning)
+	defer a.out.Notice(s.Warning)
 	titles := titlesOf(ctx, svc)
 	titles.addRemoved(ctx, svc)
 	var text strings.Builder
@@ -35,20 +36,20 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	}
 	for _, advice := range s.Advice {
 		text.WriteString("\n")
-		wrap(&text, "", 0, advice.Summary)
+		output.Wrap(&text, "", 0, advice.Summary)
 	}
 	writeLosses(&text, s)
 	if err := printLargest(&text, s.Largest); err != nil {
 		return err
 	}
-	_, err = io.WriteString(a.out.stdout, text.String())
+	_, err = io.WriteString(a.out.Stdout, text.String())
 	return err
 }
 
 // writeUsage says what each folder takes on this machine, and what else does.
 func writeUsage(w *strings.Builder, s api.Space, titles folderTitles) error {
-	t := newTable("FOLDER", "CURRENT FILES", "THEIR STORED COPY", "OLDER VERSIONS", "TOTAL HERE")
-	t.right = map[int]bool{1: true, 2: true, 3: true, 4: true}
+	t := output.NewTable("FOLDER", "CURRENT FILES", "THEIR STORED COPY", "OLDER VERSIONS", "TOTAL HERE")
+	t.Right = map[int]bool{1: true, 2: true, 3: true, 4: true}
 	anyRemoved := false
 	for _, f := range s.Folders {
 		name := titles.of(f.Name)
@@ -57,21 +58,21 @@ func writeUsage(w *strings.Builder, s api.Space, titles folderTitles) error {
 			anyRemoved = true
 		}
 		total := f.Local + f.StoredCurrent + f.StoredOlder
-		t.add(name, size(f.Local), size(f.StoredCurrent), size(f.StoredOlder), size(total))
+		t.Add(name, output.Size(f.Local), output.Size(f.StoredCurrent), output.Size(f.StoredOlder), output.Size(total))
 	}
-	if err := t.print(w); err != nil {
+	if err := t.Print(w); err != nil {
 		return err
 	}
 	if anyRemoved {
 		fmt.Fprintln(w, "removed folders are freed after 30 days, or by `lockstep folder destroy NAME`")
 	}
-	fmt.Fprintf(w, "stored on this machine for all folders, apart from files and reflinks: %s\n", size(s.Packs))
+	fmt.Fprintf(w, "stored on this machine for all folders, apart from files and reflinks: %s\n", output.Size(s.Packs))
 	if held := s.HeldBack; held != nil {
-		checkpoints := plural(uint64(held.Checkpoints), "checkpoint", "checkpoints")
-		fmt.Fprintf(w, "%s is held back by %s %s; %s\n", size(held.Bytes), checkpoints, heldUntil(held), hintHeldBack)
+		checkpoints := output.Plural(uint64(held.Checkpoints), "checkpoint", "checkpoints")
+		fmt.Fprintf(w, "%s is held back by %s %s; %s\n", output.Size(held.Bytes), checkpoints, heldUntil(held), hintHeldBack)
 	}
 	if s.ReadCache > 0 {
-		fmt.Fprintf(w, "cached for thumbnails, mounts, WebDAV and links: %s more, which `lockstep history gc` frees\n", size(s.ReadCache))
+		fmt.Fprintf(w, "cached for thumbnails, mounts, WebDAV and links: %s more, which `lockstep history gc` frees\n", output.Size(s.ReadCache))
 	}
 	writeUnfinishedUploads(w, s, titles)
 	return nil
@@ -82,14 +83,14 @@ func writeUnfinishedUploads(w *strings.Builder, s api.Space, titles folderTitles
 	if s.UnfinishedUploads == 0 {
 		return
 	}
-	fmt.Fprintf(w, "unfinished uploads: %s more; one that nobody continues is deleted after a day\n", size(s.UnfinishedUploads))
+	fmt.Fprintf(w, "unfinished uploads: %s more; one that nobody continues is deleted after a day\n", output.Size(s.UnfinishedUploads))
 	for _, sender := range s.UploadSenders {
 		from := "this machine's web interface"
 		if sender.Name != "" {
 			from = fmt.Sprintf("the %s %s, to %s", sender.Kind, shareLabel(sender.Name, sender.Label), titles.of(sender.Folder))
 		}
-		files := plural(uint64(sender.Files), "file", "files")
-		fmt.Fprintf(w, "  %s in %s from %s, kept until %s\n", size(sender.Bytes), files, from, formatMinute(sender.Expires))
+		files := output.Plural(uint64(sender.Files), "file", "files")
+		fmt.Fprintf(w, "  %s in %s from %s, kept until %s\n", output.Size(sender.Bytes), files, from, formatMinute(sender.Expires))
 	}
 	if len(s.UploadSenders) > 0 {
 		fmt.Fprintln(w, "  to delete them now, use a folder's Space tab in `lockstep ui`; revoking a link, login or device also deletes its uploads")
@@ -102,14 +103,14 @@ func writeLosses(w *strings.Builder, s api.Space) {
 		w.WriteString("\n")
 	}
 	for _, loss := range s.Losses {
-		name := printable(loss.Machine)
+		name := output.Printable(loss.Machine)
 		if loss.Remote {
 			name = "the backup " + name
 		}
 		fmt.Fprintf(w, "losing %s would lose %s\n", name, loss.Summary)
 	}
 	if s.LossNotice != "" {
-		wrap(w, "", 0, s.LossNotice)
+		output.Wrap(w, "", 0, s.LossNotice)
 	}
 }
 
@@ -121,10 +122,10 @@ func printLargest(w io.Writer, files []api.FileSpace) error {
 	if _, err := fmt.Fprint(w, "\nthe files whose history takes the most room:\n"); err != nil {
 		return err
 	}
-	t := newTable("STORED", "OLDER VERSIONS", "FILE")
-	t.right = map[int]bool{0: true, 1: true}
+	t := output.NewTable("STORED", "OLDER VERSIONS", "FILE")
+	t.Right = map[int]bool{0: true, 1: true}
 	for _, f := range files {
-		t.add(size(f.Stored), strconv.Itoa(f.Versions), f.Folder+":"+printable(f.Path))
+		t.Add(output.Size(f.Stored), strconv.Itoa(f.Versions), f.Folder+":"+output.Printable(f.Path))
 	}
-	return t.print(w)
+	return t.Print(w)
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"slices"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
@@ -42,7 +43,7 @@ func copiesAwaitMachines(f api.FolderStatus) bool {
 
 // folderTotals gives the number and size of a folder's files in history, and says if the disk differs.
 func folderTotals(f api.FolderStatus) string {
-	totals := plural(f.Files, "file", "files") + ", " + size(int64(f.Bytes))
+	totals := output.Plural(f.Files, "file", "files") + ", " + output.Size(int64(f.Bytes))
 	hasSaves := f.Tentative != nil && f.Tentative.Saves() > 0
 	isCutOff := f.State == api.StateOffline && f.LocalChanges > 0
 	if hasSaves || isCutOff {

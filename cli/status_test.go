@@ -126,3 +126,19 @@ func TestStatusSuggestsRestartAfterUpgrade(t *testing.T) {
 		}
 	}
 }
+
+// A folder summary wraps at 80 columns, but never inside a quoted command.
+func TestStatusWraps(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
+		return api.Status{Folders: []api.FolderStatus{{
+			Name: "docs", State: api.StateIdle, Path: "/d",
+			Summary: "in sync at revision 7 on 2 of 2 machines; 12 deletions are held: `lockstep folder allow docs` or `revert docs`",
+		}}}, nil
+	})
+	const want = "docs  in sync at revision 7 on 2 of 2 machines; 12 deletions are held:\n      `lockstep folder allow docs` or `revert docs`\n      0 files"
+	if out := w.run(t, 0, "status"); !strings.Contains(out, want) {
+		t.Errorf("got\n%s", out)
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/node"
@@ -46,15 +47,15 @@ func runStop(ctx context.Context, a *app) error {
 		return err
 	}
 	if run, unclean := api.ReadLastRun(home); unclean {
-		fmt.Fprintf(a.out.stderr, "warning: %s\n", printable(render.Message(run.Reason(""))))
+		fmt.Fprintf(a.out.Stderr, "warning: %s\n", output.Printable(render.Message(run.Reason(""))))
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, struct {
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, struct {
 			Home string `json:"home"`
 			PID  int    `json:"pid,omitempty"`
 		}{home, res.PID})
 	}
-	_, err = fmt.Fprintln(a.out.stdout, "stopped the daemon")
+	_, err = fmt.Fprintln(a.out.Stdout, "stopped the daemon")
 	return err
 }
 

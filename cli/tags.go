@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -60,15 +61,15 @@ func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 	if err != nil {
 		return err
 	}
-	a.out.notice(t.Notice)
-	if a.out.json {
-		return printJSON(a.out.stdout, t)
+	a.out.Notice(t.Notice)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, t)
 	}
 	if remove {
-		_, err = fmt.Fprintf(a.out.stdout, "deleted tag %s@%s (revision %d)\n", t.Folder, t.Name, t.Revision)
+		_, err = fmt.Fprintf(a.out.Stdout, "deleted tag %s@%s (revision %d)\n", t.Folder, t.Name, t.Revision)
 		return err
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "%s@%s is revision %d, committed %s\n", t.Folder, t.Name, t.Revision, formatTime(t.RevisionTime))
+	_, err = fmt.Fprintf(a.out.Stdout, "%s@%s is revision %d, committed %s\n", t.Folder, t.Name, t.Revision, output.Time(t.RevisionTime))
 	return err
 }
 
@@ -114,17 +115,17 @@ func runTags(ctx context.Context, a *app, r api.TagsRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printArray(a.out.stdout, list)
+	if a.out.JSON {
+		return output.PrintJSONArray(a.out.Stdout, list)
 	}
 	if len(list) == 0 {
-		_, err := fmt.Fprintln(a.out.stderr, "no tags; create one with `lockstep history tag NAME FOLDER@REV`")
+		_, err := fmt.Fprintln(a.out.Stderr, "no tags; create one with `lockstep history tag NAME FOLDER@REV`")
 		return err
 	}
-	t := newTable("TAG", "REVISION", "COMMITTED", "TAGGED BY", "TAGGED")
-	t.right = map[int]bool{1: true}
+	t := output.NewTable("TAG", "REVISION", "COMMITTED", "TAGGED BY", "TAGGED")
+	t.Right = map[int]bool{1: true}
 	for _, x := range list {
-		t.add(x.Folder+"@"+x.Name, fmt.Sprint(x.Revision), formatTime(x.RevisionTime), x.Node, formatTime(x.Time))
+		t.Add(x.Folder+"@"+x.Name, fmt.Sprint(x.Revision), output.Time(x.RevisionTime), x.Node, output.Time(x.Time))
 	}
-	return t.print(a.out.stdout)
+	return t.Print(a.out.Stdout)
 }

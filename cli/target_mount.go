@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/cli/mount"
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -22,7 +23,7 @@ func (e *environment) target(arg string) (api.Target, error) {
 	}
 	if place.Tree != "" {
 		return api.Target{}, badUsage("%s is one version in a history mount, but this command takes no revision; use %s",
-			printable(arg), shell.Quote(place.Target().String()))
+			output.Printable(arg), shell.Quote(place.Target().String()))
 	}
 	return place.Target(), nil
 }
@@ -56,7 +57,7 @@ func (e *environment) targetRev(arg string) (api.Target, api.Rev, error) {
 	}
 	if place.Tree != "" {
 		return api.Target{}, api.Rev{}, badUsage("%s has two revisions, because it is in %s of a history mount; remove the @REV, or use %s",
-			printable(arg), printable(place.Tree), shell.Quote(place.Target().String()+"@"+rev.Text))
+			output.Printable(arg), output.Printable(place.Tree), shell.Quote(place.Target().String()+"@"+rev.Text))
 	}
 	return place.Target(), rev, nil
 }
@@ -124,7 +125,7 @@ func (e *environment) mayBeFolder(name string) bool {
 // serviceAndSyncedTarget is like serviceAndTarget, for a command that is about the files in a synced directory.
 func (c *connector) serviceAndSyncedTarget(arg string) (api.Service, api.Target, error) {
 	if place, isMounted := c.env.mountedPlace(arg); isMounted {
-		return nil, api.Target{}, api.Errorf(api.CodeFailed, "%s is in a mount of %q, but this command is only for synced directories", printable(arg), place.Folder).
+		return nil, api.Target{}, api.Errorf(api.CodeFailed, "%s is in a mount of %q, but this command is only for synced directories", output.Printable(arg), place.Folder).
 			WithHint("`lockstep status` describes the mount, and `%s` lists the saved versions",
 				shell.Commandf("lockstep log %s", place.Target().String()))
 	}

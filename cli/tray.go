@@ -41,9 +41,9 @@ func runTray(ctx context.Context, a *app) error {
 		return err
 	}
 	start := func(ctx context.Context) error { return startForTray(ctx, a, home) }
-	err = tray.Run(ctx, tray.Options{Home: home, Start: start, Messages: a.out.stderr})
+	err = tray.Run(ctx, tray.Options{Home: home, Start: start, Messages: a.out.Stderr})
 	if errors.Is(err, tray.ErrAlreadyShown) {
-		fmt.Fprintln(a.out.stderr, err)
+		fmt.Fprintln(a.out.Stderr, err)
 		return nil
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/desktop"
@@ -64,31 +65,31 @@ func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) er
 		return err
 	}
 	if r.ResetToken {
-		fmt.Fprintln(a.out.stderr, "replaced the token; earlier login URLs no longer work")
+		fmt.Fprintln(a.out.Stderr, "replaced the token; earlier login URLs no longer work")
 	}
 	page, _, _ := strings.Cut(login.URL, "#")
 	switch {
-	case a.out.json:
-		return printJSON(a.out.stdout, login)
+	case a.out.JSON:
+		return output.PrintJSON(a.out.Stdout, login)
 	case printOnly:
-		if a.out.terminal(a.out.stderr) && api.AudienceOf(page) == api.AudienceMachine {
-			fmt.Fprintln(a.out.stderr, "only this machine can open this URL, unless you forward its port with SSH")
+		if a.out.IsTerminal(a.out.Stderr) && api.AudienceOf(page) == api.AudienceMachine {
+			fmt.Fprintln(a.out.Stderr, "only this machine can open this URL, unless you forward its port with SSH")
 		}
 	case a.env.hasDisplay():
 		// Other users can read the browser's command line, so it must not contain the token.
 		if err = desktop.Open(login.OneTimeURL); err == nil {
-			_, err = fmt.Fprintf(a.out.stdout, "opened %s in your browser\nfor another browser, get a login URL with `lockstep ui --print`\n", page)
+			_, err = fmt.Fprintf(a.out.Stdout, "opened %s in your browser\nfor another browser, get a login URL with `lockstep ui --print`\n", page)
 			return err
 		}
-		fmt.Fprintf(a.out.stderr, "could not start a browser: %s\nopen this URL, and keep it secret:\n", err)
+		fmt.Fprintf(a.out.Stderr, "could not start a browser: %s\nopen this URL, and keep it secret:\n", err)
 	default:
 		if host, port, _ := net.SplitHostPort(login.Address); loopback(host) && page == "http://"+login.Address+"/" {
-			fmt.Fprintf(a.out.stderr, "if your browser is on another machine, first run this there:\n  ssh -N -L %s:%s USER@THIS_MACHINE\n", port, login.Address)
-			fmt.Fprintf(a.out.stderr, "if that machine also runs Lockstep, replace the first %s with a free port,\nand use that port in the URL\n\n", port)
+			fmt.Fprintf(a.out.Stderr, "if your browser is on another machine, first run this there:\n  ssh -N -L %s:%s USER@THIS_MACHINE\n", port, login.Address)
+			fmt.Fprintf(a.out.Stderr, "if that machine also runs Lockstep, replace the first %s with a free port,\nand use that port in the URL\n\n", port)
 		}
-		fmt.Fprintln(a.out.stderr, "open this URL, and keep it secret:")
+		fmt.Fprintln(a.out.Stderr, "open this URL, and keep it secret:")
 	}
-	_, err = fmt.Fprintln(a.out.stdout, login.URL)
+	_, err = fmt.Fprintln(a.out.Stdout, login.URL)
 	return err
 }
 
@@ -107,9 +108,9 @@ func startForUI(ctx context.Context, a *app, home string, r api.UILoginRequest) 
 	if err != nil {
 		return login, err
 	}
-	fmt.Fprintln(a.out.stderr, "started Lockstep in the background; stop it with `lockstep stop`")
+	fmt.Fprintln(a.out.Stderr, "started Lockstep in the background; stop it with `lockstep stop`")
 	if isNew {
-		fmt.Fprintln(a.out.stderr, "this machine is not set up yet; continue in the browser")
+		fmt.Fprintln(a.out.Stderr, "this machine is not set up yet; continue in the browser")
 	}
 	return login, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -67,7 +68,7 @@ conflict copies that you have resolved, return only if you name them or use
 	}
 	cmd.Flags().BoolVar(&deleted, "deleted", false, "bring back deleted files, and change nothing else")
 	o.addFlags(cmd)
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before deleting files or changing ignore rules")
+	cmd.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask before deleting files or changing ignore rules")
 	return cmd
 }
 
@@ -118,36 +119,36 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 	}
 	r.DryRun = dryRun
 	var shown []api.RollbackChange
-	if !r.DryRun && a.prompt.shouldAsk() {
+	if !r.DryRun && a.prompt.ShouldAsk() {
 		if r, shown, err = confirmUndo(ctx, a, svc, r); err != nil {
 			return err
 		}
 	}
-	stop := a.out.syncProgress(ctx, svc, "undo", r.Target.Folder)
+	stop := syncProgress(ctx, a.out, svc, "undo", r.Target.Folder)
 	report, err := callUndo(ctx, svc, r)
 	stop()
 	if !r.DryRun && errors.Is(err, context.Canceled) {
-		return fmt.Errorf("undo %s: interrupted, but the undo may already be committed; check `lockstep log`", printable(arg))
+		return fmt.Errorf("undo %s: interrupted, but the undo may already be committed; check `lockstep log`", output.Printable(arg))
 	}
 	if err != nil {
 		return err
 	}
-	a.out.notice(report.Notice)
-	writeWarning(a.out.stderr, report.Warning)
-	writeSuspensions(a.out.stderr, report.Suspended)
+	a.out.Notice(report.Notice)
+	writeWarning(a.out.Stderr, report.Warning)
+	writeSuspensions(a.out.Stderr, report.Suspended)
 	stillApplying := report.Revision > 0 && !report.OnDisk
-	if a.out.json {
+	if a.out.JSON {
 		if stillApplying {
 			report.OnDisk = followRevision(ctx, a, svc, "undo", report.Folder, report.Revision) == ""
 		}
-		err = printJSON(a.out.stdout, report)
+		err = output.PrintJSON(a.out.Stdout, report)
 	} else {
 		// The list is still on the screen above the question, unless it was cut short or has changed.
 		shownInFull := len(shown) <= maxListedChanges && slices.Equal(shown, report.List)
-		if shownInFull && a.out.terminal(a.out.stdout) {
+		if shownInFull && a.out.IsTerminal(a.out.Stdout) {
 			report.List = nil
 		}
-		err = report.print(a.out.stdout)
+		err = report.print(a.out.Stdout)
 	}
 	switch {
 	case err != nil:
@@ -155,7 +156,7 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 	case report.Changes == 0 && report.Skipped > 0:
 		return fmt.Errorf("no part of %s can be undone; to get an earlier version, see `lockstep log` and use `lockstep rollback`",
 			report.revisions())
-	case stillApplying && !a.out.json:
+	case stillApplying && !a.out.JSON:
 		return reportLocalUpdate(ctx, a, svc, "undo", report.Folder, report.Revision)
 	}
 	return nil
@@ -179,17 +180,17 @@ func confirmUndo(
 	if !needsConsent {
 		return r, nil, nil
 	}
-	writeChanges(a.prompt.stderr, preview.List, maxListedChanges)
+	writeChanges(a.prompt.Stderr, preview.List, maxListedChanges)
 	if preview.Counts["delete"] > 0 {
 		const note = "there is no earlier version of what this change created, so undoing it deletes that; " +
 			"it stays in history"
-		a.out.paragraph(note)
+		a.out.Paragraph(note)
 	}
-	fmt.Fprint(a.prompt.stderr, preview.arrivalAdvice())
-	writeWarning(a.prompt.stderr, preview.Warning)
+	fmt.Fprint(a.prompt.Stderr, preview.arrivalAdvice())
+	writeWarning(a.prompt.Stderr, preview.Warning)
 	r.IfUnchangedSince = preview.Previous
 	question := fmt.Sprintf("Undo %s on every machine (%s)?", preview.revisions(), summarizeChanges(preview.Counts, 0))
-	return r, preview.List, a.prompt.confirm(ctx, question, errors.New("undo: nothing was changed"))
+	return r, preview.List, a.prompt.Confirm(ctx, question, errors.New("undo: nothing was changed"))
 }
 
 // revisions names the revision, or the range of them, that the undo takes back.
@@ -207,7 +208,7 @@ func (r undoReport) arrivalAdvice() string {
 	}
 	dir := r.Folder + ":" + r.Path
 	advice := fmt.Sprintf("%s arrived in revisions %s to %s, and this undo covers only the last\n",
-		printable(dir), api.FormatRevision(r.Arrival.First), api.FormatRevision(r.Undone))
+		output.Printable(dir), api.FormatRevision(r.Arrival.First), api.FormatRevision(r.Undone))
 	if r.Arrival.Before == 0 {
 		return advice + "to remove all of it, delete the directory\n"
 	}
@@ -224,7 +225,7 @@ func (r undoReport) print(w io.Writer) error {
 	what := r.revisions() + " by " + r.Node
 	summary := summarizeChanges(r.Counts, 0)
 	if r.Skipped > 0 {
-		summary += ", " + count(r.Skipped) + " left alone"
+		summary += ", " + output.Count(r.Skipped) + " left alone"
 	}
 	var err error
 	switch {
@@ -274,12 +275,12 @@ func writeChanges(w io.Writer, list []api.RollbackChange, limit int) {
 		if !ok {
 			verb = c.Action
 		}
-		text := printable(c.Path)
+		text := output.Printable(c.Path)
 		if c.Kind == "directory" {
 			text += "/"
 		}
 		if c.From != "" {
-			text = printable(c.From) + " -> " + text
+			text = output.Printable(c.From) + " -> " + text
 		}
 		if c.Why != "" {
 			text += " (" + skipReasons[c.Why] + ")"
@@ -287,7 +288,7 @@ func writeChanges(w io.Writer, list []api.RollbackChange, limit int) {
 		fmt.Fprintf(&sb, "  %-10s %s\n", verb, text)
 	}
 	if len(list) > limit {
-		fmt.Fprintf(&sb, "  and %s more\n", count(uint64(len(list)-limit)))
+		fmt.Fprintf(&sb, "  and %s more\n", output.Count(uint64(len(list)-limit)))
 	}
 	fmt.Fprint(w, sb.String())
 }
@@ -295,7 +296,7 @@ func writeChanges(w io.Writer, list []api.RollbackChange, limit int) {
 // writeWarning prints the Warning of an undo or a rollback, if there is one.
 func writeWarning(w io.Writer, warning string) {
 	if warning != "" {
-		fmt.Fprintln(w, "warning:", printable(warning))
+		fmt.Fprintln(w, "warning:", output.Printable(warning))
 	}
 }
 
@@ -327,12 +328,12 @@ func confirmRollback(ctx context.Context, a *app, svc api.Service, r api.Rollbac
 	if !slices.ContainsFunc(list, inDirectory) && preview.Warning == "" {
 		return r, nil
 	}
-	writeChanges(a.prompt.stderr, list, maxListedChanges)
-	writeWarning(a.prompt.stderr, preview.Warning)
+	writeChanges(a.prompt.Stderr, list, maxListedChanges)
+	writeWarning(a.prompt.Stderr, preview.Warning)
 	r.IfUnchangedSince = preview.Previous
 	if r.Rev.Kind == api.RevHead { // The head may move while the user reads.
 		r.Rev = api.Rev{Kind: api.RevNumber, Number: preview.Target, Text: api.FormatRevision(preview.Target)}
 	}
 	question := fmt.Sprintf("Roll back to revision %s on every machine (%s)?", api.FormatRevision(preview.Target), summarizeChanges(preview.Counts, 0))
-	return r, a.prompt.confirm(ctx, question, errors.New("rollback: nothing was changed"))
+	return r, a.prompt.Confirm(ctx, question, errors.New("rollback: nothing was changed"))
 }

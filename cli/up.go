@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
@@ -69,7 +70,7 @@ that Lockstep may not write, such as a camera's card, needs --mode send.`,
 	}
 	o.node.flags(cmd, "node-name")
 	o.log.flags(cmd)
-	a.prompt.yesFlag(cmd)
+	addYesFlag(a, cmd)
 	f := cmd.Flags()
 	f.BoolVarP(&o.detach, "detach", "d", false, "run the daemon in the background")
 	f.BoolVar(&o.server, "server", false, "this machine stays on, and should work alone")
@@ -135,7 +136,7 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 	if err := node.CheckFormat(home); err != nil {
 		return err
 	}
-	if o.token, err = a.prompt.token(ctx, o.token); err != nil {
+	if o.token, err = a.prompt.Token(ctx, o.token); err != nil {
 		return err
 	}
 	u := &upCommand{app: a, svc: a.daemon.serviceAt(home), opts: o, state: upState{home: home}}
@@ -203,7 +204,7 @@ func (u *upCommand) createNode(ctx context.Context) error {
 		return u.app.node.Init(node.InitOptions{Home: u.state.home, Name: n.name, Listen: n.listen, Advertise: n.advertise})
 	}
 	u.state.joined = true
-	defer u.app.out.progress("joining").stop()
+	defer u.app.out.StartProgress("joining").Stop()
 	return u.app.node.Join(ctx, node.JoinOptions{Home: u.state.home, Token: u.opts.token, Name: n.name, Listen: n.listen, Advertise: n.advertise, Starting: true})
 }
 
@@ -241,7 +242,7 @@ func (u *upCommand) applyToken(ctx context.Context) error {
 			return err
 		}
 		// A repeated join command must start the node even if its peers are offline.
-		fmt.Fprintf(u.app.out.stderr, "warning: %s; starting the existing machine\n", oneLine(api.ErrorText(err)))
+		fmt.Fprintf(u.app.out.Stderr, "warning: %s; starting the existing machine\n", output.OneLine(api.ErrorText(err)))
 	}
 	u.state.joined = u.state.join.Outcome == api.JoinNewMember
 	return nil
@@ -309,8 +310,8 @@ func (u *upCommand) ready(ctx context.Context) error {
 		}
 	}
 	rep := upReport{
-		out:     u.app.out.results(),
-		json:    u.app.out.json,
+		out:     u.app.out.Results(),
+		json:    u.app.out.JSON,
 		state:   u.state,
 		Home:    u.state.home,
 		Node:    st.Node.Name,
@@ -326,7 +327,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 	}
 	if st.Cluster.Halted && !u.state.running && !u.addsFolder(st) {
 		// The node must keep running in order to rejoin or to be recovered.
-		fmt.Fprintf(u.app.out.stderr, "warning: %s\n", printable(st.Cluster.Notice))
+		fmt.Fprintf(u.app.out.Stderr, "warning: %s\n", output.Printable(st.Cluster.Notice))
 		return rep.printNextSteps()
 	}
 	if u.opts.path != "" {
@@ -344,11 +345,11 @@ func (u *upCommand) ready(ctx context.Context) error {
 			return u.explainAddError(err)
 		}
 		if known && r.Only != "" && u.state.join.Outcome != api.JoinNewMember {
-			fmt.Fprintf(u.app.out.stderr, "warning: --only applies when a folder is added; to change it, run `%s`\n",
+			fmt.Fprintf(u.app.out.Stderr, "warning: --only applies when a folder is added; to change it, run `%s`\n",
 				shell.Commandf("lockstep folder set %s only=PATTERNS", res.Name))
 		}
 		if known && r.Mode != "" && u.state.join.Outcome != api.JoinNewMember {
-			fmt.Fprintf(u.app.out.stderr, "warning: --mode applies when a folder is added; to change it, run `%s`\n",
+			fmt.Fprintf(u.app.out.Stderr, "warning: --mode applies when a folder is added; to change it, run `%s`\n",
 				shell.Commandf("lockstep folder set %s mode=%s", res.Name, r.Mode))
 		}
 		if err := rep.printFolder(res, known); err != nil {
@@ -365,14 +366,14 @@ func (u *upCommand) ready(ctx context.Context) error {
 	if err := rep.printOtherFolders(ctx, u.app, u.svc); err != nil {
 		return err
 	}
-	warnAddress(u.app.out.stderr, st.Node)
+	warnAddress(u.app.out.Stderr, st.Node)
 	if u.state.created { // An invite gives full access, so later ones are made only when the user asks.
 		rep.invite(ctx, u.app, u.svc)
 	}
 	if err := rep.printNextSteps(); err != nil {
 		return err
 	}
-	if u.app.out.json || u.state.running {
+	if u.app.out.JSON || u.state.running {
 		return nil
 	}
 	return u.followFirstSync(ctx, &rep)
@@ -387,7 +388,7 @@ func (u *upCommand) waitForRejoin(ctx context.Context, st api.Status) (api.Statu
 	for isRejoining(st) {
 		if st.Cluster.Notice != shown {
 			shown = st.Cluster.Notice
-			fmt.Fprintf(u.app.out.stderr, "waiting: %s\n", printable(shown))
+			fmt.Fprintf(u.app.out.Stderr, "waiting: %s\n", output.Printable(shown))
 		}
 		if err := ctxutil.Sleep(ctx, upPollInterval); err != nil {
 			return st, err
@@ -427,7 +428,7 @@ func (u *upCommand) followFirstSync(ctx context.Context, rep *upReport) error {
 		}
 		return nil
 	}
-	defer u.app.out.syncProgress(ctx, u.svc, "syncing", rep.Name)()
+	defer syncProgress(ctx, u.app.out, u.svc, "syncing", rep.Name)()
 	return rep.waitForSync(ctx, u.svc)
 }
 
@@ -451,7 +452,7 @@ func (u *upCommand) explainAddError(err error) error {
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeNoQuorum {
 		return e.WithHint("this machine joined but has not heard from the cluster; run `lockstep doctor` on another member, then run the same command again")
 	}
-	fmt.Fprintln(u.app.out.stderr, "up: this machine has joined; fix the error below and run the same command again")
+	fmt.Fprintln(u.app.out.Stderr, "up: this machine has joined; fix the error below and run the same command again")
 	return err
 }
 
@@ -524,7 +525,7 @@ func (u *upReport) printNode() error {
 	case u.state.running:
 		format = "machine %s is already running"
 	}
-	return u.printLine(format+"\nhome directory: %s", u.Node, printable(u.Home))
+	return u.printLine(format+"\nhome directory: %s", u.Node, output.Printable(u.Home))
 }
 
 func (u *upReport) printFolder(res api.FolderAddResult, known bool) error {
@@ -538,7 +539,7 @@ func (u *upReport) printFolder(res api.FolderAddResult, known bool) error {
 	case res.Joined:
 		format = "joined folder %s at %s"
 	}
-	if err := u.printLine(format, res.Name, printable(res.Path)); err != nil {
+	if err := u.printLine(format, res.Name, output.Printable(res.Path)); err != nil {
 		return err
 	}
 	if u.json {
@@ -591,11 +592,11 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
 	inv, err := api.OpInvite.Call(ctx, svc, api.InviteRequest{Role: "auto", TTL: upInviteTTL})
 	if err != nil {
-		fmt.Fprintf(a.out.stderr, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
+		fmt.Fprintf(a.out.Stderr, "warning: could not create a join command: %s; run `lockstep invite` later\n", output.OneLine(err.Error()))
 		return
 	}
 	if !inv.Cause.Is(reason.NoPublicAddress) { // a first run is no time for suggestions
-		printInviteNotice(a.out.stderr, inv)
+		printInviteNotice(a.out.Stderr, inv)
 	}
 	join := shell.Commandf("lockstep up --join %s", inv.Token)
 	if u.Name != "" {
@@ -608,7 +609,7 @@ func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
 
 func (u *upReport) printNextSteps() error {
 	if u.json {
-		return printJSON(u.out, u)
+		return output.PrintJSON(u.out, u)
 	}
 	if u.JoinCommand != "" {
 		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n\n%s", u.Expires.Local().Format("15:04"), u.JoinCommand, fullAccessNotice); err != nil {
@@ -628,10 +629,10 @@ func (u *upReport) printNextSteps() error {
 	if u.state.detached {
 		text := "running in the background; see `lockstep status`, and stop with `lockstep stop`"
 		if u.autostart != "" {
-			text += "\n" + printable(u.autostart)
+			text += "\n" + output.Printable(u.autostart)
 		}
 		if u.LogFile != "" {
-			text += "\nlog file: " + printable(u.LogFile)
+			text += "\nlog file: " + output.Printable(u.LogFile)
 		}
 		return u.printLine("%s", text)
 	}
@@ -698,20 +699,20 @@ func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 			switch verdict := summary.Folder(f, st.Cluster, time.Time{})[0]; {
 			case f.Name != u.Name:
 			case f.State == api.StateHalted:
-				return u.printLine("%s is halted: %s", title, oneLine(f.Error))
+				return u.printLine("%s is halted: %s", title, output.OneLine(f.Error))
 			case st.Cluster.Superseded != "", verdict.Is(reason.FolderSplit):
-				return u.printLine("%s: %s", title, printable(st.Cluster.Notice))
+				return u.printLine("%s: %s", title, output.Printable(st.Cluster.Notice))
 			case f.State == api.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
-				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", title, plural(uint64(len(f.Blocked)), "path", "paths"))
+				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", title, output.Plural(uint64(len(f.Blocked)), "path", "paths"))
 			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted), verdict.Is(reason.UpgradeThisNode), verdict.Is(reason.UpgradeOtherNodes):
-				return u.printLine("%s: %s", title, printable(f.Summary))
+				return u.printLine("%s: %s", title, output.Printable(f.Summary))
 			case f.State == api.StatePaused, verdict.Is(reason.NewestLost):
-				return u.printLine("%s: %s", title, printable(f.Summary))
+				return u.printLine("%s: %s", title, output.Printable(f.Summary))
 			case !summary.IsInSync(verdict):
 			case f.HeadRevision == 0:
-				return u.printLine("%s is empty; files that you add to %s will be synced", title, printable(f.Path))
+				return u.printLine("%s is empty; files that you add to %s will be synced", title, output.Printable(f.Path))
 			default:
-				return u.printLine("%s: in sync at revision %s: %s, %s", title, count(f.HeadRevision), plural(f.Files, "file", "files"), size(int64(f.Bytes)))
+				return u.printLine("%s: in sync at revision %s: %s, %s", title, output.Count(f.HeadRevision), output.Plural(f.Files, "file", "files"), output.Size(int64(f.Bytes)))
 			}
 		}
 		select {
@@ -735,7 +736,7 @@ func warnAddress(w io.Writer, n api.NodeStatus) {
 		set = "lockstep config set listen 0.0.0.0:7417"
 	}
 	var sb strings.Builder
-	wrap(&sb, "", 0, fmt.Sprintf("warning: %s. Other machines cannot connect to it. If they need to, run:", cause))
+	output.Wrap(&sb, "", 0, fmt.Sprintf("warning: %s. Other machines cannot connect to it. If they need to, run:", cause))
 	fmt.Fprintf(w, "%s  %s\n  lockstep restart\n", sb.String(), set)
 }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/cli/prompt"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/shell"
@@ -20,7 +22,7 @@ import (
 // can answer, that is an error when joining.
 func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (string, error) {
 	joining := u.opts.token != ""
-	canAsk := u.app.prompt.shouldAsk()
+	canAsk := u.app.prompt.ShouldAsk()
 	if r.Name != "" {
 		return r.Name, nil
 	}
@@ -37,14 +39,14 @@ func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (s
 		return "", nil
 	}
 	if canAsk {
-		return u.app.prompt.askFolder(ctx, root, ownName, offered)
+		return askFolder(ctx, u.app.prompt, root, ownName, offered)
 	}
-	stderr := u.app.out.stderr
-	fmt.Fprintf(stderr, "this machine has joined and needs no new invite; to sync %s with an existing folder, run:\n", printable(root))
+	stderr := u.app.out.Stderr
+	fmt.Fprintf(stderr, "this machine has joined and needs no new invite; to sync %s with an existing folder, run:\n", output.Printable(root))
 	for _, f := range offered {
-		fmt.Fprintf(stderr, "  %s\n", printable(u.commandFor(f.Name, root)))
+		fmt.Fprintf(stderr, "  %s\n", output.Printable(u.commandFor(f.Name, root)))
 	}
-	fmt.Fprintf(stderr, "to make it a new folder, run:\n  %s\n", printable(u.commandFor(ownName, root)))
+	fmt.Fprintf(stderr, "to make it a new folder, run:\n  %s\n", output.Printable(u.commandFor(ownName, root)))
 	return "", badUsage("up: the cluster has no folder named %s; choose one with --name", ownName)
 }
 
@@ -66,7 +68,7 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root string) ([]api.Fold
 		return nil, err
 	}
 	// A machine that has just joined does not know the folders until it has caught up.
-	defer u.app.out.syncProgress(ctx, u.svc, "looking for folders", "")()
+	defer syncProgress(ctx, u.app.out, u.svc, "looking for folders", "")()
 	_, err = api.OpStatus.Call(ctx, u.svc, api.StatusRequest{Linearizable: true})
 	if api.CodeOf(err) == api.CodeNoQuorum && u.opts.token == "" {
 		return nil, nil // Only a new folder can be added now.
@@ -106,18 +108,18 @@ func (u *upCommand) commandFor(name, root string) string {
 
 // askFolder asks which of the folders the directory root is, or whether it is a new one called
 // newName. It accepts a number or a name, and returns the name.
-func (p *prompter) askFolder(ctx context.Context, root, newName string, folders []api.Folder) (string, error) {
-	fmt.Fprintf(p.stderr, "Which folder is %s?\n", printable(root))
+func askFolder(ctx context.Context, asker *prompt.Asker, root, newName string, folders []api.Folder) (string, error) {
+	fmt.Fprintf(asker.Stderr, "Which folder is %s?\n", output.Printable(root))
 	var names []string
 	for _, f := range folders {
 		names = append(names, f.Name)
-		fmt.Fprintf(p.stderr, "  %d  %s (%s, %s)\n", len(names), cmp.Or(f.Title, f.Name),
-			plural(f.Files, "file", "files"), size(int64(f.Bytes)))
+		fmt.Fprintf(asker.Stderr, "  %d  %s (%s, %s)\n", len(names), cmp.Or(f.Title, f.Name),
+			output.Plural(f.Files, "file", "files"), output.Size(int64(f.Bytes)))
 	}
 	names = append(names, newName)
-	fmt.Fprintf(p.stderr, "  %d  a new folder, named %s\n", len(names), newName)
+	fmt.Fprintf(asker.Stderr, "  %d  a new folder, named %s\n", len(names), newName)
 	for {
-		answer, err := p.ask(ctx, fmt.Sprintf("Choose 1 to %d:", len(names)))
+		answer, err := asker.Ask(ctx, fmt.Sprintf("Choose 1 to %d:", len(names)))
 		if err != nil {
 			return "", err
 		}

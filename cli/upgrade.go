@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -36,7 +37,7 @@ The command shows what will happen and asks first.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runUpgradeFinish(cmd.Context(), a, r) },
 	}
 	finish.Flags().BoolVar(&r.DryRun, "dry-run", false, "show what would happen without changing anything")
-	finish.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	finish.Flags().BoolVarP(&a.prompt.Yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.AddCommand(finish)
 	return requireSubcommand(cmd)
 }
@@ -46,7 +47,7 @@ func runUpgradeFinish(ctx context.Context, a *app, r api.UpgradeFinishRequest) e
 	if err != nil {
 		return err
 	}
-	if !r.DryRun && !a.prompt.yes {
+	if !r.DryRun && !a.prompt.Yes {
 		if err := confirmUpgradeFinish(ctx, a, svc); err != nil {
 			return err
 		}
@@ -55,10 +56,10 @@ func runUpgradeFinish(ctx context.Context, a *app, r api.UpgradeFinishRequest) e
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
-	_, err = fmt.Fprint(a.out.stdout, describeUpgradeFinish(res))
+	_, err = fmt.Fprint(a.out.Stdout, describeUpgradeFinish(res))
 	return err
 }
 
@@ -71,8 +72,8 @@ func confirmUpgradeFinish(ctx context.Context, a *app, svc api.Service) error {
 	if preview.Level == preview.PreviousLevel {
 		return nil
 	}
-	fmt.Fprint(a.prompt.stderr, describeUpgradeFinish(preview))
-	return a.prompt.confirmDestruction(ctx, "upgrade finish", "Finish the upgrade?")
+	fmt.Fprint(a.prompt.Stderr, describeUpgradeFinish(preview))
+	return a.prompt.ConfirmDestruction(ctx, "upgrade finish", "Finish the upgrade?")
 }
 
 func describeUpgradeFinish(res api.UpgradeFinishResult) string {
@@ -80,7 +81,9 @@ func describeUpgradeFinish(res api.UpgradeFinishResult) string {
 		return "there is nothing to finish: all features of this machine's version are on\n"
 	}
 	var text strings.Builder
-	say := func(format string, args ...any) { wrap(&text, "", 2, printable(fmt.Sprintf(format, args...))) }
+	say := func(format string, args ...any) {
+		output.Wrap(&text, "", 2, output.Printable(fmt.Sprintf(format, args...)))
+	}
 	stops := "stops"
 	if res.DryRun {
 		stops = "would stop"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -52,10 +53,10 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 	}
 	doc := verifyJSON{Found: []api.VerifyProblem{}}
 	unrepairedInRemotes := 0
-	bar := a.out.progress("verify")
+	bar := a.out.StartProgress("verify")
 	doc.VerifyResult, err = api.OpVerify.Call(ctx, svc, r, func(it api.VerifyItem) error {
 		if p := it.Progress; p != nil {
-			bar.set(position{bytes: p.Done, totalBytes: p.Total, detail: p.Phase})
+			bar.Set(output.Position{Bytes: p.Done, TotalBytes: p.Total, Detail: p.Phase})
 		}
 		if it.Problem == nil {
 			return nil
@@ -63,21 +64,21 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 		if it.Problem.Part == api.PartRemote && !it.Problem.Repaired {
 			unrepairedInRemotes++
 		}
-		if a.out.json {
+		if a.out.JSON {
 			doc.Found = append(doc.Found, *it.Problem)
 			return nil
 		}
-		_, err := fmt.Fprint(a.out.results(), verifyText(*it.Problem, a.out.colour(a.out.stdout)))
+		_, err := fmt.Fprint(a.out.Results(), verifyText(*it.Problem, a.out.UsesColour(a.out.Stdout)))
 		return err
 	})
-	bar.stop()
+	bar.Stop()
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		err = printJSON(a.out.stdout, doc)
+	if a.out.JSON {
+		err = output.PrintJSON(a.out.Stdout, doc)
 	} else {
-		_, err = fmt.Fprint(a.out.stdout, verifySummary(doc.VerifyResult))
+		_, err = fmt.Fprint(a.out.Stdout, verifySummary(doc.VerifyResult))
 	}
 	if err != nil {
 		return err
@@ -91,15 +92,15 @@ func verifyOutcome(v api.VerifyResult, unrepairedInRemotes int, repair bool) err
 	case v.Problems == 0, repair && v.Unrepaired == 0:
 		return nil
 	case repair:
-		return api.Errorf(api.CodeProblems, "verify: %s found, %d not repaired", plural(uint64(v.Problems), "problem", "problems"), v.Unrepaired)
+		return api.Errorf(api.CodeProblems, "verify: %s found, %d not repaired", output.Plural(uint64(v.Problems), "problem", "problems"), v.Unrepaired)
 	case v.Unrepaired == 0:
-		return api.Errorf(api.CodeProblems, "verify: %s found and already repaired", plural(uint64(v.Problems), "problem", "problems"))
+		return api.Errorf(api.CodeProblems, "verify: %s found and already repaired", output.Plural(uint64(v.Problems), "problem", "problems"))
 	}
 	hint := "run `lockstep history verify --repair`"
 	if v.Unrepaired == unrepairedInRemotes { // The daemon repairs remotes without being asked.
 		hint = "verify again when `lockstep backup ls` shows that the backup is current"
 	}
-	return api.Errorf(api.CodeProblems, "verify: %s found", plural(uint64(v.Problems), "problem", "problems")).WithHint("%s", hint)
+	return api.Errorf(api.CodeProblems, "verify: %s found", output.Plural(uint64(v.Problems), "problem", "problems")).WithHint("%s", hint)
 }
 
 // problemSubject names the object of a problem, as PATH@REV if possible.
@@ -112,7 +113,7 @@ func problemSubject(p api.VerifyProblem) string {
 	if p.Folder != "" {
 		s = p.Folder
 		if p.Path != "" {
-			s += ":" + printable(p.Path)
+			s += ":" + output.Printable(p.Path)
 		}
 	}
 	if p.Revision != 0 {
@@ -126,19 +127,19 @@ func problemSubject(p api.VerifyProblem) string {
 
 // verifyText formats one problem.
 func verifyText(p api.VerifyProblem, colour bool) string {
-	word, paint := "corrupt  ", red
+	word, paint := "corrupt  ", output.Red
 	if p.Repaired {
-		word, paint = "repaired ", green
+		word, paint = "repaired ", output.Green
 	} else if p.Part == api.PartRemote { // It may only be unreachable.
 		word = "problem  "
 	}
 	if colour {
-		word = paint + word + resetColour
+		word = paint + word + output.ResetColour
 	}
 	var sb strings.Builder
-	wrap(&sb, word, 9, problemSubject(p)+": "+oneLine(p.Message))
+	output.Wrap(&sb, word, 9, problemSubject(p)+": "+output.OneLine(p.Message))
 	if p.Note != "" {
-		wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, oneLine(p.Note))
+		output.Wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, output.OneLine(p.Note))
 	}
 	return sb.String()
 }
@@ -146,28 +147,28 @@ func verifyText(p api.VerifyProblem, colour bool) string {
 // verifySummary describes what was checked and what was skipped.
 func verifySummary(v api.VerifyResult) string {
 	var sb strings.Builder
-	line := func(format string, args ...any) { wrap(&sb, "", 0, fmt.Sprintf(format, args...)) }
-	checked := []string{fmt.Sprintf("%s (%s)", plural(uint64(v.Files), "file", "files"), size(v.Bytes))}
+	line := func(format string, args ...any) { output.Wrap(&sb, "", 0, fmt.Sprintf(format, args...)) }
+	checked := []string{fmt.Sprintf("%s (%s)", output.Plural(uint64(v.Files), "file", "files"), output.Size(v.Bytes))}
 	if v.Packs > 0 {
-		checked = append(checked, fmt.Sprintf("%s (%s)", plural(uint64(v.Packs), "pack", "packs"), plural(uint64(v.Objects), "object", "objects")))
+		checked = append(checked, fmt.Sprintf("%s (%s)", output.Plural(uint64(v.Packs), "pack", "packs"), output.Plural(uint64(v.Objects), "object", "objects")))
 	}
-	checked = append(checked, plural(uint64(v.Revisions), "revision", "revisions"), plural(uint64(v.Versions), "version", "versions"))
+	checked = append(checked, output.Plural(uint64(v.Revisions), "revision", "revisions"), output.Plural(uint64(v.Versions), "version", "versions"))
 	if v.Remotes > 0 {
-		checked = append(checked, plural(uint64(v.Remotes), "backup", "backups"))
+		checked = append(checked, output.Plural(uint64(v.Remotes), "backup", "backups"))
 	}
 	line("checked %s", strings.Join(checked, ", "))
 	if v.Restarting {
 		line("stopped early to rebuild this machine's metadata, without checking any backups or accepted shares")
 	}
 	if v.Changed > 0 {
-		line("skipped %s being modified", plural(uint64(v.Changed), "file", "files"))
+		line("skipped %s being modified", output.Plural(uint64(v.Changed), "file", "files"))
 	}
 	if v.HeadersOnly > 0 {
 		line("checked only the commit headers of %s, because some versions are not on this machine",
-			plural(uint64(v.HeadersOnly), "revision", "revisions"))
+			output.Plural(uint64(v.HeadersOnly), "revision", "revisions"))
 	}
 	for _, e := range v.OnPeers {
-		versions := plural(uint64(e.Versions), "old version", "old versions")
+		versions := output.Plural(uint64(e.Versions), "old version", "old versions")
 		if e.Online {
 			line("skipped the content of %s from machine %s, which this machine does not keep", versions, e.Node)
 		} else {
@@ -179,25 +180,25 @@ func verifySummary(v api.VerifyResult) string {
 	}
 	for _, r := range v.OtherRemotes {
 		if r.Online {
-			line("skipped backup %s; to check it, run `lockstep history verify` on %s", printable(r.Name), printable(r.Writer))
+			line("skipped backup %s; to check it, run `lockstep history verify` on %s", output.Printable(r.Name), output.Printable(r.Writer))
 		} else {
-			line("skipped backup %s on %s, which is offline", printable(r.Name), printable(r.Writer))
+			line("skipped backup %s on %s, which is offline", output.Printable(r.Name), output.Printable(r.Writer))
 		}
 	}
 	if v.InRemotes > 0 {
-		line("skipped the content of %s that a backup keeps", plural(uint64(v.InRemotes), "version", "versions"))
+		line("skipped the content of %s that a backup keeps", output.Plural(uint64(v.InRemotes), "version", "versions"))
 	}
 	if v.Abandoned > 0 {
 		line("no machine has the contents of %s, as permitted by history=thin --accept-loss",
-			plural(uint64(v.Abandoned), "old version", "old versions"))
+			output.Plural(uint64(v.Abandoned), "old version", "old versions"))
 	}
 	for _, u := range v.UnderReplicated {
-		line("%s: %s (%s) not yet confirmed on %s (see `lockstep status`); the oldest: %s", u.Folder, plural(uint64(u.Versions), "version", "versions"),
-			size(u.Bytes), plural(uint64(u.Copies), "keeper", "keepers"), printable(strings.Join(u.Oldest, ", ")))
+		line("%s: %s (%s) not yet confirmed on %s (see `lockstep status`); the oldest: %s", u.Folder, output.Plural(uint64(u.Versions), "version", "versions"),
+			output.Size(u.Bytes), output.Plural(uint64(u.Copies), "keeper", "keepers"), output.Printable(strings.Join(u.Oldest, ", ")))
 	}
 	for _, b := range v.Behind {
 		if b.Paths > 0 {
-			line("%s: %s not synced yet (not corruption; see `lockstep status`)", b.Folder, plural(uint64(b.Paths), "path", "paths"))
+			line("%s: %s not synced yet (not corruption; see `lockstep status`)", b.Folder, output.Plural(uint64(b.Paths), "path", "paths"))
 		} else {
 			line("%s: revision %d not synced yet (not corruption; see `lockstep status`)", b.Folder, b.Head)
 		}
@@ -213,18 +214,18 @@ func writeScrub(w *strings.Builder, s api.ScrubStatus) {
 	var text string
 	switch {
 	case s.Running:
-		text = fmt.Sprintf("integrity check running since %s: %d%%", formatTime(*s.Started), int(100*s.Progress))
+		text = fmt.Sprintf("integrity check running since %s: %d%%", output.Time(*s.Started), int(100*s.Progress))
 	case s.Last != nil:
-		text = "last integrity check: " + formatTime(*s.Last)
+		text = "last integrity check: " + output.Time(*s.Last)
 	}
 	if s.Problems > 0 {
-		text += fmt.Sprintf("; %s (run `lockstep history verify --repair`):", plural(uint64(s.Problems), "corrupt item", "corrupt items"))
+		text += fmt.Sprintf("; %s (run `lockstep history verify --repair`):", output.Plural(uint64(s.Problems), "corrupt item", "corrupt items"))
 	}
 	if text == "" {
 		return
 	}
-	wrap(w, "         ", 9, strings.TrimPrefix(text, "; "))
+	output.Wrap(w, "         ", 9, strings.TrimPrefix(text, "; "))
 	for _, p := range s.Found {
-		wrap(w, "           ", 13, problemSubject(p)+": "+oneLine(p.Message))
+		output.Wrap(w, "           ", 13, problemSubject(p)+": "+output.OneLine(p.Message))
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"runtime"
 
 	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/cli/output"
 )
 
 func newVersionCommand(a *app) *cobra.Command {
@@ -17,15 +19,15 @@ func newVersionCommand(a *app) *cobra.Command {
 }
 
 func runVersion(a *app) error {
-	if a.out.json {
-		return printJSON(a.out.stdout, struct {
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, struct {
 			Version string `json:"version"`
 			Go      string `json:"go"`
 			OS      string `json:"os"`
 			Arch    string `json:"arch"`
 		}{a.node.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH})
 	}
-	_, err := fmt.Fprintln(a.out.stdout, versionLine(a))
+	_, err := fmt.Fprintln(a.out.Stdout, versionLine(a))
 	return err
 }
 

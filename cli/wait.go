@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -80,39 +81,39 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 	if err != nil {
 		return err
 	}
-	stop := a.out.syncProgress(ctx, svc, "wait", r.Folder)
+	stop := syncProgress(ctx, a.out, svc, "wait", r.Folder)
 	res, err := api.OpWait.Call(ctx, svc, r)
 	stop()
 	if err != nil {
 		return err
 	}
 	if len(res.Warnings) > 0 {
-		fmt.Fprintln(a.out.stderr, "these paths are never synced:")
-		printPaths(a.out.stderr, res.Warnings)
+		fmt.Fprintln(a.out.Stderr, "these paths are never synced:")
+		printPaths(a.out.Stderr, res.Warnings)
 	}
 	for _, f := range res.Folders {
 		if len(f.Unsettled) > 0 {
-			fmt.Fprintln(a.out.stderr, "did not wait for these files; wait again once they are written:")
-			printPaths(a.out.stderr, f.Unsettled)
+			fmt.Fprintln(a.out.Stderr, "did not wait for these files; wait again once they are written:")
+			printPaths(a.out.Stderr, f.Unsettled)
 		}
 	}
 	if len(res.Disconnected) > 0 {
-		fmt.Fprintf(a.out.stderr, "stopped waiting for machines that went offline: %s\n", strings.Join(res.Disconnected, ", "))
+		fmt.Fprintf(a.out.Stderr, "stopped waiting for machines that went offline: %s\n", strings.Join(res.Disconnected, ", "))
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, res)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, res)
 	}
 	if len(res.Folders) == 0 {
-		fmt.Fprintln(a.out.stderr, "this machine has no folders; add one with `lockstep folder add PATH`")
+		fmt.Fprintln(a.out.Stderr, "this machine has no folders; add one with `lockstep folder add PATH`")
 	}
 	titles := titlesOf(ctx, svc)
 	for _, f := range res.Folders {
 		title := titles.of(f.Name)
-		if _, err := fmt.Fprintf(a.out.stdout, "%s: %s (%s)\n", title, waitOutcome(f, r.All), seconds(res.ElapsedS)); err != nil {
+		if _, err := fmt.Fprintf(a.out.Stdout, "%s: %s (%s)\n", title, waitOutcome(f, r.All), output.Seconds(res.ElapsedS)); err != nil {
 			return err
 		}
 		if f.Replication != nil {
-			fmt.Fprintf(a.out.stdout, "%s: %s\n", title, printable(f.Replication.Summary))
+			fmt.Fprintf(a.out.Stdout, "%s: %s\n", title, output.Printable(f.Replication.Summary))
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -37,8 +38,8 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	if a.out.json {
-		return printJSON(a.out.stdout, w)
+	if a.out.JSON {
+		return output.PrintJSON(a.out.Stdout, w)
 	}
 	now := a.env.now()
 	name, text := w.Folder+":"+w.Path, render.Text(summary.Path(w.WhyPath, now)...)
@@ -46,16 +47,16 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 	if wholeFolder {
 		text = w.Summary
 	}
-	fmt.Fprintf(a.out.stdout, "%s  %s\n", printable(name), printable(text))
+	fmt.Fprintf(a.out.Stdout, "%s  %s\n", output.Printable(name), output.Printable(text))
 	for _, b := range w.WaitingPaths {
-		fmt.Fprintf(a.out.stdout, "  %s  %s\n", printable(b.Path), printable(render.Text(summary.Path(b, now)...)))
+		fmt.Fprintf(a.out.Stdout, "  %s  %s\n", output.Printable(b.Path), output.Printable(render.Text(summary.Path(b, now)...)))
 	}
 	if more := w.Waiting - len(w.WaitingPaths); more > 0 {
-		fmt.Fprintf(a.out.stdout, "  and %s more\n", count(uint64(more)))
+		fmt.Fprintf(a.out.Stdout, "  and %s more\n", output.Count(uint64(more)))
 	}
 	for _, r := range w.PeerReasons {
 		if wholeFolder && r.Is(reason.PathOnPeer) { // the summary has the other reasons
-			fmt.Fprintf(a.out.stdout, "  %s\n", printable(render.Text(r)))
+			fmt.Fprintf(a.out.Stdout, "  %s\n", output.Printable(render.Text(r)))
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package cli
+package prompt
 
 import (
 	"os"
@@ -13,8 +13,8 @@ func TestEndOfInputEndsTheQuestionsLine(t *testing.T) {
 	}
 	defer empty.Close()
 	var shown strings.Builder
-	p := prompter{stdin: empty, stderr: &shown}
-	yes, err := p.askYesNo(t.Context(), "Really?")
+	p := Asker{Stdin: empty, Stderr: &shown}
+	yes, err := p.AskYesNo(t.Context(), "Really?")
 	if yes || err != nil || shown.String() != "Really? [y/N] \n" {
 		t.Errorf("got %v and %v after showing %q", yes, err, shown.String())
 	}

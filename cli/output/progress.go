@@ -1,4 +1,4 @@
-package cli
+package output
 
 import (
 	"bytes"
@@ -14,53 +14,53 @@ import (
 )
 
 const (
-	// progressDelay is how long an operation runs before its progress appears.
-	progressDelay = 500 * time.Millisecond
+	// ProgressDelay is how long an operation runs before its progress appears.
+	ProgressDelay = 500 * time.Millisecond
 	// rateWindow is the period over which the rate is averaged.
 	rateWindow = 10 * time.Second
 	// fileWeight is the cost of one file in bytes, so that the bar also moves for small files.
 	fileWeight = 64 << 10
 )
 
-// position describes how far an operation has come. Totals are 0 if they are unknown.
-type position struct {
-	bytes, totalBytes int64
-	files, totalFiles uint64
-	detail            string
+// Position describes how far an operation has come. Totals are 0 if they are unknown.
+type Position struct {
+	Bytes, TotalBytes int64
+	Files, TotalFiles uint64
+	Detail            string
 }
 
 // work combines bytes and files into one measure.
-func (p position) work() (done, total int64) {
-	return p.bytes + int64(p.files)*fileWeight, p.totalBytes + int64(p.totalFiles)*fileWeight
+func (p Position) work() (done, total int64) {
+	return p.Bytes + int64(p.Files)*fileWeight, p.TotalBytes + int64(p.TotalFiles)*fileWeight
 }
 
 type progressSample struct {
-	position
+	Position
 	elapsed time.Duration
 }
 
-// progress shows an operation's progress on stderr: a bar if the total is known, and a spinner
+// Progress shows an operation's progress on stderr: a bar if the total is known, and a spinner
 // otherwise. It is safe for concurrent use. Only one may run at a time, and until it is stopped,
-// all other output must go through statusLine.above.
-type progress struct {
+// all other output must go through Printer.Results or Printer.Messages.
+type Progress struct {
 	label        string
 	bar, spinner mpb.BarFiller
-	stop         func() // erases the display; may be called more than once
+	stop         func()
 
 	mu      sync.Mutex
-	at      position
+	at      Position
 	samples []progressSample // one per frame, covering rateWindow
 }
 
-func newProgress(label string) *progress {
-	return &progress{label: label, bar: mpb.BarStyle().Build(), spinner: mpb.SpinnerStyle("|", "/", "-", `\`).Build(), stop: func() {}}
+func newProgress(label string) *Progress {
+	return &Progress{label: label, bar: mpb.BarStyle().Build(), spinner: mpb.SpinnerStyle("|", "/", "-", `\`).Build(), stop: func() {}}
 }
 
-// showsProgress reports whether progress is displayed. In a pipeline, another program such as a
+// ShowsProgress reports whether progress is displayed. In a pipeline, another program such as a
 // pager or ssh may be using the terminal.
-func (p *printer) showsProgress() bool {
-	out, _ := p.stdout.(*os.File)
-	return !p.json && p.terminal(p.stderr) && !isPipe(out) && !isPipe(p.stdin)
+func (p *Printer) ShowsProgress() bool {
+	out, _ := p.Stdout.(*os.File)
+	return !p.JSON && p.IsTerminal(p.Stderr) && !isPipe(out) && !isPipe(p.Stdin)
 }
 
 // isPipe reports whether f, which may be nil, is a pipe or a socket.
@@ -69,15 +69,15 @@ func isPipe(f *os.File) bool {
 	return err == nil && st.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0
 }
 
-// progress starts reporting the progress of an operation. The caller must call stop.
-func (p *printer) progress(label string) *progress {
+// StartProgress starts reporting the progress of an operation. The caller must call Stop.
+func (p *Printer) StartProgress(label string) *Progress {
 	bar := newProgress(label)
-	if !p.showsProgress() {
+	if !p.ShowsProgress() {
 		return bar
 	}
 	start, delay := time.Now(), make(chan any)
-	time.AfterFunc(progressDelay, func() { close(delay) })
-	display := mpb.New(mpb.WithConsoleWriter(&console{tty: p.stderr.(*os.File), line: &p.line}), mpb.WithRenderDelay(delay))
+	time.AfterFunc(ProgressDelay, func() { close(delay) })
+	display := mpb.New(mpb.WithConsoleWriter(&console{tty: p.Stderr.(*os.File), line: &p.line}), mpb.WithRenderDelay(delay))
 	_, _ = display.Add(0, mpb.BarFillerFunc(func(w io.Writer, s decor.Statistics) error { // fails only after Shutdown
 		_, err := io.WriteString(w, bar.frame(time.Since(start), s.AvailableWidth))
 		return err
@@ -89,27 +89,31 @@ func (p *printer) progress(label string) *progress {
 	return bar
 }
 
-func (p *progress) set(at position) {
+// Stop erases the display. It may be called more than once.
+func (p *Progress) Stop() { p.stop() }
+
+// Set records how far the operation has come.
+func (p *Progress) Set(at Position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.at = at
 }
 
 // Write counts b as completed bytes.
-func (p *progress) Write(b []byte) (int, error) {
+func (p *Progress) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.at.bytes += int64(len(b))
+	p.at.Bytes += int64(len(b))
 	return len(b), nil
 }
 
 // sample returns the current position and the one at the start of the rate window.
-func (p *progress) sample(elapsed time.Duration) (now, then progressSample) {
+func (p *Progress) sample(elapsed time.Duration) (now, then progressSample) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now = progressSample{p.at, elapsed}
 	done, _ := now.work()
-	restarted := len(p.samples) > 0 && now.bytes < p.samples[len(p.samples)-1].bytes
+	restarted := len(p.samples) > 0 && now.Bytes < p.samples[len(p.samples)-1].Bytes
 	if done == 0 || restarted {
 		p.samples = nil
 	}
@@ -122,15 +126,15 @@ func (p *progress) sample(elapsed time.Duration) (now, then progressSample) {
 
 // frame renders the display in at most width columns. The least important parts come last, and
 // are omitted if they do not fit.
-func (p *progress) frame(elapsed time.Duration, width int) string {
+func (p *Progress) frame(elapsed time.Duration, width int) string {
 	now, then := p.sample(elapsed)
 	done, total := now.work()
 	before, _ := then.work()
 	var line, left, rate, amount string
 	if span := (elapsed - then.elapsed).Seconds(); span >= 1 && done > before {
-		rate = size(int64(float64(now.bytes-then.bytes)/span)) + "/s"
+		rate = Size(int64(float64(now.Bytes-then.Bytes)/span)) + "/s"
 		if s := span * float64(total-done) / float64(done-before); s > 0 && s < 1e8 { // must fit a Duration
-			left = seconds(float64(int64(s)+1)) + " left"
+			left = Seconds(float64(int64(s)+1)) + " left"
 		}
 	}
 	if done < total {
@@ -139,11 +143,11 @@ func (p *progress) frame(elapsed time.Duration, width int) string {
 		if n := min(width-len(line)-textWidth, maxBar); n >= minBar {
 			line += " " + fill(p.bar, decor.Statistics{AvailableWidth: n, Current: done, Total: total})
 		}
-		amount = size(now.bytes) + " of " + size(now.totalBytes)
+		amount = Size(now.Bytes) + " of " + Size(now.TotalBytes)
 	} else { // the total is unknown or was underestimated, or the operation is finishing
 		line = fmt.Sprintf("%s %s %s", p.label, fill(p.spinner, decor.Statistics{AvailableWidth: 1}), elapsed.Truncate(time.Second))
-		if now.bytes > 0 {
-			amount = size(now.bytes)
+		if now.Bytes > 0 {
+			amount = Size(now.Bytes)
 		}
 	}
 	for _, part := range []string{left, rate, amount} {
@@ -152,10 +156,10 @@ func (p *progress) frame(elapsed time.Duration, width int) string {
 		}
 	}
 	const minDetail = 14
-	if now.detail != "" && len(line)+minDetail <= width {
-		line += "  " + printable(now.detail)
+	if now.Detail != "" && len(line)+minDetail <= width {
+		line += "  " + Printable(now.Detail)
 	}
-	return truncateRight(line, width)
+	return Truncate(line, width)
 }
 
 func fill(f mpb.BarFiller, s decor.Statistics) string {
@@ -177,7 +181,7 @@ func (*console) IsTerminal() bool { return true }
 
 // GetTermSize implements mpb.ConsoleWriter. It leaves room for "^C", so that the line never wraps.
 func (c *console) GetTermSize() (width, height int, err error) {
-	return max(terminalWidth(c.tty)-3, 1), 1, nil
+	return max(TerminalWidth(c.tty)-3, 1), 1, nil
 }
 
 // Flush implements mpb.ConsoleWriter.
@@ -200,7 +204,7 @@ func (l *statusLine) show(tty *os.File, text []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.shown = nil
-	if !backgroundJob(tty) {
+	if !InBackground(tty) {
 		fmt.Fprintf(tty, "%s%s", eraseLine, text)
 		l.shown = tty
 	}
@@ -225,4 +229,11 @@ func (w aboveWriter) Write(b []byte) (int, error) {
 		w.line.shown = nil
 	}
 	return w.w.Write(b)
+}
+
+// Advance returns the position of a download that has left bytes to go. The daemon reports no
+// total, so the largest amount seen so far stands in for it.
+func (p Position) Advance(detail string, left int64) Position {
+	total := max(p.TotalBytes, left)
+	return Position{Bytes: total - left, TotalBytes: total, Detail: detail}
 }

@@ -1,4 +1,4 @@
-package cli
+package prompt
 
 import (
 	"bufio"
@@ -10,38 +10,37 @@ import (
 	"strings"
 
 	"golang.org/x/term"
-)
 
-// tokenHelp is part of the help of each command that takes a token.
-const tokenHelp = `Other users of this machine can see a command's arguments. If TOKEN is "-", it is
-read from standard input instead, or asked for on a terminal.`
+	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
 
 // maxTokenInput is the number of bytes of standard input in which a token must end.
 const maxTokenInput = 64 << 10
 
-// token returns arg, unless that is "-". It then reads the token from standard input.
-func (p *prompter) token(ctx context.Context, arg string) (string, error) {
+// Token returns arg, unless that is "-". It then reads the token from standard input.
+func (p *Asker) Token(ctx context.Context, arg string) (string, error) {
 	if arg != "-" {
 		return arg, nil
 	}
 	var line []byte
 	var err error
 	switch {
-	case p.stdin == nil:
-	case !term.IsTerminal(int(p.stdin.Fd())):
-		line, err = readFirstLine(ctx, p.stdin)
+	case p.Stdin == nil:
+	case !term.IsTerminal(int(p.Stdin.Fd())):
+		line, err = readFirstLine(ctx, p.Stdin)
 		p.returnToTerminal()
-	case backgroundJob(p.stdin):
-		return "", badUsage("a background job cannot ask for the token; run the command in the foreground")
+	case output.InBackground(p.Stdin):
+		return "", api.Errorf(api.CodeUsage, "a background job cannot ask for the token; run the command in the foreground")
 	default:
-		line, err = p.askSecret(ctx, "Paste the token (it is not shown): ")
+		line, err = p.AskSecret(ctx, "Paste the token (it is not shown): ")
 	}
 	if err != nil && err != io.EOF {
 		return "", fmt.Errorf("read the token: %w", err)
 	}
 	token := strings.TrimSpace(string(line))
 	if token == "" {
-		return "", badUsage(`no token was given on standard input; paste it, or pipe it into the command`)
+		return "", api.Errorf(api.CodeUsage, `no token was given on standard input; paste it, or pipe it into the command`)
 	}
 	return token, nil
 }
@@ -68,12 +67,12 @@ func readFirstLine(ctx context.Context, r io.Reader) ([]byte, error) {
 
 // returnToTerminal takes later answers from the terminal, if there is one. Someone who pipes in a token
 // must still be asked before files are shared.
-func (p *prompter) returnToTerminal() {
+func (p *Asker) returnToTerminal() {
 	name := "/dev/tty"
 	if runtime.GOOS == "windows" {
 		name = "CONIN$"
 	}
 	if terminal, err := os.OpenFile(name, os.O_RDWR, 0); err == nil {
-		p.stdin = terminal
+		p.Stdin = terminal
 	}
 }
