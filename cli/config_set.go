@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/cli/service"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/node"
@@ -151,7 +152,7 @@ func withSettingsHint(err error) error {
 // checkOwnHome keeps root from leaving files in home that its owner's daemon cannot read.
 func checkOwnHome(home string) error {
 	info, err := os.Stat(node.Paths(home).Node)
-	if err == nil && ownerID(info) != os.Geteuid() {
+	if err == nil && service.OwnerID(info) != os.Geteuid() {
 		return fmt.Errorf("the machine in %s belongs to another user; run the command as that user", home)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 // withoutFailpoint lists the functions that need no failpoint, grouped by reason.
 var withoutFailpoint = map[string][]string{
 	"touches only Lockstep's own files": {
-		"openCrashLog", "runCommit", "mergeWithTool", "write", "disable",
+		"openCrashLog", "runCommit", "mergeWithTool", "write",
 	},
 	"never replaces an existing entry": {"ensureFolder", "writeManPages"},
 }

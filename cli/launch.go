@@ -84,14 +84,11 @@ func startInBackground(
 // tryService reports whether it has started the machine's service. After a failure, runDetached shows the cause.
 func tryService(ctx context.Context, a *app, home string) bool {
 	starter := newAutostarter(a, home)
-	if starter.optedOut() || !hasNode(home) {
+	if starter.OptedOut() || !hasNode(home) {
 		return false
 	}
-	service, canInstall := starter.service(ctx)
-	if !canInstall || !service.systemd() || !service.enabled(ctx) {
-		return false
-	}
-	return service.systemctl(ctx, "start") == nil && waitForDaemon(ctx, a, home) == nil
+	svc, canInstall := starter.Service(ctx)
+	return canInstall && svc.StartIfEnabled(ctx) && waitForDaemon(ctx, a, home) == nil
 }
 
 // startTray starts `lockstep service tray`, which exits if the machine has one already.

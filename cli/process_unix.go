@@ -26,9 +26,6 @@ func closeInheritedOnExec() {
 // terminate tells p to exit.
 func terminate(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
 
-// ownerID returns the user ID of a file's owner.
-func ownerID(st fs.FileInfo) int { return int(st.Sys().(*syscall.Stat_t).Uid) }
-
 // replaceProcess runs program in place of this process, and returns only if that fails. The process ID stays
 // the same, so a service manager, a container or a shell sees no exit.
 func replaceProcess(program string, args []string, _ bool) error {

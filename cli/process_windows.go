@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"io/fs"
 	"os"
 	"os/exec"
 	"syscall"
@@ -19,9 +18,6 @@ func closeInheritedOnExec() {}
 
 // terminate kills p, because a process without a console cannot be interrupted.
 func terminate(p *os.Process) error { return p.Kill() }
-
-// ownerID returns -1, as os.Geteuid does.
-func ownerID(fs.FileInfo) int { return -1 }
 
 // replaceProcess hands over to program, after which this process must exit. Windows cannot replace a process,
 // so one in the foreground waits for its successor, to keep the console.

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/cli/service"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/shell"
@@ -42,7 +43,7 @@ It takes its flags from a line OPTIONS="..." in /etc/default/lockstep-relay.`,
 			}
 			o.Log = slog.New(slog.NewTextHandler(a.out.Stderr, nil))
 			o.Ready = func(access node.RelayAccess) error {
-				if err := notifySystemd(a.env.getenv("NOTIFY_SOCKET"), "READY=1"); err != nil {
+				if err := service.Notify(a.env.getenv("NOTIFY_SOCKET"), "READY=1"); err != nil {
 					o.Log.Warn("failed to notify systemd of readiness", "err", err)
 				}
 				return printRelayAccess(a.out, access)

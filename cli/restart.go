@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kardianos/service"
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/cli/service"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -119,7 +119,7 @@ func startAfresh(ctx context.Context, a *app, home string) error {
 		return err
 	}
 	// An error means that there is no service for this machine that could be started from here.
-	if s, err := findService(ctx, a.env, serviceOptions{}); err == nil && s.installed {
+	if s, err := service.Find(ctx, a.env.getenv, home, service.AnyScope); err == nil && s.Installed {
 		return restartService(ctx, a, s)
 	}
 	if err := checkOwnHome(home); err != nil {
@@ -131,15 +131,11 @@ func startAfresh(ctx context.Context, a *app, home string) error {
 	return runDetached(ctx, a.daemon, home, daemonOptions{}, func(context.Context) error { return nil })
 }
 
-func restartService(ctx context.Context, a *app, s *nodeService) error {
-	if err := s.checkPrivileges(); err != nil {
+func restartService(ctx context.Context, a *app, s *service.Instance) error {
+	if err := s.CheckPrivileges(); err != nil {
 		return err
 	}
-	svc, err := service.New(nil, s.config())
-	if err != nil {
-		return err
-	}
-	return startService(ctx, a, svc, s.home)
+	return startService(ctx, a, s)
 }
 
 // errRestartRequested is the cause of a shutdown that `lockstep restart` asked for.

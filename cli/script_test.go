@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kardianos/service"
+	kardianos "github.com/kardianos/service"
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
@@ -58,7 +58,7 @@ func TestScripts(t *testing.T) {
 				return signal.Ignored(syscall.SIGHUP), nil
 			}
 			if cond == "systemd" {
-				return service.Platform() == "linux-systemd", nil
+				return kardianos.Platform() == "linux-systemd", nil
 			}
 			if cond != "extended" {
 				return false, fmt.Errorf("unknown condition %q", cond)

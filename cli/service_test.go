@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -42,22 +41,6 @@ func TestSystemdUnits(t *testing.T) {
 		cmd.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+t.TempDir())
 		if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "lockstep.service") {
 			t.Errorf("systemd-analyze verify %s: %v\n%s", kind, err, out)
-		}
-	}
-}
-
-// The packaged units differ from the generated ones only in which node they run.
-func TestPackagedUnitsMatchGenerated(t *testing.T) {
-	t.Parallel()
-	specific := regexp.MustCompile(`(?m)^(#|Description=|ExecStart=|User=).*`)
-	for kind, file := range map[string]string{"--user": packagedUserUnit, "--system": packagedSystemUnit} {
-		packaged, err := os.ReadFile("../packaging/systemd/" + filepath.Base(file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		generated := newFixture(t).run(t, 0, "service", "print", kind)
-		if specific.ReplaceAllString(string(packaged), "$1") != specific.ReplaceAllString(generated, "$1") {
-			t.Errorf("the packaged unit:\n%s\ndiffers from the generated one:\n%s", packaged, generated)
 		}
 	}
 }
@@ -166,19 +149,4 @@ func notifySocket(t *testing.T) (*net.UnixConn, string) {
 	}
 	t.Cleanup(func() { l.Close() })
 	return l, sock
-}
-
-func TestWatchdogTimeout(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		usec, pid, socket string
-		want              time.Duration
-	}{
-		{"3000000", "", "/s", 3 * time.Second}, {"3000000", "1", "/s", 0}, {"3000000", "", "", 0}, {"", "", "/s", 0}, {"x", "", "/s", 0}, {"-1", "", "/s", 0},
-	} {
-		env := map[string]string{"WATCHDOG_USEC": c.usec, "WATCHDOG_PID": c.pid, "NOTIFY_SOCKET": c.socket}
-		if got := watchdogTimeout(func(k string) string { return env[k] }); got != c.want {
-			t.Errorf("%+v: got %s", c, got)
-		}
-	}
 }

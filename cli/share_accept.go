@@ -119,7 +119,7 @@ func (c *shareAcceptor) setUp(ctx context.Context) error {
 		return err
 	}
 	c.app.out.Notice("set up this machine; home directory: " + c.home)
-	c.autostart, err = newAutostarter(c.app, c.home).offer(ctx)
+	c.autostart, err = offerAutostart(ctx, c.app, c.home)
 	return err
 }
 
@@ -150,7 +150,7 @@ func (c *shareAcceptor) accept(ctx context.Context) error {
 	output.Wrap(&sb, "", 2, res.Name+": "+c.firstSync(ctx, res.Name))
 	if c.started {
 		sb.WriteString("running in the background; see `lockstep status`, and stop with `lockstep stop`\n")
-		sb.WriteString(output.Printable(newAutostarter(c.app, c.home).finishSetUp(ctx, c.autostart)) + "\n")
+		sb.WriteString(output.Printable(finishAutostart(ctx, c.app, c.home, c.autostart)) + "\n")
 	}
 	_, err = fmt.Fprint(w, sb.String())
 	return err

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/cli/output"
+	"github.com/lockstep-sync/lockstep/cli/service"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -244,8 +245,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	} else if !hasNode(home) {
 		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep up PATH`", home) //nolint:staticcheck // It starts with a name.
 	}
-	starter := newAutostarter(a, home)
-	if err := starter.takeOver(parent); err != nil {
+	if err := takeOver(parent, a, home); err != nil {
 		return fmt.Errorf("take over from the running daemon: %w", err)
 	}
 	signaled := parent
@@ -274,7 +274,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		return a.node.Run(ctx, node.RunOptions{
 			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly, AwaitSetUp: o.awaitSetUp,
 			ShareCommand: shareCommand(a.node.Program, o, set), Restart: restart,
-			Autostart:     starter.handle,
+			Autostart:     newAutostarter(a, home).Handle,
 			FollowMetered: true,
 			Desktop:       usesDesktop,
 			Ready: func(addr string) {
@@ -290,10 +290,10 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 			return nil
 		}
 		socket := a.env.getenv("NOTIFY_SOCKET")
-		if err := notifySystemd(socket, "READY=1"); err != nil {
+		if err := service.Notify(socket, "READY=1"); err != nil {
 			log.Warn("failed to notify systemd of readiness", "err", err)
 		}
-		g.Go(func() error { watchdog(ctx, a, home, log); return nil })
+		g.Go(func() error { service.Watchdog(ctx, a.env.getenv, a.daemon.serviceAt(home), log); return nil })
 		if ready != nil {
 			if err := ready(ctx); err != nil {
 				return err
@@ -302,7 +302,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		select {
 		case <-ctx.Done():
 			if !isRestarting() { // systemd would kill the successor for not having stopped.
-				_ = notifySystemd(socket, "STOPPING=1") // best effort
+				_ = service.Notify(socket, "STOPPING=1") // best effort
 			}
 		case <-ended:
 		}

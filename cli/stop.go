@@ -87,3 +87,11 @@ func stopDaemon(ctx context.Context, home string) (res api.StopResult, _ error) 
 		}
 	}
 }
+
+func stopIfRunning(ctx context.Context, home string) error {
+	_, err := stopDaemon(ctx, home)
+	if api.CodeOf(err) == api.CodeNotRunning {
+		return nil
+	}
+	return err
+}

@@ -161,7 +161,7 @@ func (u *upCommand) run(ctx context.Context) error {
 		return err
 	}
 	if u.state.isNew {
-		wanted, err := newAutostarter(u.app, u.state.home).offer(ctx)
+		wanted, err := offerAutostart(ctx, u.app, u.state.home)
 		if err != nil {
 			return err
 		}
@@ -182,8 +182,8 @@ func (u *upCommand) run(ctx context.Context) error {
 // runAsService starts the daemon as a service if that is possible, and otherwise detaches it.
 func (u *upCommand) runAsService(ctx context.Context) error {
 	u.state.detached = true
-	if service, canInstall := newAutostarter(u.app, u.state.home).service(ctx); canInstall {
-		_ = service.enable(ctx) // finishSetUp tries again, and reports a failure.
+	if svc, canInstall := newAutostarter(u.app, u.state.home).Service(ctx); canInstall {
+		_ = svc.Enable(ctx) // finishAutostart tries again, and reports a failure.
 	}
 	u.state.service = tryService(ctx, u.app, u.state.home)
 	if u.state.service {
@@ -361,7 +361,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 		return err
 	}
 	if u.state.detached { // This follows the server, which must start without a login.
-		rep.autostart = newAutostarter(u.app, u.state.home).finishSetUp(ctx, u.state.autostart)
+		rep.autostart = finishAutostart(ctx, u.app, u.state.home, u.state.autostart)
 	}
 	if err := rep.printOtherFolders(ctx, u.app, u.svc); err != nil {
 		return err

@@ -64,6 +64,8 @@ var layers = []rule{
 	{prefix: "cli/prompt", tests: true, forbid: []string{"cli", "daemon", "github.com/spf13/cobra"},
 		allow:  []string{"cli/output", "daemon/api"},
 		reason: "asking a question needs only the terminal and the API's error codes"},
+	{prefix: "cli/service", tests: true, forbid: []string{"cli", "github.com/spf13/cobra"}, allow: []string{"cli/autostart"},
+		reason: "managing the service prints nothing and asks no questions"},
 	{prefix: "daemon/client", forbid: []string{"meta", "chunks", "watcher"},
 		reason: "a client may run in another process than the daemon"},
 	{prefix: "cli/lockstep", forbid: []string{"daemon", "internal"},

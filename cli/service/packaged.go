@@ -1,13 +1,11 @@
-package cli
+package service
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/user"
 	"path/filepath"
 	"strconv"
-	"strings"
 )
 
 // These paths match packaging/nfpm.yaml and the units in packaging/systemd.
@@ -21,29 +19,29 @@ const (
 // packagedService returns the unit that a package provides for the current user or, if system is
 // true, for the owner of home. It returns nil if there is none. The unit always runs that user's
 // default node, which need not be the one in home. It counts as installed if it is enabled or active.
-func packagedService(ctx context.Context, env *environment, home string, system bool) *nodeService {
-	s := &nodeService{manager: "systemd", name: "lockstep", packaged: true, system: system, file: packagedUserUnit}
-	dir := env.getenv("HOME")
+func packagedService(ctx context.Context, getenv func(string) string, home string, system bool) *Instance {
+	s := &Instance{Manager: "systemd", name: "lockstep", packaged: true, system: system, File: packagedUserUnit}
+	dir := getenv("HOME")
 	if system {
 		st, err := os.Stat(home)
 		if err != nil {
 			return nil
 		}
-		owner, err := user.LookupId(strconv.Itoa(ownerID(st)))
+		owner, err := user.LookupId(strconv.Itoa(OwnerID(st)))
 		if err != nil {
 			return nil
 		}
 		s.name = "lockstep@" + owner.Username
-		s.file = packagedSystemUnit
+		s.File = packagedSystemUnit
 		dir = owner.HomeDir
 	}
-	if _, err := os.Stat(s.file); err != nil {
+	if _, err := os.Stat(s.File); err != nil {
 		return nil
 	}
-	if s.home = filepath.Join(dir, packagedHome); isSameFile(s.home, home) {
-		s.home = home
+	if s.Home = filepath.Join(dir, packagedHome); isSameFile(s.Home, home) {
+		s.Home = home
 	}
-	s.installed = s.systemctl(ctx, "is-enabled") == nil || s.systemctl(ctx, "is-active") == nil
+	s.Installed = s.systemctl(ctx, "is-enabled") == nil || s.systemctl(ctx, "is-active") == nil
 	return s
 }
 
@@ -57,13 +55,4 @@ func isSameFile(a, b string) bool {
 	x, errX := os.Stat(a)
 	y, errY := os.Stat(b)
 	return errX == nil && errY == nil && os.SameFile(x, y)
-}
-
-// systemctl runs a command such as "enable" on the service's unit.
-func (s *nodeService) systemctl(ctx context.Context, command string) error {
-	out, err := systemdCommand(ctx, "systemctl", "--"+s.scope(), command, s.name+".service").CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("systemctl %s %s: %w: %s", command, s.name, err, strings.TrimSpace(string(out)))
-	}
-	return nil
 }
