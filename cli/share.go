@@ -523,7 +523,7 @@ func contactLabel(online bool, last time.Time) string {
 	return formatMinute(last)
 }
 
-// formatMinute is like formatTime without the seconds.
+// formatMinute is like output.Time without the seconds.
 func formatMinute(t time.Time) string {
 	if t.IsZero() {
 		return "-"
