@@ -161,7 +161,7 @@ type Kind interface{ Code() Code }
 // Code returns c, so that a Code is a Kind.
 func (c Code) Code() Code { return c }
 
-// Func0 makes a reason that has no data. Func1 to Func5 make one from that many values. Go has no type for a function
+// Func0 makes a reason that has no data. Func1 to Func4 make one from that many values. Go has no type for a function
 // with any number of parameters, so each has a type and a define function of its own.
 type Func0 func() *Reason
 
@@ -235,27 +235,6 @@ func define4[A, B, C, D any](code Code, p1 param[A], p2 param[B], p3 param[C], p
 		p2.set(r, b)
 		p3.set(r, c)
 		p4.set(r, d)
-		return r
-	}
-}
-
-// Func5 is like Func0, for a reason with five parameters.
-type Func5[A, B, C, D, E any] func(A, B, C, D, E) *Reason
-
-// Code returns the code of the reasons that f makes.
-func (f Func5[A, B, C, D, E]) Code() Code {
-	return f(zero[A](), zero[B](), zero[C](), zero[D](), zero[E]()).Code
-}
-
-func define5[A, B, C, D, E any](code Code, p1 param[A], p2 param[B], p3 param[C], p4 param[D], p5 param[E], m Message) Func5[A, B, C, D, E] {
-	register(code, m, p1.placeholder, p2.placeholder, p3.placeholder, p4.placeholder, p5.placeholder)
-	return func(a A, b B, c C, d D, e E) *Reason {
-		r := New(code)
-		p1.set(r, a)
-		p2.set(r, b)
-		p3.set(r, c)
-		p4.set(r, d)
-		p5.set(r, e)
 		return r
 	}
 }

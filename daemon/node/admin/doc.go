@@ -1,4 +1,4 @@
-// Package shareadmin implements the commands that remove members, change their settings,
+// Package admin implements the commands that remove members, change their settings,
 // transfer leadership and recover a cluster.
 //
 // Peers refuse a member's connections as soon as its removal is committed, so

@@ -14,7 +14,7 @@ func TestProblemsNameOnlyOwnFolders(t *testing.T) {
 		reason.UrgentAlert("taxes", nil),
 		reason.FolderProblem("docs", halted),
 		reason.FolderProblem("docs", reason.PathsBlocked(0)),
-		&reason.Reason{Code: reason.Corruption.Code(), Detail: "taxes"},
+		{Code: reason.Corruption.Code(), Detail: "taxes"},
 	}, []Folder{{Name: "docs"}})
 	want := []Problem{
 		{Message: "docs is not in sync on all of your computers.", Hint: hintOpenOnComputer},
