@@ -45,11 +45,11 @@ func newBackupGroup(a *app, name string) *cobra.Command {
 USB disk, on an SFTP server or in an S3-compatible bucket. The machine on which
 you add it keeps it up to date, and encrypts everything before storing it there.`,
 	}
-	cmd.AddCommand(newRemoteAddCommand(a), newRemoteRmCommand(a), newBackupTestCommand(a), newRemoteRecoverCommand(a), &cobra.Command{
+	cmd.AddCommand(newBackupAddCommand(a), newBackupRmCommand(a), newBackupTestCommand(a), newBackupRecoverCommand(a), &cobra.Command{
 		Use:   "ls",
 		Short: "List the backups and their state",
 		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return runRemoteLs(cmd.Context(), a) },
+		RunE:  func(cmd *cobra.Command, _ []string) error { return runBackupLs(cmd.Context(), a) },
 	})
 	return requireSubcommand(cmd)
 }
@@ -85,7 +85,7 @@ func runBackupTest(ctx context.Context, a *app, name, keyFile string) error {
 		return err
 	}
 	bar := a.out.StartProgress("testing the backup")
-	res, err := api.OpRemoteTest.Call(ctx, svc, api.RemoteTestRequest{Name: name, Key: key})
+	res, err := api.OpBackupTest.Call(ctx, svc, api.BackupTestRequest{Name: name, Key: key})
 	bar.Stop()
 	if err != nil {
 		return err

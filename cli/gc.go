@@ -88,7 +88,7 @@ func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (
 	for _, x := range preview.Retention {
 		fmt.Fprintf(&text, "%s: would prune %s without keeping a checkpoint\n", x.Folder, output.Plural(x.Pruned, "revision", "revisions"))
 	}
-	for _, name := range preview.Remotes {
+	for _, name := range preview.Backups {
 		fmt.Fprintf(&text, "backup %s would lose all of its old snapshots\n", name)
 	}
 	fmt.Fprintf(&text, "would free %s\n", output.Size(preview.Freed))
@@ -169,7 +169,7 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 			return err
 		}
 	}
-	for _, name := range res.Remotes {
+	for _, name := range res.Backups {
 		if _, err := fmt.Fprintf(a.out.Stdout, expired, name); err != nil {
 			return err
 		}

@@ -151,7 +151,7 @@ func printCheckpointVersions(w io.Writer, res api.PurgeResult) error {
 	return printPurgePaths(w, res.CheckpointList, res.CheckpointPaths)
 }
 
-// printRemaining says which machines and remotes hold content that was purged or, in a dry run, would be.
+// printRemaining says which machines and backups hold content that was purged or, in a dry run, would be.
 func printRemaining(w io.Writer, r api.Remaining, dryRun bool) error {
 	var b strings.Builder
 	if dryRun {
@@ -174,7 +174,7 @@ func holderList(holders []api.Holder) string {
 	var items []string
 	for _, h := range holders {
 		name := output.Printable(h.Name)
-		if h.Bucket {
+		if h.Backup {
 			name = "backup " + name
 		}
 		note := string(h.State)

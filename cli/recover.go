@@ -117,7 +117,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		if res.Suspended, err = offerShares(ctx, a, svc); err != nil {
 			return err
 		}
-		if res.LostRemotes, err = offerRemotes(ctx, a, svc, res.LostRemotes); err != nil {
+		if res.LostBackups, err = offerBackups(ctx, a, svc, res.LostBackups); err != nil {
 			return err
 		}
 	}
@@ -152,8 +152,8 @@ func printRecoveryAdvice(w io.Writer, res api.RecoverResult) error {
 	if res.DryRun || len(res.Others) == 0 {
 		return nil
 	}
-	for _, remote := range res.LostRemotes {
-		writeParagraph(w, "%s", render.Text(summary.LostRemote(remote)))
+	for _, backup := range res.LostBackups {
+		writeParagraph(w, "%s", render.Text(summary.LostBackup(backup)))
 	}
 	advice := "an excluded machine can rejoin if it comes back; use `lockstep machine rm NAME` to prevent that\n" +
 		"a server rejoins as an ordinary machine; `lockstep machine set NAME server=true` makes it the server again"

@@ -54,9 +54,9 @@ func confirmRecovery(ctx context.Context, a *app, svc api.Service) (mayBeStolen 
 	if len(plan.Suspended) > 0 {
 		writeParagraph(w, "All shares will be suspended, and you can then resume each.")
 	}
-	for _, remote := range plan.LostRemotes {
+	for _, backup := range plan.LostBackups {
 		writeParagraph(w, "If %s received files while it was alone, the backup %s may have them. "+
-			"You get them back when you reconnect it, in the last step.", remote.Writer, remote.Name)
+			"You get them back when you reconnect it, in the last step.", backup.Writer, backup.Name)
 	}
 	answer, err := a.prompt.AskText(ctx, fmt.Sprintf("If %s is gone for good, type its name:", plan.Lost))
 	if err != nil {
@@ -105,22 +105,22 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 	return left, nil
 }
 
-// offerRemotes asks for the location and keys of each lost remote, and returns those that the user skips.
-func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostRemote) ([]api.LostRemote, error) {
-	var skipped []api.LostRemote
-	for _, remote := range lost {
+// offerBackups asks for the location and keys of each lost backup, and returns those that the user skips.
+func offerBackups(ctx context.Context, a *app, svc api.Service, lost []api.LostBackup) ([]api.LostBackup, error) {
+	var skipped []api.LostBackup
+	for _, backup := range lost {
 		writeParagraph(a.prompt.Stderr, "%s kept the backup %s. This machine can continue it.",
-			remote.Writer, remote.Name)
+			backup.Writer, backup.Name)
 		for {
 			location, err := askLocation(ctx, a, "Its directory or URL (leave empty to skip):")
 			if err != nil {
 				return nil, err
 			}
 			if location == "" {
-				skipped = append(skipped, remote)
+				skipped = append(skipped, backup)
 				break
 			}
-			err = reconnectRemote(ctx, a, svc, api.RemoteAddRequest{Name: remote.Name, URL: location})
+			err = reconnectBackup(ctx, a, svc, api.BackupAddRequest{Name: backup.Name, URL: location})
 			if err == nil {
 				break
 			}
@@ -131,7 +131,7 @@ func offerRemotes(ctx context.Context, a *app, svc api.Service, lost []api.LostR
 }
 
 // askAccess asks for the credentials and the recovery key of the backup that r locates.
-func askAccess(ctx context.Context, a *app, r *api.RemoteAddRequest) (err error) {
+func askAccess(ctx context.Context, a *app, r *api.BackupAddRequest) (err error) {
 	if err := resolveLocation(a.env, r); err != nil {
 		return err
 	}
@@ -145,13 +145,13 @@ func askAccess(ctx context.Context, a *app, r *api.RemoteAddRequest) (err error)
 	return err
 }
 
-// reconnectRemote asks for the keys of the remote that r names and locates, and makes this machine its writer.
-func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteAddRequest) error {
+// reconnectBackup asks for the keys of the backup that r names and locates, and makes this machine its writer.
+func reconnectBackup(ctx context.Context, a *app, svc api.Service, r api.BackupAddRequest) error {
 	if err := askAccess(ctx, a, &r); err != nil {
 		return err
 	}
 	progress := a.out.StartProgress("checking the backup, and fetching any newer files")
-	res, err := api.OpRemoteReconnect.Call(ctx, svc, r)
+	res, err := api.OpBackupReconnect.Call(ctx, svc, r)
 	progress.Stop()
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func reconnectRemote(ctx context.Context, a *app, svc api.Service, r api.RemoteA
 	return err
 }
 
-// writeRescued says where the files are that only a remote had.
+// writeRescued says where the files are that only a backup had.
 func writeRescued(w io.Writer, rescued []api.Rescued) {
 	for _, r := range rescued {
 		if r.Files > 0 {
@@ -179,7 +179,7 @@ func writeRescued(w io.Writer, rescued []api.Rescued) {
 }
 
 // askBucketAccess asks for the S3 settings that r lacks.
-func askBucketAccess(ctx context.Context, a *app, r *api.RemoteAddRequest) (err error) {
+func askBucketAccess(ctx context.Context, a *app, r *api.BackupAddRequest) (err error) {
 	if r.Endpoint == "" {
 		if r.Endpoint, err = a.prompt.AskText(ctx, "URL of the S3 server (leave empty for AWS):"); err != nil {
 			return err

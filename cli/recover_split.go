@@ -57,19 +57,19 @@ func recoverEmptyHome(ctx context.Context, a *app) error {
 		"and recover on that one. If all are gone, your backup brings everything back.")
 	var o node.RecoverOptions
 	var err error
-	if o.Remote.URL, err = askLocation(ctx, a, "The backup's directory or URL (leave empty to stop):"); err != nil {
+	if o.Backup.URL, err = askLocation(ctx, a, "The backup's directory or URL (leave empty to stop):"); err != nil {
 		return err
 	}
-	if o.Remote.URL == "" {
+	if o.Backup.URL == "" {
 		return notSetUp
 	}
-	if err := askAccess(ctx, a, &o.Remote); err != nil {
+	if err := askAccess(ctx, a, &o.Backup); err != nil {
 		return err
 	}
 	if o.To, err = askLocation(ctx, a, "Directory for the folders (leave empty to put each where it was):"); err != nil {
 		return err
 	}
-	return runRemoteRecover(ctx, a, o)
+	return runBackupRecover(ctx, a, o)
 }
 
 // askLocation asks for a path or a URL. It expands a leading ~, as a shell would have.

@@ -19,7 +19,7 @@ func findRecoveryKey(text string) string {
 	return recoveryKeyPattern.FindString(strings.ToUpper(withoutSpaces))
 }
 
-// recoveryKey reads a bucket's key from a file, the environment or the terminal. It is never an
+// recoveryKey reads a backup's key from a file, the environment or the terminal. It is never an
 // argument, because other users can see those.
 func recoveryKey(ctx context.Context, a *app, file string) (key string, err error) {
 	text := []byte(a.env.getenv("LOCKSTEP_RECOVERY_KEY"))

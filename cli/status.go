@@ -218,7 +218,7 @@ func showStatus(out *output.Printer, st api.Status) error {
 	return err
 }
 
-// writeMachines describes this machine, the cluster, its members and its remotes.
+// writeMachines describes this machine, the cluster, its members and its backups.
 func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	fmt.Fprintf(w, "machine  %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
 		output.Seconds(st.Node.UptimeS), st.Node.Version)
@@ -247,8 +247,8 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	for _, n := range st.Notices {
 		output.Wrap(w, "         ", 9, output.OneLine(n))
 	}
-	for _, remote := range st.LostRemotes {
-		output.Wrap(w, "         ", 9, output.OneLine(render.Text(summary.LostRemote(remote))))
+	for _, backup := range st.LostBackups {
+		output.Wrap(w, "         ", 9, output.OneLine(render.Text(summary.LostBackup(backup))))
 	}
 	if lacksBackup(st) {
 		output.Wrap(w, "         ", 9, "no backup; add one with `lockstep backup add`")
@@ -262,9 +262,9 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	if err := writeNodes(w, st.Cluster.Nodes, tableStyle{colour: colour, brief: isExchanging(st)}); err != nil {
 		return err
 	}
-	if len(st.Remotes) > 0 {
+	if len(st.Backups) > 0 {
 		fmt.Fprintln(w)
-		if err := writeRemotes(w, st.Remotes); err != nil {
+		if err := writeBackups(w, st.Backups); err != nil {
 			return err
 		}
 	}

@@ -104,7 +104,7 @@ func writeLosses(w *strings.Builder, s api.Space) {
 	}
 	for _, loss := range s.Losses {
 		name := output.Printable(loss.Machine)
-		if loss.Remote {
+		if loss.Backup {
 			name = "the backup " + name
 		}
 		fmt.Fprintf(w, "losing %s would lose %s\n", name, loss.Summary)

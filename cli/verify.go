@@ -52,7 +52,7 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 		return err
 	}
 	doc := verifyJSON{Found: []api.VerifyProblem{}}
-	unrepairedInRemotes := 0
+	unrepairedInBackups := 0
 	bar := a.out.StartProgress("verify")
 	doc.VerifyResult, err = api.OpVerify.Call(ctx, svc, r, func(it api.VerifyItem) error {
 		if p := it.Progress; p != nil {
@@ -61,8 +61,8 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 		if it.Problem == nil {
 			return nil
 		}
-		if it.Problem.Part == api.PartRemote && !it.Problem.Repaired {
-			unrepairedInRemotes++
+		if it.Problem.Part == api.PartBackup && !it.Problem.Repaired {
+			unrepairedInBackups++
 		}
 		if a.out.JSON {
 			doc.Found = append(doc.Found, *it.Problem)
@@ -83,11 +83,11 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 	if err != nil {
 		return err
 	}
-	return verifyOutcome(doc.VerifyResult, unrepairedInRemotes, r.Repair)
+	return verifyOutcome(doc.VerifyResult, unrepairedInBackups, r.Repair)
 }
 
 // verifyOutcome returns an error if problems were found or, with repair, if any remain.
-func verifyOutcome(v api.VerifyResult, unrepairedInRemotes int, repair bool) error {
+func verifyOutcome(v api.VerifyResult, unrepairedInBackups int, repair bool) error {
 	switch {
 	case v.Problems == 0, repair && v.Unrepaired == 0:
 		return nil
@@ -97,7 +97,7 @@ func verifyOutcome(v api.VerifyResult, unrepairedInRemotes int, repair bool) err
 		return api.Errorf(api.CodeProblems, "verify: %s found and already repaired", output.Plural(uint64(v.Problems), "problem", "problems"))
 	}
 	hint := "run `lockstep history verify --repair`"
-	if v.Unrepaired == unrepairedInRemotes { // The daemon repairs remotes without being asked.
+	if v.Unrepaired == unrepairedInBackups { // The daemon repairs backups without being asked.
 		hint = "verify again when `lockstep backup ls` shows that the backup is current"
 	}
 	return api.Errorf(api.CodeProblems, "verify: %s found", output.Plural(uint64(v.Problems), "problem", "problems")).WithHint("%s", hint)
@@ -106,7 +106,7 @@ func verifyOutcome(v api.VerifyResult, unrepairedInRemotes int, repair bool) err
 // problemSubject names the object of a problem, as PATH@REV if possible.
 func problemSubject(p api.VerifyProblem) string {
 	part := p.Part
-	if part == api.PartRemote {
+	if part == api.PartBackup {
 		part = "backup"
 	}
 	s := p.Pack
@@ -130,7 +130,7 @@ func verifyText(p api.VerifyProblem, colour bool) string {
 	word, paint := "corrupt  ", output.Red
 	if p.Repaired {
 		word, paint = "repaired ", output.Green
-	} else if p.Part == api.PartRemote { // It may only be unreachable.
+	} else if p.Part == api.PartBackup { // It may only be unreachable.
 		word = "problem  "
 	}
 	if colour {
@@ -153,8 +153,8 @@ func verifySummary(v api.VerifyResult) string {
 		checked = append(checked, fmt.Sprintf("%s (%s)", output.Plural(uint64(v.Packs), "pack", "packs"), output.Plural(uint64(v.Objects), "object", "objects")))
 	}
 	checked = append(checked, output.Plural(uint64(v.Revisions), "revision", "revisions"), output.Plural(uint64(v.Versions), "version", "versions"))
-	if v.Remotes > 0 {
-		checked = append(checked, output.Plural(uint64(v.Remotes), "backup", "backups"))
+	if v.Backups > 0 {
+		checked = append(checked, output.Plural(uint64(v.Backups), "backup", "backups"))
 	}
 	line("checked %s", strings.Join(checked, ", "))
 	if v.Restarting {
@@ -178,15 +178,15 @@ func verifySummary(v api.VerifyResult) string {
 	for _, name := range v.Unplugged {
 		line("skipped backup %s, whose disk is not plugged in", name)
 	}
-	for _, r := range v.OtherRemotes {
+	for _, r := range v.OtherBackups {
 		if r.Online {
 			line("skipped backup %s; to check it, run `lockstep history verify` on %s", output.Printable(r.Name), output.Printable(r.Writer))
 		} else {
 			line("skipped backup %s on %s, which is offline", output.Printable(r.Name), output.Printable(r.Writer))
 		}
 	}
-	if v.InRemotes > 0 {
-		line("skipped the content of %s that a backup keeps", output.Plural(uint64(v.InRemotes), "version", "versions"))
+	if v.InBackups > 0 {
+		line("skipped the content of %s that a backup keeps", output.Plural(uint64(v.InBackups), "version", "versions"))
 	}
 	if v.Abandoned > 0 {
 		line("no machine has the contents of %s, as permitted by history=thin --accept-loss",

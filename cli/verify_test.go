@@ -62,11 +62,11 @@ func TestVerify(t *testing.T) {
 	w.run(t, 5, "verify")
 }
 
-func TestVerifyRecommendsNoRepairForRemote(t *testing.T) {
+func TestVerifyRecommendsNoRepairForBackup(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	api.OpVerify.Handle(w.fake, func(_ context.Context, _ api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
-		problem := api.VerifyProblem{Part: api.PartRemote, Pack: "offsite", Message: "an object is corrupt"}
+		problem := api.VerifyProblem{Part: api.PartBackup, Pack: "offsite", Message: "an object is corrupt"}
 		return api.VerifyResult{Problems: 1, Unrepaired: 1}, emit(api.VerifyItem{Problem: &problem})
 	})
 	w.run(t, 5, "verify")
@@ -83,10 +83,10 @@ func TestVerifySaysThatItStoppedEarly(t *testing.T) {
 	}
 }
 
-func TestVerifyNamesRemotesOfOtherMachines(t *testing.T) {
+func TestVerifyNamesBackupsOfOtherMachines(t *testing.T) {
 	t.Parallel()
-	others := []api.VerifyRemote{{Name: "usb", Writer: "nas", Online: true}, {Name: "cloud", Writer: "pi"}}
-	got := verifySummary(api.VerifyResult{OtherRemotes: others})
+	others := []api.VerifyBackup{{Name: "usb", Writer: "nas", Online: true}, {Name: "cloud", Writer: "pi"}}
+	got := verifySummary(api.VerifyResult{OtherBackups: others})
 	for _, want := range []string{"skipped backup usb", "`lockstep history verify` on nas", "cloud on pi, which is offline"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %s", want, got)

@@ -49,7 +49,7 @@ type Action struct {
 	AuthorName string    `json:"author_name,omitempty"`
 	Folder     id.Folder `json:"folder,omitzero"`
 	FolderName string    `json:"folder_name,omitempty"`
-	// Node is the member or bucket that the action is about.
+	// Node is the member or backup that the action is about.
 	Node     id.Node `json:"node,omitzero"`
 	NodeName string  `json:"node_name,omitempty"`
 	// Path is what the user asked to purge, and Versions is how many versions the command lists.

@@ -92,7 +92,7 @@ func (v KeeperView) Replication() (Replication, error) {
 	}
 	if n, ok := ParseCopies(folder.Options[OptionCopies]); ok {
 		r.Copies = n
-	} else if len(members) == 1 && !slices.ContainsFunc(r.Keepers, command.Keeper.IsBucket) {
+	} else if len(members) == 1 && !slices.ContainsFunc(r.Keepers, command.Keeper.IsBackup) {
 		r.Copies = 1
 	} else if server, ok := r.SufficientServer(); ok && r.Auto {
 		r.Copies = 1
@@ -130,14 +130,14 @@ func (w keeperWriter) keeperCmd(e logEntry, c command.KeeperCmd) (Outcome, error
 		k = command.Keeper{ID: c.Keeper.ID, Writer: e.env.Node}
 		voidWatermark(&k, e.time)
 	}
-	bucketWithMemberID := member && k.IsBucket()
-	ownedByAuthor := k.Writer == e.env.Node && !bucketWithMemberID
+	backupWithMemberID := member && k.IsBackup()
+	ownedByAuthor := k.Writer == e.env.Node && !backupWithMemberID
 	switch {
 	case k.ID.IsZero():
 		return refused("no such keeper"), nil
 	case isWriterOnly(c.Op) && !ownedByAuthor:
 		return refused("the keeper belongs to another node"), nil
-	case c.Op == command.KeeperClaim && k.IsBucket() && !member:
+	case c.Op == command.KeeperClaim && k.IsBackup() && !member:
 		k.Writer = e.env.Node
 		c.Op = command.KeeperVoid
 	case c.Op == command.KeeperDrop:
@@ -164,12 +164,12 @@ func (w keeperWriter) keeperCmd(e logEntry, c command.KeeperCmd) (Outcome, error
 func changeKeeper(k *command.Keeper, op command.KeeperOp, arg command.Keeper, r Replication, now int64) string {
 	switch op {
 	case command.KeeperOffer:
-		named := k.IsBucket() || arg.Name != ""
+		named := k.IsBackup() || arg.Name != ""
 		invalidName := named && id.CheckName(arg.Name) != nil
 		if arg.Offer > command.OfferFull || invalidName {
 			return "invalid offer or bucket name"
 		}
-		k.Removable = arg.Removable && k.IsBucket()
+		k.Removable = arg.Removable && k.IsBackup()
 		k.Name = arg.Name
 		k.Offer = arg.Offer
 		k.NoRoom = arg.NoRoom

@@ -93,13 +93,13 @@ func TestRemovableDiskIsNoCopy(t *testing.T) {
 
 func TestClaimBucket(t *testing.T) {
 	t.Parallel()
-	w, bucket := keptWorld(t), id.Node{0xb0}
-	w.must(w.keeper(nodeA, command.KeeperOffer, command.Keeper{ID: bucket, Name: "s3", Offer: command.OfferFull}))
+	w, backup := keptWorld(t), id.Node{0xb0}
+	w.must(w.keeper(nodeA, command.KeeperOffer, command.Keeper{ID: backup, Name: "s3", Offer: command.OfferFull}))
 	w.must(w.keeper(nodeA, command.KeeperAdvance, command.Keeper{
-		ID: bucket, Epoch: w.replication().Keeper(bucket).Epoch, Watermark: 3,
+		ID: backup, Epoch: w.replication().Keeper(backup).Epoch, Watermark: 3,
 	}))
-	w.must(w.keeper(nodeB, command.KeeperClaim, command.Keeper{ID: bucket}))
-	k := w.replication().Keeper(bucket)
+	w.must(w.keeper(nodeB, command.KeeperClaim, command.Keeper{ID: backup}))
+	k := w.replication().Keeper(backup)
 	w.equal("writer and watermark", []any{k.Writer, k.Watermark}, []any{nodeB, id.Revision(0)})
 	w.equal("the former writer", w.keeper(nodeA, command.KeeperAdvance, k).Kind, Refused)
 	w.equal("claiming a member", w.keeper(nodeB, command.KeeperClaim, command.Keeper{ID: nodeA}).Kind, Refused)

@@ -16,12 +16,12 @@ const (
 	MaxCopies    = maxMembers
 )
 
-// DefaultCopies applies if OptionCopies is not set, except to a single node without a bucket.
+// DefaultCopies applies if OptionCopies is not set, except to a single node without a backup.
 const DefaultCopies = 2
 
 // Replication describes who stores a folder's history. Its methods do no I/O.
 type Replication struct {
-	// Copies is the minimum number of keepers. The default is 2, or 1 for a single node without a bucket.
+	// Copies is the minimum number of keepers. The default is 2, or 1 for a single node without a backup.
 	Copies int
 	// Auto is true for CopiesAuto. Copies is then the default, or 1 if there is a SoleServer.
 	Auto bool
@@ -90,7 +90,7 @@ func (r Replication) Expected() int {
 	return DefaultCopies
 }
 
-// Keeper returns the record of a member or bucket, or the zero Keeper.
+// Keeper returns the record of a member or backup, or the zero Keeper.
 func (r Replication) Keeper(n id.Node) command.Keeper {
 	if i := slices.IndexFunc(r.Keepers, func(k command.Keeper) bool { return k.ID == n }); i >= 0 {
 		return r.Keepers[i]

@@ -39,9 +39,9 @@ var (
 		Summary: "Make this node the only member of its cluster",
 		Web:     true,
 	})
-	// OpRemoteReconnect is OpRemoteAdd for one of Status.LostRemotes. It needs the recovery key, so it
+	// OpBackupReconnect is OpBackupAdd for one of Status.LostBackups. It needs the recovery key, so it
 	// cannot start a new backup by mistake, or redirect one that is in use.
-	OpRemoteReconnect = unary[RemoteAddRequest, RemoteAddResult](Operation{
+	OpBackupReconnect = unary[BackupAddRequest, BackupAddResult](Operation{
 		Name: "remote/reconnect", Timeout: storeTimeout,
 		Summary: "Take over a backup whose machine was lost",
 		Web:     true,
@@ -174,15 +174,15 @@ type RecoverResult struct {
 	Lost        string   `json:"lost,omitempty"`
 	// Relay lists what remains to be done on the relay if the others are removed.
 	Relay []*reason.Reason `json:"relay,omitempty"`
-	// LostRemotes lists the remotes whose writers do not follow.
-	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
+	// LostBackups lists the backups whose writers do not follow.
+	LostBackups []LostBackup `json:"lost_remotes,omitempty"`
 	// PublicURL is where a machine that does not follow served links and logins, if one did.
 	PublicURL string `json:"public_url,omitempty"`
 }
 
-// LostRemote is a remote that a recovery or a restore leaves without a writer. Only that machine knew its location
+// LostBackup is a backup that a recovery or a restore leaves without a writer. Only that machine knew its location
 // and keys.
-type LostRemote struct {
+type LostBackup struct {
 	Name   string `json:"name"`
 	Writer string `json:"writer"`
 }

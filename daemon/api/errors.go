@@ -198,8 +198,8 @@ func convert(err error) *Error {
 // remediedByClients lists the failures that name themselves as the cause, so that a client can offer the remedy.
 var remediedByClients = []reason.Code{
 	reason.UpgradeUnfinished.Code(), reason.NoTrustedSite.Code(),
-	reason.RemoteDenied.Code(), reason.RemoteLoginFailed.Code(), reason.RemoteHostChanged.Code(), reason.RemoteExists.Code(), reason.RemoteHasOnlyCopy.Code(),
-	reason.RemoteAhead.Code(), reason.BucketOfOtherCluster.Code(), reason.BucketUnusable.Code(),
+	reason.BackupDenied.Code(), reason.BackupLoginFailed.Code(), reason.BackupHostChanged.Code(), reason.BackupExists.Code(), reason.BackupHasOnlyCopy.Code(),
+	reason.BackupAhead.Code(), reason.BackupOfOtherCluster.Code(), reason.BackupUnusable.Code(),
 	reason.RecoverDenied.Code(), reason.RecoverNoDirectory.Code(), reason.RecoverClusterExists.Code(),
 }
 

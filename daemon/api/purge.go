@@ -8,7 +8,7 @@ import (
 
 // Operations that destroy history, and restore folders that are not destroyed yet.
 var (
-	// OpPurge returns once the purge is committed. Nodes and buckets then erase the data in the
+	// OpPurge returns once the purge is committed. Nodes and backups then erase the data in the
 	// background.
 	OpPurge = unary[PurgeRequest, PurgeResult](Operation{
 		Name: "purge", Timeout: scanTimeout,
@@ -100,7 +100,7 @@ type Purge struct {
 	Revision uint64 `json:"revision"`
 	// Erased is true once this node has erased the data from its own disks.
 	Erased bool `json:"erased"`
-	// ErasedEverywhere is true once all of the cluster's machines and buckets have confirmed that.
+	// ErasedEverywhere is true once all of the cluster's machines and backups have confirmed that.
 	ErasedEverywhere bool `json:"erased_everywhere"`
 	Remaining
 	// Destroyed is true for a whole folder. Time and Node then describe its removal.
@@ -136,13 +136,13 @@ type RemovedFolder struct {
 
 // Remaining says where purged or destroyed content is not erased yet.
 type Remaining struct {
-	// Holders lists the cluster's machines and buckets that have not confirmed the erasure.
+	// Holders lists the cluster's machines and backups that have not confirmed the erasure.
 	Holders []Holder `json:"holders,omitzero"`
 	// Advice says how to erase the content sooner. It is empty if nobody delays that.
 	Advice string `json:"advice,omitempty"`
 }
 
-// HolderState says why a machine or bucket may still have purged content.
+// HolderState says why a machine or backup may still have purged content.
 type HolderState string
 
 // Holder states.
@@ -152,11 +152,11 @@ const (
 	HolderOffline HolderState = "offline" // it cannot be reached
 )
 
-// Holder is a machine or bucket that may still have purged content.
+// Holder is a machine or backup that may still have purged content.
 type Holder struct {
 	Name   string `json:"name"`
-	Bucket bool   `json:"bucket"`
-	// Machine is where a command can erase the content: the holder itself, or the bucket's writer.
+	Backup bool   `json:"bucket"`
+	// Machine is where a command can erase the content: the holder itself, or the backup's writer.
 	Machine string      `json:"machine"`
 	State   HolderState `json:"state"`
 	// Until is when the holder expects to erase the content, by its own clock. It is zero if that is unknown.

@@ -21,10 +21,10 @@ type Replication struct {
 	Summary string           `json:"summary"`
 }
 
-// Keeper is a node or bucket that stores a folder's history.
+// Keeper is a node or backup that stores a folder's history.
 type Keeper struct {
 	Name   string `json:"name"`
-	Bucket bool   `json:"bucket"`
+	Backup bool   `json:"bucket"`
 	// Revision is the revision up to which the keeper holds every retained version.
 	Revision uint64 `json:"revision"`
 }

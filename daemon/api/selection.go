@@ -45,7 +45,7 @@ type FolderFreeResult struct {
 	Files        int   `json:"files"`
 	Bytes        int64 `json:"bytes"`
 	HistoryBytes int64 `json:"history_bytes"`
-	// Holders names the other machines and the buckets that hold the folder's history. Copies is how
+	// Holders names the other machines and the backups that hold the folder's history. Copies is how
 	// many there should be.
 	Holders []string `json:"holders"`
 	Copies  int      `json:"copies"`

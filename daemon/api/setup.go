@@ -37,7 +37,7 @@ var (
 // SetUpRecoverRequest sets a machine up from a backup, which it then continues.
 type SetUpRecoverRequest struct {
 	// Backup has the location, the credentials and the recovery key. Its name is ignored.
-	Backup RemoteAddRequest `json:"backup"`
+	Backup BackupAddRequest `json:"backup"`
 	// Name is the name of this machine. The default is that of the machine that made the backup.
 	Name string `json:"name,omitempty"`
 	// To is the directory that gets one subdirectory per folder. Without it, the folders get their former paths.

@@ -45,9 +45,9 @@ type Status struct {
 	Node    NodeStatus     `json:"node"`
 	Cluster ClusterStatus  `json:"cluster"`
 	Folders []FolderStatus `json:"folders"`
-	Remotes []Remote       `json:"remotes,omitempty"`
-	// LostRemotes lists the remotes that nobody has written since this node recovered the cluster or was restored.
-	LostRemotes []LostRemote `json:"lost_remotes,omitempty"`
+	Backups []Backup       `json:"remotes,omitempty"`
+	// LostBackups lists the backups that nobody has written since this node recovered the cluster or was restored.
+	LostBackups []LostBackup `json:"lost_remotes,omitempty"`
 	// Unsubscribed names the cluster's folders that this node does not sync.
 	Unsubscribed []string `json:"unsubscribed"`
 	// UnsubscribedTitles maps those names, and the names of removed folders, to Folder.Title if there is one.
@@ -133,7 +133,7 @@ type ClusterStatus struct {
 	Split *reason.Reason `json:"split,omitempty"`
 	// Following is set while this node is about to rejoin by itself. Its nodes have recovered the cluster.
 	Following *reason.Reason `json:"following,omitempty"`
-	// Superseded names the remote from which a newer cluster was recovered without this node.
+	// Superseded names the backup from which a newer cluster was recovered without this node.
 	Superseded string `json:"superseded,omitempty"`
 	// Halted is true if the node has stopped syncing. Reasons says why.
 	Halted bool `json:"halted,omitempty"`
@@ -321,7 +321,7 @@ type LostFile struct {
 // Transfer is a file that is being sent or received.
 type Transfer struct {
 	Path string `json:"path"` // for display
-	// Node is the name of the member or bucket at the other end.
+	// Node is the name of the member or backup at the other end.
 	Node    string `json:"node"`
 	Sending bool   `json:"sending"`
 	// History is true if a version is being copied in the background, and not to a folder's directory.

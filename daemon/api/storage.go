@@ -110,10 +110,10 @@ type SpaceAdvice struct {
 // Loss is what could no longer be read if one machine were destroyed. It leaves out ignored files.
 type Loss struct {
 	Machine string `json:"machine"`
-	// Remote is true if Machine names a remote. One is listed only if it has the only copy of something.
-	Remote bool `json:"remote,omitempty"`
-	// NeedsRemotes names the remotes without which more would be lost.
-	NeedsRemotes []string `json:"needs_remotes,omitempty"`
+	// Backup is true if Machine names a backup. One is listed only if it has the only copy of something.
+	Backup bool `json:"remote,omitempty"`
+	// NeedsBackups names the backups without which more would be lost.
+	NeedsBackups []string `json:"needs_remotes,omitempty"`
 	// Files counts current files, and Versions the different contents of older versions and deleted files.
 	// The sizes are before deduplication.
 	Files        int   `json:"files"`
@@ -242,7 +242,7 @@ type GCRequest struct {
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// DestroyRemoved first destroys all removed folders, on every node.
 	DestroyRemoved bool `json:"destroy_removed,omitempty"`
-	// Now drops this node's checkpoints, and the old snapshots in its buckets, so that what they hold is freed too.
+	// Now drops this node's checkpoints, and the old snapshots in its backups, so that what they hold is freed too.
 	Now bool `json:"now,omitempty"`
 	// Plan, if set, is from a dry run with Now. The request fails if the checkpoints have changed since.
 	Plan string `json:"plan,omitempty"`
@@ -254,8 +254,8 @@ type GCResult struct {
 	// Retention lists the folders that were pruned before collection. The totals below include
 	// the effect of pruning.
 	Retention []RetentionResult `json:"retention"`
-	// Remotes names the buckets that give up their old snapshots, in the background, because of GCRequest.Now.
-	Remotes []string `json:"remotes,omitempty"`
+	// Backups names the backups that give up their old snapshots, in the background, because of GCRequest.Now.
+	Backups []string `json:"remotes,omitempty"`
 	// NotApplied lists the retention policies that could not be applied, for example for lack
 	// of a quorum.
 	NotApplied []NotApplied `json:"not_applied"`

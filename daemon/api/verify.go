@@ -38,7 +38,7 @@ const (
 	PartIndex   = "index"   // the chunk index or another local table
 	PartHistory = "history" // the hash chain
 	PartContent = "content" // the content that a version refers to
-	PartRemote  = "remote"  // a bucket; Pack is the remote's name
+	PartBackup  = "remote"  // a backup; Pack is the backup's name
 )
 
 // VerifyProblem describes corrupt or missing data.
@@ -64,7 +64,7 @@ type VerifyResult struct {
 	// Changed counts files that were skipped because they were being modified.
 	Changed   int `json:"changed"`
 	Packs     int `json:"packs"`
-	Remotes   int `json:"remotes,omitempty"`
+	Backups   int `json:"remotes,omitempty"`
 	Objects   int `json:"objects"`
 	Revisions int `json:"revisions"`
 	// HeadersOnly counts revisions for which only the header was verified, because some of
@@ -74,15 +74,15 @@ type VerifyResult struct {
 	// OnPeers counts, by member, the versions whose content is stored there but is incomplete
 	// on this node.
 	OnPeers []VerifyPeer `json:"on_peers"`
-	// Unplugged names the remotes that were skipped because their disks are not plugged in.
+	// Unplugged names the backups that were skipped because their disks are not plugged in.
 	Unplugged []string `json:"unplugged_remotes,omitempty"`
-	// OtherRemotes lists the remotes that were skipped because this node is not set up to write them.
-	OtherRemotes []VerifyRemote `json:"other_remotes,omitempty"`
+	// OtherBackups lists the backups that were skipped because this node is not set up to write them.
+	OtherBackups []VerifyBackup `json:"other_remotes,omitempty"`
 	// Restarting means that the node is stopping to replace corrupt metadata. That cancels the request,
-	// so remotes and accepted shares are not checked.
+	// so backups and accepted shares are not checked.
 	Restarting bool `json:"restarting,omitempty"`
-	// InRemotes counts the other incomplete versions, which a bucket holds.
-	InRemotes int `json:"in_remotes,omitempty"`
+	// InBackups counts the other incomplete versions, which a backup holds.
+	InBackups int `json:"in_remotes,omitempty"`
 	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.
 	Abandoned int `json:"abandoned,omitempty"`
 	// UnderReplicated lists the folders in which some versions have too few copies. That is not
@@ -95,11 +95,11 @@ type VerifyResult struct {
 	Unrepaired int            `json:"unrepaired"` // problems that were not repaired
 }
 
-// VerifyRemote names a remote and the member that can check it.
-type VerifyRemote struct {
+// VerifyBackup names a backup and the member that can check it.
+type VerifyBackup struct {
 	Name   string `json:"name"`
 	Writer string `json:"writer"`
-	Online bool   `json:"online"` // false if the writer is offline or no longer has the remote
+	Online bool   `json:"online"` // false if the writer is offline or no longer has the backup
 }
 
 // VerifyBehind describes a folder that is not up to date on this node.

@@ -44,7 +44,7 @@ type FatalError struct {
 	Err    error // may be nil
 	// RemoveOthers makes Recover remove the other members, so that they cannot return without an invite.
 	RemoveOthers bool
-	// Witness names the machine or remote whose history GiveWay continues.
+	// Witness names the machine or backup whose history GiveWay continues.
 	Witness string
 }
 
@@ -107,5 +107,5 @@ const RejoinNoticePeriod = 24 * time.Hour
 // RejoinNote is the key of the RejoinRecord in the local store.
 const RejoinNote = "rejoined"
 
-// SupersessionNote is the local note that says whether a recovery from a bucket has superseded the cluster.
+// SupersessionNote is the local note that says whether a recovery from a backup has superseded the cluster.
 const SupersessionNote = "supersession"

@@ -107,8 +107,8 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 	switch {
 	case len(offline) > 0: // Nothing is wrong with the chunks, so err would only distract.
 		return reason.Because(reason.ContentOnOfflineKeeper(offline, committer), reason.ContentUnavailable())
-	case slices.ContainsFunc(keepers, command.Keeper.IsBucket):
-		advice = reason.ContentInBucket(committer)
+	case slices.ContainsFunc(keepers, command.Keeper.IsBackup):
+		advice = reason.ContentInBackup(committer)
 	case author == s.members.Self():
 		advice = reason.AuthorIsSelf()
 	case !s.members.IsMember(author):

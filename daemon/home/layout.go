@@ -98,14 +98,14 @@ const (
 	RecoveringFile = "recovering"
 	// CopyFile exists while the node is halted because it is a copy of another machine.
 	CopyFile = "copy.json"
-	// RemotesFile lists the buckets that this node writes.
-	RemotesFile = "remotes.json"
-	// RemotesDir holds the local indexes of the buckets, which are caches.
-	RemotesDir = "remotes"
+	// BackupsFile lists the backups that this node writes.
+	BackupsFile = "remotes.json"
+	// BackupsDir holds the local indexes of the backups, which are caches.
+	BackupsDir = "remotes"
 	// SSHKeyFile is the private key for the SFTP servers that were set up in the web UI.
 	SSHKeyFile = "ssh-key"
-	// BucketRecoveryFile exists until a node that was recovered from a bucket has written its files.
-	BucketRecoveryFile = "bucket-recovery.json"
+	// BackupRecoveryFile exists until a node that was recovered from a backup has written its files.
+	BackupRecoveryFile = "bucket-recovery.json"
 	// PublicDir holds the settings, certificates and ACME accounts of the web site on the sync port.
 	PublicDir = "public"
 	// AlertsFile lists the destructive actions and mass rewrites that the node has noticed.

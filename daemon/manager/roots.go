@@ -132,7 +132,7 @@ func checkPlace(h home.Dir, root string, others []local.Folder) error {
 			return fmt.Errorf("the synced folder %s is inside %s; folders cannot be nested", mapping.Root, root)
 		}
 	}
-	if err := checkNoRemoteIn(h, root); err != nil {
+	if err := checkNoBackupIn(h, root); err != nil {
 		return err
 	}
 	// An ancestor may be synced by another node on this machine.
@@ -145,13 +145,13 @@ func checkPlace(h home.Dir, root string, others []local.Folder) error {
 	return nil
 }
 
-// checkNoRemoteIn fails if root contains a remote, which would then store its own files without end.
-func checkNoRemoteIn(h home.Dir, root string) error {
-	var remotes []struct{ Name, URL string }
-	if err := home.ReadJSON(h.Path(home.RemotesFile), &remotes); err != nil {
+// checkNoBackupIn fails if root contains a backup, which would then store its own files without end.
+func checkNoBackupIn(h home.Dir, root string) error {
+	var backups []struct{ Name, URL string }
+	if err := home.ReadJSON(h.Path(home.BackupsFile), &backups); err != nil {
 		return err
 	}
-	for _, r := range remotes {
+	for _, r := range backups {
 		if filepath.IsAbs(r.URL) && inside(resolveExisting(r.URL), root) {
 			return fmt.Errorf("%s contains the backup %s (%s); choose a separate directory", root, r.Name, r.URL)
 		}

@@ -26,7 +26,7 @@ func (n *node) api() api.Handlers {
 		Proposer: n.proposer, Folders: n.registry, Manager: n.manager, Addresses: n.addresses, Fail: n.failed.send,
 		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait, Relay: n.relay.Status,
 	})
-	storage := backup.Storage{Remotes: n.backups, Collector: n.purger, Verifier: n.scrubber}
+	storage := backup.Storage{Backups: n.backups, Collector: n.purger, Verifier: n.scrubber}
 	offloader := offload.New(offload.Options{
 		Machine: n.machine, Quorum: n.quorum, Folders: n.registry, Manager: n.manager, Keepers: n.keepers,
 		Collector: n.collector, Checkpoints: n.checkpoints, WaitError: n.waiter.WaitError,
@@ -106,11 +106,11 @@ func (n *node) api() api.Handlers {
 	api.OpGC.Handle(h, storage.GC)
 	api.OpVerify.Handle(h, storage.Verify)
 	api.OpArchiveMissed.Handle(h, n.alerts.ArchiveMissed)
-	api.OpRemoteAdd.Handle(h, recovery.AddRemote)
-	api.OpRemoteKey.Handle(h, n.backups.UnconfirmedKey)
-	api.OpRemoteConfirmKey.Handle(h, n.backups.ConfirmKey)
-	api.OpRemoteTest.Handle(h, n.backups.Test)
-	api.OpRemoteRemove.Handle(h, recovery.RemoveRemote)
+	api.OpBackupAdd.Handle(h, recovery.AddBackup)
+	api.OpBackupKey.Handle(h, n.backups.UnconfirmedKey)
+	api.OpBackupConfirmKey.Handle(h, n.backups.ConfirmKey)
+	api.OpBackupTest.Handle(h, n.backups.Test)
+	api.OpBackupRemove.Handle(h, recovery.RemoveBackup)
 
 	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)
 	api.OpInvite.Handle(h, n.diagnostics.AdviseInvite(n.admission.Invite))
@@ -127,7 +127,7 @@ func (n *node) api() api.Handlers {
 	api.OpRelayOff.Handle(h, n.relaySetting.Off)
 	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)
 	api.OpRecover.Handle(h, recovery.Recover)
-	api.OpRemoteReconnect.Handle(h, recovery.Reconnect)
+	api.OpBackupReconnect.Handle(h, recovery.Reconnect)
 	api.OpUpgradeFinish.Handle(h, n.upgrades.Finish)
 
 	api.OpShareAdd.Handle(h, n.diagnostics.AdviseShare(shares.Add))
@@ -173,10 +173,10 @@ func (d *daemon) handleProcess(h api.Handlers) {
 	api.OpAutostart.Handle(h, d.autostart)
 	api.OpMountsChanged.Handle(h, d.mountsChanged)
 	api.OpSetUpProgress.Handle(h, d.fromBackup.describe)
-	api.OpRemoteSSH.Handle(h, d.prepareSSH)
+	api.OpBackupSSH.Handle(h, d.prepareSSH)
 }
 
-func (d *daemon) prepareSSH(ctx context.Context, r api.RemoteSSHRequest) (api.RemoteSSHResult, error) {
+func (d *daemon) prepareSSH(ctx context.Context, r api.BackupSSHRequest) (api.BackupSSHResult, error) {
 	return backup.PrepareSSH(ctx, d.home, r)
 }
 

@@ -38,7 +38,7 @@ func newFolderLayer(
 		Members: network.members, Quorum: consensus.quorum, Peers: network.peers.Presence,
 		Objects: network.peers.Objects, Requests: network.peers.Requests, Proposer: consensus.proposer,
 		Folders: l.registry, Uptime: consensus.memberUptime, Log: env.log,
-		BucketsDown:  func() []id.Node { return handlers.backupsDown() },
+		BackupsDown:  func() []id.Node { return handlers.backupsDown() },
 		ConfirmOwner: env.role.confirmOwner,
 	})
 	l.exchange = exchange.New(exchange.Options{

@@ -31,7 +31,7 @@ func (b *backupRecovery) start(ctx context.Context, h home.Dir, r api.SetUpRecov
 		return api.Errorf(api.CodeUsage, "%q is not an absolute path", r.To)
 	}
 	options := recovery.RecoverOptions{
-		Home: string(h), Locked: true, Remote: r.Backup, Name: r.Name, To: string(r.To),
+		Home: string(h), Locked: true, Backup: r.Backup, Name: r.Name, To: string(r.To),
 		Progress: func(done, total int64) {
 			b.set(api.SetUpProgress{Running: true, Bytes: done, TotalBytes: total})
 		},

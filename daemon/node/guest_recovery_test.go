@@ -64,7 +64,7 @@ func (g *guestFixture) settings() guest.Settings {
 	return settings
 }
 
-// forgetKeys makes the owner's keys unknown to a stopped guest, as a recovery from a bucket does.
+// forgetKeys makes the owner's keys unknown to a stopped guest, as a recovery from a backup does.
 func (g *guestFixture) forgetKeys() {
 	settings := g.settings()
 	for i := range settings.Grant.Members {

@@ -17,12 +17,12 @@ type (
 	RecoverOptions = recovery.RecoverOptions
 )
 
-// SnapshotTimes lists the snapshots in a bucket. See [recovery.SnapshotTimes].
-func SnapshotTimes(ctx context.Context, r api.RemoteAddRequest) ([]time.Time, error) {
+// SnapshotTimes lists the snapshots in a backup. See [recovery.SnapshotTimes].
+func SnapshotTimes(ctx context.Context, r api.BackupAddRequest) ([]time.Time, error) {
 	return recovery.SnapshotTimes(ctx, r)
 }
 
-// Recover creates a node from a bucket. See [recovery.Recover].
+// Recover creates a node from a backup. See [recovery.Recover].
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	return recovery.Recover(ctx, o)
 }

@@ -37,15 +37,15 @@ func newStatusLayer(
 		Peers: network.peers.Presence, Objects: network.peers.Objects, Absence: consensus.absence,
 		Transport: network.transport, Addresses: network.addresses, Interruptions: status.NewInterruptions(),
 		Notice: notices.Cluster, Keepers: folders.keepers, Superseded: storage.backups.Superseded,
-		Standings: consensus.standings, Upgrades: consensus.upgrades, IsFullBucket: storage.backups.IsFull,
+		Standings: consensus.standings, Upgrades: consensus.upgrades, IsFullBackup: storage.backups.IsFull,
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: stores.machine, Local: stores.local, Folders: folders.registry,
 		Alerts: consensus.alerts.List, Share: env.role.share, Exchange: folders.exchange, Changes: env.changes,
-		Scrub: storage.scrubber.Status, Notices: notices.Storage, Remotes: storage.backups.List,
+		Scrub: storage.scrubber.Status, Notices: notices.Storage, Backups: storage.backups.List,
 		LacksRecords: storage.backups.LacksRecords, Home: string(env.home), CheckNetwork: network.discovery.Check,
 		CountConflicts: hist.conflicts.CountOpen,
-		LostRemotes:    newRecovery(env, stores, network, consensus, folders, storage).LostRemotes,
+		LostBackups:    newRecovery(env, stores, network, consensus, folders, storage).LostBackups,
 		Lost:           status.NewLostFinder(folders.keepers, network.peers.Presence.Last, network.members),
 	}
 	l.reporter = reporter
@@ -53,7 +53,7 @@ func newStatusLayer(
 	l.waiter = status.NewWaiter(reporter, folders.keepers.Flush, folders.exchange)
 	l.diagnostics = &status.Diagnostics{
 		Home: env.home, Process: process, Cluster: members, Machine: stores.machine, Folders: folders.registry,
-		Remotes: storage.backups.List, OftenAlone: consensus.uptime.OftenAlone, Chunks: stores.chunks,
+		Backups: storage.backups.List, OftenAlone: consensus.uptime.OftenAlone, Chunks: stores.chunks,
 		Public: sharing.public.Status, Autostart: d.autostart,
 	}
 	return l

@@ -78,7 +78,7 @@ func newStorageLayer(
 		Machine: stores.machine, Local: stores.local, Members: network.members, Quorum: consensus.quorum,
 		Proposer: consensus.proposer, Folders: folders.registry, Collector: l.collector, Keepers: folders.keepers,
 		Clock: consensus.clock, Checkpoints: stores.checkpoints, Log: env.log, Peers: network.peers.Presence,
-		Buckets: l.backups.States, ReadCache: l.readCache,
+		Backups: l.backups.States, ReadCache: l.readCache,
 	})
 
 	folders.handlers.cacheRoom = l.collector.CacheRoom

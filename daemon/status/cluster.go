@@ -41,9 +41,9 @@ type ClusterReporter struct {
 	Notice func() []*reason.Reason
 	// Superseded names the backup from which a newer cluster was recovered without this node, or returns "".
 	Superseded func() string
-	// IsFullBucket reports whether a keeper is a backup that has run out of room. The keeper's replicated record does
+	// IsFullBackup reports whether a keeper is a backup that has run out of room. The keeper's replicated record does
 	// not contain that fact.
-	IsFullBucket func(command.Keeper) bool
+	IsFullBackup func(command.Keeper) bool
 }
 
 // Nodes handles api.OpNodes.

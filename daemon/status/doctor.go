@@ -39,7 +39,7 @@ type Diagnostics struct {
 	Machine *meta.StateMachine
 	Folders Folders
 	Chunks  *chunks.Store
-	Remotes func() ([]api.Remote, error)
+	Backups func() ([]api.Backup, error)
 	// OftenAlone reports whether this node is nearly always on, but often has no quorum. See cluster.UptimeMeter.
 	OftenAlone func() bool
 	// Public handles api.OpPublicStatus.
@@ -80,7 +80,7 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 		return api.DoctorReport{}, fmt.Errorf("list the shares: %w", err)
 	}
 	f.Suspensions = suspensionNotices(shares, time.Now())
-	if f.Remotes, err = d.Remotes(); err != nil {
+	if f.Backups, err = d.Backups(); err != nil {
 		return api.DoctorReport{}, err
 	}
 	if err := ctx.Err(); err != nil {

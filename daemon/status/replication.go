@@ -55,11 +55,11 @@ func describeReplication(
 	}
 	candidates := 0
 	for _, k := range r.Keepers {
-		if !k.IsBucket() {
+		if !k.IsBackup() {
 			k.Name = name(k.ID)
 		}
 		if k.Active {
-			out.Keepers = append(out.Keepers, api.Keeper{Name: k.Name, Bucket: k.IsBucket(), Revision: uint64(k.Complete())})
+			out.Keepers = append(out.Keepers, api.Keeper{Name: k.Name, Backup: k.IsBackup(), Revision: uint64(k.Complete())})
 		} else if !k.Willing() || k.Gone {
 			continue
 		}
@@ -119,8 +119,8 @@ func describeReplication(
 // copy on one machine, with no backup. The status would otherwise look healthy, although losing one disk would lose the
 // history.
 func noteSoleKeeper(r *api.Replication, state meta.Replication) {
-	hasRemote := slices.ContainsFunc(state.Records(), command.Keeper.IsBucket)
-	if !r.UnderReplicated && len(r.Keepers) == 1 && !hasRemote {
+	hasBackup := slices.ContainsFunc(state.Records(), command.Keeper.IsBackup)
+	if !r.UnderReplicated && len(r.Keepers) == 1 && !hasBackup {
 		r.Reasons = slices.Insert(r.Reasons, 1, reason.SoleKeeper())
 	}
 }
@@ -158,7 +158,7 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 		switch {
 		case k.Writer != self && !c.connected(k.Writer):
 			return reason.KeepersOffline.Code()
-		case c.IsFullBucket(k):
+		case c.IsFullBackup(k):
 			return reason.KeepersFull.Code()
 		case c.Peers.PausedOn(k.Writer, f):
 			return reason.KeepersPaused.Code()
@@ -226,15 +226,15 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 		if err = errors.Join(err, v.Close()); err != nil {
 			return nil, err
 		}
-		remotes, err := w.reporter.Remotes()
+		backups, err := w.reporter.Backups()
 		if err != nil {
 			return nil, err
 		}
-		planned := plannedCopies(r) + openingRemotes(r, remotes)
+		planned := plannedCopies(r) + openingBackups(r, backups)
 		r.Copies = n
 		r.Head = rev
 		for i, k := range r.Keepers {
-			if k.IsBucket() && rev > 0 && w.reporter.LacksRecords(k) {
+			if k.IsBackup() && rev > 0 && w.reporter.LacksRecords(k) {
 				// Treat the backup as behind, because a recovery from it would lack the latest tags or settings.
 				r.Keepers[i].Watermark = min(k.Watermark, rev-1)
 			}
@@ -285,14 +285,14 @@ func plannedCopies(r meta.Replication) int {
 	return max(r.Copies, active)
 }
 
-// openingRemotes counts the working backups that are not yet recorded as keepers in r. A backup becomes a keeper only
+// openingBackups counts the working backups that are not yet recorded as keepers in r. A backup becomes a keeper only
 // when the machine that writes it has opened it, which takes a while. A wait must count such a backup as planned, or it
 // would fail just after the user has added one.
-func openingRemotes(r meta.Replication, remotes []api.Remote) (n int) {
-	for _, remote := range remotes {
-		works := remote.State == api.RemoteBehind || remote.State == api.RemoteCurrent
-		recorded := slices.ContainsFunc(r.Keepers, func(k command.Keeper) bool { return k.Name == remote.Name })
-		if works && !remote.Removable && !recorded {
+func openingBackups(r meta.Replication, backups []api.Backup) (n int) {
+	for _, backup := range backups {
+		works := backup.State == api.BackupBehind || backup.State == api.BackupCurrent
+		recorded := slices.ContainsFunc(r.Keepers, func(k command.Keeper) bool { return k.Name == backup.Name })
+		if works && !backup.Removable && !recorded {
 			n++
 		}
 	}

@@ -78,10 +78,10 @@ type Reporter struct {
 	Changes  *Notifier
 	Lost     *LostFinder
 	Scrub    func() api.ScrubStatus
-	Remotes  func() ([]api.Remote, error)
-	// LostRemotes returns the backups that no machine has written since this node recovered the cluster or was
+	Backups  func() ([]api.Backup, error)
+	// LostBackups returns the backups that no machine has written since this node recovered the cluster or was
 	// restored. current lists the backups that are being written.
-	LostRemotes func(current []api.Remote) []api.LostRemote
+	LostBackups func(current []api.Backup) []api.LostBackup
 	// LacksRecords reports whether a keeper is a backup that has yet to store the latest tags or settings.
 	LacksRecords func(command.Keeper) bool
 	// CountConflicts counts a folder's open conflicts, without those that queued saves resolve. See
@@ -128,10 +128,10 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, NoticeReasons: r.Notices(), Scrub: r.Scrub(),
 	}
 	st.Alerts = r.Alerts()
-	if st.Remotes, err = r.Remotes(); err != nil {
+	if st.Backups, err = r.Backups(); err != nil {
 		return st, err
 	}
-	st.LostRemotes = r.LostRemotes(st.Remotes)
+	st.LostBackups = r.LostBackups(st.Backups)
 	v := r.Machine.View()
 	defer v.Close()
 	engines := r.Folders.Engines()

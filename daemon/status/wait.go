@@ -145,8 +145,8 @@ func (w *Waiter) selectFolders(name string) (engines map[id.Folder]*folder.Engin
 // this one. If req waits for other nodes, it is also so if a recovery here has left them behind, or if they and this
 // node run incompatible versions.
 func (w *Waiter) checkCutOff(req api.WaitRequest) error {
-	if remote := w.cluster.Superseded(); remote != "" {
-		return api.NewError(summary.Superseded(remote))
+	if backup := w.cluster.Superseded(); backup != "" {
+		return api.NewError(summary.Superseded(backup))
 	}
 	awaitsOthers := req.All || req.Peers
 	if split := w.cluster.Standings.Split(); awaitsOthers && split.Is(reason.SplitRecoveredHere) {

@@ -150,6 +150,221 @@ components:
           type: boolean
           x-omitempty: true
       type: object
+    Backup:
+      additionalProperties: false
+      properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
+          x-omitempty: true
+        key_unconfirmed:
+          type: boolean
+          x-omitempty: true
+        name:
+          type: string
+        removable:
+          type: boolean
+          x-omitempty: true
+        revisions_behind:
+          format: int64
+          minimum: 0
+          type: integer
+        saved:
+          format: date-time
+          type: string
+          x-omitempty: true
+        state:
+          type: string
+        stored_bytes:
+          format: int64
+          type: integer
+          x-omitempty: true
+        url:
+          type: string
+          x-omitempty: true
+        writer:
+          type: string
+      type: object
+    BackupAddRequest:
+      additionalProperties: false
+      properties:
+        access_key:
+          type: string
+          x-omitempty: true
+        confirm_key_later:
+          type: boolean
+          x-omitempty: true
+        endpoint:
+          type: string
+          x-omitempty: true
+        host_key:
+          type: string
+          x-omitempty: true
+        name:
+          type: string
+        profile:
+          type: string
+          x-omitempty: true
+        recovery_key:
+          type: string
+          x-omitempty: true
+        region:
+          type: string
+          x-omitempty: true
+        secret_key:
+          type: string
+          x-omitempty: true
+        session_token:
+          type: string
+          x-omitempty: true
+        ssh_agent:
+          type: string
+          x-omitempty: true
+        ssh_key:
+          type: string
+          x-omitempty: true
+        stays_attached:
+          type: boolean
+          x-omitempty: true
+        url:
+          type: string
+      type: object
+    BackupAddResult:
+      additionalProperties: false
+      properties:
+        action:
+          type: string
+        name:
+          type: string
+        recovery_key:
+          type: string
+          x-omitempty: true
+        removable:
+          type: boolean
+          x-omitempty: true
+        rescued:
+          items:
+            $ref: "#/components/schemas/Rescued"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        same_disk:
+          type: boolean
+          x-omitempty: true
+        url:
+          type: string
+        versioned:
+          type: boolean
+          x-omitempty: true
+      type: object
+    BackupConfirmKeyRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        recovery_key:
+          type: string
+      type: object
+    BackupConfirmKeyResult:
+      additionalProperties: false
+      type: object
+    BackupKeyRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+      type: object
+    BackupKeyResult:
+      additionalProperties: false
+      properties:
+        endpoint:
+          type: string
+          x-omitempty: true
+        name:
+          type: string
+        recovery_key:
+          type: string
+        same_disk:
+          type: boolean
+          x-omitempty: true
+        url:
+          type: string
+      type: object
+    BackupRemoveRequest:
+      additionalProperties: false
+      properties:
+        force:
+          type: boolean
+          x-omitempty: true
+        name:
+          type: string
+      type: object
+    BackupRemoveResult:
+      additionalProperties: false
+      properties:
+        lost:
+          type: boolean
+          x-omitempty: true
+        name:
+          type: string
+        url:
+          type: string
+      type: object
+    BackupSSHRequest:
+      additionalProperties: false
+      properties:
+        url:
+          type: string
+      type: object
+    BackupSSHResult:
+      additionalProperties: false
+      properties:
+        former_host_key:
+          type: string
+          x-omitempty: true
+        host_key:
+          type: string
+          x-omitempty: true
+        public_key:
+          type: string
+          x-omitempty: true
+        ssh_key:
+          type: string
+          x-omitempty: true
+      type: object
+    BackupTestRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        recovery_key:
+          type: string
+      type: object
+    BackupTestResult:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        failed:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        files:
+          format: int64
+          type: integer
+        name:
+          type: string
+        outdated:
+          type: boolean
+          x-omitempty: true
+        saved:
+          format: date-time
+          type: string
+      type: object
     BlockedPath:
       additionalProperties: false
       properties:
@@ -3130,6 +3345,14 @@ components:
           format: int64
           type: integer
       type: object
+    LostBackup:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        writer:
+          type: string
+      type: object
     LostFile:
       additionalProperties: false
       properties:
@@ -3153,14 +3376,6 @@ components:
           format: int64
           minimum: 0
           type: integer
-      type: object
-    LostRemote:
-      additionalProperties: false
-      properties:
-        name:
-          type: string
-        writer:
-          type: string
       type: object
     MachineVersion:
       additionalProperties: false
@@ -4161,7 +4376,7 @@ components:
           x-omitempty: true
         lost_remotes:
           items:
-            $ref: "#/components/schemas/LostRemote"
+            $ref: "#/components/schemas/LostBackup"
           type:
             - array
             - "null"
@@ -4280,221 +4495,6 @@ components:
       additionalProperties: false
       properties:
         token:
-          type: string
-      type: object
-    Remote:
-      additionalProperties: false
-      properties:
-        cause:
-          $ref: "#/components/schemas/Reason"
-          x-omitempty: true
-        key_unconfirmed:
-          type: boolean
-          x-omitempty: true
-        name:
-          type: string
-        removable:
-          type: boolean
-          x-omitempty: true
-        revisions_behind:
-          format: int64
-          minimum: 0
-          type: integer
-        saved:
-          format: date-time
-          type: string
-          x-omitempty: true
-        state:
-          type: string
-        stored_bytes:
-          format: int64
-          type: integer
-          x-omitempty: true
-        url:
-          type: string
-          x-omitempty: true
-        writer:
-          type: string
-      type: object
-    RemoteAddRequest:
-      additionalProperties: false
-      properties:
-        access_key:
-          type: string
-          x-omitempty: true
-        confirm_key_later:
-          type: boolean
-          x-omitempty: true
-        endpoint:
-          type: string
-          x-omitempty: true
-        host_key:
-          type: string
-          x-omitempty: true
-        name:
-          type: string
-        profile:
-          type: string
-          x-omitempty: true
-        recovery_key:
-          type: string
-          x-omitempty: true
-        region:
-          type: string
-          x-omitempty: true
-        secret_key:
-          type: string
-          x-omitempty: true
-        session_token:
-          type: string
-          x-omitempty: true
-        ssh_agent:
-          type: string
-          x-omitempty: true
-        ssh_key:
-          type: string
-          x-omitempty: true
-        stays_attached:
-          type: boolean
-          x-omitempty: true
-        url:
-          type: string
-      type: object
-    RemoteAddResult:
-      additionalProperties: false
-      properties:
-        action:
-          type: string
-        name:
-          type: string
-        recovery_key:
-          type: string
-          x-omitempty: true
-        removable:
-          type: boolean
-          x-omitempty: true
-        rescued:
-          items:
-            $ref: "#/components/schemas/Rescued"
-          type:
-            - array
-            - "null"
-          x-omitempty: true
-        same_disk:
-          type: boolean
-          x-omitempty: true
-        url:
-          type: string
-        versioned:
-          type: boolean
-          x-omitempty: true
-      type: object
-    RemoteConfirmKeyRequest:
-      additionalProperties: false
-      properties:
-        name:
-          type: string
-        recovery_key:
-          type: string
-      type: object
-    RemoteConfirmKeyResult:
-      additionalProperties: false
-      type: object
-    RemoteKeyRequest:
-      additionalProperties: false
-      properties:
-        name:
-          type: string
-      type: object
-    RemoteKeyResult:
-      additionalProperties: false
-      properties:
-        endpoint:
-          type: string
-          x-omitempty: true
-        name:
-          type: string
-        recovery_key:
-          type: string
-        same_disk:
-          type: boolean
-          x-omitempty: true
-        url:
-          type: string
-      type: object
-    RemoteRemoveRequest:
-      additionalProperties: false
-      properties:
-        force:
-          type: boolean
-          x-omitempty: true
-        name:
-          type: string
-      type: object
-    RemoteRemoveResult:
-      additionalProperties: false
-      properties:
-        lost:
-          type: boolean
-          x-omitempty: true
-        name:
-          type: string
-        url:
-          type: string
-      type: object
-    RemoteSSHRequest:
-      additionalProperties: false
-      properties:
-        url:
-          type: string
-      type: object
-    RemoteSSHResult:
-      additionalProperties: false
-      properties:
-        former_host_key:
-          type: string
-          x-omitempty: true
-        host_key:
-          type: string
-          x-omitempty: true
-        public_key:
-          type: string
-          x-omitempty: true
-        ssh_key:
-          type: string
-          x-omitempty: true
-      type: object
-    RemoteTestRequest:
-      additionalProperties: false
-      properties:
-        name:
-          type: string
-        recovery_key:
-          type: string
-      type: object
-    RemoteTestResult:
-      additionalProperties: false
-      properties:
-        bytes:
-          format: int64
-          type: integer
-        failed:
-          items:
-            type: string
-          type:
-            - array
-            - "null"
-          x-omitempty: true
-        files:
-          format: int64
-          type: integer
-        name:
-          type: string
-        outdated:
-          type: boolean
-          x-omitempty: true
-        saved:
-          format: date-time
           type: string
       type: object
     RemovedDevice:
@@ -5224,7 +5224,7 @@ components:
       additionalProperties: false
       properties:
         backup:
-          $ref: "#/components/schemas/RemoteAddRequest"
+          $ref: "#/components/schemas/BackupAddRequest"
         name:
           type: string
           x-omitempty: true
@@ -5978,7 +5978,7 @@ components:
           $ref: "#/components/schemas/Freshness"
         lost_remotes:
           items:
-            $ref: "#/components/schemas/LostRemote"
+            $ref: "#/components/schemas/LostBackup"
           type:
             - array
             - "null"
@@ -6016,7 +6016,7 @@ components:
             - "null"
         remotes:
           items:
-            $ref: "#/components/schemas/Remote"
+            $ref: "#/components/schemas/Backup"
           type:
             - array
             - "null"
@@ -8133,14 +8133,14 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/RemoteAddRequest"
+              $ref: "#/components/schemas/BackupAddRequest"
         required: true
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/RemoteAddResult"
+                $ref: "#/components/schemas/BackupAddResult"
           description: OK
         default:
           content:
@@ -8156,14 +8156,14 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/RemoteConfirmKeyRequest"
+              $ref: "#/components/schemas/BackupConfirmKeyRequest"
         required: true
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/RemoteConfirmKeyResult"
+                $ref: "#/components/schemas/BackupConfirmKeyResult"
           description: OK
         default:
           content:
@@ -8179,14 +8179,14 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/RemoteKeyRequest"
+              $ref: "#/components/schemas/BackupKeyRequest"
         required: true
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/RemoteKeyResult"
+                $ref: "#/components/schemas/BackupKeyResult"
           description: OK
         default:
           content:
@@ -8202,14 +8202,14 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/RemoteAddRequest"
+              $ref: "#/components/schemas/BackupAddRequest"
         required: true
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/RemoteAddResult"
+                $ref: "#/components/schemas/BackupAddResult"
           description: OK
         default:
           content:
@@ -8225,14 +8225,14 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/RemoteRemoveRequest"
+              $ref: "#/components/schemas/BackupRemoveRequest"
         required: true
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/RemoteRemoveResult"
+                $ref: "#/components/schemas/BackupRemoveResult"
           description: OK
         default:
           content:
@@ -8248,14 +8248,14 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/RemoteSSHRequest"
+              $ref: "#/components/schemas/BackupSSHRequest"
         required: true
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/RemoteSSHResult"
+                $ref: "#/components/schemas/BackupSSHResult"
           description: OK
         default:
           content:
@@ -8271,14 +8271,14 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/RemoteTestRequest"
+              $ref: "#/components/schemas/BackupTestRequest"
         required: true
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/RemoteTestResult"
+                $ref: "#/components/schemas/BackupTestResult"
           description: OK
         default:
           content:

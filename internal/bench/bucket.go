@@ -114,7 +114,7 @@ func (r *runner) roundTrip(ctx context.Context, workload string, s archiver, c c
 type lockstepArchiver struct {
 	*lockstepSession
 	server *s3test.Server
-	added  api.RemoteAddResult
+	added  api.BackupAddResult
 }
 
 func startLockstepArchiver(ctx context.Context, r *runner, server *s3test.Server) (archiver, error) {

@@ -13,7 +13,7 @@ type Level int
 const (
 	// Floor is the only level of release 0.3.1, which calls it its rules version.
 	Floor Level = 18
-	// Household adds servers, copies=auto, remotes on disks and SFTP servers, and the rules that save disk space.
+	// Household adds servers, copies=auto, backups on disks and SFTP servers, and the rules that save disk space.
 	Household Level = 19
 	// Reach adds the public URL of a machine, and a relay that is not a member.
 	Reach Level = 20

@@ -8,7 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// Offer says whether a member or bucket is willing to store a folder's history. The values are
+// Offer says whether a member or backup is willing to store a folder's history. The values are
 // part of the stored format.
 type Offer uint8
 
@@ -28,13 +28,13 @@ const (
 // MaxMissing limits the length of Keeper.Missing.
 const MaxMissing = 128
 
-// Keeper is the record of a member or bucket that stores a folder's history, or offers to.
+// Keeper is the record of a member or backup that stores a folder's history, or offers to.
 type Keeper struct {
-	// ID is a member's ID or a bucket's random ID.
+	// ID is a member's ID or a backup's random ID.
 	ID id.Node `codec:"i"`
-	// Writer is the member that maintains the record. It equals ID except for a bucket.
+	// Writer is the member that maintains the record. It equals ID except for a backup.
 	Writer id.Node `codec:"w"`
-	// Name is set only for a bucket.
+	// Name is set only for a backup.
 	Name  string `codec:"n,omitempty"`
 	Offer Offer  `codec:"o,omitempty"`
 	// NoRoom is true if its disk is full.
@@ -52,12 +52,12 @@ type Keeper struct {
 	// Missing lists, in order, the versions that could not be obtained. To stay within MaxMissing,
 	// a span may include versions that the keeper does hold.
 	Missing []Span `codec:"m,omitempty"`
-	// Removable is true for a bucket on a disk that may be unplugged. It never counts as a copy.
+	// Removable is true for a backup on a disk that may be unplugged. It never counts as a copy.
 	Removable bool `codec:"u,omitempty"`
 	Disk
 }
 
-// Disk is what a member says about the disk that would receive a folder's history. It is zero for a bucket, and
+// Disk is what a member says about the disk that would receive a folder's history. It is zero for a backup, and
 // below level.Household.
 type Disk struct {
 	// DiskBytes is its approximate size, or 0 if that is unknown.
@@ -70,8 +70,8 @@ type Disk struct {
 	Fits bool `codec:"df,omitempty"`
 }
 
-// IsBucket reports whether k describes a bucket.
-func (k Keeper) IsBucket() bool { return k.ID != k.Writer }
+// IsBackup reports whether k describes a backup.
+func (k Keeper) IsBackup() bool { return k.ID != k.Writer }
 
 // Willing reports whether k may be chosen as a keeper.
 func (k Keeper) Willing() bool { return k.Offer != OfferNone && !k.Leaving }
@@ -129,7 +129,7 @@ const (
 	KeeperResign KeeperOp = 6
 	// KeeperLeave sets or clears Leaving.
 	KeeperLeave KeeperOp = 7
-	// KeeperClaim makes the proposer the writer of a bucket, and resets the watermark.
+	// KeeperClaim makes the proposer the writer of a backup, and resets the watermark.
 	KeeperClaim KeeperOp = 8
 	// KeeperGone sets or clears Gone.
 	KeeperGone KeeperOp = 9

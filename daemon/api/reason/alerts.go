@@ -177,7 +177,7 @@ var (
 
 // Alerts about what happened when this machine gave up its history for another.
 var (
-	// witness: the machine or remote that had the forgotten history.
+	// witness: the machine or backup that had the forgotten history.
 	WentBackInTime = define2("went_back_in_time", text("witness"), at, Message{
 		Text:   "this machine was restored from an older copy, and got the newer changes back from {witness:quoted} at {time:date}",
 		Advice: "what was saved on it after the restore is kept too; if a folder no longer syncs on this machine, add it again",

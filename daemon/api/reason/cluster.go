@@ -195,7 +195,7 @@ var (
 		Text:   "the content is not erased everywhere yet",
 		Advice: "if this was not intended, get the content back with `lockstep history checkpoints` on {nodes:all}; " + hintEraseNow,
 	})
-	ContentRemainsInBucket = define1("content_remains_in_bucket", nodes, Message{
+	ContentRemainsInBackup = define1("content_remains_in_bucket", nodes, Message{
 		Text: "the content is not erased everywhere yet",
 		Advice: "if this was not intended, get the content back with `lockstep history checkpoints` on {nodes:all}, " +
 			"or from a backup with `lockstep backup recover --before`; " + hintEraseNow,
@@ -327,7 +327,7 @@ var (
 	})
 )
 
-// The cluster was replaced by one that was recovered from a bucket. ClusterSuperseded fails "status --check".
+// The cluster was replaced by one that was recovered from a backup. ClusterSuperseded fails "status --check".
 var (
 	ClusterSuperseded = define1("cluster_superseded", text("backup"), Message{
 		Text:   "the cluster was recovered from backup {backup:plain} on another machine, and this machine is not part of it",

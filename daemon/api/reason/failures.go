@@ -123,7 +123,7 @@ var (
 		Advice: "{committer:plain} committed this version, but it may now be stored only on a keeper; " +
 			"start {nodes:or} and try again",
 	})
-	ContentInBucket = define1("content_in_bucket", text("committer"), Message{
+	ContentInBackup = define1("content_in_bucket", text("committer"), Message{
 		Advice: "{committer:plain} committed this version, but it may now be stored only in a backup; see `lockstep backup ls`",
 	})
 	AuthorRemoved = define1("author_removed", text("committer"), Message{
@@ -161,7 +161,7 @@ var (
 	})
 )
 
-// Failures of commands that prune, purge, verify, back up or use a bucket.
+// Failures of commands that prune, purge, verify, back up or use a backup.
 var (
 	DataUnreadable = define("data_unreadable", Message{
 		Advice: "try again, or run `lockstep history verify` to find the unreadable data",
@@ -199,11 +199,11 @@ var (
 	PreviewStale         = define("preview_stale", Message{Advice: "nothing was erased; try again"})
 	UnknownRemovedFolder = define("unknown_removed_folder", Message{Advice: "use an ID from `lockstep folder ls --removed`"})
 	RestoredNameTaken    = define("restored_name_taken", Message{Advice: "choose a new name with --as"})
-	RemoteExists         = define1("remote_exists", text("backup"), Message{
+	BackupExists         = define1("remote_exists", text("backup"), Message{
 		Advice: "choose another, or run `lockstep backup rm {backup:plain}` first",
 	})
-	UnknownRemote     = define("unknown_remote", Message{Advice: "run the command on the machine that `lockstep backup ls` shows"})
-	RemoteHasOnlyCopy = define1("remote_has_only_copy", folder, Message{
+	UnknownBackup     = define("unknown_remote", Message{Advice: "run the command on the machine that `lockstep backup ls` shows"})
+	BackupHasOnlyCopy = define1("remote_has_only_copy", folder, Message{
 		Advice: "run `lockstep folder set {folder} history=full` and `lockstep wait {folder} --copies 2` on a machine with " +
 			"enough space, or use --force",
 	})
@@ -220,7 +220,7 @@ var (
 	RecoverNoBucket = define("recover_no_bucket", Message{
 		Advice: "check the name of the bucket and the address of its server",
 	})
-	RecoverBucketChanged = define("recover_bucket_changed", Message{
+	RecoverBackupChanged = define("recover_bucket_changed", Message{
 		Advice: "its cluster wrote it during the download; join that cluster, or add --read-only",
 	})
 	RecoverNotFound      = define("recover_not_found", Message{Advice: "check the location, and that its disk is plugged in"})
@@ -230,21 +230,21 @@ var (
 		Advice: "on one of them, run `lockstep recover` if the server is lost, and then `lockstep invite`; " +
 			"or switch them off to recover from the backup anyway, or add --read-only to test the recovery",
 	})
-	BucketOfOtherCluster = define("bucket_of_other_cluster", Message{
+	BackupOfOtherCluster = define("bucket_of_other_cluster", Message{
 		Advice: "choose another location, or recover that cluster with `lockstep backup recover`",
 	})
 	BucketProfileInvalid = define("bucket_profile_invalid", Message{
 		Advice: "check AWS_PROFILE and the ~/.aws files of the daemon's user",
 	})
-	BucketEmpty = define("bucket_empty", Message{
+	BackupEmpty = define("bucket_empty", Message{
 		Advice: "check the URL, and give a recovery key only for a location that is already in use",
 	})
-	RemoteMisplaced   = define("remote_misplaced", Message{Advice: "choose a directory on another disk"})
+	BackupMisplaced   = define("remote_misplaced", Message{Advice: "choose a directory on another disk"})
 	DirectoryUnusable = define("directory_unusable", Message{
 		Advice: "check that the disk is plugged in and has room, and that the directory exists and may be written",
 	})
-	NoRoomForRemote = define("no_room_for_remote", Message{Advice: "free some space there or raise its quota, and try again"})
-	BucketUnusable  = define("bucket_unusable", Message{Advice: "check the URL, --endpoint and --region"})
+	NoRoomForBackup = define("no_room_for_remote", Message{Advice: "free some space there or raise its quota, and try again"})
+	BackupUnusable  = define("bucket_unusable", Message{Advice: "check the URL, --endpoint and --region"})
 	RescueFailed    = define("rescue_failed", Message{
 		Advice: "the backup is unchanged; try again, or keep it and back up elsewhere with `lockstep backup add NAME LOCATION`",
 	})

@@ -127,8 +127,8 @@ var (
 		Singular: "at most 1 older version ({bytes})",
 	})
 	LosesUnsent = define("loses_unsent", Message{Text: "any changes that it has not sent yet"})
-	// LossNeedsRemote follows the others if more would be lost without the remotes in Nodes.
-	LossNeedsRemote = define1("loss_needs_remote", nodes, Message{
+	// LossNeedsBackup follows the others if more would be lost without the backups in Nodes.
+	LossNeedsBackup = define1("loss_needs_remote", nodes, Message{
 		Text:     "as long as you have the backups {nodes} and their recovery keys",
 		Singular: "as long as you have the backup {nodes} and its recovery key",
 	})

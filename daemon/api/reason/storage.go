@@ -173,44 +173,44 @@ var (
 	})
 )
 
-// Failures of a bucket. The others are causes of RemoteProblem, and on the writer they have the
+// Failures of a backup. The others are causes of BackupProblem, and on the writer they have the
 // error as a parameter.
 var (
 	// node: its writer.
-	RemoteProblem = define3("remote_problem", node, text("backup"), cause, Message{
+	BackupProblem = define3("remote_problem", node, text("backup"), cause, Message{
 		Text: "backup {backup:plain} on {node}: {cause}",
 	})
-	RemoteUnreachable = define("remote_unreachable", Message{
+	BackupUnreachable = define("remote_unreachable", Message{
 		Text:   "the backup's server is not responding",
 		Advice: "check the network and the server",
 	})
-	RemoteDenied = define("remote_denied", Message{
+	BackupDenied = define("remote_denied", Message{
 		Text:   "access to the backup was denied",
 		Advice: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run `lockstep backup add` again",
 	})
-	RemoteWrongKey = define("remote_wrong_key", Message{
+	BackupWrongKey = define("remote_wrong_key", Message{
 		Text:   "the recovery key does not match the backup",
 		Advice: "use the key that was shown when this backup was added",
 	})
-	RemoteGone = define("remote_gone", Message{
+	BackupGone = define("remote_gone", Message{
 		Text:   "the backup holds no Lockstep data",
 		Advice: "to upload everything again, run `lockstep backup add` again",
 	})
-	RemoteCorrupt = define("remote_corrupt", Message{
+	BackupCorrupt = define("remote_corrupt", Message{
 		Text:   "data in the backup is corrupt or missing",
 		Advice: "the machine that makes the backup uploads lost content again; if this persists, run `lockstep history verify --repair` there",
 	})
-	RemoteAhead = define("remote_ahead", Message{
+	BackupAhead = define("remote_ahead", Message{
 		Text: "the backup has history that this cluster lacks",
 		Advice: "to get its files, run `lockstep --home ~/rescue-home backup recover LOCATION --read-only --to ~/Rescued` " +
 			"and copy what you miss from ~/Rescued; to have a backup again, run `lockstep backup add NAME NEW-LOCATION`",
 	})
-	RemoteWriterLost = define2("remote_writer_lost", node, text("backup"), Message{
+	BackupWriterLost = define2("remote_writer_lost", node, text("backup"), Message{
 		Text: "the backup {backup:plain} has stopped, because its settings were lost with {node}",
 		Advice: "continue it with `lockstep backup add {backup:plain} LOCATION` on the machine that has its disk or stays on, " +
 			"or give it up with `lockstep backup rm {backup:plain}`",
 	})
-	RemoteTakenOver = define("remote_taken_over", Message{
+	BackupTakenOver = define("remote_taken_over", Message{
 		Text:   "another machine has taken over the backup",
 		Advice: "run `lockstep backup rm` on the machine that had it, or `lockstep backup add` to take it back",
 	})
@@ -219,36 +219,36 @@ var (
 		Text:   "nothing is being backed up: a command on this machine asked for a backup file, which Lockstep no longer writes",
 		Advice: "add a backup with `lockstep backup add NAME LOCATION`, and remove the old command from any scheduled job",
 	})
-	RemoteInUse = define("remote_in_use", Message{
+	BackupInUse = define("remote_in_use", Message{
 		Text:   "the location is already in use",
 		Advice: "give its recovery key with --key-file, or choose another location",
 	})
-	RemoteUnplugged = define("remote_unplugged", Message{
+	BackupUnplugged = define("remote_unplugged", Message{
 		Text:   "its disk is not there",
 		Advice: "plug it in and mount it; if it was erased or replaced, run `lockstep backup rm NAME` and add it again",
 	})
 	// node: its writer. at: of its newest complete copy, or zero.
-	RemoteFull = define2("remote_full", node, at, Message{
+	BackupFull = define2("remote_full", node, at, Message{
 		Text: "the backup storage is full, and {copy:newest}",
 		Advice: "the backup continues by itself once there is room; free some space there, or delete large files, " +
 			"erase them with `lockstep history purge PATH`, and run `lockstep history gc --now` on {node}",
 	})
-	RemoteLoginFailed = define("remote_login_failed", Message{
+	BackupLoginFailed = define("remote_login_failed", Message{
 		Text: "the SSH login failed",
 		Advice: "have your public key added on the server; then load the key with ssh-add and repeat " +
 			"`lockstep backup add` or `recover`, or name a key that has no passphrase with --ssh-key",
 	})
-	RemoteHostUnknown = define("remote_host_unknown", Message{
+	BackupHostUnknown = define("remote_host_unknown", Message{
 		Text: "the server's host key is not known",
 		Advice: "connect once with `sftp USER@HOST` as the user who runs Lockstep, " +
 			"and accept the key if the server's owner confirms its fingerprint",
 	})
-	RemoteHostChanged = define("remote_host_changed", Message{
+	BackupHostChanged = define("remote_host_changed", Message{
 		Text: "the server's host key has changed",
 		Advice: "someone may be posing as the server; if its owner confirms the new key, " +
 			"run `sftp USER@HOST`, which says how to replace the old one",
 	})
-	RemoteFailed = define("remote_failed", Message{
+	BackupFailed = define("remote_failed", Message{
 		Text:   "the backup cannot be updated",
 		Advice: "run `lockstep doctor` on the machine that makes it for details",
 	})
@@ -270,5 +270,5 @@ var (
 	DatabaseRebuilding = define("database_rebuilding", Message{
 		Text: "the machine is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
 	})
-	RemoteUnchecked = define("remote_unchecked", Message{Text: "see `lockstep backup ls`"})
+	BackupUnchecked = define("remote_unchecked", Message{Text: "see `lockstep backup ls`"})
 )

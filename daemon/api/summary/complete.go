@@ -95,8 +95,8 @@ func CompleteRemaining(r *api.Remaining) {
 		if h.State != api.HolderErasing && !slices.Contains(delaying, h.Machine) {
 			delaying = append(delaying, h.Machine)
 		}
-		if h.State != api.HolderErasing && h.Bucket {
-			code = reason.ContentRemainsInBucket.Code()
+		if h.State != api.HolderErasing && h.Backup {
+			code = reason.ContentRemainsInBackup.Code()
 		}
 	}
 	if len(delaying) > 0 {

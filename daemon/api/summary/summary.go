@@ -314,8 +314,8 @@ func isVotingServer(m api.ClusterMember) bool { return m.Server && m.Role == "vo
 // quorum, nor a folder paused on another member, which reports that itself.
 func Problems(st api.Status, now time.Time) []*reason.Reason {
 	out := reasonList{}
-	if remote := st.Cluster.Superseded; remote != "" {
-		out = append(out, Superseded(remote))
+	if backup := st.Cluster.Superseded; backup != "" {
+		out = append(out, Superseded(backup))
 	}
 	if st.Cluster.Split != nil {
 		out = append(out, st.Cluster.Split)
@@ -354,11 +354,11 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 			out.add(*reason.UrgentAlert(a.Cause.Folder, a.Cause))
 		}
 	}
-	for _, r := range st.LostRemotes {
-		out = append(out, LostRemote(r))
+	for _, r := range st.LostBackups {
+		out = append(out, LostBackup(r))
 	}
-	for _, r := range st.Remotes {
-		if p := RemoteProblem(r); p != nil {
+	for _, r := range st.Backups {
+		if p := BackupProblem(r); p != nil {
 			out = append(out, p)
 		}
 	}
@@ -516,22 +516,22 @@ func lastSeen(c api.ClusterStatus, name string) *time.Time {
 	return nil
 }
 
-// RemoteProblem returns the reason why r needs attention, or nil.
-func RemoteProblem(r api.Remote) *reason.Reason {
+// BackupProblem returns the reason why r needs attention, or nil.
+func BackupProblem(r api.Backup) *reason.Reason {
 	if r.Cause == nil {
 		return nil
 	}
-	return reason.RemoteProblem(r.Writer, r.Name, r.Cause)
+	return reason.BackupProblem(r.Writer, r.Name, r.Cause)
 }
 
-// LostRemote returns the reason for a backup that has stopped because its writer was lost.
-func LostRemote(r api.LostRemote) *reason.Reason {
-	return reason.RemoteWriterLost(r.Writer, r.Name)
+// LostBackup returns the reason for a backup that has stopped because its writer was lost.
+func LostBackup(r api.LostBackup) *reason.Reason {
+	return reason.BackupWriterLost(r.Writer, r.Name)
 }
 
-// Superseded returns the reason for a cluster that was replaced by a recovery from the named remote.
-func Superseded(remote string) *reason.Reason {
-	return reason.ClusterSuperseded(remote)
+// Superseded returns the reason for a cluster that was replaced by a recovery from the named backup.
+func Superseded(backup string) *reason.Reason {
+	return reason.ClusterSuperseded(backup)
 }
 
 // Removal returns the reason for a node that was removed, which names who did it if that is known.

@@ -281,15 +281,15 @@ func (n *stoppedNode) explainRefusal(err error) error {
 	return reason.Because(reason.Explained(), why)
 }
 
-// dropOriginalsRoles forgets what belongs to the original alone: its buckets, which must have one
+// dropOriginalsRoles forgets what belongs to the original alone: its backups, which must have one
 // writer, its web site, and its entry in the address book, which by now holds the copy's addresses too.
 func (n *stoppedNode) dropOriginalsRoles() error {
-	// The file may be the last one with the buckets' recovery keys.
-	err := os.Rename(n.home.Path(home.RemotesFile), n.home.Path(home.RemotesFile+"."+n.self.Short()))
+	// The file may be the last one with the backups' recovery keys.
+	err := os.Rename(n.home.Path(home.BackupsFile), n.home.Path(home.BackupsFile+"."+n.self.Short()))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.RemoveAll(n.home.Path(home.RemotesDir)); err != nil {
+	if err := os.RemoveAll(n.home.Path(home.BackupsDir)); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(n.home.Path(home.PublicDir)); err != nil {

@@ -39,7 +39,7 @@ func FinishLeave(h home.Dir) error {
 	if err := archiveNode(h, to); err != nil {
 		return fmt.Errorf("archive the machine that has left: %w", err)
 	}
-	if err := moveEntries(h, to, h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile)); err != nil {
+	if err := moveEntries(h, to, h.Path(home.AlertsFile), h.Path(home.BackupRecoveryFile)); err != nil {
 		return fmt.Errorf("archive the machine that has left: %w", err)
 	}
 	if err := os.RemoveAll(h.Path(home.UploadsDir)); err != nil {

@@ -97,7 +97,7 @@ func archiveNode(h, to home.Dir) error {
 	}
 	parts := append(h.Branches(),
 		h.IdentityDir(), h.MetaDir(), h.CheckpointsDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(),
-		h.QuarantineDir(), h.Path(home.RemotesFile), h.Path(home.RemotesDir), h.Path(home.RecoveringFile),
+		h.QuarantineDir(), h.Path(home.BackupsFile), h.Path(home.BackupsDir), h.Path(home.RecoveringFile),
 	)
 	if err := moveEntries(h, to, parts...); err != nil {
 		return err

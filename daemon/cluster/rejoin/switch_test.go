@@ -46,22 +46,22 @@ func TestInstalledKeyIsNotPending(t *testing.T) {
 	}
 }
 
-// The machine that replaces another must not inherit its remotes.
+// The machine that replaces another must not inherit its backups.
 func TestMoveEntriesRemovesSecondName(t *testing.T) {
 	t.Parallel()
 	h, archive := home.Dir(t.TempDir()), home.Dir(t.TempDir())
-	remotes := h.Path(home.RemotesFile)
-	if err := os.WriteFile(remotes, nil, 0o600); err != nil {
+	backups := h.Path(home.BackupsFile)
+	if err := os.WriteFile(backups, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	keepBothNames(t, remotes, archive.Path(home.RemotesFile))
-	if err := moveEntries(h, archive, remotes); err != nil {
+	keepBothNames(t, backups, archive.Path(home.BackupsFile))
+	if err := moveEntries(h, archive, backups); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Lstat(remotes); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Lstat(backups); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the old name is still there: %v", err)
 	}
-	if _, err := os.Lstat(archive.Path(home.RemotesFile)); err != nil {
+	if _, err := os.Lstat(archive.Path(home.BackupsFile)); err != nil {
 		t.Error(err)
 	}
 }

@@ -153,7 +153,7 @@ func (w *Witnesses) fetch(ctx context.Context, node id.Node, db *kv.DB) error {
 	return store.ReadRows(body, db)
 }
 
-// GiveWayToBackup stops the node so that it continues the history of the remote called name. load must write that
+// GiveWayToBackup stops the node so that it continues the history of the backup called name. load must write that
 // history's rows to an empty database, and must fail unless this node is proven to have written them. check must
 // fail unless they have something that this node lacks. The error says why the node keeps running.
 func (w *Witnesses) GiveWayToBackup(name string, load func(*kv.DB) error, check func(*meta.View) error) error {

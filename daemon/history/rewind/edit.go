@@ -82,7 +82,7 @@ func (s *Service) offlineKeepers(f id.Folder) (names []string) {
 	defer v.Close()
 	keepers, _ := v.Keepers(f).All() // On error, the advice is less specific.
 	for _, k := range keepers {
-		if k.Active && !k.IsBucket() && !s.online(k.ID) {
+		if k.Active && !k.IsBackup() && !s.online(k.ID) {
 			names = append(names, s.resolver.NodeName(k.ID))
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Erasure says how far a node or a bucket has got with erasing purged content.
+// Erasure says how far a node or a backup has got with erasing purged content.
 type Erasure struct {
 	// Delay is how long it holds back content that it has yet to learn is purged.
 	Delay time.Duration `json:"delay,omitempty"`

@@ -50,8 +50,8 @@ type Heartbeat struct {
 	// Paused is true if the sender has paused all folders that are not in Folders. A receiver that ignores it
 	// has its requests refused.
 	Paused bool `json:"paused,omitempty"`
-	// Remotes lists the buckets that the sender writes.
-	Remotes remoteStates `json:"remotes,omitempty"`
+	// Backups lists the backups that the sender writes.
+	Backups backupStates `json:"remotes,omitempty"`
 	// Erasure describes the sender's own disks.
 	Erasure Erasure `json:"erasure,omitzero"`
 	// Supersession is the newest such record that the sender has seen.

@@ -34,7 +34,7 @@ type Objects struct {
 	// Large pulls use bulk, so that they do not delay the other requests, which use streams.
 	bulk, streams *http.Transport
 	memory        *semaphore.Weighted
-	remoteSlots   *semaphore.Weighted // limits requests for objects in buckets
+	backupSlots   *semaphore.Weighted // limits requests for objects in backups
 	up, down      Limit
 	compressor    compressor
 	flows         flows
@@ -92,8 +92,8 @@ func (o *Objects) serveObjects(w http.ResponseWriter, r *http.Request) {
 	out.Reset(a.body)
 	end := o.flows.begin(Transfer{flow, parseEntry(q.Get(entryQuery))})
 	defer func() { end(a.duration()) }()
-	if q.Has(remoteQuery) {
-		if a.sendRemote(want) != nil {
+	if q.Has(backupQuery) {
+		if a.sendBackup(want) != nil {
 			panic(http.ErrAbortHandler)
 		}
 		return

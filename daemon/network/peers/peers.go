@@ -105,7 +105,7 @@ type Options struct {
 	Backend   Backend
 	Members   Members
 	Log       *slog.Logger // nil discards
-	// Origin, if set, replaces peers and buckets as the source of all objects.
+	// Origin, if set, replaces peers and backups as the source of all objects.
 	Origin Origin
 	// LimitUp and LimitDown limit the total object traffic in bytes per second. Zero means
 	// unlimited. Other traffic is never limited.
@@ -152,7 +152,7 @@ func New(o Options) *Peers {
 		transport: o.Transport, backend: o.Backend, origin: o.Origin, log: o.Log,
 		presence: presence, pauses: pauses, watchers: watchers, traffic: traffic,
 		stallAfter: o.StallAfter, hedgeAfter: o.HedgeAfter, decode: o.Decode, bulk: bulk, streams: streams,
-		memory: semaphore.NewWeighted(memoryInFlight), remoteSlots: semaphore.NewWeighted(streamsPerMember),
+		memory: semaphore.NewWeighted(memoryInFlight), backupSlots: semaphore.NewWeighted(streamsPerMember),
 		up: limitOf(newUpload(o.LimitUp)), down: limitOf(newDownload(o.LimitDown)),
 	}
 	requests := &Requests{

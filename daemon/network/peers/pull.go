@@ -24,7 +24,7 @@ const (
 )
 
 // Pull downloads objects from online peers, trying those in prefer first. If a peer fails, does
-// not have an object or sends corrupt data, it tries another. Buckets come last, because
+// not have an object or sends corrupt data, it tries another. Backups come last, because
 // reading them costs money. missing lists, in ascending order, the indexes of the objects that
 // nobody provided. Nothing is provided by, or to, a node that has paused the folder.
 //
@@ -86,20 +86,20 @@ func (o *Objects) pullFromAny(
 	if o.origin != nil {
 		return o.pullFromOrigin(ctx, folder, want, got)
 	}
-	fromPeers := func(remote bool) Source[Object] {
+	fromPeers := func(backup bool) Source[Object] {
 		return func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
-			return o.pull(ctx, folder, prefer, remote, want, got)
+			return o.pull(ctx, folder, prefer, backup, want, got)
 		}
 	}
-	fromBuckets := func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
-		return o.readRemotes(ctx, want, func(i int, data []byte) error { return got(i, Object{Data: data}) })
+	fromBackups := func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
+		return o.readBackups(ctx, want, func(i int, data []byte) error { return got(i, Object{Data: data}) })
 	}
-	return ReadFirst(ctx, []Source[Object]{fromPeers(false), fromBuckets, fromPeers(true)}, want, got)
+	return ReadFirst(ctx, []Source[Object]{fromPeers(false), fromBackups, fromPeers(true)}, want, got)
 }
 
-// pull reads from the disks of peers or, if remote is set, from their buckets.
+// pull reads from the disks of peers or, if backup is set, from their backups.
 func (o *Objects) pull(
-	ctx context.Context, folder id.Folder, prefer []id.Node, remote bool, want []Want, got func(int, Object) error,
+	ctx context.Context, folder id.Folder, prefer []id.Node, backup bool, want []Want, got func(int, Object) error,
 ) (missing []int, err error) {
 	var size int64
 	for _, w := range want {
@@ -122,9 +122,9 @@ func (o *Objects) pull(
 		started:    time.Now(),
 		swarmState: swarmState{owner: make([]int8, len(want)), retryAt: make([]time.Time, len(want)), polls: make([]uint8, len(want))},
 	}
-	if remote {
-		l.remote = true
-		l.members = o.bucketWriters(l.members)
+	if backup {
+		l.backup = true
+		l.members = o.backupWriters(l.members)
 	}
 	// A small pull shares one connection anyway, and history must leave room for the other priorities.
 	if l.small || l.rank.priority == Background {
@@ -144,7 +144,7 @@ func (o *Objects) pull(
 			missing = append(missing, i)
 		}
 	}
-	if len(missing) > 0 && !remote {
+	if len(missing) > 0 && !backup {
 		noteAnswers(ctx, l.members)
 	}
 	return missing, nil
@@ -166,7 +166,7 @@ type pull struct {
 	want    []Want
 	rank    rank
 	small   bool // see smallPull
-	remote  bool // see remoteQuery
+	backup  bool // see backupQuery
 	got     func(int, Object) error
 	cancel  context.CancelCauseFunc
 	meter   *counters
@@ -422,7 +422,7 @@ func (l *pull) handleResult(f *request, canceled bool) {
 		c.source.sentCorrupt()
 		c.dead = c.dead || c.corrupt > maxCorrupt
 	}
-	if since := f.sentAt.Load(); since > 0 && !l.remote {
+	if since := f.sentAt.Load(); since > 0 && !l.backup {
 		c.source.observe(f.bytes.Load(), time.Since(time.Unix(0, since)))
 	}
 	switch {

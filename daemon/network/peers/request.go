@@ -28,7 +28,7 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 		return err
 	}
 	defer leave()
-	if down := l.objects.down.throttle(); down != nil && !l.remote {
+	if down := l.objects.down.throttle(); down != nil && !l.backup {
 		if err := down.turns.Acquire(ctx, 1); err != nil {
 			return context.Cause(ctx)
 		}
@@ -93,14 +93,14 @@ func (l *pull) send(ctx context.Context, f *request, to *source) error {
 
 // awaitTurn waits until a request may be sent. Unless it fails, the caller must call leave afterwards.
 func (l *pull) awaitTurn(ctx context.Context, to *source, width func() int) (leave func(), err error) {
-	if !l.remote {
+	if !l.backup {
 		return to.line.enter(ctx, l.rank, l.small, width)
 	}
-	// A slow bucket must not delay other pulls.
-	if err := l.objects.remoteSlots.Acquire(ctx, 1); err != nil {
+	// A slow backup must not delay other pulls.
+	if err := l.objects.backupSlots.Acquire(ctx, 1); err != nil {
 		return nil, context.Cause(ctx)
 	}
-	return func() { l.objects.remoteSlots.Release(1) }, nil
+	return func() { l.objects.backupSlots.Release(1) }, nil
 }
 
 // awaitTopUp lets the scheduler give a request its final size.
@@ -120,8 +120,8 @@ func (l *pull) awaitTopUp(ctx context.Context, f *request) error {
 // query returns the URL query for an object request that begins with a part of file e.
 func (l *pull) query(to *source, e entry.ID) string {
 	q := "?folder=" + l.folder.String() + "&" + soonQuery
-	if l.remote {
-		q += "&" + remoteQuery
+	if l.backup {
+		q += "&" + backupQuery
 	}
 	if l.rank.priority == Background {
 		q += "&" + backgroundQuery

@@ -31,7 +31,7 @@ const (
 	yieldCheck = 100 * time.Millisecond
 )
 
-// A Flow is a series of objects that go to or come from one peer or bucket.
+// A Flow is a series of objects that go to or come from one peer or backup.
 type Flow struct {
 	Folder     id.Folder
 	Node       id.Node
@@ -131,13 +131,13 @@ func (f *flows) yield(ctx context.Context) error {
 // two seconds or more.
 func (o *Objects) Transfers(f id.Folder) []Transfer { return o.flows.lasting(f) }
 
-// BeginUpload makes Transfers report that a version of e is being sent to a bucket, until end is called.
-func (o *Objects) BeginUpload(f id.Folder, bucket id.Node, e entry.ID) (end func()) {
-	finish := o.flows.begin(Transfer{Flow{Folder: f, Node: bucket, Sending: true, Background: true}, e})
+// BeginUpload makes Transfers report that a version of e is being sent to a backup, until end is called.
+func (o *Objects) BeginUpload(f id.Folder, backup id.Node, e entry.ID) (end func()) {
+	finish := o.flows.begin(Transfer{Flow{Folder: f, Node: backup, Sending: true, Background: true}, e})
 	return func() { finish(0) }
 }
 
-// WaitUpload blocks until n more bytes may be sent to a bucket, or ctx is done. Such uploads give way
+// WaitUpload blocks until n more bytes may be sent to a backup, or ctx is done. Such uploads give way
 // to the pulls of peers, and count towards Options.LimitUp.
 func (o *Objects) WaitUpload(ctx context.Context, n int) error {
 	if err := o.flows.yield(ctx); err != nil {

@@ -20,10 +20,10 @@ import (
 
 // Backups is the part of backup.Service that a Recovery uses.
 type Backups interface {
-	List() ([]api.Remote, error)
-	RemoteAdd(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error)
-	TakeOver(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error)
-	RemoteRemove(context.Context, api.RemoteRemoveRequest) (api.RemoteRemoveResult, error)
+	List() ([]api.Backup, error)
+	BackupAdd(context.Context, api.BackupAddRequest) (api.BackupAddResult, error)
+	TakeOver(context.Context, api.BackupAddRequest) (api.BackupAddResult, error)
+	BackupRemove(context.Context, api.BackupRemoveRequest) (api.BackupRemoveResult, error)
 }
 
 // Recovery carries on without machines that are lost. All fields are required.
@@ -84,7 +84,7 @@ func (r *Recovery) Recover(ctx context.Context, req api.RecoverRequest) (none ap
 	if req.DryRun {
 		return res, nil
 	}
-	if err := r.saveLostRemotes(res.LostRemotes); err != nil {
+	if err := r.saveLostBackups(res.LostBackups); err != nil {
 		return none, err
 	}
 	why := api.Message(reason.RecoverRequested())
@@ -169,7 +169,7 @@ func (r *Recovery) gather(ctx context.Context) ([]id.Node, error) {
 	}
 }
 
-// describe says what a recovery does to the other machines, the shares and the remotes.
+// describe says what a recovery does to the other machines, the shares and the backups.
 func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.RecoverResult, err error) {
 	res.OthersRemoved = removeOthers
 	for _, m := range r.Members.Nodes() {
@@ -202,39 +202,39 @@ func (r *Recovery) describe(followers []id.Node, removeOthers bool) (res api.Rec
 	if err != nil {
 		return res, fmt.Errorf("list the shares: %w", err)
 	}
-	remotes, err := r.Backups.List()
+	backups, err := r.Backups.List()
 	if err != nil {
 		return res, fmt.Errorf("list the backups: %w", err)
 	}
-	res.LostRemotes = r.LostRemotes(remotes) // from an earlier recovery
-	for _, x := range remotes {
+	res.LostBackups = r.LostBackups(backups) // from an earlier recovery
+	for _, x := range backups {
 		if slices.Contains(res.Others, x.Writer) && !slices.Contains(res.Following, x.Writer) {
-			res.LostRemotes = append(res.LostRemotes, api.LostRemote{Name: x.Name, Writer: x.Writer})
+			res.LostBackups = append(res.LostBackups, api.LostBackup{Name: x.Name, Writer: x.Writer})
 		}
 	}
 	return res, nil
 }
 
-func (r *Recovery) saveLostRemotes(lost []api.LostRemote) error {
+func (r *Recovery) saveLostBackups(lost []api.LostBackup) error {
 	// An earlier entry keeps its ID, because a new machine may have taken its writer's name.
-	earlier := r.notedRemotes()
+	earlier := r.notedBackups()
 	members := make(map[string]id.Node)
 	for _, m := range r.Members.Records() {
 		members[m.Name] = m.ID
 	}
 	entries := make([]backup.Lost, len(lost))
 	for i, l := range lost {
-		entries[i] = backup.Lost{LostRemote: l, WriterID: members[l.Writer]}
-		if j := slices.IndexFunc(earlier, func(e backup.Lost) bool { return e.LostRemote == l }); j >= 0 {
+		entries[i] = backup.Lost{LostBackup: l, WriterID: members[l.Writer]}
+		if j := slices.IndexFunc(earlier, func(e backup.Lost) bool { return e.LostBackup == l }); j >= 0 {
 			entries[i] = earlier[j]
 		}
 	}
 	return backup.SaveLost(r.Local, entries)
 }
 
-// notedRemotes returns the stored lost remotes, except those whose writer is still a member: that recovery
+// notedBackups returns the stored lost backups, except those whose writer is still a member: that recovery
 // has yet to happen or was undone by a rejoin, or the backup's machine runs beside this one.
-func (r *Recovery) notedRemotes() []backup.Lost {
+func (r *Recovery) notedBackups() []backup.Lost {
 	noted, err := backup.LoadLost(r.Local)
 	if err != nil {
 		return nil // Failures of the stores are reported elsewhere.
@@ -242,44 +242,44 @@ func (r *Recovery) notedRemotes() []backup.Lost {
 	return slices.DeleteFunc(noted, func(l backup.Lost) bool { return slices.Contains(r.Members.Nodes(), l.WriterID) })
 }
 
-// LostRemotes returns the remotes that nobody has written since this node recovered the cluster or was restored,
+// LostBackups returns the backups that nobody has written since this node recovered the cluster or was restored,
 // given the current ones. It forgets those that are written again, so that removing one later does not bring its
 // reminder back.
-func (r *Recovery) LostRemotes(current []api.Remote) (lost []api.LostRemote) {
-	noted := r.notedRemotes()
-	var remembered []api.LostRemote
+func (r *Recovery) LostBackups(current []api.Backup) (lost []api.LostBackup) {
+	noted := r.notedBackups()
+	var remembered []api.LostBackup
 	for _, l := range noted {
-		i := slices.IndexFunc(current, func(c api.Remote) bool { return c.Name == l.Name })
+		i := slices.IndexFunc(current, func(c api.Backup) bool { return c.Name == l.Name })
 		if i < 0 {
-			lost = append(lost, l.LostRemote)
+			lost = append(lost, l.LostBackup)
 		}
 		// An offline one may be the old record, which a restored node sees while it replays the log.
-		if i < 0 || current[i].State == api.RemoteOffline {
-			remembered = append(remembered, l.LostRemote)
+		if i < 0 || current[i].State == api.BackupOffline {
+			remembered = append(remembered, l.LostBackup)
 		}
 	}
 	if len(remembered) < len(noted) {
-		_ = r.saveLostRemotes(remembered) // The next call tries again.
+		_ = r.saveLostBackups(remembered) // The next call tries again.
 	}
 	return lost
 }
 
-// RemoveRemote handles api.OpRemoteRemove. For a lost remote, it ends the reminder.
-func (r *Recovery) RemoveRemote(ctx context.Context, req api.RemoteRemoveRequest) (api.RemoteRemoveResult, error) {
+// RemoveBackup handles api.OpBackupRemove. For a lost backup, it ends the reminder.
+func (r *Recovery) RemoveBackup(ctx context.Context, req api.BackupRemoveRequest) (api.BackupRemoveResult, error) {
 	current, err := r.Backups.List()
 	if err != nil {
-		return api.RemoteRemoveResult{}, fmt.Errorf("list the backups: %w", err)
+		return api.BackupRemoveResult{}, fmt.Errorf("list the backups: %w", err)
 	}
-	lost := r.LostRemotes(current)
-	isNamed := func(l api.LostRemote) bool { return l.Name == req.Name }
+	lost := r.LostBackups(current)
+	isNamed := func(l api.LostBackup) bool { return l.Name == req.Name }
 	if !slices.ContainsFunc(lost, isNamed) {
-		return r.Backups.RemoteRemove(ctx, req)
+		return r.Backups.BackupRemove(ctx, req)
 	}
-	return api.RemoteRemoveResult{Name: req.Name, Lost: true}, r.saveLostRemotes(slices.DeleteFunc(lost, isNamed))
+	return api.BackupRemoveResult{Name: req.Name, Lost: true}, r.saveLostBackups(slices.DeleteFunc(lost, isNamed))
 }
 
-// Reconnect handles api.OpRemoteReconnect.
-func (r *Recovery) Reconnect(ctx context.Context, req api.RemoteAddRequest) (none api.RemoteAddResult, _ error) {
+// Reconnect handles api.OpBackupReconnect.
+func (r *Recovery) Reconnect(ctx context.Context, req api.BackupAddRequest) (none api.BackupAddResult, _ error) {
 	if req.Key == "" {
 		return none, reason.Errorf(reason.InvalidRequest(), "reconnect backup: the recovery key is required")
 	}
@@ -293,8 +293,8 @@ func (r *Recovery) Reconnect(ctx context.Context, req api.RemoteAddRequest) (non
 	return r.continueLost(ctx, req)
 }
 
-// AddRemote handles api.OpRemoteAdd. It takes over a lost remote as Reconnect does.
-func (r *Recovery) AddRemote(ctx context.Context, req api.RemoteAddRequest) (none api.RemoteAddResult, _ error) {
+// AddBackup handles api.OpBackupAdd. It takes over a lost backup as Reconnect does.
+func (r *Recovery) AddBackup(ctx context.Context, req api.BackupAddRequest) (none api.BackupAddResult, _ error) {
 	lost, err := r.isLost(req.Name)
 	if err != nil {
 		return none, err
@@ -302,15 +302,15 @@ func (r *Recovery) AddRemote(ctx context.Context, req api.RemoteAddRequest) (non
 	if lost {
 		return r.continueLost(ctx, req)
 	}
-	return r.Backups.RemoteAdd(ctx, req)
+	return r.Backups.BackupAdd(ctx, req)
 }
 
-// continueLost makes this node the writer of a lost remote.
-func (r *Recovery) continueLost(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
+// continueLost makes this node the writer of a lost backup.
+func (r *Recovery) continueLost(ctx context.Context, req api.BackupAddRequest) (api.BackupAddResult, error) {
 	lostByRestore := func(l backup.Lost) bool { return l.Name == req.Name && l.Restored }
-	if slices.ContainsFunc(r.notedRemotes(), lostByRestore) {
-		// The backup may be much older than the remote, whose history a takeover would replace. RemoteAdd refuses then.
-		return r.Backups.RemoteAdd(ctx, req)
+	if slices.ContainsFunc(r.notedBackups(), lostByRestore) {
+		// The restored archive may be much older than the backup, whose history a takeover would replace. BackupAdd refuses then.
+		return r.Backups.BackupAdd(ctx, req)
 	}
 	return r.Backups.TakeOver(ctx, req)
 }
@@ -320,5 +320,5 @@ func (r *Recovery) isLost(name string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list the backups: %w", err)
 	}
-	return slices.ContainsFunc(r.LostRemotes(current), func(l api.LostRemote) bool { return l.Name == name }), nil
+	return slices.ContainsFunc(r.LostBackups(current), func(l api.LostBackup) bool { return l.Name == name }), nil
 }

@@ -126,7 +126,7 @@ func (b *Backend) State() peers.Heartbeat {
 		Learner:      !b.Quorum.IsVoter(b.Self),
 		Folders:      b.Folders.States(),
 		Paused:       b.Pauses.MachinePaused(),
-		Remotes:      b.Backups.States(),
+		Backups:      b.Backups.States(),
 		Erasure:      b.Purger.Erasure(),
 		Supersession: b.Backups.Supersession(),
 		Guests:       b.Guests.Report(),
@@ -154,9 +154,9 @@ func (b *Backend) Saves(to id.Node, r peers.SavesRequest) (peers.SaveBatch, erro
 	return b.Exchange.Saves(to, r)
 }
 
-// ReadRemotes implements peers.RemoteReader.
-func (b *Backend) ReadRemotes(ctx context.Context, want []peers.Want, got func(int, []byte) error) ([]int, error) {
-	return b.Backups.ReadRemotes(ctx, want, got)
+// ReadBackups implements peers.BackupReader.
+func (b *Backend) ReadBackups(ctx context.Context, want []peers.Want, got func(int, []byte) error) ([]int, error) {
+	return b.Backups.ReadBackups(ctx, want, got)
 }
 
 // Holds implements peers.Holder.

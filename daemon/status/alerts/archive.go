@@ -31,6 +31,6 @@ func hasBackup(v *meta.View) bool {
 	folders, _ := v.Folders()
 	return slices.ContainsFunc(folders, func(f meta.Folder) bool {
 		r, err := v.Keepers(f.ID).Replication()
-		return err == nil && slices.ContainsFunc(r.Records(), command.Keeper.IsBucket)
+		return err == nil && slices.ContainsFunc(r.Records(), command.Keeper.IsBackup)
 	})
 }

@@ -26,7 +26,7 @@ type Facts struct {
 	Limits  Limits
 	Folders []Folder
 	Members []Member // excludes this node
-	Remotes []api.Remote
+	Backups []api.Backup
 	// Suspensions describes the devices and shares that wait to be resumed.
 	Suspensions []*reason.Reason
 
@@ -181,7 +181,7 @@ var checks = []check{
 	{name: "clock", daemon: true, run: checkClock},
 	{name: "version", daemon: true, run: checkVersion},
 	{name: "quorum", daemon: true, run: checkQuorum},
-	{name: "remotes", run: checkRemotes},
+	{name: "remotes", run: checkBackups},
 }
 
 // Run runs all checks.

@@ -35,7 +35,7 @@ func healthyFacts() Facts {
 			Files: &Files{Soft: 4096, Hard: 8192, Open: 60}},
 		Folders: []Folder{{Name: "docs", Root: "/d", Dirs: 10, Disk: disk, FS: &vfs.Capabilities{Reflinks: true}}},
 		Members: []Member{member("b", "192.0.2.2"), member("c", "192.0.2.3")},
-		Remotes: []api.Remote{{Name: "s3", Writer: "b", State: api.RemoteCurrent}},
+		Backups: []api.Backup{{Name: "s3", Writer: "b", State: api.BackupCurrent}},
 	}
 }
 
@@ -203,8 +203,8 @@ func TestFindings(t *testing.T) {
 		{"quorum", "alone", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline, f.Members = 1, 1, nil }, note, "", "lockstep invite"},
 		{"quorum", "single voter", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline = 1, 1 }, note, "", "a is the only voter"},
 		{"quorum", "not known", func(f *Facts) { f.Node.Voters = 0 }, skipped, "", "not known"},
-		{"remotes", "denied", func(f *Facts) { f.Remotes[0].Cause = reason.RemoteDenied() }, problem, "s3", "AWS_ACCESS_KEY_ID"},
-		{"remotes", "offline", func(f *Facts) { f.Remotes[0].State = api.RemoteOffline }, note, "s3", "recovery key"},
+		{"remotes", "denied", func(f *Facts) { f.Backups[0].Cause = reason.BackupDenied() }, problem, "s3", "AWS_ACCESS_KEY_ID"},
+		{"remotes", "offline", func(f *Facts) { f.Backups[0].State = api.BackupOffline }, note, "s3", "recovery key"},
 	} {
 		covered[c.check] = true
 		f := healthyFacts()

@@ -149,7 +149,7 @@ func othersOf(f api.FolderStatus, self string) (o otherMachines) {
 		return o
 	}
 	for _, k := range f.Replication.Keepers {
-		if k.Name != self && !k.Bucket {
+		if k.Name != self && !k.Backup {
 			o.exist = true
 			o.revision = max(o.revision, k.Revision)
 		}

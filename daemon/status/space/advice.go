@@ -105,7 +105,7 @@ func (a adviser) makeWay() *reason.Reason {
 	for _, k := range r.Keepers {
 		switch {
 		case k.ID == a.self, !k.Willing(), k.NoRoom, k.Gone:
-		case k.IsBucket():
+		case k.IsBackup():
 			others = append(others, k.Name)
 		default:
 			others = append(others, a.name(k.ID))
@@ -157,7 +157,7 @@ func (a adviser) aboutUpgrade(r meta.Replication) *reason.Reason {
 	}
 	// Before the upgrade, the other machines do not report their disks. Assume that theirs are like this machine's.
 	for _, k := range r.Keepers {
-		if !k.IsBucket() {
+		if !k.IsBackup() {
 			k.Disk = *a.afterUpgrade
 			r = with(r, k)
 		}
@@ -178,7 +178,7 @@ func (a adviser) possibleServer(r meta.Replication) (id.Node, bool) {
 	largestFirst := func(a, b command.Keeper) int { return cmp.Compare(b.DiskBytes, a.DiskBytes) }
 	for _, k := range slices.SortedStableFunc(slices.Values(r.Keepers), largestFirst) {
 		likelyFits := k.Active || k.DiskBytes > own.DiskBytes
-		if k.ID == a.self || k.IsBucket() || !likelyFits {
+		if k.ID == a.self || k.IsBackup() || !likelyFits {
 			continue
 		}
 		k.Fits = true
@@ -197,7 +197,7 @@ func (a adviser) successors(r meta.Replication) (names []string) {
 		switch {
 		case k.ID == a.self:
 			return nil
-		case k.IsBucket():
+		case k.IsBackup():
 			names = append(names, k.Name)
 		default:
 			names = append(names, a.name(k.ID))

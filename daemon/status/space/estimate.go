@@ -74,9 +74,9 @@ func (e *Estimator) Estimate(ctx context.Context, r api.FolderAddRequest) (out a
 		// A send-only folder downloads no files, so the history of the files that it lacks cannot be a reflink.
 		p.current.small = min(p.current.all, p.current.small+files.download)
 	case "receive":
-		p.current = files.remote
+		p.current = files.backup
 	}
-	p.added = p.current.all - files.remote.all
+	p.added = p.current.all - files.backup.all
 	if p.room, err = e.Chunks.Prospect(free, total, p.download); err != nil {
 		return out, err
 	}

@@ -29,12 +29,12 @@ type contentKey [16]byte
 
 func keyOf(c entry.Content) contentKey { return contentKey(c.Hash[:]) }
 
-// withRemotes appends the backups in r that are not yet in machines.
-func withRemotes(machines []*machine, r meta.Replication) []*machine {
+// withBackups appends the backups in r that are not yet in machines.
+func withBackups(machines []*machine, r meta.Replication) []*machine {
 	for _, k := range r.Records() {
 		known := slices.ContainsFunc(machines, func(m *machine) bool { return m.id == k.ID })
-		if k.IsBucket() && !known {
-			machines = append(machines, &machine{id: k.ID, loss: api.Loss{Machine: k.Name, Remote: true}})
+		if k.IsBackup() && !known {
+			machines = append(machines, &machine{id: k.ID, loss: api.Loss{Machine: k.Name, Backup: true}})
 		}
 	}
 	return machines
@@ -43,8 +43,8 @@ func withRemotes(machines []*machine, r meta.Replication) []*machine {
 // holders says which members and backups are known to have one file content. It keeps only the first of each and
 // whether there are more, which is enough to tell whether a copy is the only one.
 type holders struct {
-	member, remote           *machine // the first of each
-	moreMembers, moreRemotes bool
+	member, backup           *machine // the first of each
+	moreMembers, moreBackups bool
 	// counted is true once the content has been considered for the losses, so that it is not counted again as an older
 	// version.
 	counted bool
@@ -52,9 +52,9 @@ type holders struct {
 
 // add records a copy on m.
 func (h *holders) add(m *machine) {
-	if m.loss.Remote {
-		h.remote = cmp.Or(h.remote, m)
-		h.moreRemotes = h.moreRemotes || m != h.remote
+	if m.loss.Backup {
+		h.backup = cmp.Or(h.backup, m)
+		h.moreBackups = h.moreBackups || m != h.backup
 	} else {
 		h.member = cmp.Or(h.member, m)
 		h.moreMembers = h.moreMembers || m != h.member
@@ -65,23 +65,23 @@ func (h *holders) add(m *machine) {
 // only one.
 func (h *holders) dependsOn(m *machine) bool {
 	switch {
-	case m.loss.Remote:
-		return h.remote == m && !h.moreRemotes && h.member == nil
-	case h.moreMembers, h.remote != nil:
+	case m.loss.Backup:
+		return h.backup == m && !h.moreBackups && h.member == nil
+	case h.moreMembers, h.backup != nil:
 		return false
 	}
 	return h.member == nil || h.member == m
 }
 
-// noteRemote handles content that only one member and some backup have. It adds the backup to that member's
-// NeedsRemotes, because the member can be lost safely only as long as the backup survives.
-func (h *holders) noteRemote() {
-	if h.member == nil || h.moreMembers || h.remote == nil {
+// noteBackup handles content that only one member and some backup have. It adds the backup to that member's
+// NeedsBackups, because the member can be lost safely only as long as the backup survives.
+func (h *holders) noteBackup() {
+	if h.member == nil || h.moreMembers || h.backup == nil {
 		return
 	}
 	loss := &h.member.loss
-	if name := h.remote.loss.Machine; !slices.Contains(loss.NeedsRemotes, name) {
-		loss.NeedsRemotes = append(loss.NeedsRemotes, name)
+	if name := h.backup.loss.Machine; !slices.Contains(loss.NeedsBackups, name) {
+		loss.NeedsBackups = append(loss.NeedsBackups, name)
 	}
 }
 
@@ -97,7 +97,7 @@ type history interface {
 // in caches do not count, because they may be evicted.
 func countLosses(ctx context.Context, folder history, r meta.Replication, machines []*machine) error {
 	onMembers := r
-	onMembers.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), command.Keeper.IsBucket)
+	onMembers.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), command.Keeper.IsBackup)
 	if onMembers.Durable(2) == r.Head {
 		return nil
 	}
@@ -123,7 +123,7 @@ func countLosses(ctx context.Context, folder history, r meta.Replication, machin
 				m.loss.FileBytes += x.Entry.Size
 			}
 		}
-		h.noteRemote()
+		h.noteBackup()
 		h.counted = true
 		held[key] = h
 		return ctx.Err()
@@ -145,7 +145,7 @@ func countLosses(ctx context.Context, folder history, r meta.Replication, machin
 				m.loss.VersionBytes += c.Size
 			}
 		}
-		h.noteRemote()
+		h.noteBackup()
 		held[key] = holders{counted: true}
 		return ctx.Err()
 	})
@@ -209,8 +209,8 @@ func describeLoss(l api.Loss, alone bool) api.Loss {
 		parts = append(parts, render.Message(r))
 	}
 	l.Summary = strings.Join(parts, ", and ")
-	if len(l.NeedsRemotes) > 0 {
-		condition := reason.LossNeedsRemote(l.NeedsRemotes)
+	if len(l.NeedsBackups) > 0 {
+		condition := reason.LossNeedsBackup(l.NeedsBackups)
 		l.Reasons = append(l.Reasons, condition)
 		l.Summary += ", " + render.Message(condition)
 	}

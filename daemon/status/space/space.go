@@ -107,14 +107,14 @@ func (r *Reporter) losses(ctx context.Context, v *meta.View, folders []meta.Fold
 		if err != nil {
 			return nil, err
 		}
-		machines = withRemotes(machines, replication)
+		machines = withBackups(machines, replication)
 		if err := countLosses(ctx, v.In(f.ID), replication, machines); err != nil {
 			return nil, fmt.Errorf("find the copies of folder %q: %w", f.Name, err)
 		}
 	}
 	var out []api.Loss
 	for _, m := range machines {
-		if !m.loss.Remote || m.loss.Files+m.loss.Versions > 0 {
+		if !m.loss.Backup || m.loss.Files+m.loss.Versions > 0 {
 			out = append(out, describeLoss(m.loss, len(machines) == 1))
 		}
 	}

@@ -142,7 +142,7 @@ func (editedOnce) Tree(_ id.Path, _ id.Revision, fn func(meta.Version) error) er
 }
 
 func TestLossOfTheServer(t *testing.T) {
-	remote := command.Keeper{ID: id.Node{'r'}, Writer: nas, Watermark: 1}
+	backup := command.Keeper{ID: id.Node{'r'}, Writer: nas, Watermark: 1}
 	gone := caughtUp(laptop)
 	gone.Gone = true
 	for name, c := range map[string]struct {
@@ -156,12 +156,12 @@ func TestLossOfTheServer(t *testing.T) {
 		"laptop gone": {
 			laptop: peers.FolderState{Applied: 2}, others: []command.Keeper{gone}, files: 1, versions: 1,
 		},
-		"remote behind":  {others: []command.Keeper{remote}, files: 1},
-		"unplugged disk": {disks: []command.Keeper{remote}, files: 1},
+		"remote behind":  {others: []command.Keeper{backup}, files: 1},
+		"unplugged disk": {disks: []command.Keeper{backup}, files: 1},
 	} {
 		machines := []*machine{{id: nas}, {id: laptop, disk: map[id.Folder]peers.FolderState{{}: c.laptop}}}
 		r := meta.Replication{Head: 2, Keepers: append(c.others, caughtUp(nas)), Removable: c.disks}
-		if err := countLosses(t.Context(), editedOnce{}, r, withRemotes(machines, r)); err != nil {
+		if err := countLosses(t.Context(), editedOnce{}, r, withBackups(machines, r)); err != nil {
 			t.Fatal(err)
 		}
 		if got := machines[0].loss; got.Files != c.files || got.Versions != c.versions {
@@ -207,21 +207,21 @@ func TestAdviceAboutFullDisks(t *testing.T) {
 	checkCodes(t, "emptied server", a.advise(api.FolderSpace{}), reason.SpaceTooSmall.Code())
 }
 
-func TestLossesThatInvolveARemote(t *testing.T) {
+func TestLossesThatInvolveABackup(t *testing.T) {
 	usb := command.Keeper{ID: id.Node{'r'}, Name: "usb", Writer: nas, Active: true, Watermark: 2}
-	predict := func(keepers ...command.Keeper) (ofServer, ofRemote []*reason.Reason) {
+	predict := func(keepers ...command.Keeper) (ofServer, ofBackup []*reason.Reason) {
 		r := meta.Replication{Head: 2, Keepers: keepers}
-		all := withRemotes([]*machine{{id: nas}, {id: laptop}}, r)
+		all := withBackups([]*machine{{id: nas}, {id: laptop}}, r)
 		if err := countLosses(t.Context(), editedOnce{}, r, all); err != nil {
 			t.Fatal(err)
 		}
 		return describeLoss(all[0].loss, false).Reasons, describeLoss(all[2].loss, false).Reasons
 	}
-	server, remote := predict(usb, caughtUp(nas))
-	checkCodes(t, "server with a backup", server, reason.LosesNothing.Code(), reason.LossNeedsRemote.Code())
-	checkCodes(t, "its backup", remote, reason.LosesNothing.Code())
+	server, backup := predict(usb, caughtUp(nas))
+	checkCodes(t, "server with a backup", server, reason.LosesNothing.Code(), reason.LossNeedsBackup.Code())
+	checkCodes(t, "its backup", backup, reason.LosesNothing.Code())
 	server, _ = predict(usb, caughtUp(nas), caughtUp(laptop))
 	checkCodes(t, "two machines", server, reason.LosesNothing.Code())
-	_, remote = predict(usb)
-	checkCodes(t, "only copy", remote, reason.LosesFiles.Code(), reason.LosesVersions.Code())
+	_, backup = predict(usb)
+	checkCodes(t, "only copy", backup, reason.LosesFiles.Code(), reason.LosesVersions.Code())
 }

@@ -33,7 +33,7 @@ type survey struct {
 	rules ignore.Set
 
 	local    sizes // in the directory
-	remote   sizes // at the folder's head, whether selected or not
+	backup   sizes // at the folder's head, whether selected or not
 	common   sizes // in both
 	download int64
 	older    int64   // the folder's other versions, before deduplication of their chunks
@@ -43,8 +43,8 @@ type survey struct {
 // current returns the size of the folder once the directory is part of it.
 func (s *survey) current() sizes {
 	return sizes{
-		all:   s.remote.all + max(0, s.local.all-s.common.all),
-		small: s.remote.small + max(0, s.local.small-s.common.small),
+		all:   s.backup.all + max(0, s.local.all-s.common.all),
+		small: s.backup.small + max(0, s.local.small-s.common.small),
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *survey) compare(ctx context.Context, folder history, head id.Revision) 
 			return nil
 		}
 		seen[keyOf(x.Entry.Content)] = true
-		s.remote.add(x.Entry.Size)
+		s.backup.add(x.Entry.Size)
 		if s.only.Includes(x.Path, false) {
 			here := s.sizeHere(x.Path)
 			s.common.add(here)

@@ -58,8 +58,8 @@ func (s *Service) awaitMetadata(ctx context.Context, action string) error {
 }
 
 // replace saves the new list of backups, stops and forgets old, which may be nil, and starts the backups in add.
-func (s *Service) replace(run context.Context, old *remote, add ...Config) error {
-	all := slices.DeleteFunc(s.all(), func(r *remote) bool { return r == old })
+func (s *Service) replace(run context.Context, old *backup, add ...Config) error {
+	all := slices.DeleteFunc(s.all(), func(r *backup) bool { return r == old })
 	configs := append([]Config{}, add...)
 	for _, r := range all {
 		configs = append(configs, r.Config)
@@ -71,32 +71,32 @@ func (s *Service) replace(run context.Context, old *remote, add ...Config) error
 		old.stop()
 	}
 	for _, c := range add {
-		r := newRemote(s, c)
+		r := newBackup(s, c)
 		r.start(run)
 		all = append(all, r)
 	}
 	defer s.changed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.remotes = all
+	s.backups = all
 	return nil
 }
 
-// RemoteAdd handles api.OpRemoteAdd.
-func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
+// BackupAdd handles api.OpBackupAdd.
+func (s *Service) BackupAdd(ctx context.Context, req api.BackupAddRequest) (api.BackupAddResult, error) {
 	return s.add(ctx, req, 0)
 }
 
 // add adds a backup. Normally it refuses a repository that has history which the cluster lacks. The snapshots
 // numbered up to rescued are exempt from that check, because TakeOver has saved their files.
 func (s *Service) add(
-	ctx context.Context, req api.RemoteAddRequest, rescued uint64,
-) (res api.RemoteAddResult, err error) {
+	ctx context.Context, req api.BackupAddRequest, rescued uint64,
+) (res api.BackupAddResult, err error) {
 	c := NewConfig(req)
 	if err := id.CheckName(c.Name); err != nil {
 		return res, reason.Errorf(reason.InvalidRequest(), "add backup: %w", err)
 	}
-	if err := s.bucketOptions(c).Location.Validate(); err != nil {
+	if err := s.backupOptions(c).Location.Validate(); err != nil {
 		return res, reason.Errorf(reason.InvalidRequest(), "add backup: %w", err)
 	}
 	if (c.AccessKey == "") != (c.SecretKey == "") {
@@ -109,14 +109,14 @@ func (s *Service) add(
 	res.Name = c.Name
 	res.URL = c.URL
 	err = s.administer(ctx, func(ctx, run context.Context) (err error) {
-		old := s.find(func(r *remote) bool { return r.Name == c.Name || r.Key == c.Key })
+		old := s.find(func(r *backup) bool { return r.Name == c.Name || r.Key == c.Key })
 		if err := s.checkAdd(ctx, c, old); err != nil {
 			return err
 		}
 		if res.Action, err = s.connect(ctx, &c, old, rescued); err != nil {
 			return connectError(c, err)
 		}
-		res.Versioned = repository.Versioned(ctx, s.bucketOptions(c))
+		res.Versioned = repository.Versioned(ctx, s.backupOptions(c))
 		res.SameDisk = c.isDirectory() && s.sharesDisk(c.URL)
 		if res.Action == "created" {
 			res.Key = c.Key
@@ -144,7 +144,7 @@ func (s *Service) checkLocation(c Config) error {
 		return err
 	}
 	if err := manager.CheckOutside(s.opts.Home, c.URL, folders); err != nil {
-		return reason.Errorf(reason.RemoteMisplaced(), "add backup: %w", err)
+		return reason.Errorf(reason.BackupMisplaced(), "add backup: %w", err)
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func (s *Service) sharesDisk(dir string) bool {
 
 // checkAdd returns the reason why c cannot be added, or nil. old, unless it is nil, is the existing backup with the
 // same name or key, which c would replace.
-func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
+func (s *Service) checkAdd(ctx context.Context, c Config, old *backup) error {
 	replacesCredentials := old != nil && old.Name == c.Name && old.URL == c.URL
 	// A disk can come back under another path. connect fails unless the same repository is there.
 	movesDisk := old != nil && old.Name == c.Name && old.isDirectory() && c.isDirectory()
@@ -169,17 +169,17 @@ func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 	case replacesCredentials, movesDisk:
 		return nil // Updating an existing backup needs no quorum.
 	case old != nil:
-		return reason.Errorf(reason.RemoteExists(old.Name), "backup %s (%s) already has this name or recovery key", old.Name, old.URL)
-	case len(s.all()) >= peers.MaxRemotes:
-		return reason.Errorf(reason.OtherMachineNeeded(), "a machine can make at most %d backups", peers.MaxRemotes)
+		return reason.Errorf(reason.BackupExists(old.Name), "backup %s (%s) already has this name or recovery key", old.Name, old.URL)
+	case len(s.all()) >= peers.MaxBackups:
+		return reason.Errorf(reason.OtherMachineNeeded(), "a machine can make at most %d backups", peers.MaxBackups)
 	}
 	return s.awaitMetadata(ctx, "add the backup") // Or outdated metadata could replace the repository's.
 }
 
 // connect makes this node the writer of the repository that c describes, and creates the repository if c has no
 // key. That also proves that the node can read and write there. It fills in the rest of c, and returns the value
-// for api.RemoteAddResult.Action.
-func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued uint64) (action string, err error) {
+// for api.BackupAddResult.Action.
+func (s *Service) connect(ctx context.Context, c *Config, old *backup, rescued uint64) (action string, err error) {
 	action = "attached"
 	c.ID = id.Node(id.Sum([]byte(rand.Text())))
 	c.Writer = rand.Text()
@@ -200,11 +200,11 @@ func (s *Service) connect(ctx context.Context, c *Config, old *remote, rescued u
 		if c.Key, err = repository.NewKey(); err != nil {
 			return "", err
 		}
-		return "created", repository.Create(ctx, s.bucketOptions(*c), owner)
+		return "created", repository.Create(ctx, s.backupOptions(*c), owner)
 	}
-	claimed, err := repository.Claim(ctx, s.bucketOptions(*c), owner)
-	if old != nil && old.URL == c.URL && old.Endpoint == c.Endpoint && codeOf(err) == reason.RemoteGone.Code() {
-		return action, repository.Create(ctx, s.bucketOptions(*c), owner)
+	claimed, err := repository.Claim(ctx, s.backupOptions(*c), owner)
+	if old != nil && old.URL == c.URL && old.Endpoint == c.Endpoint && codeOf(err) == reason.BackupGone.Code() {
+		return action, repository.Create(ctx, s.backupOptions(*c), owner)
 	}
 	c.ID = claimed.ID
 	return action, err
@@ -220,41 +220,41 @@ func connectError(c Config, err error) error {
 	code := codeOf(err)
 	switch {
 	case errors.Is(err, backend.ErrExists):
-		return reason.Because(reason.Explained(), reason.RemoteInUse())
+		return reason.Because(reason.Explained(), reason.BackupInUse())
 	case errors.Is(err, backend.ErrOtherStore):
-		code = reason.RemoteWrongKey.Code()
+		code = reason.BackupWrongKey.Code()
 	case errors.Is(err, repository.ErrOtherCluster):
-		code = reason.BucketOfOtherCluster.Code()
+		code = reason.BackupOfOtherCluster.Code()
 	case errors.Is(err, backend.ErrProfile):
 		code = reason.BucketProfileInvalid.Code()
-	case code == reason.RemoteGone.Code():
-		code = reason.BucketEmpty.Code()
-	case code == reason.RemoteFull.Code():
-		code = reason.NoRoomForRemote.Code()
-	case code == reason.RemoteFailed.Code() && backend.KindOf(c.URL) != backend.S3:
+	case code == reason.BackupGone.Code():
+		code = reason.BackupEmpty.Code()
+	case code == reason.BackupFull.Code():
+		code = reason.NoRoomForBackup.Code()
+	case code == reason.BackupFailed.Code() && backend.KindOf(c.URL) != backend.S3:
 		code = reason.DirectoryUnusable.Code()
-	case code == reason.RemoteFailed.Code(), code == reason.RemoteCorrupt.Code():
-		code = reason.BucketUnusable.Code()
+	case code == reason.BackupFailed.Code(), code == reason.BackupCorrupt.Code():
+		code = reason.BackupUnusable.Code()
 	}
 	return reason.Errorf(reason.New(code), "add %s: %w", c.URL, err)
 }
 
-// RemoteRemove handles api.OpRemoteRemove.
-func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest) (res api.RemoteRemoveResult, err error) {
+// BackupRemove handles api.OpBackupRemove.
+func (s *Service) BackupRemove(ctx context.Context, req api.BackupRemoveRequest) (res api.BackupRemoveResult, err error) {
 	const action = "remove the backup"
 	err = s.administer(ctx, func(ctx, run context.Context) error {
-		r := s.find(func(r *remote) bool { return r.Name == req.Name })
+		r := s.find(func(r *backup) bool { return r.Name == req.Name })
 		if record := s.Supersession(); req.Force && record.Name != "" && record.Name == req.Name {
 			// With --force, the user chooses to carry on as a separate cluster; see superseded.go. Any member can
 			// withdraw the record, even one that has no such backup, because the machine that wrote the backup may
 			// be gone.
 			res.Name = record.Name
-			if err := s.withdrawSupersession(record.Bucket); err != nil || r == nil {
+			if err := s.withdrawSupersession(record.Backup); err != nil || r == nil {
 				return err
 			}
 		}
 		if r == nil {
-			return reason.Errorf(reason.UnknownRemote(), "this machine has no backup %q", req.Name)
+			return reason.Errorf(reason.UnknownBackup(), "this machine has no backup %q", req.Name)
 		}
 		res.Name = r.Name
 		res.URL = r.URL
@@ -276,7 +276,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 			r.start(run)
 			return err
 		}
-		return errors.Join(s.opts.Local.SetNote(r.note(), nil, false), os.RemoveAll(s.bucketOptions(r.Config).Dir))
+		return errors.Join(s.opts.Local.SetNote(r.note(), nil, false), os.RemoveAll(s.backupOptions(r.Config).Dir))
 	})
 	return res, err
 }
@@ -284,7 +284,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 // handOver waits briefly until other keepers hold every version that the backup holds. It first marks the backup as
 // leaving, so that the leader assigns successors and no other keeper resigns by counting on the backup. It clears
 // the mark if it fails.
-func (r *remote) handOver(ctx context.Context) (err error) {
+func (r *backup) handOver(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverTime)
@@ -303,7 +303,7 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
 			r.opts.Keepers.Flush(ctx, f.ID)
 			if !successor || ctxutil.Sleep(ctx, time.Second) != nil {
-				return reason.Errorf(reason.RemoteHasOnlyCopy(f.Name), "backup %s has the only confirmed copy of some versions in %s", r.Name, f.Name)
+				return reason.Errorf(reason.BackupHasOnlyCopy(f.Name), "backup %s has the only confirmed copy of some versions in %s", r.Name, f.Name)
 			}
 		}
 		if err != nil {
@@ -316,7 +316,7 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 var errSoleCopy = errors.New("no other keeper holds the version")
 
 // checkSoleCopy returns errSoleCopy if the backup has a version up to f.Head that no other keeper holds.
-func (r *remote) checkSoleCopy(f folder) error {
+func (r *backup) checkSoleCopy(f folder) error {
 	v := r.opts.Machine.View()
 	defer v.Close()
 	others, err := v.Keepers(f.ID).Replication()

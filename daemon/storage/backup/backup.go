@@ -83,9 +83,9 @@ func (p progress) hasNewPurges() bool { return p.Erasure.known().total() != p.Sn
 // collectNow reports whether the user is waiting for content to be deleted.
 func (p progress) collectNow() bool { return !p.Requested.IsZero() || p.hasNewPurges() }
 
-// remote is a backup that this node writes. It opens the repository in a session, and reopens it when the session
+// backup is one that this node writes. It opens the repository in a session, and reopens it when the session
 // ends.
-type remote struct {
+type backup struct {
 	Config
 	service *Service
 	opts    *Options
@@ -103,8 +103,8 @@ type remote struct {
 	progress progress
 }
 
-func newRemote(s *Service, c Config) *remote {
-	r := &remote{Config: c, service: s, opts: &s.opts, self: s.self, tried: make(chan struct{})}
+func newBackup(s *Service, c Config) *backup {
+	r := &backup{Config: c, service: s, opts: &s.opts, self: s.self, tried: make(chan struct{})}
 	r.setTried = sync.OnceFunc(func() { close(r.tried) })
 	time.AfterFunc(openWait, r.setTried)
 	if found, err := s.opts.Local.ReadNote(r.note(), &r.progress); !found || err != nil {
@@ -115,7 +115,7 @@ func newRemote(s *Service, c Config) *remote {
 
 // untilErasure returns the time until the old snapshots that keep purged content start to expire. It returns false
 // if no snapshot keeps purged content.
-func (r *remote) untilErasure() (time.Duration, bool) {
+func (r *backup) untilErasure() (time.Duration, bool) {
 	p, _ := r.state()
 	due, held := p.Erasure.nextDue(r.opts.EraseDelay)
 	if !held {
@@ -126,16 +126,16 @@ func (r *remote) untilErasure() (time.Duration, bool) {
 }
 
 // erasureDue reports whether the erase delay of a purge is over.
-func (r *remote) erasureDue() bool {
+func (r *backup) erasureDue() bool {
 	remaining, held := r.untilErasure()
 	return held && remaining <= 0
 }
 
-func (r *remote) note() string { return "remote/" + r.Writer }
+func (r *backup) note() string { return "remote/" + r.Writer }
 
 // state returns the progress, and the reason why the backup does not work, or nil. A full backup is reported as
 // full until awaitRoom has found room, even if other requests succeed in the meantime.
-func (r *remote) state() (progress, error) {
+func (r *backup) state() (progress, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failure == nil && r.progress.Full {
@@ -144,7 +144,7 @@ func (r *remote) state() (progress, error) {
 	return r.progress, r.failure
 }
 
-func (r *remote) update(change func(*progress)) error {
+func (r *backup) update(change func(*progress)) error {
 	defer r.service.changed()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -157,7 +157,7 @@ func (r *remote) update(change func(*progress)) error {
 }
 
 // setFailure records why the backup does not work, or nil.
-func (r *remote) setFailure(err error) {
+func (r *backup) setFailure(err error) {
 	r.mu.Lock()
 	old := r.failure
 	r.failure = err
@@ -176,17 +176,17 @@ func (r *remote) setFailure(err error) {
 }
 
 // isAway reports whether err only means that a removable disk is unplugged, which is no failure.
-func (r *remote) isAway(err error) bool { return r.removable() && errors.Is(err, backend.ErrUnplugged) }
+func (r *backup) isAway(err error) bool { return r.removable() && errors.Is(err, backend.ErrUnplugged) }
 
 // owns reports whether k is a keeper record of this backup that names this node as its writer.
-func (r *remote) owns(k command.Keeper) bool { return k.ID == r.ID && k.Writer == r.self }
+func (r *backup) owns(k command.Keeper) bool { return k.ID == r.ID && k.Writer == r.self }
 
 // takenOver reports whether k is a keeper record of this backup that names another node as its writer.
-func (r *remote) takenOver(k command.Keeper) bool { return k.ID == r.ID && k.Writer != r.self }
+func (r *backup) takenOver(k command.Keeper) bool { return k.ID == r.ID && k.Writer != r.self }
 
 // void resets the backup's watermarks, so that it claims no history, unless they are already valid for the given
 // generation of the repository.
-func (r *remote) void(ctx context.Context, generation string) error {
+func (r *backup) void(ctx context.Context, generation string) error {
 	if p, _ := r.state(); p.Generation == generation {
 		return nil
 	}
@@ -202,7 +202,7 @@ func isGone(err error) bool {
 		errors.Is(err, backend.ErrNoDirectory) || errors.Is(err, repository.ErrWrongKey)
 }
 
-func (r *remote) start(ctx context.Context) {
+func (r *backup) start(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	r.stop = func() {
@@ -213,7 +213,7 @@ func (r *remote) start(ctx context.Context) {
 }
 
 // run runs one session after another, until ctx is done or another node has taken over the backup.
-func (r *remote) run(ctx context.Context) {
+func (r *backup) run(ctx context.Context) {
 	pauses := retry.Doubling(minRetry, maxRetry)
 	for ctx.Err() == nil {
 		err := r.runSession(ctx)
@@ -245,7 +245,7 @@ func (r *remote) run(ctx context.Context) {
 // outages. It ends if the repository is gone, unplugged, taken over or ahead of the cluster, or if its local index
 // is corrupt.
 type session struct {
-	remote *remote
+	backup *backup
 	opts   *Options
 	repo   *repository.Repository
 	target *target
@@ -259,15 +259,15 @@ type session struct {
 }
 
 // runSession opens the backup and keeps it up to date. It returns the reason why it stopped.
-func (r *remote) runSession(ctx context.Context) error {
-	opts := r.service.bucketOptions(r.Config)
+func (r *backup) runSession(ctx context.Context) error {
+	opts := r.service.backupOptions(r.Config)
 	opts.CheckOwner = r.checkOwner
 	repo, err := repository.Open(ctx, opts)
 	if err != nil {
 		return err
 	}
 	defer repo.Close() // An error does not matter, because the local index can be rebuilt.
-	x := &session{remote: r, opts: r.opts, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
+	x := &session{backup: r, opts: r.opts, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
 	x.filled = make(chan struct{}, 1)
 	x.target = newTarget(x)
 	x.ctx, x.end = context.WithCancelCause(ctx)
@@ -295,7 +295,7 @@ func (x *session) watchDisk() {
 
 // keep makes this node the writer in the backup's keeper records, and then writes to the repository until the
 // session ends. Whenever the repository is full, it stops writing and waits for room.
-func (r *remote) keep(x *session) error {
+func (r *backup) keep(x *session) error {
 	if err := r.service.change(x.ctx, command.KeeperClaim, command.Keeper{}, r.takenOver); err != nil {
 		return err
 	}
@@ -318,7 +318,7 @@ func (r *remote) keep(x *session) error {
 // write runs the backup's keeper and its maintenance. It returns backend.ErrFull once the backup is full and
 // both have stopped.
 func (x *session) write() error {
-	r := x.remote
+	r := x.backup
 	ctx, stop := context.WithCancelCause(x.ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -336,7 +336,7 @@ func (x *session) write() error {
 	return context.Cause(ctx)
 }
 
-func (r *remote) setSession(x *session) {
+func (r *backup) setSession(x *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.session = x
@@ -344,7 +344,7 @@ func (r *remote) setSession(x *session) {
 
 // use calls fn with the current session, and with a context that is also canceled when the session ends. It fails
 // if the repository is not open.
-func (r *remote) use(ctx context.Context, fn func(context.Context, *session) error) error {
+func (r *backup) use(ctx context.Context, fn func(context.Context, *session) error) error {
 	r.mu.Lock()
 	x, failure := r.session, r.failure
 	if x != nil {
@@ -365,7 +365,7 @@ func (r *remote) use(ctx context.Context, fn func(context.Context, *session) err
 }
 
 // awaitOpen waits briefly for a backup that is being opened for the first time.
-func (r *remote) awaitOpen(ctx context.Context) {
+func (r *backup) awaitOpen(ctx context.Context) {
 	select {
 	case <-r.tried:
 	case <-ctx.Done():
@@ -381,12 +381,12 @@ func (x *session) observe(ctx context.Context, err error) error {
 		return err
 	}
 	if errors.Is(err, backend.ErrFull) {
-		_ = x.remote.update(func(p *progress) { p.Full = true }) // Full is set in memory even if saving fails.
-		x.remote.setFailure(err)
+		_ = x.backup.update(func(p *progress) { p.Full = true }) // Full is set in memory even if saving fails.
+		x.backup.setFailure(err)
 		signal(x.filled)
 		return err
 	}
-	x.remote.setFailure(err)
+	x.backup.setFailure(err)
 	signal(x.wakeMaintain)
 	if isGone(err) || errors.Is(err, repository.ErrNotOwner) || errors.Is(err, repository.ErrAhead) || errors.Is(err, kv.ErrCorrupt) {
 		x.end(err)
@@ -434,16 +434,16 @@ func (x *session) checkRecords(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Records(), x.remote.takenOver) }) {
+	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Records(), x.backup.takenOver) }) {
 		x.end(errClaimed)
 	}
 	generation := x.repo.Generation()
-	if p, _ := x.remote.state(); p.Generation == generation {
+	if p, _ := x.backup.state(); p.Generation == generation {
 		return nil
 	}
 	_ = x.observe(ctx, repository.ErrCorrupt)
 	defer x.catchUp()
-	return x.remote.void(ctx, generation)
+	return x.backup.void(ctx, generation)
 }
 
 // catchUp lets the watermarks advance without waiting for saveInterval. It does not block.
@@ -458,7 +458,7 @@ func (x *session) runMaintenance(ctx context.Context) {
 	x.loop(ctx, x.wakeMaintain, func(ctx context.Context) error {
 		err := x.unpaused(ctx, func(ctx context.Context, interrupted bool) error { return x.maintain(ctx, force || interrupted) })
 		force = err != nil
-		if remaining, held := x.remote.untilErasure(); held {
+		if remaining, held := x.backup.untilErasure(); held {
 			alarm.Reset(max(remaining, minErasureWait))
 		}
 		return err
@@ -489,12 +489,12 @@ func (x *session) unpaused(ctx context.Context, step func(ctx context.Context, i
 // collects garbage, and finds out when a failure is over. Unless force is set, it returns at once if none of that
 // is due.
 func (x *session) maintain(ctx context.Context, force bool) error {
-	p, failure := x.remote.state()
+	p, failure := x.backup.state()
 	now, err := view(x.opts.Machine, summarize)
 	if err != nil {
 		return err
 	}
-	due := p.collectNow() || x.remote.erasureDue() || time.Since(p.Checked).Abs() >= checkInterval
+	due := p.collectNow() || x.backup.erasureDue() || time.Since(p.Checked).Abs() >= checkInterval
 	if !force && !due && failure == nil && now.Records == p.Snapshot.Records {
 		return nil
 	}
@@ -506,23 +506,23 @@ func (x *session) maintain(ctx context.Context, force bool) error {
 		// stall, wait for the upload to succeed instead, because a server that answers a ping may still get stuck
 		// on it.
 		if errors.Is(failure, backend.ErrUnreachable) && !errors.Is(failure, backend.ErrStalled) {
-			x.remote.setFailure(nil)
+			x.backup.setFailure(nil)
 		}
 	}
 	if _, err := x.target.save(ctx, false); err != nil {
 		return err
 	}
 	x.catchUp()
-	p, _ = x.remote.state()
+	p, _ = x.backup.state()
 	mayHaveGarbage := p.Saved.After(p.Checked) || p.Holding
 	switch {
-	case p.collectNow(), x.remote.erasureDue(), due && mayHaveGarbage:
+	case p.collectNow(), x.backup.erasureDue(), due && mayHaveGarbage:
 		err = x.target.collect(ctx)
 	case due:
 		err = x.checkListing(ctx)
 	}
 	if err == nil {
-		x.remote.setFailure(nil)
+		x.backup.setFailure(nil)
 	}
 	return x.observe(ctx, err)
 }
@@ -532,5 +532,5 @@ func (x *session) checkListing(ctx context.Context) error {
 	if _, err := x.repo.Verify(ctx, false); err != nil {
 		return err
 	}
-	return x.remote.update(func(p *progress) { p.Checked = time.Now() })
+	return x.backup.update(func(p *progress) { p.Checked = time.Now() })
 }

@@ -23,13 +23,13 @@ import (
 // The tests in this file need no S3 server.
 
 // unreachable returns a valid request for a server that is not running.
-func unreachable(t *testing.T) api.RemoteAddRequest {
+func unreachable(t *testing.T) api.BackupAddRequest {
 	t.Helper()
 	listener, err := net.Listen("tcp", testutil.PrivateLoopback())
 	must(t, err)
 	must(t, listener.Close())
-	return api.RemoteAddRequest{
-		Name:      remoteName,
+	return api.BackupAddRequest{
+		Name:      backupName,
 		URL:       "s3://backups/prefix",
 		Endpoint:  "http://" + listener.Addr().String(),
 		Region:    "us-east-1",
@@ -38,34 +38,34 @@ func unreachable(t *testing.T) api.RemoteAddRequest {
 	}
 }
 
-func TestRefusedRequestsLeaveNoRemote(t *testing.T) {
+func TestRefusedRequestsLeaveNoBackup(t *testing.T) {
 	t.Parallel()
 	a := newCluster(t)
-	for name, spoil := range map[string]func(*api.RemoteAddRequest){
-		"no name":       func(r *api.RemoteAddRequest) { r.Name = "" },
-		"no scheme":     func(r *api.RemoteAddRequest) { r.URL = "backups/prefix" },
-		"endpoint path": func(r *api.RemoteAddRequest) { r.Endpoint += "/backups" },
-		"no secret key": func(r *api.RemoteAddRequest) { r.SecretKey = "" },
+	for name, spoil := range map[string]func(*api.BackupAddRequest){
+		"no name":       func(r *api.BackupAddRequest) { r.Name = "" },
+		"no scheme":     func(r *api.BackupAddRequest) { r.URL = "backups/prefix" },
+		"endpoint path": func(r *api.BackupAddRequest) { r.Endpoint += "/backups" },
+		"no secret key": func(r *api.BackupAddRequest) { r.SecretKey = "" },
 	} {
 		req := unreachable(t)
 		spoil(&req)
-		if _, err := try(a, api.OpRemoteAdd, req); api.CodeOf(err) != api.CodeUsage {
+		if _, err := try(a, api.OpBackupAdd, req); api.CodeOf(err) != api.CodeUsage {
 			t.Errorf("%s: got %v, want a usage error", name, err)
 		}
 	}
 
 	req := unreachable(t)
-	_, err := try(a, api.OpRemoteAdd, req)
+	_, err := try(a, api.OpBackupAdd, req)
 	mustFail(t, err, backend.ErrUnreachable)
 	req.Key = "AGE-SECRET-KEY-1MISTYPED"
-	_, err = try(a, api.OpRemoteAdd, req)
+	_, err = try(a, api.OpBackupAdd, req)
 	mustFail(t, err, repository.ErrWrongKey)
-	_, err = try(a, api.OpRemoteRemove, api.RemoteRemoveRequest{Name: remoteName})
+	_, err = try(a, api.OpBackupRemove, api.BackupRemoveRequest{Name: backupName})
 	mustFail(t, err, errors.New("no backup"))
-	a.checkNoRemotes()
+	a.checkNoBackups()
 }
 
-func TestUnreachableBucketHoldsNothingUp(t *testing.T) {
+func TestUnreachableBackupHoldsNothingUp(t *testing.T) {
 	t.Parallel()
 	key, err := repository.NewKey()
 	must(t, err)
@@ -83,7 +83,7 @@ func TestUnreachableBucketHoldsNothingUp(t *testing.T) {
 	call(a, api.OpGC, api.GCRequest{})
 	a.checkReads(old, current)
 
-	got := a.awaitFailure(reason.RemoteUnreachable.Code())
+	got := a.awaitFailure(reason.BackupUnreachable.Code())
 	if got.URL != config.URL || got.Behind != current.revision || got.Cause.Detail == "" {
 		t.Errorf("the status is %+v, with the cause %+v", got, got.Cause)
 	}
@@ -94,14 +94,14 @@ func TestUnreachableBucketHoldsNothingUp(t *testing.T) {
 			t.Errorf("the status contains %q", secret)
 		}
 	}
-	if res, problems := a.verify(api.VerifyRequest{}); res.Remotes != 0 || res.Unrepaired != 1 {
-		t.Errorf("%d remotes are verified, with the problems %+v", res.Remotes, problems)
+	if res, problems := a.verify(api.VerifyRequest{}); res.Backups != 0 || res.Unrepaired != 1 {
+		t.Errorf("%d remotes are verified, with the problems %+v", res.Backups, problems)
 	}
 
-	call(a, api.OpRemoteRemove, api.RemoteRemoveRequest{Name: remoteName})
+	call(a, api.OpBackupRemove, api.BackupRemoveRequest{Name: backupName})
 	a.stop()
 	a.start()
-	a.checkNoRemotes()
+	a.checkNoBackups()
 }
 
 func TestSupersessionFromPeers(t *testing.T) {

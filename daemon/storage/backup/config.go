@@ -20,7 +20,7 @@ type Config struct {
 	Region   string  `json:"region,omitempty"`
 	Profile  string  `json:"profile,omitempty"`
 	Key      string  `json:"recovery_key"`
-	// KeyUnconfirmed is as in api.Remote. While it is true, Key may exist nowhere else.
+	// KeyUnconfirmed is as in api.Backup. While it is true, Key may exist nowhere else.
 	KeyUnconfirmed bool `json:"key_unconfirmed,omitempty"`
 	// Writer is a random token. The backup accepts changes only from the node whose token it stores.
 	Writer string `json:"writer"`
@@ -30,7 +30,7 @@ type Config struct {
 	SecretKey    string `json:"secret_key,omitempty"`
 	SessionToken string `json:"session_token,omitempty"`
 
-	// These are as in api.RemoteAddRequest.
+	// These are as in api.BackupAddRequest.
 	SSHKey        string `json:"ssh_key,omitempty"`
 	SSHAgent      string `json:"ssh_agent,omitempty"`
 	HostKey       string `json:"host_key,omitempty"`
@@ -38,7 +38,7 @@ type Config struct {
 }
 
 // NewConfig returns the backup that r describes, with its URL and key normalized. It has no ID or Writer yet.
-func NewConfig(r api.RemoteAddRequest) Config {
+func NewConfig(r api.BackupAddRequest) Config {
 	c := Config{Name: r.Name, URL: strings.TrimRight(r.URL, "/"), Key: repository.PlainKey(r.Key)}
 	switch backend.KindOf(r.URL) { // Copy only the fields for this kind, so that no unrelated credentials are saved.
 	case backend.Directory:
@@ -75,12 +75,12 @@ func (r Config) Access() repository.Options {
 }
 
 // loadConfigs reads remotes.json. A missing file is an empty list.
-func loadConfigs(h home.Dir) (remotes []Config, err error) {
-	err = home.ReadJSON(h.Path(home.RemotesFile), &remotes)
-	return remotes, err
+func loadConfigs(h home.Dir) (backups []Config, err error) {
+	err = home.ReadJSON(h.Path(home.BackupsFile), &backups)
+	return backups, err
 }
 
 // SaveConfigs atomically replaces remotes.json with a file that only the user can read.
-func SaveConfigs(h home.Dir, remotes []Config) error {
-	return home.WriteJSON(h.Path(home.RemotesFile), remotes)
+func SaveConfigs(h home.Dir, backups []Config) error {
+	return home.WriteJSON(h.Path(home.BackupsFile), backups)
 }

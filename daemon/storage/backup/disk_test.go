@@ -12,11 +12,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 )
 
-// awaitOnlyWriter waits until m lists one remote, which works and has the given writer.
+// awaitOnlyWriter waits until m lists one backup, which works and has the given writer.
 func (m *machine) awaitOnlyWriter(name string) {
 	m.t.Helper()
 	eventually(m.t, func() error {
-		list := m.status().Remotes
+		list := m.status().Backups
 		if len(list) != 1 || list[0].Writer != name || list[0].Cause != nil {
 			return fmt.Errorf("the remotes are %+v, want one on %s", list, name)
 		}
@@ -29,19 +29,19 @@ func TestMovedDiskIsListedOnce(t *testing.T) {
 	a := newCluster(t)
 	b := a.invite()
 	a.save("file", kib)
-	onA := api.RemoteAddRequest{Name: remoteName, URL: t.TempDir(), StaysAttached: true}
-	onB := api.RemoteAddRequest{Name: remoteName, URL: filepath.Join(t.TempDir(), "disk"), StaysAttached: true}
-	onB.Key = call(a, api.OpRemoteAdd, onA).Key
-	a.awaitState(api.RemoteCurrent)
+	onA := api.BackupAddRequest{Name: backupName, URL: t.TempDir(), StaysAttached: true}
+	onB := api.BackupAddRequest{Name: backupName, URL: filepath.Join(t.TempDir(), "disk"), StaysAttached: true}
+	onB.Key = call(a, api.OpBackupAdd, onA).Key
+	a.awaitState(api.BackupCurrent)
 
 	must(t, os.Rename(onA.URL, onB.URL))
-	a.awaitState(api.RemoteFailed)
-	call(b, api.OpRemoteAdd, onB)
+	a.awaitState(api.BackupFailed)
+	call(b, api.OpBackupAdd, onB)
 	a.awaitOnlyWriter("b")
 	b.awaitOnlyWriter("b")
 
 	must(t, os.Rename(onB.URL, onA.URL))
-	call(a, api.OpRemoteAdd, onA)
+	call(a, api.OpBackupAdd, onA)
 	a.awaitOnlyWriter("a")
 	b.awaitOnlyWriter("a")
 }
@@ -51,16 +51,16 @@ func TestSampleComesFromTheBackup(t *testing.T) {
 	a := newCluster(t)
 	a.save("file", 1024*kib)
 	disk := t.TempDir()
-	added := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk})
-	a.awaitState(api.RemoteCurrent)
+	added := call(a, api.OpBackupAdd, api.BackupAddRequest{Name: backupName, URL: disk})
+	a.awaitState(api.BackupCurrent)
 
 	wrong, err := repository.NewKey()
 	must(t, err)
-	_, err = try(a, api.OpRemoteTest, api.RemoteTestRequest{Name: remoteName, Key: wrong})
+	_, err = try(a, api.OpBackupTest, api.BackupTestRequest{Name: backupName, Key: wrong})
 	mustFail(t, err, repository.ErrWrongKey)
 	typed := strings.ToLower(added.Key[:15] + " " + added.Key[15:40] + "\r\n" + added.Key[40:])
-	req := api.RemoteTestRequest{Name: remoteName, Key: typed}
-	if res := call(a, api.OpRemoteTest, req); res.Files != 1 || len(res.Failed) > 0 {
+	req := api.BackupTestRequest{Name: backupName, Key: typed}
+	if res := call(a, api.OpBackupTest, req); res.Files != 1 || len(res.Failed) > 0 {
 		t.Errorf("an intact backup gives %+v", res)
 	}
 
@@ -74,7 +74,7 @@ func TestSampleComesFromTheBackup(t *testing.T) {
 			must(t, os.WriteFile(name, data, 0o600))
 		}
 	}
-	if res := call(a, api.OpRemoteTest, req); res.Files != 0 || len(res.Failed) != 1 {
+	if res := call(a, api.OpBackupTest, req); res.Files != 0 || len(res.Failed) != 1 {
 		t.Errorf("a damaged backup gives %+v", res)
 	}
 }
@@ -84,34 +84,34 @@ func TestKeyIsShownOnlyUntilConfirmed(t *testing.T) {
 	a := newCluster(t)
 	check := func(name, wantKey string) {
 		t.Helper()
-		shown, err := try(a, api.OpRemoteKey, api.RemoteKeyRequest{Name: name})
+		shown, err := try(a, api.OpBackupKey, api.BackupKeyRequest{Name: name})
 		if shown.Key != wantKey {
 			t.Errorf("%s shows the key %q (%v), want %q", name, shown.Key, err, wantKey)
 		}
-		for _, r := range a.status().Remotes {
+		for _, r := range a.status().Backups {
 			if r.Name == name && r.KeyUnconfirmed != (wantKey != "") {
 				t.Errorf("the status is %+v", r)
 			}
 		}
 	}
-	inTerminal := api.RemoteAddRequest{Name: "terminal", URL: t.TempDir()}
-	otherKey := call(a, api.OpRemoteAdd, inTerminal).Key
+	inTerminal := api.BackupAddRequest{Name: "terminal", URL: t.TempDir()}
+	otherKey := call(a, api.OpBackupAdd, inTerminal).Key
 	inTerminal.ConfirmKeyLater = true // Changing a backup must not reveal its key.
-	call(a, api.OpRemoteAdd, inTerminal)
+	call(a, api.OpBackupAdd, inTerminal)
 	check("terminal", "")
 
 	disk := t.TempDir()
-	key := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk, ConfirmKeyLater: true}).Key
-	call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk})
-	_, err := try(a, api.OpRemoteConfirmKey, api.RemoteConfirmKeyRequest{Name: remoteName, Key: otherKey})
+	key := call(a, api.OpBackupAdd, api.BackupAddRequest{Name: backupName, URL: disk, ConfirmKeyLater: true}).Key
+	call(a, api.OpBackupAdd, api.BackupAddRequest{Name: backupName, URL: disk})
+	_, err := try(a, api.OpBackupConfirmKey, api.BackupConfirmKeyRequest{Name: backupName, Key: otherKey})
 	mustFail(t, err, repository.ErrWrongKey)
-	check(remoteName, key)
+	check(backupName, key)
 
-	call(a, api.OpRemoteConfirmKey, api.RemoteConfirmKeyRequest{Name: remoteName, Key: key})
-	check(remoteName, "")
+	call(a, api.OpBackupConfirmKey, api.BackupConfirmKeyRequest{Name: backupName, Key: key})
+	check(backupName, "")
 	a.stop()
 	a.start()
-	check(remoteName, "")
+	check(backupName, "")
 }
 
 func TestWrongDirectoryIsExplained(t *testing.T) {
@@ -121,8 +121,8 @@ func TestWrongDirectoryIsExplained(t *testing.T) {
 	disk := filepath.Join(top, "disk")
 	inside := filepath.Join(disk, "backup")
 	must(t, os.Mkdir(disk, 0o755))
-	key := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: inside}).Key
-	a.awaitState(api.RemoteCurrent)
+	key := call(a, api.OpBackupAdd, api.BackupAddRequest{Name: backupName, URL: inside}).Key
+	a.awaitState(api.BackupCurrent)
 
 	const unplugged = "the backup's disk is not there"
 	check := func(err error, want string) {
@@ -137,14 +137,14 @@ func TestWrongDirectoryIsExplained(t *testing.T) {
 		t.TempDir():                unplugged, // It may be a mount point.
 		filepath.Join(top, "gone"): unplugged,
 	} {
-		req := api.RemoteAddRequest{Name: remoteName, URL: dir, Key: key}
-		_, err := try(a, api.OpRemoteAdd, req)
+		req := api.BackupAddRequest{Name: backupName, URL: dir, Key: key}
+		_, err := try(a, api.OpBackupAdd, req)
 		check(err, want)
 		_, err = recovery.SnapshotTimes(t.Context(), req)
 		check(err, want)
 	}
 
 	must(t, os.Rename(disk, disk+".away"))
-	_, err := try(a, api.OpRemoteTest, api.RemoteTestRequest{Name: remoteName, Key: key})
+	_, err := try(a, api.OpBackupTest, api.BackupTestRequest{Name: backupName, Key: key})
 	check(err, unplugged)
 }

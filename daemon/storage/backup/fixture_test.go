@@ -28,7 +28,7 @@ import (
 
 const (
 	folderName = "docs"
-	remoteName = "offsite"
+	backupName = "offsite"
 	kib        = 1 << 10
 	// patience only ends a test that hangs.
 	patience = 3 * time.Minute
@@ -61,7 +61,7 @@ func eventually(t *testing.T, check func() error) {
 	}
 }
 
-// machine is a complete node that runs in this process, because a remote needs most of one.
+// machine is a complete node that runs in this process, because a backup needs most of one.
 type machine struct {
 	t      *testing.T
 	home   string
@@ -199,7 +199,7 @@ func (m *machine) checkReads(versions ...version) {
 	}
 }
 
-// evict makes the bucket the only keeper, and waits until each machine stores less than limit bytes.
+// evict makes the backup the only keeper, and waits until each machine stores less than limit bytes.
 func evict(limit int64, machines ...*machine) {
 	machines[0].t.Helper()
 	machines[0].set("copies", "1")
@@ -234,42 +234,42 @@ func (m *machine) status() api.Status {
 	return call(m, api.OpStatus, api.StatusRequest{})
 }
 
-// await waits until m lists a remote that matches, and returns it.
-func (m *machine) await(what string, match func(api.Remote) bool) (found api.Remote) {
+// await waits until m lists a backup that matches, and returns it.
+func (m *machine) await(what string, match func(api.Backup) bool) (found api.Backup) {
 	m.t.Helper()
 	eventually(m.t, func() error {
-		remotes := m.status().Remotes
-		i := slices.IndexFunc(remotes, match)
+		backups := m.status().Backups
+		i := slices.IndexFunc(backups, match)
 		if i < 0 {
-			return fmt.Errorf("no remote is %s: %+v", what, remotes)
+			return fmt.Errorf("no remote is %s: %+v", what, backups)
 		}
-		found = remotes[i]
+		found = backups[i]
 		return nil
 	})
 	return found
 }
 
-func (m *machine) awaitState(state api.RemoteState) api.Remote {
+func (m *machine) awaitState(state api.BackupState) api.Backup {
 	m.t.Helper()
-	return m.await(string(state), func(r api.Remote) bool { return r.State == state })
+	return m.await(string(state), func(r api.Backup) bool { return r.State == state })
 }
 
-func (m *machine) awaitFailure(code reason.Code) api.Remote {
+func (m *machine) awaitFailure(code reason.Code) api.Backup {
 	m.t.Helper()
-	return m.await(string(code), func(r api.Remote) bool { return r.State == api.RemoteFailed && r.Cause.Is(code) })
+	return m.await(string(code), func(r api.Backup) bool { return r.State == api.BackupFailed && r.Cause.Is(code) })
 }
 
-// awaitNoCopy waits until the bucket's watermark has been reset.
+// awaitNoCopy waits until the backup's watermark has been reset.
 func (m *machine) awaitNoCopy() {
 	m.t.Helper()
 	head := m.wait(0)
-	m.await("without a watermark", func(r api.Remote) bool { return r.Behind == head })
+	m.await("without a watermark", func(r api.Backup) bool { return r.Behind == head })
 }
 
-func (m *machine) checkNoRemotes() {
+func (m *machine) checkNoBackups() {
 	m.t.Helper()
-	if remotes := m.status().Remotes; len(remotes) > 0 {
-		m.t.Fatalf("the machine lists %+v", remotes)
+	if backups := m.status().Backups; len(backups) > 0 {
+		m.t.Fatalf("the machine lists %+v", backups)
 	}
 }
 
@@ -303,9 +303,9 @@ type prefix struct {
 }
 
 // request returns a request to add the prefix with a recovery key, which may be empty.
-func (p *prefix) request(key string) api.RemoteAddRequest {
-	return api.RemoteAddRequest{
-		Name:      remoteName,
+func (p *prefix) request(key string) api.BackupAddRequest {
+	return api.BackupAddRequest{
+		Name:      backupName,
 		URL:       p.server.URL(p.name),
 		Endpoint:  p.server.Endpoint,
 		AccessKey: p.server.AccessKey,
@@ -315,9 +315,9 @@ func (p *prefix) request(key string) api.RemoteAddRequest {
 }
 
 // add adds the prefix on m, and checks the action that this takes.
-func (p *prefix) add(m *machine, key, action string) api.RemoteAddResult {
+func (p *prefix) add(m *machine, key, action string) api.BackupAddResult {
 	p.t.Helper()
-	res := call(m, api.OpRemoteAdd, p.request(key))
+	res := call(m, api.OpBackupAdd, p.request(key))
 	if res.Action != action {
 		p.t.Fatalf("the remote was %s, want %s", res.Action, action)
 	}
@@ -331,11 +331,11 @@ func (p *prefix) add(m *machine, key, action string) api.RemoteAddResult {
 func (p *prefix) create(m *machine) {
 	p.t.Helper()
 	p.key = p.add(m, "", "created").Key
-	m.awaitState(api.RemoteCurrent)
+	m.awaitState(api.BackupCurrent)
 }
 
-// restore starts a new machine from nothing but the bucket, and checks that no version is lost.
-// Unless readOnly is set, it takes the bucket over.
+// restore starts a new machine from nothing but the backup, and checks that no version is lost.
+// Unless readOnly is set, it takes the backup over.
 func (p *prefix) restore(readOnly bool) *machine {
 	p.t.Helper()
 	return p.restoreBefore(time.Time{}, readOnly)
@@ -347,7 +347,7 @@ func (p *prefix) restoreBefore(before time.Time, readOnly bool) *machine {
 	m := newMachine(p.t)
 	res, err := recovery.Recover(p.t.Context(), recovery.RecoverOptions{
 		Home:     m.home,
-		Remote:   p.request(p.key),
+		Backup:   p.request(p.key),
 		Listen:   testutil.PrivateLoopback(),
 		To:       filepath.Dir(m.root),
 		ReadOnly: readOnly,

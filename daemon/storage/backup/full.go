@@ -34,7 +34,7 @@ const (
 // must not be running, because the objects that it has buffered are discarded.
 func (x *session) awaitRoom() error {
 	longestPause := maxServerRetry
-	if x.remote.isDirectory() {
+	if x.backup.isDirectory() {
 		longestPause = maxRetry
 	}
 	pauses := retry.Doubling(minRetry, longestPause)
@@ -56,8 +56,8 @@ func (x *session) awaitRoom() error {
 		}
 	}
 	drain(x.filled)
-	x.remote.setFailure(nil)
-	return x.remote.update(func(p *progress) { p.Full = false })
+	x.backup.setFailure(nil)
+	return x.backup.update(func(p *progress) { p.Full = false })
 }
 
 func drain(c chan struct{}) {
@@ -102,7 +102,7 @@ func (m *roomMaker) attempt(ctx context.Context) error {
 
 // collectIfDue only logs the failure of a collection, because the user may have made room in another way.
 func (m *roomMaker) collectIfDue(ctx context.Context) error {
-	p, _ := m.remote.state()
+	p, _ := m.backup.state()
 	now, err := view(m.opts.Machine, summarize)
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (m *roomMaker) collectIfDue(ctx context.Context) error {
 	}
 	interval := checkInterval
 	if err != nil {
-		m.opts.Log.Warn("cannot free all the garbage in a full backup", "backup", m.remote.Name, "error", err)
+		m.opts.Log.Warn("cannot free all the garbage in a full backup", "backup", m.backup.Name, "error", err)
 		interval = collectRetry
 	}
 	m.collectedFor = wanted
@@ -164,7 +164,7 @@ func (t *target) uploadSample(ctx context.Context) (hasBacklog bool, err error) 
 			return nil
 		}
 		for _, f := range all {
-			unclaimed := command.SpanOf(f.Keeper(t.remote.ID).Complete(), f.Head)
+			unclaimed := command.SpanOf(f.Keeper(t.backup.ID).Complete(), f.Head)
 			_, err := t.upload(ctx, v.In(f.ID), unclaimed, countWindow)
 			if errors.Is(err, errBacklog) {
 				hasBacklog = true
@@ -183,7 +183,7 @@ func (t *target) uploadSample(ctx context.Context) (hasBacklog bool, err error) 
 // snapshot stays, and may still list purged files. The purges are therefore not recorded as erased: an ordinary
 // collection finishes the work once there is room.
 func (t *target) collectWithoutSnapshot(ctx context.Context) error {
-	p, _ := t.remote.state()
+	p, _ := t.backup.state()
 	o := t.expireByAge()
 	o.Full = true
 	if _, err := t.opts.Local.ReadNote(epochNote, &o.Epoch); err != nil { // Read before the view; see collect.
@@ -205,7 +205,7 @@ func (t *target) collectWithoutSnapshot(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("collect garbage: %w", err)
 		}
-		t.opts.Log.Info("collected the garbage in a full backup", "backup", t.remote.Name, "freed", res.Freed)
+		t.opts.Log.Info("collected the garbage in a full backup", "backup", t.backup.Name, "freed", res.Freed)
 		return nil
 	})
 }
@@ -219,10 +219,10 @@ func (t *target) markLastCopies(ctx context.Context, v *meta.View, keep func(chu
 	if err != nil {
 		return err
 	}
-	scratch := filepath.Join(t.remote.service.bucketOptions(t.remote.Config).Dir, "snapshot")
+	scratch := filepath.Join(t.backup.service.backupOptions(t.backup.Config).Dir, "snapshot")
 	_, err = t.opts.viewSnapshot(ctx, t.repo, scratch, func(saved *meta.View) error {
 		for _, f := range all {
-			complete := f.Keeper(t.remote.ID).Complete()
+			complete := f.Keeper(t.backup.ID).Complete()
 			err := eachLastCopy(saved.In(f.ID), v.In(f.ID), complete, func(c meta.Content) error {
 				if err := keep(workspace.FileOf(c.Content)); err != nil && !errors.Is(err, chunks.ErrMissing) {
 					return err

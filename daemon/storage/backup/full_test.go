@@ -21,18 +21,18 @@ import (
 
 // The tests in this file are sequential, because failpoints are global.
 
-// disk is a remote in a directory that can fill up.
+// disk is a backup in a directory that can fill up.
 type disk struct {
 	t       *testing.T
-	request api.RemoteAddRequest
+	request api.BackupAddRequest
 }
 
 // addDisk makes m the writer of a new disk, and waits for the upload.
 func (m *machine) addDisk() *disk {
 	m.t.Helper()
 	m.t.Cleanup(failpoint.Reset)
-	d := &disk{t: m.t, request: api.RemoteAddRequest{Name: remoteName, URL: m.t.TempDir(), StaysAttached: true}}
-	d.request.Key = call(m, api.OpRemoteAdd, d.request).Key
+	d := &disk{t: m.t, request: api.BackupAddRequest{Name: backupName, URL: m.t.TempDir(), StaysAttached: true}}
+	d.request.Key = call(m, api.OpBackupAdd, d.request).Key
 	m.wait(2)
 	return d
 }
@@ -75,7 +75,7 @@ func (d *disk) recover() *machine {
 	d.t.Helper()
 	m := newMachine(d.t)
 	_, err := recovery.Recover(d.t.Context(), recovery.RecoverOptions{
-		Home: m.home, Remote: d.request, Listen: testutil.PrivateLoopback(), To: filepath.Dir(m.root), ReadOnly: true,
+		Home: m.home, Backup: d.request, Listen: testutil.PrivateLoopback(), To: filepath.Dir(m.root), ReadOnly: true,
 		Progress:   func(int64, int64) {},
 		WriteFiles: func(recovery.RestoreResult) error { return nil },
 	})
@@ -84,11 +84,11 @@ func (d *disk) recover() *machine {
 	return m
 }
 
-// checkSaysFull checks all that m says about its remote, whose last complete copy is from the time saved.
+// checkSaysFull checks all that m says about its backup, whose last complete copy is from the time saved.
 func (m *machine) checkSaysFull(saved time.Time) {
 	m.t.Helper()
 	st := m.status()
-	text := render.Message(summary.RemoteProblem(st.Remotes[0]))
+	text := render.Message(summary.BackupProblem(st.Backups[0]))
 	if !strings.Contains(text, "is full") || !strings.Contains(text, saved.Local().Format("Monday, 2006-01-02 15:04")) {
 		m.t.Errorf("the status says %q", text)
 	}
@@ -103,11 +103,11 @@ func TestFullDiskGoesOnAfterPurge(t *testing.T) {
 	d := a.addDisk()
 	a.save("stored film", 512*kib)
 	a.wait(2)
-	saved := a.awaitState(api.RemoteCurrent).Saved
+	saved := a.awaitState(api.BackupCurrent).Saved
 	d.fill()
 	a.save("unstored film", 1024*kib)
 	a.tag("upload-now")
-	a.awaitState(api.RemoteFailed)
+	a.awaitState(api.BackupFailed)
 	a.checkSaysFull(saved)
 
 	a.purge("stored film")
@@ -118,7 +118,7 @@ func TestFullDiskGoesOnAfterPurge(t *testing.T) {
 	}
 	spring := a.save("spring", 256*kib)
 	call(a, api.OpGC, api.GCRequest{Now: true})
-	a.awaitState(api.RemoteCurrent)
+	a.awaitState(api.BackupCurrent)
 	a.awaitHolders()
 	d.awaitUsedBelow((128 + 256 + 64) * kib)
 	d.recover().checkReads(family, spring)
@@ -132,16 +132,16 @@ func TestFullDiskKeepsLastCopies(t *testing.T) {
 	d := a.addDisk()
 	a.save("film", 512*kib)
 	a.wait(2)
-	saved := a.awaitState(api.RemoteCurrent).Saved
+	saved := a.awaitState(api.BackupCurrent).Saved
 	d.fill()
 	must(t, os.Remove(filepath.Join(a.root, "film")))
 	edited := a.save("thesis", 1024*kib)
 	a.set("retention", "last=1")
-	a.awaitState(api.RemoteFailed)
+	a.awaitState(api.BackupFailed)
 
 	t.Log("after a restart, it is still full, and frees the deleted file when the delay is over")
 	a.stop()
-	must(t, os.RemoveAll(home.Dir(a.home).Path(home.RemotesDir)))
+	must(t, os.RemoveAll(home.Dir(a.home).Path(home.BackupsDir)))
 	a.eraseDelay = "0s"
 	a.start()
 	a.checkSaysFull(saved)
@@ -154,6 +154,6 @@ func TestFullDiskKeepsLastCopies(t *testing.T) {
 	t.Log("it goes on when something else is deleted from the disk")
 	failpoint.Reset()
 	call(a, api.OpGC, api.GCRequest{})
-	a.awaitState(api.RemoteCurrent)
+	a.awaitState(api.BackupCurrent)
 	d.recover().checkReads(edited)
 }

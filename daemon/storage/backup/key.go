@@ -8,8 +8,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/repository"
 )
 
-// UnconfirmedKey handles api.OpRemoteKey, for a user who has closed the page before storing the key.
-func (s *Service) UnconfirmedKey(_ context.Context, req api.RemoteKeyRequest) (none api.RemoteKeyResult, _ error) {
+// UnconfirmedKey handles api.OpBackupKey, for a user who has closed the page before storing the key.
+func (s *Service) UnconfirmedKey(_ context.Context, req api.BackupKeyRequest) (none api.BackupKeyResult, _ error) {
 	r, err := s.named(req.Name)
 	if err != nil {
 		return none, err
@@ -18,12 +18,12 @@ func (s *Service) UnconfirmedKey(_ context.Context, req api.RemoteKeyRequest) (n
 		return none, reason.Errorf(reason.InvalidRequest(), "the recovery key of %s is stored, and is not shown again", r.Name)
 	}
 	sameDisk := r.isDirectory() && s.sharesDisk(r.URL)
-	return api.RemoteKeyResult{Name: r.Name, URL: r.URL, Endpoint: r.Endpoint, Key: r.Key, SameDisk: sameDisk}, nil
+	return api.BackupKeyResult{Name: r.Name, URL: r.URL, Endpoint: r.Endpoint, Key: r.Key, SameDisk: sameDisk}, nil
 }
 
-// ConfirmKey handles api.OpRemoteConfirmKey, by which the user confirms having stored the recovery key. It compares
+// ConfirmKey handles api.OpBackupConfirmKey, by which the user confirms having stored the recovery key. It compares
 // the key, because a page that was left open may show the key of an earlier backup with the same name.
-func (s *Service) ConfirmKey(ctx context.Context, req api.RemoteConfirmKeyRequest) (api.RemoteConfirmKeyResult, error) {
+func (s *Service) ConfirmKey(ctx context.Context, req api.BackupConfirmKeyRequest) (api.BackupConfirmKeyResult, error) {
 	err := s.administer(ctx, func(_, run context.Context) error {
 		r, err := s.named(req.Name)
 		if err != nil {
@@ -39,19 +39,19 @@ func (s *Service) ConfirmKey(ctx context.Context, req api.RemoteConfirmKeyReques
 		confirmed.KeyUnconfirmed = false
 		return s.replace(run, r, confirmed)
 	})
-	return api.RemoteConfirmKeyResult{}, err
+	return api.BackupConfirmKeyResult{}, err
 }
 
 // named returns the backup of this node that has the given name.
-func (s *Service) named(name string) (*remote, error) {
-	r := s.find(func(r *remote) bool { return r.Name == name })
+func (s *Service) named(name string) (*backup, error) {
+	r := s.find(func(r *backup) bool { return r.Name == name })
 	if r == nil {
-		return nil, reason.Errorf(reason.UnknownRemote(), "this machine has no backup %q", name)
+		return nil, reason.Errorf(reason.UnknownBackup(), "this machine has no backup %q", name)
 	}
 	return r, nil
 }
 
 // hasKey reports whether typed is the backup's recovery key.
 func (r Config) hasKey(typed string) bool {
-	return NewConfig(api.RemoteAddRequest{Key: typed}).Key == r.Key
+	return NewConfig(api.BackupAddRequest{Key: typed}).Key == r.Key
 }

@@ -16,7 +16,7 @@ const lostNote = "lost remotes"
 
 // Lost is a backup whose location and keys were lost with its writer.
 type Lost struct {
-	api.LostRemote
+	api.LostBackup
 	WriterID id.Node `json:"writer_id"`
 	// Restored is true if version 0.4 restored this node from the writer's archive, and false if it recovered the cluster.
 	Restored bool `json:"restored,omitempty"`

@@ -21,8 +21,8 @@ const (
 	diskPingTimeout = 2 * time.Minute
 )
 
-// ReadRemotes implements peers.RemoteReader.
-func (s *Service) ReadRemotes(ctx context.Context, want []peers.Want, got func(int, []byte) error) ([]int, error) {
+// ReadBackups implements peers.BackupReader.
+func (s *Service) ReadBackups(ctx context.Context, want []peers.Want, got func(int, []byte) error) ([]int, error) {
 	var sources []peers.Source[[]byte]
 	for _, r := range s.all() {
 		sources = append(sources, r.read)
@@ -31,7 +31,7 @@ func (s *Service) ReadRemotes(ctx context.Context, want []peers.Want, got func(i
 }
 
 // read is a peers.Source. It fails only if got does or ctx is done.
-func (r *remote) read(ctx context.Context, want []peers.Want, got func(int, []byte) error) (missing []int, err error) {
+func (r *backup) read(ctx context.Context, want []peers.Want, got func(int, []byte) error) (missing []int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	objects, found := make([]repository.Object, len(want)), make([]bool, len(want))
@@ -71,7 +71,7 @@ func (r *remote) read(ctx context.Context, want []peers.Want, got func(int, []by
 func (x *session) watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timeout := pingTimeout
-	if x.remote.isDirectory() {
+	if x.backup.isDirectory() {
 		timeout = diskPingTimeout
 	}
 	x.users.Go(func() {

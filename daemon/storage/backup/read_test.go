@@ -35,9 +35,9 @@ func TestReadSkipsOnlyUnreachableServer(t *testing.T) {
 	stalled := errors.Join(backend.ErrUnreachable, backend.ErrStalled)
 	cases := map[error]int{nil: 0, repository.ErrCorrupt: 0, stalled: 0, backend.ErrUnreachable: 1}
 	for failure, wantMissing := range cases {
-		r := &remote{failure: failure, tried: make(chan struct{})}
+		r := &backup{failure: failure, tried: make(chan struct{})}
 		close(r.tried)
-		r.session = &session{remote: r, repo: repo, ctx: ctx}
+		r.session = &session{backup: r, repo: repo, ctx: ctx}
 		missing, err := r.read(ctx, []peers.Want{want}, func(int, []byte) error { return nil })
 		r.session.users.Wait()
 		must(err)

@@ -18,8 +18,8 @@ func TestRecoveryKeepsFoldersOutOfTheBackup(t *testing.T) {
 	a := newCluster(t)
 	a.save("file", kib)
 	disk := t.TempDir()
-	added := call(a, api.OpRemoteAdd, api.RemoteAddRequest{Name: remoteName, URL: disk})
-	a.awaitState(api.RemoteCurrent)
+	added := call(a, api.OpBackupAdd, api.BackupAddRequest{Name: backupName, URL: disk})
+	a.awaitState(api.BackupCurrent)
 	a.stop()
 
 	places := []string{disk, filepath.Join(disk, "new", "Sync")}
@@ -29,7 +29,7 @@ func TestRecoveryKeepsFoldersOutOfTheBackup(t *testing.T) {
 	}
 	for _, to := range places {
 		_, err := recovery.Recover(t.Context(), recovery.RecoverOptions{
-			Home: newMachine(t).home, Remote: api.RemoteAddRequest{URL: disk, Key: added.Key}, To: to, ReadOnly: true,
+			Home: newMachine(t).home, Backup: api.BackupAddRequest{URL: disk, Key: added.Key}, To: to, ReadOnly: true,
 			Listen:     testutil.PrivateLoopback(),
 			Progress:   func(int64, int64) {},
 			WriteFiles: func(recovery.RestoreResult) error { return nil },

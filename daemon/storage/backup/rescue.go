@@ -19,10 +19,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// TakeOver is RemoteAdd for a backup whose writer is lost. If the backup has history that this cluster lacks,
+// TakeOver is BackupAdd for a backup whose writer is lost. If the backup has history that this cluster lacks,
 // it first saves the files in that history. The backup is unchanged unless that succeeds.
-func (s *Service) TakeOver(ctx context.Context, req api.RemoteAddRequest) (api.RemoteAddResult, error) {
-	res, err := s.RemoteAdd(ctx, req)
+func (s *Service) TakeOver(ctx context.Context, req api.BackupAddRequest) (api.BackupAddResult, error) {
+	res, err := s.BackupAdd(ctx, req)
 	if !errors.Is(err, repository.ErrAhead) {
 		return res, err
 	}
@@ -40,13 +40,13 @@ func (s *Service) TakeOver(ctx context.Context, req api.RemoteAddRequest) (api.R
 func (s *Service) rescue(ctx context.Context, c Config) (_ []api.Rescued, snapshot uint64, err error) {
 	s.rescuing.Lock()
 	defer s.rescuing.Unlock()
-	scratch := filepath.Join(s.opts.Home.Path(home.RemotesDir), "rescue")
+	scratch := filepath.Join(s.opts.Home.Path(home.BackupsDir), "rescue")
 	if err := os.RemoveAll(scratch); err != nil { // A crash may have left it.
 		return nil, 0, err
 	}
 	defer os.RemoveAll(scratch)
 
-	access := s.bucketOptions(c)
+	access := s.backupOptions(c)
 	access.Dir = filepath.Join(scratch, "index")
 	access.CheckHeads = nil
 	repo, err := repository.Open(ctx, access)
@@ -92,7 +92,7 @@ func (o *Options) viewSnapshot(
 }
 
 func (s *Service) rescueFolders(
-	ctx context.Context, remoteName string, repo *repository.Repository, theirs *meta.View,
+	ctx context.Context, backupName string, repo *repository.Repository, theirs *meta.View,
 ) (all []api.Rescued, _ error) {
 	folders, err := theirs.Folders()
 	if err != nil {
@@ -108,7 +108,7 @@ func (s *Service) rescueFolders(
 		if len(files) == 0 {
 			continue
 		}
-		to, synced, err := s.rescueTarget(remoteName, f)
+		to, synced, err := s.rescueTarget(backupName, f)
 		if err != nil {
 			return nil, fmt.Errorf("find a place for folder %s: %w", f.Name, err)
 		}
@@ -126,12 +126,12 @@ func (s *Service) rescueFolders(
 
 // rescueTarget returns where to save the rescued files of f. It prefers a directory inside the folder, from where
 // the files are synced and backed up again, and then reports synced. Otherwise it uses the user's home directory.
-func (s *Service) rescueTarget(remoteName string, f meta.Folder) (to rescue.Target, synced bool, _ error) {
+func (s *Service) rescueTarget(backupName string, f meta.Folder) (to rescue.Target, synced bool, _ error) {
 	settings, err := config.Load(string(s.opts.Home))
 	if err != nil {
 		return to, false, err
 	}
-	to = rescue.Target{Dir: "Rescued from " + remoteName, Reserve: settings.Reserve.Of}
+	to = rescue.Target{Dir: "Rescued from " + backupName, Reserve: settings.Reserve.Of}
 	if e := s.opts.Folders.Engine(f.ID); e != nil && e.Whole() && !e.ReadOnly() {
 		to.Root = e.Root()
 		to.TempDir = id.ReservedName

@@ -69,7 +69,7 @@ func testPurgedByOther(t *testing.T, p *prefix) {
 	a.set("history", "full")
 	a.wait(2)
 	p.create(a)
-	b.awaitState(api.RemoteCurrent)
+	b.awaitState(api.BackupCurrent)
 	safe := time.Now()
 
 	res := b.purge("secret")
@@ -78,14 +78,14 @@ func testPurgedByOther(t *testing.T, p *prefix) {
 	}
 	a.awaitHolders("a holding", "offsite holding")
 	call(a, api.OpGC, api.GCRequest{})
-	b.awaitState(api.RemoteCurrent)
+	b.awaitState(api.BackupCurrent)
 	for _, h := range b.awaitHolders("a holding", "offsite holding").Holders {
 		if h.Machine != "a" || h.Until.Before(safe.Add(7*24*time.Hour)) {
 			t.Errorf("the holder is %+v", h)
 		}
 	}
 	p.restoreBefore(safe, true).checkReads(secret)
-	_, err := recovery.Recover(t.Context(), recovery.RecoverOptions{Home: newMachine(t).home, Remote: p.request(p.key), ReadOnly: true, Before: start})
+	_, err := recovery.Recover(t.Context(), recovery.RecoverOptions{Home: newMachine(t).home, Backup: p.request(p.key), ReadOnly: true, Before: start})
 	mustFail(t, err, fmt.Errorf("its snapshots are from %d", safe.Year()))
 
 	t.Log("only a command on the writer erases it early")
@@ -95,8 +95,8 @@ func testPurgedByOther(t *testing.T, p *prefix) {
 	b.awaitHolders("a offline", "offsite offline")
 	a.start()
 	a.wait(0)
-	if res := call(a, api.OpGC, api.GCRequest{Now: true}); !slices.Equal(res.Remotes, []string{remoteName}) {
-		t.Errorf("gc names the remotes %q", res.Remotes)
+	if res := call(a, api.OpGC, api.GCRequest{Now: true}); !slices.Equal(res.Backups, []string{backupName}) {
+		t.Errorf("gc names the remotes %q", res.Backups)
 	}
 	b.awaitHolders()
 	p.checkSize(0)
@@ -117,7 +117,7 @@ func testDestroyExpires(t *testing.T, p *prefix) {
 	if got := describeHolders(res.Holders); !slices.Equal(got, []string{"a erasing", "offsite holding"}) {
 		t.Errorf("the destruction reports %q", got)
 	}
-	a.awaitState(api.RemoteCurrent)
+	a.awaitState(api.BackupCurrent)
 	if last := a.awaitHolders("offsite holding"); !last.Destroyed {
 		t.Errorf("the purge is %+v", last)
 	}
@@ -130,7 +130,7 @@ func testDestroyExpires(t *testing.T, p *prefix) {
 	p.checkSize(0)
 }
 
-// A recovery from an old snapshot takes the bucket over, and leaves the newer snapshots usable.
+// A recovery from an old snapshot takes the backup over, and leaves the newer snapshots usable.
 func testRecoverOld(t *testing.T, p *prefix) {
 	a := newCluster(t)
 	older := a.save("file", 128*kib)
@@ -145,7 +145,7 @@ func testRecoverOld(t *testing.T, p *prefix) {
 	diverged := recovered.save("file", kib)
 	recovered.wait(2)
 	call(recovered, api.OpGC, api.GCRequest{})
-	recovered.awaitState(api.RemoteCurrent)
+	recovered.awaitState(api.BackupCurrent)
 	recovered.stop()
 	p.restore(true).checkReads(older, diverged)
 	p.restoreBefore(stopped, true).checkReads(older, newer)

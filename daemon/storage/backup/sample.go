@@ -25,10 +25,10 @@ const (
 	sampleFileSize = 32 << 20
 )
 
-// Test handles api.OpRemoteTest, which restores a sample of files to prove that a recovery would work. Like a
+// Test handles api.OpBackupTest, which restores a sample of files to prove that a recovery would work. Like a
 // recovery, it uses neither this node's index of the repository nor this node's chunks.
-func (s *Service) Test(ctx context.Context, req api.RemoteTestRequest) (api.RemoteTestResult, error) {
-	res := api.RemoteTestResult{Name: req.Name}
+func (s *Service) Test(ctx context.Context, req api.BackupTestRequest) (api.BackupTestResult, error) {
+	res := api.BackupTestResult{Name: req.Name}
 	r, err := s.named(req.Name)
 	if err != nil {
 		return res, err
@@ -40,12 +40,12 @@ func (s *Service) Test(ctx context.Context, req api.RemoteTestRequest) (api.Remo
 		return res, reason.Errorf(reason.BackupTestFailed(), "test backup %s: %w", r.Name, err)
 	}
 	if r.KeyUnconfirmed {
-		_, err = s.ConfirmKey(ctx, api.RemoteConfirmKeyRequest(req))
+		_, err = s.ConfirmKey(ctx, api.BackupConfirmKeyRequest(req))
 	}
 	return res, err
 }
 
-func (s *Service) restoreSample(ctx context.Context, c Config, res *api.RemoteTestResult) (err error) {
+func (s *Service) restoreSample(ctx context.Context, c Config, res *api.BackupTestResult) (err error) {
 	settings, err := config.Load(string(s.opts.Home))
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@
 //   - recovery, which builds a new home from a repository after all machines are lost;
 //   - rescue, which saves files from a repository whose history the cluster lacks.
 //
-// Identifiers and stored names that say "remote" or "bucket" also refer to a backup.
+// Stored names, JSON keys and codes that say "remote" or "bucket" also refer to a backup.
 package backup
 
 import (
@@ -67,7 +67,7 @@ type Options struct {
 	// Identity signs the snapshots. GiveWay makes the node adopt the history in a backup, and is
 	// rejoin.Witnesses.GiveWayToBackup. See witness.go for both.
 	Identity *transport.Identity
-	GiveWay  func(remote string, load func(*kv.DB) error, check func(*meta.View) error) error
+	GiveWay  func(backup string, load func(*kv.DB) error, check func(*meta.View) error) error
 	// EraseDelay is how long a backup keeps a snapshot after a newer one has replaced it, together with the content
 	// that the snapshot needs. Purged content is erased only after this delay.
 	EraseDelay time.Duration
@@ -92,7 +92,7 @@ type Service struct {
 	rescuing sync.Mutex
 
 	mu      sync.Mutex
-	remotes []*remote
+	backups []*backup
 
 	supersessionMu sync.Mutex
 	supersession   peers.Supersession
@@ -106,7 +106,7 @@ func New(o Options) (*Service, error) {
 	}
 	configs, err := loadConfigs(o.Home)
 	for _, c := range configs {
-		s.remotes = append(s.remotes, newRemote(s, c))
+		s.backups = append(s.backups, newBackup(s, c))
 	}
 	return s, err
 }
@@ -122,7 +122,7 @@ func (s *Service) Run(ctx context.Context) error {
 	// Drop the records of backups that this node is said to write but no longer has in its configuration. Their
 	// keys are gone, so they must not count as copies.
 	err := s.change(ctx, command.KeeperDrop, command.Keeper{}, func(k command.Keeper) bool {
-		return k.Writer == s.self && s.find(func(r *remote) bool { return r.ID == k.ID }) == nil
+		return k.Writer == s.self && s.find(func(r *backup) bool { return r.ID == k.ID }) == nil
 	})
 	if err != nil && ctx.Err() == nil {
 		s.opts.Log.Warn("cannot drop the records of a removed backup", "error", err)
@@ -136,13 +136,13 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-func (s *Service) all() []*remote {
+func (s *Service) all() []*backup {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.remotes)
+	return slices.Clone(s.backups)
 }
 
-func (s *Service) find(match func(*remote) bool) *remote {
+func (s *Service) find(match func(*backup) bool) *backup {
 	all := s.all()
 	if i := slices.IndexFunc(all, match); i >= 0 {
 		return all[i]
@@ -192,7 +192,7 @@ func (s *Service) change(
 	}
 	for _, f := range all {
 		for _, k := range f.Records() {
-			if !k.IsBucket() || !match(k) {
+			if !k.IsBackup() || !match(k) {
 				continue
 			}
 			arg.ID = k.ID
@@ -204,9 +204,9 @@ func (s *Service) change(
 	return nil
 }
 
-func (s *Service) bucketOptions(c Config) repository.Options {
+func (s *Service) backupOptions(c Config) repository.Options {
 	o := c.Access()
-	o.Dir = filepath.Join(s.opts.Home.Path(home.RemotesDir), c.ID.String())
+	o.Dir = filepath.Join(s.opts.Home.Path(home.BackupsDir), c.ID.String())
 	o.CheckHeads = s.checkHeads
 	o.Sign = s.signSnapshot
 	o.Local = s.opts.Chunks

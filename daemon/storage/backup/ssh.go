@@ -19,8 +19,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
-// PrepareSSH handles api.OpRemoteSSH, for users who cannot set up SSH in a terminal. It leaves ~/.ssh unchanged.
-func PrepareSSH(ctx context.Context, h home.Dir, r api.RemoteSSHRequest) (res api.RemoteSSHResult, _ error) {
+// PrepareSSH handles api.OpBackupSSH, for users who cannot set up SSH in a terminal. It leaves ~/.ssh unchanged.
+func PrepareSSH(ctx context.Context, h home.Dir, r api.BackupSSHRequest) (res api.BackupSSHResult, _ error) {
 	err := backend.SSH{}.TryLogin(ctx, r.URL)
 	if err == nil {
 		return res, nil
@@ -30,7 +30,7 @@ func PrepareSSH(ctx context.Context, h home.Dir, r api.RemoteSSHRequest) (res ap
 		if res.FormerHostKey, err = formerHostKey(h, r.URL, res.HostKey); err != nil {
 			return res, err
 		}
-	} else if codeOf(err) == reason.RemoteFailed.Code() {
+	} else if codeOf(err) == reason.BackupFailed.Code() {
 		return res, err
 	} else if !errors.Is(err, backend.ErrLogin) {
 		return res, reason.Errorf(reason.New(codeOf(err)), "connect to %s: %w", r.URL, err)

@@ -21,40 +21,40 @@ func codeOf(err error) reason.Code {
 	case err == nil:
 		return ""
 	case errors.Is(err, backend.ErrUnreachable):
-		return reason.RemoteUnreachable.Code()
+		return reason.BackupUnreachable.Code()
 	case errors.Is(err, backend.ErrDenied), errors.Is(err, backend.ErrProfile):
-		return reason.RemoteDenied.Code()
+		return reason.BackupDenied.Code()
 	case errors.Is(err, backend.ErrUnplugged):
-		return reason.RemoteUnplugged.Code()
+		return reason.BackupUnplugged.Code()
 	case errors.Is(err, backend.ErrFull):
-		return reason.RemoteFull.Code()
+		return reason.BackupFull.Code()
 	case errors.Is(err, backend.ErrLogin):
-		return reason.RemoteLoginFailed.Code()
+		return reason.BackupLoginFailed.Code()
 	case errors.Is(err, backend.ErrHostUnknown):
-		return reason.RemoteHostUnknown.Code()
+		return reason.BackupHostUnknown.Code()
 	case errors.Is(err, backend.ErrHostChanged):
-		return reason.RemoteHostChanged.Code()
+		return reason.BackupHostChanged.Code()
 	case errors.Is(err, repository.ErrWrongKey):
-		return reason.RemoteWrongKey.Code()
+		return reason.BackupWrongKey.Code()
 	case errors.Is(err, repository.ErrAhead):
-		return reason.RemoteAhead.Code()
+		return reason.BackupAhead.Code()
 	case isGone(err):
-		return reason.RemoteGone.Code()
+		return reason.BackupGone.Code()
 	case errors.Is(err, repository.ErrCorrupt):
-		return reason.RemoteCorrupt.Code()
+		return reason.BackupCorrupt.Code()
 	case errors.Is(err, repository.ErrNotOwner), errors.Is(err, errClaimed):
-		return reason.RemoteTakenOver.Code()
+		return reason.BackupTakenOver.Code()
 	}
-	return reason.RemoteFailed.Code()
+	return reason.BackupFailed.Code()
 }
 
 // States describes this node's backups for its heartbeat. It does not wait for them.
-func (s *Service) States() (out []peers.RemoteState) {
-	sizes := map[*remote]int64{}
-	s.eachOpen(func(x *session) { sizes[x.remote] = x.repo.Bytes() })
+func (s *Service) States() (out []peers.BackupState) {
+	sizes := map[*backup]int64{}
+	s.eachOpen(func(x *session) { sizes[x.backup] = x.repo.Bytes() })
 	for _, r := range s.all() {
 		p, failure := r.state()
-		out = append(out, peers.RemoteState{
+		out = append(out, peers.BackupState{
 			ID: r.ID, Name: r.Name, Bytes: sizes[r], Saved: p.Saved, Records: p.Snapshot.Records, Collecting: p.collectNow(), Problem: codeOf(failure),
 			Erasure: p.Erasure.report(s.opts.EraseDelay), Removable: r.removable(), NewestCopy: p.newestCopy(),
 		})
@@ -63,7 +63,7 @@ func (s *Service) States() (out []peers.RemoteState) {
 }
 
 // statesOf returns what a member last reported, if it is online.
-func (s *Service) statesOf(m id.Node) []peers.RemoteState {
+func (s *Service) statesOf(m id.Node) []peers.BackupState {
 	if m == s.self {
 		return s.States()
 	}
@@ -71,7 +71,7 @@ func (s *Service) statesOf(m id.Node) []peers.RemoteState {
 		return nil
 	}
 	heartbeat, _ := s.opts.Peers.Last(m)
-	return heartbeat.Remotes
+	return heartbeat.Backups
 }
 
 // LacksRecords reports whether k is a backup that is known to lack a change that creates no revision, such as a
@@ -92,8 +92,8 @@ func (s *Service) Down() (out []id.Node) {
 	all, _ := view(s.opts.Machine, foldersOf) // The keepers report unreadable metadata.
 	for _, f := range all {
 		for _, k := range f.Keepers {
-			works := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == "" && st.Bytes > 0 }
-			if k.IsBucket() && !slices.ContainsFunc(s.statesOf(k.Writer), works) {
+			works := func(st peers.BackupState) bool { return st.ID == k.ID && st.Problem == "" && st.Bytes > 0 }
+			if k.IsBackup() && !slices.ContainsFunc(s.statesOf(k.Writer), works) {
 				out = append(out, k.ID)
 			}
 		}
@@ -103,8 +103,8 @@ func (s *Service) Down() (out []id.Node) {
 
 // IsFull reports whether k is a backup that its writer reports as full.
 func (s *Service) IsFull(k command.Keeper) bool {
-	isFull := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == reason.RemoteFull.Code() }
-	return k.IsBucket() && slices.ContainsFunc(s.statesOf(k.Writer), isFull)
+	isFull := func(st peers.BackupState) bool { return st.ID == k.ID && st.Problem == reason.BackupFull.Code() }
+	return k.IsBackup() && slices.ContainsFunc(s.statesOf(k.Writer), isFull)
 }
 
 // hasQueued reports whether this node has saves in f that are not committed, and therefore in no backup.
@@ -122,7 +122,7 @@ func (s *Service) hasQueued(f folder) bool {
 // that the backup holds, which is a lower bound for the last save.
 func (s *Service) lastKnown(k command.Keeper, all []folder) (bytes int64, saved time.Time) {
 	heartbeat, _ := s.opts.Peers.Last(k.Writer)
-	for _, st := range heartbeat.Remotes {
+	for _, st := range heartbeat.Backups {
 		if st.ID == k.ID {
 			bytes = st.Bytes
 			saved = st.Saved
@@ -140,18 +140,18 @@ func (s *Service) lastKnown(k command.Keeper, all []folder) (bytes int64, saved 
 }
 
 // hasOtherWriter reports whether a member other than m has claimed the backup with the given ID.
-func hasOtherWriter(all []folder, bucketID, m id.Node) bool {
-	isClaimed := func(k command.Keeper) bool { return k.ID == bucketID && k.Writer != m }
+func hasOtherWriter(all []folder, backupID, m id.Node) bool {
+	isClaimed := func(k command.Keeper) bool { return k.ID == backupID && k.Writer != m }
 	return slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Records(), isClaimed) })
 }
 
 // List describes the backups of all members, sorted by name. It sends no request.
-func (s *Service) List() (out []api.Remote, err error) {
+func (s *Service) List() (out []api.Backup, err error) {
 	all, err := view(s.opts.Machine, foldersOf)
 	listed := map[id.Node]bool{}
-	describe := func(k command.Keeper) api.Remote {
+	describe := func(k command.Keeper) api.Backup {
 		listed[k.ID] = true
-		r := api.Remote{Name: k.Name, Writer: s.opts.Members.Name(k.Writer), State: api.RemoteOffline}
+		r := api.Backup{Name: k.Name, Writer: s.opts.Members.Name(k.Writer), State: api.BackupOffline}
 		r.Removable = k.Removable
 		for _, f := range all {
 			if !f.Removed {
@@ -167,21 +167,21 @@ func (s *Service) List() (out []api.Remote, err error) {
 			}
 			k := command.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID, Removable: st.Removable}
 			r := describe(k)
-			r.State = api.RemoteCurrent
+			r.State = api.BackupCurrent
 			r.Bytes = st.Bytes
 			r.Saved = st.Saved
-			if st.Problem == reason.RemoteUnplugged.Code() && st.Removable {
-				r.State = api.RemoteUnplugged
-			} else if st.Problem == reason.RemoteFull.Code() {
-				r.State = api.RemoteFailed
-				r.Cause = reason.RemoteFull(r.Writer, st.NewestCopy)
+			if st.Problem == reason.BackupUnplugged.Code() && st.Removable {
+				r.State = api.BackupUnplugged
+			} else if st.Problem == reason.BackupFull.Code() {
+				r.State = api.BackupFailed
+				r.Cause = reason.BackupFull(r.Writer, st.NewestCopy)
 			} else if st.Problem != "" {
-				r.State = api.RemoteFailed
+				r.State = api.BackupFailed
 				r.Cause = reason.New(st.Problem)
 			} else if now, _ := view(s.opts.Machine, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records || slices.ContainsFunc(all, s.hasQueued) {
-				r.State = api.RemoteBehind
+				r.State = api.BackupBehind
 			}
-			if own := s.find(func(own *remote) bool { return own.owns(k) }); own != nil {
+			if own := s.find(func(own *backup) bool { return own.owns(k) }); own != nil {
 				r.URL = own.URL
 				r.KeyUnconfirmed = own.KeyUnconfirmed
 				if _, failure := own.state(); failure != nil && r.Cause != nil {
@@ -193,14 +193,14 @@ func (s *Service) List() (out []api.Remote, err error) {
 	}
 	for _, f := range all {
 		for _, k := range f.Records() {
-			if k.IsBucket() && !listed[k.ID] {
+			if k.IsBackup() && !listed[k.ID] {
 				r := describe(k)
 				r.Bytes, r.Saved = s.lastKnown(k, all)
 				out = append(out, r)
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b api.Remote) int {
+	slices.SortFunc(out, func(a, b api.Backup) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Writer, b.Writer))
 	})
 	return out, err

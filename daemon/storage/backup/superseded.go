@@ -54,9 +54,9 @@ func (s *Service) ObserveSupersession(record peers.Supersession) {
 }
 
 // withdrawSupersession tells all members that the backup no longer supersedes the cluster.
-func (s *Service) withdrawSupersession(bucketID id.Node) error {
+func (s *Service) withdrawSupersession(backupID id.Node) error {
 	return s.updateSupersession(func(old peers.Supersession) peers.Supersession {
-		if old.Name == "" || old.Bucket != bucketID {
+		if old.Name == "" || old.Backup != backupID {
 			return old
 		}
 		return peers.Supersession{Version: old.Version + 1}
@@ -102,7 +102,7 @@ func (s *Service) everMember(n id.Node) bool {
 
 // checkOwner returns repository.ErrNotOwner unless this node is the writer. If the writer has never been
 // a member, it first records that the cluster is superseded.
-func (r *remote) checkOwner(ctx context.Context, o repository.Owner) error {
+func (r *backup) checkOwner(ctx context.Context, o repository.Owner) error {
 	s := r.service
 	switch {
 	case o.Cluster != s.opts.Cluster:
@@ -119,6 +119,6 @@ func (r *remote) checkOwner(ctx context.Context, o repository.Owner) error {
 		return repository.ErrNotOwner
 	}
 	return errors.Join(repository.ErrNotOwner, s.updateSupersession(func(old peers.Supersession) peers.Supersession {
-		return peers.Supersession{Version: old.Version + 1, Bucket: r.ID, Name: r.Name, Writer: o.Node}
+		return peers.Supersession{Version: old.Version + 1, Backup: r.ID, Name: r.Name, Writer: o.Node}
 	}))
 }

@@ -98,7 +98,7 @@ func printRecords(h *blake3.Hasher, folder *meta.FolderView, f meta.Folder) erro
 
 // target writes to a backup. It implements keeper.Target.
 type target struct {
-	remote *remote
+	backup *backup
 	opts   *Options
 	repo   *repository.Repository
 	// observe passes the result of an operation to the session.
@@ -117,7 +117,7 @@ type target struct {
 
 func newTarget(x *session) *target {
 	return &target{
-		remote:   x.remote,
+		backup:   x.backup,
 		opts:     x.opts,
 		repo:     x.repo,
 		buffered: map[id.Folder]entry.ID{},
@@ -168,9 +168,9 @@ func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (
 
 func (t *target) Commit(ctx context.Context, f id.Folder, upTo id.Revision) error {
 	return t.exclusive(ctx, func(v *meta.View) error {
-		defer t.opts.Objects.BeginUpload(f, t.remote.ID, t.buffered[f])()
+		defer t.opts.Objects.BeginUpload(f, t.backup.ID, t.buffered[f])()
 		delete(t.buffered, f)
-		if p, _ := t.remote.state(); upTo <= t.saved[f] && p.Snapshot.Generation == t.repo.Generation() {
+		if p, _ := t.backup.state(); upTo <= t.saved[f] && p.Snapshot.Generation == t.repo.Generation() {
 			return t.repo.Flush(ctx) // The last snapshot already covers upTo, so only the content must be flushed.
 		}
 		_, err := t.snapshot(ctx, v, false)
@@ -222,7 +222,7 @@ func (t *target) prepare(
 // metadata in v, unless that is unchanged since the last snapshot. It returns the number of versions that no node
 // could supply. With recheck, it ignores the watermarks, checks every version and leaves no backlog.
 func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (missing int, err error) {
-	r := t.remote
+	r := t.backup
 	p, _ := r.state()
 	now, err := summarize(v)
 	if err != nil {
@@ -286,7 +286,7 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 // from before a purge have expired, it leaves none of the purged content behind. Without a quorum it does nothing,
 // because this node may be behind and would then delete history that it has yet to see.
 func (t *target) collect(ctx context.Context) error {
-	r := t.remote
+	r := t.backup
 	if _, err := t.opts.Quorum.Freshness(ctx, true); err != nil {
 		return ctx.Err()
 	}
@@ -328,7 +328,7 @@ func (t *target) collect(ctx context.Context) error {
 // no longer has starts now. It takes a new snapshot even if the summary is unchanged, unless the last one is very
 // recent. A hostile leader could have removed versions from the metadata without changing the summary.
 func (t *target) renewSnapshot(ctx context.Context, v *meta.View) error {
-	err := t.remote.update(func(p *progress) {
+	err := t.backup.update(func(p *progress) {
 		if time.Since(p.Saved).Abs() >= saveInterval {
 			p.Snapshot.Heads = id.Digest{}
 		}
@@ -344,7 +344,7 @@ func (t *target) renewSnapshot(ctx context.Context, v *meta.View) error {
 func (t *target) expireByAge() repository.CollectOptions {
 	earliest, _ := t.opts.Clock.Bounds()
 	firstSeen := func(names []string) (times []time.Time) {
-		for _, age := range t.opts.Clock.Ages(t.remote.note(), names) {
+		for _, age := range t.opts.Clock.Ages(t.backup.note(), names) {
 			times = append(times, earliest.Add(-age))
 		}
 		return times
@@ -354,7 +354,7 @@ func (t *target) expireByAge() repository.CollectOptions {
 
 // planCollection decides what the collection after a snapshot may delete. dropAt is as in progress.
 func (t *target) planCollection(dropAt id.Digest) repository.CollectOptions {
-	r := t.remote
+	r := t.backup
 	p, _ := r.state()
 	o := t.expireByAge()
 	o.ExpireAll = dropAt == p.Snapshot.Records

@@ -70,7 +70,7 @@ func TestSnapshotsAgeFromWhenTheyWereSeen(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2027, 3, 10, 10, 0, 0, 0, time.UTC)
 	opts := &Options{Clock: correctedClock{now}, EraseDelay: 7 * 24 * time.Hour}
-	writer := target{remote: &remote{opts: opts}, opts: opts}
+	writer := target{backup: &backup{opts: opts}, opts: opts}
 	o := writer.planCollection(id.Digest{})
 	if o.FirstSeen == nil {
 		t.Fatal("the collection trusts the dates of snapshots")

@@ -33,14 +33,14 @@ const (
 // uploader copies the versions of one folder to a backup. Chunks from peers pass only through memory.
 type uploader struct {
 	*Options
-	repo    *repository.Repository
-	bucket  id.Node
-	folder  id.Folder
-	window  fetch.Window[meta.Position]
-	failed  map[meta.Position]bool
-	last    entry.ID // the file of the last object that was put
-	buf     []byte
-	between func(meta.Position) error
+	repo     *repository.Repository
+	backupID id.Node
+	folder   id.Folder
+	window   fetch.Window[meta.Position]
+	failed   map[meta.Position]bool
+	last     entry.ID // the file of the last object that was put
+	buf      []byte
+	between  func(meta.Position) error
 	// flushFailed is true if the last flush failed. That must end the upload, even for an error that would
 	// otherwise fail only the current version, because the lost window held objects of earlier versions too.
 	flushFailed bool
@@ -53,12 +53,12 @@ func (t *target) upload(
 	ctx context.Context, folder *meta.FolderView, span command.Span, between func(meta.Position) error,
 ) (failed map[meta.Position]bool, err error) {
 	u := uploader{
-		Options: t.opts,
-		repo:    t.repo,
-		bucket:  t.remote.ID,
-		folder:  folder.ID(),
-		between: between,
-		failed:  map[meta.Position]bool{},
+		Options:  t.opts,
+		repo:     t.repo,
+		backupID: t.backup.ID,
+		folder:   folder.ID(),
+		between:  between,
+		failed:   map[meta.Position]bool{},
 	}
 	err = folder.ContentsIn(span, func(c meta.Content) error {
 		err := u.repo.Walk(ctx, workspace.FileOf(c.Content), func(o repository.Object, length int) error { return u.add(ctx, c.Position, o, length) })
@@ -125,7 +125,7 @@ func (u *uploader) put(ctx context.Context, w peers.Want, data []byte, zstd bool
 		return err
 	}
 	u.last = w.Entry
-	defer u.Objects.BeginUpload(u.folder, u.bucket, w.Entry)()
+	defer u.Objects.BeginUpload(u.folder, u.backupID, w.Entry)()
 	return u.repo.Put(ctx, objectOf(w), data, zstd)
 }
 

@@ -22,7 +22,7 @@ type Verifier interface {
 
 // Storage extends the node's gc and verify commands to the backups that the node writes.
 type Storage struct {
-	Remotes   *Service
+	Backups   *Service
 	Collector Collector
 	Verifier  Verifier
 }
@@ -30,7 +30,7 @@ type Storage struct {
 // GC collects the node's garbage, and then that of the backups in the background. With req.Now, the backups
 // give up their old snapshots.
 func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error) {
-	before, err := view(s.Remotes.opts.Machine, summarize)
+	before, err := view(s.Backups.opts.Machine, summarize)
 	if err != nil {
 		return api.GCResult{}, err
 	}
@@ -38,15 +38,15 @@ func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error
 	if err != nil {
 		return res, err
 	}
-	after, err := view(s.Remotes.opts.Machine, summarize)
+	after, err := view(s.Backups.opts.Machine, summarize)
 	if err != nil {
 		return res, err
 	}
 	purgedMeanwhile := after.Purges != before.Purges && !req.DestroyRemoved
 	drop := req.Now && !purgedMeanwhile
-	for _, r := range s.Remotes.all() {
+	for _, r := range s.Backups.all() {
 		if drop {
-			res.Remotes = append(res.Remotes, r.Name)
+			res.Backups = append(res.Backups, r.Name)
 		}
 		if req.DryRun {
 			continue
@@ -59,7 +59,7 @@ func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error
 			}
 		}))
 	}
-	s.Remotes.eachOpen(func(x *session) { signal(x.wakeMaintain) })
+	s.Backups.eachOpen(func(x *session) { signal(x.wakeMaintain) })
 	return res, err
 }
 
@@ -70,7 +70,7 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 	if err != nil || req.Folder != "" || res.Restarting {
 		return res, err
 	}
-	for _, r := range s.Remotes.all() {
+	for _, r := range s.Backups.all() {
 		if err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "backup " + r.Name}}); err != nil {
 			return res, err
 		}
@@ -85,13 +85,13 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 		} else if err != nil {
 			found = append(found, api.VerifyProblem{
 				Message: "it cannot be checked: " + err.Error(),
-				Note:    api.Message(reason.RemoteUnchecked()),
+				Note:    api.Message(reason.BackupUnchecked()),
 			})
 		} else {
-			res.Remotes++
+			res.Backups++
 		}
 		for _, p := range found {
-			p.Part = api.PartRemote
+			p.Part = api.PartBackup
 			p.Pack = r.Name
 			res.Problems++
 			if !p.Repaired {
@@ -102,19 +102,19 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 			}
 		}
 	}
-	res.OtherRemotes = s.otherRemotes()
+	res.OtherBackups = s.otherBackups()
 	return res, context.Cause(ctx)
 }
 
-// otherRemotes returns the cluster's backups to which this node has no access.
-func (s Storage) otherRemotes() (others []api.VerifyRemote) {
-	all, _ := s.Remotes.List() // The node's own verification reports unreadable metadata.
+// otherBackups returns the cluster's backups to which this node has no access.
+func (s Storage) otherBackups() (others []api.VerifyBackup) {
+	all, _ := s.Backups.List() // The node's own verification reports unreadable metadata.
 	for _, r := range all {
 		own := r.URL != "" // Only the writer knows the location.
-		if own || r.Cause.Is(reason.RemoteTakenOver) {
+		if own || r.Cause.Is(reason.BackupTakenOver) {
 			continue
 		}
-		others = append(others, api.VerifyRemote{Name: r.Name, Writer: r.Writer, Online: r.State != api.RemoteOffline})
+		others = append(others, api.VerifyBackup{Name: r.Name, Writer: r.Writer, Online: r.State != api.BackupOffline})
 	}
 	return others
 }

@@ -37,7 +37,7 @@ func (s *Service) signSnapshot(rows id.Digest) []byte {
 
 // testify makes the node adopt the history in the backup, if the node wrote that history itself and has since lost
 // it. Otherwise the backup keeps failing with repository.ErrAhead, and the user decides what to do.
-func (r *remote) testify(ctx context.Context) {
+func (r *backup) testify(ctx context.Context) {
 	if time.Since(r.refusedAt) < witnessPause {
 		return
 	}
@@ -66,7 +66,7 @@ func (r *remote) testify(ctx context.Context) {
 // checkIsAhead fails unless the signed metadata in theirs has history that this node lacks. The list of heads that
 // comes with a snapshot cannot be used for this. It is not signed, so an attacker could use it to make an old
 // snapshot look new.
-func (r *remote) checkIsAhead(theirs *meta.View) error {
+func (r *backup) checkIsAhead(theirs *meta.View) error {
 	heads, err := headsOf(theirs)
 	if err != nil {
 		return err
@@ -101,8 +101,8 @@ func headsOf(v *meta.View) (repository.Heads, error) {
 }
 
 // loadNewest writes the rows of the backup's newest snapshot to the empty database db. No session may be open.
-func (r *remote) loadNewest(ctx context.Context, db *kv.DB) (repository.Snapshot, error) {
-	access := r.service.bucketOptions(r.Config)
+func (r *backup) loadNewest(ctx context.Context, db *kv.DB) (repository.Snapshot, error) {
+	access := r.service.backupOptions(r.Config)
 	access.CheckHeads = nil
 	repo, err := repository.Open(ctx, access)
 	if err != nil {

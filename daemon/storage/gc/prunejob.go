@@ -190,7 +190,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 		return err
 	}
 	for _, k := range keepers { // Keep each backup's newest complete revision, which a recovery would restore.
-		if rev := k.Complete(); k.IsBucket() && rev > 0 && rev < head {
+		if rev := k.Complete(); k.IsBackup() && rev > 0 && rev < head {
 			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "newest in backup " + k.Name})
 		}
 	}

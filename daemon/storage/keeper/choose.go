@@ -38,9 +38,9 @@ func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.No
 	for place, k := range rank(r, of) {
 		// With automatic copies, always choose the best machine, even if backups rank higher. Only machines take
 		// checkpoints, which are what lets the user undo a prune or a purge.
-		firstMachine := r.Auto && !k.IsBucket() && len(machines) == 0
+		firstMachine := r.Auto && !k.IsBackup() && len(machines) == 0
 		chosen[k.ID] = place < r.Copies || k.Offer == command.OfferFull || firstMachine
-		if chosen[k.ID] && !k.IsBucket() {
+		if chosen[k.ID] && !k.IsBackup() {
 			machines = append(machines, k)
 		}
 	}
@@ -124,7 +124,7 @@ func (s *Service) Suspended(member id.Node, f id.Folder) bool {
 
 // reachable returns a function that reports whether a keeper's copies can be read now.
 func (s *Service) reachable() func(command.Keeper) bool {
-	down := s.opts.BucketsDown()
+	down := s.opts.BackupsDown()
 	return func(k command.Keeper) bool { return s.opts.Peers.Online(k.Writer) && !slices.Contains(down, k.ID) }
 }
 

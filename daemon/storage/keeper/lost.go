@@ -30,7 +30,7 @@ func (s *Service) IsNowhere(ctx context.Context, f id.Folder, c meta.Content) (b
 	if err := errors.Join(err, v.Close()); err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(r.Records(), func(k command.Keeper) bool { return k.IsBucket() && k.Holds(c.Position) }) {
+	if slices.ContainsFunc(r.Records(), func(k command.Keeper) bool { return k.IsBackup() && k.Holds(c.Position) }) {
 		return false, nil
 	}
 	var batch []peers.Want

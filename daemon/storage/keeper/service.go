@@ -48,8 +48,8 @@ type Options struct {
 	Folders  *manager.Registry
 	// Uptime returns the percentage of time for which a member is online.
 	Uptime func(id.Node) int
-	// BucketsDown returns the backups that are not known to work. They count as offline.
-	BucketsDown func() []id.Node
+	// BackupsDown returns the backups that are not known to work. They count as offline.
+	BackupsDown func() []id.Node
 	// ConfirmOwner is required for mirrors. It checks that the owner's cluster can be reached, and returns its name.
 	ConfirmOwner func(context.Context) (string, error)
 	Log          *slog.Logger

@@ -66,7 +66,7 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 		if canAnswer {
 			asked = append(asked, k)
 		}
-		if k.IsBucket() {
+		if k.IsBackup() {
 			continue
 		}
 		machines = append(machines, s.opts.Members.Name(k.ID))
@@ -168,18 +168,18 @@ func (w *Withdrawal) refreshHolders() bool {
 		if !isCurrent || !pair.CanResign(s.self) {
 			continue
 		}
-		if !k.IsBucket() {
+		if !k.IsBackup() {
 			k.Name = s.opts.Members.Name(k.ID)
 		}
 		holders = append(holders, k)
 	}
 	w.Holders = holders
-	return slices.ContainsFunc(holders, func(k command.Keeper) bool { return !k.IsBucket() })
+	return slices.ContainsFunc(holders, func(k command.Keeper) bool { return !k.IsBackup() })
 }
 
 // Held reports whether another machine holds the version at p.
 func (w *Withdrawal) Held(p meta.Position) bool {
-	return slices.ContainsFunc(w.Holders, func(k command.Keeper) bool { return !k.IsBucket() && k.Holds(p) })
+	return slices.ContainsFunc(w.Holders, func(k command.Keeper) bool { return !k.IsBackup() && k.Holds(p) })
 }
 
 // commit proposes a change to this node's record, and reports whether it was accepted.

@@ -16,8 +16,8 @@ import (
 type store struct {
 	// machine is the name of the machine. For a backup, it is the name of the machine that writes the backup.
 	machine string
-	// bucket is the name of the backup. It is empty for a machine.
-	bucket string
+	// backup is the name of the backup. It is empty for a machine.
+	backup string
 	// self is true for this machine. Its checkpoints do not delay the erasure of what its own user purges.
 	self      bool
 	reachable bool
@@ -38,7 +38,7 @@ func remaining(stores []store, f id.Folder, number uint64, now time.Time) api.Re
 
 // describe says why s has not erased the content of a purge.
 func (s store) describe(progress peers.FolderErasure, number uint64, now time.Time) api.Holder {
-	h := api.Holder{Name: cmp.Or(s.bucket, s.machine), Bucket: s.bucket != "", Machine: s.machine, State: api.HolderErasing}
+	h := api.Holder{Name: cmp.Or(s.backup, s.machine), Backup: s.backup != "", Machine: s.machine, State: api.HolderErasing}
 	known := progress.Known >= number
 	code := reason.HolderErasing.Code()
 	switch {
@@ -64,7 +64,7 @@ func (s store) describe(progress peers.FolderErasure, number uint64, now time.Ti
 		code = reason.HolderWillHold.Code()
 	}
 	name := h.Name
-	if h.Bucket {
+	if h.Backup {
 		name = "backup " + name
 	}
 	h.Cause = &reason.Reason{Code: code, Detail: name, Time: h.Until, Seconds: int64(s.report.Delay.Seconds())}

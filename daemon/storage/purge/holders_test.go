@@ -31,7 +31,7 @@ func TestRemaining(t *testing.T) {
 		"busy":                 {store{reachable: true, report: report(peers.FolderErasure{Known: 2})}, api.HolderErasing, time.Time{}, "background"},
 		"not heard of it":      {store{reachable: true, report: earlier}, api.HolderHolding, now.Add(week), "until about"},
 		"checkpoint":           {store{reachable: true, report: held}, api.HolderHolding, soon, "b keeps it until"},
-		"bucket":               {store{bucket: "offsite", reachable: true, report: held}, api.HolderHolding, soon, "backup offsite keeps"},
+		"bucket":               {store{backup: "offsite", reachable: true, report: held}, api.HolderHolding, soon, "backup offsite keeps"},
 		"permanent":            {store{reachable: true, report: report(peers.FolderErasure{Known: 2, Held: true})}, api.HolderHolding, time.Time{}, "does not expire"},
 		"offline":              {store{report: earlier}, api.HolderOffline, time.Time{}, "7 days after it returns"},
 		"held, then offline":   {store{report: held}, api.HolderOffline, soon, "at least until"},

@@ -52,8 +52,8 @@ type Options struct {
 	Checkpoints *checkpoint.Store
 	ReadCache   *readcache.Cache
 	Peers       *peers.Presence
-	// Buckets describes the backups that this node writes.
-	Buckets func() []peers.RemoteState
+	// Backups describes the backups that this node writes.
+	Backups func() []peers.BackupState
 	Log     *slog.Logger
 }
 

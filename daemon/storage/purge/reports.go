@@ -20,21 +20,21 @@ import (
 // again while it is offline.
 type report struct {
 	Own     peers.Erasure  `json:"own"`
-	Buckets []bucketReport `json:"buckets,omitempty"`
+	Backups []backupReport `json:"buckets,omitempty"`
 }
 
-type bucketReport struct {
+type backupReport struct {
 	ID      id.Node       `json:"id"`
 	Name    string        `json:"name"`
 	Problem reason.Code   `json:"problem,omitempty"`
 	Erasure peers.Erasure `json:"erasure"`
 }
 
-func newReport(own peers.Erasure, buckets []peers.RemoteState) report {
+func newReport(own peers.Erasure, backups []peers.BackupState) report {
 	r := report{Own: own}
-	for _, b := range buckets {
+	for _, b := range backups {
 		if id.CheckName(b.Name) == nil {
-			r.Buckets = append(r.Buckets, bucketReport{ID: b.ID, Name: b.Name, Problem: b.Problem, Erasure: b.Erasure})
+			r.Backups = append(r.Backups, backupReport{ID: b.ID, Name: b.Name, Problem: b.Problem, Erasure: b.Erasure})
 		}
 	}
 	return r
@@ -70,7 +70,7 @@ func (s *Service) publish(f id.Folder, p peers.FolderErasure) {
 
 // ObserveErasure remembers what a member's heartbeat says about purged content.
 func (s *Service) ObserveErasure(from id.Node, h peers.Heartbeat) {
-	note, err := json.Marshal(newReport(h.Erasure, h.Remotes))
+	note, err := json.Marshal(newReport(h.Erasure, h.Backups))
 	if err == nil {
 		sum := id.Sum(note)
 		if old, _ := s.noted.Swap(from, sum); old == sum {
@@ -86,10 +86,10 @@ func (s *Service) ObserveErasure(from id.Node, h peers.Heartbeat) {
 // reportOf returns the last report of a member, which is empty if there has been none.
 func (s *Service) reportOf(member id.Node) (r report) {
 	if member == s.opts.Members.Self() {
-		return newReport(s.Erasure(), s.opts.Buckets())
+		return newReport(s.Erasure(), s.opts.Backups())
 	}
 	if h, ok := s.opts.Peers.Last(member); ok {
-		return newReport(h.Erasure, h.Remotes)
+		return newReport(h.Erasure, h.Backups)
 	}
 	if _, err := s.opts.Local.ReadNote(reportNote(member), &r); err != nil {
 		return report{}
@@ -101,7 +101,7 @@ func (s *Service) reportOf(member id.Node) (r report) {
 func (s *Service) stores(v *meta.View) ([]store, error) {
 	var all []store
 	written := map[id.Node]bool{}
-	unwritten, err := s.recordedBuckets(v)
+	unwritten, err := s.recordedBackups(v)
 	if err != nil {
 		return nil, err
 	}
@@ -110,47 +110,47 @@ func (s *Service) stores(v *meta.View) ([]store, error) {
 		self := m.ID == s.opts.Members.Self()
 		online := self || s.opts.Peers.Online(m.ID)
 		all = append(all, store{machine: m.Name, self: self, reachable: online, report: r.Own})
-		for _, b := range r.Buckets {
-			answers := b.Problem == "" || b.Problem == reason.RemoteFull.Code()
-			bucket := store{machine: m.Name, bucket: b.Name, reachable: online && answers, report: b.Erasure}
-			if b.Problem == reason.RemoteTakenOver.Code() {
-				unwritten[b.ID] = bucket
+		for _, b := range r.Backups {
+			answers := b.Problem == "" || b.Problem == reason.BackupFull.Code()
+			backup := store{machine: m.Name, backup: b.Name, reachable: online && answers, report: b.Erasure}
+			if b.Problem == reason.BackupTakenOver.Code() {
+				unwritten[b.ID] = backup
 				continue
 			}
 			written[b.ID] = true
-			all = append(all, bucket)
+			all = append(all, backup)
 		}
 	}
-	for bucketID, bucket := range unwritten {
-		if !written[bucketID] {
-			all = append(all, bucket)
+	for backupID, backup := range unwritten {
+		if !written[backupID] {
+			all = append(all, backup)
 		}
 	}
 	slices.SortFunc(all, func(a, b store) int {
-		return cmp.Or(cmp.Compare(a.bucket, b.bucket), cmp.Compare(a.machine, b.machine))
+		return cmp.Or(cmp.Compare(a.backup, b.backup), cmp.Compare(a.machine, b.machine))
 	})
 	return all, nil
 }
 
-// recordedBuckets returns the backups that have keeper records, by ID. Their report fields are left empty.
-func (s *Service) recordedBuckets(v *meta.View) (map[id.Node]store, error) {
+// recordedBackups returns the backups that have keeper records, by ID. Their report fields are left empty.
+func (s *Service) recordedBackups(v *meta.View) (map[id.Node]store, error) {
 	folders, err := v.Folders()
 	if err != nil {
 		return nil, err
 	}
-	buckets := map[id.Node]store{}
+	backups := map[id.Node]store{}
 	for _, f := range folders {
 		keepers, err := v.Keepers(f.ID).All()
 		if err != nil {
 			return nil, err
 		}
 		for _, k := range keepers {
-			if k.IsBucket() {
-				buckets[k.ID] = store{machine: s.opts.Members.Name(k.Writer), bucket: k.Name}
+			if k.IsBackup() {
+				backups[k.ID] = store{machine: s.opts.Members.Name(k.Writer), backup: k.Name}
 			}
 		}
 	}
-	return buckets, nil
+	return backups, nil
 }
 
 // forecast says which machines and backups would keep the content for a while if a purge of f, or its destruction,

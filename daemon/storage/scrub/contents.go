@@ -49,7 +49,7 @@ type contentCheck struct {
 	seen           map[id.Digest]bool
 	batch          []missingObject
 	authors        map[id.Node]*command.NodeRecord // nil for former members
-	remote         map[id.Node]int                 // per peer, the versions for which it has the missing chunks
+	backup         map[id.Node]int                 // per peer, the versions for which it has the missing chunks
 	offline        map[id.Node]int                 // per unreachable peer, the versions that it may have
 	toRepair       []repairItem
 	unresponsive   map[id.Node]bool // peers that failed to answer and are not asked again
@@ -106,7 +106,7 @@ func (s *Scrubber) newContentCheck(v *verification, view *meta.View, f meta.Fold
 		replication:  replication,
 		seen:         make(map[id.Digest]bool),
 		authors:      make(map[id.Node]*command.NodeRecord),
-		remote:       make(map[id.Node]int),
+		backup:       make(map[id.Node]int),
 		offline:      make(map[id.Node]int),
 		unresponsive: make(map[id.Node]bool),
 	}, nil
@@ -139,7 +139,7 @@ func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err er
 	if err == nil {
 		err = c.repairAndReport(ctx)
 	}
-	c.reportRemote()
+	c.reportBackup()
 	return err
 }
 
@@ -310,8 +310,8 @@ func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete
 	own = own && isEdit && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
 	own = own || c.replication.Keeper(c.self).Holds(at)
 	for _, k := range c.replication.Records() {
-		if !own && k.IsBucket() && k.Holds(at) { // The machine that writes the backup verifies it.
-			c.result.InRemotes++
+		if !own && k.IsBackup() && k.Holds(at) { // The machine that writes the backup verifies it.
+			c.result.InBackups++
 			return nil, err
 		}
 	}
@@ -384,7 +384,7 @@ func (c *contentCheck) classify(l *incomplete) error {
 	case l.own && !source.IsZero():
 		c.toRepair = append(c.toRepair, repairItem{l, c.members.Name(source)})
 	case !source.IsZero():
-		c.remote[source]++
+		c.backup[source]++
 		return nil
 	case !l.own:
 		for _, origin := range l.origins {
@@ -521,8 +521,8 @@ func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, t
 	return true, err
 }
 
-// reportRemote adds the counts of versions stored only on peers to the result.
-func (c *contentCheck) reportRemote() {
+// reportBackup adds the counts of versions stored only on peers to the result.
+func (c *contentCheck) reportBackup() {
 	add := func(n id.Node, online bool, count int) {
 		name := c.members.Name(n)
 		for i := range c.result.OnPeers {
@@ -533,7 +533,7 @@ func (c *contentCheck) reportRemote() {
 		}
 		c.result.OnPeers = append(c.result.OnPeers, api.VerifyPeer{Node: name, Online: online, Versions: count})
 	}
-	for n, count := range c.remote {
+	for n, count := range c.backup {
 		add(n, true, count)
 	}
 	for n, count := range c.offline {

@@ -43,9 +43,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	if last := st.Scrub.Last; last != nil {
 		s.gauge("scrub_last_timestamp_seconds", "The Unix time at which the last full verification finished.", float64(last.Unix()))
 	}
-	for _, r := range st.Remotes {
+	for _, r := range st.Backups {
 		s := sink{ch, prometheus.Labels{"remote": r.Name, "writer": r.Writer}}
-		absent := r.State == api.RemoteOffline || r.State == api.RemoteUnplugged
+		absent := r.State == api.BackupOffline || r.State == api.BackupUnplugged
 		s.flag("remote_up", "Whether the machine that makes the backup is online and reports no failure.", r.Cause == nil && !absent)
 		s.gauge("remote_revisions_behind", "The number of revisions that the backup has yet to store.", float64(r.Behind))
 		if r.Bytes > 0 {

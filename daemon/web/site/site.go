@@ -240,7 +240,7 @@ func onDisk(h peers.Heartbeat, c Content) (expected, present bool) {
 	return false, false
 }
 
-// inHistory is like onDisk for the history that node stores, itself or in a remote.
+// inHistory is like onDisk for the history that node stores, itself or in a backup.
 func (f *Finder) inHistory(node id.Node, c Content) (expected, present bool) {
 	v := f.Machine.View()
 	defer v.Close()

@@ -16,18 +16,18 @@ func backupLocation(location string) (string, error) {
 	return string(path), err
 }
 
-func (h handlers) backupAdd(ctx context.Context, r api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
+func (h handlers) backupAdd(ctx context.Context, r api.BackupAddRequest) (res api.BackupAddResult, err error) {
 	if r.URL, err = backupLocation(r.URL); err != nil {
 		return res, err
 	}
-	return api.OpRemoteAdd.Call(ctx, h.node, r)
+	return api.OpBackupAdd.Call(ctx, h.node, r)
 }
 
-func (h handlers) backupReconnect(ctx context.Context, r api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
+func (h handlers) backupReconnect(ctx context.Context, r api.BackupAddRequest) (res api.BackupAddResult, err error) {
 	if r.URL, err = backupLocation(r.URL); err != nil {
 		return res, err
 	}
-	return api.OpRemoteReconnect.Call(ctx, h.node, r)
+	return api.OpBackupReconnect.Call(ctx, h.node, r)
 }
 
 func (h handlers) backupRecover(ctx context.Context, r api.SetUpRecoverRequest) (res api.SetUpProgress, err error) {

@@ -94,8 +94,8 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpInviteRevoke.Operation:    asList(h.node, api.OpInviteRevoke),
 		api.OpConflicts.Operation:       adapt(h.conflicts),
 		api.OpConflictResolve.Operation: adapt(h.resolve),
-		api.OpRemoteAdd.Operation:       adapt(h.backupAdd),
-		api.OpRemoteReconnect.Operation: adapt(h.backupReconnect),
+		api.OpBackupAdd.Operation:       adapt(h.backupAdd),
+		api.OpBackupReconnect.Operation: adapt(h.backupReconnect),
 		api.OpSetUpRecover.Operation:    adapt(h.backupRecover),
 		api.OpVerify.Operation:          adapt(h.verify),
 	}

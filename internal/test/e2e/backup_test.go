@@ -549,8 +549,8 @@ func loseHome(t *testing.T, ctx context.Context, c *harness.Cluster, a, b *harne
 func backUpNow(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	lockstep(t, ctx, n, 0, "wait")
-	lockstep(t, ctx, n, 0, "gc") // This updates the remotes at once.
+	lockstep(t, ctx, n, 0, "gc") // This updates the backups at once.
 	untilStatus(t, ctx, n, "the backups", func(st api.Status) bool {
-		return !slices.ContainsFunc(st.Remotes, func(r api.Remote) bool { return r.State != api.RemoteCurrent })
+		return !slices.ContainsFunc(st.Backups, func(r api.Backup) bool { return r.State != api.BackupCurrent })
 	})
 }

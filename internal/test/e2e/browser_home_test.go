@@ -21,7 +21,7 @@ func TestBrowserHomeIsCalmAfterRecovery(t *testing.T) {
 	u := newUITest(t)
 	u.share()
 	u.expectBanners(0)
-	backup := api.RemoteAddRequest{Name: "disk", URL: t.TempDir()}
+	backup := api.BackupAddRequest{Name: "disk", URL: t.TempDir()}
 	key := loseServerWithBackup(t, u.ctx, u.cluster, backup)
 	keyFile := filepath.Join(t.TempDir(), "key")
 	must(t, os.WriteFile(keyFile, []byte(key), 0o600))

@@ -214,7 +214,7 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 		lockstep(t, ctx, a, 0, "wait", "--all")
 	}
 	waitIdle(t, ctx, c)
-	// Remotes are checked after the history, when the rejoin has already canceled the request.
+	// Backups are checked after the history, when the rejoin has already canceled the request.
 	lockstep(t, ctx, b, 0, "remote", "add", "spare", t.TempDir())
 	checkRepair := func(n *harness.Node, note string) {
 		t.Helper()

@@ -173,16 +173,16 @@ func TestLostServer(t *testing.T) {
 	}
 }
 
-// loseServerWithBackup kills the first of two nodes, which has two guests and writes a remote. It returns the
-// remote's recovery key.
-func loseServerWithBackup(t *testing.T, ctx context.Context, c *harness.Cluster, r api.RemoteAddRequest) string {
+// loseServerWithBackup kills the first of two nodes, which has two guests and writes a backup. It returns the
+// backup's recovery key.
+func loseServerWithBackup(t *testing.T, ctx context.Context, c *harness.Cluster, r api.BackupAddRequest) string {
 	t.Helper()
 	server, laptop := c.Nodes[0], c.Nodes[1]
 	dependOnServer(t, ctx, c, server)
 	for _, guest := range []string{"alice", "bob"} {
 		lockstep(t, ctx, server, 0, "share", "add", folderName, guest)
 	}
-	added, err := api.OpRemoteAdd.Call(ctx, server.Client(), r)
+	added, err := api.OpBackupAdd.Call(ctx, server.Client(), r)
 	must(t, err)
 	writeFile(t, server, "photo", []byte("beach"))
 	lockstep(t, ctx, server, 0, "wait", "--all")
@@ -194,7 +194,7 @@ func loseServerWithBackup(t *testing.T, ctx context.Context, c *harness.Cluster,
 }
 
 func isBackedUp(st api.Status) bool {
-	return len(st.LostRemotes) == 0 && len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+	return len(st.LostBackups) == 0 && len(st.Backups) == 1 && st.Backups[0].State == api.BackupCurrent
 }
 
 // checkTookOver checks that n continues the backup, and has resumed the first share only.
@@ -210,13 +210,13 @@ func checkTookOver(t *testing.T, ctx context.Context, n *harness.Node) {
 	}
 }
 
-func bucketOn(s3 *s3test.Server) api.RemoteAddRequest {
-	return api.RemoteAddRequest{
+func bucketOn(s3 *s3test.Server) api.BackupAddRequest {
+	return api.BackupAddRequest{
 		Name: "backup", URL: s3.URL("Home"), Endpoint: s3.Endpoint, AccessKey: s3.AccessKey, SecretKey: s3.SecretKey,
 	}
 }
 
-func TestLostServerWithBucket(t *testing.T) {
+func TestLostServerWithBackup(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	r := bucketOn(s3test.New(t))
@@ -232,7 +232,7 @@ func TestLostServerWithDisk(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	wrong := t.TempDir()
-	r := api.RemoteAddRequest{Name: "backup", URL: t.TempDir()}
+	r := api.BackupAddRequest{Name: "backup", URL: t.TempDir()}
 	ctx := testContext(t, 4*time.Minute)
 	c := startCluster(t, ctx, 2)
 	key := loseServerWithBackup(t, ctx, c, r)
@@ -249,17 +249,17 @@ func nightVideo() string {
 }
 
 // loseServerAtNight kills the first of two nodes after it has backed up what night saves, which the second never
-// receives because it is stopped. It returns a remote for each name.
+// receives because it is stopped. It returns a backup for each name.
 func loseServerAtNight(
 	t *testing.T, ctx context.Context, c *harness.Cluster, night func(), names ...string,
-) (remotes []api.RemoteAddResult) {
+) (backups []api.BackupAddResult) {
 	t.Helper()
 	server, laptop := c.Nodes[0], c.Nodes[1]
 	dependOnServer(t, ctx, c, server)
 	for _, name := range names {
-		added, err := api.OpRemoteAdd.Call(ctx, server.Client(), api.RemoteAddRequest{Name: name, URL: t.TempDir()})
+		added, err := api.OpBackupAdd.Call(ctx, server.Client(), api.BackupAddRequest{Name: name, URL: t.TempDir()})
 		must(t, err)
-		remotes = append(remotes, added)
+		backups = append(backups, added)
 	}
 	writeFile(t, server, "day", []byte("day"))
 	lockstep(t, ctx, server, 0, "wait", "--all")
@@ -268,7 +268,7 @@ func loseServerAtNight(
 	night()
 	backUpNow(t, ctx, server)
 	must(t, server.Kill())
-	return remotes
+	return backups
 }
 
 // A machine whose home was restored continues its backups.
@@ -304,7 +304,7 @@ func TestRestoredMachineContinuesItsBackup(t *testing.T) {
 			defer lockstep(t, context.WithoutCancel(ctx), r, 0, "stop")
 			waitContent(t, ctx, treePath(r, "plan.md"), "plan")
 			untilStatus(t, ctx, r, "the backup to continue", func(st api.Status) bool {
-				return len(st.LostRemotes) == 0 && len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+				return len(st.LostBackups) == 0 && len(st.Backups) == 1 && st.Backups[0].State == api.BackupCurrent
 			})
 		})
 	}
@@ -328,10 +328,10 @@ func TestRestoredMachineAsksForItsBackup(t *testing.T) {
 			r, err := c.NewNode("r")
 			must(t, err)
 			lockstep(t, ctx, r, 0, disk.recoverArgs(r, "--read-only")...)
-			reminder := api.LostRemote{Name: "usb", Writer: lost.Name}
+			reminder := api.LostBackup{Name: "usb", Writer: lost.Name}
 			db, err := local.Open(home.Dir(r.Home).LocalDir(), local.Options{Fatal: func(err error) { t.Error(err) }})
 			must(t, err)
-			must(t, backup.SaveLost(db, []backup.Lost{{LostRemote: reminder, Restored: true}}))
+			must(t, backup.SaveLost(db, []backup.Lost{{LostBackup: reminder, Restored: true}}))
 			must(t, db.Close())
 			if newerDisk {
 				writeFile(t, lost, "later.md", []byte("later"))
@@ -341,7 +341,7 @@ func TestRestoredMachineAsksForItsBackup(t *testing.T) {
 
 			must(t, r.Start(ctx))
 			untilStatus(t, ctx, r, "the reminder", func(st api.Status) bool {
-				return slices.Equal(st.LostRemotes, []api.LostRemote{reminder})
+				return slices.Equal(st.LostBackups, []api.LostBackup{reminder})
 			})
 			add := []string{"backup", "add", "usb", disk.dir, "--key-file", disk.keyFile}
 			if newerDisk { // The disk has the better history, which must not be replaced.
@@ -350,7 +350,7 @@ func TestRestoredMachineAsksForItsBackup(t *testing.T) {
 			}
 			lockstep(t, ctx, r, 0, add...)
 			untilStatus(t, ctx, r, "the backup to continue", func(st api.Status) bool {
-				return len(st.LostRemotes) == 0 && len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+				return len(st.LostBackups) == 0 && len(st.Backups) == 1 && st.Backups[0].State == api.BackupCurrent
 			})
 		})
 	}
@@ -363,7 +363,7 @@ func TestRecoverOnEmptyHomeAsksForTheBackup(t *testing.T) {
 	c := startCluster(t, ctx, 1)
 	lost := c.Nodes[0]
 	writeFile(t, lost, "plan.md", []byte("plan"))
-	added, err := api.OpRemoteAdd.Call(ctx, lost.Client(), api.RemoteAddRequest{Name: "usb", URL: t.TempDir()})
+	added, err := api.OpBackupAdd.Call(ctx, lost.Client(), api.BackupAddRequest{Name: "usb", URL: t.TempDir()})
 	must(t, err)
 	backUpNow(t, ctx, lost)
 	must(t, lost.Stop(ctx))
@@ -410,7 +410,7 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 	c := startCluster(t, ctx, 2)
 	server, laptop := c.Nodes[0], c.Nodes[1]
 	userHome := t.TempDir()
-	remotes := loseServerAtNight(t, ctx, c, func() {
+	backups := loseServerAtNight(t, ctx, c, func() {
 		writeFile(t, server, "day", []byte("draft"))
 		lockstep(t, ctx, server, 0, "wait")
 		writeFile(t, server, "day", []byte("edited at night"))
@@ -419,7 +419,7 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(scans, "bill"), []byte("bill"), 0o600))
 		lockstep(t, ctx, server, 0, "folder", "add", scans, "--name", "scans")
 	}, "backup", "later", "spare")
-	keyFile := func(r api.RemoteAddResult) string {
+	keyFile := func(r api.BackupAddResult) string {
 		name := filepath.Join(t.TempDir(), "key")
 		must(t, os.WriteFile(name, []byte(r.Key), 0o600))
 		return name
@@ -437,7 +437,7 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 	writeFile(t, laptop, "day", []byte("edited in the morning"))
 	must(t, laptop.Start(ctx, "HOME="+userHome))
 	waitNotice(t, ctx, laptop, "to add to history again")
-	shown := recoverOnTerminal(t, ctx, laptop, 0, "y", "a", remotes[0].URL, remotes[0].Key)
+	shown := recoverOnTerminal(t, ctx, laptop, 0, "y", "a", backups[0].URL, backups[0].Key)
 	for _, text := range []string{"lockstep invite", "rescued 3 files", "not synced", "now makes backup backup"} {
 		if !strings.Contains(shown, text) {
 			t.Errorf("recover does not mention %q", text)
@@ -448,7 +448,7 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 
 	t.Log("a skipped backup can be added later, or given up")
 	lockstep(t, ctx, laptop, 0, "wait")
-	lockstep(t, ctx, laptop, 0, "remote", "add", "later", remotes[1].URL, "--key-file", keyFile(remotes[1]))
+	lockstep(t, ctx, laptop, 0, "remote", "add", "later", backups[1].URL, "--key-file", keyFile(backups[1]))
 	lockstep(t, ctx, laptop, 0, "remote", "rm", "spare")
 	backUpNow(t, ctx, laptop)
 	lockstep(t, ctx, laptop, 0, "status", "--check")
@@ -457,8 +457,8 @@ func TestLostServerWithNewerBackup(t *testing.T) {
 	next, err := newCluster(t).NewNode("next")
 	must(t, err)
 	restored := t.TempDir()
-	lockstep(t, ctx, next, 0, "remote", "recover", remotes[0].URL, "--read-only", "--to", restored,
-		"--key-file", keyFile(remotes[0]), "--listen", "127.0.0.1:0")
+	lockstep(t, ctx, next, 0, "remote", "recover", backups[0].URL, "--read-only", "--to", restored,
+		"--key-file", keyFile(backups[0]), "--listen", "127.0.0.1:0")
 	expect(restored, "*/day", "edited in the morning")
 	expect(restored, "*/Rescued from */day", "edited at night")
 	expect(restored, "*/Rescued from */video", nightVideo())
@@ -531,7 +531,7 @@ func TestBrowserLostServer(t *testing.T) {
 		`() => document.querySelector("dialog [aria-label='Reconnect backup']") !== null`)
 
 	// Reconnecting never starts a new backup.
-	_, err := api.OpRemoteReconnect.Call(u.ctx, u.laptop.Client(), r)
+	_, err := api.OpBackupReconnect.Call(u.ctx, u.laptop.Client(), r)
 	if !strings.Contains(fmt.Sprint(err), "required") {
 		t.Errorf("reconnecting without a key: %v", err)
 	}

@@ -95,11 +95,11 @@ func (r releaseTest) touchedByOldDaemon(n *harness.Node) []string {
 	return dirs
 }
 
-func TestOldReleaseBucket(t *testing.T) {
+func TestOldReleaseBackup(t *testing.T) {
 	r := newReleaseTest(t, 5*time.Minute)
-	remote := &remoteTest{Cluster: r.start(binary), t: t, ctx: r.ctx, s3: s3test.New(t)}
-	a := remote.Nodes[0]
-	key := remote.add(a, "created")
+	backup := &backupTest{Cluster: r.start(binary), t: t, ctx: r.ctx, s3: s3test.New(t)}
+	a := backup.Nodes[0]
+	key := backup.add(a, "created")
 	saved := make(versionSet)
 	upload := func(content string) {
 		t.Helper()
@@ -108,10 +108,10 @@ func TestOldReleaseBucket(t *testing.T) {
 	}
 	recoverWith := func(program string, flags ...string) (*harness.Node, string, error) {
 		n := r.newNode(newCluster(t, withoutProxies), "a", program)
-		cmd := exec.CommandContext(r.ctx, program, "--home", n.Home, "remote", "recover", remote.s3.URL("p"),
-			"--endpoint", remote.s3.Endpoint, "--to", n.Tree, "--listen", "127.0.0.1:0")
+		cmd := exec.CommandContext(r.ctx, program, "--home", n.Home, "remote", "recover", backup.s3.URL("p"),
+			"--endpoint", backup.s3.Endpoint, "--to", n.Tree, "--listen", "127.0.0.1:0")
 		cmd.Args = append(cmd.Args, flags...)
-		cmd.Env = append(remote.s3.Env(), "LOCKSTEP_RECOVERY_KEY="+key)
+		cmd.Env = append(backup.s3.Env(), "LOCKSTEP_RECOVERY_KEY="+key)
 		out, err := cmd.CombinedOutput()
 		return n, string(out), err
 	}
@@ -126,15 +126,15 @@ func TestOldReleaseBucket(t *testing.T) {
 		must(t, n.Stop(r.ctx))
 		r.checkLevel(want, n)
 	}
-	// The bucket still has snapshots that the old release can read. It must not quietly fall back to one.
+	// The backup still has snapshots that the old release can read. It must not quietly fall back to one.
 	checkRefused := func(flags ...string) {
 		t.Helper()
-		before, _ := remote.objects()
+		before, _ := backup.objects()
 		_, out, err := recoverWith(r.old, flags...)
 		if err == nil || !strings.Contains(out, "needs a newer version of Lockstep") {
 			t.Errorf("remote recover %q: got %v and %q, want advice to upgrade", flags, err, out)
 		}
-		if after, _ := remote.objects(); !reflect.DeepEqual(before, after) {
+		if after, _ := backup.objects(); !reflect.DeepEqual(before, after) {
 			t.Errorf("remote recover %q changed the bucket", flags)
 		}
 	}

@@ -21,7 +21,7 @@ func TestServerWorksAlone(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 5*time.Minute)
-	r := &remoteTest{t: t, ctx: ctx, s3: s3test.New(t), Cluster: startCluster(t, ctx, 3, withoutProxies)}
+	r := &backupTest{t: t, ctx: ctx, s3: s3test.New(t), Cluster: startCluster(t, ctx, 3, withoutProxies)}
 	server := r.Nodes[2]
 	r.run(server, "up", "--server")
 	waitRoles(t, ctx, server, map[string]string{"a": "learner", "b": "learner", "c": "voter"})

@@ -333,9 +333,9 @@ func TestRestoredServerGivesWayToItsBackup(t *testing.T) {
 	h.run(h.server, "remote", "add", "usb", t.TempDir())
 	awaitBackup := func() {
 		t.Helper()
-		h.restart(h.server) // Otherwise the remote waits for minutes.
+		h.restart(h.server) // Otherwise the backup waits for minutes.
 		untilStatus(t, h.ctx, h.server, "a current backup", func(st api.Status) bool {
-			return len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+			return len(st.Backups) == 1 && st.Backups[0].State == api.BackupCurrent
 		})
 	}
 	awaitBackup()
@@ -365,7 +365,7 @@ func TestBackupOfAnAbandonedBranchGoesOn(t *testing.T) {
 	h.start(h.server)
 	h.upload(h.phone, "night.jpg", "night")
 	h.run(h.server, "remote", "add", "usb", t.TempDir())
-	isCurrent := func(st api.Status) bool { return len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent }
+	isCurrent := func(st api.Status) bool { return len(st.Backups) == 1 && st.Backups[0].State == api.BackupCurrent }
 	untilStatus(t, h.ctx, h.server, "a current backup", isCurrent)
 	h.start(laptop)
 	h.checkHealed()
@@ -550,7 +550,7 @@ func TestServerIgnoresAReplayedBackup(t *testing.T) {
 	h := newTimeTravel(t, 0)
 	h.run(h.server, "remote", "add", "usb", t.TempDir())
 	untilStatus(t, h.ctx, h.server, "a current backup", func(st api.Status) bool {
-		return len(st.Remotes) == 1 && st.Remotes[0].State == api.RemoteCurrent
+		return len(st.Backups) == 1 && st.Backups[0].State == api.BackupCurrent
 	})
 	h.stop(h.server)
 	replaySnapshot(t, h.ctx, h.server)
@@ -569,10 +569,10 @@ func TestServerIgnoresAReplayedBackup(t *testing.T) {
 	h.upload(h.phone, "photo", "photo")
 }
 
-// replaySnapshot publishes the newest snapshot of n's only remote again, with its signature and with invented heads.
+// replaySnapshot publishes the newest snapshot of n's only backup again, with its signature and with invented heads.
 func replaySnapshot(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
-	stored, err := os.ReadFile(home.Dir(n.Home).Path(home.RemotesFile))
+	stored, err := os.ReadFile(home.Dir(n.Home).Path(home.BackupsFile))
 	must(t, err)
 	configs := decode[[]backup.Config](t, string(stored))
 	var loaded repository.Loaded

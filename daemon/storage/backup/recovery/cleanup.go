@@ -42,6 +42,6 @@ func installedPaths(h home.Dir) []string {
 	return append(h.Branches(),
 		h.IdentityDir(), h.Path(home.NextIdentityDir), h.Path(home.RecoveringFile),
 		h.MetaDir(), h.LocalDir(), h.PacksDir(),
-		h.Path(home.RemotesFile), h.Path(home.RemotesDir), h.Path(home.PendingFoldersFile), h.Path(home.BucketRecoveryFile),
+		h.Path(home.BackupsFile), h.Path(home.BackupsDir), h.Path(home.PendingFoldersFile), h.Path(home.BackupRecoveryFile),
 	)
 }

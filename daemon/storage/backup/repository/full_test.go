@@ -80,7 +80,7 @@ func TestFreesWithNoByteLeft(t *testing.T) {
 	f.save("next", all[9])
 }
 
-func TestFullBucketKeepsTheDelay(t *testing.T) {
+func TestFullBackupKeepsTheDelay(t *testing.T) {
 	f := newDiskFixture(t)
 	all := blobs(3)
 	for _, b := range all {

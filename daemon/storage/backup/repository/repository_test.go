@@ -298,7 +298,7 @@ func testTakeover(f *fixture) {
 func testOutdatedWriter(f *fixture) {
 	f.opts.CheckHeads = func(context.Context, Heads) error { return ErrAhead }
 	f.reopen()
-	f.must(f.r.Snapshot(f.ctx, f.table(), Info{})) // An empty bucket accepts any history.
+	f.must(f.r.Snapshot(f.ctx, f.table(), Info{})) // An empty backup accepts any history.
 	f.is(f.r.Snapshot(f.ctx, f.table(), Info{}), ErrAhead)
 	f.is(f.collect(true), ErrAhead)
 	_, err := Claim(f.ctx, f.opts, Owner{})

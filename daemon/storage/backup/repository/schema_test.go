@@ -6,7 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
 )
 
-// TestSchema pins the documents in a bucket.
+// TestSchema pins the documents in a backup.
 func TestSchema(t *testing.T) {
 	t.Parallel()
 	golden.Schema(t, `^floorFormat |^ownerName `, document{})

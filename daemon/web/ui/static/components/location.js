@@ -52,14 +52,14 @@ export function answersFor(url) {
  */
 export function useLocation(initialURL = "") {
   const [typed, setTyped] = useState(answersFor(initialURL));
-  const [checked, setChecked] = useState(/** @type {(Api.RemoteSSHResult & {url: string}) | null} */ (null));
+  const [checked, setChecked] = useState(/** @type {(Api.BackupSSHResult & {url: string}) | null} */ (null));
   const [trusted, setTrusted] = useState(false);
   const trimmed = Object.entries(typed).map(([key, value]) => [key, value.trim()]);
   const answers = /** @type {Answers} */ (Object.fromEntries(trimmed));
   const url = urlOf(answers);
   const ssh = checked?.url === url ? checked : null; // A confirmation holds for one server only.
 
-  /** @returns {Promise<Partial<Api.RemoteAddRequest> | null>} */
+  /** @returns {Promise<Partial<Api.BackupAddRequest> | null>} */
   async function locate() {
     const { kind, endpoint, region, access_key, secret_key } = answers;
     if (kind === "disk") return { url };

@@ -92,7 +92,7 @@ export function RecoverDialog() {
     openDialog(RecoveredDialog, { result, wasServer });
     return false;
   }
-  /** @param {Api.LostRemote} remote */
+  /** @param {Api.LostBackup} remote */
   const mayBeNewer = ({ name, writer }) =>
     html`<p>
       If ${writer} received files while it was alone, the backup ${name} may have them. You get them back when you

@@ -10,7 +10,7 @@ import { Store, useStore } from "../lib/hooks.js";
 import { titleOf } from "../lib/session.js";
 import { html, useState } from "../lib/view.js";
 
-/** @typedef {Api.RemoteKeyResult & {versioned?: boolean}} Added */
+/** @typedef {Api.BackupKeyResult & {versioned?: boolean}} Added */
 
 // keySheet is the backup whose recovery key the page shows. In the browser, the key is only ever in this tab's memory.
 const keySheet = new Store(/** @type {Added | null} */ (null));
@@ -44,7 +44,7 @@ export function Backup({ status }) {
 
 /**
  * UnconfirmedKeys offers the keys again that the user has not confirmed as stored.
- * @param {{backups: Api.Remote[]}} props
+ * @param {{backups: Api.Backup[]}} props
  */
 function UnconfirmedKeys({ backups }) {
   const unconfirmed = backups.filter((backup) => backup.key_unconfirmed);
@@ -97,14 +97,14 @@ const troubles = {
   remote_taken_over: "Another machine now makes this backup. You can remove it here",
 };
 
-/** @param {Api.Remote} backup */
+/** @param {Api.Backup} backup */
 function troubleOf({ state, cause, writer }) {
   if (state === "unplugged") return `It catches up when you plug it into ${writer}`;
   if (!cause) return "";
   return troubles[cause.code] ?? cause.detail ?? `The Backup page of ${writer} says why`;
 }
 
-/** @param {{backup: Api.Remote, status: Api.StatusResponse}} props */
+/** @param {{backup: Api.Backup, status: Api.StatusResponse}} props */
 function BackupRow({ backup, status }) {
   const { name, writer, url, state, cause, stored_bytes, saved } = backup;
   const isFull = cause?.code === "remote_full";
@@ -144,7 +144,7 @@ function unusedName(kind, taken) {
 
 /**
  * AddDialog adds a backup, or changes the location or credentials of an existing one.
- * @param {{status: Api.StatusResponse, existing?: Api.Remote}} props
+ * @param {{status: Api.StatusResponse, existing?: Api.Backup}} props
  */
 function AddDialog({ status, existing }) {
   const place = useLocation(existing?.url);
@@ -255,7 +255,7 @@ function TestDialog({ name }) {
   <//>`;
 }
 
-/** @param {Api.RemoteTestResult} result */
+/** @param {Api.BackupTestResult} result */
 function TestedDialog({ name, saved, files, failed, outdated }) {
   const problems = html`<${Notice} tone="bad">
     ${failed && html`<p>These files are missing or damaged: ${failed.join(", ")}.</p>`}

@@ -41,8 +41,8 @@ const maxLostNamed = 500
 // RecoverOptions configures Recover.
 type RecoverOptions struct {
 	Home string
-	// Remote has the backup's location, credentials and recovery key. Its name is ignored.
-	Remote api.RemoteAddRequest
+	// Backup has the backup's location, credentials and recovery key. Its name is ignored.
+	Backup api.BackupAddRequest
 	// Name, Listen and Advertise are as for a new node, but Name defaults to that of the backup's writer.
 	Name, Listen, Advertise string
 	// To is the absolute path of the directory that gets one subdirectory per folder. If it is
@@ -60,7 +60,7 @@ type RecoverOptions struct {
 	WriteFiles func(RestoreResult) error
 }
 
-// recoveryNote is the content of home.BucketRecoveryFile.
+// recoveryNote is the content of home.BackupRecoveryFile.
 type recoveryNote struct {
 	URL    string       `json:"url"`
 	Result storedResult `json:"result"`
@@ -90,7 +90,7 @@ func interruptedRecovery(h home.Dir, url string) (note recoveryNote, found bool)
 	if _, err := os.Lstat(h.ConfigFile()); err != nil {
 		return recoveryNote{}, false
 	}
-	if err := home.ReadJSON(h.Path(home.BucketRecoveryFile), &note); err != nil {
+	if err := home.ReadJSON(h.Path(home.BackupRecoveryFile), &note); err != nil {
 		return recoveryNote{}, false
 	}
 	return note, note.URL == url
@@ -102,18 +102,18 @@ func interruptedRecovery(h home.Dir, url string) (note recoveryNote, found bool)
 //
 // After an interruption, the next call starts over or, if the node exists already, calls o.WriteFiles again.
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
-	if err := backup.NewConfig(o.Remote).Access().Location.Validate(); err != nil {
+	if err := backup.NewConfig(o.Backup).Access().Location.Validate(); err != nil {
 		return RestoreResult{}, reason.Errorf(reason.InvalidRequest(), "recover: %w", err)
 	}
 	if o.To != "" && manager.IsInside(o.To, o.Home) {
 		return RestoreResult{}, reason.Errorf(reason.InvalidRequest(), "recover: the folders must be outside Lockstep's home directory %s", o.Home)
 	}
 	h := home.Dir(o.Home)
-	note, interrupted := interruptedRecovery(h, backup.NewConfig(o.Remote).URL)
+	note, interrupted := interruptedRecovery(h, backup.NewConfig(o.Backup).URL)
 	if !interrupted {
 		r := newRestoreJob(o)
 		if err := r.build(ctx); err != nil {
-			return r.result, recoverError(o.Remote.URL, err)
+			return r.result, recoverError(o.Backup.URL, err)
 		}
 		note.Result = storedResult(r.result)
 	} else if release, err := h.Lock(); err == nil { // If locked, a running daemon does these steps itself.
@@ -126,11 +126,11 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	if err := o.WriteFiles(RestoreResult(note.Result)); err != nil {
 		return RestoreResult(note.Result), err
 	}
-	return RestoreResult(note.Result), atomicfile.Remove(h.Path(home.BucketRecoveryFile))
+	return RestoreResult(note.Result), atomicfile.Remove(h.Path(home.BackupRecoveryFile))
 }
 
 // SnapshotTimes returns the times of the states that Recover can bring back from a backup, oldest first.
-func SnapshotTimes(ctx context.Context, r api.RemoteAddRequest) ([]time.Time, error) {
+func SnapshotTimes(ctx context.Context, r api.BackupAddRequest) ([]time.Time, error) {
 	times, err := repository.SnapshotTimes(ctx, backup.NewConfig(r).Access())
 	if err != nil {
 		return nil, recoverError(r.URL, err)
@@ -164,14 +164,14 @@ func recoverError(url string, err error) error {
 	for cause, kind := range map[error]reason.Func0{
 		backend.ErrUnplugged:   reason.RecoverNotFound,
 		backend.ErrNoDirectory: reason.RecoverNotFound,
-		backend.ErrLogin:       reason.RemoteLoginFailed,
-		backend.ErrHostUnknown: reason.RemoteHostUnknown,
-		backend.ErrHostChanged: reason.RemoteHostChanged,
+		backend.ErrLogin:       reason.BackupLoginFailed,
+		backend.ErrHostUnknown: reason.BackupHostUnknown,
+		backend.ErrHostChanged: reason.BackupHostChanged,
 		repository.ErrWrongKey: reason.RecoverWrongKey,
 		backend.ErrUnreachable: reason.RecoverUnreachable,
 		backend.ErrDenied:      reason.RecoverDenied,
 		backend.ErrNoBucket:    reason.RecoverNoBucket,
-		repository.ErrAhead:    reason.RecoverBucketChanged,
+		repository.ErrAhead:    reason.RecoverBackupChanged,
 		repository.ErrNotFound: reason.RecoverNotFound,
 	} {
 		if errors.Is(err, cause) {
@@ -186,7 +186,7 @@ func recoverError(url string, err error) error {
 
 // stage fills the stores of s from the backup.
 func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
-	config := backup.NewConfig(r.opts.Remote)
+	config := backup.NewConfig(r.opts.Backup)
 	access := config.Access()
 	access.Dir = s.path("index")
 	access.Fatal = s.fatal
@@ -198,7 +198,7 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 		// Hand the index over to the daemon, because it records which objects are damaged and must be uploaded
 		// again.
 		if err = errors.Join(err, repo.Close()); err == nil && !r.opts.ReadOnly {
-			dir := r.home.Path(home.RemotesDir)
+			dir := r.home.Path(home.BackupsDir)
 			err = errors.Join(os.MkdirAll(dir, 0o700), os.Rename(access.Dir, filepath.Join(dir, repo.Owner().ID.String())))
 		}
 	}()
@@ -247,7 +247,7 @@ func (r *restoreJob) stage(ctx context.Context, s *staging) (err error) {
 	if err := mappings.SavePending(r.home, r.folders); err != nil {
 		return err
 	}
-	return home.WriteJSON(r.home.Path(home.BucketRecoveryFile), recoveryNote{config.URL, storedResult(r.result)})
+	return home.WriteJSON(r.home.Path(home.BackupRecoveryFile), recoveryNote{config.URL, storedResult(r.result)})
 }
 
 // loadMetadata loads a snapshot and returns the writer's folder paths. The backup has no
@@ -310,7 +310,7 @@ func (r *restoreJob) createRoot(f meta.Folder, former string) (string, error) {
 	if !filepath.IsAbs(root) {
 		return "", errors.New("the backup has no usable path for it")
 	}
-	location := r.opts.Remote.URL
+	location := r.opts.Backup.URL
 	isInBackup := backend.KindOf(location) == backend.Directory && manager.IsInside(root, location)
 	if isInBackup {
 		return "", fmt.Errorf("%s is inside the backup, and would be lost with it", root)

@@ -20,8 +20,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
 
-func newRemoteAddCommand(a *app) *cobra.Command {
-	var r api.RemoteAddRequest
+func newBackupAddCommand(a *app) *cobra.Command {
+	var r api.BackupAddRequest
 	var keyFile string
 	cmd := &cobra.Command{
 		Use:   "add NAME LOCATION",
@@ -55,7 +55,7 @@ $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 			if err := resolveLocation(a.env, &r); err != nil {
 				return err
 			}
-			return runRemoteAdd(cmd.Context(), a, r, keyFile)
+			return runBackupAdd(cmd.Context(), a, r, keyFile)
 		},
 	}
 	f := cmd.Flags()
@@ -67,14 +67,14 @@ $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 }
 
 // addLocationFlags adds the flags for directories and SFTP servers.
-func addLocationFlags(cmd *cobra.Command, r *api.RemoteAddRequest) {
+func addLocationFlags(cmd *cobra.Command, r *api.BackupAddRequest) {
 	f := cmd.Flags()
 	f.StringVar(&r.SSHKey, "ssh-key", "", "log in with the private key in `FILE`")
 	f.BoolVar(&r.StaysAttached, "stays-attached", false, "count the directory as a copy of history")
 }
 
 // resolveLocation completes r for a daemon, which has neither the user's working directory nor their agent.
-func resolveLocation(env *environment, r *api.RemoteAddRequest) (err error) {
+func resolveLocation(env *environment, r *api.BackupAddRequest) (err error) {
 	// Other relative paths are more likely a bucket's name or HOST:PATH, so the daemon refuses them.
 	if strings.HasPrefix(r.URL, ".") {
 		if r.URL, err = env.absolute(r.URL); err != nil {
@@ -95,7 +95,7 @@ func resolveLocation(env *environment, r *api.RemoteAddRequest) (err error) {
 }
 
 // readAWSEnvironment sets the credentials in r, and the settings that no flag has given.
-func readAWSEnvironment(env *environment, r *api.RemoteAddRequest) {
+func readAWSEnvironment(env *environment, r *api.BackupAddRequest) {
 	r.Endpoint = cmp.Or(r.Endpoint, env.getenv("AWS_ENDPOINT_URL_S3"), env.getenv("AWS_ENDPOINT_URL"))
 	r.Region = cmp.Or(r.Region, env.getenv("AWS_REGION"), env.getenv("AWS_DEFAULT_REGION"))
 	r.Profile = env.getenv("AWS_PROFILE")
@@ -104,24 +104,24 @@ func readAWSEnvironment(env *environment, r *api.RemoteAddRequest) {
 	r.SessionToken = env.getenv("AWS_SESSION_TOKEN")
 }
 
-func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile string) error {
+func runBackupAdd(ctx context.Context, a *app, r api.BackupAddRequest, keyFile string) error {
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	// A daemon that runs as a service does not see the user's environment.
 	readAWSEnvironment(a.env, &r)
-	add := func(withKey bool) (res api.RemoteAddResult, err error) {
+	add := func(withKey bool) (res api.BackupAddResult, err error) {
 		if withKey {
 			if r.Key, err = recoveryKey(ctx, a, keyFile); err != nil {
 				return res, err
 			}
 		}
 		defer a.out.StartProgress("checking the backup").Stop()
-		return api.OpRemoteAdd.Call(ctx, svc, r)
+		return api.OpBackupAdd.Call(ctx, svc, r)
 	}
 	res, err := add(keyFile != "" || a.env.getenv("LOCKSTEP_RECOVERY_KEY") != "")
-	if e, ok := errors.AsType[*api.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.prompt.ShouldAsk() {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Cause.Is(reason.BackupInUse) && a.prompt.ShouldAsk() {
 		a.out.Notice(e.Message)
 		res, err = add(true)
 	}
@@ -168,8 +168,8 @@ password manager. Without it, nobody can recover anything from the backup.
 	return err
 }
 
-func newRemoteRmCommand(a *app) *cobra.Command {
-	var r api.RemoteRemoveRequest
+func newBackupRmCommand(a *app) *cobra.Command {
+	var r api.BackupRemoveRequest
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Stop using a backup, without deleting its objects",
@@ -186,7 +186,7 @@ continue separately and stop reporting that. This works on any member.`,
 				return err
 			}
 			r.Name = args[0]
-			res, err := api.OpRemoteRemove.Call(cmd.Context(), svc, r)
+			res, err := api.OpBackupRemove.Call(cmd.Context(), svc, r)
 			if err != nil {
 				return err
 			}
@@ -209,33 +209,33 @@ continue separately and stop reporting that. This works on any member.`,
 	return cmd
 }
 
-func runRemoteLs(ctx context.Context, a *app) error {
+func runBackupLs(ctx context.Context, a *app) error {
 	st, err := a.daemon.status(ctx)
 	if err != nil {
 		return err
 	}
 	if a.out.JSON {
-		return output.PrintJSONArray(a.out.Stdout, st.Remotes)
+		return output.PrintJSONArray(a.out.Stdout, st.Backups)
 	}
 	var sb strings.Builder
-	if len(st.Remotes) == 0 {
+	if len(st.Backups) == 0 {
 		sb.WriteString("no backups: add one with `lockstep backup add NAME LOCATION`\n")
-	} else if err := writeRemotes(&sb, st.Remotes); err != nil {
+	} else if err := writeBackups(&sb, st.Backups); err != nil {
 		return err
 	}
 	_, err = fmt.Fprint(a.out.Stdout, sb.String())
 	return err
 }
 
-// writeRemotes prints a table of remotes, followed by their problems.
-func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
+// writeBackups prints a table of backups, followed by their problems.
+func writeBackups(w *strings.Builder, backups []api.Backup) error {
 	t := output.NewTable("BACKUP", "MACHINE", "STATE", "STORED", "LAST SAVED", "URL")
-	for _, r := range remotes {
+	for _, r := range backups {
 		state, stored, saved := string(r.State), "-", "-"
-		if r.State == api.RemoteBehind && r.Behind > 0 {
+		if r.State == api.BackupBehind && r.Behind > 0 {
 			state = output.Plural(r.Behind, "revision behind", "revisions behind")
 		}
-		if r.Cause.Is(reason.RemoteFull) {
+		if r.Cause.Is(reason.BackupFull) {
 			state = "full"
 		}
 		if r.Bytes > 0 {
@@ -247,15 +247,15 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 		t.Add(output.Printable(r.Name), r.Writer, state, stored, saved, cmp.Or(output.Printable(r.URL), "-"))
 	}
 	err := t.Print(w)
-	for _, r := range remotes {
-		if r.State == api.RemoteUnplugged {
+	for _, r := range backups {
+		if r.State == api.BackupUnplugged {
 			output.Wrap(w, "", 2, output.Printable("backup "+r.Name+": "+render.Unplugged(r.Writer, r.Saved, time.Now())))
 		}
 		if r.KeyUnconfirmed {
 			const advice = "its recovery key is not stored yet; run `lockstep ui`, and choose Backup to see the key"
 			output.Wrap(w, "", 2, output.Printable("backup "+r.Name+": "+advice))
 		}
-		if p := summary.RemoteProblem(r); p != nil {
+		if p := summary.BackupProblem(r); p != nil {
 			output.Wrap(w, "", 2, output.OneLine(render.Text(p)))
 		}
 	}
@@ -265,5 +265,5 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 // lacksBackup reports whether the user has folders of their own, and has set up no backup for them.
 func lacksBackup(st api.Status) bool {
 	hasOwnFolder := slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.Share == nil })
-	return hasOwnFolder && len(st.Remotes) == 0 && len(st.LostRemotes) == 0
+	return hasOwnFolder && len(st.Backups) == 0 && len(st.LostBackups) == 0
 }

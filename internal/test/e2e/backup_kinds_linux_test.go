@@ -20,9 +20,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// kindTest is one machine with a remote of any kind.
+// kindTest is one machine with a backup of any kind.
 type kindTest struct {
-	*remoteTest
+	*backupTest
 	env      []string
 	location []string // the URL and its flags
 	dir      string   // where its files are; empty for S3
@@ -40,7 +40,7 @@ func (k *kindTest) start(t *testing.T) *harness.Node {
 	k.Cluster = startCluster(t, k.ctx, 1, k.options)
 	a := k.Nodes[0]
 	k.commit(a, "first", 1, 1000)
-	added := decode[api.RemoteAddResult](t, k.run(a, k.addCommand("--json")...))
+	added := decode[api.BackupAddResult](t, k.run(a, k.addCommand("--json")...))
 	k.keyFile = filepath.Join(t.TempDir(), "key")
 	must(t, os.WriteFile(k.keyFile, []byte(added.Key), 0o600))
 	k.await(a, "")
@@ -61,7 +61,7 @@ func (k *kindTest) recoverTree(want harness.Tree, flags ...string) *harness.Node
 	return n
 }
 
-// stored returns the size of all that the remote holds, and the path of its largest file.
+// stored returns the size of all that the backup holds, and the path of its largest file.
 func (k *kindTest) stored() (size int, largest string) {
 	if k.s3 != nil {
 		_, size = k.objects()
@@ -94,10 +94,10 @@ func (k *kindTest) corruptLargest() {
 }
 
 func diskTest(dir string, flags ...string) *kindTest {
-	return &kindTest{remoteTest: &remoteTest{}, location: append([]string{dir}, flags...), dir: dir}
+	return &kindTest{backupTest: &backupTest{}, location: append([]string{dir}, flags...), dir: dir}
 }
 
-func TestRemoteKinds(t *testing.T) {
+func TestBackupKinds(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	t.Run("directory", func(t *testing.T) {
@@ -111,7 +111,7 @@ func TestRemoteKinds(t *testing.T) {
 	})
 	t.Run("s3", func(t *testing.T) {
 		server := s3test.New(t)
-		k := &kindTest{remoteTest: &remoteTest{s3: server}, env: server.Env()}
+		k := &kindTest{backupTest: &backupTest{s3: server}, env: server.Env()}
 		k.location = []string{server.URL("p"), "--endpoint", server.Endpoint}
 		k.checkLifeCycle(t, "bucket/uploaded")
 	})
@@ -164,7 +164,7 @@ func (k *kindTest) checkLifeCycle(t *testing.T, point string) {
 	k.recoverTree(want, "--read-only")
 }
 
-func TestRemoteUnplugged(t *testing.T) {
+func TestBackupUnplugged(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	dir := t.TempDir()
@@ -173,7 +173,7 @@ func TestRemoteUnplugged(t *testing.T) {
 		func() error { return syscall.Rename(dir+".away", dir) })
 }
 
-func TestRemoteOnExFAT(t *testing.T) {
+func TestBackupOnExFAT(t *testing.T) {
 	testutil.SkipUnlessLong(t)
 	exfat := filesystems[slices.IndexFunc(filesystems, func(f filesystem) bool { return f.name == "exfat" })]
 	v := exfat.create(t)
@@ -207,7 +207,7 @@ func (k *kindTest) checkUnplugging(t *testing.T, unplug, plug func() error) {
 	k.commit(a, "meanwhile", 2, 1<<20)
 	restartAll(t, k.ctx, k.Cluster)
 	checkCalm()
-	if list := decode[[]api.Remote](t, k.run(a, "remote", "ls", "--json")); list[0].Behind != 1 {
+	if list := decode[[]api.Backup](t, k.run(a, "remote", "ls", "--json")); list[0].Behind != 1 {
 		t.Errorf("got %+v, want it one revision behind", list)
 	}
 	checkFails(t, k.ctx, a, 1, []string{"plug it in"}, k.addCommand()...)
@@ -222,11 +222,11 @@ func (k *kindTest) checkUnplugging(t *testing.T, unplug, plug func() error) {
 	k.run(a, k.addCommand("--stays-attached")...)
 	k.run(a, "wait", folderName, "--copies", "2")
 	must(t, harness.Until(k.ctx, "the disk to be ejected", unplug))
-	k.await(a, reason.RemoteUnplugged.Code())
+	k.await(a, reason.BackupUnplugged.Code())
 	lockstep(t, k.ctx, a, 5, "status", "--check")
 }
 
-func TestRemoteDirectoryPlace(t *testing.T) {
+func TestBackupDirectoryPlace(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	parent := t.TempDir()
@@ -251,16 +251,16 @@ func TestRemoteDirectoryPlace(t *testing.T) {
 	k.run(a, "remote", "add", "spare", k.dir+"2")
 	k.await(a, "")
 	k.run(a, "remote", "rm", "spare")
-	if list := decode[[]api.Remote](t, k.run(a, "remote", "ls", "--json")); len(list) != 0 {
+	if list := decode[[]api.Backup](t, k.run(a, "remote", "ls", "--json")); len(list) != 0 {
 		t.Errorf("remotes after the removal: %+v", list)
 	}
 }
 
-func TestOldReleaseDelaysNewRemotes(t *testing.T) {
+func TestOldReleaseDelaysNewBackups(t *testing.T) {
 	r := newReleaseTest(t, 3*time.Minute)
 	a := r.start(binary).Nodes[0]
 	dir := t.TempDir()
-	if r.oldLevel < level.Household { // Later releases know these kinds of remotes, so nothing has to wait.
+	if r.oldLevel < level.Household { // Later releases know these kinds of backups, so nothing has to wait.
 		for _, location := range []string{dir, "sftp://me@127.0.0.1:1/backup"} {
 			checkFails(t, r.ctx, a, 1, []string{"upgrade finish"}, "remote", "add", "spare", location)
 		}

@@ -19,7 +19,7 @@ import (
 )
 
 // The cases share a server, because it is slow to start. Each has its own prefix and cluster.
-func TestWithBucket(t *testing.T) {
+func TestWithBackup(t *testing.T) {
 	t.Parallel()
 	server := s3test.New(t)
 	for name, test := range map[string]func(*testing.T, *prefix){
@@ -49,18 +49,18 @@ func testAttach(t *testing.T, p *prefix) {
 	a := newCluster(t)
 	denied := p.request("")
 	denied.SecretKey = "wrong"
-	_, err := try(a, api.OpRemoteAdd, denied)
+	_, err := try(a, api.OpBackupAdd, denied)
 	mustFail(t, err, backend.ErrDenied)
 	otherKey, err := repository.NewKey()
 	must(t, err)
-	_, err = try(a, api.OpRemoteAdd, p.request(otherKey))
+	_, err = try(a, api.OpBackupAdd, p.request(otherKey))
 	mustFail(t, err, repository.ErrNotFound)
-	a.checkNoRemotes()
+	a.checkNoBackups()
 
 	t.Log("only working credentials replace the old ones")
 	p.create(a)
 	p.add(a, "", "updated")
-	_, err = try(a, api.OpRemoteAdd, denied)
+	_, err = try(a, api.OpBackupAdd, denied)
 	mustFail(t, err, backend.ErrDenied)
 	a.save("file", kib)
 	a.wait(2)
@@ -68,22 +68,22 @@ func testAttach(t *testing.T, p *prefix) {
 	t.Log("a name stands for one prefix")
 	elsewhere := p.request("")
 	elsewhere.URL += "-elsewhere"
-	_, err = try(a, api.OpRemoteAdd, elsewhere)
+	_, err = try(a, api.OpBackupAdd, elsewhere)
 	mustFail(t, err, errors.New("already has this name"))
 	a.stop()
 
 	t.Log("another cluster cannot use the prefix, even with its key")
 	before := p.objects()
 	stranger := newCluster(t)
-	_, err = try(stranger, api.OpRemoteAdd, p.request(""))
-	if err == nil || !api.AsError(err).Cause.Is(reason.RemoteInUse) {
+	_, err = try(stranger, api.OpBackupAdd, p.request(""))
+	if err == nil || !api.AsError(err).Cause.Is(reason.BackupInUse) {
 		t.Fatalf("got error %v for a prefix that is in use", err)
 	}
-	_, err = try(stranger, api.OpRemoteAdd, p.request(otherKey))
+	_, err = try(stranger, api.OpBackupAdd, p.request(otherKey))
 	mustFail(t, err, repository.ErrWrongKey)
-	_, err = try(stranger, api.OpRemoteAdd, p.request(p.key))
+	_, err = try(stranger, api.OpBackupAdd, p.request(p.key))
 	mustFail(t, err, repository.ErrOtherCluster)
-	stranger.checkNoRemotes()
+	stranger.checkNoBackups()
 	p.checkUnchanged(before)
 }
 
@@ -95,8 +95,8 @@ func testUpload(t *testing.T, p *prefix) {
 	a.tag("release")
 	a.wait(2)
 
-	got := a.awaitState(api.RemoteCurrent)
-	if got.Name != remoteName || got.Writer != "a" || got.URL != p.request("").URL || got.Behind != 0 || got.Bytes < 500*kib || got.Saved.IsZero() {
+	got := a.awaitState(api.BackupCurrent)
+	if got.Name != backupName || got.Writer != "a" || got.URL != p.request("").URL || got.Behind != 0 || got.Bytes < 500*kib || got.Saved.IsZero() {
 		t.Errorf("the status is %+v", got)
 	}
 	a.stop()
@@ -116,8 +116,8 @@ func testUpload(t *testing.T, p *prefix) {
 
 	t.Log("removing the remote leaves its objects")
 	a.start()
-	call(a, api.OpRemoteRemove, api.RemoteRemoveRequest{Name: remoteName})
-	a.checkNoRemotes()
+	call(a, api.OpBackupRemove, api.BackupRemoveRequest{Name: backupName})
+	a.checkNoBackups()
 	p.checkSize(500 * kib)
 }
 
@@ -126,7 +126,7 @@ func testPaused(t *testing.T, p *prefix) {
 	saved := a.save("photo", 900*kib)
 	call(a, api.OpFolderPause, api.FolderPauseRequest{Name: folderName, Paused: true})
 	p.key = p.add(a, "", "created").Key
-	a.await("a snapshot", func(r api.Remote) bool { return !r.Saved.IsZero() })
+	a.await("a snapshot", func(r api.Backup) bool { return !r.Saved.IsZero() })
 	size := 0
 	for _, data := range p.objects() {
 		size += len(data)
@@ -149,20 +149,20 @@ func testOnlyCopy(t *testing.T, p *prefix) {
 	current := b.save("file", kib)
 	p.create(a)
 	evict(256*kib, a, b)
-	if got := b.awaitState(api.RemoteCurrent); got.Writer != "a" || got.URL != "" {
+	if got := b.awaitState(api.BackupCurrent); got.Writer != "a" || got.URL != "" {
 		t.Errorf("the other machine reports %+v", got)
 	}
 
-	_, err := try(a, api.OpRemoteRemove, api.RemoteRemoveRequest{Name: remoteName})
+	_, err := try(a, api.OpBackupRemove, api.BackupRemoveRequest{Name: backupName})
 	mustFail(t, err, errors.New("only confirmed copy"))
 	b.checkReads(old, current) // through the writer
 	a.checkReads(old, current)
 
 	a.stop()
-	b.awaitState(api.RemoteOffline)
+	b.awaitState(api.BackupOffline)
 	a.start()
-	call(a, api.OpRemoteRemove, api.RemoteRemoveRequest{Name: remoteName, Force: true})
-	a.checkNoRemotes()
+	call(a, api.OpBackupRemove, api.BackupRemoveRequest{Name: backupName, Force: true})
+	a.checkNoBackups()
 }
 
 func testTakeover(t *testing.T, p *prefix) {
@@ -174,14 +174,14 @@ func testTakeover(t *testing.T, p *prefix) {
 
 	p.add(b, p.key, "attached")
 	a.awaitOnlyWriter("b")
-	if notice := a.status().Cluster.Notice; strings.Contains(notice, remoteName) {
+	if notice := a.status().Cluster.Notice; strings.Contains(notice, backupName) {
 		t.Errorf("a takeover by a member causes the notice %q", notice)
 	}
-	call(a, api.OpRemoteRemove, api.RemoteRemoveRequest{Name: remoteName})
+	call(a, api.OpBackupRemove, api.BackupRemoveRequest{Name: backupName})
 
 	second := b.save("file", kib)
 	b.wait(3)
-	if got := a.awaitState(api.RemoteCurrent); got.Writer != "b" {
+	if got := a.awaitState(api.BackupCurrent); got.Writer != "b" {
 		t.Errorf("the former writer reports %+v", got)
 	}
 	b.stop()
@@ -208,26 +208,26 @@ func testAhead(t *testing.T, p *prefix) {
 	a.start()
 	a.save("diverged", kib)
 	call(a, api.OpGC, api.GCRequest{})
-	a.awaitFailure(reason.RemoteAhead.Code())
+	a.awaitFailure(reason.BackupAhead.Code())
 	a.awaitNoCopy()
-	_, err := try(a, api.OpRemoteAdd, p.request(""))
+	_, err := try(a, api.OpBackupAdd, p.request(""))
 	mustFail(t, err, repository.ErrAhead)
 
 	p.checkUnchanged(before)
 	p.restore(true).checkReads(forgotten)
 }
 
-// A cluster learns from its bucket that it was recovered elsewhere.
+// A cluster learns from its backup that it was recovered elsewhere.
 func testSuperseded(t *testing.T, p *prefix) {
 	a := newCluster(t)
 	a.save("file", kib)
 	p.create(a)
 	a.stop()
 	p.restore(false).stop()
-	superseded := func() bool { return strings.Contains(a.status().Cluster.Notice, "recovered from backup "+remoteName) }
+	superseded := func() bool { return strings.Contains(a.status().Cluster.Notice, "recovered from backup "+backupName) }
 
 	a.start()
-	a.awaitFailure(reason.RemoteTakenOver.Code())
+	a.awaitFailure(reason.BackupTakenOver.Code())
 	if !superseded() {
 		t.Fatalf("the cluster reports %+v", a.status().Cluster)
 	}
@@ -255,7 +255,7 @@ func testCollection(t *testing.T, p *prefix) {
 	collect := func() {
 		t.Helper()
 		call(a, api.OpGC, api.GCRequest{})
-		a.awaitState(api.RemoteCurrent)
+		a.awaitState(api.BackupCurrent)
 	}
 
 	t.Log("a collection deletes nothing while all versions are retained")
@@ -272,7 +272,7 @@ func testCollection(t *testing.T, p *prefix) {
 	must(t, os.Remove(filepath.Join(a.root, "secret")))
 	a.wait(0)
 	call(a, api.OpPurge, api.PurgeRequest{Target: api.Target{Folder: folderName, Rel: "secret"}})
-	a.awaitState(api.RemoteCurrent)
+	a.awaitState(api.BackupCurrent)
 	p.checkSize((512 + 256) * kib)
 	p.restore(true).checkReads(tagged, current)
 }
@@ -285,19 +285,19 @@ func testCorruption(t *testing.T, p *prefix) {
 
 	p.corrupt()
 	_, problems := a.verify(api.VerifyRequest{Repair: true})
-	if len(problems) != 1 || problems[0].Part != api.PartRemote || problems[0].Pack != remoteName || !problems[0].Repaired {
+	if len(problems) != 1 || problems[0].Part != api.PartBackup || problems[0].Pack != backupName || !problems[0].Repaired {
 		t.Fatalf("the repair reports %+v", problems)
 	}
-	if res, problems := a.verify(api.VerifyRequest{}); res.Remotes != 1 || len(problems) > 0 {
-		t.Fatalf("after the repair, %d remotes are verified with the problems %+v", res.Remotes, problems)
+	if res, problems := a.verify(api.VerifyRequest{}); res.Backups != 1 || len(problems) > 0 {
+		t.Fatalf("after the repair, %d remotes are verified with the problems %+v", res.Backups, problems)
 	}
 	evict(512*kib, a)
-	a.awaitState(api.RemoteCurrent)
+	a.awaitState(api.BackupCurrent)
 	a.checkReads(old)
 
 	t.Log("the only copy cannot be repaired, and the lost version is named")
 	evict(512*kib, a)
-	a.awaitState(api.RemoteCurrent)
+	a.awaitState(api.BackupCurrent)
 	p.corrupt()
 	if res, problems := a.verify(api.VerifyRequest{Repair: true}); res.Unrepaired == 0 {
 		t.Fatalf("the repair reports %+v", problems)
@@ -309,23 +309,23 @@ func testCorruption(t *testing.T, p *prefix) {
 	}
 }
 
-// Only the writer can check a bucket, and the others must not seem to have done so.
+// Only the writer can check a backup, and the others must not seem to have done so.
 func testVerifyByOther(t *testing.T, p *prefix) {
 	a := newCluster(t)
 	b := a.invite()
 	p.create(a)
-	b.awaitState(api.RemoteCurrent)
+	b.awaitState(api.BackupCurrent)
 
-	if res, _ := a.verify(api.VerifyRequest{}); res.Remotes != 1 || len(res.OtherRemotes) > 0 {
+	if res, _ := a.verify(api.VerifyRequest{}); res.Backups != 1 || len(res.OtherBackups) > 0 {
 		t.Errorf("the writer reports %+v", res)
 	}
-	want := []api.VerifyRemote{{Name: remoteName, Writer: "a", Online: true}}
-	if res, _ := b.verify(api.VerifyRequest{}); res.Remotes != 0 || !slices.Equal(res.OtherRemotes, want) {
+	want := []api.VerifyBackup{{Name: backupName, Writer: "a", Online: true}}
+	if res, _ := b.verify(api.VerifyRequest{}); res.Backups != 0 || !slices.Equal(res.OtherBackups, want) {
 		t.Errorf("the other machine reports %+v", res)
 	}
 }
 
-// A bucket that has been emptied is no copy, until it is added again.
+// A backup that has been emptied is no copy, until it is added again.
 func testEmptied(t *testing.T, p *prefix) {
 	a := newCluster(t)
 	saved := a.save("file", 256*kib)
@@ -336,11 +336,11 @@ func testEmptied(t *testing.T, p *prefix) {
 	if res, _ := a.verify(api.VerifyRequest{}); res.Unrepaired == 0 {
 		t.Fatalf("the verification reports %+v", res)
 	}
-	a.awaitFailure(reason.RemoteGone.Code())
+	a.awaitFailure(reason.BackupGone.Code())
 	a.awaitNoCopy()
 
 	p.add(a, "", "updated")
-	a.awaitState(api.RemoteCurrent)
+	a.awaitState(api.BackupCurrent)
 	p.checkSize(256 * kib)
 	p.restore(true).checkReads(saved)
 }

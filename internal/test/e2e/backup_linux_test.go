@@ -27,29 +27,29 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// remoteTest is a cluster and an S3 server. The daemons have no credentials in their environment.
-type remoteTest struct {
+// backupTest is a cluster and an S3 server. The daemons have no credentials in their environment.
+type backupTest struct {
 	*harness.Cluster
 	t   *testing.T
 	ctx context.Context
 	s3  *s3test.Server
 }
 
-func newRemoteTest(t *testing.T, nodes int) *remoteTest {
+func newBackupTest(t *testing.T, nodes int) *backupTest {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	r := &remoteTest{t: t, s3: s3test.New(t), ctx: testContext(t, 4*time.Minute)}
+	r := &backupTest{t: t, s3: s3test.New(t), ctx: testContext(t, 4*time.Minute)}
 	r.Cluster = startCluster(t, r.ctx, nodes)
 	return r
 }
 
-func (r *remoteTest) run(n *harness.Node, args ...string) string {
+func (r *backupTest) run(n *harness.Node, args ...string) string {
 	r.t.Helper()
 	return lockstep(r.t, r.ctx, n, 0, args...).Stdout
 }
 
 // add runs `backup add` with additional environment variables, and checks that it prints want.
-func (r *remoteTest) add(n *harness.Node, want string, env ...string) (key string) {
+func (r *backupTest) add(n *harness.Node, want string, env ...string) (key string) {
 	r.t.Helper()
 	cmd := exec.CommandContext(r.ctx, binary, "--home", n.Home, "--json", "remote", "add", "offsite", r.s3.URL("p"), "--endpoint", r.s3.Endpoint)
 	cmd.Env = append(r.s3.Env(), env...)
@@ -60,16 +60,16 @@ func (r *remoteTest) add(n *harness.Node, want string, env ...string) (key strin
 	if err != nil {
 		return ""
 	}
-	return decode[api.RemoteAddResult](r.t, string(out)).Key
+	return decode[api.BackupAddResult](r.t, string(out)).Key
 }
 
-// await waits until n reports that a remote has the given problem or, without one, is current.
-func (r *remoteTest) await(n *harness.Node, problem reason.Code) {
+// await waits until n reports that a backup has the given problem or, without one, is current.
+func (r *backupTest) await(n *harness.Node, problem reason.Code) {
 	r.t.Helper()
 	must(r.t, harness.Until(r.ctx, fmt.Sprintf("%s to report the problem %q", n.Name, problem), func() error {
 		st, err := api.OpStatus.Call(r.ctx, n.Client(), api.StatusRequest{})
-		for _, x := range st.Remotes {
-			if x.Cause.Is(problem) || problem == "" && x.State == api.RemoteCurrent {
+		for _, x := range st.Backups {
+			if x.Cause.Is(problem) || problem == "" && x.State == api.BackupCurrent {
 				return nil
 			}
 			err = errors.Join(err, fmt.Errorf("%+v %+v", x, x.Cause))
@@ -79,7 +79,7 @@ func (r *remoteTest) await(n *harness.Node, problem reason.Code) {
 }
 
 // commit writes a file and waits until all nodes have it.
-func (r *remoteTest) commit(n *harness.Node, path string, seed byte, size int) string {
+func (r *backupTest) commit(n *harness.Node, path string, seed byte, size int) string {
 	r.t.Helper()
 	data := randomBytes(seed, size)
 	writeFile(r.t, n, path, data)
@@ -87,8 +87,8 @@ func (r *remoteTest) commit(n *harness.Node, path string, seed byte, size int) s
 	return string(data)
 }
 
-// evict leaves old versions only in the bucket. The current ones take less than limit bytes.
-func (r *remoteTest) evict(limit int64) {
+// evict leaves old versions only in the backup. The current ones take less than limit bytes.
+func (r *backupTest) evict(limit int64) {
 	r.t.Helper()
 	r.run(r.Nodes[0], "folder", "set", folderName, "copies=1")
 	for _, n := range r.Nodes {
@@ -109,7 +109,7 @@ func (r *remoteTest) evict(limit int64) {
 }
 
 // objects downloads the bucket.
-func (r *remoteTest) objects() (all map[string][]byte, size int) {
+func (r *backupTest) objects() (all map[string][]byte, size int) {
 	r.t.Helper()
 	all = map[string][]byte{}
 	for o := range r.s3.Client.ListObjectsIter(r.ctx, s3test.Bucket, minio.ListObjectsOptions{Recursive: true}) {
@@ -122,7 +122,7 @@ func (r *remoteTest) objects() (all map[string][]byte, size int) {
 	return all, size
 }
 
-func (r *remoteTest) checkAbsent(where string, data []byte, secrets ...string) {
+func (r *backupTest) checkAbsent(where string, data []byte, secrets ...string) {
 	r.t.Helper()
 	for _, s := range secrets {
 		if bytes.Contains(data, []byte(s)) {
@@ -131,8 +131,8 @@ func (r *remoteTest) checkAbsent(where string, data []byte, secrets ...string) {
 	}
 }
 
-func TestRemoteSecretsAndTakeover(t *testing.T) {
-	r := newRemoteTest(t, 2)
+func TestBackupSecretsAndTakeover(t *testing.T) {
+	r := newBackupTest(t, 2)
 	a, b := r.Nodes[0], r.Nodes[1]
 	metrics := enableMonitoring(t, b, "true") + "/metrics"
 	restartAll(t, r.ctx, r.Cluster)
@@ -188,18 +188,18 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 	r.add(b, "wrong recovery key", "LOCKSTEP_RECOVERY_KEY="+wrong)
 	r.add(b, "attached", "LOCKSTEP_RECOVERY_KEY="+key)
 	untilStatus(t, r.ctx, a, "one row for the backup", func(st api.Status) bool {
-		return len(st.Remotes) == 1 && st.Remotes[0].Writer == b.Name
+		return len(st.Backups) == 1 && st.Backups[0].Writer == b.Name
 	})
 	r.run(a, "remote", "rm", "offsite")
 	r.commit(b, "later", 2, 1000)
 	r.run(b, "wait", folderName, "--copies", "2")
 
-	// A save that is queued without a quorum is in no bucket.
+	// A save that is queued without a quorum is in no backup.
 	r.await(b, "")
 	must(t, a.Stop(r.ctx))
 	writeFile(t, b, "queued", []byte("offline"))
 	must(t, harness.Until(r.ctx, "the remote to be behind", func() error {
-		if list := decode[[]api.Remote](t, r.run(b, "remote", "ls", "--json")); list[0].State != api.RemoteBehind {
+		if list := decode[[]api.Backup](t, r.run(b, "remote", "ls", "--json")); list[0].State != api.BackupBehind {
 			return fmt.Errorf("%+v", list)
 		}
 		return nil
@@ -210,13 +210,13 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 	if _, now := r.objects(); now < len(content) || now > size+1<<20 {
 		t.Errorf("the bucket had %d bytes, and has %d after the takeover and removal", size, now)
 	}
-	if list := decode[[]api.Remote](t, r.run(b, "remote", "ls", "--json")); len(list) != 0 {
+	if list := decode[[]api.Backup](t, r.run(b, "remote", "ls", "--json")); len(list) != 0 {
 		t.Errorf("remotes after the removal: %+v", list)
 	}
 }
 
-func TestRemoteHoldsOnlyCopy(t *testing.T) {
-	r := newRemoteTest(t, 2)
+func TestBackupHoldsOnlyCopy(t *testing.T) {
+	r := newBackupTest(t, 2)
 	a, b := r.Nodes[0], r.Nodes[1]
 	old := r.commit(b, "file", 1, 2<<20)
 	current := r.commit(b, "file", 2, 1000)
@@ -234,7 +234,7 @@ func TestRemoteHoldsOnlyCopy(t *testing.T) {
 	must(t, r.s3.Process.Signal(syscall.SIGSTOP))
 	r.run(b, "tag", "hanging", folderName)
 	checkFails(t, r.ctx, b, 1, []string{"backup ls"}, "cat", folderName+":file@"+first)
-	r.await(b, reason.RemoteUnreachable.Code())
+	r.await(b, reason.BackupUnreachable.Code())
 	lockstep(t, r.ctx, b, 5, "status", "--check")
 	must(t, a.Stop(r.ctx))
 	must(t, a.Start(r.ctx))
@@ -252,8 +252,8 @@ func TestRemoteHoldsOnlyCopy(t *testing.T) {
 	r.run(a, "remote", "rm", "offsite", "--force")
 }
 
-func TestRemoteInterruptedUpload(t *testing.T) {
-	r := newRemoteTest(t, 1)
+func TestBackupInterruptedUpload(t *testing.T) {
+	r := newBackupTest(t, 1)
 	a := r.Nodes[0]
 	r.add(a, "created")
 	// interrupt uploads a version, and makes the daemon stop or die after its first pack.
@@ -280,7 +280,7 @@ func TestRemoteInterruptedUpload(t *testing.T) {
 	}))
 	r.s3.Kill()
 	must(t, syscall.Kill(a.PID(), syscall.SIGCONT))
-	r.await(a, reason.RemoteUnreachable.Code())
+	r.await(a, reason.BackupUnreachable.Code())
 	lockstep(t, r.ctx, a, 4, "wait", folderName, "--copies", "2", "--timeout", "200ms")
 	must(t, r.s3.Restart())
 	current := r.commit(a, "file", 3, 1000)
@@ -292,7 +292,7 @@ func TestRemoteInterruptedUpload(t *testing.T) {
 }
 
 // recoverNode runs `backup recover` on a new machine, and checks its exit code.
-func (r *remoteTest) recoverNode(key string, code int, env []string, flags ...string) *harness.Node {
+func (r *backupTest) recoverNode(key string, code int, env []string, flags ...string) *harness.Node {
 	r.t.Helper()
 	n, err := newCluster(r.t, func(o *harness.Options) { o.Direct = true }).NewNode("a")
 	must(r.t, err)
@@ -306,8 +306,8 @@ func (r *remoteTest) recoverNode(key string, code int, env []string, flags ...st
 	return n
 }
 
-func TestRemoteKeepsNewerHistory(t *testing.T) {
-	r := newRemoteTest(t, 1)
+func TestBackupKeepsNewerHistory(t *testing.T) {
+	r := newBackupTest(t, 1)
 	a := r.Nodes[0]
 	r.commit(a, "file", 1, 1000)
 	key := r.add(a, "created")
@@ -323,7 +323,7 @@ func TestRemoteKeepsNewerHistory(t *testing.T) {
 	must(t, a.Stop(r.ctx))
 	other := r.recoverNode(key, 0, nil)
 	must(t, a.Start(r.ctx))
-	r.await(a, reason.RemoteTakenOver.Code())
+	r.await(a, reason.BackupTakenOver.Code())
 	r.add(a, "updated")
 	r.run(a, "wait", folderName, "--copies", "2")
 
@@ -351,8 +351,8 @@ func TestRemoteKeepsNewerHistory(t *testing.T) {
 	}
 }
 
-func TestRemoteSnapshotDuringBacklog(t *testing.T) {
-	r := newRemoteTest(t, 1)
+func TestBackupSnapshotDuringBacklog(t *testing.T) {
+	r := newBackupTest(t, 1)
 	a := r.Nodes[0]
 	old := r.commit(a, "file", 1, 1000)
 	r.run(a, "tag", "old", folderName)
@@ -392,9 +392,9 @@ func TestRemoteSnapshotDuringBacklog(t *testing.T) {
 	r.recoverNode(key, 0, nil, "--read-only")
 }
 
-// Former members return after the cluster was recovered from its bucket.
-func TestRemoteSupersedesFormerMembers(t *testing.T) {
-	r := newRemoteTest(t, 3)
+// Former members return after the cluster was recovered from its backup.
+func TestBackupSupersedesFormerMembers(t *testing.T) {
+	r := newBackupTest(t, 3)
 	a, b, c := r.Nodes[0], r.Nodes[1], r.Nodes[2]
 	r.commit(a, "edited", 1, 1000)
 	key := r.add(a, "created")

@@ -6,55 +6,55 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
-// Operations on the buckets that Status.Remotes lists. Their messages hold secrets, so they are only for the
+// Operations on the backups that Status.Backups lists. Their messages hold secrets, so they are only for the
 // administrator, and must not be logged.
 var (
-	// OpRemoteAdd replaces the credentials if the node already has this remote.
-	OpRemoteAdd = unary[RemoteAddRequest, RemoteAddResult](Operation{
+	// OpBackupAdd replaces the credentials if the node already has this backup.
+	OpBackupAdd = unary[BackupAddRequest, BackupAddResult](Operation{
 		Name: "remote/add", Timeout: storeTimeout,
 		Summary: "Add a backup that this machine makes, or change its settings",
 		Web:     true,
 	})
-	// OpRemoteSSH also works before OpSetUp. It may create this machine's own SSH key.
-	OpRemoteSSH = unary[RemoteSSHRequest, RemoteSSHResult](Operation{
+	// OpBackupSSH also works before OpSetUp. It may create this machine's own SSH key.
+	OpBackupSSH = unary[BackupSSHRequest, BackupSSHResult](Operation{
 		Name: "remote/ssh", Timeout: joinTimeout,
 		Summary: "Find out what this machine needs to log in to an SFTP server",
 		Web:     true,
 	})
-	// OpRemoteKey fails unless the remote has Remote.KeyUnconfirmed set.
-	OpRemoteKey = unary[RemoteKeyRequest, RemoteKeyResult](Operation{
+	// OpBackupKey fails unless the backup has Backup.KeyUnconfirmed set.
+	OpBackupKey = unary[BackupKeyRequest, BackupKeyResult](Operation{
 		Name: "remote/key", Timeout: scanTimeout,
 		Summary: "Show a new backup's recovery key again, until it is confirmed as stored",
 		Web:     true,
 	})
-	// OpRemoteConfirmKey clears Remote.KeyUnconfirmed for good.
-	OpRemoteConfirmKey = unary[RemoteConfirmKeyRequest, RemoteConfirmKeyResult](Operation{
+	// OpBackupConfirmKey clears Backup.KeyUnconfirmed for good.
+	OpBackupConfirmKey = unary[BackupConfirmKeyRequest, BackupConfirmKeyResult](Operation{
 		Name: "remote/confirm-key", Timeout: scanTimeout,
 		Summary: "Confirm that a backup's recovery key is stored",
 		Web:     true,
 	})
-	// OpRemoteTest leaves the backup unchanged and reveals no secret. A success includes OpRemoteConfirmKey.
-	OpRemoteTest = unary[RemoteTestRequest, RemoteTestResult](Operation{
+	// OpBackupTest leaves the backup unchanged and reveals no secret. A success includes OpBackupConfirmKey.
+	OpBackupTest = unary[BackupTestRequest, BackupTestResult](Operation{
 		Name: "remote/test", Timeout: storeTimeout,
 		Summary: "Check a recovery key, and restore a sample of files from a backup of this machine",
 		Web:     true,
 	})
-	// OpRemoteRemove leaves the bucket's objects in place.
-	OpRemoteRemove = unary[RemoteRemoveRequest, RemoteRemoveResult](Operation{
+	// OpBackupRemove leaves the backup's objects in place.
+	OpBackupRemove = unary[BackupRemoveRequest, BackupRemoveResult](Operation{
 		Name: "remote/rm", Timeout: scanTimeout,
 		Summary: "Stop using a backup that this machine makes",
 		Web:     true,
 	})
 )
 
-// RemoteAddRequest describes a bucket.
-type RemoteAddRequest struct {
+// BackupAddRequest has the location and the credentials of a backup.
+type BackupAddRequest struct {
 	Name     string `json:"name"`
 	URL      string `json:"url"` // an absolute path, sftp://USER@HOST/PATH or s3://BUCKET/PREFIX
 	Endpoint string `json:"endpoint,omitempty"`
 	Region   string `json:"region,omitempty"`
 	Profile  string `json:"profile,omitempty"`
-	// Key is the recovery key of a bucket that already holds this cluster's history.
+	// Key is the recovery key of a backup that already holds this cluster's history.
 	Key string `json:"recovery_key,omitempty"`
 	// Without an access key, the daemon uses its own AWS credential sources.
 	AccessKey    string `json:"access_key,omitempty"`
@@ -68,41 +68,41 @@ type RemoteAddRequest struct {
 	HostKey string `json:"host_key,omitempty"`
 	// StaysAttached makes a directory count as a copy, and its absence a failure.
 	StaysAttached bool `json:"stays_attached,omitempty"`
-	// ConfirmKeyLater sets Remote.KeyUnconfirmed if the request generates a recovery key.
+	// ConfirmKeyLater sets Backup.KeyUnconfirmed if the request generates a recovery key.
 	ConfirmKeyLater bool `json:"confirm_key_later,omitempty"`
 }
 
-// RemoteKeyRequest names a remote that this node writes.
-type RemoteKeyRequest struct {
+// BackupKeyRequest names a backup that this node writes.
+type BackupKeyRequest struct {
 	Name string `json:"name"`
 }
 
-// RemoteKeyResult has what the user must store to recover from a remote.
-type RemoteKeyResult struct {
+// BackupKeyResult has what the user must store to recover from a backup.
+type BackupKeyResult struct {
 	Name     string `json:"name"`
 	URL      string `json:"url"`
 	Endpoint string `json:"endpoint,omitempty"`
 	Key      string `json:"recovery_key"`
-	// SameDisk is as in RemoteAddResult.
+	// SameDisk is as in BackupAddResult.
 	SameDisk bool `json:"same_disk,omitempty"`
 }
 
-// RemoteConfirmKeyRequest names a remote that this node writes, and has the recovery key that the user has stored.
-type RemoteConfirmKeyRequest struct {
+// BackupConfirmKeyRequest names a backup that this node writes, and has the recovery key that the user has stored.
+type BackupConfirmKeyRequest struct {
 	Name string `json:"name"`
 	Key  string `json:"recovery_key"`
 }
 
-// RemoteConfirmKeyResult is empty.
-type RemoteConfirmKeyResult struct{}
+// BackupConfirmKeyResult is empty.
+type BackupConfirmKeyResult struct{}
 
-// RemoteSSHRequest names an SFTP server as RemoteAddRequest does.
-type RemoteSSHRequest struct {
+// BackupSSHRequest names an SFTP server as BackupAddRequest does.
+type BackupSSHRequest struct {
 	URL string `json:"url"`
 }
 
-// RemoteSSHResult has the values for a RemoteAddRequest. It is empty if the user's own SSH settings are enough.
-type RemoteSSHResult struct {
+// BackupSSHResult has the values for a BackupAddRequest. It is empty if the user's own SSH settings are enough.
+type BackupSSHResult struct {
 	// HostKey is the fingerprint of an unknown server. The user must confirm it.
 	HostKey string `json:"host_key,omitempty"`
 	// FormerHostKey is set if the server's key has changed. It is the fingerprint that a backup of this machine expects.
@@ -112,42 +112,42 @@ type RemoteSSHResult struct {
 	PublicKey string `json:"public_key,omitempty"`
 }
 
-// RemoteAddResult describes a remote that was added.
-type RemoteAddResult struct {
+// BackupAddResult describes a backup that was added.
+type BackupAddResult struct {
 	Name string `json:"name"`
 	URL  string `json:"url"`
 	// Action is "created", "attached" or "updated".
 	Action string `json:"action"`
 	// Versioned is true if the server is known to keep deleted objects.
 	Versioned bool `json:"versioned,omitempty"`
-	// Removable is as in Remote. SameDisk is true for a directory on the disk of the home or of a folder.
+	// Removable is as in Backup. SameDisk is true for a directory on the disk of the home or of a folder.
 	Removable bool `json:"removable,omitempty"`
 	SameDisk  bool `json:"same_disk,omitempty"`
 	// Key is set only if the request generated it.
 	Key string `json:"recovery_key,omitempty"`
-	// Rescued is set if the remote's lost writer had stored files that this cluster lacked.
+	// Rescued is set if the backup's lost writer had stored files that this cluster lacked.
 	Rescued []Rescued `json:"rescued,omitempty"`
 }
 
-// Rescued describes the files of one folder that only a remote had.
+// Rescued describes the files of one folder that only a backup had.
 type Rescued struct {
 	Folder string `json:"folder"`
 	// Path is the directory on this machine that now has them. Synced is true if it is in the folder.
 	Path   string `json:"path"`
 	Synced bool   `json:"synced"`
 	Files  int    `json:"files"`
-	// Incomplete names further files, which the remote does not hold completely.
+	// Incomplete names further files, which the backup does not hold completely.
 	Incomplete []string `json:"incomplete,omitempty"`
 }
 
-// RemoteTestRequest names a remote that this node writes, and has the user's copy of its recovery key.
-type RemoteTestRequest struct {
+// BackupTestRequest names a backup that this node writes, and has the user's copy of its recovery key.
+type BackupTestRequest struct {
 	Name string `json:"name"`
 	Key  string `json:"recovery_key"`
 }
 
-// RemoteTestResult describes a test in which the key has opened the remote.
-type RemoteTestResult struct {
+// BackupTestResult describes a test in which the key has opened the backup.
+type BackupTestResult struct {
 	Name string `json:"name"`
 	// Saved is the time of the state that was tested.
 	Saved time.Time `json:"saved"`
@@ -160,41 +160,41 @@ type RemoteTestResult struct {
 	Outdated bool `json:"outdated,omitempty"`
 }
 
-// RemoteRemoveRequest names the remote to remove.
-type RemoteRemoveRequest struct {
+// BackupRemoveRequest names the backup to remove.
+type BackupRemoveRequest struct {
 	Name string `json:"name"`
-	// Force removes it even if it has the only copy of some versions. If the remote has superseded the
+	// Force removes it even if it has the only copy of some versions. If the backup has superseded the
 	// cluster, Force also ends that report, on any member.
 	Force bool `json:"force,omitempty"`
 }
 
-// RemoteRemoveResult describes a remote that was removed.
-type RemoteRemoveResult struct {
+// BackupRemoveResult describes a backup that was removed.
+type BackupRemoveResult struct {
 	Name string `json:"name"`
 	URL  string `json:"url"` // empty if this node was not its writer
-	// Lost is true if it was one of Status.LostRemotes.
+	// Lost is true if it was one of Status.LostBackups.
 	Lost bool `json:"lost,omitempty"`
 }
 
-// RemoteState summarizes the condition of a remote.
-type RemoteState string
+// BackupState summarizes the condition of a backup.
+type BackupState string
 
-// Remote states.
+// Backup states.
 const (
-	RemoteCurrent   RemoteState = "current"   // it holds all history and tags
-	RemoteBehind    RemoteState = "behind"    // an upload or a collection is waiting or running
-	RemoteFailed    RemoteState = "failed"    // see Remote.Cause
-	RemoteOffline   RemoteState = "offline"   // its writer is offline
-	RemoteUnplugged RemoteState = "unplugged" // it is removable, and its disk is absent
+	BackupCurrent   BackupState = "current"   // it holds all history and tags
+	BackupBehind    BackupState = "behind"    // an upload or a collection is waiting or running
+	BackupFailed    BackupState = "failed"    // see Backup.Cause
+	BackupOffline   BackupState = "offline"   // its writer is offline
+	BackupUnplugged BackupState = "unplugged" // it is removable, and its disk is absent
 )
 
-// Remote describes a bucket that stores the cluster's history.
-type Remote struct {
+// Backup describes a disk, an SFTP server or an S3 bucket that stores the cluster's history.
+type Backup struct {
 	Name   string `json:"name"`
 	Writer string `json:"writer"` // the node that has its credentials
 	// URL is reported only by the writer.
 	URL   string         `json:"url,omitempty"`
-	State RemoteState    `json:"state"`
+	State BackupState    `json:"state"`
 	Cause *reason.Reason `json:"cause,omitempty"`
 	// Removable is true for a disk that may be unplugged. It does not count as a copy.
 	Removable bool `json:"removable,omitempty"`

@@ -25,8 +25,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// The cluster is lost twice. The second time, the bucket is also damaged.
-func TestRecoverFromBucket(t *testing.T) {
+// The cluster is lost twice. The second time, the backup is also damaged.
+func TestRecoverFromBackup(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	server := s3test.New(t)
@@ -36,7 +36,7 @@ func TestRecoverFromBucket(t *testing.T) {
 	a := c.Nodes[0]
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "copies=3")
 	location := []string{server.URL("home"), "--endpoint", server.Endpoint}
-	added := decode[api.RemoteAddResult](t, lockstep(t, ctx, a, 0, append([]string{"--json", "remote", "add", "cloud"}, location...)...).Stdout)
+	added := decode[api.BackupAddResult](t, lockstep(t, ctx, a, 0, append([]string{"--json", "remote", "add", "cloud"}, location...)...).Stdout)
 	saved := make(versionSet)
 	saved.fill(t, ctx, c.Nodes[1])
 	tagged := snapshot(t, a)

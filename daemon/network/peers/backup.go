@@ -13,14 +13,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// remoteQuery is the query parameter that asks for objects from the peer's buckets instead of its disk.
-const remoteQuery = "remote"
+// backupQuery is the query parameter that asks for objects from the peer's backups instead of its disk.
+const backupQuery = "remote"
 
-// MaxRemotes limits the number of buckets that one node writes.
-const MaxRemotes = 8
+// MaxBackups limits the number of backups that one node writes.
+const MaxBackups = 8
 
-// RemoteState describes a bucket that a node writes.
-type RemoteState struct {
+// BackupState describes a backup that a node writes.
+type BackupState struct {
 	ID    id.Node `json:"id"`
 	Name  string  `json:"name"`
 	Bytes int64   `json:"bytes,omitempty"`
@@ -32,37 +32,37 @@ type RemoteState struct {
 	Erasure    Erasure   `json:"erasure,omitzero"`
 	// Removable is as in command.Keeper.
 	Removable bool `json:"removable,omitempty"`
-	// NewestCopy is when the bucket last held everything. It is before Saved if that was during a long upload.
+	// NewestCopy is when the backup last held everything. It is before Saved if that was during a long upload.
 	NewestCopy time.Time `json:"newest_copy,omitzero"`
-	// Problem is empty while the bucket works.
+	// Problem is empty while the backup works.
 	Problem reason.Code `json:"problem,omitempty"`
 }
 
-// Supersession reports that a bucket of the cluster is written by a node that has never been a member.
+// Supersession reports that a backup of the cluster is written by a node that has never been a member.
 // The record with the highest Version applies. If only Version is set, the report was withdrawn.
 type Supersession struct {
 	Version uint64  `json:"version"`
-	Bucket  id.Node `json:"bucket,omitzero"`
-	Name    string  `json:"name,omitempty"` // the remote's name
+	Backup  id.Node `json:"bucket,omitzero"`
+	Name    string  `json:"name,omitempty"` // the backup's name
 	Writer  id.Node `json:"writer,omitzero"`
 }
 
-// remoteStates enforces MaxRemotes during decoding.
-type remoteStates []RemoteState
+// backupStates enforces MaxBackups during decoding.
+type backupStates []BackupState
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (r *remoteStates) UnmarshalJSON(b []byte) error {
-	var all [MaxRemotes]RemoteState // further elements are discarded
+func (r *backupStates) UnmarshalJSON(b []byte) error {
+	var all [MaxBackups]BackupState // further elements are discarded
 	err := json.Unmarshal(b, &all)
-	*r = append(remoteStates(nil), slices.DeleteFunc(all[:], func(s RemoteState) bool { return s.ID.IsZero() })...)
+	*r = append(backupStates(nil), slices.DeleteFunc(all[:], func(s BackupState) bool { return s.ID.IsZero() })...)
 	return err
 }
 
-// RemoteReader is an optional interface of a Backend that writes buckets.
-type RemoteReader interface {
-	// ReadRemotes is like Objects.Pull for this node's buckets. The objects of a bucket that fails or
+// BackupReader is an optional interface of a Backend that writes backups.
+type BackupReader interface {
+	// ReadBackups is like Objects.Pull for this node's backups. The objects of a backup that fails or
 	// stalls count as missing.
-	ReadRemotes(ctx context.Context, want []Want, got func(i int, data []byte) error) (missing []int, err error)
+	ReadBackups(ctx context.Context, want []Want, got func(i int, data []byte) error) (missing []int, err error)
 }
 
 // A Source delivers objects in the way that Objects.Pull does.
@@ -92,27 +92,27 @@ func ReadFirst[T any](ctx context.Context, sources []Source[T], want []Want, got
 	return missing, nil
 }
 
-// readRemotes reads from this node's buckets.
-func (o *Objects) readRemotes(ctx context.Context, want []Want, got func(int, []byte) error) ([]int, error) {
-	if r, ok := o.backend.(RemoteReader); ok {
-		return r.ReadRemotes(ctx, want, got)
+// readBackups reads from this node's backups.
+func (o *Objects) readBackups(ctx context.Context, want []Want, got func(int, []byte) error) ([]int, error) {
+	if r, ok := o.backend.(BackupReader); ok {
+		return r.ReadBackups(ctx, want, got)
 	}
 	return ReadFirst(ctx, nil, want, got)
 }
 
-// bucketWriters returns the candidates that write a bucket.
-func (o *Objects) bucketWriters(all []candidate) (out []candidate) {
+// backupWriters returns the candidates that write a backup.
+func (o *Objects) backupWriters(all []candidate) (out []candidate) {
 	for _, c := range all {
-		if h, _ := o.presence.Last(c.source.node); len(h.Remotes) > 0 {
+		if h, _ := o.presence.Last(c.source.node); len(h.Backups) > 0 {
 			out = append(out, candidate{source: c.source})
 		}
 	}
 	return out
 }
 
-// sendRemote answers a request from this node's buckets. It sends keepalives while they are slow,
+// sendBackup answers a request from this node's backups. It sends keepalives while they are slow,
 // so that the peer does not stop pulling from this node.
-func (a *objectResponse) sendRemote(want []Want) error {
+func (a *objectResponse) sendBackup(want []Want) error {
 	type object struct {
 		index int
 		data  []byte
@@ -126,7 +126,7 @@ func (a *objectResponse) sendRemote(want []Want) error {
 	reading.Go(func() {
 		defer close(found)
 		// It fails only when the response is abandoned.
-		_, _ = a.objects.readRemotes(ctx, want, func(i int, data []byte) error {
+		_, _ = a.objects.readBackups(ctx, want, func(i int, data []byte) error {
 			select {
 			case found <- object{i, slices.Clone(data)}:
 			case <-ctx.Done():

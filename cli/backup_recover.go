@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-func newRemoteRecoverCommand(a *app) *cobra.Command {
+func newBackupRecoverCommand(a *app) *cobra.Command {
 	var o node.RecoverOptions
 	var n nodeOptions
 	var keyFile, before string
@@ -48,8 +48,8 @@ To test a recovery while the cluster still exists, use --read-only.`,
   lockstep backup recover s3://backups/lockstep --to ~/Sync --before 2d`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			o.Remote.URL = args[0]
-			if err := resolveLocation(a.env, &o.Remote); err != nil {
+			o.Backup.URL = args[0]
+			if err := resolveLocation(a.env, &o.Backup); err != nil {
 				return err
 			}
 			if o.Before, err = a.env.parseTimeFlag("before", before); err != nil {
@@ -58,34 +58,34 @@ To test a recovery while the cluster still exists, use --read-only.`,
 			if list && before != "" {
 				return badUsage("backup recover: use either --list or --before")
 			}
-			readAWSEnvironment(a.env, &o.Remote)
-			if o.Remote.Key, err = recoveryKey(cmd.Context(), a, keyFile); err != nil {
+			readAWSEnvironment(a.env, &o.Backup)
+			if o.Backup.Key, err = recoveryKey(cmd.Context(), a, keyFile); err != nil {
 				return err
 			}
 			if list {
-				return runSnapshotList(cmd.Context(), a, o.Remote)
+				return runSnapshotList(cmd.Context(), a, o.Backup)
 			}
 			o.Name = n.name
 			o.Listen = n.listen
 			o.Advertise = n.advertise
-			return runRemoteRecover(cmd.Context(), a, o)
+			return runBackupRecover(cmd.Context(), a, o)
 		},
 	}
 	n.flags(cmd, "name")
 	f := cmd.Flags()
 	f.Lookup("name").Usage = "`NAME` of this machine (default: that of the machine that made the backup)"
-	f.StringVar(&o.Remote.Endpoint, "endpoint", "", "`URL` of the S3 server\n(default: $AWS_ENDPOINT_URL or AWS)")
-	f.StringVar(&o.Remote.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
+	f.StringVar(&o.Backup.Endpoint, "endpoint", "", "`URL` of the S3 server\n(default: $AWS_ENDPOINT_URL or AWS)")
+	f.StringVar(&o.Backup.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
 	f.StringVar(&keyFile, "key-file", "", "read the recovery key from `FILE`")
 	f.StringVar(&o.To, "to", "", "put each folder in `DIR`/NAME (default: its former path)")
 	f.BoolVar(&o.ReadOnly, "read-only", false, "do not change the backup or continue it")
 	f.StringVar(&before, "before", "", "use the newest snapshot that is older than `TIME`")
 	f.BoolVar(&list, "list", false, "only list the times of the backup's snapshots")
-	addLocationFlags(cmd, &o.Remote)
+	addLocationFlags(cmd, &o.Backup)
 	return cmd
 }
 
-func runSnapshotList(ctx context.Context, a *app, r api.RemoteAddRequest) error {
+func runSnapshotList(ctx context.Context, a *app, r api.BackupAddRequest) error {
 	times, err := node.SnapshotTimes(ctx, r)
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func runSnapshotList(ctx context.Context, a *app, r api.RemoteAddRequest) error 
 	return table.Print(a.out.Stdout)
 }
 
-func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions) (err error) {
+func runBackupRecover(ctx context.Context, a *app, o node.RecoverOptions) (err error) {
 	if o.Home, err = a.env.home(); err != nil {
 		return err
 	}

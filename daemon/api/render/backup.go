@@ -6,7 +6,7 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// Unplugged describes a remote whose disk is absent. saved is when it was last written, or zero.
+// Unplugged describes a backup whose disk is absent. saved is when it was last written, or zero.
 func Unplugged(writer string, saved, now time.Time) string {
 	age := "it has no copy yet"
 	if !saved.IsZero() {
@@ -18,7 +18,7 @@ func Unplugged(writer string, saved, now time.Time) string {
 	return "the disk is unplugged, and " + age + "; it catches up when you plug it into " + writer
 }
 
-// newestCopy says how old the copy in a full remote is. saved is zero if its first upload has not finished.
+// newestCopy says how old the copy in a full backup is. saved is zero if its first upload has not finished.
 func newestCopy(saved time.Time) string {
 	if saved.IsZero() {
 		return "it has no complete copy yet"

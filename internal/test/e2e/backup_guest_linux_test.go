@@ -14,11 +14,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// loseOwner stops an owner whose bucket lacks a file that it has confirmed to its guest.
-func loseOwner(t *testing.T) (r *remoteTest, s *acceptedShare, key, address string) {
+// loseOwner stops an owner whose backup lacks a file that it has confirmed to its guest.
+func loseOwner(t *testing.T) (r *backupTest, s *acceptedShare, key, address string) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	r = &remoteTest{t: t, s3: s3test.New(t), ctx: testContext(t, 4*time.Minute)}
+	r = &backupTest{t: t, s3: s3test.New(t), ctx: testContext(t, 4*time.Minute)}
 	guest := startCluster(t, r.ctx, 1, withoutProxies).Nodes[0]
 	s = acceptFrom(t, r.ctx, guest, guest.Tree+"-shared")
 	writeFile(t, s.owner, "plan", []byte("plan"))
@@ -44,7 +44,7 @@ func (s *acceptedShare) checkSentAgain(successor *harness.Node) {
 	checkListing(s.t, successor.Tree, "photo=photo plan=plan")
 }
 
-func TestRemoteRecoveryKeepsGuests(t *testing.T) {
+func TestBackupRecoveryKeepsGuests(t *testing.T) {
 	r, s, key, address := loseOwner(t)
 	successor := r.recoverNode(key, 0, nil, "--listen", address)
 	must(t, successor.Start(r.ctx))
@@ -52,14 +52,14 @@ func TestRemoteRecoveryKeepsGuests(t *testing.T) {
 	s.checkSentAgain(successor)
 }
 
-func TestRemoteRecoveryElsewhereKeepsGuestsFiles(t *testing.T) {
+func TestBackupRecoveryElsewhereKeepsGuestsFiles(t *testing.T) {
 	r, s, key, _ := loseOwner(t)
 	successor := r.recoverNode(key, 0, nil)
 	must(t, successor.Start(r.ctx))
 
 	t.Log("the former machine does not let the guest believe that it is in sync")
 	must(t, s.owner.Start(r.ctx))
-	r.await(s.owner, reason.RemoteTakenOver.Code())
+	r.await(s.owner, reason.BackupTakenOver.Code())
 	if _, err := api.OpWait.Call(r.ctx, s.guest.Client(), api.WaitRequest{Timeout: 10 * time.Second}); err == nil {
 		t.Error("the guest is in sync with a superseded machine")
 	}
