@@ -110,6 +110,8 @@ const (
 	PublicDir = "public"
 	// AlertsFile lists the destructive actions and mass rewrites that the node has noticed.
 	AlertsFile = "alerts.json"
+	// JoinedFile holds a Joined, from when the user joins an existing node with an invite until the node has caught up.
+	JoinedFile = "joined.json"
 	// NotifiedFile records what was reported to notify_command.
 	NotifiedFile = "notified.json"
 	// ShownFile records what was shown on the desktop.

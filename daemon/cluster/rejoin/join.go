@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -297,6 +298,9 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 		return res, err
 	}
 	if err := staged.Addresses().Set(next.ID(), addrbook.Manual, j.addresses.Get(a.ident.ID(), addrbook.Manual)...); err != nil {
+		return res, err
+	}
+	if err := j.home.SaveJoined(home.Joined{Key: next.ID(), Time: time.Now()}); err != nil {
 		return res, err
 	}
 	cfg.Level = level.Floor // The new node has empty stores, and must not raise the level of the cluster that it joins.

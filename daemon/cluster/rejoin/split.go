@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -51,7 +52,7 @@ func (j *Joiner) returnAfterRecovery(ctx context.Context, a joinAttempt) (none a
 	if err := home.WriteJSON(contactsFile(j.home), a.token.Members()); err != nil {
 		return none, err
 	}
-	_, err = withNewKey(j.home, next, func(next *transport.Identity) error {
+	next, err = withNewKey(j.home, next, func(next *transport.Identity) error {
 		return join.Return(ctx, a.ident, next, a.token, a.cfg.Name, a.cfg.Advertise)
 	})
 	if join.HadNoEffect(err) && !wasPending {
@@ -59,6 +60,9 @@ func (j *Joiner) returnAfterRecovery(ctx context.Context, a joinAttempt) (none a
 	}
 	if err != nil {
 		return none, cluster.JoinError(string(j.home), err)
+	}
+	if err := j.home.SaveJoined(home.Joined{Key: next.ID(), Time: time.Now()}); err != nil {
+		return none, err
 	}
 	return j.rejoinThrough(a.token.Members(), why)
 }

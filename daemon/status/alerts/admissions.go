@@ -2,6 +2,8 @@ package alerts
 
 import (
 	"cmp"
+	"maps"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -21,6 +23,25 @@ type admissionsSeen struct {
 	// Invited has the keys that used an invite. It is nil in a file from version 0.4. It is then filled without raising
 	// alerts, so that an upgrade does not report every existing machine.
 	Invited map[id.Node]bool `json:"invited"`
+	// FirstSeen says when this node first saw each of the newest keys in Invited, by its own clock. The time in a
+	// member's record is no substitute, because another member can forge it.
+	FirstSeen map[id.Node]time.Time `json:"first_seen,omitempty"`
+}
+
+// addInvited records that this node has just learned of a key that used an invite.
+func (seen *admissionsSeen) addInvited(key id.Node, now time.Time) {
+	seen.Invited[key] = true
+	if seen.FirstSeen == nil {
+		seen.FirstSeen = make(map[id.Node]time.Time)
+	}
+	maps.DeleteFunc(seen.FirstSeen, func(n id.Node, _ time.Time) bool { return !seen.isRecent(n, now) })
+	seen.FirstSeen[key] = now
+}
+
+// isRecent reports whether this node learned within setUpPeriod that key has used an invite.
+func (seen *admissionsSeen) isRecent(key id.Node, now time.Time) bool {
+	firstSeen, found := seen.FirstSeen[key]
+	return found && now.Sub(firstSeen) < setUpPeriod
 }
 
 // pastAdmissions returns the admissions in v that the node self should treat as already seen when it has just joined.
@@ -78,8 +99,10 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 	seen := &s.state.Admissions
 	if seen.Cluster != info.ID && !seen.Cluster.IsZero() { // The node has joined another cluster.
 		s.dirty = true
-		*seen, err = pastAdmissions(v, s.opts.Self)
-		return err
+		if *seen, err = pastAdmissions(v, s.opts.Self); err != nil {
+			return err
+		}
+		return s.finishJoin(v)
 	}
 	if seen.Keys == nil {
 		s.dirty = true
@@ -105,7 +128,10 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 		seen.Keys[a.Key] = true
 		s.add(alert{Author: a.Key, Cause: cause, Own: a.Key == s.opts.Self})
 	}
-	return s.reportInvited(v)
+	if err := s.reportInvited(v); err != nil {
+		return err
+	}
+	return s.finishJoin(v)
 }
 
 // reportInvited raises an alert for each new machine that was invited on a machine other than this one. The caller
@@ -121,7 +147,6 @@ func (s *Service) reportInvited(v *meta.View) error {
 		s.dirty = true
 		seen.Invited = usersOf(invites)
 	}
-	hasJoinedAgain := false
 	for _, invite := range invites {
 		key := invite.UsedBy
 		isCopy := seen.Keys[key] // The state records a copy's admission as an invite.
@@ -141,33 +166,13 @@ func (s *Service) reportInvited(v *meta.View) error {
 			return err
 		}
 		s.dirty = true
-		seen.Invited[key] = true
-		if key == s.opts.Self {
-			hasJoinedAgain = true
-			continue
-		}
-		if invitedHere {
+		seen.addInvited(key, s.opts.Now())
+		if invitedHere || key == s.opts.Self {
 			continue
 		}
 		s.add(alert{Author: key, Cause: *reason.MachineJoined(lastName(v, names, invite.AddedBy), lastName(v, names, key), cmp.Or(record.Added, invite.Added))})
 	}
-	if hasJoinedAgain {
-		s.acceptMachines()
-	}
 	return nil
-}
-
-// acceptMachines moves the alerts about machines and servers to the Activity list, where they ask for no decision. It
-// is called when this machine has joined again with an invite. By doing that, the user has accepted the machines that
-// are in the cluster, just as when a new machine joins. The caller holds s.mu.
-func (s *Service) acceptMachines() {
-	for i, a := range s.state.Alerts {
-		switch a.Cause.Code {
-		case reason.MachineJoined.Code(), reason.MachineRemoved.Code(), reason.ServerMarked.Code(), reason.ServerUnmarked.Code():
-			s.state.Alerts[i].Own = true
-		}
-	}
-	s.opts.Changed()
 }
 
 // lastName returns the current name of machine n from names. For a removed machine it returns the name at the time of

@@ -69,6 +69,7 @@ type Service struct {
 	state   state
 	dirty   bool // state differs from the file
 	savedAt time.Time
+	joined  home.Joined // zero once finishJoin has handled it
 }
 
 // state is the content of home.AlertsFile.
@@ -125,6 +126,9 @@ func Open(o Options) *Service {
 	if s.state.Cursors == nil {
 		s.state.Cursors = make(map[id.Folder]cursor)
 	}
+	joined, err := o.Home.LoadJoined()
+	s.warn(err)
+	s.joined = joined
 	s.tryStart()
 	o.Machine.Observe(meta.Observer{
 		Before: func(a meta.Action, v *meta.View) error {

@@ -51,9 +51,12 @@ func newWorld(t *testing.T) *world {
 }
 
 // open starts the service, or starts it again from its file.
-func (w *world) open() {
+func (w *world) open() { w.openAs(nodeB) }
+
+// openAs is like open, for the machine with the given key.
+func (w *world) openAs(self id.Node) {
 	w.service = Open(Options{
-		Home: w.dir, Self: nodeB, Machine: w.Machine, Changed: func() {}, Log: slog.New(slog.DiscardHandler),
+		Home: w.dir, Self: self, Machine: w.Machine, Changed: func() {}, Log: slog.New(slog.DiscardHandler),
 		Proposed:  func(id.Folder, id.Digest) bool { return false },
 		HeldUntil: func(id.Folder) time.Time { return w.Now.Add(day) },
 		KeepsFull: func(id.Folder) bool { return true },

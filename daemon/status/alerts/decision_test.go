@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -132,8 +133,10 @@ func TestNewMachineThatBecomesTheFirstServerIsOneDecision(t *testing.T) {
 						step(to)
 					}
 				}
-				apply(w, tt.seen)
-				w.must(w.service.scan(t.Context()))
+				for _, step := range tt.seen {
+					step(w)
+					w.must(w.service.scan(t.Context()))
+				}
 				w.service.state.Alerts = nil
 				leader := newWorld(t)
 				apply(leader, slices.Concat(tt.seen, tt.missed))
@@ -220,15 +223,26 @@ func TestUpgradeReportsNoEarlierMachines(t *testing.T) {
 	w.expect()
 }
 
+// joinAgain does what the user's join does on this machine: it leaves a record, and restarts with the given key.
+func (w *world) joinAgain(key id.Node) {
+	w.Now = w.Now.Add(time.Minute)
+	w.must(w.dir.SaveJoined(home.Joined{Key: key, Time: w.Now}))
+	w.restartAs(key)
+}
+
+func (w *world) restartAs(key id.Node) {
+	w.service.saveProgress(0)
+	w.service.opts.Home = home.Dir(w.T.TempDir()) // The old service still observes the state machine.
+	w.openAs(key)
+}
+
 func TestJoiningAgainAcceptsTheMachinesThatAreThere(t *testing.T) {
 	w := newWorld(t)
 	w.open()
-	w.admit(id.Node{0xd}, "before")
 	w.purge("d")
-	w.expectDecisions(reason.HistoryPurged.Code(), reason.MachineJoined.Code())
 
 	newKey := id.Node{0xbb}
-	w.service.opts.Self = newKey
+	w.joinAgain(newKey)
 	w.command(markServer(nodeC, true))
 	w.admit(id.Node{0xe}, "meanwhile")
 	w.admit(newKey, "again")
@@ -236,4 +250,117 @@ func TestJoiningAgainAcceptsTheMachinesThatAreThere(t *testing.T) {
 
 	w.admit(id.Node{0xf}, "after")
 	w.expectDecisions(reason.HistoryPurged.Code(), reason.MachineJoined.Code())
+	w.restartAs(newKey)
+	w.expectDecisions(reason.HistoryPurged.Code(), reason.MachineJoined.Code())
+}
+
+func TestOnlyTheUserCanJoinAgain(t *testing.T) {
+	for _, name := range []string{"founder", "new key"} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.openAs(w.Self)
+			thief := w.sessionOf(nodeC)
+			admit := func(n id.Node, name string) {
+				invite := id.Sum([]byte(name))
+				record := command.NodeRecord{ID: n, Name: name, Address: name + ":1", AdmittedBy: nodeC}
+				thief(command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: w.Now.Add(day)})
+				thief(command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: record})
+			}
+			w.Now = w.Now.Add(day)
+			admit(id.Node{0xd}, "evil")
+			thief(markServer(nodeC, true))
+			thief(removal(w.Self))
+
+			key := w.Self
+			if name == "new key" { // A machine replaces its key by itself, for example after damage.
+				key = id.Node{0xaa}
+			}
+			w.restartAs(key)
+			admit(key, "a")
+			w.expectDecisions(reason.ServerMarked.Code(), reason.MachineJoined.Code())
+		})
+	}
+}
+
+func TestWhatJoiningAgainDoesNotAccept(t *testing.T) {
+	other := id.Node{0xd}
+	join := func(w *world) { w.admit(other, "other") }
+	remove := func(w *world) { w.command(removal(other)) }
+	mark := func(w *world) { w.command(markServer(nodeC, true)) }
+	recoverFromBackup := func(w *world) {
+		w.Self = id.Node{0xe}
+		w.sequence = 0
+		w.must(w.Machine.RemoveOthers(command.NodeRecord{ID: w.Self, Name: "nas", Added: w.Now, AdmittedBy: w.Self}))
+		w.Apply(meta.Envelope{Node: w.Self, Session: w.Session}, command.Session{})
+	}
+	type steps = []func(*world)
+	joined := []reason.Code{reason.MachineJoined.Code()}
+	for name, tt := range map[string]struct {
+		seen, missed steps
+		want         []reason.Code
+	}{
+		"earlier machine":           {steps{join}, nil, joined},
+		"earlier server":            {steps{mark}, nil, []reason.Code{reason.ServerMarked.Code()}},
+		"earlier visit":             {steps{join, remove}, nil, joined},
+		"visit that ended unseen":   {steps{join}, steps{remove}, joined},
+		"unseen visit":              {nil, steps{join, remove}, joined},
+		"visit before the backup":   {steps{join, remove}, steps{recoverFromBackup}, joined},
+		"left out by the recovery":  {steps{join}, steps{recoverFromBackup}, nil},
+		"unseen, and then left out": {nil, steps{join, recoverFromBackup}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.open()
+			w.Now = w.Now.Add(day)
+			for _, step := range tt.seen {
+				step(w)
+				w.must(w.service.scan(t.Context()))
+			}
+			newKey := id.Node{0xbb}
+			w.joinAgain(newKey)
+			for _, step := range tt.missed {
+				w.Now = w.Now.Add(time.Minute)
+				step(w)
+			}
+			w.admit(newKey, "again")
+			w.expectDecisions(tt.want...)
+		})
+	}
+}
+
+func TestForgedTimeOfJoiningHidesNoServer(t *testing.T) {
+	for name, age := range map[string]time.Duration{"just now": 0, "in the future": -1000 * day} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.open()
+			leader := newWorldWithoutOthers(t)
+			leader.admit(nodeB, "b")
+			leader.Now = leader.Now.Add(2000 * day)
+			leader.admit(nodeC, "c")
+			leader.command(markServer(nodeC, true))
+			w.service.opts.Now = func() time.Time { return leader.Now.Add(age) }
+			w.install(leader.Fixture)
+			w.service.state.remove(func(a alert) bool { return a.Cause.Is(reason.HistoryReplaced) })
+			w.expectDecisions(reason.ServerMarked.Code())
+		})
+	}
+}
+
+func TestUndoingARewriteAgainHidesNoLaterOne(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	scan := func() { w.must(w.service.scan(t.Context())) }
+	w.CommitNow(each(0, 40, "put d/# encrypted")...)
+	scan()
+	w.rollback("", 1)
+	w.expectDecisions()
+
+	// Neither half of the second attack is a mass rewrite by itself.
+	w.CommitNow(each(1, 20, "put d/# locked")...)
+	w.rollback("d/0", 2)
+	scan()
+	w.rollback("d/0", 1)
+	scan()
+	w.CommitNow(each(20, 39, "put d/# locked")...)
+	w.expectDecisions(reason.FilesRewritten.Code())
 }

@@ -316,9 +316,10 @@ func (s *Service) updateHarm(folder *meta.FolderView, f id.Folder, head id.Revis
 		if remaining.Undone == a.Harm.Undone {
 			continue
 		}
-		b := bursts[a.Author]
-		hasOwnAlert := b.Reported && b.Base > a.base()
-		if remaining.Undone && !hasOwnAlert {
+		// A later burst must stay. Otherwise its author could reset the count at will, by harming and restoring one file
+		// of the old rewrite.
+		isBurstOfAlert := bursts[a.Author].Base <= a.base()
+		if remaining.Undone && isBurstOfAlert {
 			delete(bursts, a.Author)
 		}
 		s.opts.Changed()

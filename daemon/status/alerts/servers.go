@@ -61,7 +61,7 @@ func (a alert) sinceServerChange(v *meta.View) (*reason.Reason, error) {
 
 func isServer(m command.NodeRecord) bool { return m.Server }
 
-// setUpPeriod is how long after joining a machine counts as being set up.
+// setUpPeriod is how long a new machine counts as being set up, from when this one learns of it.
 const setUpPeriod = time.Hour
 
 // setsUpFirstServer reports whether a, which is about to be applied to v, makes a machine that has just joined the
@@ -91,21 +91,20 @@ func (s *Service) onlyServerIsNewcomer(v *meta.View) bool {
 	return len(servers) == 1 && s.isNewcomer(servers[0], v)
 }
 
-// isNewcomer reports whether m joined with an invite, either within setUpPeriod or at any time if the alert about its
-// joining is still to be raised. The latter happens when this machine was off. A machine that has only replaced its key
-// is no newcomer, because no banner asks the user about that. The caller must not hold s.mu.
+// isNewcomer reports whether m joined with an invite, and this machine has either learned of that within setUpPeriod or
+// has yet to raise the alert about it. The latter happens when this machine was off. A machine that has only replaced
+// its key is no newcomer, because no banner asks the user about that. The caller must not hold s.mu.
 func (s *Service) isNewcomer(m command.NodeRecord, v *meta.View) bool {
 	invites, err := v.Members().Invites()
 	if err != nil || !usersOf(invites)[m.ID] {
 		return false
 	}
-	hasJustJoined := s.opts.Now().Sub(m.Added) < setUpPeriod
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	seen := s.state.Admissions
 	awaitsReport := seen.Invited != nil && !seen.Invited[m.ID] && !seen.Keys[m.ID]
-	return hasJustJoined || awaitsReport
+	return awaitsReport || seen.isRecent(m.ID, s.opts.Now())
 }
 
 // marksLostServer reports whether a says that a machine became a server, and a recovery has since left that machine out
