@@ -3,13 +3,14 @@ package meta
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
-// Removal says who removed a node. It is only shown to users, and no rule reads it.
+// Removal says who removed a node. No rule of the state machine reads it.
 type Removal struct {
 	Name string // of the removed node
 	By   id.Node
@@ -64,6 +65,49 @@ func (v MemberView) LeftOutByBackup(n id.Node) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// ShutOut reports whether a user has ended the access of the author with the given key: by revoking a share of that
+// guest, or by removing that machine, under this key or a later one.
+func (v *View) ShutOut(author id.Node) (bool, error) {
+	shares, err := v.Shares().records()
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(shares, func(s Share) bool { return s.Guest == author && s.Revoked }) {
+		return true, nil
+	}
+	members := v.Members()
+	shutOut := false
+	err = v.d.prefix([]byte{keyRemoval}, func(key, _ []byte) error {
+		removed, err := wire.GetFixed[id.Node](key[1:])
+		if err != nil {
+			return err
+		}
+		isAuthor, err := members.SameNode(removed, author)
+		if err != nil || !isAuthor {
+			return err
+		}
+		byBackup, err := members.LeftOutByBackup(removed)
+		shutOut = shutOut || !byBackup
+		return err
+	})
+	return shutOut, err
+}
+
+// WelcomesSavesOf reports whether a machine that returns after a recovery from a backup may bring the saves of another
+// author. That must be a machine which only the recovery has removed, or a guest, and nobody may have shut it out.
+// A key that this history has never seen is not welcome, because a thief may have made it.
+func (v *View) WelcomesSavesOf(author id.Node) (bool, error) {
+	shutOut, err := v.ShutOut(author)
+	if err != nil || shutOut {
+		return false, err
+	}
+	isGuest, err := v.Shares().IsGuest(author)
+	if err != nil || isGuest {
+		return isGuest, err
+	}
+	return v.Members().LeftOutByBackup(author)
 }
 
 func (w memberWriter) recordRemoval(r command.NodeRecord, by id.Node) {

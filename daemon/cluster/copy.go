@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // LacksCommit reports whether this node has the folder of c, but not c itself.
@@ -24,4 +25,11 @@ func (a *Admission) KnownVersions(s join.Versions) (int, error) {
 	v := a.opts.Machine.View()
 	defer v.Close()
 	return s.Known(v)
+}
+
+// WelcomesSaves returns the result of meta.View.WelcomesSavesOf on this node's history.
+func (a *Admission) WelcomesSaves(author id.Node) (bool, error) {
+	v := a.opts.Machine.View()
+	defer v.Close()
+	return v.WelcomesSavesOf(author)
 }

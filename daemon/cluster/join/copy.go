@@ -119,3 +119,10 @@ func KnownVersions(ctx context.Context, identity *transport.Identity, cluster id
 	st, err := queryStatus(ctx, identity, wireRequest{Cluster: cluster, Ask: true, Versions: &s}, m)
 	return min(st.KnownVersions, len(s.List)), err
 }
+
+// WelcomesSaves asks m for the result of meta.View.WelcomesSavesOf on its history. The request is a series by author
+// that has no versions. identity must be a member.
+func WelcomesSaves(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member, author id.Node) (bool, error) {
+	st, err := queryStatus(ctx, identity, wireRequest{Cluster: cluster, Ask: true, Versions: &Versions{Author: author}}, m)
+	return st.WelcomesSaves, err
+}

@@ -25,9 +25,11 @@ type MemberStatus struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Online is true if the member is in contact with a daemon that has the caller's key.
 	Online bool `json:"online,omitempty"`
-	// LacksCommit and KnownVersions answer the functions of those names.
+	// LacksCommit, KnownVersions and WelcomesSaves answer the functions of those names. Earlier versions never set
+	// WelcomesSaves.
 	LacksCommit   bool `json:"lacks_commit,omitempty"`
 	KnownVersions int  `json:"known_versions,omitempty"`
+	WelcomesSaves bool `json:"welcomes_saves,omitempty"`
 	// Recoveries counts the cluster's recoveries. Applied is the last log index that the member
 	// has applied.
 	Recoveries uint64 `json:"recoveries,omitempty"`
@@ -120,6 +122,7 @@ type StatusReporter interface {
 	KnowsInvite(Secret) (bool, error)
 	LacksCommit(Commit) (bool, error)
 	KnownVersions(Versions) (int, error)
+	WelcomesSaves(author id.Node) (bool, error)
 }
 
 func (s *Server) memberStatus(node id.Node, w wireRequest) (wireResponse, error) {
@@ -143,6 +146,8 @@ func (s *Server) memberStatus(node id.Node, w wireRequest) (wireResponse, error)
 	}
 	switch {
 	case !st.Member: // history is for members only
+	case w.Versions != nil && len(w.Versions.List) == 0:
+		st.WelcomesSaves, err = a.WelcomesSaves(w.Versions.Author)
 	case w.Versions != nil:
 		st.KnownVersions, err = a.KnownVersions(*w.Versions)
 	case w.Commit.Revision > 0:

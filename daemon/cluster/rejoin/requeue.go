@@ -28,7 +28,9 @@ const requeuedNote = "requeued"
 //
 // A node may have committed on a fork of its own: after a recovery, or as a copy of the only voter.
 // Those commits are queued again, ahead of the unsent ones, and so merge like any edits that were made
-// offline. A node that was copied or restored may have queued commits that the cluster has long
+// offline. After a recovery from a backup, so are the commits of other authors; see bringsSavesOf.
+//
+// A node that was copied or restored may have queued commits that the cluster has long
 // applied. Those are dropped, and so are all other commands, which may be as old. Carried commits always stay,
 // because the cluster recognizes repeats of them. If restart is true, the sequence numbers start again
 // at 1, as a new member's must.
@@ -67,6 +69,14 @@ func (n *stoppedNode) requeue(ctx context.Context, next *transport.Identity, mem
 	return b.Commit(true)
 }
 
+// clusterHistory is the history that the node joins. The methods are described in package join, as LacksCommit,
+// KnownVersions and WelcomesSaves.
+type clusterHistory interface {
+	lacks(join.Commit) (bool, error)
+	known(join.Versions) (int, error)
+	welcomes(author id.Node) (bool, error)
+}
+
 // remoteHistory asks a member about the cluster's history. Its errors are errNoAnswer.
 type remoteHistory struct {
 	ctx      context.Context
@@ -91,12 +101,27 @@ func (h remoteHistory) known(s join.Versions) (int, error) {
 	return count, nil
 }
 
-// proposal is a commit of this node, with the values that identify it; see join.Version.
+func (h remoteHistory) welcomes(author id.Node) (bool, error) {
+	welcome, err := join.WelcomesSaves(h.ctx, h.identity, h.cluster, h.member, author)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", errNoAnswer, err)
+	}
+	return welcome, nil
+}
+
+// proposal is a commit for this node to propose, with the values that identify it; see join.Version.
 type proposal struct {
 	command.CommitCmd
 	sequence id.Sequence
 	saved    time.Time
+	// forked is true if the commit repeats a revision of the old history, and was not in the queue.
+	forked bool
+	// broughtFor is the author of that revision, unless it is this node.
+	broughtFor id.Node
 }
+
+// isOwn reports whether this node has made the commit.
+func (p proposal) isOwn() bool { return !p.IsCarried() && p.broughtFor.IsZero() }
 
 // queuePlan divides this node's forked and queued commits, which are in order within each folder.
 type queuePlan struct {
@@ -123,39 +148,113 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 	if err != nil {
 		return plan, err
 	}
+	planner := newQueuePlanner(n.self, n.cfg.Level, v, remote)
 	for _, f := range folders {
-		shared, err := lastShared(v.In(f), remote)
-		if err != nil {
-			return plan, err
-		}
-		forked, err := forkedCommits(v.In(f), n.self, shared, n.cfg.Level)
-		if err != nil {
-			return plan, err
-		}
 		queued, err := queuedEdits(db, f)
 		if err != nil {
 			return plan, err
 		}
-		_, queued, err = splitApplied(queued, n.self, func(s join.Versions) (int, error) { return s.Known(v) })
-		if err != nil {
+		if err := planner.addFolder(f, queued); err != nil {
 			return plan, err
-		}
-		// What was queued when a copy or backup was made has probably been sent since.
-		applied, unsent, err := splitApplied(slices.Concat(forked, queued), n.self, remote.known)
-		if err != nil {
-			return plan, err
-		}
-		guarded, err := withDoubts(v.In(f), shared, unsent)
-		if err != nil {
-			return plan, err
-		}
-		plan.applied = append(plan.applied, applied...)
-		plan.unsent = append(plan.unsent, guarded...)
-		if len(applied) != len(forked) || len(guarded) != len(unsent) {
-			plan.differs = true
 		}
 	}
-	return plan, nil
+	return planner.plan, nil
+}
+
+// queuePlanner builds a queuePlan.
+type queuePlanner struct {
+	self   id.Node
+	level  level.Level
+	old    *meta.View // the history that this node leaves
+	remote clusterHistory
+	// brought caches the results of bringsSavesOf.
+	brought map[id.Node]bool
+	plan    queuePlan
+}
+
+func newQueuePlanner(self id.Node, l level.Level, old *meta.View, remote clusterHistory) *queuePlanner {
+	return &queuePlanner{self: self, level: l, old: old, remote: remote, brought: map[id.Node]bool{self: true}}
+}
+
+// addFolder adds the forked and the queued commits of a folder to the plan.
+func (p *queuePlanner) addFolder(f id.Folder, queued []proposal) error {
+	folder := p.old.In(f)
+	shared, err := lastShared(folder, p.remote)
+	if err != nil {
+		return err
+	}
+	record, _, err := p.old.Folder(f)
+	if err != nil {
+		return err
+	}
+	isBrought := p.bringsSavesOf
+	if record.IsMirror() { // The owner of the folder has the others' saves.
+		isBrought = onlyBy(p.self)
+	}
+	forked, err := p.forkedCommits(folder, shared, isBrought)
+	if err != nil {
+		return err
+	}
+	_, queued, err = splitApplied(queued, p.self, func(s join.Versions) (int, error) { return s.Known(p.old) })
+	if err != nil {
+		return err
+	}
+	// What was queued when a copy or backup was made has probably been sent since.
+	applied, unsent, err := splitApplied(slices.Concat(forked, queued), p.self, p.remote.known)
+	if err != nil {
+		return err
+	}
+	unsent, err = dropBrought(unsent, p.remote.known)
+	if err != nil {
+		return err
+	}
+	guarded, err := withDoubts(folder, shared, unsent)
+	if err != nil {
+		return err
+	}
+	p.plan.applied = append(p.plan.applied, applied...)
+	p.plan.unsent = append(p.plan.unsent, guarded...)
+	if len(guarded) != len(queued) || slices.ContainsFunc(unsent, func(c proposal) bool { return c.forked }) {
+		p.plan.differs = true
+	}
+	return nil
+}
+
+// bringsSavesOf reports whether the forked commits of author are queued again. This node's own always are.
+//
+// After a recovery from a backup, the other authors may never return. Leaving out their commits would repeat a deletion
+// without the undo that followed it, and turn their edits into conflicts. But the commits arrive under this node's
+// name, so it brings none by an author whom either history has shut out.
+func (p *queuePlanner) bringsSavesOf(author id.Node) (bool, error) {
+	if brought, ok := p.brought[author]; ok {
+		return brought, nil
+	}
+	brought, err := p.isTrusted(author)
+	if err != nil {
+		return false, err
+	}
+	p.brought[author] = brought
+	return brought, nil
+}
+
+func (p *queuePlanner) isTrusted(author id.Node) (bool, error) {
+	shutOut, err := p.old.ShutOut(author)
+	if err != nil || shutOut {
+		return false, err
+	}
+	// If anything but a backup has left this node out, it may have followed a thief, who can forge any author.
+	leftOutByBackup, err := p.remote.welcomes(p.self)
+	if err != nil || !leftOutByBackup {
+		return false, err
+	}
+	return p.remote.welcomes(author)
+}
+
+// authorFilter selects commits by their author.
+type authorFilter func(author id.Node) (bool, error)
+
+func onlyBy(wanted id.Node) authorFilter {
+	return func(author id.Node) (bool, error) { return author == wanted, nil }
 }
 
 // editedFolders returns the folders that this node syncs, has saved to or has queued proposals for.
@@ -198,19 +297,46 @@ func queuedEdits(db *local.DB, lane id.Folder) (out []proposal, err error) {
 // splitApplied divides the commits of one folder into the author's own that a history has, and the rest.
 // A carried commit says nothing about those before it, since any member may have proposed it.
 func splitApplied(commits []proposal, author id.Node, known func(join.Versions) (int, error)) (applied, rest []proposal, err error) {
-	own := slices.DeleteFunc(slices.Clone(commits), proposal.IsCarried)
+	own := slices.DeleteFunc(slices.Clone(commits), func(c proposal) bool { return !c.isOwn() })
 	count, err := countApplied(own, author, known)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, c := range commits {
-		if !c.IsCarried() && len(applied) < count {
+		if c.isOwn() && len(applied) < count {
 			applied = append(applied, c)
 		} else {
 			rest = append(rest, c)
 		}
 	}
 	return applied, rest, nil
+}
+
+// dropBrought removes the commits of other authors that a history already has, because another machine has brought them.
+// Each author is looked up separately. That machine may have had its own last save queued, and yet have missed the
+// saves of others that were committed before it.
+func dropBrought(commits []proposal, known func(join.Versions) (int, error)) (rest []proposal, err error) {
+	byAuthor := make(map[id.Node][]proposal)
+	for _, c := range commits {
+		if !c.broughtFor.IsZero() {
+			byAuthor[c.broughtFor] = append(byAuthor[c.broughtFor], c)
+		}
+	}
+	toDrop := make(map[id.Node]int)
+	for author, series := range byAuthor {
+		toDrop[author], err = countApplied(series, author, known)
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, c := range commits {
+		if toDrop[c.broughtFor] > 0 {
+			toDrop[c.broughtFor]--
+			continue
+		}
+		rest = append(rest, c)
+	}
+	return rest, nil
 }
 
 // countApplied returns the number of commits of one folder up to the last one that a history has.
@@ -298,8 +424,8 @@ func withDoubts(folder *meta.FolderView, shared id.Revision, unsent []proposal) 
 	return slices.Concat(savedAt(now), unsent, savedAt(later)), tree.Err()
 }
 
-// forkedCommits returns the commits of author in a folder after the revision shared, in order. They are valid at the level l.
-func forkedCommits(folder *meta.FolderView, author id.Node, shared id.Revision, l level.Level) (out []proposal, err error) {
+// forkedCommits returns the commits in a folder after the revision shared whose authors are wanted, in order.
+func (p *queuePlanner) forkedCommits(folder *meta.FolderView, shared id.Revision, wanted authorFilter) (out []proposal, err error) {
 	head, err := folder.Head()
 	if err != nil {
 		return nil, err
@@ -310,22 +436,30 @@ func forkedCommits(folder *meta.FolderView, author id.Node, shared id.Revision, 
 		if err != nil {
 			return nil, err
 		}
-		if c.Node != author {
+		isWanted, err := wanted(c.Node)
+		if err != nil {
+			return nil, err
+		}
+		if !isWanted {
 			continue
 		}
-		sequence := c.Sequence
-		if !c.Carrier.IsZero() {
-			sequence = 0 // It is the carrier's.
+		redone := proposal{saved: c.Saved, forked: true}
+		if c.Carrier.IsZero() { // Otherwise the number is the carrier's.
+			redone.sequence = c.Sequence
 		}
-		for _, cmd := range meta.Redo(tree, c, l) {
-			out = append(out, proposal{CommitCmd: cmd, sequence: sequence, saved: c.Saved})
+		if c.Node != p.self {
+			redone.broughtFor = c.Node
+		}
+		for _, cmd := range meta.Redo(tree, c, p.level) {
+			redone.CommitCmd = cmd
+			out = append(out, redone)
 		}
 	}
 	return out, tree.Err()
 }
 
 // lastShared returns the newest revision of a folder that the cluster has too, by bisection.
-func lastShared(folder *meta.FolderView, remote remoteHistory) (id.Revision, error) {
+func lastShared(folder *meta.FolderView, remote clusterHistory) (id.Revision, error) {
 	head, err := folder.Head()
 	if err != nil {
 		return 0, err

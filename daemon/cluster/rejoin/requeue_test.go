@@ -132,7 +132,7 @@ func TestRequeuedSavesSuspendSharesFirst(t *testing.T) {
 
 	v := fork.Machine.View()
 	defer v.Close()
-	forked, err := forkedCommits(v.In(fork.Folder), fork.Self, 1, level.Witness)
+	forked, err := newQueuePlanner(fork.Self, level.Witness, v, nil).forkedCommits(v.In(fork.Folder), 1, onlyBy(fork.Self))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestRequeuedSavesSuspendSharesFirst(t *testing.T) {
 		t.Error("the saves were not merged")
 	}
 
-	forked, err = forkedCommits(v.In(fork.Folder), fork.Self, 1, level.Floor)
+	forked, err = newQueuePlanner(fork.Self, level.Floor, v, nil).forkedCommits(v.In(fork.Folder), 1, onlyBy(fork.Self))
 	if err != nil || command.Requires(forked[0].CommitCmd) > level.Floor {
 		t.Errorf("the saves are not valid before the upgrade is finished: %v", err)
 	}

@@ -1,0 +1,180 @@
+package rejoin
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/test/historytest"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+// household has the history that the laptops anna and ben know, and a cluster that was recovered from an older backup.
+// It implements clusterHistory for the latter.
+type household struct {
+	t         *testing.T
+	anna, ben id.Node
+	old       *historytest.Fixture
+	// The recovered cluster is in two parts, because a Fixture cannot commit once its own machine has been removed.
+	files, members *historytest.Fixture
+}
+
+func newHousehold(t *testing.T) *household {
+	h := &household{t: t, old: historytest.New(t), files: historytest.New(t), members: historytest.New(t)}
+	for _, fx := range []*historytest.Fixture{h.old, h.files, h.members} {
+		h.anna = fx.AddMember("anna")
+		h.ben = fx.AddMember("ben")
+	}
+	return h
+}
+
+func (h *household) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+// recoverOn makes the machine with the given name the only member. A new name stands for a recovery from the backup.
+func (h *household) recoverOn(name string) id.Node {
+	_, key := historytest.Key(name)
+	added := h.members.Now.Add(time.Hour)
+	h.must(h.members.Machine.RemoveOthers(command.NodeRecord{ID: key, Name: name, Added: added, AdmittedBy: key}))
+	return key
+}
+
+// save commits a new file to the old history.
+func (h *household) save(author id.Node, name string) command.CommitCmd {
+	cmd := h.old.PlanLines("put " + name + " text")
+	h.old.DoAs(author, cmd)
+	return cmd
+}
+
+// checkQueue checks which files the machine self would send after joining again.
+func (h *household) checkQueue(self id.Node, want ...string) {
+	h.t.Helper()
+	v := h.old.Machine.View()
+	defer v.Close()
+	planner := newQueuePlanner(self, level.Witness, v, h)
+	h.must(planner.addFolder(h.old.Folder, nil))
+	var got []string
+	for _, p := range planner.plan.unsent {
+		got = append(got, p.Changes[0].New.Name)
+	}
+	if !slices.Equal(got, want) {
+		h.t.Errorf("queued %q, want %q", got, want)
+	}
+	if planner.plan.differs != (len(want) > 0) {
+		h.t.Errorf("differs = %v with %d commits for an empty queue", planner.plan.differs, len(want))
+	}
+}
+
+func (h *household) lacks(join.Commit) (bool, error) { return true, nil } // The folder was empty in the backup.
+
+func (h *household) known(s join.Versions) (int, error) {
+	v := h.files.Machine.View()
+	defer v.Close()
+	return s.Known(v)
+}
+
+func (h *household) welcomes(author id.Node) (bool, error) {
+	v := h.members.Machine.View()
+	defer v.Close()
+	return v.WelcomesSavesOf(author)
+}
+
+func removal(n id.Node) command.NodeCmd {
+	return command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: n}}
+}
+
+func TestFirstMachineBringsEveryonesSaves(t *testing.T) {
+	h := newHousehold(t)
+	h.members.AddGuest("friend")
+	byGuest := h.old.AddGuest("friend")
+	h.save(h.ben, "ben")
+	h.save(h.anna, "anna")
+	h.save(h.old.Self, "server")
+	byGuest.Changes = h.old.PlanLines("put guest text").Changes
+	h.old.DoInCluster(byGuest)
+	h.recoverOn("new")
+	h.checkQueue(h.anna, "ben", "anna", "server", "guest")
+}
+
+// Anna has brought what she knew, and her last save. She had missed the two before that.
+func TestSecondMachineAddsWhatTheFirstLacked(t *testing.T) {
+	h := newHousehold(t)
+	h.files.Do(h.save(h.ben, "ben-1"))
+	h.files.Do(h.save(h.old.Self, "server-1"))
+	h.recoverOn("new")
+	h.checkQueue(h.ben)
+
+	h.save(h.ben, "ben-2")
+	h.save(h.old.Self, "server-2")
+	h.files.Do(h.save(h.anna, "anna"))
+	h.checkQueue(h.ben, "ben-2", "server-2")
+}
+
+func TestSavesOfDistrustedAuthorsAreNotBrought(t *testing.T) {
+	// Each case recovers the cluster, and makes a save in the old history that must not be brought.
+	cases := map[string]func(h *household){
+		"removed after the backup": func(h *household) {
+			h.save(h.ben, "stolen")
+			h.old.DoInCluster(removal(h.ben))
+			h.recoverOn("new")
+		},
+		"removed in the backup, unknown to anna": func(h *household) {
+			h.save(h.ben, "stolen")
+			h.members.DoInCluster(removal(h.ben))
+			h.recoverOn("new")
+		},
+		"removed after joining again": func(h *household) {
+			h.save(h.ben, "stolen")
+			h.members.Self = h.recoverOn("new")
+			h.members.Now = h.members.Now.Add(2 * time.Hour)
+			h.members.Apply(meta.Envelope{Node: h.members.Self, Session: h.members.Session}, command.Session{})
+			_, newKey := historytest.Key("ben again")
+			invite := id.Digest{1}
+			h.members.DoInCluster(command.InviteCmd{Op: command.InviteAdd, Hash: invite, Expires: h.members.Now.Add(time.Hour)})
+			h.members.DoInCluster(command.NodeCmd{
+				Op: command.NodeAdmit, Invite: invite, Old: h.ben, Record: command.NodeRecord{ID: newKey, Name: "ben"},
+			})
+			h.checkQueue(h.anna, "anna", "stolen")
+			h.members.DoInCluster(removal(newKey))
+		},
+		"locked out with all others": func(h *household) {
+			h.save(h.old.Self, "stolen")
+			h.recoverOn("ben")
+		},
+		"a guest's name after all were locked out": func(h *household) {
+			h.members.AddGuest("friend")
+			forged := h.old.AddGuest("friend")
+			forged.Changes = h.old.PlanLines("put stolen text").Changes
+			h.old.DoInCluster(forged)
+			h.recoverOn("ben")
+		},
+		"a revoked guest": func(h *household) {
+			h.members.AddGuest("friend")
+			save := h.old.AddGuest("friend")
+			save.Changes = h.old.PlanLines("put stolen text").Changes
+			h.old.DoInCluster(save)
+			h.old.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: save.Share})
+			h.recoverOn("new")
+		},
+		"unknown to the backup": func(h *household) {
+			h.save(h.old.AddMember("intruder"), "stolen")
+			h.recoverOn("new")
+		},
+	}
+	for name, arrange := range cases {
+		t.Run(name, func(t *testing.T) {
+			h := newHousehold(t)
+			h.save(h.anna, "anna")
+			arrange(h)
+			h.checkQueue(h.anna, "anna")
+		})
+	}
+}
