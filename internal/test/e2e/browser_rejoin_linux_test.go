@@ -87,7 +87,6 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	b.click("Recover from a backup")
 	b.fill("Directory", older)
 	b.fill("Recovery key", key)
-	b.fill("Does this machine stay on?", "yes")
 	b.click("Recover")
 	b.see("some of your machines still work (ann)")
 	b.see(`choose "Carry on without…"`)
@@ -97,6 +96,11 @@ func TestBrowserLaptopJoinsRecoveredServer(t *testing.T) {
 	b.click("Recover")
 	b.see("On its Home, choose Join again")
 	b.audit("rejoin-recovered")
+	b.click("Invite a machine")
+	b.see("On the other machine's Home, choose Join again")
+	if status, _ := replacement.run(t, ctx, 0, "lockstep machine ls --json"); !strings.Contains(status, `"server"`) {
+		t.Errorf("the recovered machine is not a server by default: %s", status)
+	}
 
 	t.Log("the laptop joins it, and brings the second laptop's save")
 	open(laptop)

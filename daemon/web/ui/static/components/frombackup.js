@@ -5,7 +5,8 @@ import { useStore } from "../lib/hooks.js";
 import { session, titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
-import { Dialog, openDialog } from "./actions.js";
+import { InviteDialog } from "../pages/machines.js";
+import { Button, Dialog, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
 import { Notice } from "./basic.js";
 import { explain, explained, RecoveryKeyField, useLocation } from "./location.js";
@@ -88,7 +89,9 @@ function Progress({ bytes: done, total_bytes, recovered }) {
 export function FromBackupDialog(recovered) {
   const { saved, outdated, incomplete, incomplete_names } = recovered;
   useStore(session); // It has the titles of the folders, which may arrive after their status.
-  const folders = useStore(live).status?.folders ?? [];
+  const { status } = useStore(live);
+  const folders = status?.folders ?? [];
+  const invite = () => openDialog(InviteDialog, { isForFormerMachine: true });
   const places = folders.map(({ name, path }) => html`<p>${titleOf(name)} is in <code>${path}</code>.</p>`);
   const losses = html`<${Notice} tone="warn">
     <p>The backup lacks ${count(incomplete, "version")}. History may have older ones of these files:</p>
@@ -99,7 +102,8 @@ export function FromBackupDialog(recovered) {
     ${outdated && html`<${Notice} tone="warn">Later changes are lost, because the backup's newest copy is damaged.<//>`}
     ${incomplete > 0 && losses} ${places}
     <p>This machine continues the backup.</p>
-    <p>For each of your other machines, make an invite here. On its Home, choose <b>Join again</b> and paste it.</p>
     <${ResumeShares} formerURL=${recovered.public_url} next=${() => openDialog(FromBackupDialog, recovered)} />
+    <p>For each of your other machines, make an invite here. On its Home, choose <b>Join again</b> and paste it.</p>
+    ${status && html`<div class="inline"><${Button} icon="plus" action=${invite}>Invite a machine<//></div>`}
   <//>`;
 }

@@ -125,7 +125,8 @@ function joinArguments(folder, directory) {
   return `--name ${folder} ~/${directory.includes(" ") ? `"${directory}"` : directory}`;
 }
 
-function InviteDialog() {
+/** @param {{isForFormerMachine?: boolean}} props */
+export function InviteDialog({ isForFormerMachine }) {
   const { folders: all, cluster } = useStatus();
   const folders = all.filter((folder) => !folder.share);
   const [known] = useState(cluster.nodes?.map((member) => member.id) ?? []);
@@ -134,11 +135,17 @@ function InviteDialog() {
   const joined = cluster.nodes?.find((member) => !known.includes(member.id));
   const names = Object.fromEntries(folders.map(({ name }) => [name, titleOf(name)]));
   const place = joinArguments(folder, useSuggestedDirectory(folder) ?? "");
+  /** @param {string} token */
+  const command = (token) =>
+    isForFormerMachine ? `lockstep machine join ${token}` : `lockstep up --detach --join ${token} ${place}`;
+  const firstStep = isForFormerMachine
+    ? html`<p>On the other machine's Home, choose <strong>Join again</strong>, and paste this:</p>`
+    : html`<p>
+        Install and open Lockstep on the other machine. Choose <strong>I have an invite</strong>, and paste this:
+      </p>`;
   /** @param {Api.ResponseOf<"invite">} invitation */
   const instructions = ({ token, expires, notice }) =>
-    html`<p>
-        Install and open Lockstep on the other machine. Choose <strong>I have an invite</strong>, and paste this:
-      </p>
+    html`${firstStep}
       <${Command} text=${token} />
       ${notice && html`<p class="muted"><${Sentence} text=${withoutCommands(notice)} /></p>`}
       <${Notice} tone="warn"
@@ -147,8 +154,8 @@ function InviteDialog() {
       >
       <${Advanced} subject="ways to join">
         <p>On a machine without a screen, paste this into a terminal:</p>
-        ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
-        <${Command} key=${place} text="lockstep up --detach --join ${token} ${place}" />
+        ${!isForFormerMachine && folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
+        <${Command} key=${place} text=${command(token)} />
         ${notice && notice !== withoutCommands(notice) && html`<p class="muted"><${Sentence} text=${notice} /></p>`}
       <//>`;
   return html`<${Dialog} title="Invite a machine">

@@ -41,7 +41,8 @@ export function SetUp() {
   const [way, setWay] = useState("begin");
   const [invite, setInvite] = useState("");
   const [name, setName] = useState("");
-  const [staysOn, setStaysOn] = useState(storedAnswers()?.isServer ?? false);
+  const [staysOnAnswer, setStaysOn] = useState(storedAnswers()?.isServer);
+  const staysOn = staysOnAnswer ?? way === "recover"; // A recovery usually replaces a server.
   const [automatic, setAutomatic] = useState(true);
   const [submitted, setSubmitted] = useState(false);
   const autostart = useAutostart().data;
