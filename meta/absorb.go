@@ -60,9 +60,11 @@ func (m *StateMachine) Absorb(b Branch, now time.Time) (Absorbed, error) {
 	defer func() { t.batch.Discard() }()
 	a := &absorber{
 		applier: newApplier(t, nil), branch: b, base: base,
-		entry:     logEntry{env: Envelope{Node: b.Voter}, time: wire.Nanos(now)},
-		shutOut:   make(map[id.Node]bool),
-		revisions: make(map[id.Folder]renumbering),
+		entry:         logEntry{env: Envelope{Node: b.Voter}, time: wire.Nanos(now)},
+		shutOut:       make(map[id.Node]bool),
+		writers:       make(map[personInFolder]bool),
+		barredOrigins: make(map[command.ShareID]bool),
+		revisions:     make(map[id.Folder]renumbering),
 	}
 	steps := []func() error{
 		a.markAbandoned, a.findShutOut, a.keepMembers, a.keepFolders, a.keepRevisions, a.keepTags, a.keepShares,
@@ -92,9 +94,13 @@ type absorber struct {
 	// entry stands in for the log entry that the writers expect.
 	entry logEntry
 	// shutOut has the keys of the branch's machines and shares that may not write according to base.
-	shutOut   map[id.Node]bool
-	revisions map[id.Folder]renumbering
-	result    Absorbed
+	shutOut map[id.Node]bool
+	// writers has the folders of the branch's people that base has not taken away, suspended or made read-only.
+	writers map[personInFolder]bool
+	// barredOrigins has the results of hasBarredOrigin so far.
+	barredOrigins map[command.ShareID]bool
+	revisions     map[id.Folder]renumbering
+	result        Absorbed
 }
 
 // endStep writes the rows so far to the store, as the end of a log entry does. Lists of rows then include them.

@@ -28,6 +28,9 @@ func (a *absorber) findShutOut() error {
 		if barred && !s.Guest.IsZero() {
 			a.shutOut[s.Guest] = true
 		}
+		if !barred && s.Kind == command.SharePerson {
+			a.writers[personInFolder{s.Person, s.Folder}] = true
+		}
 	}
 	return nil
 }
@@ -143,7 +146,7 @@ func (a *absorber) isBarred(s Share) (bool, error) {
 	if !exists {
 		return a.hasBarredOrigin(s)
 	}
-	lowered := !inBase.Write && !inBase.ChangedBy.IsZero()
+	lowered := !inBase.Write && !inBase.ChangedBy.IsZero() && !s.Kind.IsCredential() // A device has no rights of its own.
 	takenByOther := !inBase.Guest.IsZero() && inBase.Guest != s.Guest
 	return inBase.Revoked || inBase.Suspended || inBase.MakerSuspended || lowered || takenByOther, nil
 }
@@ -153,12 +156,48 @@ func (a *absorber) hasBarredOrigin(s Share) (bool, error) {
 	if a.shutOut[s.CreatedBy] || a.shutOut[s.ChangedBy] {
 		return true, nil
 	}
-	maker, madeByDevice, err := a.branch.State.Shares().Get(s.Maker)
-	if err != nil || !madeByDevice {
+	person, _, err := a.base.Shares().Get(s.Person)
+	if err != nil || person.Revoked {
+		return person.Revoked, err
+	}
+	if barred, known := a.barredOrigins[s.ID]; known {
+		return barred, nil
+	}
+	a.barredOrigins[s.ID] = false // Two devices can have resumed each other, so the search must not return here.
+	for _, i := range []command.ShareID{s.Maker, s.AddedBy, s.ResumedBy} {
+		origin, exists, err := a.branch.State.Shares().Get(i)
+		if err != nil {
+			return false, err
+		}
+		if !exists {
+			continue
+		}
+		barred, err := a.isBarred(origin)
+		if err != nil || barred {
+			a.barredOrigins[s.ID] = true
+			return barred, err
+		}
+	}
+	return false, nil
+}
+
+// isShutOutOf reports whether base would have refused the saves that an author of the branch made in a folder.
+func (a *absorber) isShutOutOf(folder id.Folder, author id.Node) (bool, error) {
+	if a.shutOut[author] {
+		return true, nil
+	}
+	device, _, err := a.branch.State.Shares().OfAuthor(author)
+	if err != nil || !device.Kind.IsCredential() {
 		return false, err
 	}
-	maker.Maker = command.ShareID{} // A device has none, unless the state is corrupt.
-	return a.isBarred(maker)
+	// A person's device has one key for all their folders, and base may have taken away just this one.
+	return !a.writers[personInFolder{device.Person, folder}], nil
+}
+
+// personInFolder is a key of absorber.writers.
+type personInFolder struct {
+	person command.ShareID
+	folder id.Folder
 }
 
 // keepMembers repeats the admissions and the replacements of keys that happened on the branch.
@@ -291,6 +330,7 @@ func (a *absorber) updateShare(s, onBranch Share) {
 		s.AllowHooks = onBranch.AllowHooks
 		s.Quota = onBranch.Quota
 		s.Expires = onBranch.Expires
+		s.Limit = onBranch.Limit
 	}
 	s.Used = max(s.Used, onBranch.Used)
 	a.storeShare(s)
@@ -310,6 +350,9 @@ func (a *absorber) addShare(s Share) error {
 	s.First = a.revisions[s.Folder].of(s.First) // A guest must not see the forgotten revisions, which are its past.
 	s.StaleSalt = !s.Salt.IsZero()              // A machine that base has removed may know the salt.
 	a.storeShare(s)
+	if s.IsPerson() && keepable {
+		return a.applier.shares.markOwnFolder(s) // The folder may be one that both histories have.
+	}
 	return nil
 }
 
@@ -330,10 +373,10 @@ func (a *absorber) canKeep(s Share) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	hasSameName := func(other Share) bool {
-		return other.Folder == s.Folder && other.Name == s.Name && !other.Revoked && !a.revokedOnBranch(other.ID)
+	clashes := func(other Share) bool {
+		return s.clashWith(other) != "" && !other.Revoked && !a.revokedOnBranch(other.ID)
 	}
-	return !slices.ContainsFunc(others, hasSameName), nil
+	return !slices.ContainsFunc(others, clashes), nil
 }
 
 // revokedOnBranch is false after a read error, which only makes a share be dropped and listed.
@@ -350,8 +393,9 @@ func (a *absorber) storeShare(s Share) {
 	if !s.Guest.IsZero() {
 		t.set(guestKey(s.Guest), wire.PutFixed(s.ID))
 	}
-	// All shares of a device have one secret, which leads to the first of them.
-	if s.Kind != command.ShareDevice || s.ID == s.Device {
+	// All shares of a device have one secret, which leads to the first of them. A person's folders have none.
+	isLaterOfDevice := s.Kind == command.ShareDevice && s.ID != s.Device
+	if !isLaterOfDevice && s.Kind != command.SharePerson {
 		t.set(invitationKey(s.Invitation), wire.PutFixed(s.ID))
 	}
 }

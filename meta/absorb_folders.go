@@ -193,7 +193,11 @@ func (a *absorber) merge(original Commit, cmd command.CommitCmd, authorName stri
 	if err != nil || len(changes) == 0 {
 		return 0, err
 	}
-	if a.shutOut[original.Node] {
+	isShutOut, err := a.isShutOutOf(cmd.Folder, original.Node)
+	if err != nil {
+		return 0, err
+	}
+	if isShutOut {
 		a.result.LeftOut = append(a.result.LeftOut, authorName)
 		return 0, nil
 	}

@@ -59,7 +59,7 @@ type Action struct {
 	// Share is the kind of a new share, and ShareID is its ID or that of a new device.
 	Share   command.ShareKind `json:"share,omitempty"`
 	ShareID command.ShareID   `json:"-"`
-	// Maker is the share of the device for which Author makes a link, if any.
+	// Maker is the device for which Author makes a link or adds another device, if any.
 	Maker command.ShareID `json:"-"`
 	// Pruned lists what a prune drops, in ascending order. It is empty if it only finishes an earlier prune.
 	Pruned []command.RevisionRange `json:"-"`

@@ -60,7 +60,7 @@ func (d Doubts) Affects(s Share, tree *history.Tree) bool {
 // suspend suspends s if the doubts affect it.
 func (d Doubts) suspend(s *Share, tree *history.Tree) {
 	if d.Affects(*s, tree) {
-		s.Suspended = true
+		s.suspend()
 		s.Replaced = true
 	}
 }

@@ -114,6 +114,15 @@ func (f Folder) Directory() string {
 	return ""
 }
 
+// Person returns the name of the person whose own folder this is, or "". The name stays when the person is removed,
+// so that their files do not turn up in everyone's searches.
+func (f Folder) Person() string {
+	if name := f.Options[command.OptionPerson]; id.CheckName(name) == nil {
+		return name
+	}
+	return ""
+}
+
 // weight estimates the record's memory use in bytes. It is 0 for the zero Folder.
 func (f Folder) weight() (sum int) {
 	if !f.ID.IsZero() {

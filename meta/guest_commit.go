@@ -49,11 +49,11 @@ const (
 )
 
 func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcome, error) {
-	s, ok, err := w.txn.shares().Get(cmd.Share)
+	s, ok, err := w.txn.shares().AsUsedBy(cmd.Share, cmd.Guest)
 	if err != nil {
 		return Outcome{}, err
 	}
-	if !ok || s.Guest != cmd.Guest {
+	if !ok {
 		return refused(ReasonShareEnded), nil
 	}
 	header := Commit{
@@ -158,6 +158,9 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 	if !g.tree.share.affords(g.least) {
 		return refusalError(ReasonOverQuota)
 	}
+	if err := g.checkLimit(result.Versions); err != nil {
+		return err
+	}
 	for i, alias := range result.Aliases {
 		result.Aliases[i].Version = scopeToShare(g.tree.share.ID, aliasDomain, alias.Version)
 	}
@@ -171,7 +174,7 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 func (g *guestSave) withoutRevivals(conflicts []rules.Conflict, changes []entry.Change) []rules.Conflict {
 	share := g.tree.share
 	isDirectoryLogin := share.Kind == command.ShareLogin && share.Root != entry.Root
-	if share.Kind != command.ShareDevice && !isDirectoryLogin {
+	if !share.Kind.SeesHistory() && !isDirectoryLogin {
 		return conflicts
 	}
 	revived := make(map[entry.ID]bool)
@@ -188,7 +191,7 @@ func (g *guestSave) withoutRevivals(conflicts []rules.Conflict, changes []entry.
 // edits another. That costs nothing, because the folder does not grow.
 func (g *guestSave) chargeGrowth(versions []entry.Version) {
 	kind := g.tree.share.Kind
-	usesDrive := kind == command.ShareLogin || kind == command.ShareDevice
+	usesDrive := kind == command.ShareLogin || kind.SeesHistory()
 	deleted := make(map[entry.Content]int)
 	for _, v := range versions {
 		old := g.c.base.Head(v.ID)
@@ -204,6 +207,24 @@ func (g *guestSave) chargeGrowth(versions []entry.Version) {
 		growth := liveSize(v) - liveSize(g.c.base.Head(v.ID))
 		g.least += min(max(0, growth), math.MaxInt64-g.least)
 	}
+}
+
+// checkLimit refuses versions that would make a person's own folder larger than its limit. A save that does not make
+// the folder grow always passes, so that the person can make room.
+func (g *guestSave) checkLimit(versions []entry.Version) error {
+	room, isLimited, err := g.c.t.shares().RoomInFolder(g.tree.share)
+	if err != nil || !isLimited {
+		return err
+	}
+	var added, removed int64
+	for _, v := range versions {
+		added += min(liveSize(v), math.MaxInt64-added)
+		removed += min(liveSize(g.c.base.Head(v.ID)), math.MaxInt64-removed)
+	}
+	if added-removed > room {
+		return refusalError(ReasonOverQuota)
+	}
+	return nil
 }
 
 func liveSize(v entry.Version) int64 {

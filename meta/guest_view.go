@@ -15,9 +15,9 @@ import (
 
 // VisibleRecords yields the stored versions of an entry that the guest may know, newest first: those
 // created after the grant, and the one that was live at it. t is the history of the share's folder.
-// A device may know them all.
+// A device or a person may know them all.
 func (s Share) VisibleRecords(t *history.Tree, i entry.ID) iter.Seq[history.Record] {
-	if s.Kind == command.ShareDevice {
+	if s.Kind.SeesHistory() {
 		return t.Records(i, ^id.Revision(0))
 	}
 	return func(yield func(history.Record) bool) {

@@ -39,6 +39,7 @@ const (
 	keyShare     = 'S' // share -> rowShare
 	keyUsage     = 'H' // share -> rowUsage
 	keyGuests    = 'G' // 'k' guest -> share; 'i' invitation -> share; 'r' folder time revision -> nothing
+	keyPerson    = 'F' // person share -> nothing (the index of a person's folders)
 	keyAbandoned = 'B' // hash -> nothing; see View.IsAbandoned
 	keyGap       = 'J' // the log index that ends a gap -> the one before the gap, 8 bytes; see View.InGap
 )
@@ -95,6 +96,10 @@ func shareKey(kind byte, s command.ShareID) []byte { return append([]byte{kind},
 func guestKey(n id.Node) []byte { return append([]byte{keyGuests, 'k'}, n[:]...) }
 
 func invitationKey(h id.Digest) []byte { return append([]byte{keyGuests, 'i'}, h[:]...) }
+
+func personFolderKey(person, s command.ShareID) []byte {
+	return append(shareKey(keyPerson, person), s[:]...)
+}
 
 func guestRevisionPrefix(f id.Folder) []byte { return append([]byte{keyGuests, 'r'}, f[:]...) }
 

@@ -195,3 +195,13 @@ func (v *FolderView) EachContent(fn func(Content) error) error {
 	}
 	return t.Close()
 }
+
+// HasBackup reports whether any folder is stored in a backup. It ignores errors from the database, which are reported
+// elsewhere.
+func (v *View) HasBackup() bool {
+	folders, _ := v.Folders()
+	return slices.ContainsFunc(folders, func(f Folder) bool {
+		r, err := v.Keepers(f.ID).Replication()
+		return err == nil && slices.ContainsFunc(r.Records(), command.Keeper.IsBackup)
+	})
+}

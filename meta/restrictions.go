@@ -29,6 +29,8 @@ type Restrictions struct {
 type ShareRevocation struct {
 	Share command.ShareID `json:"share"`
 	By    id.Node         `json:"by,omitzero"`
+	// Lost is as in Share.
+	Lost bool `json:"lost,omitempty"`
 }
 
 // ShareRights has the settings of a share, as in Share, and the member that last changed them.
@@ -63,7 +65,7 @@ func (v *View) Restrictions() (r Restrictions, err error) {
 	for _, s := range shares {
 		switch {
 		case s.Revoked:
-			r.Revoked = append(r.Revoked, ShareRevocation{Share: s.ID, By: s.ChangedBy})
+			r.Revoked = append(r.Revoked, ShareRevocation{Share: s.ID, By: s.ChangedBy, Lost: s.Lost})
 		case !s.ChangedBy.IsZero():
 			r.Rights = append(r.Rights, ShareRights{
 				Share: s.ID, By: s.ChangedBy, Write: s.Write, AllowHooks: s.AllowHooks, Quota: s.Quota, Expires: s.Expires,
@@ -203,8 +205,10 @@ func (n *narrower) revokeShares(r Restrictions) error {
 		if err != nil {
 			return err
 		}
-		if exists && !s.Revoked && !n.removed[revocation.By] {
-			n.add(s.Name, command.ShareCmd{Op: command.ShareRevoke, ID: s.ID})
+		lacksLoss := revocation.Lost && !s.Lost
+		isMissing := !s.Revoked || lacksLoss
+		if exists && isMissing && !n.removed[revocation.By] {
+			n.add(s.Name, command.ShareCmd{Op: command.ShareRevoke, ID: s.ID, Lost: revocation.Lost})
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -32,8 +33,11 @@ type shareWriter struct {
 }
 
 func (w shareWriter) shareCmd(e logEntry, c command.ShareCmd) (Outcome, error) {
-	if c.Quota < 0 {
+	if c.Quota < 0 || c.Limit < 0 {
 		return refused("a quota cannot be negative"), nil
+	}
+	if out, err := w.checkRequester(e, c); err != nil || out.Kind != Accepted {
+		return out, err
 	}
 	switch c.Op {
 	case command.ShareAdd:
@@ -50,6 +54,14 @@ func (w shareWriter) shareCmd(e logEntry, c command.ShareCmd) (Outcome, error) {
 		return w.pairDevice(e, c)
 	case command.DeviceRevoke:
 		return w.updateDevice(e, c.ID, func(s *Share) { s.Revoked = true })
+	case command.PersonAdd:
+		return w.addPerson(e, c)
+	case command.PersonGrant:
+		return w.grantFolder(e, c)
+	case command.PersonAddDevice:
+		return w.addCredential(e, c)
+	case command.PersonMount:
+		return w.renameMount(c)
 	}
 	return refused("unknown share operation %d", c.Op), nil
 }
@@ -91,7 +103,7 @@ func (w shareWriter) checkNew(e logEntry, c command.ShareCmd, folders ...id.Fold
 			return refused("another share has the same ID or invitation"), nil
 		case s.State(e.timestamp()) == ShareRevoked:
 			continue
-		case s.Name == c.Name:
+		case s.Name == c.Name && s.Kind != command.SharePerson: // A person's computer can be a guest of the same name.
 			bothDevices := s.Kind == command.ShareDevice && c.Op == command.DeviceAdd
 			nameTaken = nameTaken || bothDevices || slices.Contains(folders, s.Folder)
 		}
@@ -136,8 +148,12 @@ func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if problem != "" {
 		return refused("%s", problem), nil
 	}
+	maker, _, err := w.txn.shares().Get(c.Maker)
+	if err != nil {
+		return Outcome{}, err
+	}
 	action := Action{
-		Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind, ShareID: c.ID, Maker: c.Maker,
+		Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind, ShareID: c.ID, Maker: cmp.Or(c.By, c.Maker),
 	}
 	if err := w.actions.announce(e, action); err != nil {
 		return Outcome{}, err
@@ -149,7 +165,7 @@ func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 		ID: c.ID, Folder: c.Folder, Name: c.Name, Invitation: c.Invitation, Write: c.Write, First: id.Revision(state.Revision),
 		Quota: c.Quota, Expires: c.Expires, Created: e.timestamp(), CreatedBy: e.env.Node,
 		Kind: c.Kind, UploadOnly: c.UploadOnly, Root: c.Root, Revision: c.Revision, AllowHooks: c.AllowHooks,
-		Label: c.Label, Maker: c.Maker,
+		Label: c.Label, Maker: c.Maker, Personal: Personal{Person: maker.Person, AddedBy: c.By},
 	}
 	if s.Kind != command.ShareWithGuest {
 		s.Guest = c.Guest
@@ -195,6 +211,8 @@ func (w shareWriter) changeShare(e logEntry, c command.ShareCmd) (Outcome, error
 	switch {
 	case err != nil:
 		return Outcome{}, err
+	case c.Op == command.ShareRevoke && old.Kind.IsCredential():
+		return w.revokeCredential(e, c, old)
 	case old.Revoked && c.Op == command.ShareRevoke:
 		return old.outcome(Unchanged), nil
 	case !ok || old.Revoked:
@@ -218,6 +236,9 @@ func (w shareWriter) changeShare(e logEntry, c command.ShareCmd) (Outcome, error
 		return w.updateDevice(e, old.Device, func(s *Share) { *s = s.withSettings(c) })
 	default:
 		s = s.withSettings(c)
+		if err := w.updateDependents(old, s); err != nil {
+			return Outcome{}, err
+		}
 	}
 	if s == old {
 		return s.outcome(Unchanged), nil
@@ -241,12 +262,23 @@ func (s Share) withSettings(c command.ShareCmd) Share {
 	if c.Set&command.SetAllowHooks != 0 {
 		s.AllowHooks = c.AllowHooks
 	}
+	if c.Set&command.SetLimit != 0 && s.IsPerson() {
+		s.Limit = c.Limit
+	}
 	if c.Resume {
-		s.Suspended = false
-		s.SuspendedFor = ""
-		s.Replaced = false
+		if s.Suspended {
+			s.ResumedBy = c.By
+		}
+		s.resume()
 	}
 	return s
+}
+
+func (s *Share) resume() {
+	s.Suspended = false
+	s.SuspendedFor = ""
+	s.SuspendedWith = command.ShareID{}
+	s.Replaced = false
 }
 
 // updateShares lets update modify each share that is not revoked. A log entry may call it only once,
@@ -266,19 +298,27 @@ func (w shareWriter) updateShares(update func(*Share)) error {
 	return nil
 }
 
-// suspendSharesOf suspends what a removed member has granted, because it may have been stolen.
+// suspendSharesOf suspends what a removed member has granted, because it may have been stolen. That includes what
+// was added through the devices that it has granted.
 func (w shareWriter) suspendSharesOf(r command.NodeRecord) error {
+	all, err := w.txn.shares().records()
+	if err != nil {
+		return err
+	}
+	suspects := suspectsOfMember(all, r.ID)
 	return w.updateSharesOnDeparture(func(s *Share) {
 		if s.GrantedBy(r.ID) {
-			s.Suspended = true
+			s.suspend()
 			s.SuspendedFor = r.Name
+			return
 		}
+		suspects.suspendAdded(s, r.Name)
 	})
 }
 
 // suspendAllShares is for a recovery, whose history may lack a revocation.
 func (w shareWriter) suspendAllShares() error {
-	return w.updateSharesOnDeparture(func(s *Share) { s.Suspended = true })
+	return w.updateSharesOnDeparture((*Share).suspend)
 }
 
 func (w shareWriter) revokeSharesOf(f id.Folder) error {

@@ -13,7 +13,7 @@ import (
 const (
 	// PairingLifetime is how long a pairing code works. A device that is not paired by then counts as revoked.
 	PairingLifetime = 10 * time.Minute
-	// MaxDeviceLinks limits the links of one device that are not revoked.
+	// MaxDeviceLinks limits the links of one person, or of a device without a person, that are not revoked.
 	MaxDeviceLinks = 100
 )
 
@@ -57,8 +57,12 @@ func (v ShareView) OfDevice(device command.ShareID) ([]Share, error) {
 // fixedFields returns the settings that ShareSet must not change, so that a link never exceeds the device that made it.
 func (s Share) fixedFields() command.ShareFields {
 	switch {
-	case s.Kind == command.ShareDevice:
+	case s.Kind == command.ShareDevice, s.Kind.IsCredential():
 		return ^command.ShareFields(0)
+	case s.IsPerson():
+		return ^command.SetLimit
+	case s.Kind == command.SharePerson:
+		return ^command.SetWrite
 	case s.Maker != command.ShareID{}:
 		return command.SetWrite | command.SetAllowHooks
 	}
@@ -109,6 +113,26 @@ func (w shareWriter) addDevice(e logEntry, c command.ShareCmd) (Outcome, error) 
 	return Share{ID: c.ID}.outcome(Accepted), nil
 }
 
+// OfCode returns the records, in any state, of the browser whose pairing code has the hash h. That is one record for
+// a person's browser, one for each folder for any other, and none for an unknown code.
+func (v ShareView) OfCode(h id.Digest) ([]Share, error) {
+	first, _, err := v.indexedShare(invitationKey(h))
+	switch {
+	case err != nil:
+		return nil, err
+	case first.Kind == command.ShareBrowser:
+		return []Share{first}, nil
+	case first.Kind == command.ShareDevice:
+		return v.OfDevice(first.Device)
+	}
+	return nil, nil
+}
+
+// authorOf derives the key under which a device's saves appear in history.
+func authorOf(s command.ShareID, secret id.Digest) id.Node {
+	return id.Node(id.Sum(slices.Concat([]byte(deviceAuthorDomain), s[:], secret[:])))
+}
+
 // pairDevice replaces a device's code with its secret, and gives each of its shares an author.
 func (w shareWriter) pairDevice(e logEntry, c command.ShareCmd) (Outcome, error) {
 	view := w.txn.shares()
@@ -116,26 +140,24 @@ func (w shareWriter) pairDevice(e logEntry, c command.ShareCmd) (Outcome, error)
 	if err != nil {
 		return Outcome{}, err
 	}
-	first, codeExists, err := view.OfSecret(command.ShareDevice, c.Invitation)
+	shares, err := view.OfCode(c.Invitation)
+	codeExists := len(shares) > 0
 	switch {
 	case err != nil:
 		return Outcome{}, err
-	case !codeExists && holder.Kind == command.ShareDevice:
+	case !codeExists && holder.isPairedByCode():
 		return holder.outcome(Unchanged), nil
 	case !codeExists, secretInUse, c.Secret.IsZero():
 		return refused(ReasonUnknownInvite), nil
 	}
-	shares, err := view.OfDevice(first.Device)
-	if err != nil {
-		return Outcome{}, err
-	}
+	first := shares[0]
 	if !slices.ContainsFunc(shares, func(s Share) bool { return s.State(e.timestamp()) == ShareInvited }) {
 		return refused(ReasonUnknownInvite), nil
 	}
 	for i := range shares {
 		s := &shares[i]
 		s.Invitation = c.Secret
-		s.Guest = id.Node(id.Sum(slices.Concat([]byte(deviceAuthorDomain), s.ID[:], c.Secret[:])))
+		s.Guest = authorOf(s.ID, c.Secret)
 		taken, err := w.txn.members().KnowsKey(s.Guest)
 		if err != nil || taken {
 			return refused(ReasonKeyTaken), err
@@ -181,14 +203,16 @@ func (w shareWriter) checkMaker(e logEntry, c command.ShareCmd) (Outcome, error)
 	switch {
 	case err != nil:
 		return Outcome{}, err
-	case maker.Kind != command.ShareDevice, maker.Folder != c.Folder, maker.State(e.timestamp()) != ShareActive:
+	case !maker.Kind.SeesHistory(), maker.Folder != c.Folder, maker.State(e.timestamp()) != ShareActive:
 		return refused(ReasonShareEnded), nil
+	case maker.IsPersonal() && c.By == command.ShareID{}:
+		return refused("a person's link must name the device that makes it"), nil
 	case c.Kind != command.ShareLink, c.AllowHooks, c.Write != c.UploadOnly:
 		return refused("a device can only make links that show or receive files"), nil
 	case c.Write && !maker.Write:
 		return refused(ReasonReadOnly), nil
 	}
-	links, err := w.txn.shares().countLinks(maker.Device, e.timestamp())
+	links, err := w.txn.shares().countLinks(maker, e.timestamp())
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -198,15 +222,15 @@ func (w shareWriter) checkMaker(e logEntry, c command.ShareCmd) (Outcome, error)
 	return Outcome{Kind: Accepted}, nil
 }
 
-// countLinks counts the links of a device that are not revoked.
-func (v ShareView) countLinks(device command.ShareID, now time.Time) (int, error) {
+// countLinks counts the links that are not revoked, and were made by the device or person that has the share maker.
+func (v ShareView) countLinks(maker Share, now time.Time) (int, error) {
 	all, err := v.records()
 	if err != nil {
 		return 0, err
 	}
 	own := make(map[command.ShareID]bool)
 	for _, s := range all {
-		own[s.ID] = s.Device == device
+		own[s.ID] = s.Device == maker.Device && s.Person == maker.Person
 	}
 	count := 0
 	for _, s := range all {

@@ -18,7 +18,7 @@ const ReasonRootGone = "what the link is for does not exist any more"
 // hasLapsed reports whether s is a link that expired more than LinkGrace ago, or a device that was not
 // paired in time.
 func (s Share) hasLapsed(now time.Time) bool {
-	if s.Kind == command.ShareDevice {
+	if s.isPairedByCode() {
 		return s.Guest.IsZero() && !now.Before(s.Deadline())
 	}
 	return s.Kind == command.ShareLink && !s.Expires.IsZero() && !now.Before(s.Expires.Add(LinkGrace))

@@ -45,7 +45,7 @@ func (v ShareView) records() (out []Share, err error) {
 		return nil, err
 	}
 	for i := range out {
-		if err := v.followMaker(&out[i]); err != nil {
+		if err := v.followOwners(&out[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -62,8 +62,16 @@ func (v ShareView) record(i command.ShareID) (Share, bool, error) {
 	return s, err == nil, err
 }
 
-// followMaker ends a device's link with the device. Every read does this, so no way to end a device can miss a link.
-func (v ShareView) followMaker(s *Share) error {
+// followOwners ends a link with the share that made it, and all that a person has with the person. Every read does
+// this, so no way to end a device or a person can miss anything.
+func (v ShareView) followOwners(s *Share) error {
+	if s.IsPersonal() && !s.IsPerson() {
+		person, ok, err := v.record(s.Person)
+		if err != nil {
+			return err
+		}
+		s.Revoked = s.Revoked || person.Revoked || !ok
+	}
 	if s.Maker == (command.ShareID{}) {
 		return nil
 	}
@@ -85,7 +93,7 @@ func (v ShareView) Get(i command.ShareID) (Share, bool, error) {
 	if err != nil || !ok {
 		return Share{}, false, err
 	}
-	if err := v.followMaker(&s); err != nil {
+	if err := v.followOwners(&s); err != nil {
 		return Share{}, false, err
 	}
 	s.Used, err = v.usage(i)

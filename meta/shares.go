@@ -10,8 +10,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
-// Share lets one guest, login, link or device, which is not a member, use one folder. Its record is never
-// deleted, because history needs its name.
+// Share lets one guest, login, link, device or person, which is not a member, use one folder. Its record is never
+// deleted, because history needs its name. A person's devices are records of this type too; see people.go.
 type Share struct {
 	ID     command.ShareID
 	Kind   command.ShareKind
@@ -20,9 +20,9 @@ type Share struct {
 	Name string
 	// Label is the name as the owner wrote it, or empty. It may be hostile, and is only shown beside Name.
 	Label string
-	// Device is the same for all shares of one device, and zero for other kinds.
+	// Device is the same for all shares of one command.ShareDevice, and zero for other kinds.
 	Device command.ShareID
-	// Maker is the share of the device that made this link, or zero. The link works only while that is active.
+	// Maker is the share of the device or person that made this link, or zero. The link works only while that is active.
 	Maker command.ShareID
 	// MakerSuspended is not stored, but read from Maker.
 	MakerSuspended bool
@@ -50,7 +50,7 @@ type Share struct {
 	CreatedBy, ChangedBy id.Node
 	// Revoked is final. Removing a folder revokes its shares. Suspended lasts until ShareCmd.Resume.
 	Revoked, Suspended bool
-	// SuspendedFor is the name of the member whose removal suspended the share, or else empty.
+	// SuspendedFor is the name of the member or lost device whose removal suspended the share, or else empty.
 	SuspendedFor string
 	// Replaced is true if the share is suspended because something else may have taken the place of Root.
 	Replaced bool
@@ -58,6 +58,8 @@ type Share struct {
 	// A share that 0.3.0 accepted has no salt at first.
 	Salt      id.Digest
 	StaleSalt bool
+	// Personal is zero unless this is a person's folder, device or link.
+	Personal
 }
 
 // ShareState says whether a share can be used.
@@ -85,17 +87,30 @@ const InvitationLifetime = 7 * 24 * time.Hour
 
 // Deadline returns when the share expires or, if that is sooner, its unused invitation. It is zero for never.
 func (s Share) Deadline() time.Time {
-	if !s.Guest.IsZero() || s.Created.IsZero() {
+	if !s.IsUnclaimed() || s.Created.IsZero() {
 		return s.Expires
 	}
 	acceptBy := s.Created.Add(InvitationLifetime)
-	if s.Kind == command.ShareDevice {
+	if s.isPairedByCode() {
 		acceptBy = s.Created.Add(PairingLifetime)
 	}
 	if s.Expires.IsZero() || acceptBy.Before(s.Expires) {
 		return acceptBy
 	}
 	return s.Expires
+}
+
+// IsUnclaimed reports whether the share's invitation or pairing code has yet to be used.
+func (s Share) IsUnclaimed() bool { return s.Guest.IsZero() && s.Kind != command.SharePerson }
+
+func (s Share) isPairedByCode() bool {
+	return s.Kind == command.ShareDevice || s.Kind == command.ShareBrowser
+}
+
+// suspend suspends s for a cause of its own, so that resuming a device does not resume s with it.
+func (s *Share) suspend() {
+	s.Suspended = true
+	s.SuspendedWith = command.ShareID{}
 }
 
 // GrantedBy reports whether the member n created or last changed the share, so that its removal suspends it.
@@ -111,7 +126,7 @@ func (s Share) State(now time.Time) ShareState {
 		return ShareSuspended
 	case !deadline.IsZero() && !now.Before(deadline):
 		return ShareExpired
-	case s.Guest.IsZero():
+	case s.IsUnclaimed():
 		return ShareInvited
 	}
 	return ShareActive
@@ -143,6 +158,14 @@ type rowShare struct {
 	Device       []byte `codec:"a,omitempty"`
 	Maker        []byte `codec:"m,omitempty"`
 	Replaced     bool   `codec:"z,omitempty"`
+
+	Person        []byte `codec:"P,omitempty"`
+	Mount         string `codec:"M,omitempty"`
+	Limit         int64  `codec:"L,omitempty"`
+	AddedBy       []byte `codec:"A,omitempty"`
+	ResumedBy     []byte `codec:"R,omitempty"`
+	SuspendedWith []byte `codec:"W,omitempty"`
+	Lost          bool   `codec:"Z,omitempty"`
 }
 
 // rowUsage is apart from rowShare so that a guest's save does not wake the watchers of records.
@@ -160,7 +183,12 @@ func (w shareWriter) putShare(s Share) {
 		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: wire.PutFixed(s.Root), Revision: uint64(s.Revision),
 		AllowHooks: s.AllowHooks, Salt: wire.PutFixed(s.Salt), StaleSalt: s.StaleSalt,
 		Label: s.Label, Device: wire.PutFixed(s.Device), Maker: wire.PutFixed(s.Maker), Replaced: s.Replaced,
+		Person: wire.PutFixed(s.Person), Mount: s.Mount, Limit: s.Limit, AddedBy: wire.PutFixed(s.AddedBy),
+		ResumedBy: wire.PutFixed(s.ResumedBy), SuspendedWith: wire.PutFixed(s.SuspendedWith), Lost: s.Lost,
 	}))
+	if s.Kind == command.SharePerson {
+		w.txn.set(personFolderKey(s.Person, s.ID), []byte{})
+	}
 }
 
 func decodeShare(i command.ShareID, b []byte) (Share, error) {
@@ -173,9 +201,9 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 		Expires: wire.FromNanos(w.Expires), Created: wire.FromNanos(w.Created), Revoked: w.Revoked,
 		Suspended: w.Suspended, SuspendedFor: w.SuspendedFor, Kind: command.ShareKind(w.Kind), UploadOnly: w.UploadOnly,
 		Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks, StaleSalt: w.StaleSalt, Label: w.Label,
-		Replaced: w.Replaced,
+		Replaced: w.Replaced, Personal: Personal{Mount: w.Mount, Limit: w.Limit, Lost: w.Lost},
 	}
-	var errs [9]error
+	var errs [13]error
 	s.Folder, errs[0] = wire.GetFixed[id.Folder](w.Folder)
 	s.Invitation, errs[1] = wire.GetFixed[id.Digest](w.Invitation)
 	s.Guest, errs[2] = wire.GetFixed[id.Node](w.Guest)
@@ -185,5 +213,9 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 	s.Salt, errs[6] = wire.GetFixed[id.Digest](w.Salt)
 	s.Device, errs[7] = wire.GetFixed[command.ShareID](w.Device)
 	s.Maker, errs[8] = wire.GetFixed[command.ShareID](w.Maker)
+	s.Person, errs[9] = wire.GetFixed[command.ShareID](w.Person)
+	s.AddedBy, errs[10] = wire.GetFixed[command.ShareID](w.AddedBy)
+	s.ResumedBy, errs[11] = wire.GetFixed[command.ShareID](w.ResumedBy)
+	s.SuspendedWith, errs[12] = wire.GetFixed[command.ShareID](w.SuspendedWith)
 	return s, errors.Join(errs[:]...)
 }

@@ -23,6 +23,9 @@ const (
 // OptionDirectory is the folder option that suggests a name for the folder's directory on other machines.
 const OptionDirectory = "directory"
 
+// OptionPerson is the folder option that names the person whose own folder it is, or was. PersonAdd sets it.
+const OptionPerson = "person"
+
 // FolderCmd creates, removes or updates a folder. It is refused if another folder has the same
 // name. Options are merged into the existing ones, and an empty value removes an option.
 type FolderCmd struct {

@@ -27,6 +27,7 @@ var additions = []addition{
 	{level.Desktop, namesDirectory},
 	{level.Witness, checksPaths},
 	{level.Witness, doubtsIdentity},
+	{level.People, concernsPerson},
 }
 
 func setsServer(c Command) bool {
@@ -113,6 +114,21 @@ func doubtsIdentity(c Command) bool {
 		changes = c.Changes
 	}
 	return slices.ContainsFunc(changes, func(x entry.Change) bool { return x.Doubtful })
+}
+
+func concernsPerson(c Command) bool {
+	share, ok := c.(ShareCmd)
+	if !ok {
+		return false
+	}
+	switch share.Op {
+	case PersonAdd, PersonGrant, PersonAddDevice, PersonMount:
+		return true
+	}
+	hasNewKind := share.Kind == SharePerson || share.Kind.IsCredential()
+	namesOther := share.Person != ShareID{} || share.By != ShareID{}
+	setsLimit := share.Limit != 0 || share.Set&SetLimit != 0
+	return hasNewKind || namesOther || setsLimit || share.Mount != "" || share.Lost
 }
 
 // Requires returns the lowest level at which c may be queued or sent.

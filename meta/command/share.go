@@ -23,9 +23,21 @@ const (
 	ShareLogin ShareKind = 1
 	// ShareLink is a secret URL for one file or directory.
 	ShareLink ShareKind = 2
-	// ShareDevice is one folder of a paired browser. Only DeviceAdd creates it.
+	// ShareDevice is one folder of a paired browser that belongs to no person. Only DeviceAdd creates it.
 	ShareDevice ShareKind = 3
+	// SharePerson is one folder of a person. It has no secret, and is used through the person's devices.
+	SharePerson ShareKind = 4
+	// ShareBrowser and ShareApp are a person's devices: a paired browser, and an app with a password for WebDAV.
+	// They open no folder by themselves, but prove who is using the person's shares.
+	ShareBrowser ShareKind = 5
+	ShareApp     ShareKind = 6
 )
+
+// IsCredential reports whether k is a kind of a person's device.
+func (k ShareKind) IsCredential() bool { return k == ShareBrowser || k == ShareApp }
+
+// SeesHistory reports whether a share of this kind may read all retained versions of its folder.
+func (k ShareKind) SeesHistory() bool { return k == ShareDevice || k == SharePerson }
 
 // ShareOp is the operation of a ShareCmd. The values are part of the stored format.
 type ShareOp uint8
@@ -34,13 +46,19 @@ type ShareOp uint8
 const (
 	ShareAdd    ShareOp = 1 // ID, Folder, Name, Label, Invitation, the settings, Kind, and the fields for that kind
 	ShareAccept ShareOp = 2 // Invitation, Guest, Salt
-	ShareSet    ShareOp = 3 // ID, Resume, and the settings that Set names
-	ShareRevoke ShareOp = 4 // ID
+	ShareSet    ShareOp = 3 // ID, Resume, the settings that Set names, By
+	ShareRevoke ShareOp = 4 // ID, Lost, By
 	ShareSalt   ShareOp = 5 // ID, Salt
 
 	DeviceAdd    ShareOp = 6 // ID, Name, Label, Grants; Invitation is the hash of the pairing code
 	DevicePair   ShareOp = 7 // Invitation, Secret
 	DeviceRevoke ShareOp = 8 // ID
+
+	// A person is changed and removed with ShareSet and ShareRevoke, like each of their folders and devices.
+	PersonAdd       ShareOp = 9  // ID, Name, Label, Limit; Folder becomes their own
+	PersonGrant     ShareOp = 10 // ID, Person, Folder, Write, Mount
+	PersonAddDevice ShareOp = 11 // ID, Person, Kind, Name, Label, By; Invitation is the hash of its code or password
+	PersonMount     ShareOp = 12 // ID, Mount, By
 )
 
 // Grant gives a device one folder.
@@ -58,6 +76,7 @@ const (
 	SetQuota
 	SetExpires
 	SetAllowHooks
+	SetLimit
 )
 
 // ShareCmd creates, accepts, changes or revokes a share. It is proposed in the cluster lane. Repeating
@@ -89,6 +108,15 @@ type ShareCmd struct {
 	Grants []Grant
 	// Secret is the hash of the secret that replaces a pairing code.
 	Secret id.Digest
+	// Person, Mount and Limit are as in Share.
+	Person ShareID
+	Mount  string
+	Limit  int64
+	// By is the device through which a person has asked for the command, or zero if a member's user has. The
+	// command is refused unless that device is active, and the command concerns only its person.
+	By ShareID
+	// Lost says that the person's device which is revoked may be in the wrong hands. What it added is suspended.
+	Lost bool
 }
 
 func (ShareCmd) isCommand() {}
@@ -115,6 +143,11 @@ type wireShareCmd struct {
 	Maker      []byte      `codec:"m,omitempty"`
 	Grants     []wireGrant `codec:"d,omitempty"`
 	Secret     []byte      `codec:"p,omitempty"`
+	Person     []byte      `codec:"P,omitempty"`
+	Mount      string      `codec:"M,omitempty"`
+	Limit      int64       `codec:"L,omitempty"`
+	By         []byte      `codec:"b,omitempty"`
+	Lost       bool        `codec:"z,omitempty"`
 }
 
 type wireGrant struct {
@@ -137,6 +170,7 @@ func toWireShareCmd(c ShareCmd) *wireShareCmd {
 		Kind: uint8(c.Kind), UploadOnly: c.UploadOnly, Root: wire.PutFixed(c.Root), Revision: uint64(c.Revision),
 		AllowHooks: c.AllowHooks, Salt: wire.PutFixed(c.Salt),
 		Label: c.Label, Maker: wire.PutFixed(c.Maker), Grants: grants, Secret: wire.PutFixed(c.Secret),
+		Person: wire.PutFixed(c.Person), Mount: c.Mount, Limit: c.Limit, By: wire.PutFixed(c.By), Lost: c.Lost,
 	}
 }
 
@@ -145,7 +179,7 @@ func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
 		Op: ShareOp(w.Op), Name: w.Name, Set: ShareFields(w.Set),
 		Write: w.Write, Quota: w.Quota, Expires: wire.FromNanos(w.Expires), Resume: w.Resume,
 		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
-		Label: w.Label,
+		Label: w.Label, Mount: w.Mount, Limit: w.Limit, Lost: w.Lost,
 	}
 	for _, g := range w.Grants {
 		folder, err := wire.GetFixed[id.Folder](g.Folder)
@@ -154,7 +188,7 @@ func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
 		}
 		c.Grants = append(c.Grants, Grant{Folder: folder, Write: g.Write})
 	}
-	var errs [8]error
+	var errs [10]error
 	c.ID, errs[0] = wire.GetFixed[ShareID](w.ID)
 	c.Folder, errs[1] = wire.GetFixed[id.Folder](w.Folder)
 	c.Invitation, errs[2] = wire.GetFixed[id.Digest](w.Invitation)
@@ -163,6 +197,8 @@ func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
 	c.Salt, errs[5] = wire.GetFixed[id.Digest](w.Salt)
 	c.Maker, errs[6] = wire.GetFixed[ShareID](w.Maker)
 	c.Secret, errs[7] = wire.GetFixed[id.Digest](w.Secret)
+	c.Person, errs[8] = wire.GetFixed[ShareID](w.Person)
+	c.By, errs[9] = wire.GetFixed[ShareID](w.By)
 	return c, errors.Join(errs[:]...)
 }
 
@@ -175,6 +211,7 @@ func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
 // and stored. Everything else in Changes may be hostile.
 type GuestCommitCmd struct {
 	Share ShareID
+	// Guest is Share.Guest. For a person's share, it is that of the device which made the save.
 	Guest id.Node
 	Save  [16]byte
 	// Changes is as in a CommitCmd. Modes, owners, extended attributes, Saved, HideCopy, Doubtful and the
