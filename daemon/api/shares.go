@@ -57,7 +57,7 @@ const (
 	GuestInvited GuestState = "invited" // the invitation has not been accepted yet
 	GuestActive  GuestState = "active"
 	GuestExpired GuestState = "expired"
-	// GuestSuspended follows a recovery, or the removal of a machine that granted the share.
+	// GuestSuspended follows a recovery, or the removal of a machine or lost device that granted the share.
 	GuestSuspended GuestState = "suspended"
 	GuestRevoked   GuestState = "revoked"
 )
@@ -70,7 +70,8 @@ const (
 	ShareKindGuest  ShareKind = "guest"
 	ShareKindLogin  ShareKind = "login" // for WebDAV
 	ShareKindLink   ShareKind = "link"
-	ShareKindDevice ShareKind = "device" // one folder of a Device
+	ShareKindDevice ShareKind = "device" // one folder of a Device, or a person's Device
+	ShareKindPerson ShareKind = "person" // one folder of a Person
 )
 
 // Guest describes a share as its owner sees it.
@@ -84,6 +85,8 @@ type Guest struct {
 	Kind  ShareKind  `json:"kind"`
 	// Device names the device that made a link, if one did.
 	Device string `json:"device,omitempty"`
+	// Person names the person whose folder, device or link this is, if it is one's.
+	Person string `json:"person,omitempty"`
 	// UploadOnly is true for a login or link that can add files, but not download any.
 	UploadOnly bool `json:"upload_only,omitempty"`
 	// Path is where the file or directory of a link or login is now, or was at Revision.

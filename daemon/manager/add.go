@@ -221,7 +221,7 @@ func (s *Service) findOrCreate(
 	if joined || dryRun {
 		return f, joined, nil
 	}
-	if f, err = s.manager.create(ctx, name, suggestion); err == nil {
+	if f, err = s.manager.CreateFolder(ctx, name, suggestion); err == nil {
 		return f, false, nil
 	}
 	if g, ok, ferr := find(); ferr == nil && ok {

@@ -208,8 +208,9 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 	return withCleanup(m.engines.open(f, root), m.forgetRemoved(f, root))
 }
 
-// create creates a folder in the cluster and returns its ID.
-func (m *Manager) create(ctx context.Context, name, directory string) (id.Folder, error) {
+// CreateFolder creates an empty folder in the cluster and returns its ID. It does not make this machine sync it.
+// directory is as in command.OptionDirectory, and may be empty.
+func (m *Manager) CreateFolder(ctx context.Context, name, directory string) (id.Folder, error) {
 	f := id.NewFolder()
 	options := map[string]string{retention.Option: retention.Default}
 	if m.proposer.Level() >= level.Household {

@@ -57,6 +57,10 @@ func suspensionNotices(shares []cluster.NamedShare, now time.Time) (notices []*r
 			notices = append(notices, reason.DeviceSuspended(share.FolderName, share.Name, 1))
 			continue
 		}
+		if share.Kind.IsCredential() {
+			notices = append(notices, reason.DeviceSuspended(share.FolderName, share.Name, 1))
+			continue
+		}
 		if share.Replaced { // See replacementNotices.
 			continue
 		}

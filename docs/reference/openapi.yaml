@@ -82,6 +82,53 @@ components:
           type: string
           x-omitempty: true
       type: object
+    AddedPerson:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        devices:
+          items:
+            $ref: "#/components/schemas/Device"
+          type:
+            - array
+            - "null"
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+        folders:
+          items:
+            $ref: "#/components/schemas/PersonFolder"
+          type:
+            - array
+            - "null"
+        label:
+          type: string
+          x-omitempty: true
+        limit:
+          format: int64
+          type: integer
+        links:
+          format: int64
+          type: integer
+        name:
+          type: string
+        own:
+          $ref: "#/components/schemas/PersonFolder"
+        pairing:
+          $ref: "#/components/schemas/Pairing"
+          x-omitempty: true
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+      type: object
     AdmittedNode:
       additionalProperties: false
       properties:
@@ -535,6 +582,53 @@ components:
           type: string
           x-omitempty: true
       type: object
+    ChangedPerson:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        devices:
+          items:
+            $ref: "#/components/schemas/Device"
+          type:
+            - array
+            - "null"
+        ended_links:
+          format: int64
+          type: integer
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+        folders:
+          items:
+            $ref: "#/components/schemas/PersonFolder"
+          type:
+            - array
+            - "null"
+        label:
+          type: string
+          x-omitempty: true
+        limit:
+          format: int64
+          type: integer
+        links:
+          format: int64
+          type: integer
+        name:
+          type: string
+        own:
+          $ref: "#/components/schemas/PersonFolder"
+        warnings:
+          items:
+            $ref: "#/components/schemas/SiteWarning"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+      type: object
     ChangedShare:
       additionalProperties: false
       properties:
@@ -594,6 +688,9 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
+        person:
+          type: string
           x-omitempty: true
         quota:
           format: int64
@@ -1152,11 +1249,20 @@ components:
     Device:
       additionalProperties: false
       properties:
+        added_by:
+          type: string
+          x-omitempty: true
+        app:
+          type: boolean
+          x-omitempty: true
         created:
           format: date-time
           type: string
         created_by:
           type: string
+        current:
+          type: boolean
+          x-omitempty: true
         folders:
           items:
             $ref: "#/components/schemas/DeviceFolder"
@@ -1179,12 +1285,18 @@ components:
           format: date-time
           type: string
           x-omitempty: true
+        person:
+          type: string
+          x-omitempty: true
         state:
           type: string
       type: object
     DeviceAddRequest:
       additionalProperties: false
       properties:
+        app:
+          type: boolean
+          x-omitempty: true
         dry_run:
           type: boolean
           x-omitempty: true
@@ -1194,8 +1306,12 @@ components:
           type:
             - array
             - "null"
+          x-omitempty: true
         name:
           type: string
+        person:
+          type: string
+          x-omitempty: true
       type: object
     DeviceFolder:
       additionalProperties: false
@@ -1208,8 +1324,14 @@ components:
     DeviceRemoveRequest:
       additionalProperties: false
       properties:
+        lost:
+          type: boolean
+          x-omitempty: true
         name:
           type: string
+        person:
+          type: string
+          x-omitempty: true
       type: object
     Devices:
       additionalProperties: false
@@ -2588,6 +2710,9 @@ components:
                 - b64
               type: object
           x-omitempty: true
+        person:
+          type: string
+          x-omitempty: true
         quota:
           format: int64
           type: integer
@@ -3683,13 +3808,23 @@ components:
     Pairing:
       additionalProperties: false
       properties:
+        added_by:
+          type: string
+          x-omitempty: true
+        app:
+          type: boolean
+          x-omitempty: true
         code:
           type: string
+          x-omitempty: true
         created:
           format: date-time
           type: string
         created_by:
           type: string
+        current:
+          type: boolean
+          x-omitempty: true
         folders:
           items:
             $ref: "#/components/schemas/DeviceFolder"
@@ -3712,6 +3847,12 @@ components:
           format: date-time
           type: string
           x-omitempty: true
+        password:
+          type: string
+          x-omitempty: true
+        person:
+          type: string
+          x-omitempty: true
         served_by:
           $ref: "#/components/schemas/Site"
           x-omitempty: true
@@ -3719,6 +3860,9 @@ components:
           type: string
         url:
           type: string
+        user:
+          type: string
+          x-omitempty: true
         warnings:
           items:
             $ref: "#/components/schemas/SiteWarning"
@@ -3800,6 +3944,124 @@ components:
         xattrs:
           contentEncoding: base64
           type: string
+          x-omitempty: true
+      type: object
+    People:
+      additionalProperties: false
+      properties:
+        people:
+          items:
+            $ref: "#/components/schemas/Person"
+          type:
+            - array
+            - "null"
+      type: object
+    PeopleRequest:
+      additionalProperties: false
+      type: object
+    Person:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        devices:
+          items:
+            $ref: "#/components/schemas/Device"
+          type:
+            - array
+            - "null"
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+        folders:
+          items:
+            $ref: "#/components/schemas/PersonFolder"
+          type:
+            - array
+            - "null"
+        label:
+          type: string
+          x-omitempty: true
+        limit:
+          format: int64
+          type: integer
+        links:
+          format: int64
+          type: integer
+        name:
+          type: string
+        own:
+          $ref: "#/components/schemas/PersonFolder"
+      type: object
+    PersonAddRequest:
+      additionalProperties: false
+      properties:
+        folders:
+          items:
+            $ref: "#/components/schemas/DeviceFolder"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        limit:
+          format: int64
+          type: integer
+          x-omitempty: true
+        name:
+          type: string
+        own:
+          type: string
+          x-omitempty: true
+      type: object
+    PersonFolder:
+      additionalProperties: false
+      properties:
+        given:
+          format: date-time
+          type: string
+        given_by:
+          type: string
+        name:
+          type: string
+        state:
+          type: string
+        title:
+          type: string
+          x-omitempty: true
+        write:
+          type: boolean
+      type: object
+    PersonRemoveRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+      type: object
+    PersonSetRequest:
+      additionalProperties: false
+      properties:
+        folders:
+          items:
+            $ref: "#/components/schemas/DeviceFolder"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        limit:
+          format: int64
+          type: integer
+          x-omitempty: true
+        name:
+          type: string
+        remove:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
           x-omitempty: true
       type: object
     PlanPath:
@@ -4500,11 +4762,20 @@ components:
     RemovedDevice:
       additionalProperties: false
       properties:
+        added_by:
+          type: string
+          x-omitempty: true
+        app:
+          type: boolean
+          x-omitempty: true
         created:
           format: date-time
           type: string
         created_by:
           type: string
+        current:
+          type: boolean
+          x-omitempty: true
         folders:
           items:
             $ref: "#/components/schemas/DeviceFolder"
@@ -4527,8 +4798,18 @@ components:
           format: date-time
           type: string
           x-omitempty: true
+        person:
+          type: string
+          x-omitempty: true
         state:
           type: string
+        suspended_shares:
+          items:
+            $ref: "#/components/schemas/ShareName"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         warnings:
           items:
             $ref: "#/components/schemas/SiteWarning"
@@ -5420,6 +5701,9 @@ components:
                 - b64
               type: object
           x-omitempty: true
+        person:
+          type: string
+          x-omitempty: true
         quota:
           format: int64
           type: integer
@@ -5523,6 +5807,9 @@ components:
               required:
                 - b64
               type: object
+          x-omitempty: true
+        person:
+          type: string
           x-omitempty: true
         quota:
           format: int64
@@ -6978,7 +7265,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Create a code that pairs a phone or another browser
+      summary: Create a code that pairs a browser, or a password for an app
   /api/v1/device/rm:
     post:
       operationId: device-rm
@@ -7001,7 +7288,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Revoke a device and its links
+      summary: Revoke a device
   /api/v1/devices:
     post:
       operationId: devices
@@ -7850,6 +8137,98 @@ paths:
       security:
         - {}
       summary: Exchange a pairing code for a device's token, on the public site
+  /api/v1/people:
+    post:
+      operationId: people
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PeopleRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/People"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the people
+  /api/v1/person/add:
+    post:
+      operationId: person-add
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PersonAddRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AddedPerson"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Add a person, with a folder of their own and a code for their first device
+  /api/v1/person/rm:
+    post:
+      operationId: person-rm
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PersonRemoveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ChangedPerson"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: End a person's devices and links, and keep their folder
+  /api/v1/person/set:
+    post:
+      operationId: person-set
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PersonSetRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ChangedPerson"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Change a person's folders or their limit
   /api/v1/public/off:
     post:
       operationId: public-off

@@ -53,13 +53,13 @@ var (
 var (
 	// folder: one of the device's. count: always 1.
 	DeviceSuspended = define3("device_suspended", folder, text("share"), unworded(count), Message{
-		Text:   "the device {share:quoted} is suspended because of a recovery or a machine's removal",
+		Text:   "the device {share:quoted} is suspended because of a recovery, or the removal of a machine or device",
 		Advice: "if it should still have access, run `lockstep share set {folder} {share:plain} --resume`",
 	})
 	// folder, share: those of the first one.
 	SharesSuspended = define2("shares_suspended", folder, text("share"), Message{
-		Text:     "{count} shares are suspended because of a recovery or a machine's removal",
-		Singular: "the share of {folder} with {share:quoted} is suspended because of a recovery or a machine's removal",
+		Text:     "{count} shares are suspended because of a recovery, or the removal of a machine or device",
+		Singular: "the share of {folder} with {share:quoted} is suspended because of a recovery, or the removal of a machine or device",
 		Advice:   "check `lockstep share ls`, and resume what you still want with `lockstep share set {folder} {share:plain} --resume`",
 		SetLater: []string{"count"},
 	})

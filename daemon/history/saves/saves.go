@@ -455,7 +455,7 @@ func (f *Finder) isDevice(author id.Node) bool {
 		f.tree.Fail(err)
 		f.devices = map[id.Node]bool{}
 		for _, share := range all {
-			f.devices[share.Guest] = share.Kind == command.ShareDevice
+			f.devices[share.Guest] = share.Kind == command.ShareDevice || share.Kind == command.ShareBrowser
 		}
 	}
 	return f.devices[author]

@@ -57,7 +57,15 @@ func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.
 }
 
 func (s *Service) sharesGrantedBy(node id.Node) ([]api.ShareName, error) {
-	return cluster.ShareNames(s.opts.Machine, func(share meta.Share) bool { return share.GrantedBy(node) })
+	v := s.opts.Machine.View()
+	affected, err := v.Shares().SuspendedByRemoval(node)
+	v.Close()
+	if err != nil {
+		return nil, err
+	}
+	return cluster.ShareNames(s.opts.Machine, func(share meta.Share) bool {
+		return slices.ContainsFunc(affected, func(a meta.Share) bool { return a.ID == share.ID })
+	})
 }
 
 // findAndRemove removes the member or lost node that r names.

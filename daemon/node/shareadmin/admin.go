@@ -1,8 +1,10 @@
 // Package shareadmin implements the operations with which a folder's owner invites guests, makes logins and
-// links, pairs devices, lists them, changes their rights and revokes them.
+// links, adds people, pairs devices, lists them, changes their rights and revokes them. People reach some of these
+// operations too, for their own devices and links; see self.go.
 package shareadmin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -54,8 +56,10 @@ type Options struct {
 	Flush func(context.Context, api.Target) error
 	// MakeDirectory creates a directory and its parents as a change by this machine, which Flush then commits.
 	MakeDirectory func(context.Context, api.Target) error
-	Sites         *site.Finder
-	Revocations   *site.Revocations
+	// CreateFolder creates an empty folder that no machine syncs. directory is as in command.OptionDirectory.
+	CreateFolder func(ctx context.Context, name, directory string) (id.Folder, error)
+	Sites        *site.Finder
+	Revocations  *site.Revocations
 }
 
 // Service handles the owner's operations on shares. It is safe for concurrent use.
@@ -236,12 +240,17 @@ func (s *Service) Revoke(ctx context.Context, r api.ShareRevokeRequest) (none ap
 
 // List handles api.OpShares, except for the shares that this machine has accepted. It needs no quorum.
 func (s *Service) List(_ context.Context, r api.SharesRequest) (api.Shares, error) {
-	out := api.Shares{Guests: []api.Guest{}, Accepted: []api.SharedFolder{}}
 	if r.Folder != "" {
 		if _, err := s.opts.Folders.ByName(r.Folder); err != nil {
-			return out, err
+			return api.Shares{}, err
 		}
 	}
+	return s.list(func(share cluster.NamedShare) bool { return r.Folder == "" || share.FolderName == r.Folder })
+}
+
+// list describes the shares that are not revoked and match.
+func (s *Service) list(matches func(cluster.NamedShare) bool) (api.Shares, error) {
+	out := api.Shares{Guests: []api.Guest{}, Accepted: []api.SharedFolder{}}
 	best, served, err := s.opts.Sites.Best()
 	if err != nil {
 		return out, err
@@ -253,7 +262,7 @@ func (s *Service) List(_ context.Context, r api.SharesRequest) (api.Shares, erro
 	}
 	shares, err := s.current()
 	for _, share := range shares {
-		if r.Folder == "" || share.FolderName == r.Folder {
+		if matches(share) {
 			out.Guests = append(out.Guests, s.describe(share.FolderName, share.Share))
 		}
 	}
@@ -277,35 +286,68 @@ func (s *Service) checkLimits(action string, quota int64, expires time.Time) err
 	return nil
 }
 
-// find returns the named folder, and the folder's share with the named guest if there is one. It first catches up with
-// the leader, because another machine may just have created that share or admitted its guest.
-func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Folder, meta.Share, bool, error) {
+// named returns the named folder, and its shares that have the given name. There are two if a person and a guest have
+// the same name. It first catches up with the leader, because another machine may just have created such a share or
+// admitted its guest.
+func (s *Service) named(ctx context.Context, folderName, written string) (meta.Folder, []meta.Share, error) {
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
-		return meta.Folder{}, meta.Share{}, false, err
+		return meta.Folder{}, nil, err
 	}
 	folder, err := s.opts.Folders.ByName(folderName)
 	if err != nil {
-		return folder, meta.Share{}, false, err
+		return folder, nil, err
 	}
 	shares, err := s.current()
+	var found []meta.Share
 	for _, share := range shares {
-		if share.Folder == folder.ID && share.Name == sharename.Plain(guest) {
-			return folder, share.Share, true, nil
+		if share.Folder == folder.ID && share.Name == sharename.Plain(written) {
+			found = append(found, share.Share)
+		}
+	}
+	return folder, found, err
+}
+
+// find is like named, but returns the one share that keeps a new one from getting the name. A person does not.
+func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Folder, meta.Share, bool, error) {
+	folder, shares, err := s.named(ctx, folderName, guest)
+	for _, share := range shares {
+		if share.Kind != command.SharePerson {
+			return folder, share, true, err
 		}
 	}
 	return folder, meta.Share{}, false, err
+}
+
+// meantBy picks the share that cmd is for, among the results of named. That is the guest's, because the person has
+// commands of their own, unless cmd resumes and only the person's is suspended.
+func meantBy(cmd command.ShareCmd, shares []meta.Share) meta.Share {
+	rank := func(share meta.Share) int {
+		points := 0
+		if cmd.Resume && share.Suspended {
+			points += 2
+		}
+		if share.Kind != command.SharePerson {
+			points++
+		}
+		return points
+	}
+	return slices.MaxFunc(shares, func(a, b meta.Share) int { return rank(a) - rank(b) })
 }
 
 // change commits cmd for the share of the named folder and guest.
 func (s *Service) change(
 	ctx context.Context, action, folderName, guest string, cmd command.ShareCmd,
 ) (api.ChangedShare, error) {
-	folder, share, exists, err := s.find(ctx, folderName, guest)
+	folder, shares, err := s.named(ctx, folderName, guest)
 	if err != nil {
 		return api.ChangedShare{}, err
 	}
-	if !exists {
+	if len(shares) == 0 {
 		return api.ChangedShare{}, reason.Errorf(reason.NoSuchGuest(), "%s: %s is not shared with %q", action, folder.Name, guest)
+	}
+	share := meantBy(cmd, shares)
+	if share.IsPerson() && cmd.Op == command.ShareRevoke {
+		return api.ChangedShare{}, isOwnFolder(action, folder.Name, share)
 	}
 	if cmd.Write && share.Kind == command.ShareLink && !share.UploadOnly {
 		return api.ChangedShare{}, reason.Errorf(reason.InvalidRequest(), "%s: a link that shows files cannot change them; make an upload-only link or a login", action)
@@ -350,6 +392,12 @@ func (s *Service) WarnOfRemoval(
 		before, err := cluster.Shares(s.opts.Machine)
 		if err != nil {
 			return api.FolderRemoveResult{}, err
+		}
+		for _, share := range before {
+			// The removal would revoke the person, with all their devices and their other folders.
+			if r.Everywhere && share.IsPerson() && share.FolderName == r.Name {
+				return api.FolderRemoveResult{}, isOwnFolder("remove folder", r.Name, share.Share)
+			}
 		}
 		res, err := remove(ctx, r)
 		if err != nil || r.DryRun || !r.Everywhere {
@@ -445,6 +493,12 @@ func refusal(action string, cmd command.ShareCmd, why string) error {
 		return wrongCode()
 	case meta.ReasonTooManyLinks:
 		return reason.Errorf(reason.TooManyLinks(), "%s: this device already has %d links", action, meta.MaxDeviceLinks)
+	case meta.ReasonTooManyDevices:
+		return reason.Errorf(reason.TooManyDevices(), "%s: a person can add at most %d devices", action, meta.MaxPersonDevices)
+	case meta.ReasonMountTaken:
+		return reason.Errorf(reason.DriveExists(cmd.Mount), "%s: %s", action, why)
+	case meta.ReasonOwnFolder:
+		return reason.Errorf(reason.FolderIsOwn(), "%s: %s", action, why)
 	case meta.ReasonFixedRights:
 		return reason.Errorf(reason.DeviceRightsFixed(), "%s: %s", action, why)
 	}
@@ -462,7 +516,7 @@ func (s *Service) get(i command.ShareID) (meta.Share, error) {
 func (s *Service) describe(folder string, share meta.Share) api.Guest {
 	guest := api.Guest{
 		Folder: folder, Name: share.Name, State: api.GuestState(share.State(s.opts.Quorum.LeaderTime()).String()),
-		Accepted: !share.Guest.IsZero(), Write: share.Write, Quota: share.Quota, Used: share.Used, Expires: share.Expires,
+		Accepted: !share.IsUnclaimed(), Write: share.Write, Quota: share.Quota, Used: share.Used, Expires: share.Expires,
 		Created: share.Created, CreatedBy: s.opts.Members.NameInHistory(share.CreatedBy),
 		Kind: kinds[share.Kind], UploadOnly: share.UploadOnly, AllowHooks: share.AllowHooks,
 	}
@@ -470,8 +524,11 @@ func (s *Service) describe(folder string, share meta.Share) api.Guest {
 	if sharename.Check(share.Label) == nil {
 		guest.Label = share.Label
 	}
-	if maker, err := s.get(share.Maker); err == nil {
+	if maker, err := s.get(cmp.Or(share.AddedBy, share.Maker)); err == nil {
 		guest.Device = maker.Name
+	}
+	if person, err := s.get(share.Person); err == nil {
+		guest.Person = person.Name
 	}
 	if share.Kind == command.ShareLink || share.Root != entry.Root {
 		s.describeRoot(&guest, share)

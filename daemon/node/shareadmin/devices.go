@@ -1,6 +1,7 @@
 package shareadmin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"slices"
@@ -23,7 +24,27 @@ func (s *Service) AddDevice(ctx context.Context, r api.DeviceAddRequest) (none a
 	if s.opts.Proposer.Level() < level.Devices {
 		return none, reason.Errorf(reason.UpgradeUnfinished(), "%s: the upgrade of your machines is not finished", action)
 	}
-	earlier, exists, err := s.findDevice(ctx, r.Name)
+	switch {
+	case r.Person == "" && r.App:
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: an app needs a person, whose folders it gets", action)
+	case r.Person == "":
+		return s.addWithFolders(ctx, action, r)
+	case len(r.Folders) > 0:
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: a person's device has that person's folders, so name none", action)
+	}
+	person, err := s.findPerson(ctx, action, r.Person)
+	if err != nil {
+		return none, err
+	}
+	return s.addToPerson(ctx, person, command.ShareID{}, r)
+}
+
+// addWithFolders implements AddDevice for a browser that belongs to no person.
+func (s *Service) addWithFolders(ctx context.Context, action string, r api.DeviceAddRequest) (none api.Pairing, _ error) {
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil { // Another machine may just have paired it.
+		return none, err
+	}
+	earlier, exists, err := s.deviceCalled(sharename.Plain(r.Name))
 	if err != nil {
 		return none, err
 	}
@@ -43,25 +64,107 @@ func (s *Service) AddDevice(ctx context.Context, r api.DeviceAddRequest) (none a
 		return none, err
 	}
 	if exists {
-		if _, err := s.commit(ctx, action, command.ShareCmd{Op: command.DeviceRevoke, ID: earlier.id}); err != nil {
+		if _, err := s.commit(ctx, action, earlier.revocation()); err != nil {
 			return none, err
 		}
 	}
-	if _, err := s.commit(ctx, action, cmd); err != nil {
-		return none, err
-	}
-	added, _, err := s.deviceCalled(cmd.Name)
+	pairing, err := s.commitDevice(ctx, action, at, cmd)
 	if err != nil {
 		return none, err
 	}
+	pairing.Code = code
+	pairing.URL = pairingURL(at, code)
+	return pairing, nil
+}
+
+func pairingURL(at site.Site, code string) string { return at.URL + "/#pair=" + code }
+
+// addToPerson implements AddDevice for a person. by is as in command.ShareCmd. The caller has caught up with the leader.
+func (s *Service) addToPerson(
+	ctx context.Context, person meta.Share, by command.ShareID, r api.DeviceAddRequest,
+) (none api.Pairing, _ error) {
+	const action = "add device"
+	at, err := s.pairingSite(action)
+	if err != nil {
+		return none, err
+	}
+	if r.DryRun {
+		return api.Pairing{Serving: at.Describe()}, nil
+	}
+	cmd := command.ShareCmd{Op: command.PersonAddDevice, Person: person.ID, By: by, Label: strings.TrimSpace(r.Name)}
+	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
+	if err := sharename.Check(r.Name); err != nil {
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: invalid %w", action, err)
+	}
+	cmd.Name = deviceName(person, r.Name)
+	if err := s.freeDeviceName(ctx, action, cmd); err != nil {
+		return none, err
+	}
+
+	secret := newCode()
+	cmd.Kind = command.ShareBrowser
+	cmd.Invitation = hashCode(secret)
+	if r.App {
+		secret = randomText()
+		cmd.Kind = command.ShareApp
+		cmd.Invitation = id.Sum([]byte(secret))
+	}
+	pairing, err := s.commitDevice(ctx, action, at, cmd)
+	if err != nil {
+		return none, err
+	}
+	if r.App {
+		pairing.URL = at.URL + "/dav/"
+		pairing.User = person.Name
+		pairing.Password = secret
+		return pairing, nil
+	}
+	pairing.Code = secret
+	pairing.URL = pairingURL(at, secret)
+	return pairing, nil
+}
+
+// deviceName returns the plain name of a person's device, such as "sam.phone". History shows it as the author.
+func deviceName(person meta.Share, written string) string {
+	prefix := person.Name + "."
+	name := prefix + strings.TrimPrefix(sharename.Plain(written), prefix)
+	return name[:min(len(name), id.MaxName)]
+}
+
+// freeDeviceName revokes the device that has the name of the one which cmd adds, if its code was never used.
+func (s *Service) freeDeviceName(ctx context.Context, action string, cmd command.ShareCmd) error {
+	earlier, exists, err := s.deviceCalled(cmd.Name)
+	if err != nil || !exists {
+		return err
+	}
+	if earlier.PairBy.IsZero() || earlier.share.Person != cmd.Person {
+		return reason.Errorf(reason.PersonHasDevice(earlier.Name), "%s: there is already a device called %s", action, earlier.Name)
+	}
+	revocation := earlier.revocation()
+	revocation.By = cmd.By
+	_, err = s.commit(ctx, action, revocation)
+	return err
+}
+
+// commitDevice commits a command that adds a device, and waits briefly until the site knows of it. The result lacks
+// the secret and the URL.
+func (s *Service) commitDevice(ctx context.Context, action string, at site.Site, cmd command.ShareCmd) (api.Pairing, error) {
+	if _, err := s.commit(ctx, action, cmd); err != nil {
+		return api.Pairing{}, err
+	}
+	added, _, err := s.deviceCalled(cmd.Name)
+	if err != nil {
+		return api.Pairing{}, err
+	}
 	var folders []meta.Folder
 	for _, granted := range added.Folders {
-		if folder, err := s.opts.Folders.ByName(granted.Name); err == nil {
+		folder, err := s.opts.Folders.ByName(granted.Name)
+		// Leave out an own folder. The server keeps it, but may not have begun yet if the person is new.
+		if err == nil && folder.Person() == "" {
 			folders = append(folders, folder)
 		}
 	}
-	serving := s.opts.Sites.AwaitFolders(ctx, at, folders)
-	return api.Pairing{Device: added.Device, Serving: serving, Code: code, URL: at.URL + "/#pair=" + code}, nil
+	return api.Pairing{Device: added.Device, Serving: s.opts.Sites.AwaitFolders(ctx, at, folders)}, nil
 }
 
 // pairingSite returns the site (a machine that serves browsers) at which a new device should pair. The site must have
@@ -131,11 +234,7 @@ func (s *Service) Pair(ctx context.Context, code string) (secret, name string, _
 func (s *Service) waitingFor(code id.Digest) (meta.Share, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	first, _, err := v.Shares().OfSecret(command.ShareDevice, code)
-	if err != nil {
-		return meta.Share{}, err
-	}
-	shares, err := v.Shares().OfDevice(first.Device)
+	shares, err := v.Shares().OfCode(code)
 	if err != nil {
 		return meta.Share{}, err
 	}
@@ -151,38 +250,101 @@ func wrongCode() error {
 	return reason.Errorf(reason.WrongPairingCode(), "that code is wrong, has been used, or has expired")
 }
 
-// DeviceLink makes a link at the request of a paired device. maker is the device's share of the folder in r.Target.
-// The request is not trusted. r.Name becomes only the link's label, and the link's real name is generated. Uploads
-// through a link appear in history under the link's name, so a device could otherwise pose as someone else.
-func (s *Service) DeviceLink(ctx context.Context, maker meta.Share, r api.ShareLinkRequest) (api.ShareLink, error) {
-	// Check the folder before resolving any path. The state machine would refuse a link to another folder too, but an
-	// earlier error could already have told the device which paths exist in that folder.
-	folder, err := s.opts.Folders.ByName(r.Target.Folder)
-	isPlain := r.Target == api.Target{Folder: r.Target.Folder, Rel: r.Target.Rel}
-	if err != nil || !isPlain || folder.ID != maker.Folder {
-		return api.ShareLink{}, reason.Errorf(reason.InvalidRequest(), "make link: this device has no such folder")
-	}
-	if r.UploadOnly && !maker.Write {
-		return api.ShareLink{}, reason.Errorf(reason.InvalidRequest(), "make link: this device can only read that folder")
-	}
-	return s.link(ctx, r, maker.ID)
-}
-
 // RemoveDevice handles api.OpDeviceRemove.
 func (s *Service) RemoveDevice(ctx context.Context, r api.DeviceRemoveRequest) (api.RemovedDevice, error) {
 	const action = "remove device"
-	found, exists, err := s.findDevice(ctx, r.Name)
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil { // Another machine may just have added it.
+		return api.RemovedDevice{}, err
+	}
+	name, err := s.fullDeviceName(ctx, action, r)
 	if err != nil {
 		return api.RemovedDevice{}, err
 	}
-	if !exists {
-		return api.RemovedDevice{}, reason.Errorf(reason.NoSuchDevice(), "%s: no device is called %q", action, r.Name)
+	return s.removeDevice(ctx, name, r.Lost, meta.Share{})
+}
+
+// fullDeviceName returns the plain name of the device that r means, which need not exist.
+func (s *Service) fullDeviceName(ctx context.Context, action string, r api.DeviceRemoveRequest) (string, error) {
+	if r.Person != "" {
+		person, err := s.findPerson(ctx, action, r.Person)
+		return deviceName(person, r.Name), err
 	}
-	if _, err := s.commit(ctx, action, command.ShareCmd{Op: command.DeviceRevoke, ID: found.id}); err != nil {
-		return api.RemovedDevice{}, err
+	devices, err := s.devices()
+	if err != nil {
+		return "", err
+	}
+	plain := sharename.Plain(r.Name)
+	var candidates []string
+	for _, d := range devices {
+		if d.Name == plain {
+			return plain, nil
+		}
+		if d.Person != "" && d.Name == d.Person+"."+plain {
+			candidates = append(candidates, d.Name)
+		}
+	}
+	switch len(candidates) {
+	case 0:
+		return plain, nil
+	case 1:
+		return candidates[0], nil
+	}
+	return "", reason.Errorf(reason.InvalidRequest(), "%s: several people have a device called %s; name one of %s",
+		action, plain, strings.Join(candidates, ", "))
+}
+
+// removeDevice revokes the device with the given plain name. by is the person's device that asks for it, or zero for
+// a member's user.
+func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by meta.Share) (none api.RemovedDevice, _ error) {
+	const action = "remove device"
+	before, err := s.all()
+	if err != nil {
+		return none, err
+	}
+	found, exists, err := s.deviceCalled(name)
+	if err != nil {
+		return none, err
+	}
+	isAllowed := func(share meta.Share) bool { return !by.IsPersonal() || share.Person == by.Person }
+	var revocations []command.ShareCmd
+	if lost {
+		// Report every device that has had the name. A thief may have revoked the stolen one, and given its name to
+		// a decoy.
+		for _, share := range before {
+			if share.Kind.IsCredential() && share.Name == name && share.ID != found.id && isAllowed(share) {
+				revocations = append(revocations, command.ShareCmd{Op: command.ShareRevoke, ID: share.ID})
+			}
+		}
+	}
+	if exists && isAllowed(found.share) {
+		revocations = append(revocations, found.revocation()) // Last, because it may be the device that is asking.
+	} else {
+		found = device{Device: api.Device{Name: name, Folders: []api.DeviceFolder{}}}
+	}
+	if len(revocations) == 0 {
+		return none, reason.Errorf(reason.NoSuchDevice(), "%s: no device is called %q", action, name)
+	}
+	var revoked meta.Share
+	for _, cmd := range revocations {
+		cmd.By = by.ID
+		cmd.Lost = lost && cmd.Op == command.ShareRevoke // The links of a device without a person end with it.
+		if revoked, err = s.commit(ctx, action, cmd); err != nil {
+			return none, err
+		}
 	}
 	found.State = api.GuestRevoked
-	return api.RemovedDevice{Device: found.Device, Warnings: s.opts.Revocations.Await(ctx, found.share)}, nil
+	result := api.RemovedDevice{Device: found.Device, Warnings: s.opts.Revocations.Await(ctx, revoked)}
+	result.Suspended, err = cluster.ShareNames(s.opts.Machine, func(share meta.Share) bool {
+		return lost && share.Suspended && share.SuspendedFor == name && isAllowed(share)
+	})
+	return result, err
+}
+
+// all returns the records of all shares, including revoked ones.
+func (s *Service) all() ([]meta.Share, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	return v.Shares().All()
 }
 
 // Devices handles api.OpDevices. It needs no quorum.
@@ -192,26 +354,25 @@ func (s *Service) Devices(context.Context, api.DevicesRequest) (api.Devices, err
 	for _, d := range devices {
 		out.Devices = append(out.Devices, d.Device)
 	}
-	slices.SortFunc(out.Devices, func(a, b api.Device) int { return strings.Compare(a.Name, b.Name) })
 	return out, err
 }
 
 type device struct {
 	api.Device
 	id command.ShareID
-	// share is one of the device's shares.
+	// share is the record of a person's device, or one of the shares of any other.
 	share meta.Share
 }
 
-// findDevice returns the device with the given name, as the user has written it. It first catches up with the leader,
-// because another machine may just have added or paired the device.
-func (s *Service) findDevice(ctx context.Context, written string) (device, bool, error) {
-	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
-		return device{}, false, err
+// revocation returns the command that revokes d.
+func (d device) revocation() command.ShareCmd {
+	if d.share.IsPersonal() {
+		return command.ShareCmd{Op: command.ShareRevoke, ID: d.id}
 	}
-	return s.deviceCalled(sharename.Plain(written))
+	return command.ShareCmd{Op: command.DeviceRevoke, ID: d.id}
 }
 
+// deviceCalled returns the device with the given plain name, unless it is revoked.
 func (s *Service) deviceCalled(name string) (device, bool, error) {
 	devices, err := s.devices()
 	for _, d := range devices {
@@ -222,26 +383,37 @@ func (s *Service) deviceCalled(name string) (device, bool, error) {
 	return device{}, false, err
 }
 
-// devices returns the devices that are not revoked, in no order.
+// devices returns the devices that are not revoked, sorted by name.
 func (s *Service) devices() ([]device, error) {
 	shares, err := s.current()
 	links := make(map[command.ShareID]int)
-	byDevice := make(map[command.ShareID][]cluster.NamedShare)
+	records := make(map[command.ShareID][]cluster.NamedShare) // by device
+	folders := make(map[command.ShareID][]api.DeviceFolder)   // by person, or by device if it has none
 	for _, share := range shares {
-		links[share.Maker]++
-		if share.Kind == command.ShareDevice {
-			byDevice[share.Device] = append(byDevice[share.Device], share)
+		folder := api.DeviceFolder{Name: share.FolderName, Write: share.Write}
+		switch {
+		case share.Kind == command.ShareLink:
+			links[cmp.Or(share.AddedBy, share.Maker)]++
+		case share.Kind == command.ShareDevice:
+			records[share.Device] = append(records[share.Device], share)
+			folders[share.Device] = append(folders[share.Device], folder)
+		case share.Kind.IsCredential():
+			records[share.ID] = append(records[share.ID], share)
+		case share.IsPerson():
+			folders[share.Person] = slices.Insert(folders[share.Person], 0, folder)
+		case share.Kind == command.SharePerson:
+			folders[share.Person] = append(folders[share.Person], folder)
 		}
 	}
 	var out []device
-	for deviceID, own := range byDevice {
+	for deviceID, own := range records {
 		first := s.describe(own[0].FolderName, own[0].Share)
 		d := api.Device{
 			Name: first.Name, Label: first.Label, State: first.State, PairBy: first.AcceptBy,
-			Created: first.Created, CreatedBy: first.CreatedBy,
+			Created: first.Created, CreatedBy: first.CreatedBy, Person: first.Person, AddedBy: first.Device,
+			App: own[0].Kind == command.ShareApp, Folders: folders[cmp.Or(own[0].Person, deviceID)],
 		}
 		for _, share := range own {
-			d.Folders = append(d.Folders, api.DeviceFolder{Name: share.FolderName, Write: share.Write})
 			d.Links += links[share.ID]
 			if last, _ := s.opts.Host.LastContact(share.ID); last.After(d.LastContact) {
 				d.LastContact = last
@@ -249,5 +421,6 @@ func (s *Service) devices() ([]device, error) {
 		}
 		out = append(out, device{Device: d, id: deviceID, share: own[0].Share})
 	}
+	slices.SortFunc(out, func(a, b device) int { return strings.Compare(a.Name, b.Name) })
 	return out, err
 }

@@ -26,6 +26,7 @@ const linkNameLength = 6
 var kinds = map[command.ShareKind]api.ShareKind{
 	command.ShareWithGuest: api.ShareKindGuest, command.ShareLogin: api.ShareKindLogin,
 	command.ShareLink: api.ShareKindLink, command.ShareDevice: api.ShareKindDevice,
+	command.SharePerson: api.ShareKindPerson, command.ShareBrowser: api.ShareKindDevice, command.ShareApp: api.ShareKindDevice,
 }
 
 // randomText returns 26 characters of lower-case base32, which have 130 random bits.
@@ -160,11 +161,12 @@ func (s *Service) ensureInbox(ctx context.Context, target api.Target) error {
 
 // Link handles api.OpShareLink.
 func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLink, error) {
-	return s.link(ctx, r, command.ShareID{})
+	return s.link(ctx, r, command.ShareID{}, command.ShareID{})
 }
 
-// link makes a link. maker is zero if the owner is asking, and otherwise is the share of the device that is asking.
-func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker command.ShareID) (api.ShareLink, error) {
+// link makes a link. maker is zero if the owner is asking, and otherwise is the share of the device or person that is
+// asking. by is as in command.ShareCmd.
+func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker, by command.ShareID) (api.ShareLink, error) {
 	const action = "make link"
 	var none api.ShareLink
 	if err := checkLinkRequest(action, r); err != nil {
@@ -203,6 +205,7 @@ func (s *Service) link(ctx context.Context, r api.ShareLinkRequest, maker comman
 	}
 	cmd := s.linkCommand(r, root, revision)
 	cmd.Maker = maker
+	cmd.By = by
 	if cmd.Name, cmd.Label, err = s.linkNames(action, r.Name, maker); err != nil {
 		return none, err
 	}

@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // ArchiveMissed handles api.OpArchiveMissed: a command has asked for a backup file, which Lockstep no longer writes.
@@ -17,20 +15,10 @@ func (s *Service) ArchiveMissed(_ context.Context, none struct{}) (struct{}, err
 	defer v.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !hasBackup(v) && !slices.ContainsFunc(s.state.Alerts, alert.awaitsBackup) {
+	if !v.HasBackup() && !slices.ContainsFunc(s.state.Alerts, alert.awaitsBackup) {
 		s.add(alert{Cause: *reason.ArchivesEnded(), Urgent: true})
 	}
 	return none, nil
 }
 
 func (a alert) awaitsBackup() bool { return a.Cause.Code == reason.ArchivesEnded.Code() }
-
-// hasBackup reports whether any folder is stored in a backup. It ignores errors from the database, which are reported
-// elsewhere.
-func hasBackup(v *meta.View) bool {
-	folders, _ := v.Folders()
-	return slices.ContainsFunc(folders, func(f meta.Folder) bool {
-		r, err := v.Keepers(f.ID).Replication()
-		return err == nil && slices.ContainsFunc(r.Records(), command.Keeper.IsBackup)
-	})
-}

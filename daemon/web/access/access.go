@@ -21,7 +21,7 @@ import (
 // listPage is how many entries List examines in one view.
 const listPage = 1024
 
-// Access is an admitted login or link, or one folder of a device. Paths are relative to its root, which is "" and
+// Access is an admitted login or link, or one folder of a device or a person. Paths are relative to its root, which is "" and
 // may be a file. What it may not see does not exist for it. Every call fails with ErrEnded once the share has ended.
 // It is safe for concurrent use.
 type Access struct {
@@ -121,7 +121,7 @@ func (a *Access) look(fn func(*sight) error) error {
 }
 
 func (a *Access) lookIn(v *meta.View, fn func(*sight) error) error {
-	share, err := a.shares.active(v, a.share.ID)
+	share, err := a.shares.activeFor(v, a.share.ID, a.share.Guest)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -28,7 +29,7 @@ const beginTimeout = time.Minute
 // the new revision, if there is one. c.Folder is ignored, and c.Base must be from this package. data is only for
 // api.DriveSave. An upload-only login can make a directory that exists, and then sees it.
 func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) (api.DriveEntry, error) {
-	if a.share.Kind != command.ShareLogin && a.share.Kind != command.ShareDevice {
+	if a.share.Kind != command.ShareLogin && !a.share.Kind.SeesHistory() {
 		return api.DriveEntry{}, errForbidden
 	}
 	var existing *api.DriveEntry
@@ -46,6 +47,9 @@ func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 		return *existing, nil
 	}
 	saved, err := a.commit(ctx, c, data)
+	if errors.Is(err, ErrOverQuota) && a.share.Kind == command.SharePerson { // A person has a limit, but no quota.
+		return api.DriveEntry{}, errors.Join(errFolderFull, err)
+	}
 	mayHaveRaced := a.share.UploadOnly && c.Action == api.DriveMakeDirectory && codeOf(err) == reason.DriveExists.Code()
 	if mayHaveRaced {
 		err = a.look(func(s *sight) (err error) {
@@ -142,6 +146,7 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	err = a.look(func(s *sight) error {
 		to.share = s.share
 		to.root = s.tree.Path(s.root.ID)
+		to.room = s.roomFor(id.Path(c.Path))
 		return nil
 	})
 	if err != nil {
@@ -264,6 +269,8 @@ type committer struct {
 	// root is the path of the share's root at the start.
 	root id.Path
 	base *api.DriveEntry // may be nil
+	// room is the result of roomFor at the start.
+	room int64
 }
 
 // begin waits until the share may start a save.
@@ -306,11 +313,24 @@ func (c *committer) checkInPlace(s *sight) error {
 }
 
 // Room implements drive.Committer.
-func (c *committer) Room() int64 {
-	if c.share.Quota == 0 {
+func (c *committer) Room() int64 { return c.room }
+
+// roomFor returns the size in bytes of the largest file that the share may save at p, or -1 if there is no limit.
+func (s *sight) roomFor(p id.Path) int64 {
+	room, isLimited, err := s.view.Shares().RoomInFolder(s.share)
+	s.tree.Fail(err)
+	if !isLimited {
+		room = math.MaxInt64
+	} else if replaced, err := s.find(p); err == nil {
+		room += min(replaced.Size, math.MaxInt64-room)
+	}
+	if s.share.Quota != 0 {
+		return min(room, max(0, s.share.Quota-s.share.Used-meta.GuestChangeOverhead))
+	}
+	if !isLimited {
 		return -1
 	}
-	return max(0, c.share.Quota-c.share.Used-meta.GuestChangeOverhead)
+	return room
 }
 
 // Allow implements drive.Committer.

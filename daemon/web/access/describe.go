@@ -11,7 +11,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -104,7 +103,7 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 
 // problems returns those that history shows, whether or not this machine syncs the folder.
 func (s *sight) problems() []Problem {
-	if s.share.Kind != command.ShareDevice {
+	if !s.share.Kind.SeesHistory() {
 		return nil
 	}
 	conflicts, err := s.view.In(s.share.Folder).OpenConflicts()

@@ -62,9 +62,14 @@ var (
 func forbidden(text string) error { return &publicError{http.StatusForbidden, text} }
 
 var (
-	errNoLink       = &publicError{http.StatusNotFound, "This device has no such link."}
-	errLinksTooFast = &publicError{http.StatusTooManyRequests, "This device has made many links. Try again later."}
+	errNoLink         = &publicError{http.StatusNotFound, "This device has no such link."}
+	errLinksTooFast   = &publicError{http.StatusTooManyRequests, "This device has made many links. Try again later."}
+	errDevicesTooFast = &publicError{http.StatusTooManyRequests, "You have added many devices. Try again later."}
+	errFolderFull     = &publicError{
+		http.StatusInsufficientStorage, "Your folder is full. Delete some files, or ask whoever runs your server for more room.",
+	}
 	errNoFolder     = &publicError{http.StatusNotFound, "There is no such folder."}
+	errDeviceName   = &publicError{http.StatusConflict, "This name is in use. Choose another."}
 	errInvalid      = &publicError{http.StatusBadRequest, "The request is not valid."}
 	errTooLong      = &publicError{http.StatusBadRequest, "This path is too long."}
 	errNotInHistory = &publicError{http.StatusNotFound, "History does not have this version, or no longer does."}
@@ -116,6 +121,10 @@ var sessionErrors = map[reason.Code]*publicError{
 	reason.RollbackNotSent.Code():       {http.StatusConflict, "This version became a conflict copy. Open that instead."},
 	reason.NoUploadDirectory.Code():     driveErrors[reason.DriveNotFound.Code()],
 	reason.TooManyLinks.Code():          {http.StatusForbidden, "This device has too many links. Revoke one first."},
+	reason.TooManyDevices.Code():        {http.StatusForbidden, "You have too many devices. Remove one first."},
+	reason.PersonHasDevice.Code():       errDeviceName,
+	reason.GuestNameTaken.Code():        errDeviceName,
+	reason.NoSuchDevice.Code():          {http.StatusNotFound, "You have no such device."},
 	reason.UndoTooLarge.Code(): {
 		http.StatusForbidden, "This is too much to restore at once from here. Do it in parts, or on a computer.",
 	},

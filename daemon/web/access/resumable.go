@@ -46,7 +46,13 @@ func (a *Access) Quota() (quota resumable.Quota, err error) {
 		}
 		room := s.share.Quota - s.share.Used - a.memory.arriving.Load() - meta.GuestChangeOverhead
 		quota = resumable.Quota{Share: accountOf(s.share), IsLimited: s.share.Quota != 0, Room: room}
-		return nil
+		inFolder, isLimited, err := s.view.Shares().RoomInFolder(s.share)
+		isTighter := !quota.IsLimited || inFolder < quota.Room
+		if isLimited && isTighter {
+			quota.IsLimited = true
+			quota.Room = inFolder
+		}
+		return err
 	})
 	return quota, err
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -20,6 +21,8 @@ type Session struct {
 	kind   command.ShareKind
 	// id is that of a login's share, or of a device.
 	id command.ShareID
+	// credential is the record of a person's device as it was at admission. It is zero for any other session.
+	credential meta.Share
 }
 
 // SignIn returns the bearer token for a login. It fails like Login.
@@ -48,7 +51,7 @@ func (s *Shares) Pair(ctx context.Context, code string) (token, name string, _ e
 func (s *Shares) Session(bearer string) (*Session, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	for _, kind := range []command.ShareKind{command.ShareDevice, command.ShareLogin} {
+	for _, kind := range []command.ShareKind{command.ShareBrowser, command.ShareDevice, command.ShareLogin} {
 		share, ok, err := v.Shares().OfSecret(kind, id.Sum([]byte(bearer)))
 		if err != nil {
 			return nil, err
@@ -85,11 +88,17 @@ func (s *Shares) sessionOf(v *meta.View, share meta.Share) (*Session, error) {
 		session.id = share.ID
 	case share.Kind == command.ShareDevice && !share.Guest.IsZero():
 		session.id = share.Device
+	case share.Kind == command.ShareBrowser && !share.Guest.IsZero():
+		session.id = share.ID
+		session.credential = share
 	default:
 		return nil, ErrDenied
 	}
 	if _, err := session.grants(v); err != nil {
 		return nil, err
+	}
+	if session.isPersonal() {
+		s.touch(share)
 	}
 	return session, nil
 }
@@ -111,7 +120,9 @@ func (s *Session) HasEnded() bool {
 // HasHistory reports whether the session offers the operations that read history.
 func (s *Session) HasHistory() bool { return s.isDevice() }
 
-func (s *Session) isDevice() bool { return s.kind == command.ShareDevice }
+func (s *Session) isDevice() bool { return s.kind != command.ShareLogin }
+
+func (s *Session) isPersonal() bool { return s.credential.IsPersonal() }
 
 // grant is an active share with the name of its folder.
 type grant struct {
@@ -121,15 +132,13 @@ type grant struct {
 
 // grants returns the session's active shares. It fails if there is none.
 func (s *Session) grants(v *meta.View) (active []grant, err error) {
-	all := []meta.Share{{ID: s.id}}
-	if s.isDevice() {
-		if all, err = v.Shares().OfDevice(s.id); err != nil {
-			return nil, err
-		}
+	all, err := s.candidates(v)
+	if err != nil {
+		return nil, err
 	}
 	whyNone := ErrEnded
 	for _, candidate := range all {
-		share, err := s.shares.active(v, candidate.ID)
+		share, err := s.shares.activeFor(v, candidate.ID, cmp.Or(s.credential.Guest, candidate.Guest))
 		if errors.Is(err, ErrSuspended) {
 			whyNone = ErrSuspended
 		}
@@ -150,6 +159,21 @@ func (s *Session) grants(v *meta.View) (active []grant, err error) {
 		return nil, whyNone
 	}
 	return active, nil
+}
+
+// candidates returns the shares that the session may have, in any state. It fails if a person's device is not active.
+func (s *Session) candidates(v *meta.View) ([]meta.Share, error) {
+	switch {
+	case s.isPersonal():
+		if _, err := s.shares.active(v, s.id); err != nil {
+			return nil, err
+		}
+		return v.Shares().FoldersOf(s.credential.Person)
+	case s.isDevice():
+		return v.Shares().OfDevice(s.id)
+	}
+	login, _, err := v.Shares().Get(s.id)
+	return []meta.Share{login}, err
 }
 
 // Access returns the session's access to the folder with a name. It fails in the same way whether or not another
@@ -238,6 +262,14 @@ func (s *Session) operations() api.Handlers {
 	api.OpShareLink.Handle(h, links.add)
 	api.OpShares.Handle(h, links.list)
 	api.OpShareRemove.Handle(h, links.remove)
+	if s.kind != command.ShareBrowser {
+		return h
+	}
+	devices := deviceOperations{session: s, admin: s.shares.handlers.Admin}
+	api.OpDevices.Handle(h, devices.list)
+	api.OpDeviceAdd.Handle(h, devices.add)
+	api.OpDeviceRemove.Handle(h, devices.remove)
+	api.OpShareSet.Handle(h, links.resume)
 	return h
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/drive"
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -131,7 +130,7 @@ func (s *sight) findReadable(named api.DriveEntry) (api.DriveEntry, error) {
 		return api.DriveEntry{}, errNoDownload
 	}
 	x, ok := s.findVersion(named)
-	if ok && s.share.Kind != command.ShareDevice {
+	if ok && !s.share.Kind.SeesHistory() {
 		now := s.current(x.ID)
 		ok = s.sees(now) && now.SameContent(x.Entry)
 	}

@@ -188,7 +188,7 @@ func rewindAs[Result any](ctx context.Context, a *Access, fn func(*rewind.Servic
 
 // restore commits changes whose content comes from history.
 func (a *Access) restore(ctx context.Context, changes []entry.Change) (id.Revision, error) {
-	to := &committer{access: a, share: a.share}
+	to := &committer{access: a, share: a.share, room: -1}
 	if err := a.look(func(s *sight) error { return s.checkPlan(changes) }); err != nil {
 		return 0, err
 	}

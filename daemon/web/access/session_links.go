@@ -2,23 +2,27 @@ package access
 
 import (
 	"context"
-	"encoding/hex"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-// Admin pairs devices and manages links. It is implemented by *shareadmin.Service.
+// Admin manages devices and links. It is implemented by *shareadmin.Service.
 type Admin interface {
 	Pair(ctx context.Context, code string) (secret, name string, err error)
-	DeviceLink(ctx context.Context, maker meta.Share, r api.ShareLinkRequest) (api.ShareLink, error)
-	List(context.Context, api.SharesRequest) (api.Shares, error)
-	Revoke(context.Context, api.ShareRevokeRequest) (api.ShareRevokeResult, error)
+	DeviceLink(ctx context.Context, maker, by meta.Share, r api.ShareLinkRequest) (api.ShareLink, error)
+	LinksOf(makers []command.ShareID) (api.Shares, error)
+	ChangeOwn(ctx context.Context, by meta.Share, cmd command.ShareCmd) ([]api.SiteWarning, error)
+	OwnDevices(by meta.Share) (api.Devices, error)
+	AddOwnDevice(ctx context.Context, by meta.Share, r api.DeviceAddRequest) (api.Pairing, error)
+	RemoveOwnDevice(ctx context.Context, by meta.Share, r api.DeviceRemoveRequest) (api.RemovedDevice, error)
+	RenameMount(ctx context.Context, by meta.Share, share command.ShareID, name string) error
 }
 
-// linkOperations has a device's handlers for its own links. It learns nothing of other shares.
+// linkOperations has a device's handlers for its own links, or its person's. It learns nothing of other shares.
 type linkOperations struct {
 	session *Session
 	admin   func() Admin
@@ -35,7 +39,7 @@ func (o linkOperations) add(ctx context.Context, r api.ShareLinkRequest) (api.Sh
 	if !a.memory.newLinks.Allow() {
 		return api.ShareLink{}, errLinksTooFast
 	}
-	link, err := o.admin().DeviceLink(ctx, a.share, api.ShareLinkRequest{
+	link, err := o.admin().DeviceLink(ctx, a.share, o.session.credential, api.ShareLinkRequest{
 		Target: target, Rev: r.Rev, Name: r.Name, Expires: r.Expires, NeverExpires: r.NeverExpires,
 		UploadOnly: r.UploadOnly, Quota: r.Quota, NoQuota: r.NoQuota,
 	})
@@ -59,25 +63,20 @@ func withoutAdvice(serving api.Serving) api.Serving {
 	return out
 }
 
-func (o linkOperations) list(ctx context.Context, r api.SharesRequest) (api.Shares, error) {
+func (o linkOperations) list(_ context.Context, r api.SharesRequest) (api.Shares, error) {
 	selected, err := o.session.selectFolders(r.Folder)
 	if err != nil {
 		return api.Shares{}, err
 	}
-	all, err := o.admin().List(ctx, api.SharesRequest{})
+	var makers []command.ShareID
+	for _, a := range selected {
+		makers = append(makers, a.share.ID)
+	}
+	own, err := o.admin().LinksOf(makers)
 	if err != nil {
 		return api.Shares{}, err
 	}
-	own := api.Shares{Guests: []api.Guest{}, Accepted: []api.SharedFolder{}, Serving: withoutAdvice(all.Serving)}
-	for _, link := range all.Guests {
-		hasMade := func(a *Access) bool { return link.Folder == a.folder && link.Device == a.share.Name }
-		if slices.ContainsFunc(selected, hasMade) {
-			own.Guests = append(own.Guests, link)
-		}
-	}
-	if err := checkAll(selected); err != nil { // Another device can take the name of one that is revoked.
-		return api.Shares{}, err
-	}
+	own.Serving = withoutAdvice(own.Serving)
 	return own, nil
 }
 
@@ -86,24 +85,68 @@ func (o linkOperations) remove(ctx context.Context, r api.ShareRemoveRequest) (a
 	if err != nil {
 		return api.ChangedShare{}, err
 	}
+	link, err := a.findShare(r.Name, func(link meta.Share) bool { return link.Maker == a.share.ID })
+	if err != nil {
+		return api.ChangedShare{}, err
+	}
+	warnings, err := o.admin().ChangeOwn(ctx, o.session.credential, command.ShareCmd{Op: command.ShareRevoke, ID: link.ID})
+	if err != nil {
+		return api.ChangedShare{}, err
+	}
+	revoked := api.Guest{Folder: a.folder, Name: r.Name, Kind: api.ShareKindLink, State: api.GuestRevoked}
+	return api.ChangedShare{Guest: revoked, Warnings: withoutHints(warnings)}, nil
+}
+
+// resume ends the suspension of one of a person's links or devices. A device's record is in the own folder. The person
+// gains nothing by this that they could not get with a new link or device.
+func (o linkOperations) resume(ctx context.Context, r api.ShareSetRequest) (api.ChangedShare, error) {
+	if r != (api.ShareSetRequest{Folder: r.Folder, Name: r.Name, Resume: true}) {
+		return api.ChangedShare{}, ErrNotOffered
+	}
+	a, err := o.session.Access(r.Folder)
+	if err != nil {
+		return api.ChangedShare{}, err
+	}
+	share, err := a.findShare(r.Name, func(share meta.Share) bool {
+		return share.Person == a.share.Person && share.Kind != command.SharePerson
+	})
+	if err != nil {
+		return api.ChangedShare{}, err
+	}
+	if share.Suspended { // Otherwise a device could fill the log with commands that change nothing.
+		cmd := command.ShareCmd{Op: command.ShareSet, ID: share.ID, Resume: true}
+		if _, err := o.admin().ChangeOwn(ctx, o.session.credential, cmd); err != nil {
+			return api.ChangedShare{}, err
+		}
+	}
+	resumed := api.Guest{Folder: a.folder, Name: r.Name, Kind: api.ShareKindLink, State: api.GuestActive}
+	if share.Kind.IsCredential() {
+		resumed.Kind = api.ShareKindDevice
+	}
+	return api.ChangedShare{Guest: resumed}, nil
+}
+
+// findShare returns the share of a's folder that has the given name, is not revoked, and satisfies isOwn.
+func (a *Access) findShare(name string, isOwn func(meta.Share) bool) (meta.Share, error) {
 	var all []meta.Share
-	err = a.look(func(s *sight) (err error) {
+	err := a.look(func(s *sight) (err error) {
 		all, err = s.view.Shares().All()
 		return err
 	})
 	if err != nil {
-		return api.ChangedShare{}, err
+		return meta.Share{}, err
 	}
-	i := slices.IndexFunc(all, func(link meta.Share) bool {
-		return link.Maker == a.share.ID && link.Name == r.Name && !link.Revoked
+	now := a.shares.opts.Now()
+	i := slices.IndexFunc(all, func(share meta.Share) bool {
+		return share.Folder == a.share.Folder && share.Name == name && share.State(now) != meta.ShareRevoked && isOwn(share)
 	})
 	if i < 0 {
-		return api.ChangedShare{}, errNoLink
+		return meta.Share{}, errNoLink
 	}
-	revoked, err := o.admin().Revoke(ctx, api.ShareRevokeRequest{ID: hex.EncodeToString(all[i].ID[:])})
-	if err != nil {
-		return api.ChangedShare{}, err
-	}
-	link := api.Guest{Folder: a.folder, Name: r.Name, Kind: api.ShareKindLink, State: api.GuestRevoked}
-	return api.ChangedShare{Guest: link, Warnings: revoked.Warnings}, nil
+	return all[i], nil
+}
+
+// withoutHints leaves out the advice of warnings, which is for an administrator.
+func withoutHints(warnings []api.SiteWarning) []api.SiteWarning {
+	return withoutAdvice(api.Serving{Warnings: warnings}).Warnings
 }

@@ -1,4 +1,4 @@
-// Package access decides what a login, a link or a device can see and do. It is the only way from the
+// Package access decides what a login, a link, a device or a person can see and do. It is the only way from the
 // gateway's hostile clients to a folder.
 //
 // It reads committed history only, follows no symlinks, and checks the share again for every call and for
@@ -36,9 +36,11 @@ const (
 	contactInterval = time.Minute
 	// guardInterval is how soon a transfer notices that this machine has stopped serving, which changes no state.
 	guardInterval = time.Minute
-	// linkInterval is how often a device can make a link, after meta.MaxDeviceLinks at once. The records of revoked
-	// links stay for ever, so the limit on active ones is not enough.
+	// linkInterval is how often a device or a person can make a link, after meta.MaxDeviceLinks at once. The records
+	// of revoked links stay for ever, so the limit on active ones is not enough.
 	linkInterval = 10 * time.Minute
+	// deviceInterval is the same for the devices that a person adds, after meta.MaxPersonDevices at once.
+	deviceInterval = 10 * time.Minute
 )
 
 // Reader reads ranges of files. It is implemented by *drive.Reader.
@@ -96,10 +98,10 @@ type memory struct {
 	// saves is apart from changes, because a save keeps its turn while its data arrives.
 	saves, changes *semaphore.Weighted
 	// rewinds and scans admit one request each, because it can read all of history.
-	rewinds, scans *semaphore.Weighted
-	uploads        uploads
-	activity       activity
-	newLinks       *rate.Limiter
+	rewinds, scans       *semaphore.Weighted
+	uploads              uploads
+	activity             activity
+	newLinks, newDevices *rate.Limiter
 	// arriving counts the bytes that saves have received, and that Share.Used does not include yet.
 	arriving atomic.Int64
 
@@ -156,10 +158,15 @@ func (s *Shares) open(v *meta.View, share meta.Share) (*Access, error) {
 	if a.title, err = a.findTitle(v, folder); err != nil {
 		return nil, err
 	}
-	if a.memory.dueForTouch(time.Now()) {
+	s.touch(share)
+	return a, nil
+}
+
+// touch records that a share, or a person's device, is in use.
+func (s *Shares) touch(share meta.Share) {
+	if s.memoryOf(share).dueForTouch(time.Now()) {
 		s.opts.Touch(share.ID)
 	}
-	return a, nil
 }
 
 // active returns a share's record, and an error unless this machine may serve it now.
@@ -168,18 +175,32 @@ func (s *Shares) active(v *meta.View, i command.ShareID) (meta.Share, error) {
 	if err != nil {
 		return share, err
 	}
+	return share, s.checkActive(v, share, ok)
+}
+
+// activeFor is like active, for a share that is used by the given author. A person's share thereby also ends with the
+// device through which it is used. See meta.ShareView.AsUsedBy.
+func (s *Shares) activeFor(v *meta.View, i command.ShareID, author id.Node) (meta.Share, error) {
+	share, ok, err := v.Shares().AsUsedBy(i, author)
+	if err != nil {
+		return share, err
+	}
+	return share, s.checkActive(v, share, ok)
+}
+
+func (s *Shares) checkActive(v *meta.View, share meta.Share, exists bool) error {
 	now := s.opts.Now()
 	hasExpired := !share.Expires.IsZero() && !now.Before(share.Expires) // Resuming it would not help.
-	if ok && share.State(now) == meta.ShareSuspended && !hasExpired {
-		return share, ErrSuspended
+	if exists && share.State(now) == meta.ShareSuspended && !hasExpired {
+		return ErrSuspended
 	}
-	if !ok || share.State(now) != meta.ShareActive {
-		return share, ErrEnded
+	if !exists || share.State(now) != meta.ShareActive {
+		return ErrEnded
 	}
 	if s.opts.CheckInformed(v) != nil {
-		return share, ErrUnavailable
+		return ErrUnavailable
 	}
-	return share, nil
+	return nil
 }
 
 func (s *Shares) memoryOf(share meta.Share) *memory {
@@ -188,8 +209,9 @@ func (s *Shares) memoryOf(share meta.Share) *memory {
 	if s.memories[share.ID] == nil {
 		s.memories[share.ID] = &memory{
 			saves: semaphore.NewWeighted(maxChanges), changes: semaphore.NewWeighted(maxChanges),
-			newLinks: rate.NewLimiter(rate.Every(linkInterval), meta.MaxDeviceLinks),
-			scans:    semaphore.NewWeighted(1), rewinds: semaphore.NewWeighted(1),
+			newLinks:   rate.NewLimiter(rate.Every(linkInterval), meta.MaxDeviceLinks),
+			newDevices: rate.NewLimiter(rate.Every(deviceInterval), meta.MaxPersonDevices),
+			scans:      semaphore.NewWeighted(1), rewinds: semaphore.NewWeighted(1),
 			root: share.Root, adding: make(map[entry.Location]bool),
 		}
 	}
@@ -233,7 +255,7 @@ func (g *guard) check() error {
 	}
 	v := machine.View()
 	defer v.Close()
-	share, err := g.shares.active(v, g.share.ID)
+	share, err := g.shares.activeFor(v, g.share.ID, g.share.Guest)
 	if err != nil {
 		return err
 	}

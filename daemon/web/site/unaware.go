@@ -168,7 +168,7 @@ func (r *Revocations) servingAmong(members []command.NodeRecord, shares []meta.S
 		mayServe := false
 		lasting := m.Server
 		for _, s := range shares {
-			if s.Guest.IsZero() { // An unused invitation or code cannot be redeemed without a quorum.
+			if s.IsUnclaimed() { // An unused invitation or code cannot be redeemed without a quorum.
 				continue
 			}
 			if hasSiteFor(members, m, s) {

@@ -1,0 +1,36 @@
+package reason
+
+// Failures of commands that add or change people and their devices.
+var (
+	PersonNeedsServer = define("person_needs_server", Message{
+		Advice: "on the machine that stays on, run `lockstep machine set NAME server=true`",
+	})
+	PersonExists = define1("person_exists", text("person"), Message{
+		Advice: "choose another name; to give them a code for a new device, run `lockstep device add NAME --person {person:plain}`",
+	})
+	PersonFolderExists = define2("person_folder_exists", folder, text("person"), Message{
+		Advice: "choose another name, or make that folder theirs with `lockstep person add {person:plain} --own {folder}`",
+	})
+	NoSuchPerson    = define("no_such_person", Message{Advice: "see `lockstep person ls`"})
+	FolderIsOwn     = define("folder_is_own", Message{Advice: "keep the files that several people need in another folder"})
+	PersonHasFolder = define1("person_has_folder", text("person"), Message{
+		Advice: "if they should lose their access too, first run `lockstep person rm {person:plain}`",
+	})
+	PersonHasDevice = define1("person_has_device", text("device"), Message{
+		Advice: "choose another name; if that device is lost, first run `lockstep device rm {device:plain} --lost`",
+	})
+	TooManyDevices = define("too_many_devices", Message{Advice: "remove one that is no longer used"})
+)
+
+// Notices about people.
+var (
+	OwnFolderNotBackedUp = define1("own_folder_not_backed_up", folder, Message{
+		Text:   "the folder {folder} has no backup, so its files are lost if the server is",
+		Advice: "add one with `lockstep backup add NAME LOCATION`",
+	})
+	PersonHasNoCode = define1("person_has_no_code", text("person"), Message{
+		Text: "there is no code for their first device yet, because none of your machines serves your files to browsers",
+		Advice: "on the server, run `lockstep public on HOST`, or `lockstep public on --lan` for your home network only; " +
+			"then run `lockstep device add phone --person {person:plain}`",
+	})
+)

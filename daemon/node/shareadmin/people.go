@@ -1,0 +1,453 @@
+package shareadmin
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/level"
+	"github.com/lockstep-sync/lockstep/internal/spelling"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// maxPersonName is the longest plain name of a person in bytes. It leaves room for the names of their devices, which
+// begin with it.
+const maxPersonName = 32
+
+// wantedFolder is a folder that a request gives to a person.
+type wantedFolder struct {
+	meta.Folder
+	write bool
+}
+
+// AddPerson handles api.OpPersonAdd. It takes several commands, so it checks all that it can before the first.
+func (s *Service) AddPerson(ctx context.Context, r api.PersonAddRequest) (none api.AddedPerson, _ error) {
+	const action = "add person"
+	add, err := s.planPerson(ctx, action, r)
+	if err != nil {
+		return none, err
+	}
+	wanted, err := s.wantedFolders(action, add.Folder, r.Folders)
+	if err != nil {
+		return none, err
+	}
+	if add.Folder.IsZero() {
+		if add.Folder, err = s.opts.CreateFolder(ctx, add.Name, directoryFor(add.Label)); err != nil {
+			return none, fmt.Errorf("%s: create their folder: %w", action, err)
+		}
+	}
+	person, err := s.commit(ctx, action, add)
+	if err != nil {
+		return none, err
+	}
+	for _, folder := range wanted {
+		if err := s.grant(ctx, action, person, folder); err != nil {
+			return none, err
+		}
+	}
+	return s.welcome(ctx, person)
+}
+
+// planPerson checks a request, and returns the command that adds the person. Its Folder is zero if they need a new one.
+func (s *Service) planPerson(ctx context.Context, action string, r api.PersonAddRequest) (cmd command.ShareCmd, err error) {
+	if s.opts.Proposer.Level() < level.People {
+		return cmd, reason.Errorf(reason.UpgradeUnfinished(), "%s: the upgrade of your machines is not finished", action)
+	}
+	cmd = command.ShareCmd{Op: command.PersonAdd, Kind: command.SharePerson, Limit: r.Limit}
+	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
+	if cmd.Name, cmd.Label, err = s.names(action, r.Name); err != nil {
+		return cmd, err
+	}
+	if len(cmd.Name) > maxPersonName {
+		return cmd, reason.Errorf(reason.InvalidRequest(), "%s: use a name of at most %d letters", action, maxPersonName)
+	}
+	if r.Limit < 0 {
+		return cmd, reason.Errorf(reason.InvalidRequest(), "%s: a limit cannot be negative", action)
+	}
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return cmd, err
+	}
+	shares, err := s.current()
+	if err != nil {
+		return cmd, err
+	}
+	if _, exists := personCalled(shares, cmd.Name); exists {
+		return cmd, reason.Errorf(reason.PersonExists(cmd.Name), "%s: there is already a person called %s", action, cmd.Name)
+	}
+	isServer := func(member command.NodeRecord) bool { return member.Server }
+	if !slices.ContainsFunc(s.opts.Members.Records(), isServer) {
+		return cmd, reason.Errorf(reason.PersonNeedsServer(), "%s: their own folder needs a server to store it, and you have none", action)
+	}
+	if r.Own == "" {
+		// Never take an existing folder unasked. It may be that of an earlier person with the same name.
+		if _, err := s.opts.Folders.ByName(cmd.Name); err == nil {
+			return cmd, reason.Errorf(reason.PersonFolderExists(cmd.Name, cmd.Name), "%s: there is already a folder called %s", action, cmd.Name)
+		}
+		return cmd, nil
+	}
+	own, err := s.opts.Folders.ByName(r.Own)
+	if err != nil {
+		return cmd, err
+	}
+	for _, share := range shares {
+		if share.Kind == command.SharePerson && share.Folder == own.ID {
+			return cmd, reason.Errorf(reason.FolderIsOwn(), "%s: %s cannot be their own folder, because %s has it", action, own.Name, share.Name)
+		}
+	}
+	cmd.Folder = own.ID
+	return cmd, nil
+}
+
+// directoryFor returns the value of command.OptionDirectory that gives a new own folder its person's name as written.
+func directoryFor(label string) string {
+	if spelling.IsDirectory(label) {
+		return label
+	}
+	return ""
+}
+
+// wantedFolders looks up the folders that a request gives to the person whose own folder is own. It fails if one of
+// them is another person's own.
+func (s *Service) wantedFolders(action string, own id.Folder, requested []api.DeviceFolder) ([]wantedFolder, error) {
+	shares, err := s.current()
+	if err != nil {
+		return nil, err
+	}
+	var wanted []wantedFolder
+	for _, r := range requested {
+		folder, err := s.opts.Folders.ByName(r.Name)
+		if err != nil {
+			return nil, err
+		}
+		isRepeat := slices.ContainsFunc(wanted, func(w wantedFolder) bool { return w.ID == folder.ID })
+		switch {
+		case isRepeat:
+			return nil, reason.Errorf(reason.InvalidRequest(), "%s: the folder %s is named twice", action, folder.Name)
+		case folder.ID == own && !r.Write:
+			return nil, reason.Errorf(reason.InvalidRequest(), "%s: a person can always change their own folder", action)
+		}
+		for _, share := range shares {
+			if share.IsPerson() && share.Folder == folder.ID && folder.ID != own {
+				return nil, reason.Errorf(reason.FolderIsOwn(), "%s: %s is the private folder of %s", action, folder.Name, share.Name)
+			}
+		}
+		wanted = append(wanted, wantedFolder{Folder: folder, write: r.Write})
+	}
+	return wanted, nil
+}
+
+// grant gives a person a folder, or changes their right to it and ends its suspension.
+func (s *Service) grant(ctx context.Context, action string, person meta.Share, wanted wantedFolder) error {
+	cmd, err := s.grantCommand(person, wanted)
+	if err != nil {
+		return err
+	}
+	_, err = s.commit(ctx, action, cmd)
+	return err
+}
+
+func (s *Service) grantCommand(person meta.Share, wanted wantedFolder) (command.ShareCmd, error) {
+	if wanted.ID == person.Folder {
+		return command.ShareCmd{Op: command.ShareSet, ID: person.ID, Resume: true}, nil
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	has, err := v.Shares().FoldersOf(person.ID)
+	if err != nil {
+		return command.ShareCmd{}, err
+	}
+	for _, share := range has {
+		if share.Folder == wanted.ID {
+			return command.ShareCmd{Op: command.ShareSet, ID: share.ID, Set: command.SetWrite, Write: wanted.write, Resume: true}, nil
+		}
+	}
+	cmd := command.ShareCmd{
+		Op: command.PersonGrant, Kind: command.SharePerson, Person: person.ID, Folder: wanted.ID, Write: wanted.write,
+	}
+	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
+	cmd.Mount, err = freeMountName(v, person, has, cmp.Or(titleOf(wanted.Folder), wanted.Name))
+	return cmd, err
+}
+
+func titleOf(f meta.Folder) string { return spelling.Title(f.Name, f.Directory()) }
+
+// freeMountName returns the first of "TITLE", "TITLE (2)" and so on that is neither at the top of the person's own
+// folder, nor the name of another of their folders. It ignores case, as Windows and macOS do. A folder that took the
+// place of one of the person's directories would make their apps delete that directory's files.
+func freeMountName(v *meta.View, person meta.Share, has []meta.Share, title string) (string, error) {
+	taken := make(map[string]bool)
+	for _, share := range has {
+		taken[strings.ToLower(share.Mount)] = true
+	}
+	tree := v.In(person.Folder).Entries()
+	for child := range tree.Children(entry.Root) {
+		taken[strings.ToLower(tree.Head(child).Name)] = true
+	}
+	name := title
+	for n := 2; taken[strings.ToLower(name)]; n++ {
+		name = fmt.Sprintf("%s (%d)", title, n)
+	}
+	return name, tree.Err()
+}
+
+// welcome makes the code for a new person's first device, and says what the owner has yet to set up.
+func (s *Service) welcome(ctx context.Context, person meta.Share) (added api.AddedPerson, _ error) {
+	var notes api.Serving
+	pairing, err := s.addToPerson(ctx, person, command.ShareID{}, api.DeviceAddRequest{Name: api.FirstDevice})
+	failure, hasReason := errors.AsType[*reason.Error](err)
+	switch {
+	case hasReason && failure.Reason.Is(reason.NoTrustedSite):
+		notes.Warn(reason.PersonHasNoCode(person.Name))
+	case err != nil:
+		return added, fmt.Errorf("%s was added, but got no code for a device: %w", person.Name, err)
+	default:
+		added.Pairing = &pairing
+	}
+	if added.Person, err = s.describePerson(person.ID); err != nil {
+		return added, err
+	}
+	if !s.hasBackup() {
+		notes.Warn(reason.OwnFolderNotBackedUp(added.Own.Name))
+	}
+	added.Warnings = notes.Warnings
+	return added, nil
+}
+
+func (s *Service) hasBackup() bool {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	return v.HasBackup()
+}
+
+// SetPerson handles api.OpPersonSet.
+func (s *Service) SetPerson(ctx context.Context, r api.PersonSetRequest) (none api.ChangedPerson, _ error) {
+	const action = "change person"
+	person, err := s.findPerson(ctx, action, r.Name)
+	if err != nil {
+		return none, err
+	}
+	if r.Limit != nil && *r.Limit < 0 {
+		return none, reason.Errorf(reason.InvalidRequest(), "%s: a limit cannot be negative", action)
+	}
+	wanted, err := s.wantedFolders(action, person.Folder, r.Folders)
+	if err != nil {
+		return none, err
+	}
+	commands, err := s.removals(action, person, r.Remove, wanted)
+	if err != nil {
+		return none, err
+	}
+	if r.Limit != nil {
+		commands = append(commands, command.ShareCmd{Op: command.ShareSet, ID: person.ID, Set: command.SetLimit, Limit: *r.Limit})
+	}
+	before, err := s.describePerson(person.ID)
+	if err != nil {
+		return none, err
+	}
+	for _, cmd := range commands {
+		if _, err := s.commit(ctx, action, cmd); err != nil {
+			return none, err
+		}
+	}
+	for _, folder := range wanted {
+		if err := s.grant(ctx, action, person, folder); err != nil {
+			return none, err
+		}
+	}
+	after, err := s.describePerson(person.ID)
+	if err != nil {
+		return none, err
+	}
+	changed := api.ChangedPerson{Person: after, EndedLinks: max(0, before.Links-after.Links)}
+	if hasLostRights(before, after) {
+		changed.Warnings = s.opts.Revocations.Await(ctx, person)
+	}
+	return changed, nil
+}
+
+// removals returns the commands that take the named folders away from a person. wanted has what the same request gives.
+func (s *Service) removals(action string, person meta.Share, names []string, wanted []wantedFolder) ([]command.ShareCmd, error) {
+	shares, err := s.current()
+	if err != nil {
+		return nil, err
+	}
+	var commands []command.ShareCmd
+	for _, name := range names {
+		folder, err := s.opts.Folders.ByName(name)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(shares, func(share cluster.NamedShare) bool {
+			return share.Kind == command.SharePerson && share.Person == person.ID && share.Folder == folder.ID
+		})
+		switch {
+		case folder.ID == person.Folder:
+			return nil, isOwnFolder(action, folder.Name, person)
+		case slices.ContainsFunc(wanted, func(w wantedFolder) bool { return w.ID == folder.ID }):
+			return nil, reason.Errorf(reason.InvalidRequest(), "%s: the folder %s cannot be both given and taken away", action, folder.Name)
+		case i < 0:
+			return nil, reason.Errorf(reason.NoSuchPerson(), "%s: %s does not have the folder %s", action, person.Name, folder.Name)
+		}
+		commands = append(commands, command.ShareCmd{Op: command.ShareRevoke, ID: shares[i].ID})
+	}
+	return commands, nil
+}
+
+func isOwnFolder(action, folder string, person meta.Share) error {
+	return reason.Errorf(reason.PersonHasFolder(person.Name), "%s: %s is the own folder of %s", action, folder, person.Name)
+}
+
+// hasLostRights reports whether a person has lost a folder, or the right to change one.
+func hasLostRights(before, after api.Person) bool {
+	return slices.ContainsFunc(before.Folders, func(had api.PersonFolder) bool {
+		i := slices.IndexFunc(after.Folders, func(has api.PersonFolder) bool { return has.Name == had.Name })
+		if i < 0 {
+			return true
+		}
+		return had.Write && !after.Folders[i].Write
+	})
+}
+
+// RemovePerson handles api.OpPersonRemove.
+func (s *Service) RemovePerson(ctx context.Context, r api.PersonRemoveRequest) (none api.ChangedPerson, _ error) {
+	const action = "remove person"
+	person, err := s.findPerson(ctx, action, r.Name)
+	if err != nil {
+		return none, err
+	}
+	removed, err := s.describePerson(person.ID)
+	if err != nil {
+		return none, err
+	}
+	if _, err := s.commit(ctx, action, command.ShareCmd{Op: command.ShareRevoke, ID: person.ID}); err != nil {
+		return none, err
+	}
+	removed.Own.State = api.GuestRevoked
+	for i := range removed.Folders {
+		removed.Folders[i].State = api.GuestRevoked
+	}
+	for i := range removed.Devices {
+		removed.Devices[i].State = api.GuestRevoked
+	}
+	return api.ChangedPerson{Person: removed, EndedLinks: removed.Links, Warnings: s.opts.Revocations.Await(ctx, person)}, nil
+}
+
+// findPerson returns the person with the given name, as the user has written it. It first catches up with the leader,
+// because another machine may just have added them.
+func (s *Service) findPerson(ctx context.Context, action, written string) (meta.Share, error) {
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return meta.Share{}, err
+	}
+	shares, err := s.current()
+	if err != nil {
+		return meta.Share{}, err
+	}
+	person, exists := personCalled(shares, sharename.Plain(written))
+	if !exists {
+		return meta.Share{}, reason.Errorf(reason.NoSuchPerson(), "%s: no person is called %q", action, written)
+	}
+	return person, nil
+}
+
+func personCalled(shares []cluster.NamedShare, name string) (meta.Share, bool) {
+	for _, share := range shares {
+		if share.IsPerson() && share.Name == name {
+			return share.Share, true
+		}
+	}
+	return meta.Share{}, false
+}
+
+// People handles api.OpPeople. It needs no quorum.
+func (s *Service) People(context.Context, api.PeopleRequest) (api.People, error) {
+	people, err := s.people()
+	out := api.People{People: []api.Person{}}
+	for _, person := range people {
+		out.People = append(out.People, *person)
+	}
+	slices.SortFunc(out.People, func(a, b api.Person) int { return strings.Compare(a.Name, b.Name) })
+	return out, err
+}
+
+func (s *Service) describePerson(person command.ShareID) (api.Person, error) {
+	people, err := s.people()
+	if err != nil {
+		return api.Person{}, err
+	}
+	if people[person] == nil {
+		return api.Person{}, reason.Errorf(reason.NoSuchPerson(), "the person has just been removed")
+	}
+	return *people[person], nil
+}
+
+// people describes the people who have not been removed, by their IDs.
+func (s *Service) people() (map[command.ShareID]*api.Person, error) {
+	shares, err := s.current()
+	if err != nil {
+		return nil, err
+	}
+	people := make(map[command.ShareID]*api.Person)
+	for _, share := range shares {
+		if !share.IsPerson() {
+			continue
+		}
+		if people[share.ID], err = s.describeOwn(share); err != nil {
+			return nil, err
+		}
+	}
+	for _, share := range shares {
+		person := people[share.Person]
+		switch {
+		case person == nil, share.IsPerson():
+		case share.Kind == command.SharePerson:
+			person.Folders = append(person.Folders, s.describeFolder(share))
+		case share.Kind == command.ShareLink:
+			person.Links++
+		}
+	}
+	devices, err := s.devices()
+	for _, d := range devices {
+		if person := people[d.share.Person]; person != nil {
+			person.Devices = append(person.Devices, d.Device)
+		}
+	}
+	return people, err
+}
+
+// describeOwn describes a person, without their other folders, their devices and their links.
+func (s *Service) describeOwn(own cluster.NamedShare) (*api.Person, error) {
+	person := &api.Person{
+		Name: own.Name, Own: s.describeFolder(own), Limit: own.Limit, Folders: []api.PersonFolder{}, Devices: []api.Device{},
+	}
+	if sharename.Check(own.Label) == nil { // A compromised member could have stored any text.
+		person.Label = own.Label
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	totals, err := v.In(own.Folder).Totals()
+	person.Files = totals.Files
+	person.Bytes = totals.Bytes
+	return person, err
+}
+
+func (s *Service) describeFolder(share cluster.NamedShare) api.PersonFolder {
+	out := api.PersonFolder{
+		Name: share.FolderName, Write: share.Write, State: api.GuestState(share.State(s.opts.Quorum.LeaderTime()).String()),
+		Given: share.Created, GivenBy: s.opts.Members.NameInHistory(share.CreatedBy),
+	}
+	if folder, err := s.opts.Folders.ByName(share.FolderName); err == nil {
+		out.Title = titleOf(folder)
+	}
+	return out
+}
