@@ -140,7 +140,7 @@ change becomes a numbered revision that you can look at or take back.
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a),
 		newPauseCommand(a), newResumeCommand(a), newMountCommand(a), newUnmountCommand(a))
-	addGroup("access", "Phones, links and guests:", newDeviceCommand(a), newShareCommand(a), newPublicCommand(a))
+	addGroup("access", "People, phones, links and guests:", newPersonCommand(a), newDeviceCommand(a), newShareCommand(a), newPublicCommand(a))
 	addGroup("back", "Looking back, and getting files back:",
 		newFindCommand(a), newLsCommand(a), newLogCommand(a), newUndoCommand(a), newRollbackCommand(a), newRestoreCommand(a),
 		newHistoryCommand(a))

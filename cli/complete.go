@@ -83,6 +83,8 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 		})
 	case word == "NAME" && parent == "device" && cmd.Name() == "rm":
 		return c.fromDaemon(toComplete, deviceNames)
+	case word == "NAME" && parent == "person" && cmd.Name() != "add":
+		return c.fromDaemon(toComplete, personNames)
 	case word == "ID" && parent == "conflicts":
 		return c.fromDaemon(toComplete, conflictIDs)
 	case word == "PATH" && addsFolder, word == "DIR", word == "NEWPATH":

@@ -20,37 +20,45 @@ func newDeviceCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "device",
 		Short: "Open your files on a phone or in another browser",
-		Long: `A device is a browser of your own that can open the folders that you choose,
-with all their history. It cannot change settings. For someone else, use
-"lockstep share".`,
-		Example: `  lockstep device add "Sam's phone"`,
+		Long: `A device is a browser or an app that can open a person's folders, with all their
+history. It cannot change settings. See "lockstep person". For someone outside
+your household, use "lockstep share".`,
+		Example: `  lockstep device add tablet --person sam`,
 	}
 	cmd.AddCommand(newDeviceAddCommand(a), newDeviceLsCommand(a), newDeviceRmCommand(a))
 	return requireSubcommand(cmd)
 }
 
 func newDeviceAddCommand(a *app) *cobra.Command {
+	var r api.DeviceAddRequest
 	var read, write []string
 	cmd := &cobra.Command{
 		Use:   "add NAME",
-		Short: "Pair a phone or another browser",
-		Long: `Ask which folders the device may read and change, and show a QR code to scan with
-it. The code works once, for ten minutes. Running this again before it is used
-replaces the code. To give a paired device other folders, remove it first.
+		Short: "Pair a phone or another browser, or connect an app",
+		Long: `Show a QR code to scan with the device. The code works once, for ten minutes.
+Running this again before it is used replaces the code.
 
-The device sees all history of its folders, including deleted files, and can
-make links to them. Its changes appear in history under NAME.
+With --person, the device has that person's folders, whatever they are at the
+time. With --app too, print a password for a WebDAV app instead of a code. The
+app shows the person's own folder, with their other folders inside.
 
-One of your machines needs a certificate that browsers trust, which it gets from
-"lockstep public on HOST". The one from "public on --lan" is not enough.`,
-		Example: `  lockstep device add "Sam's phone"
-  lockstep device add tablet --read docs --write photos,notes`,
+Without --person, the device has only the folders that you name or are asked
+for. To give it other folders, remove it first.
+
+A device sees all history of its folders, including deleted files, and can make
+links to them. One of your machines must serve them; see "lockstep public on".`,
+		Example: `  lockstep device add tablet --person sam
+  lockstep device add "Work PC" --person sam --app
+  lockstep device add frame --read photos`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r := api.DeviceAddRequest{Name: args[0], Folders: deviceFolders(read, write)}
+			r.Name = args[0]
+			r.Folders = deviceFolders(read, write)
 			return runDeviceAdd(cmd.Context(), a, r)
 		},
 	}
+	cmd.Flags().StringVar(&r.Person, "person", "", "give it the folders of `PERSON`")
+	cmd.Flags().BoolVar(&r.App, "app", false, "print a password for a WebDAV app; needs --person")
 	cmd.Flags().StringSliceVar(&read, "read", nil, "let it read `FOLDERS`, separated by commas")
 	cmd.Flags().StringSliceVar(&write, "write", nil, "let it read and change `FOLDERS`")
 	return cmd
@@ -70,14 +78,20 @@ func deviceFolders(read, write []string) []api.DeviceFolder {
 }
 
 func runDeviceAdd(ctx context.Context, a *app, r api.DeviceAddRequest) error {
-	if len(r.Folders) == 0 && !a.prompt.ShouldAsk() {
-		return badUsage("device add: there is no terminal to ask for its folders; name them with --read or --write")
+	lacksFolders := len(r.Folders) == 0 && r.Person == ""
+	switch {
+	case r.App && r.Person == "":
+		return badUsage("device add: an app gets the folders of a person; name one with --person")
+	case r.Person != "" && len(r.Folders) > 0:
+		return badUsage("device add: a person's device has that person's folders; change those with `lockstep person set`")
+	case lacksFolders && !a.prompt.ShouldAsk():
+		return badUsage("device add: there is no terminal to ask for its folders; name them with --read or --write, or give --person")
 	}
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	if len(r.Folders) == 0 {
+	if lacksFolders {
 		// Spare the user the questions if pairing cannot work.
 		if _, err := api.OpDeviceAdd.Call(ctx, svc, api.DeviceAddRequest{Name: r.Name, DryRun: true}); err != nil {
 			return err
@@ -93,10 +107,35 @@ func runDeviceAdd(ctx context.Context, a *app, r api.DeviceAddRequest) error {
 	if a.out.JSON {
 		return output.PrintJSON(a.out.Stdout, pairing)
 	}
-	titles := titlesOf(ctx, svc)
-	fmt.Fprint(a.out.Stderr, drawQR(pairing.URL, a.out.UsesColour(a.out.Stderr)), explainPairing(pairing, titles))
-	_, err = fmt.Fprintf(a.out.Stdout, "url   %s\ncode  %s\n", pairing.URL, pairing.Code)
+	return printPairing(a, pairing, titlesOf(ctx, svc))
+}
+
+// printPairing writes a new device's secret to standard output, and how to use it to standard error.
+func printPairing(a *app, p api.Pairing, titles folderTitles) error {
+	if p.App {
+		fmt.Fprint(a.out.Stderr, explainApp(p, titles))
+		_, err := fmt.Fprintf(a.out.Stdout, "url       %s\nuser      %s\npassword  %s\n", p.URL, p.User, p.Password)
+		return err
+	}
+	fmt.Fprint(a.out.Stderr, drawQR(p.URL, a.out.UsesColour(a.out.Stderr)), explainPairing(p, titles))
+	_, err := fmt.Fprintf(a.out.Stdout, "url   %s\ncode  %s\n", p.URL, p.Code)
 	return err
+}
+
+func explainApp(p api.Pairing, titles folderTitles) string {
+	var sb strings.Builder
+	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say("enter these in a WebDAV app; the password is shown only now, and opens %s", deviceFoldersLabel(p.Device, titles))
+	say("to revoke it, run `%s`", shell.Commandf("lockstep device rm %s", p.Name))
+	return sb.String() + explainServing("your files", p.Serving)
+}
+
+// deviceLabel returns a device's name as people would say it, such as "sam's phone".
+func deviceLabel(d api.Device) string {
+	if d.Person == "" {
+		return shareLabel(d.Name, d.Label)
+	}
+	return d.Person + "'s " + output.Printable(cmp.Or(d.Label, d.Name))
 }
 
 func askDeviceFolders(ctx context.Context, a *app, svc api.Service) ([]api.DeviceFolder, error) {
@@ -134,7 +173,7 @@ func explainPairing(p api.Pairing, titles folderTitles) string {
 	var sb strings.Builder
 	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say(`scan this with %s, or open %s there, tap "I have a pairing code" and type it`,
-		shareLabel(p.Name, p.Label), p.ServedBy.URL)
+		deviceLabel(p.Device), p.ServedBy.URL)
 	say("it works once, until %s; whoever uses it gets %s, with all history",
 		formatMinute(p.PairBy), deviceFoldersLabel(p.Device, titles))
 	say("to revoke it, run `%s`", shell.Commandf("lockstep device rm %s", p.Name))
@@ -177,10 +216,14 @@ func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error 
 		return err
 	}
 	var advice strings.Builder
-	t := output.NewTable("NAME", "STATE", "LINKS", "LAST CONTACT", "FOLDERS")
+	t := output.NewTable("NAME", "STATE", "LINKS", "ADDED", "LAST CONTACT", "FOLDERS")
 	for _, d := range devices {
-		name := shareLabel(d.Name, d.Label)
-		t.Add(name, string(d.State), fmt.Sprint(d.Links), formatMinute(d.LastContact), deviceFoldersLabel(d, titles))
+		name := d.Name
+		if d.Person == "" {
+			name = shareLabel(d.Name, d.Label)
+		}
+		added := formatMinute(d.Created) + " by " + cmp.Or(d.AddedBy, d.CreatedBy)
+		t.Add(name, string(d.State), fmt.Sprint(d.Links), added, formatMinute(d.LastContact), deviceFoldersLabel(d, titles))
 		if d.State == api.GuestSuspended {
 			resume := shell.Commandf("lockstep share set %s %s --resume", d.Folders[0].Name, d.Name)
 			output.Wrap(&advice, "", 2, fmt.Sprintf("%s is suspended; if it is yours, `%s` resumes all of it", d.Name, resume))
@@ -194,36 +237,57 @@ func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error 
 }
 
 func newDeviceRmCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var r api.DeviceRemoveRequest
+	cmd := &cobra.Command{
 		Use:   "rm NAME",
-		Short: "Revoke a device and its links",
-		Long: `Sign the device NAME out for good, and end the links that it has made. Its
-changes stay in your history. A warning names each machine of yours that has not
-heard of this, and would still let the device read.
+		Short: "Revoke a device",
+		Long: `Sign the device NAME out for good. Its changes stay in your history. A warning
+names each machine of yours that has not heard of this, and would still let the
+device read.
 
-To take away only one folder, use "lockstep share rm FOLDER NAME".`,
-		Args: cobra.ExactArgs(1),
+A person's links and other devices keep working. If the device was lost or
+stolen, give --lost: the devices and links that were added with it then stop
+working until you or the person resume them.
+
+The links of a device without a person end with it.`,
+		Example: `  lockstep device rm sam.phone --lost`,
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			svc, err := a.daemon.service()
 			if err != nil {
 				return err
 			}
-			d, err := api.OpDeviceRemove.Call(cmd.Context(), svc, api.DeviceRemoveRequest{Name: args[0]})
+			r.Name = args[0]
+			d, err := api.OpDeviceRemove.Call(cmd.Context(), svc, r)
 			if err != nil {
 				return err
 			}
 			if a.out.JSON {
 				return output.PrintJSON(a.out.Stdout, d)
 			}
-			text := "revoked the device " + d.Name
-			if d.Links > 0 {
-				text += " and its " + output.Plural(uint64(d.Links), "link", "links")
-			}
-			_, err = fmt.Fprintln(a.out.Stdout, text)
+			_, err = io.WriteString(a.out.Stdout, explainRemovedDevice(d, r.Lost))
+			printSuspendedShares(a.out.Stdout, d.Suspended, false)
 			fmt.Fprint(a.out.Stderr, explainWarnings(d.Warnings))
 			return err
 		},
 	}
+	cmd.Flags().StringVar(&r.Person, "person", "", "revoke the device of `PERSON` that has this name")
+	cmd.Flags().BoolVar(&r.Lost, "lost", false, "also suspend the devices and links that were added with it")
+	return cmd
+}
+
+func explainRemovedDevice(d api.RemovedDevice, lost bool) string {
+	var sb strings.Builder
+	text := "revoked the device " + d.Name
+	switch {
+	case d.Person == "" && d.Links > 0:
+		text += " and its " + output.Plural(uint64(d.Links), "link", "links")
+	case d.Person != "" && !lost:
+		text += fmt.Sprintf("; what was added with it keeps working, so if it was lost or stolen, also run `%s`",
+			shell.Commandf("lockstep device rm %s --lost", d.Name))
+	}
+	output.Wrap(&sb, "", 2, text)
+	return sb.String()
 }
 
 // deviceNames lists the devices for completion.

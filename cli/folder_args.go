@@ -65,7 +65,7 @@ func (r folderResolver) resolveArgument(placeholder, arg string) (string, error)
 }
 
 func (r folderResolver) resolveFlag(f *pflag.Flag) (err error) {
-	if f.Name == "folder" {
+	if f.Name == "folder" || f.Name == "own" {
 		name, err := r.resolveWhole(f.Value.String())
 		if err != nil {
 			return err

@@ -87,6 +87,9 @@ func offerShares(ctx context.Context, a *app, svc api.Service) (left []api.Share
 			devices[g.Name] = true
 			question = fmt.Sprintf("Resume the device %q in all its folders? Say no if you had revoked any.", g.Name)
 		}
+		if g.Kind == api.ShareKindPerson {
+			question = fmt.Sprintf("Let %q use %s again (%s)? Say no if you had taken it away.", g.Name, g.Folder, shareTerms(g))
+		}
 		err := a.prompt.Confirm(ctx, question, declined)
 		if err == nil {
 			err = runShareSet(ctx, a, api.ShareSetRequest{Folder: g.Folder, Name: g.Name, Resume: true})

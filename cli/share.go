@@ -561,12 +561,13 @@ func isRevoked(f api.FolderStatus) bool {
 
 // listNames joins names, and abbreviates a long list.
 func listNames(names []string) string {
-	const shown = 5
-	if len(names) <= shown {
+	if len(names) <= maxListedNames {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListedNames], ", "), len(names)-maxListedNames)
 }
+
+const maxListedNames = 5
 
 // printSuspendedShares names the shares that a command has suspended, or would in a dry run.
 func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
@@ -578,6 +579,9 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 		names = append(names, fmt.Sprintf("%s (%s)", s.Name, s.Folder))
 	}
 	format := "these shares are suspended: %s; resume each that you still want with `lockstep share set FOLDER NAME --resume`"
+	if len(names) > maxListedNames {
+		format += "; `lockstep share ls` lists them all"
+	}
 	if dryRun {
 		format = "these shares would be suspended until you resume them: %s"
 	}

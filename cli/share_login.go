@@ -62,6 +62,9 @@ func rightsLabel(g api.Guest) string {
 	if g.UploadOnly {
 		return "upload-only"
 	}
+	if g.Kind == api.ShareKindDevice && g.Person != "" {
+		return "as " + g.Person
+	}
 	return accessLabel(g.Write) + hooksLabel(g.AllowHooks)
 }
 
@@ -70,6 +73,8 @@ func kindLabel(g api.Guest, titles folderTitles) string {
 	switch {
 	case g.Kind == api.ShareKindDevice:
 		return "device"
+	case g.Kind == api.ShareKindPerson:
+		return "person"
 	case g.Kind == api.ShareKindLogin && sharedPlace(g, titles) != titles.of(g.Folder):
 		return "WebDAV login for " + sharedPlace(g, titles)
 	case g.Kind == api.ShareKindLogin:
