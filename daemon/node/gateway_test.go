@@ -17,11 +17,14 @@ import (
 )
 
 // serveGateway opens a listener for the fixture's logins and links, and returns its address.
-func (f *accessFixture) serveGateway() string {
+func (f *accessFixture) serveGateway() string { return f.serveGatewayWith(nil) }
+
+// serveGatewayWith is like serveGateway. app is as in gateway.Options.
+func (f *accessFixture) serveGatewayWith(app http.Handler) string {
 	free, err := net.Listen("tcp", testutil.PrivateLoopback())
 	f.must(err)
 	f.must(free.Close())
-	server := gateway.New(gateway.Options{Shares: f.shares, Log: f.n.log})
+	server := gateway.New(gateway.Options{Shares: f.shares, App: app, Log: f.n.log})
 	listener := server.Listen(gateway.Endpoint{Listen: free.Addr().String()})
 	ctx, cancel := context.WithCancel(f.ctx)
 	done := make(chan struct{})

@@ -80,15 +80,26 @@ func (a *Access) List(ctx context.Context, p id.Path, fn func(api.DriveEntry) er
 
 // ListAfter is like List, but leaves out the names up to and including after.
 func (a *Access) ListAfter(ctx context.Context, p id.Path, after string, fn func(api.DriveEntry) error) error {
+	from := *a
 	for {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		var page []api.DriveEntry
-		err := a.look(func(s *sight) (err error) {
+		err := from.look(func(s *sight) (err error) {
 			page, after, err = s.list(p, after)
+			// A person's listing stays at the revision of its first page. It could otherwise miss a file that is renamed
+			// between two pages, and their apps delete what a listing leaves out.
+			if after != "" && from.revision == 0 && s.share.Kind == command.SharePerson {
+				head, err := s.view.In(s.share.Folder).Head()
+				from.revision = head.Revision
+				return err
+			}
 			return err
 		})
+		if from.revision != a.revision && isNotFound(err) { // That revision has been pruned.
+			return ErrUnavailable
+		}
 		if err != nil {
 			return err
 		}
@@ -111,6 +122,8 @@ type sight struct {
 	share   meta.Share
 	root    history.Record
 	uploads *uploads
+	// mounts is nil until isReserved needs it.
+	mounts []meta.Share
 }
 
 // look calls fn with the current state, unless the share has ended or its root is gone.

@@ -161,7 +161,11 @@ func (s *sight) addedDirectory(names []string) (dir history.Record, p id.Path, e
 	for _, name := range names {
 		variant := name
 		child := s.child(dir, variant)
-		for number := 2; child.IsLive() && !s.uploads.hasMade(s, child.ID); number++ {
+		isTaken := func() bool {
+			isOwners := child.IsLive() && !s.uploads.hasMade(s, child.ID)
+			return isOwners || s.isReserved(entry.Location{Parent: dir.ID, Name: variant})
+		}
+		for number := 2; isTaken(); number++ {
 			variant = fmt.Sprintf("%s (%d)", name, number)
 			child = s.child(dir, variant)
 		}
@@ -188,7 +192,8 @@ func (m *memory) reserveName(s *sight, dir history.Record, name string) entry.Lo
 	defer m.mu.Unlock()
 	stem, extension := splitExtension(name)
 	isTaken := func(at entry.Location) bool {
-		return m.adding[at] || s.child(dir, at.Name).IsLive() || meta.MakesSidecar(s.tree, at, entry.File)
+		isInUse := m.adding[at] || s.child(dir, at.Name).IsLive()
+		return isInUse || s.isReserved(at) || meta.MakesSidecar(s.tree, at, entry.File)
 	}
 	at := entry.Location{Parent: dir.ID, Name: name}
 	for number := 2; isTaken(at); number++ {

@@ -405,6 +405,9 @@ func (s *sight) checkPlanned(change entry.Change) error {
 	if arrives && meta.MakesSidecar(s.tree, change.New.Location, change.New.Kind) {
 		return errProtected
 	}
+	if arrives && s.isReserved(change.New.Location) {
+		return errMountName
+	}
 	return nil
 }
 

@@ -186,7 +186,7 @@ func rewindAs[Result any](ctx context.Context, a *Access, fn func(*rewind.Servic
 	return fn(a.shares.opts.Rewind.OnBehalfOf(a.share, a.restore))
 }
 
-// restore commits changes whose content comes from history.
+// restore commits changes whose content, if they have any, comes from history.
 func (a *Access) restore(ctx context.Context, changes []entry.Change) (id.Revision, error) {
 	to := &committer{access: a, share: a.share, room: -1}
 	if err := a.look(func(s *sight) error { return s.checkPlan(changes) }); err != nil {

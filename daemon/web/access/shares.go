@@ -98,7 +98,10 @@ type memory struct {
 	// saves is apart from changes, because a save keeps its turn while its data arrives.
 	saves, changes *semaphore.Weighted
 	// rewinds and scans admit one request each, because it can read all of history.
-	rewinds, scans       *semaphore.Weighted
+	rewinds, scans *semaphore.Weighted
+	// transfers and mountRenames are used only for a person's own folder, so all their apps share them.
+	transfers            *semaphore.Weighted
+	mountRenames         *rate.Limiter
 	uploads              uploads
 	activity             activity
 	newLinks, newDevices *rate.Limiter
@@ -212,7 +215,9 @@ func (s *Shares) memoryOf(share meta.Share) *memory {
 			newLinks:   rate.NewLimiter(rate.Every(linkInterval), meta.MaxDeviceLinks),
 			newDevices: rate.NewLimiter(rate.Every(deviceInterval), meta.MaxPersonDevices),
 			scans:      semaphore.NewWeighted(1), rewinds: semaphore.NewWeighted(1),
-			root: share.Root, adding: make(map[entry.Location]bool),
+			transfers:    semaphore.NewWeighted(maxTransfers),
+			mountRenames: rate.NewLimiter(rate.Every(mountRenameInterval), maxMountRenames),
+			root:         share.Root, adding: make(map[entry.Location]bool),
 		}
 	}
 	return s.memories[share.ID]

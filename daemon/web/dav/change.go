@@ -17,6 +17,10 @@ import (
 // maxDroppedBytes limits the metadata that is read only to be dropped.
 const maxDroppedBytes = 32 << 20
 
+// mayDrop reports whether a file at the request's path may be accepted without being stored. It never may for an app,
+// which would delete its own copy once a listing lacks the file.
+func (c *call) mayDrop() bool { return !c.files.IsApp() && isDesktopMetadata(c.path) }
+
 // isDesktopMetadata reports whether macOS or Windows writes path of its own accord. Their file managers give up
 // a whole copy if they cannot, so such a file is dropped silently if the folder ignores it or the login may not
 // create it. No other file ever is.
@@ -51,13 +55,13 @@ func (c *call) put(target *api.DriveEntry) error {
 		}
 	}
 	body := &upload{body: c.r.Body, atEnd: c.checkMatchAgain}
-	saved, err := c.login.Change(c.r.Context(), change, body)
+	saved, err := c.files.Change(c.r.Context(), change, body)
 	mayNotCreate := target == nil && access.IsProtected(err)
 	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored.Code())
 	switch {
 	case body.failure != nil:
 		return body.failure
-	case isUnwanted && isDesktopMetadata(c.path):
+	case isUnwanted && c.mayDrop():
 		return c.dropUpload()
 	case hasCode(err, reason.DriveExists.Code()) && change.Exclusive:
 		return errPrecondition
@@ -146,7 +150,7 @@ func (c *call) mkcol(target *api.DriveEntry) error {
 }
 
 func (c *call) change(change api.DriveChange) error {
-	_, err := c.login.Change(c.r.Context(), change, http.NoBody)
+	_, err := c.files.Change(c.r.Context(), change, http.NoBody)
 	return err
 }
 
@@ -170,7 +174,7 @@ func (c *call) remove(target *api.DriveEntry) error {
 
 // answerMissing lets a file manager delete or move the metadata that was dropped when it wrote it.
 func (c *call) answerMissing() error {
-	if !isDesktopMetadata(c.path) {
+	if !c.mayDrop() {
 		return errNotFound
 	}
 	c.w.WriteHeader(http.StatusNoContent)

@@ -45,12 +45,12 @@ func (c *call) get() error {
 // open returns the file of a GET. For HEAD it has only a length, which an upload-only login may also know.
 func (c *call) open() (io.ReadSeekCloser, api.DriveEntry, error) {
 	if c.r.Method == http.MethodHead {
-		file, err := c.login.Stat(c.r.Context(), c.path)
+		file, err := c.files.Stat(c.r.Context(), c.path)
 		if err == nil && file.Kind == api.DriveFile {
 			return lengthOnly{io.NewSectionReader(strings.NewReader(""), 0, file.Size)}, file, nil
 		}
 	}
-	return c.login.Open(c.r.Context(), c.path)
+	return c.files.Open(c.r.Context(), c.path)
 }
 
 type lengthOnly struct{ io.ReadSeeker }

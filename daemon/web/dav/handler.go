@@ -1,4 +1,5 @@
-// Package dav serves a share over WebDAV (RFC 4918).
+// Package dav serves an [access.Namespace] over WebDAV (RFC 4918). Its client is a login or a person's app. Where this
+// package says "login", it means both.
 //
 // golang.org/x/net/webdav reads and answers LOCK, UNLOCK and PROPPATCH. The other methods are
 // written here, because its versions of them save interrupted uploads, move and copy in several
@@ -74,6 +75,7 @@ var (
 	errBadBody      = &refusal{http.StatusBadRequest, "The request's body is incomplete, invalid or too long."}
 	errPartialPut   = &refusal{http.StatusBadRequest, "A part of a file cannot be saved. Send the whole file."}
 	errReadOnly     = &refusal{http.StatusForbidden, "This login can only read."}
+	errReadOnlyIn   = &refusal{http.StatusForbidden, "You can only read this folder."}
 	errRoot         = &refusal{http.StatusForbidden, "The top folder cannot be changed."}
 	errOverlap      = &refusal{http.StatusForbidden, "The source and the destination overlap."}
 	errNotFound     = &refusal{http.StatusNotFound, "There is no such file or folder."}
@@ -87,10 +89,10 @@ var (
 	errElsewhere    = &refusal{http.StatusBadGateway, "The destination is not in this share."}
 )
 
-// Serve answers a request that has been authenticated as login.
-func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, login *access.Access) {
+// Serve answers a request whose password has admitted it to files.
+func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, files *access.Namespace) {
 	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
-	err := h.serve(w, r, login)
+	err := files.Explain(h.serve(w, r, files))
 	if err == nil {
 		return
 	}
@@ -101,18 +103,18 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, login *access.Ac
 	status := access.HTTPStatus(err)
 	if status == http.StatusInternalServerError && r.Context().Err() == nil {
 		h.logLimit.Do(func() {
-			h.log.Warn("a WebDAV request failed", "login", login.Share().Name, "method", r.Method, "error", err)
+			h.log.Warn("a WebDAV request failed", "login", files.Share().Name, "method", r.Method, "error", err)
 		})
 	}
 	http.Error(w, access.PublicText(err), status)
 }
 
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, login *access.Access) error {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, files *access.Namespace) error {
 	path, err := parsePath(r.URL.EscapedPath())
 	if err != nil {
 		return err
 	}
-	s := h.enter(login.Share().ID)
+	s := h.enter(files.Share().ID)
 	if s == nil {
 		w.Header().Set("Retry-After", "1")
 		return errBusy
@@ -121,7 +123,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, login *access.Ac
 	if r.Method != http.MethodPut {
 		r.Body = http.MaxBytesReader(w, r.Body, maxXMLBytes)
 	}
-	c := &call{w: w, r: r, path: path, login: login, locks: &s.locks, publicURL: h.publicURL()}
+	c := &call{w: w, r: r, path: path, files: files, locks: &s.locks, publicURL: h.publicURL()}
 	return c.run()
 }
 
@@ -161,12 +163,15 @@ type call struct {
 	w         http.ResponseWriter
 	r         *http.Request
 	path      id.Path
-	login     *access.Access
+	files     *access.Namespace
 	locks     *lockTable
 	publicURL string
 }
 
 func (c *call) run() error {
+	if err := c.files.CheckActive(c.path); err != nil {
+		return err
+	}
 	switch c.r.Method {
 	case http.MethodOptions:
 		c.options()
@@ -195,16 +200,11 @@ func (c *call) run() error {
 	}
 }
 
-func (c *call) canWrite() bool {
-	share := c.login.Share()
-	return share.Write || share.UploadOnly
-}
-
 // options offers no locks to a reader, which is how macOS knows to mount read-only.
 func (c *call) options() {
 	h := c.w.Header()
 	h.Set("MS-Author-Via", "DAV")
-	if c.canWrite() {
+	if c.files.CanWrite(c.path) {
 		h.Set("DAV", "1, 2")
 		h.Set("Allow", readMethods+", "+writeMethods)
 	} else {
@@ -215,8 +215,13 @@ func (c *call) options() {
 
 // write runs a method that a reader may not use, with what the path has now.
 func (c *call) write(method func(target *api.DriveEntry) error) error {
-	if !c.canWrite() {
+	if !c.files.CanWrite("") {
 		return errReadOnly
+	}
+	// An app can copy from a folder that it only reads, and rename that folder. Package access judges those methods.
+	hasDestination := c.r.Method == "COPY" || c.r.Method == "MOVE"
+	if !hasDestination && !c.files.CanWrite(c.path) {
+		return errReadOnlyIn
 	}
 	target, err := c.find(c.path)
 	if err != nil {
@@ -227,7 +232,7 @@ func (c *call) write(method func(target *api.DriveEntry) error) error {
 
 // find returns the entry at path, or nil if the login sees none.
 func (c *call) find(path id.Path) (*api.DriveEntry, error) {
-	e, err := c.login.Stat(c.r.Context(), path)
+	e, err := c.files.Stat(c.r.Context(), path)
 	if isMissing(err) {
 		return nil, nil
 	}

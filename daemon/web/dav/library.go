@@ -39,7 +39,7 @@ func (c *call) proppatch(target *api.DriveEntry) error {
 	if err := c.checkConditions(target, c.path); err != nil {
 		return err
 	}
-	file := &resource{call: c, entry: target, dropped: target == nil && isDesktopMetadata(c.path)}
+	file := &resource{call: c, entry: target, dropped: target == nil && c.mayDrop()}
 	c.r.Header.Del("If") // so that the library does not check it again, against no locks
 	c.delegate(c.r.URL.Path, file, webdav.NewMemLS())
 	return nil

@@ -92,7 +92,7 @@ func (c *call) propfind() error {
 		_, _ = io.WriteString(c.w, xml.Header+`<D:error xmlns:D="DAV:"><D:propfind-finite-depth/></D:error>`)
 		return nil
 	}
-	l := &listing{w: c.w, query: q, lockable: c.canWrite()}
+	l := &listing{w: c.w, query: q, isLockable: c.files.CanWrite}
 	err = c.list(l, *target, withChildren)
 	if err != nil && l.begun {
 		panic(http.ErrAbortHandler) // a client could take a short listing for deletions
@@ -106,7 +106,7 @@ func (c *call) list(l *listing, target api.DriveEntry, withChildren bool) error 
 		return err
 	}
 	if withChildren {
-		err := c.login.List(c.r.Context(), c.path, func(e api.DriveEntry) error { return l.add(c.path.Join(string(e.Name)), e) })
+		err := c.files.List(c.r.Context(), c.path, func(e api.DriveEntry) error { return l.add(c.path.Join(string(e.Name)), e) })
 		if err != nil {
 			return err
 		}
@@ -117,11 +117,11 @@ func (c *call) list(l *listing, target api.DriveEntry, withChildren bool) error 
 
 // listing writes a multi-status response.
 type listing struct {
-	w        http.ResponseWriter
-	query    query
-	lockable bool
-	pending  bytes.Buffer
-	begun    bool
+	w          http.ResponseWriter
+	query      query
+	isLockable func(id.Path) bool
+	pending    bytes.Buffer
+	begun      bool
 }
 
 func (l *listing) add(path id.Path, e api.DriveEntry) error {
@@ -180,7 +180,7 @@ func (l *listing) propertyValue(name xml.Name, path id.Path, e api.DriveEntry) (
 	case "getetag":
 		return etag(e), isFile
 	case "supportedlock":
-		return "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>", l.lockable
+		return "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>", l.isLockable(path)
 	default:
 		return "", false
 	}

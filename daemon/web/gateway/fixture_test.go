@@ -140,6 +140,23 @@ func (m *machine) login(r api.ShareAddRequest) login {
 
 func (m *machine) writer() login { return m.login(api.ShareAddRequest{Name: "phone", Write: true}) }
 
+// app makes the machine a server, and returns the app of a new person who can change docs.
+func (m *machine) app() login {
+	m.t.Helper()
+	_, err := api.OpNodeSet.Call(m.ctx, m.api, api.NodeSetRequest{Name: "a", Server: "true"})
+	must(m.t, err)
+	person := api.PersonAddRequest{Name: "sam", Folders: []api.DeviceFolder{{Name: "docs", Write: true}}}
+	_, err = api.OpPersonAdd.Call(m.ctx, m.api, person)
+	must(m.t, err)
+	added, err := api.OpDeviceAdd.Call(m.ctx, m.api, api.DeviceAddRequest{Name: "pc", Person: "sam", App: true})
+	must(m.t, err)
+	app := login{machine: m}
+	app.URL = added.URL
+	app.User = added.User
+	app.Password = added.Password
+	return app
+}
+
 type answer struct {
 	status int
 	header http.Header

@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/web/dav"
 	"github.com/lockstep-sync/lockstep/daemon/web/link"
 	"github.com/lockstep-sync/lockstep/internal/connlimit"
+	"github.com/lockstep-sync/lockstep/meta"
 )
 
 const (
@@ -168,18 +169,18 @@ func (s *Server) logPanic() {
 	panic(http.ErrAbortHandler)
 }
 
-// serveLogin counts only wrong passwords as guesses. Many clients first ask without one, and a phone
-// may keep trying a revoked login.
+// serveLogin serves WebDAV to a login or a person's app. It counts only wrong passwords as guesses. Many clients first
+// ask without one, and a phone may keep trying a revoked login.
 func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from caller) {
 	user, password, ok := r.BasicAuth()
 	if !ok {
 		challenge(w, "Sign in with the user name and password of a WebDAV login.")
 		return
 	}
-	login, err := s.opts.Shares.Login(user, password)
+	files, err := s.opts.Shares.WebDAV(user, password)
 	switch {
 	case err == nil:
-		s.serveInTurn(w, r, login, from.client, func() { s.dav.Serve(w, r, login) })
+		s.serveInTurn(w, r, files, from.client, func() { s.dav.Serve(w, r, files) })
 	case errors.Is(err, access.ErrDenied):
 		s.answerGuess(w, from, func() { challenge(w, "The user name or password is wrong.") })
 	case errors.Is(err, access.ErrSuspended):
@@ -209,9 +210,15 @@ func (s *Server) serveLink(w http.ResponseWriter, r *http.Request, from caller) 
 	}
 }
 
+// admission is an *access.Access or an *access.Namespace.
+type admission interface {
+	Share() meta.Share
+	HasEnded() bool
+}
+
 // serveInTurn answers a request with a valid secret.
 func (s *Server) serveInTurn(
-	w http.ResponseWriter, r *http.Request, admitted *access.Access, from connlimit.Client, answer func(),
+	w http.ResponseWriter, r *http.Request, admitted admission, from connlimit.Client, answer func(),
 ) {
 	share := admitted.Share()
 	holder := connlimit.Holder{Credential: string(share.ID[:]), From: from, HasEnded: admitted.HasEnded}

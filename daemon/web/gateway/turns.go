@@ -46,7 +46,7 @@ type queueKey struct {
 }
 
 // queuesFor returns the limits for a request with a valid secret. The narrowest is first, so that a request
-// does not take up a wide one while it waits. Package dav limits the requests of a login.
+// does not take up a wide one while it waits. Package dav limits the requests of a login or an app.
 func queuesFor(r *http.Request, share meta.Share, from connlimit.Client) []queueKey {
 	if share.Kind != command.ShareLink {
 		return nil

@@ -326,7 +326,16 @@ func TestLitmus(t *testing.T) {
 	if _, err := exec.LookPath("litmus"); err != nil {
 		t.Skip("litmus is not installed")
 	}
-	l := newMachine(t).start("").writer()
+	m := newMachine(t).start("")
+	app := m.app()
+	inMount := app
+	inMount.URL += "docs/"
+	for name, l := range map[string]login{"login": m.writer(), "app": app, "app in a mount": inMount} {
+		t.Run(name, func(t *testing.T) { runLitmus(t, l) })
+	}
+}
+
+func runLitmus(t *testing.T, l login) {
 	summary := regexp.MustCompile(`(?m)^<- summary.*|.*(FAIL|WARNING).*`)
 	for _, suite := range []string{"basic", "copymove", "http", "props", "locks"} {
 		cmd := exec.CommandContext(l.ctx, "litmus", l.URL, l.User, l.Password)
