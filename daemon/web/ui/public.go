@@ -54,6 +54,15 @@ func registerPublic(mux *http.ServeMux, entry publicDoor) *huma.OpenAPI {
 	return web.OpenAPI()
 }
 
+// PublicOperations returns the path of each operation that NewPublic serves, relative to /api/v1/ and in no order.
+func PublicOperations() []string {
+	var names []string
+	for path := range registerPublic(http.NewServeMux(), publicDoor{}).Paths {
+		names = append(names, strings.TrimPrefix(path, apiPrefix))
+	}
+	return names
+}
+
 // unmarshalLimited refuses JSON with very many values. Validation builds a tree of them, which can take a hundred
 // times the memory of the text.
 func unmarshalLimited(data []byte, v any) error {
