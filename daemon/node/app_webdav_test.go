@@ -278,7 +278,8 @@ func TestNameOfAMountIsReserved(t *testing.T) {
 	f.wantStatus("rename", f.change(own, changeOf(api.DriveRename, "dir", "DOCS"), ""), http.StatusForbidden)
 
 	// An upload link picks another name, as for any that is taken. An error would show its sender the mount.
-	made, err := api.OpShareLink.Call(f.ctx, browser, api.ShareLinkRequest{Target: api.Target{Folder: "samira"}, UploadOnly: true})
+	request := api.ShareLinkRequest{Target: api.Target{Folder: "samira"}, UploadOnly: true}
+	made, err := api.OpShareLink.Call(f.ctx, browser, request)
 	f.must(err)
 	inbox, err := f.shares.Link(path.Base(made.URL))
 	f.must(err)

@@ -131,7 +131,8 @@ type prober struct {
 // expand replaces the variables in the text of a probe.
 func (p prober) expand(text string) string {
 	return strings.NewReplacer(
-		"$folder", p.folder, "$root", p.root, "$link", p.linkName, "$user", p.user, "$password", p.password, "$token", p.token,
+		"$folder", p.folder, "$root", p.root, "$link", p.linkName,
+		"$user", p.user, "$password", p.password, "$token", p.token,
 	).Replace(text)
 }
 
