@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -149,6 +150,9 @@ func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) er
 		svc := a.daemon.serviceAt(res.Home)
 		defer syncProgress(ctx, a.out, svc, "writing files", "")()
 		for _, f := range res.Folders { // a blocked folder must not cut the others short
+			if f.PrivateTo != "" {
+				continue
+			}
 			_, err := api.OpWait.Call(ctx, svc, api.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
 			if first == nil {
 				first = err
@@ -180,7 +184,15 @@ func printRecovered(out *output.Printer, res node.RestoreResult, readOnly bool) 
 	var b strings.Builder
 	fmt.Fprintf(&b, "recovered the state that %s saved at %s\n", res.Node, output.Time(res.Created))
 	for _, f := range res.Folders {
-		fmt.Fprintf(&b, "  %s: revision %d in %s (%s, %s)\n", f.Name, f.Revision, output.Printable(f.Path), output.Plural(uint64(f.Files), "file", "files"), output.Size(f.Size))
+		place := "in " + output.Printable(f.Path)
+		if f.PrivateTo != "" {
+			place = "in no directory, because it is private"
+		}
+		fmt.Fprintf(&b, "  %s: revision %d %s (%s, %s)\n", f.Name, f.Revision, place, output.Plural(uint64(f.Files), "file", "files"), output.Size(f.Size))
+	}
+	if slices.ContainsFunc(res.Folders, func(f node.RestoredFolder) bool { return f.PrivateTo != "" }) {
+		b.WriteString("people can use their folders again once you resume their shares; see `lockstep share ls`\n")
+		b.WriteString("if a private folder is your own, get its files with `lockstep up --name NAME PATH`\n")
 	}
 	for _, name := range res.Corruption {
 		fmt.Fprintf(&b, "corrupt object: %s\n", name)

@@ -139,6 +139,9 @@ func defaultFolder(ctx context.Context, env *environment, svc api.Service, verb,
 	if len(folders) != 1 {
 		return api.Target{}, badUsage("%s: checkpoint %s has %d folders, so you must specify one; see `lockstep history checkpoints`", verb, checkpoint, len(folders))
 	}
+	if folders[0].PrivateTo != "" {
+		return api.Target{}, badUsage("%s: the only folder of checkpoint %s is private, so you must name it", verb, checkpoint)
+	}
 	return api.Target{Folder: folders[0].Name}, nil
 }
 

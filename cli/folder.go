@@ -87,6 +87,8 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 		state, path := string(f.State), output.Printable(f.Path)
 		if f.State == api.StatePending {
 			path += "  (" + output.OneLine(f.Notice) + ")"
+		} else if isPrivate(f) {
+			state, path = "-", "(private to "+f.PrivateTo+")"
 		} else if !f.Subscribed {
 			state, path = "-", "(not on this machine)"
 		}

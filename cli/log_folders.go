@@ -23,8 +23,12 @@ func foldersToLog(ctx context.Context, env *environment, svc api.Service, checkp
 	if err != nil || len(synced) == 1 {
 		return nil, err
 	}
-	return api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
+	all, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
+	return slices.DeleteFunc(all, isPrivate), err
 }
+
+// isPrivate reports whether f is a person's own folder, which a command includes only if its user names it.
+func isPrivate(f api.Folder) bool { return f.PrivateTo != "" }
 
 // singleLog reads the log of r.Target.
 func singleLog(ctx context.Context, svc api.Service, r api.LogRequest) logReader {

@@ -139,7 +139,8 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 	}
 	st.Folders = slices.DeleteFunc(st.Folders, func(f api.FolderStatus) bool { return f.Name != o.folder })
 	st.Mounts = slices.DeleteFunc(st.Mounts, func(m api.Mount) bool { return m.Folder != o.folder })
-	if len(st.Folders) == 0 && len(st.Mounts) == 0 {
+	st.PrivateFolders = slices.DeleteFunc(st.PrivateFolders, func(f api.PrivateFolder) bool { return f.Name != o.folder })
+	if len(st.Folders)+len(st.Mounts)+len(st.PrivateFolders) == 0 {
 		return st, api.Errorf(api.CodeFailed, "status: %q is not the name or top directory of a folder on this machine", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Unsubscribed = nil
@@ -250,7 +251,8 @@ func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	for _, backup := range st.LostBackups {
 		output.Wrap(w, "         ", 9, output.OneLine(render.Text(summary.LostBackup(backup))))
 	}
-	if lacksBackup(st) {
+	saysSo := slices.ContainsFunc(st.NoticeReasons, func(r *reason.Reason) bool { return r.Is(reason.OwnFolderNotBackedUp) })
+	if lacksBackup(st) && !saysSo {
 		output.Wrap(w, "         ", 9, "no backup; add one with `lockstep backup add`")
 	}
 	writeScrub(w, st.Scrub)
@@ -317,9 +319,10 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	}
 	awaitsQuorum := func(r *reason.Reason) bool { return r.Is(reason.FolderAwaitsQuorum) }
 	hasPending := slices.ContainsFunc(st.Cluster.Reasons, awaitsQuorum)
-	if len(st.Folders)+len(st.Unsubscribed)+len(st.Mounts) == 0 && !hasPending {
+	if len(st.Folders)+len(st.Unsubscribed)+len(st.PrivateFolders)+len(st.Mounts) == 0 && !hasPending {
 		fmt.Fprintln(w, "\nno folders: add one with `lockstep folder add PATH`")
 	}
+	writePrivateFolders(w, st.PrivateFolders)
 	writeUnsubscribed(w, st)
 	writeMounts(w, st.Mounts)
 	if len(st.Alerts) > 0 {
@@ -327,6 +330,24 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 		writeDecisions(w, st.Alerts)
 	}
 	return nil
+}
+
+// writePrivateFolders says how large each private folder is, and where it is stored.
+func writePrivateFolders(w *strings.Builder, folders []api.PrivateFolder) {
+	if len(folders) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, f := range folders {
+		fmt.Fprintf(w, "%s  private; %s, %s", cmp.Or(f.Title, f.Name), output.Plural(f.Files, "file", "files"),
+			output.Size(int64(f.Bytes)))
+		if len(f.StoredOn) > 0 {
+			fmt.Fprintf(w, "; stored on %s", strings.Join(f.StoredOn, ", "))
+		}
+		if len(f.Backups) > 0 {
+			fmt.Fprintf(w, "; backed up to %s", strings.Join(f.Backups, ", "))
+		}
+		fmt.Fprintln(w)
+	}
 }
 
 // writeUnsubscribed lists the folders that this machine does not sync.

@@ -563,7 +563,7 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 		}
 		if f.Subscribed {
 			here = append(here, f)
-		} else if f.Name != u.Name {
+		} else if f.Name != u.Name && !isPrivate(f) {
 			others = append(others, f)
 			names = append(names, cmp.Or(f.Title, f.Name))
 		}

@@ -50,8 +50,8 @@ func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (s
 	return "", badUsage("up: the cluster has no folder named %s; choose one with --name", ownName)
 }
 
-// foldersToOffer returns the cluster's folders that this machine does not sync. It returns none
-// if root already belongs to a folder, or if there is a folder named like it.
+// foldersToOffer returns the cluster's folders that this machine does not sync, except private ones. It returns
+// none if root already belongs to a folder, or if there is a folder named like it.
 func (u *upCommand) foldersToOffer(ctx context.Context, root string) ([]api.Folder, error) {
 	pending, err := node.PendingFolders(u.state.home)
 	if err != nil {
@@ -80,7 +80,7 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root string) ([]api.Fold
 	if err != nil || slices.ContainsFunc(folders, matches) {
 		return nil, err
 	}
-	return slices.DeleteFunc(folders, func(f api.Folder) bool { return f.Subscribed }), nil
+	return slices.DeleteFunc(folders, func(f api.Folder) bool { return f.Subscribed || isPrivate(f) }), nil
 }
 
 // commandFor returns the command that finishes this run by syncing root as the named folder.

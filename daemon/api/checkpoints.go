@@ -59,4 +59,6 @@ type CheckpointFolder struct {
 	// Path is the directory in which this node syncs the folder or, unless Synced is true, last did. It may be empty.
 	Path   string `json:"path"`
 	Synced bool   `json:"synced"`
+	// PrivateTo is as in Folder.
+	PrivateTo string `json:"private_to,omitempty"`
 }

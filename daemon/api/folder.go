@@ -119,6 +119,9 @@ type Folder struct {
 	ID   string `json:"id"`
 	// Title is Name as people write it, such as "Meine Bücher", if that differs.
 	Title string `json:"title,omitempty"`
+	// PrivateTo names the person whose own folder this is, unless this node syncs it. Clients must neither offer to
+	// sync such a folder, nor include it in what they show of all folders.
+	PrivateTo string `json:"private_to,omitempty"`
 	// SuggestedDirectory is a name in the user's home directory, which may exist and have files. If this node
 	// syncs the folder already, it is meant for the next machine.
 	SuggestedDirectory string `json:"suggested_directory,omitempty"`

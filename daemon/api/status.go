@@ -48,9 +48,11 @@ type Status struct {
 	Backups []Backup       `json:"remotes,omitempty"`
 	// LostBackups lists the backups that nobody has written since this node recovered the cluster or was restored.
 	LostBackups []LostBackup `json:"lost_remotes,omitempty"`
-	// Unsubscribed names the cluster's folders that this node does not sync.
+	// Unsubscribed names the cluster's folders that this node does not sync, except for the PrivateFolders.
 	Unsubscribed []string `json:"unsubscribed"`
-	// UnsubscribedTitles maps those names, and the names of removed folders, to Folder.Title if there is one.
+	// PrivateFolders lists the people's own folders that this node does not sync, sorted by name.
+	PrivateFolders []PrivateFolder `json:"private_folders,omitempty"`
+	// UnsubscribedTitles maps the names in both lists, and those of removed folders, to Folder.Title if there is one.
 	UnsubscribedTitles map[string]string `json:"unsubscribed_titles,omitempty"`
 	Freshness          Freshness         `json:"freshness"`
 	// NoticeReasons describes recent damage to this node's data and its repair, folders that were removed or
@@ -67,6 +69,22 @@ type Status struct {
 	Problems []*reason.Reason `json:"problems"`
 	// Change differs after each change of state, for use in StatusRequest.After.
 	Change uint64 `json:"change"`
+}
+
+// PrivatePath takes the place of a path in a private folder, in the answer to a request that did not name the folder.
+const PrivatePath = "(private)"
+
+// PrivateFolder is all that the status tells of a private folder. Status.NoticeReasons says what the folder lacks.
+type PrivateFolder struct {
+	Name string `json:"name"`
+	// Title and PrivateTo are as in Folder.
+	Title     string `json:"title,omitempty"`
+	PrivateTo string `json:"private_to"`
+	Files     uint64 `json:"files"`
+	Bytes     uint64 `json:"bytes"`
+	// StoredOn names the machines that store the folder, and Backups the backups that have it. Both are sorted.
+	StoredOn []string `json:"stored_on,omitempty"`
+	Backups  []string `json:"backups,omitempty"`
 }
 
 // Freshness indicates how up to date a response is.

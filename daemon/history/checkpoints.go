@@ -66,7 +66,7 @@ func (l *Library) Checkpoints(ctx context.Context, r api.CheckpointsRequest) ([]
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		out := api.Checkpoint{Name: c.Name, Taken: c.Taken, Causes: causesOf(c)}
+		out := api.Checkpoint{Name: c.Name, Taken: c.Taken, Causes: causesOf(l.withoutPrivatePaths(c))}
 		if !c.Expires.IsZero() {
 			out.Expires = &c.Expires
 		}
@@ -127,9 +127,13 @@ func (l *Library) checkpointFolders(name string) ([]api.CheckpointFolder, error)
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, api.CheckpointFolder{
+		described := api.CheckpointFolder{
 			Name: f.Name, ID: f.ID.String(), HeadRevision: uint64(head.Revision), HeadTime: head.Time, Path: root, Synced: synced,
-		})
+		}
+		if s.source.isPrivate(f) {
+			described.PrivateTo = f.Person()
+		}
+		list = append(list, described)
 	}
 	return list, nil
 }
@@ -146,6 +150,23 @@ var causeCodes = map[meta.ActionKind]reason.Code{
 	meta.ActionRecover:       reason.CheckpointRecover.Code(),
 	meta.ActionSnapshot:      reason.CheckpointSnapshot.Code(),
 	meta.ActionRejoin:        reason.CheckpointRejoin.Code(),
+}
+
+// withoutPrivatePaths returns a copy of c whose actions name no path in a private folder.
+func (l *Library) withoutPrivatePaths(c checkpoint.Checkpoint) checkpoint.Checkpoint {
+	v := l.current.views.Committed()
+	defer v.Close()
+	c.Actions = slices.Clone(c.Actions)
+	for i, a := range c.Actions {
+		if a.Path == "" {
+			continue
+		}
+		f, _, _ := v.Folder(a.Folder) // Failures of the store are reported elsewhere.
+		if l.current.source.isPrivate(f) {
+			c.Actions[i].Path = api.PrivatePath
+		}
+	}
+	return c
 }
 
 // causesOf describes the actions of c, combining those that have the same description.

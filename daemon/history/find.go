@@ -44,7 +44,8 @@ type folderHead struct {
 	saves    *saves.Finder
 }
 
-// eachHead calls fn for the folders that the fields Folder and Folders of an api.FindRequest select.
+// eachHead calls fn for the folders that the fields Folder and Folders of an api.FindRequest select. They select a
+// private folder only by naming it, as the requests of its person's devices do.
 func (s *reader) eachHead(name string, allowed []string, fn func(*folderHead) error) error {
 	folders, err := s.foldersNamed(name)
 	if err != nil {
@@ -52,6 +53,8 @@ func (s *reader) eachHead(name string, allowed []string, fn func(*folderHead) er
 	}
 	if allowed != nil {
 		folders = slices.DeleteFunc(folders, func(f meta.Folder) bool { return !slices.Contains(allowed, f.Name) })
+	} else if name == "" {
+		folders = slices.DeleteFunc(folders, s.source.isPrivate)
 	}
 	var ids []id.Folder
 	for _, f := range folders {

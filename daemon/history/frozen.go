@@ -119,6 +119,14 @@ func (s *frozenSource) locate(path string) (best meta.Folder, bestPath id.Path, 
 
 func (s *frozenSource) folders(*meta.View) ([]meta.Folder, error) { return s.readable, nil }
 
+func (s *frozenSource) isPrivate(f meta.Folder) bool {
+	if f.Person() == "" {
+		return false
+	}
+	_, synced, err := manager.LastRoot(s.local, f.ID)
+	return err != nil || !synced
+}
+
 func (s *frozenSource) nodeName(n id.Node) string {
 	if name, ok := s.names[n]; ok || n.IsZero() {
 		return name

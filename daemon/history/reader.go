@@ -42,6 +42,8 @@ type source interface {
 	resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error)
 	// folders returns the folders in v that can be read.
 	folders(v *meta.View) ([]meta.Folder, error)
+	// isPrivate is as in manager.Registry.
+	isPrivate(f meta.Folder) bool
 	nodeName(n id.Node) string
 	hasLeader() bool
 	freshness(ctx context.Context, linearizable bool) (api.Freshness, error)
@@ -65,6 +67,8 @@ func (s liveSource) folders(v *meta.View) ([]meta.Folder, error) {
 	all, err := v.Folders()
 	return slices.DeleteFunc(all, func(f meta.Folder) bool { return f.Removed }), err
 }
+
+func (s liveSource) isPrivate(f meta.Folder) bool { return s.manager.IsPrivate(f) }
 
 func (s liveSource) nodeName(n id.Node) string { return s.members.NameInHistory(n) }
 

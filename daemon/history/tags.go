@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
-// tags lists the tags of one folder, or of all folders sorted by folder name.
+// tags lists the tags of one folder, or of all that are not private, sorted by folder name.
 func (s *reader) tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error) {
 	v := s.views.Committed()
 	defer v.Close()
@@ -21,6 +21,9 @@ func (s *reader) tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error)
 	found := r.Folder == ""
 	for _, f := range recs {
 		if r.Folder != "" && f.Name != r.Folder {
+			continue
+		}
+		if r.Folder == "" && s.source.isPrivate(f) {
 			continue
 		}
 		found = true

@@ -93,6 +93,11 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	if e := s.folders.Engine(f); e != nil {
 		return res, alreadyAddedError(name, e.Root())
 	}
+	if r.Name == "" {
+		if err := s.folders.checkNotPrivate(name, previous); err != nil {
+			return res, err
+		}
+	}
 	res.Name = name
 	res.Path = root
 	res.Joined = joined

@@ -205,6 +205,9 @@ func (s *Service) addPending(ctx context.Context, p mappings.Pending) (none api.
 	if rec.Removed { // while this machine was not a member
 		return none, s.manager.abandonRemoved(p)
 	}
+	if err := s.folders.checkNotPrivate(p.Name, p.ID); err != nil {
+		return none, err
+	}
 	if p.IsNew {
 		if err := s.checkStillNew(p); err != nil {
 			return none, err
@@ -259,6 +262,11 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 			}
 			res = postponedResult(p, s.opts.Quorum.Advice(), r.DryRun)
 			return false, nil
+		}
+		if r.Name == "" {
+			if err := s.folders.checkNotPrivate(p.Name, p.ID); err != nil {
+				return false, err
+			}
 		}
 		res, err = s.merge(ctx, p, r.DryRun)
 		return !r.DryRun, err

@@ -183,11 +183,6 @@ func (r *Registry) saveMappings() {
 	}
 }
 
-// IsPrivate reports whether this machine must show only the name, the size and the health of f, unless its user asks
-// for that folder by name. That holds for a person's own folder. It does not once this machine syncs the folder, as
-// the owner's laptop does with the folder that they made their own in order to get a phone.
-func (r *Registry) IsPrivate(f meta.Folder) bool { return f.Person() != "" && r.Engine(f.ID) == nil }
-
 // Offer returns this node's offer to keep the history of f. A node that syncs only part of f does
 // so to save space, and makes no offer unless it has history=full.
 func (r *Registry) Offer(f id.Folder) command.Offer {

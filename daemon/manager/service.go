@@ -105,6 +105,7 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 			f.State = State(in, quorum)
 		}
 		f.Title = Title(r, f.Path)
+		f.PrivateTo = s.folders.PrivateTo(r)
 		set, err := s.settingsOf(r.ID)
 		if err != nil {
 			return nil, err

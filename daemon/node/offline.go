@@ -13,6 +13,8 @@ import (
 type (
 	// RestoreResult describes what Recover did.
 	RestoreResult = recovery.RestoreResult
+	// RestoredFolder is one folder of a RestoreResult.
+	RestoredFolder = recovery.RestoredFolder
 	// RecoverOptions configures Recover.
 	RecoverOptions = recovery.RecoverOptions
 )

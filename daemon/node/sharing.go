@@ -68,7 +68,9 @@ func newSharingLayer(
 
 	l.access = access.New(accessOptions(env, stores, consensus, hist, l.receiver, l.host))
 	l.gateway = newGateway(env, l.access, web.defaultPort)
-	l.uploads = shareadmin.Uploads{Machine: stores.machine, Stores: []*resumable.Store{l.access.Uploads()}}
+	l.uploads = shareadmin.Uploads{
+		Machine: stores.machine, Folders: folders.registry, Stores: []*resumable.Store{l.access.Uploads()},
+	}
 	if web.server != nil {
 		l.uploads.Stores = append(l.uploads.Stores, web.server.Uploads())
 	}

@@ -47,6 +47,7 @@ type Folders interface {
 	Engines() map[id.Folder]*folder.Engine
 	Name(id.Folder) string
 	ByName(name string) (meta.Folder, error)
+	IsPrivate(meta.Folder) bool
 	Resolve(api.Target) (meta.Folder, *folder.Engine, id.Path, error)
 	WaitKnown(context.Context)
 	ResumeRemounted(context.Context)
@@ -192,14 +193,21 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		return st, err
 	}
 	addGuests(&st, shares, time.Now())
-	st.NoticeReasons = append(st.NoticeReasons, replacementNotices(v, shares, time.Now())...)
 	all, err := v.Folders()
+	if err != nil {
+		return st, err
+	}
+	private := slices.DeleteFunc(slices.Clone(all), func(f meta.Folder) bool { return f.Removed || !r.Folders.IsPrivate(f) })
+	st.NoticeReasons = append(st.NoticeReasons, replacementNotices(v, sharesOutside(private, shares), time.Now())...)
+	if err := addPrivateFolders(&st, v, private, r.Cluster.Members.Name); err != nil {
+		return st, err
+	}
 	st.UnsubscribedTitles = map[string]string{}
 	for _, rec := range all {
 		if engines[rec.ID] != nil {
 			continue
 		}
-		if !rec.Removed {
+		if !rec.Removed && !r.Folders.IsPrivate(rec) {
 			st.Unsubscribed = append(st.Unsubscribed, rec.Name)
 		}
 		if title := manager.Title(rec, ""); title != "" {
@@ -208,7 +216,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	}
 	slices.Sort(st.Unsubscribed)
 	summary.CompleteStatus(&st, time.Now())
-	return st, err
+	return st, nil
 }
 
 // awaitChange implements long polling. See api.StatusRequest.After.

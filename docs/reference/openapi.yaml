@@ -830,6 +830,9 @@ components:
           type: string
         path:
           type: string
+        private_to:
+          type: string
+          x-omitempty: true
         synced:
           type: boolean
       type: object
@@ -1635,6 +1638,9 @@ components:
           x-omitempty: true
         path:
           type: string
+        private_to:
+          type: string
+          x-omitempty: true
         settings:
           anyOf:
             - additionalProperties:
@@ -4126,6 +4132,39 @@ components:
         state:
           type: string
       type: object
+    PrivateFolder:
+      additionalProperties: false
+      properties:
+        backups:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+        name:
+          type: string
+        private_to:
+          type: string
+        stored_on:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        title:
+          type: string
+          x-omitempty: true
+      type: object
     PublicOffRequest:
       additionalProperties: false
       type: object
@@ -5465,6 +5504,14 @@ components:
         name:
           description: The name under which the caller's changes appear.
           type: string
+        private_folders:
+          description: People's own folders. The administrator can open them by name, but pages do not list them.
+          items:
+            $ref: "#/components/schemas/SessionFolder"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         problems:
           items:
             $ref: "#/components/schemas/SessionProblem"
@@ -6291,6 +6338,13 @@ components:
         notices:
           items:
             type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        private_folders:
+          items:
+            $ref: "#/components/schemas/PrivateFolder"
           type:
             - array
             - "null"

@@ -19,6 +19,13 @@ var (
 	PersonHasDevice = define1("person_has_device", text("device"), Message{
 		Advice: "choose another name; if that device is lost, first run `lockstep device rm {device:plain} --lost`",
 	})
+	FolderIsPrivate = define1("folder_is_private", folder, Message{
+		Advice: "choose another name for yours with --name; to sync their files here on purpose, use `--name {folder}`",
+	})
+	NodeHasOwnFolders = define1("node_has_own_folders", node, Message{
+		Advice: "first run `lockstep machine set NAME server=true` for another machine, and leave {node:plain} on until " +
+			"`lockstep status` shows them stored there; or use --force to remove it anyway, and lose what no backup has",
+	})
 	TooManyDevices = define("too_many_devices", Message{Advice: "remove one that is no longer used"})
 )
 
@@ -27,6 +34,18 @@ var (
 	OwnFolderNotBackedUp = define1("own_folder_not_backed_up", folder, Message{
 		Text:   "the folder {folder} has no backup, so its files are lost if the server is",
 		Advice: "add one with `lockstep backup add NAME LOCATION`",
+	})
+	OwnFolderAwaitsBackup = define1("own_folder_awaits_backup", folder, Message{
+		Text: "the folder {folder} is not in a backup yet, so its files are lost if the server is",
+	})
+	OwnFolderNeedsServer = define1("own_folder_needs_server", folder, Message{
+		Text:   "the folder {folder} is a person's own, and needs a server to store it",
+		Advice: "on the machine that stays on, run `lockstep machine set NAME server=true`",
+	})
+	OwnFolderUnstored = define1("own_folder_unstored", folder, Message{
+		Text: "no machine stores the folder {folder}, so its files can come only from a backup or its former server",
+		Advice: "on the machine that stays on, run `lockstep machine set NAME server=true`; " +
+			"it then fetches what can be reached",
 	})
 	PersonHasNoCode = define1("person_has_no_code", text("person"), Message{
 		Text: "there is no code for their first device yet, because none of your machines serves your files to browsers",

@@ -33,6 +33,7 @@ type Folders interface {
 	ByName(name string) (meta.Folder, error)
 	// Engine returns nil unless this node syncs the folder.
 	Engine(f id.Folder) *folder.Engine
+	IsPrivate(f meta.Folder) bool
 }
 
 // Options holds the dependencies of a Service.
@@ -107,7 +108,7 @@ func (l *shownRevisions) get(k conflictKey) uint64 {
 }
 
 // List emits each folder's open conflicts, newest first. With r.All it includes closed
-// ones.
+// ones. It lists those of a private folder only if r names it.
 func (s *Service) List(ctx context.Context, r api.ConflictsRequest, emit func(api.Conflict) error) error {
 	v := s.views.Committed()
 	defer v.Close()
@@ -117,7 +118,8 @@ func (s *Service) List(ctx context.Context, r api.ConflictsRequest, emit func(ap
 	}
 	found := r.Folder == ""
 	for _, f := range recs {
-		if !isSelected(f, r.Folder) {
+		isLeftOut := r.Folder == "" && s.folders.IsPrivate(f)
+		if isLeftOut || !isSelected(f, r.Folder) {
 			continue
 		}
 		found = true

@@ -245,11 +245,23 @@ func (s *Service) checkHistory(
 	if len(risk.Folders) == 0 {
 		return nil, nil
 	}
+	if own := s.privateAmong(risk.Folders); len(own) > 0 {
+		return nil, reason.Errorf(reason.NodeHasOwnFolders(rec.Name),
+			"%s: %s may have the only copy of these people's own folders: %s", action, rec.Name, strings.Join(own, ", "))
+	}
 	cause := risk.Cause
 	if cause == nil {
 		cause = errors.New("no other online keeper could copy them")
 	}
 	return nil, reason.Errorf(reason.NodeHasOnlyHistory(rec.Name), "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause)
+}
+
+// privateAmong returns the names that belong to private folders. For those, history is all that there is.
+func (s *Service) privateAmong(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		f, err := s.opts.Folders.ByName(name)
+		return err != nil || !s.opts.Folders.IsPrivate(f)
+	})
 }
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.

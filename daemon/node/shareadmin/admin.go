@@ -33,6 +33,7 @@ import (
 // Folders finds the cluster's folders. It is implemented by *manager.Registry.
 type Folders interface {
 	ByName(name string) (meta.Folder, error)
+	IsPrivate(meta.Folder) bool
 }
 
 // Host knows how guests reach this cluster. It is implemented by *host.Server.
@@ -240,12 +241,40 @@ func (s *Service) Revoke(ctx context.Context, r api.ShareRevokeRequest) (none ap
 
 // List handles api.OpShares, except for the shares that this machine has accepted. It needs no quorum.
 func (s *Service) List(_ context.Context, r api.SharesRequest) (api.Shares, error) {
-	if r.Folder != "" {
-		if _, err := s.opts.Folders.ByName(r.Folder); err != nil {
+	if r.Folder == "" {
+		return s.listAll()
+	}
+	if _, err := s.opts.Folders.ByName(r.Folder); err != nil {
+		return api.Shares{}, err
+	}
+	return s.list(func(share cluster.NamedShare) bool { return share.FolderName == r.Folder })
+}
+
+// listAll describes the shares of all folders. It leaves out what would tell of the files in a private folder.
+func (s *Service) listAll() (api.Shares, error) {
+	shares, err := s.list(func(cluster.NamedShare) bool { return true })
+	if err != nil {
+		return shares, err
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	for i := range shares.Guests {
+		guest := &shares.Guests[i]
+		folder, _, err := v.FolderByName(guest.Folder)
+		if err != nil {
 			return api.Shares{}, err
 		}
+		if !s.opts.Folders.IsPrivate(folder) {
+			continue
+		}
+		if guest.Kind == api.ShareKindLink {
+			guest.Label = ""
+		}
+		if guest.Path != "" {
+			guest.Path = api.PrivatePath
+		}
 	}
-	return s.list(func(share cluster.NamedShare) bool { return r.Folder == "" || share.FolderName == r.Folder })
+	return shares, nil
 }
 
 // list describes the shares that are not revoked and match.

@@ -16,6 +16,7 @@ import (
 // It is safe for concurrent use.
 type Uploads struct {
 	Machine *meta.StateMachine
+	Folders Folders
 	Stores  []*resumable.Store
 }
 
@@ -64,8 +65,11 @@ func (u Uploads) identify(account string) (api.UploadSender, error) {
 	}
 	sender.Kind = kinds[share.Kind]
 	sender.Name = share.Name
-	sender.Label = share.Label
 	sender.Folder = folder.Name
+	isPrivateLink := sender.Kind == api.ShareKindLink && u.Folders.IsPrivate(folder)
+	if !isPrivateLink {
+		sender.Label = share.Label
+	}
 	return sender, nil
 }
 

@@ -52,6 +52,8 @@ type adviser struct {
 	diskFull bool
 	// crowded is true if the disk with this folder's history is full, or too full for the incoming files of any folder.
 	crowded bool
+	// isPrivate is true for a person's own folder that this machine does not sync.
+	isPrivate bool
 }
 
 // advise returns an explanation for each large part of the space that a folder uses, with a way to free that part if
@@ -77,6 +79,10 @@ func (a adviser) advise(used api.FolderSpace) (advice []*reason.Reason) {
 	}
 	if lack := LackOfRoom(a.self, used.Name, a.replication, a.spare, used.Working); lack != nil {
 		advice = append(advice, lack)
+	}
+	if a.isPrivate { // The stored files are no second copy, and this machine has no setting that would move them.
+		add(used.StoredOlder, reason.SpaceOlder())
+		return advice
 	}
 	add(used.Reflinked, reason.SpaceReflinked())
 	if a.crowded {

@@ -72,7 +72,7 @@ func (r *Reporter) Space(ctx context.Context, req api.SpaceRequest) (api.Space, 
 		}
 		used.Awaited = min(used.Local, r.pendingBytes(folders[i].ID))
 		used.Local -= used.Awaited
-		advice, err := r.advise(v, folders[i].ID, *used)
+		advice, err := r.advise(v, folders[i], *used)
 		if err != nil {
 			return out, err
 		}
@@ -170,7 +170,8 @@ func mayHoldBackChanges(s peers.FolderState) bool {
 	return leaderless || s.Paused || s.Halted || s.Problems.LocalOnly > 0 || s.Problems.Blocked > 0
 }
 
-func (r *Reporter) advise(v *meta.View, f id.Folder, used api.FolderSpace) ([]*reason.Reason, error) {
+func (r *Reporter) advise(v *meta.View, folder meta.Folder, used api.FolderSpace) ([]*reason.Reason, error) {
+	f := folder.ID
 	replication, err := v.Keepers(f).Replication()
 	if err != nil {
 		return nil, err
@@ -181,6 +182,7 @@ func (r *Reporter) advise(v *meta.View, f id.Folder, used api.FolderSpace) ([]*r
 		return s.Folder == f && s.AwaitsRoom()
 	})
 	a.crowded = r.isCrowded(f)
+	a.isPrivate = r.Folders.IsPrivate(folder)
 	if r.Level() < level.Household {
 		totals, err := v.In(f).Totals()
 		if err != nil {

@@ -116,6 +116,9 @@ func (s *Service) rescueFolders(
 		if err != nil {
 			return nil, fmt.Errorf("folder %s: %w", f.Name, err)
 		}
+		for i, p := range incomplete {
+			incomplete[i] = string(s.opts.Folders.ShownPath(f, id.Path(p)))
+		}
 		all = append(all, api.Rescued{
 			Folder: f.Name, Path: filepath.Join(to.Root, to.Dir), Synced: synced,
 			Files: len(files) - len(incomplete), Incomplete: incomplete,

@@ -89,7 +89,7 @@ func (s *Service) restoreSample(ctx context.Context, c Config, res *api.BackupTe
 					return err
 				}
 				if !intact {
-					res.Failed = append(res.Failed, f.Name+":"+string(x.Path))
+					res.Failed = append(res.Failed, f.Name+":"+string(s.opts.Folders.ShownPath(f, x.Path)))
 					continue
 				}
 				res.Files++

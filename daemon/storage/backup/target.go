@@ -57,6 +57,9 @@ func summarize(v *meta.View) (s summary, err error) {
 		if !share.Salt.IsZero() { // A guest recognizes a recovered machine only by the share's newest salt.
 			fmt.Fprintln(records, share.Salt)
 		}
+		if share.IsPersonal() { // A person's limit or the name of one of their folders can change by itself.
+			fmt.Fprintln(records, share.Personal)
+		}
 	}
 	for _, f := range all {
 		folder := v.In(f.ID)

@@ -63,7 +63,11 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 		if !wanted || f.Destroyed() {
 			continue
 		}
-		space, err := u.measure(ctx, v.In(f.ID), f, largest)
+		ranked := largest
+		if !named && u.folders.IsPrivate(f) {
+			ranked = ranking{} // Count the folder's size, but name none of its files.
+		}
+		space, err := u.measure(ctx, v.In(f.ID), f, ranked)
 		if err != nil {
 			return out, err
 		}

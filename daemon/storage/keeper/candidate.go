@@ -30,6 +30,8 @@ type situation struct {
 	configured command.Offer
 	synced     bool
 	reflinks   bool
+	// isOwnFolder is true if the folder is a person's own.
+	isOwnFolder bool
 	// noRoom is true if the keeper has run out of space. Its record may not say so yet.
 	noRoom bool
 	// fileBytes is the size of the folder's current files.
@@ -54,6 +56,9 @@ type candidate struct {
 // offer returns what the machine's record should say. fitsIn reports whether the history that the machine lacks
 // fits in the given number of bytes.
 func (c *candidate) offer(s situation, now time.Time, fitsIn func(int64) bool) (command.Offer, command.Disk) {
+	if s.isOwnFolder && !s.synced {
+		return c.offerForPrivate(s, now, fitsIn)
+	}
 	r := s.replication
 	record := r.Keeper(s.self)
 	volunteers := r.IsServer(s.self) && !s.synced
@@ -87,6 +92,37 @@ func (c *candidate) offer(s situation, now time.Time, fitsIn func(int64) bool) (
 		return command.OfferAuto, disk
 	}
 	return command.OfferNone, command.Disk{}
+}
+
+// offerForPrivate is offer for a person's own folder that this machine does not sync. Usually no machine does, so the
+// keepers have the only copy of its files. A server therefore keeps it whether or not it seems to fit.
+//
+// Two other machines stand in for a server. One that keeps the folder already, such as a former server, goes on until
+// a server has all that it has. And while there is no server, one that writes a backup starts to keep the folder if it
+// fits. That covers a machine that has just been recovered from a backup, and so has the content already.
+func (c *candidate) offerForPrivate(s situation, now time.Time, fitsIn func(int64) bool) (command.Offer, command.Disk) {
+	r := s.replication
+	record := r.Keeper(s.self)
+	writesBackup := slices.ContainsFunc(r.Records(), func(k command.Keeper) bool {
+		return k.IsBackup() && k.Writer == s.self
+	})
+	keeps := false
+	switch {
+	case r.IsServer(s.self):
+		keeps = true
+	case record.Active:
+		servers := slices.DeleteFunc(slices.Clone(r.Keepers), func(k command.Keeper) bool {
+			return !k.Active || !r.IsServer(k.ID)
+		})
+		keeps = len(servers) == 0 || !hasSuccessor(record, servers)
+	case len(r.Servers) == 0 && writesBackup:
+		c.retest(s, now, fitsIn)
+		keeps = c.fits
+	}
+	if !keeps {
+		return command.OfferNone, command.Disk{}
+	}
+	return command.OfferFull, describeDisk(s, record.Disk)
 }
 
 // retest tests whether the history fits, unless the last result is recent or still holds.

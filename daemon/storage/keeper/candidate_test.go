@@ -175,3 +175,35 @@ func TestSmallServerDoesNotCycle(t *testing.T) {
 		})
 	}
 }
+
+func TestWhoKeepsAPrivateFolder(t *testing.T) {
+	self, other := id.Node{1}, id.Node{2}
+	keeper := func(n id.Node, watermark id.Revision) command.Keeper {
+		return command.Keeper{ID: n, Writer: n, Offer: command.OfferFull, Active: true, Watermark: watermark}
+	}
+	backup := command.Keeper{ID: id.Node{3}, Writer: self, Offer: command.OfferFull, Active: true, Watermark: 5}
+	for _, test := range []struct {
+		name        string
+		servers     []id.Node
+		keepers     []command.Keeper
+		fits, keeps bool
+	}{
+		{"a server where it does not fit", []id.Node{self}, nil, false, true},
+		{"a laptop", []id.Node{other}, []command.Keeper{backup}, true, false},
+		{"a laptop without a server", nil, nil, true, false},
+		{"a backup's writer without a server", nil, []command.Keeper{backup}, true, true},
+		{"a backup's writer where it does not fit", nil, []command.Keeper{backup}, false, false},
+		{"a former server", nil, []command.Keeper{keeper(self, 5), backup}, false, true},
+		{"a former server that is ahead", []id.Node{other}, []command.Keeper{keeper(self, 5), keeper(other, 4)}, false, true},
+		{"a former server that is relieved", []id.Node{other}, []command.Keeper{keeper(self, 5), keeper(other, 5)}, true, false},
+	} {
+		s := situation{
+			self: self, isOwnFolder: true, disk: chunks.Capacity{Total: 100 * gigabyte, Free: 50 * gigabyte},
+			replication: meta.Replication{Head: 5, Servers: test.servers, Keepers: test.keepers},
+		}
+		offer, _ := new(candidate).offer(s, time.Unix(0, 0), func(int64) bool { return test.fits })
+		if (offer == command.OfferFull) != test.keeps {
+			t.Errorf("%s offers %v", test.name, offer)
+		}
+	}
+}

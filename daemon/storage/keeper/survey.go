@@ -53,6 +53,7 @@ func (s *surveyor) situation(j *job, o observation) situation {
 		replication: o.replication,
 		configured:  o.offer,
 		synced:      o.offer != command.OfferNone || s.folders.Mapped(j.folder),
+		isOwnFolder: o.folder.Person() != "",
 		noRoom:      j.want.NoRoom,
 		fileBytes:   int64(min(o.totals.Bytes, math.MaxInt64)),
 		disk:        store.Capacity(),

@@ -137,7 +137,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if res.Remaining, err = s.forecast(f.ID); err != nil {
 		return res, err
 	}
-	if res.Identical, err = identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
+	if res.Identical, err = s.identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
 		return res, err
 	}
 	var commands []command.Command
@@ -198,7 +198,9 @@ func describe(f meta.Folder, p id.Path, plan meta.PurgePlan, onlyHeld map[id.Pat
 
 // identical lists the paths, in any folder, of the versions that the plan does not purge but that have the same
 // content as a purged version. Their content will remain in history.
-func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.PurgePlan) (list []api.PurgePath, err error) {
+func (s *Service) identical(
+	ctx context.Context, v *meta.View, purged id.Folder, plan meta.PurgePlan,
+) (list []api.PurgePath, err error) {
 	selected := make(map[meta.Position]bool, len(plan.Versions))
 	for _, p := range plan.Versions {
 		selected[p] = true
@@ -221,6 +223,9 @@ func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.Pu
 				p := tree.Path(c.ID)
 				if !tree.Head(c.ID).IsLive() { // Its directory may have moved since it was deleted.
 					p = tree.PathOf(tree.Get(c.Position).Location, c.Revision)
+				}
+				if f.ID != purged {
+					p = s.opts.Folders.ShownPath(f, p)
 				}
 				found[p]++
 			}
@@ -272,6 +277,9 @@ func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, e
 			return nil, err
 		}
 		for i, x := range records {
+			if !named {
+				x.Path = s.opts.Folders.ShownPath(f, x.Path)
+			}
 			add(f.ID, uint64(i+1), api.Purge{
 				PurgePath: purgePath(f.Name, x.Path, int(x.Versions)), Time: x.Time, Node: s.opts.Members.Name(x.Node),
 				Revision: uint64(x.Revision),

@@ -460,7 +460,7 @@ func (c *contentCheck) repairAndReport(ctx context.Context) error {
 	}
 	for _, l := range items {
 		p := api.VerifyProblem{Part: api.PartContent, Folder: c.folder.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this machine"}
-		p.Path, p.PathB64 = api.EncodePath(string(l.path))
+		p.Path, p.PathB64 = api.EncodePath(string(c.pass.shownPath(c.folder, l.path)))
 		p.Repaired = c.pass.repair
 		for range c.missing(ctx, l.file, false) { // An error also means that it is not repaired.
 			p.Repaired = false

@@ -32,7 +32,7 @@ func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err erro
 			return ctx.Err()
 		}
 		p, err := folder.PathOf(c.Position)
-		text, _ := api.EncodePath(string(p))
+		text, _ := api.EncodePath(string(v.shownPath(f, p)))
 		out.Oldest = append(out.Oldest, fmt.Sprintf("%s@%d", text, c.Revision))
 		return err
 	})

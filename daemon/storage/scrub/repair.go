@@ -432,7 +432,7 @@ func (p *repairPass) affectedVersions(ctx context.Context, limit int) (out []str
 			}
 			err := folder.Changes(rev, func(x meta.Version) error {
 				if x.Entry.Kind == entry.File && len(out) < limit && p.affects(ctx, workspace.FileOf(x.Entry.Content)) {
-					out = append(out, fmt.Sprintf("%s:%s@%d", f.Name, x.Path, rev))
+					out = append(out, fmt.Sprintf("%s:%s@%d", f.Name, p.r.folders.ShownPath(f, x.Path), rev))
 				}
 				return nil
 			})

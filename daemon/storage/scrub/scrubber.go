@@ -319,7 +319,9 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 		if err = errors.Join(err, view.Close()); err != nil {
 			return v.res, err
 		}
-		if !ok || s.folders.Engine(f.ID) == nil {
+		// A private folder is stored without being synced, and only a request that names it lists its damaged files.
+		isHere := s.folders.Engine(f.ID) != nil || s.folders.IsPrivate(f)
+		if !ok || !isHere {
 			return v.res, reason.Errorf(reason.UnknownFolder(), "verify: folder %q is not on this machine", r.Folder)
 		}
 		v.only = &f

@@ -222,6 +222,14 @@ func (v *verification) saveCursor() error {
 	return v.save(at)
 }
 
+// shownPath hides a path in a private folder, unless the user has asked to verify that folder.
+func (v *verification) shownPath(f meta.Folder, p id.Path) id.Path {
+	if v.only != nil {
+		return p
+	}
+	return v.scrubber.folders.ShownPath(f, p)
+}
+
 // report counts and emits a problem.
 func (v *verification) report(p api.VerifyProblem) error {
 	v.mu.Lock()

@@ -24,11 +24,12 @@ type siteResponse struct {
 }
 
 type sessionResponse struct {
-	Kind     string           `json:"kind" enum:"admin,device,login"`
-	Name     string           `json:"name" doc:"The name under which the caller's changes appear."`
-	Change   string           `json:"change" doc:"Differs after a change to any of the folders."`
-	Problems []sessionProblem `json:"problems" nullable:"false"`
-	Folders  []sessionFolder  `json:"folders" nullable:"false"`
+	Kind           string           `json:"kind" enum:"admin,device,login"`
+	Name           string           `json:"name" doc:"The name under which the caller's changes appear."`
+	Change         string           `json:"change" doc:"Differs after a change to any of the folders."`
+	Problems       []sessionProblem `json:"problems" nullable:"false"`
+	Folders        []sessionFolder  `json:"folders" nullable:"false"`
+	PrivateFolders []sessionFolder  `json:"private_folders,omitempty" doc:"People's own folders. The administrator can open them by name, but pages do not list them."`
 }
 
 type sessionProblem struct {
@@ -125,9 +126,12 @@ func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 		return sessionResponse{}, err
 	}
 	for _, f := range others {
-		res.Folders = append(res.Folders, sessionFolder{
-			Name: f.Name, Title: cmp.Or(f.Title, f.Name), Write: true, History: true, Links: true,
-		})
+		folder := sessionFolder{Name: f.Name, Title: cmp.Or(f.Title, f.Name), Write: true, History: true, Links: true}
+		if f.PrivateTo != "" {
+			res.PrivateFolders = append(res.PrivateFolders, folder)
+		} else {
+			res.Folders = append(res.Folders, folder)
+		}
 		fmt.Fprintln(state, f.ID, f.HeadRevision)
 	}
 	slices.SortFunc(res.Folders, func(a, b sessionFolder) int { return strings.Compare(a.Name, b.Name) })
@@ -136,9 +140,12 @@ func (h handlers) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 }
 
 func (h handlers) unsyncedFolders(ctx context.Context, status api.Status) ([]api.Folder, error) {
-	if len(status.Unsubscribed) == 0 { // A machine that is halted or not set up can tell only its status.
+	// A machine that is halted or not set up can tell only its status.
+	if len(status.Unsubscribed)+len(status.PrivateFolders) == 0 {
 		return nil, nil
 	}
 	all, err := api.OpFolders.Call(ctx, h.node, api.FoldersRequest{})
-	return slices.DeleteFunc(all, func(f api.Folder) bool { return !slices.Contains(status.Unsubscribed, f.Name) }), err
+	return slices.DeleteFunc(all, func(f api.Folder) bool {
+		return f.PrivateTo == "" && !slices.Contains(status.Unsubscribed, f.Name)
+	}), err
 }

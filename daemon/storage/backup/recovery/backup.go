@@ -278,21 +278,30 @@ func (r *restoreJob) loadMetadata(ctx context.Context, repo *repository.Reposito
 	return snapshot.Paths, meta.AddSuccessor(db, r.self)
 }
 
-// planFolders chooses and creates an empty directory for each folder.
+// planFolders chooses and creates an empty directory for each folder that is not a person's own. The content of an
+// own folder stays in the chunk store, from where the person's devices read it.
 func (r *restoreJob) planFolders(v *meta.View, paths map[string]string) error {
 	res := &r.result
 	err := eachFolder(v, func(f meta.Folder, head meta.Commit) error {
 		if f.Removed {
 			return nil // It gets no directory, but its history is kept so that it can be restored.
 		}
-		root, err := r.createRoot(f, paths[f.Name])
+		totals, err := v.In(f.ID).Totals()
 		if err != nil {
-			return reason.Errorf(reason.RecoverNoDirectory(), "folder %s: %w", f.Name, err)
+			return err
 		}
-		t, err := v.In(f.ID).Totals()
-		r.folders = append(r.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: root})
-		res.Folders = append(res.Folders, RestoredFolder{Name: f.Name, Revision: uint64(head.Revision), Files: int64(t.Files), Size: int64(t.Bytes), Path: root})
-		return err
+		restored := RestoredFolder{
+			Name: f.Name, Revision: uint64(head.Revision), Files: int64(totals.Files), Size: int64(totals.Bytes),
+			PrivateTo: f.Person(),
+		}
+		if restored.PrivateTo == "" {
+			if restored.Path, err = r.createRoot(f, paths[f.Name]); err != nil {
+				return reason.Errorf(reason.RecoverNoDirectory(), "folder %s: %w", f.Name, err)
+			}
+			r.folders = append(r.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: restored.Path})
+		}
+		res.Folders = append(res.Folders, restored)
+		return nil
 	})
 	slices.SortFunc(res.Folders, func(a, b RestoredFolder) int { return cmp.Compare(a.Name, b.Name) })
 	return err

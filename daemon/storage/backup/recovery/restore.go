@@ -39,13 +39,15 @@ type RestoreResult struct {
 	PublicURL string `json:"public_url,omitempty"`
 }
 
-// RestoredFolder describes a folder in the backup. Path is its new root.
+// RestoredFolder describes a folder in the backup. Path is its new root. A person's own folder gets none, and has
+// that person's name in PrivateTo instead.
 type RestoredFolder struct {
-	Name     string `json:"name"`
-	Revision uint64 `json:"revision"`
-	Files    int64  `json:"files"`
-	Size     int64  `json:"bytes"`
-	Path     string `json:"path,omitempty"`
+	Name      string `json:"name"`
+	Revision  uint64 `json:"revision"`
+	Files     int64  `json:"files"`
+	Size      int64  `json:"bytes"`
+	Path      string `json:"path,omitempty"`
+	PrivateTo string `json:"private_to,omitempty"`
 }
 
 // restoreJob holds the state of one Recover call.

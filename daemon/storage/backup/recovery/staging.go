@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
@@ -107,8 +108,11 @@ func (r *restoreJob) addIncomplete(f meta.Folder, x meta.Version) {
 	}
 }
 
-// versionName formats x in the CLI's FOLDER:PATH@REV syntax.
+// versionName formats x in the CLI's FOLDER:PATH@REV syntax. It hides the paths in a person's own folder.
 func versionName(f meta.Folder, x meta.Version) string {
+	if f.Person() != "" {
+		x.Path = api.PrivatePath
+	}
 	return fmt.Sprintf("%s:%s@%d", f.Name, x.Path, x.Revision)
 }
 

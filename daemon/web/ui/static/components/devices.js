@@ -97,7 +97,7 @@ function PairDialog({ changed }) {
   const plan = useLoad(async (signal) => {
     const site = await call("device/add", { dry_run: true }, signal);
     const folders = await call("folders", {}, signal);
-    return { site, folders: folders.items.filter(({ id, share }) => id && !share) };
+    return { site, folders: folders.items.filter(({ id, share, private_to }) => id && !share && !private_to) };
   });
   const chosen = [...rights].filter(([, right]) => right !== "none");
   async function create() {

@@ -92,6 +92,9 @@ export function FromBackupDialog(recovered) {
   const { status } = useStore(live);
   const folders = status?.folders ?? [];
   const invite = () => openDialog(InviteDialog, { isForFormerMachine: true });
+  const kept = (status?.private_folders ?? []).map(
+    ({ name }) => html`<p>${titleOf(name)} is private, and is stored here in no directory.</p>`,
+  );
   const places = folders.map(({ name, path }) => html`<p>${titleOf(name)} is in <code>${path}</code>.</p>`);
   const losses = html`<${Notice} tone="warn">
     <p>The backup lacks ${count(incomplete, "version")}. History may have older ones of these files:</p>
@@ -100,7 +103,7 @@ export function FromBackupDialog(recovered) {
   return html`<${Dialog} title="Recovered from your backup">
     <p>Your folders are coming back as they were on ${dateTime(saved)}, with their history.</p>
     ${outdated && html`<${Notice} tone="warn">Later changes are lost, because the backup's newest copy is damaged.<//>`}
-    ${incomplete > 0 && losses} ${places}
+    ${incomplete > 0 && losses} ${places} ${kept}
     <p>This machine continues the backup.</p>
     <${ResumeShares} formerURL=${recovered.public_url} next=${() => openDialog(FromBackupDialog, recovered)} />
     <p>For each of your other machines, make an invite here. On its Home, choose <b>Join again</b> and paste it.</p>

@@ -4,7 +4,7 @@ import { countAllDrafts, discardAllDrafts } from "../lib/drafts.js";
 import { count } from "../lib/format.js";
 import { Store, useStore } from "../lib/hooks.js";
 import { folderURL, route } from "../lib/router.js";
-import { admin, followSession, outage, session, titleOf } from "../lib/session.js";
+import { admin, followSession, openableFolders, outage, session, titleOf } from "../lib/session.js";
 import { forgetTransfers } from "../lib/transfer.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import { Folder } from "../pages/folder.js";
@@ -74,7 +74,7 @@ function Page({ user, isFailing }) {
   if (adminPage) return html`<${adminPage} ...${current} />`;
   if (admin.value && current.page === "") return html`<${Home} user=${user} />`;
   if (!user) return !isFailing && html`<${Loading} />`;
-  const folder = user.folders.find(({ name }) => encodeURIComponent(name) === current.folder);
+  const folder = openableFolders().find(({ name }) => encodeURIComponent(name) === current.folder);
   if (folder) return html`<${admin.value?.Folder ?? Folder} ...${current} folder=${folder} />`;
   return html`<${pages.get(current.page) ?? NotFound} ...${current} user=${user} />`;
 }

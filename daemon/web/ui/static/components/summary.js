@@ -3,7 +3,7 @@ import { bytes, count } from "../lib/format.js";
 import { titleOf } from "../lib/session.js";
 import { folderState, sharingNote, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
-import { LostBackups, NoBackup } from "../pages/backup.js";
+import { isBackupReminder, LostBackups, NoBackup } from "../pages/backup.js";
 import { AcceptShareDialog } from "./acceptshare.js";
 import { Button, openDialog } from "./actions.js";
 import { AddFolderDialog } from "./addfolder.js";
@@ -53,7 +53,7 @@ export function Summary({ status }) {
 function Decisions({ status }) {
   const autostart = useAutostart();
   const notices = (status.messages.notices ?? []).filter(
-    (notice) => !notice.activity && !isReplacement(notice) && !isSuspension(notice),
+    (notice) => !notice.activity && !isReplacement(notice) && !isSuspension(notice) && !isBackupReminder(notice),
   );
   // A recovery leaves two steps, which Home asks for one at a time. Activity always offers the second.
   const afterRecovery = status.lost_remotes?.length ? LostBackups : SuspendedAccess;

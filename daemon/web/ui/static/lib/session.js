@@ -23,8 +23,11 @@ export const refresh = () => refreshes.set(refreshes.value + 1);
 /** useChange returns a version for useLoad, which differs whenever any files may have changed. */
 export const useChange = () => `${useStore(session)?.change} ${useStore(refreshes)}`;
 
+/** openableFolders also has the private folders, which the administrator may open, but which no page lists. */
+export const openableFolders = () => [...(session.value?.folders ?? []), ...(session.value?.private_folders ?? [])];
+
 /** @param {string} name */
-export const folderNamed = (name) => session.value?.folders.find((folder) => folder.name === name);
+export const folderNamed = (name) => openableFolders().find((folder) => folder.name === name);
 
 /**
  * titleOf returns what to call a folder. A login for one directory knows it by that directory's name.

@@ -59,6 +59,12 @@ function UnconfirmedKeys({ backups }) {
 }
 
 /**
+ * isBackupReminder reports whether a notice of the status is one that NoBackup shows, and so needs no banner.
+ * @param {{code: string}} notice
+ */
+export const isBackupReminder = ({ code }) => ["own_folder_not_backed_up", "own_folder_awaits_backup"].includes(code);
+
+/**
  * NoBackup is Home's reminder.
  * @param {{status: Api.StatusResponse}} props
  */
@@ -70,6 +76,14 @@ export function NoBackup({ status }) {
   }
   const hasOwnFolder = status.folders?.some((folder) => !folder.share);
   const hasBackup = status.remotes?.length || status.lost_remotes?.length;
+  const atRisk = (status.notice_reasons ?? []).filter(isBackupReminder).map(({ title, folder }) => title || folder);
+  if (atRisk.length > 0) {
+    const lack = hasBackup ? "Some files are not in a backup yet." : "Your files have no backup.";
+    const risk = `Those of ${atRisk.join(", ")} are lost if the server is.`;
+    return html`<p class="muted reminder">
+      ${lack} ${risk} <a href="#/backup">${hasBackup ? "See your backups" : "Add a backup"}</a>
+    </p>`;
+  }
   if (!hasOwnFolder || hasBackup) return null;
   return html`<p class="muted reminder">Your files have no backup. <a href="#/backup">Add a backup</a></p>`;
 }
