@@ -127,7 +127,24 @@ func explainApp(p api.Pairing, titles folderTitles) string {
 	say := func(format string, args ...any) { output.Wrap(&sb, "", 2, fmt.Sprintf(format, args...)) }
 	say("enter these in a WebDAV app; the password is shown only now, and opens %s", deviceFoldersLabel(p.Device, titles))
 	say("to revoke it, run `%s`", shell.Commandf("lockstep device rm %s", p.Name))
-	return sb.String() + explainServing("your files", p.Serving)
+	return sb.String() + explainCertificate(p) + explainServing("your files", p.Serving)
+}
+
+// explainCertificate prepares the user for the warning about a site that has signed its own certificate.
+func explainCertificate(p api.Pairing) string {
+	if p.Fingerprint == "" {
+		return ""
+	}
+	var sb strings.Builder
+	if !p.App {
+		output.Wrap(&sb, "", 2, "without a public name, the page cannot be installed as an app, and does not open away from home")
+	}
+	output.Wrap(&sb, "", 2, "the device will warn that the connection is not private; "+
+		"continue only if the certificate's details show this SHA-256 fingerprint:")
+	// Two lines fit a terminal, and browsers break it into lines too.
+	half := len(p.Fingerprint)/2 + 1
+	fmt.Fprintf(&sb, "  %s\n  %s\n", p.Fingerprint[:half], p.Fingerprint[half:])
+	return sb.String()
 }
 
 // deviceLabel returns a device's name as people would say it, such as "sam's phone".
@@ -177,7 +194,7 @@ func explainPairing(p api.Pairing, titles folderTitles) string {
 	say("it works once, until %s; whoever uses it gets %s, with all history",
 		formatMinute(p.PairBy), deviceFoldersLabel(p.Device, titles))
 	say("to revoke it, run `%s`", shell.Commandf("lockstep device rm %s", p.Name))
-	return sb.String() + explainServing("your files", p.Serving)
+	return sb.String() + explainCertificate(p) + explainServing("your files", p.Serving)
 }
 
 func deviceFoldersLabel(d api.Device, titles folderTitles) string {

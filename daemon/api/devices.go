@@ -75,6 +75,9 @@ type Pairing struct {
 	// User and Password replace Code for an app.
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
+	// Fingerprint is as in PublicStatus. It is set if the site has signed its own certificate, which the device's user
+	// must then compare and accept.
+	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
 // DeviceRemoveRequest revokes a device for good.

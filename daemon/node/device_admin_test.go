@@ -15,15 +15,16 @@ func hasFailureCode(err error, code reason.Code) bool {
 	return ok && failure.Reason.Is(code)
 }
 
-func TestPairingNeedsATrustedSite(t *testing.T) {
+func TestPairingNeedsAnEncryptedSite(t *testing.T) {
 	f := newAccessFixture(t)
-	for url, trusted := range map[string]bool{
-		"": false, "http://example.com": false, "https://192.168.1.2:7411": false, "https://[fd00::1]": false,
+	for url, canPair := range map[string]bool{
+		"": false, "http://example.com": false, "http://192.168.1.2:7420": false,
+		"https://192.168.1.2:7411": true, "https://[fd00::1]": true,
 		"https://example.com": true, "https://nas.tail.ts.net": true, "http://127.0.0.1:7420": true,
 	} {
 		f.baseURL = url
 		_, err := f.admin.AddDevice(f.ctx, api.DeviceAddRequest{DryRun: true})
-		if trusted {
+		if canPair {
 			f.must(err)
 		} else if !hasFailureCode(err, reason.NoTrustedSite.Code()) {
 			t.Errorf("%q: got %v", url, err)

@@ -97,6 +97,7 @@ func (n *node) registerHandlers() {
 		Detector: n.detector, Follower: n.follower, Exchange: n.exchange, Backups: n.backups, Purger: n.purger,
 		Keeper: n.keepers, HistoryReader: n.leases, Quorum: n.quorum, Uptime: n.uptime, Guests: n.host,
 		Upgrades: n.upgrades, SiteCutOff: n.public.CutOff, Pauses: n.peers.Pauses,
+		SiteFingerprint: func() string { return n.public.SelfSigned(n.gateway.URL()) },
 	}
 	n.access.Register(access.Handlers{
 		Admin:  func() access.Admin { return newShareAdmin(n, n.gateway.URL) },

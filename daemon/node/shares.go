@@ -32,7 +32,7 @@ func newShareAdmin(n *node, ownURL func() string) *shareadmin.Service {
 	}
 	sites := &site.Finder{
 		Self: n.self, Machine: n.machine, Quorum: n.quorum, Presence: n.peers.Presence, Requests: n.peers.Requests,
-		OwnURL: ownURL, OwnCutOff: n.public.CutOff,
+		OwnURL: ownURL, OwnCutOff: n.public.CutOff, SelfSigned: n.public.SelfSigned,
 	}
 	return shareadmin.New(shareadmin.Options{
 		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.registry,

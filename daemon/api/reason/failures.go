@@ -624,8 +624,8 @@ var (
 			"or share all of the folder with `lockstep share add {folder} {share:plain}`",
 	})
 	NoTrustedSite = define("no_trusted_site", Message{
-		Advice: "on a machine that stays on, run `lockstep public on HOST`; without a public name, " +
-			"a login from `lockstep share add FOLDER NAME --webdav` opens one folder on your home network",
+		Advice: "on a machine that stays on, run `lockstep public on HOST`, " +
+			"or `lockstep public on --lan` for your home network only",
 	})
 	DeviceExists = define1("device_exists", text("device"), Message{
 		Advice: "to change its folders, run `lockstep device rm {device:plain}`, which also ends its links, " +

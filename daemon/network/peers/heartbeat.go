@@ -60,6 +60,8 @@ type Heartbeat struct {
 	Guests []byte `json:"guests,omitempty"`
 	// SiteCutOff is true if the sender serves links through a relay, and gets no visitors from it.
 	SiteCutOff bool `json:"site_cut_off,omitempty"`
+	// SiteFingerprint identifies the certificate of the sender's site, if the sender has signed that itself.
+	SiteFingerprint string `json:"site_fingerprint,omitempty"`
 	// Raft lets the two nodes omit Raft's own heartbeats.
 	Raft raftnode.View `json:"raft,omitzero"`
 	// Learner is true if the sender does not vote.

@@ -51,6 +51,8 @@ type Backend struct {
 	Upgrades *upgrade.Service
 	// SiteCutOff is public.Service.CutOff.
 	SiteCutOff func() *reason.Reason
+	// SiteFingerprint returns the value for peers.Heartbeat.SiteFingerprint.
+	SiteFingerprint func() string
 
 	// Requests about keepers and leases go to the components that own that state.
 	peers.Keeper
@@ -120,17 +122,19 @@ func (b *Backend) State() peers.Heartbeat {
 		AppliedIndex: b.Machine.AppliedIndex(),
 		Uptime:       b.Uptime.Percent(),
 		SiteCutOff:   b.SiteCutOff() != nil,
-		Version:      version.Version,
-		MaxLevel:     level.Max(),
-		Raft:         b.Raft.View(),
-		Learner:      !b.Quorum.IsVoter(b.Self),
-		Folders:      b.Folders.States(),
-		Paused:       b.Pauses.MachinePaused(),
-		Backups:      b.Backups.States(),
-		Erasure:      b.Purger.Erasure(),
-		Supersession: b.Backups.Supersession(),
-		Guests:       b.Guests.Report(),
-		Lineage:      b.Detector.Position(),
+
+		SiteFingerprint: b.SiteFingerprint(),
+		Version:         version.Version,
+		MaxLevel:        level.Max(),
+		Raft:            b.Raft.View(),
+		Learner:         !b.Quorum.IsVoter(b.Self),
+		Folders:         b.Folders.States(),
+		Paused:          b.Pauses.MachinePaused(),
+		Backups:         b.Backups.States(),
+		Erasure:         b.Purger.Erasure(),
+		Supersession:    b.Backups.Supersession(),
+		Guests:          b.Guests.Report(),
+		Lineage:         b.Detector.Position(),
 	}
 }
 

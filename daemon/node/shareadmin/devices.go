@@ -164,11 +164,12 @@ func (s *Service) commitDevice(ctx context.Context, action string, at site.Site,
 			folders = append(folders, folder)
 		}
 	}
-	return api.Pairing{Device: added.Device, Serving: s.opts.Sites.AwaitFolders(ctx, at, folders)}, nil
+	serving := s.opts.Sites.AwaitFolders(ctx, at, folders)
+	return api.Pairing{Device: added.Device, Serving: serving, Fingerprint: s.opts.Sites.Fingerprint(at)}, nil
 }
 
-// pairingSite returns the site (a machine that serves browsers) at which a new device should pair. The site must have
-// a certificate that browsers trust.
+// pairingSite returns the site (a machine that serves browsers) at which a new device should pair. The site must use
+// HTTPS, unless it is on loopback.
 func (s *Service) pairingSite(action string) (site.Site, error) {
 	sites, err := s.opts.Sites.All()
 	if err != nil {
@@ -181,7 +182,7 @@ func (s *Service) pairingSite(action string) (site.Site, error) {
 	i := slices.IndexFunc(sites, site.Site.CanPair)
 	if i < 0 {
 		return site.Site{}, reason.Errorf(reason.NoTrustedSite(),
-			"%s: pairing needs a certificate that browsers trust, and %s has none", action, sites[0].URL)
+			"%s: pairing needs HTTPS, and %s is not encrypted", action, sites[0].URL)
 	}
 	return sites[i], nil
 }

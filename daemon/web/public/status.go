@@ -68,6 +68,17 @@ func (s *Service) syncPortStatus() api.PublicStatus {
 	return status
 }
 
+// SelfSigned returns the fingerprint of the certificate at origin, if that is this machine's site for the local network.
+// Otherwise it returns "".
+func (s *Service) SelfSigned(origin string) string {
+	current := s.site.Load()
+	pair := current.certificate()
+	if current.Mode != api.PublicLAN || current.url != origin || pair == nil {
+		return ""
+	}
+	return fingerprint(&pair.Certificate)
+}
+
 // CutOff returns a reason.SiteCutOff if that applies, or else nil.
 func (s *Service) CutOff() *reason.Reason {
 	current := s.site.Load()

@@ -4,8 +4,8 @@ package site
 
 import (
 	"context"
-	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -60,18 +60,13 @@ func compare(a, b Site) int {
 	return strings.Compare(a.Machine, b.Machine)
 }
 
-// CanPair reports whether a browser can tell the site from an impostor, as far as its URL shows. No public
-// authority certifies a private address. Loopback needs no certificate.
+// CanPair reports whether a device's secret would be encrypted on its way to the site. Loopback needs no encryption.
 func (s Site) CanPair() bool {
 	parsed, err := url.Parse(s.URL)
 	if err != nil {
 		return false
 	}
-	if s.Audience == api.AudienceMachine {
-		return true
-	}
-	isPrivateAddress := s.Audience == api.AudienceNetwork && net.ParseIP(parsed.Hostname()) != nil
-	return parsed.Scheme == "https" && !isPrivateAddress
+	return parsed.Scheme == "https" || s.Audience == api.AudienceMachine
 }
 
 // Describe returns the site with the warnings that apply to all that it serves.
@@ -96,6 +91,8 @@ type Finder struct {
 	OwnURL func() string
 	// OwnCutOff is public.Service.CutOff.
 	OwnCutOff func() *reason.Reason
+	// SelfSigned is public.Service.SelfSigned.
+	SelfSigned func(origin string) string
 }
 
 // Best returns the site for new links and logins, if there is one.
@@ -145,6 +142,22 @@ func (f *Finder) cutOff(s Site) *reason.Reason {
 	}
 	cause := reason.SiteLostRelay(s.Machine)
 	return reason.SiteCutOff(s.URL, cause)
+}
+
+// fingerprintFormat matches api.PublicStatus.Fingerprint.
+var fingerprintFormat = regexp.MustCompile(`^[0-9A-F]{2}(:[0-9A-F]{2}){31}$`)
+
+// Fingerprint returns the fingerprint of the certificate of s, if s has signed that itself, or else "". For another
+// machine it relies on the last heartbeat, so call it after Await.
+func (f *Finder) Fingerprint(s Site) string {
+	if s.self {
+		return f.SelfSigned(s.URL)
+	}
+	last, _ := f.Presence.Last(s.node)
+	if !fingerprintFormat.MatchString(last.SiteFingerprint) { // It is printed, and a member could send any text.
+		return ""
+	}
+	return last.SiteFingerprint
 }
 
 // Content is what a link or login shows. It is zero for one that only receives files.

@@ -8,6 +8,9 @@ import { Button } from "./actions.js";
 const offer = new Store(/** @type {InstallOffer | null} */ (null));
 addEventListener("beforeinstallprompt", (event) => offer.set(/** @type {InstallOffer} */ (event)));
 
+// No authority certifies a private address, and a page whose certificate was accepted by hand cannot be installed.
+const PRIVATE_ADDRESS = /^(10|172\.(1[6-9]|2\d|3[01])|192\.168|169\.254)(\.\d+)+$|^\[f[cde]/;
+
 export function isInstalled() {
   const saysSafari = "standalone" in navigator && navigator.standalone === true;
   return saysSafari || matchMedia("(display-mode: standalone)").matches;
@@ -17,7 +20,7 @@ export function isInstalled() {
 export function mustInstallFirst() {
   const isDisguisedPad = /Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1;
   const isIOS = isDisguisedPad || /iPhone|iPad/.test(navigator.userAgent);
-  return isIOS && !isInstalled();
+  return isIOS && !isInstalled() && !PRIVATE_ADDRESS.test(location.hostname);
 }
 
 /** InstallButton appears if the browser offers to install the page. */
