@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -18,8 +19,9 @@ import (
 const maxTTL = 7 * 24 * time.Hour
 
 const (
-	fullAccessNotice   = "the new machine gets full access to every folder, so keep the token private"
-	shareInsteadNotice = "to give a friend just one folder, use `lockstep share add` instead"
+	fullAccessNotice    = "the new machine can read and change every folder, so keep the token private"
+	personInsteadNotice = "for someone else in your household, use `lockstep person add NAME` instead"
+	shareInsteadNotice  = "to give a friend just one folder, use `lockstep share add` instead"
 )
 
 func newInviteCommand(a *app) *cobra.Command {
@@ -29,10 +31,13 @@ func newInviteCommand(a *app) *cobra.Command {
 		Use:   "invite",
 		Short: "Create an invite that lets another machine join",
 		Long: `Print a single-use token. On the new machine, pass it to "lockstep up --join" or
-"lockstep machine join". Anyone who has the token can join, and gets full access to
-every folder. The new machine must be able to connect to this one or to another
-member that the token lists. To give someone just one folder, use
-"lockstep share add" instead.
+"lockstep machine join". The new machine must be able to connect to this one or to
+another member that the token lists.
+
+Anyone who has the token can join, and a machine can read and change every folder,
+including people's private ones. So in a terminal, this first asks whether the
+machine is yours. For someone else in your household, use "lockstep person add".
+To give a friend just one folder, use "lockstep share add".
 
 With --role auto, the cluster decides whether the new machine votes. See
 "lockstep machine --help" for the roles.`,
@@ -62,18 +67,36 @@ func runInvite(ctx context.Context, a *app, r api.InviteRequest) error {
 	if err != nil {
 		return err
 	}
+	if a.prompt.ShouldAsk() && !a.out.JSON {
+		if err := confirmOwnMachine(ctx, a); err != nil {
+			return err
+		}
+	}
 	inv, err := api.OpInvite.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
 	if a.out.JSON {
+		fmt.Fprintln(a.out.Stderr, fullAccessNotice)
 		return output.PrintJSON(a.out.Stdout, inv)
 	}
 	printInviteNotice(a.out.Stderr, inv)
-	fmt.Fprintf(a.out.Stderr, "this token works once and expires at %s\n%s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n",
-		output.Time(inv.Expires), fullAccessNotice, shareInsteadNotice)
+	fmt.Fprintf(a.out.Stderr, "this token works once and expires at %s\n", output.Time(inv.Expires))
+	fmt.Fprintf(a.out.Stderr, "%s\n%s\n%s\n", fullAccessNotice, personInsteadNotice, shareInsteadNotice)
+	fmt.Fprintln(a.out.Stderr, "on the new machine, run: lockstep up --join TOKEN PATH")
 	_, err = fmt.Fprintln(a.out.Stdout, inv.Token)
 	return err
+}
+
+// confirmOwnMachine asks whose the new machine is. If it is someone else's, it says what to do instead, and fails.
+func confirmOwnMachine(ctx context.Context, a *app) error {
+	fmt.Fprintln(a.prompt.Stderr, "A machine can read and change every folder, including people's private ones.")
+	isOwn, err := a.prompt.AskDefaultYes(ctx, "Is the new machine yours, and not someone else's?")
+	if err != nil || isOwn {
+		return err
+	}
+	fmt.Fprintf(a.prompt.Stderr, "%s\n%s\n", personInsteadNotice, shareInsteadNotice)
+	return errors.New("invite: no token was made")
 }
 
 // printInviteNotice says why the invite may not work on other networks, if that is so.

@@ -612,7 +612,8 @@ func (u *upReport) printNextSteps() error {
 		return output.PrintJSON(u.out, u)
 	}
 	if u.JoinCommand != "" {
-		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n\n%s", u.Expires.Local().Format("15:04"), u.JoinCommand, fullAccessNotice); err != nil {
+		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n\n%s\n%s",
+			u.Expires.Local().Format("15:04"), u.JoinCommand, fullAccessNotice, personInsteadNotice); err != nil {
 			return err
 		}
 	} else {

@@ -122,7 +122,7 @@ func TestUpFirstMachine(t *testing.T) {
 	w.up(t, 0, "My Notes", "--name", "notes", "--node-name", "desk")
 	w.checkSteps(t, "init desk", "run", "add /My Notes notes", "invite auto 1h0m0s")
 	for _, want := range []string{
-		"created a new cluster with machine desk\nhome directory: ", "created folder notes at ", "works once, until 11:00", "full access to every folder",
+		"created a new cluster with machine desk\nhome directory: ", "created folder notes at ", "works once, until 11:00", "can read and change every folder",
 		"\nlockstep up --join lockstep1-T --name notes ~/'My Notes'\n", "notes: in sync at revision 3: 2 files, 7 B\n",
 	} {
 		if !strings.Contains(w.out.String(), want) {
