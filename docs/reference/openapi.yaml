@@ -3831,6 +3831,9 @@ components:
         current:
           type: boolean
           x-omitempty: true
+        fingerprint:
+          type: string
+          x-omitempty: true
         folders:
           items:
             $ref: "#/components/schemas/DeviceFolder"

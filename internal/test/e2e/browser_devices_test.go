@@ -131,7 +131,7 @@ func TestBrowserAdministersDevices(t *testing.T) {
 	u := newUITest(t)
 	u.share()
 	u.click("Machines", "Pair a device")
-	u.see("Pairing needs a machine with a public name")
+	u.see("Pairing needs a machine that serves your files")
 	u.audit("device-no-site")
 	u.click("Close")
 
@@ -140,6 +140,8 @@ func TestBrowserAdministersDevices(t *testing.T) {
 	origin := laptop.serveBehindProxy(site)
 	linkOwner{t, u.ctx, u.desktop}.awaitSite(site, true)
 	u.click("Pair a device")
+	u.see("Next, add the person")
+	u.fill("Whose is it?", "no person")
 	u.fill("Name", "Sam’s phone")
 	u.fill(folderName, "write")
 	u.audit("device-add")

@@ -39,6 +39,6 @@ func TestBrowserFolderTitles(t *testing.T) {
 	waitContent(t, ctx, filepath.Join(desktop.dir, "Meine Bücher", "mine.txt"), "mine")
 
 	b.see("2 files")
-	b.click("Machines", "Invite a machine", "Advanced ways to join")
+	b.click("Machines", "Invite a machine", "It is mine", "Advanced ways to join")
 	b.see(`--name meine-bucher ~/"Meine Bücher"`)
 }

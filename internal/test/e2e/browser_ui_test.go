@@ -176,7 +176,7 @@ func TestBrowserManageFoldersAndMachines(t *testing.T) {
 	u.audit("diagnostics")
 	u.click("Machines", "Advanced details", "Settings of laptop", "Advanced settings")
 	u.fill("Voting", "never")
-	u.click("Save", "Invite a machine")
+	u.click("Save", "Invite a machine", "It is mine")
 	u.audit("invite")
 	u.seeNo("lockstep up")
 	token := u.call(`() => document.querySelector("dialog code").innerText`)

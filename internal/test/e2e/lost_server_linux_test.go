@@ -69,10 +69,16 @@ func passDayWithoutServer(t *testing.T, ctx context.Context, n *harness.Node) {
 // recoverOnTerminal runs `recover` with the answers to its questions, and returns what it showed on one line.
 func recoverOnTerminal(t *testing.T, ctx context.Context, n *harness.Node, code int, answers ...string) string {
 	t.Helper()
+	return runOnTerminal(t, ctx, n, "recover", code, answers...)
+}
+
+// runOnTerminal is like recoverOnTerminal, for any command of one word.
+func runOnTerminal(t *testing.T, ctx context.Context, n *harness.Node, command string, code int, answers ...string) string {
+	t.Helper()
 	ptmx, tty, err := testutil.OpenTerminal(100)
 	must(t, err)
 	defer ptmx.Close()
-	cmd := exec.CommandContext(ctx, binary, "--home", n.Home, "recover")
+	cmd := exec.CommandContext(ctx, binary, "--home", n.Home, command)
 	cmd.Env = []string{"TERM=dumb", "LOCKSTEP_NOTIFICATIONS=off", "LOCKSTEP_UI_PORT=0"}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
 	must(t, errors.Join(cmd.Start(), tty.Close()))
@@ -82,7 +88,7 @@ func recoverOnTerminal(t *testing.T, ctx context.Context, n *harness.Node, code 
 	shown, _ := io.ReadAll(ptmx) // ends with EIO
 	t.Logf("%s", shown)
 	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != code {
-		t.Fatalf("recover: %v, want exit code %d", err, code)
+		t.Fatalf("%s: %v, want exit code %d", command, err, code)
 	}
 	return strings.Join(strings.Fields(string(shown)), " ")
 }

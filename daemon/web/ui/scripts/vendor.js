@@ -53,7 +53,7 @@ const icons = `
   file file-plus file-text film folder folder-input folder-plus git-compare-arrows
   hard-drive headphones house image info laptop link lock log-out menu
   pause pencil play plus refresh-cw rotate-ccw search settings smartphone stethoscope
-  trash triangle-exclamation-point upload wifi-off x`;
+  trash triangle-exclamation-point upload users wifi-off x`;
 
 /** @param {string} path */
 const read = (path) => readFileSync(new URL(path, modules), "utf8");

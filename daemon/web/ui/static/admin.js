@@ -18,6 +18,7 @@ import { Conflicts } from "./pages/conflicts.js";
 import { Diagnostics } from "./pages/diagnostics.js";
 import { Machines } from "./pages/machines.js";
 import { ManagedFolder } from "./pages/managed.js";
+import { People } from "./pages/people.js";
 import { settingUp, SetUp } from "./pages/setup.js";
 
 export { ActivityChart } from "./components/charts.js";
@@ -46,6 +47,7 @@ export const pages = new Map([
   ["conflicts", withStatus(Conflicts)],
   ["checkpoints", withStatus(Checkpoints)],
   ["machines", withStatus(Machines)],
+  ["people", withStatus(People)],
   ["backup", withStatus(Backup)],
   ["settings", withStatus(Config)],
   ["diagnostics", withStatus(Diagnostics)],
@@ -77,6 +79,7 @@ export function Navigation() {
     ${showsConflicts && conflictsLink}
     <${NavLink} href="#/activity" icon="bell" label="Activity" />
     <${NavLink} href="#/machines" icon="laptop" label="Machines" />
+    <${NavLink} href="#/people" icon="users" label="People" />
     <${NavLink} href="#/backup" icon="hard-drive" label="Backup" />
     <${NavLink} href="#/settings" icon="settings" label="Machine settings" />
     <${Advanced} key=${isAdvanced} subject="pages" startOpen=${isAdvanced}>

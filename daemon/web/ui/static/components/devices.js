@@ -1,4 +1,4 @@
-// The list of paired browsers, and the dialog that pairs one.
+// The list of paired browsers and connected apps, and the dialogs that add and revoke one.
 import { call } from "../lib/api.js";
 import { count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
@@ -9,9 +9,10 @@ import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice } from "./basic.js";
 import { Command } from "./command.js";
 import { QRCode } from "./links.js";
+import { AddPersonDialog } from "./people.js";
 import { PublicDialog, Serving } from "./public.js";
-import { reportRevoked } from "./revoked.js";
-import { readOrWrite, ShareName } from "./terms.js";
+import { reportRevoked, unawareNotice } from "./revoked.js";
+import { foldersOf, nameOf, RightsFields, ShareName } from "./terms.js";
 import { FinishDialog } from "./upgrade.js";
 
 const REFRESH_MS = 2000;
@@ -35,7 +36,10 @@ export function DevicesCard() {
     return html`<ul class="rows">
         ${devices.map((device) => html`<${DeviceRow} key=${device.name} device=${device} changed=${changed} />`)}
       </ul>
-      <p class="padded muted">To give a device other folders, revoke it and pair it again.</p>`;
+      <p class="padded muted">
+        A person’s devices have the folders that you give them under <a href="#/people">People</a>. To give any other
+        device other folders, revoke it and pair it again.
+      </p>`;
   }
   return html`<${Card} title="Devices" actions=${pair}><${Loaded} from=${list}>${rows}<//><//>`;
 }
@@ -43,12 +47,13 @@ export function DevicesCard() {
 /** @typedef {{device: Api.Device, changed: () => void}} DeviceProps */
 
 /** @param {DeviceProps} props */
-function DeviceRow({ device, changed }) {
-  const { name, state, links, last_contact } = device;
+export function DeviceRow({ device, changed }) {
+  const { name, state, person, app, links, last_contact } = device;
   const folders = device.folders ?? [];
   const isSuspended = state === "suspended";
   const facts = [
-    folders.map(({ name, write }) => titleOf(name) + (write ? "" : " (read only)")).join(", "),
+    !person && folders.map(({ name, write }) => titleOf(name) + (write ? "" : " (read only)")).join(", "),
+    `Added by ${device.added_by ?? device.created_by}, ${dateTime(device.created)}`,
     links > 0 && count(links, "link"),
     last_contact && `Last contact ${dateTime(last_contact)}`,
   ];
@@ -59,15 +64,17 @@ function DeviceRow({ device, changed }) {
   }
   const revoke = () => openDialog(RevokeDialog, { device, changed });
   return html`<li>
-    <span class="tile neutral"><${Icon} name="smartphone" /></span>
+    <span class="tile neutral"><${Icon} name=${app ? "refresh-cw" : "smartphone"} /></span>
     <div class="grow">
       <div class="inline">
         <${ShareName} ...${device} />
+        ${app && html`<${Badge} label="App" />`}
+        ${state === "active" && !app && html`<${Badge} tone="good" label="Paired" />`}
         ${state === "invited" && html`<${Badge} tone="info" label="Not paired yet" />`}
         ${isSuspended && html`<${Badge} tone="warn" label="Suspended" />`}
       </div>
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
-      ${isSuspended && html`<p>A recovery or a machine's removal suspended it. Resume it only if it is yours.</p>`}
+      ${isSuspended && html`<p>A recovery, a machine's removal or a lost device suspended it. Resume it only if you know who has it.</p>`}
     </div>
     <div class="inline">
       ${isSuspended && html`<${Button} aria-label="Resume ${name}" action=${resume}>Resume<//>`}
@@ -76,72 +83,138 @@ function DeviceRow({ device, changed }) {
   </li>`;
 }
 
-/** @param {DeviceProps} props */
-export function RevokeDialog({ device: { name, links }, changed }) {
+/**
+ * RevokeDialog asks whether a person's device is lost. lost is the answer that it starts with.
+ * @param {{device: Pick<Api.Device, "name" | "links" | "person">, lost?: boolean, changed: () => void}} props
+ */
+export function RevokeDialog({ device: { name, links, person }, lost, changed }) {
+  const [answer, setAnswer] = useState(lost ? "yes" : "");
   async function revoke() {
-    const result = await call("device/rm", { name });
+    const result = await call("device/rm", { name, lost: answer === "yes" });
     changed();
-    return reportRevoked(`Revoked the device ${name}`, result);
+    if (answer !== "yes") return reportRevoked(`Revoked the device ${name}`, result);
+    openDialog(LostDialog, { result });
+    return false;
   }
+  const question = html`<${Field}
+    label="Was it lost or stolen?"
+    options=${{ "": "Choose…", no: "No, it is just not used any more", yes: "Yes, someone else may have it" }}
+    required
+    value=${answer}
+    onValue=${setAnswer}
+    help="If so, the devices and links that were added with it stop working until they are resumed."
+  />`;
+  const asks = Boolean(person || lost);
   return html`<${Dialog} title="Revoke the device ${name}?" submit="Revoke" danger action=${revoke}>
     <p>It is signed out for good. Files that were added with it stay.</p>
-    ${links > 0 && html`<p>This also ends the ${count(links, "link")} that it has made.</p>`}
+    ${asks ? question : links > 0 && html`<p>This also ends the ${count(links, "link")} that it has made.</p>`}
   <//>`;
 }
 
-/** @param {{changed: () => void}} props */
-function PairDialog({ changed }) {
-  const [name, setName] = useState("");
-  const [rights, setRights] = useState(/** @type {Map<string, string>} */ (new Map()));
+/**
+ * LostDialog says what was suspended along with a lost device.
+ * @param {{result: Api.RemovedDevice}} props
+ */
+function LostDialog({ result: { name, suspended_shares, warnings } }) {
+  const suspended = html`<p>These were added with it, and are now suspended:</p>
+    <ul>
+      ${suspended_shares?.map((share) => html`<li class="title">${share.name}</li>`)}
+    </ul>
+    <p>Ask its owner which of them they added themselves, and resume only those, under People.</p>`;
+  return html`<${Dialog} title="Revoked the device ${name}" action=${() => {}}>
+    ${suspended_shares?.length ? suspended : html`<p>No device or link that still works was added with it.</p>`}
+    ${warnings?.map(unawareNotice)}
+  <//>`;
+}
+
+// The answers to "Whose is it?" that are not a person. No person's name has a space.
+const NEW_PERSON = "new person";
+const NO_PERSON = "no person";
+
+/**
+ * PairDialog makes a code for a browser, or with app a password. Without a person, it asks whose the device is.
+ * @param {{person?: string, name?: string, app?: boolean, changed?: () => void}} props
+ */
+export function PairDialog(props) {
+  const { app, changed } = props;
+  const [name, setName] = useState(props.name ?? "");
+  const [chosenOwner, setOwner] = useState(props.person);
+  const [rights, setRights] = useState(/** @type {import("./terms.js").Rights} */ (new Map()));
   const [pairing, setPairing] = useState(/** @type {Api.Pairing | null} */ (null));
   const plan = useLoad(async (signal) => {
     const site = await call("device/add", { dry_run: true }, signal);
-    const folders = await call("folders", {}, signal);
-    return { site, folders: folders.items.filter(({ id, share, private_to }) => id && !share && !private_to) };
+    const { items } = await call("folders", {}, signal);
+    const { people } = await call("people", {}, signal);
+    const folders = items.filter(({ id, share, private_to }) => id && !share && !private_to);
+    return { site, folders, people: people ?? [] };
   });
-  const chosen = [...rights].filter(([, right]) => right !== "none");
+  const people = plan.data?.people ?? [];
+  // Never preselect a person: whoever scans the code gets that person's private folder.
+  const owner = chosenOwner ?? (people.length > 0 ? "" : NEW_PERSON);
   async function create() {
-    const folders = chosen.map(([name, right]) => ({ name, write: right === "write" }));
-    setPairing(await call("device/add", { name, folders }));
-    changed();
+    if (owner === NEW_PERSON) {
+      openDialog(AddPersonDialog, {});
+      return false;
+    }
+    const access = owner === NO_PERSON ? { folders: foldersOf(rights) } : { person: owner, app };
+    setPairing(await call("device/add", { name, ...access }));
+    changed?.();
     return false;
   }
-  const turnOn = () => openDialog(PublicDialog, { next: () => openDialog(PairDialog, { changed }) });
-  /** @param {Api.Folder} folder */
-  const choice = (folder) =>
-    html`<${Field}
-      label=${titleOf(folder.name)}
-      options=${{ none: "No access", ...readOrWrite }}
-      value=${rights.get(folder.name) ?? "none"}
-      onValue=${(/** @type {string} */ right) => setRights((old) => new Map(old).set(folder.name, right))}
-    />`;
+  const turnOn = () => openDialog(PublicDialog, { next: () => openDialog(PairDialog, { ...props, name }) });
+  const owners = {
+    ...(people.length > 0 && { "": "Choose…" }),
+    ...Object.fromEntries(people.map((person) => [person.name, nameOf(person)])),
+    [NEW_PERSON]: "Mine, or that of a new person",
+    [NO_PERSON]: "Nobody’s: it gets only the folders that I choose",
+  };
+  const whose = html`<${Field} label="Whose is it?" options=${owners} required value=${owner} onValue=${setOwner} />`;
+  const nameField = html`<${Field}
+    label="Name"
+    placeholder=${app ? "Work PC" : "Tablet"}
+    required
+    value=${name}
+    onValue=${setName}
+  />`;
+  function details() {
+    if (owner === NEW_PERSON) return html`<p>Next, add the person. They get a code for their phone.</p>`;
+    if (owner === NO_PERSON) {
+      return html`${nameField}
+        <p>Choose its folders. It sees their old versions and deleted files too, and can make links to them.</p>
+        <${RightsFields} folders=${plan.data?.folders} rights=${rights} onRights=${setRights} />`;
+    }
+    return html`${nameField}
+      <p>It gets all the folders of ${owner || "that person"}, including their private one.</p>`;
+  }
   const form =
-    plan.data &&
-    html`<${Field} label="Name" placeholder="Sam's phone" required value=${name} onValue=${setName} />
-      <p>Choose its folders. It sees their old versions and deleted files too, and can make links to them.</p>
-      ${plan.data.folders.map(choice)}
-      <${Serving} ...${plan.data.site} turnOn=${turnOn} />`;
+    plan.data && html`${!props.person && whose}${details()}<${Serving} ...${plan.data.site} turnOn=${turnOn} />`;
+  const secret = app
+    ? html`<${Password} pairing=${pairing} />`
+    : html`<${Code} key=${pairing?.code} pairing=${pairing} renew=${create} turnOn=${turnOn} />`;
+  const show = app ? "Show the password" : "Show the code";
   return html`<${Dialog}
-    title="Pair a device"
-    submit=${form && !pairing && "Show the code"}
-    disabled=${chosen.length === 0}
+    title=${app ? "Connect an app" : "Pair a device"}
+    submit=${form && !pairing && (owner === NEW_PERSON ? "Next" : show)}
+    disabled=${owner === NO_PERSON && rights.size === 0}
     action=${create}
   >
     ${plan.error && html`<${Obstacle} error=${plan.error} retry=${plan.reload} turnOn=${turnOn} />`}
-    ${pairing ? html`<${Code} key=${pairing.code} pairing=${pairing} renew=${create} />` : form}
+    ${pairing ? secret : form}
   <//>`;
 }
+
+/** @param {{turnOn: () => void}} props */
+export const NoSite = ({ turnOn }) =>
+  html`<${Notice} tone="warn" actions=${html`<${Button} action=${turnOn}>Turn on links…<//>`}>
+    Pairing needs a machine that serves your files to browsers over HTTPS, either at home only or anywhere.
+  <//>`;
 
 /**
  * Obstacle says why nothing can be paired, and offers the remedy.
  * @param {{error: Failure, retry: () => void, turnOn: () => void}} props
  */
 function Obstacle({ error, retry, turnOn }) {
-  if (error.cause?.code === "no_trusted_site")
-    return html`<${Notice} tone="warn" actions=${html`<${Button} action=${turnOn}>Set up a public name<//>`}>
-      <p>Pairing needs a machine with a public name, so that phones trust its certificate.</p>
-      <p>Without one, a login from a folder's Sharing tab opens that folder on your home network.</p>
-    <//>`;
+  if (error.cause?.code === "no_trusted_site") return html`<${NoSite} turnOn=${turnOn} />`;
   if (error.cause?.code === "upgrade_unfinished") {
     const finish = html`<${Button} action=${() => openDialog(FinishDialog)}>Finish the upgrade…<//>`;
     return html`<${Notice} actions=${finish}>Pairing starts when the upgrade of your machines is finished.<//>`;
@@ -151,9 +224,9 @@ function Obstacle({ error, retry, turnOn }) {
 
 /**
  * Code shows a pairing code for as long as it works.
- * @param {{pairing: Api.Pairing, renew: () => unknown}} props
+ * @param {{pairing: Api.Pairing, renew: () => unknown, turnOn: () => void}} props
  */
-function Code({ pairing, renew }) {
+export function Code({ pairing, renew, turnOn }) {
   const devices = useDevices().data?.devices ?? [pairing];
   const device = devices.find(({ name, created }) => name === pairing.name && created === pairing.created);
   if (!device) {
@@ -167,6 +240,38 @@ function Code({ pairing, renew }) {
       and type:
     </p>
     <${Command} text=${pairing.code} />
-    <${Serving} warnings=${pairing.warnings} />
-    <p class="muted">It works once, until ${dateTime(device.pair_by)}. Whoever uses it gets these folders.</p>`;
+    <p class="muted">It works once, until ${dateTime(device.pair_by)}, for whoever has it.</p>
+    <${SiteNotes} pairing=${pairing} turnOn=${turnOn} />`;
+}
+
+/** @param {{pairing: Api.Pairing}} props */
+function Password({ pairing }) {
+  /** @param {[string, string | undefined]} entry */
+  const line = ([label, text]) =>
+    html`<div>
+      <h3>${label}</h3>
+      <${Command} text=${text} />
+    </div>`;
+  return html`<p>Enter these in an app that supports WebDAV. The password is shown only now.</p>
+    ${Object.entries({ Address: pairing.url, User: pairing.user, Password: pairing.password }).map(line)}
+    <${SiteNotes} pairing=${pairing} />`;
+}
+
+/**
+ * SiteNotes says what may keep a new device from working, and prepares its user for a self-signed certificate.
+ * turnOn is as in Serving.
+ * @param {{pairing: Api.Pairing, turnOn?: () => void}} props
+ */
+function SiteNotes({ pairing: { fingerprint, app, warnings }, turnOn }) {
+  if (!fingerprint) return html`<${Serving} warnings=${warnings} turnOn=${turnOn} />`;
+  const others = warnings?.filter(({ cause }) => cause?.code !== "site_only_network"); // This says it in other words.
+  return html`<${Notice}>
+      <p>
+        The device will warn that the connection is not private. Continue only if the certificate’s details show this
+        SHA-256 fingerprint:
+      </p>
+      <p><code class="fingerprint">${fingerprint}</code></p>
+      <p>Without a public name, it works only at home${!app && ", and the page cannot be installed as an app"}.</p>
+    <//>
+    <${Serving} warnings=${others} />`;
 }

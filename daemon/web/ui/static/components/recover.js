@@ -11,6 +11,7 @@ import { Field, Loaded, Notice } from "./basic.js";
 import { PublicDialog } from "./public.js";
 import { RelayAdvice } from "./relay.js";
 import { JoinAgainDialog } from "./remedies.js";
+import { ResumePeople } from "./suspended.js";
 
 const mayBeAway =
   "This machine may merely be away, as on a holiday. If so, do nothing: your changes are kept until it is back";
@@ -210,11 +211,12 @@ export function ResumeShares({ formerURL, next }) {
   }
   /** @param {Api.Shares} shares */
   function listShares({ guests }) {
-    const suspended = (guests ?? []).filter(({ state }) => state === "suspended");
+    const suspended = (guests ?? []).filter(({ state, person }) => state === "suspended" && !person);
     if (suspended.length === 0) return null;
     return html`<p>These shares are suspended. Resume those that you still want, but none that you had revoked.</p>
       ${suspended.map(shareRow)}`;
   }
   return html`<${Loaded} from=${shares}>${listShares}<//>
+    <${ResumePeople} />
     ${shares.data && html`<${LinksAreOff} shares=${shares.data} formerURL=${formerURL} next=${next} />`}`;
 }

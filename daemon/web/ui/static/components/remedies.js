@@ -122,10 +122,12 @@ export function RestoreFolderDialog({ name }) {
   return html`<${Missing} title="Restore ${name}" list=${list}>${why}<//>`;
 }
 
-/** @param {{name: string}} props */
-export function RevokeDeviceDialog({ name }) {
+/** @param {{name: string, lost?: boolean}} props */
+export function RevokeDeviceDialog({ name, lost }) {
   const list = useLoad((signal) => call("devices", {}, signal));
-  const device = list.data?.devices?.find((device) => device.name === name);
-  if (device) return html`<${RevokeDialog} device=${device} changed=${refresh} />`;
+  const found = list.data?.devices?.find((device) => device.name === name);
+  // A device that is revoked already can still be reported as lost.
+  const device = found ?? (lost && list.data && { name, links: 0 });
+  if (device) return html`<${RevokeDialog} device=${device} lost=${lost} changed=${refresh} />`;
   return html`<${Missing} title="Revoke ${name}" list=${list}>No device has this name any more.<//>`;
 }

@@ -58,6 +58,30 @@ function SecondServerDialog({ id, first }) {
   <//>`;
 }
 
+/**
+ * ServerDialog asks which machine stays on. It stays open, for its parent to replace once the status shows the server.
+ * @param {{members: Api.ClusterMember[]}} props
+ */
+export function ServerDialog({ members }) {
+  const [id, setID] = useState(members.length === 1 ? members[0].id : "");
+  async function save() {
+    await call("node/set", { name: id, server: "true" });
+    return false;
+  }
+  const names = Object.fromEntries(members.map((member) => [member.id, member.name]));
+  return html`<${Dialog} title="First choose a server" submit="Make it the server" action=${save}>
+    <p>A person’s own folder is stored on a machine that stays on, so that their phone can always reach it.</p>
+    <${Field}
+      label="Which machine stays on?"
+      options=${{ "": "Choose…", ...names }}
+      required
+      value=${id}
+      onValue=${setID}
+      help=${PRICE}
+    />
+  <//>`;
+}
+
 /** becomeServer marks a machine that has just been set up. It reports a failure itself, since set-up has succeeded. */
 export async function becomeServer() {
   try {

@@ -15,6 +15,8 @@ import { LeaveDialog } from "../pages/setup.js";
 import { AcceptShareDialog } from "./acceptshare.js";
 import { openDialog } from "./actions.js";
 import { AddFolderDialog } from "./addfolder.js";
+import { PairDialog } from "./devices.js";
+import { AddPersonDialog, RemovePersonDialog } from "./people.js";
 import * as problems from "./problems.js";
 import { PublicDialog } from "./public.js";
 import { LockOutDialog, mostMissed, RecoverDialog } from "./recover.js";
@@ -44,6 +46,7 @@ const dialog = (label, component, props) => ({ label, verb: "choose", open: () =
 const home = () => page("Home", "#/");
 const activity = () => page("Activity", "#/activity");
 const machines = () => page("Machines", "#/machines");
+const people = () => page("People", "#/people");
 /** @returns {Action} */
 const download = () => ({ label: "Download", verb: "choose" });
 const backup = () => page("Backup", "#/backup");
@@ -138,6 +141,22 @@ function syncAgain([name]) {
   return dialog("Sync here again…", AddFolderDialog, { name, path: restored?.path });
 }
 
+/** @param {string[]} args */
+function resumeShare([folder, name]) {
+  if (folderNamed(folder)) return dialog(`Resume ${name}…`, ResumeReplacedDialog, { folder, name });
+  return isGiven(folder) ? people() : sharing(); // A person's private folder has no Sharing tab.
+}
+
+/** @param {string} name @param {boolean} lost */
+const revokeDevice = (name, lost) =>
+  isGiven(name) ? dialog(`Revoke ${name}…`, remedies.RevokeDeviceDialog, { name, lost }) : underMachines("Revoke");
+
+/** @param {string[]} args */
+function pairForPerson([name, person]) {
+  if (!isGiven(person)) return people();
+  return dialog(`New code for ${person}…`, PairDialog, { person, name: isGiven(name) ? name : "" });
+}
+
 function carryOn() {
   const cluster = live.value.status?.cluster;
   const lost = cluster && mostMissed(cluster);
@@ -194,7 +213,6 @@ const actions = {
   "lockstep folder keep": keepPath,
   "lockstep folder restore": ([name]) => dialog(`Restore ${name}…`, remedies.RestoreFolderDialog, { name }),
 
-  // The dialog for an invite makes one as soon as it opens.
   "lockstep invite": () => underMachines("Invite a machine"),
   "lockstep invite ls": machines,
   "lockstep machine ls": machines,
@@ -214,8 +232,7 @@ const actions = {
   "lockstep share ls": ([folder]) => sharing(folder),
   "lockstep share add": ([folder]) => sharing(folder),
   "lockstep share set": ([folder]) => sharing(folder),
-  "lockstep share set --resume": ([folder, name]) =>
-    folderNamed(folder) ? dialog(`Resume ${name}…`, ResumeReplacedDialog, { folder, name }) : sharing(),
+  "lockstep share set --resume": resumeShare,
   "lockstep share rm": ([folder, name]) =>
     folderNamed(folder) && isGiven(name)
       ? dialog(`Revoke ${name}…`, RevokeShareDialog, { folder, name })
@@ -223,8 +240,15 @@ const actions = {
   "lockstep share accept": () => dialog("Accept a share…", AcceptShareDialog, {}),
   "lockstep device ls": machines,
   "lockstep device add": () => underMachines("Pair a device"),
-  "lockstep device rm": ([name]) =>
-    isGiven(name) ? dialog(`Revoke ${name}…`, remedies.RevokeDeviceDialog, { name }) : underMachines("Revoke"),
+  "lockstep device add --person": pairForPerson,
+  "lockstep device rm": ([name]) => revokeDevice(name, false),
+  "lockstep device rm --lost": ([name]) => revokeDevice(name, true),
+  "lockstep person ls": people,
+  "lockstep person set": people,
+  "lockstep person add": () => dialog("Add a person…", AddPersonDialog, {}),
+  "lockstep person add --own": ([name, own]) => dialog(`Add ${name}…`, AddPersonDialog, { name, own }),
+  "lockstep person rm": ([name]) =>
+    isGiven(name) ? dialog(`Remove ${name}…`, RemovePersonDialog, { name }) : people(),
   "lockstep public on": () => dialog(`${linksAction()}…`, PublicDialog, {}),
   "lockstep public on --lan": () =>
     dialog(`${linksAction()} › Only on my home network`, PublicDialog, { atHome: true }),

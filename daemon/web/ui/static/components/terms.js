@@ -1,11 +1,19 @@
-// The rights, quota and expiry that guests, logins and links have in common.
+// The rights, quota and expiry that guests, logins, links, devices and people have in common.
 import { bytes, inputTime } from "../lib/format.js";
 import { html } from "../lib/view.js";
 import { Field } from "./basic.js";
 
 /** @typedef {{access: string, hooks: boolean, quota: string, expires: string}} Terms */
 
+/** @typedef {Map<string, string>} Rights has "read" or "write" for each folder that is given. */
+
 const GB = 1e9;
+
+/** @param {number} [size] in bytes becomes the value of a field, which is empty for no limit. */
+export const inGB = (size) => (size ? `${Number((size / GB).toPrecision(4))}` : "");
+
+/** @param {string} typed */
+export const fromGB = (typed) => Math.round(Number(typed) * GB);
 
 /** @param {{used: number, quota?: number}} share */
 export const usage = ({ used, quota }) => (quota ? `${bytes(used)} of ${bytes(quota)} used` : `${bytes(used)} added`);
@@ -17,7 +25,7 @@ export const usage = ({ used, quota }) => (quota ? `${bytes(used)} of ${bytes(qu
 export const termsOf = (share) => ({
   access: share?.upload_only ? "upload" : share?.write ? "write" : "read",
   hooks: Boolean(share?.allow_hooks),
-  quota: share?.quota ? `${Number((share.quota / GB).toPrecision(4))}` : "",
+  quota: inGB(share?.quota),
   expires: share?.expires ? inputTime(share.expires) : "",
 });
 
@@ -29,11 +37,47 @@ export const requestOf = ({ access, hooks, quota, expires }) => ({
   write: access !== "read",
   upload_only: access === "upload",
   allow_hooks: access === "write" && hooks,
-  quota: access === "read" ? 0 : Math.round(Number(quota) * GB),
+  quota: access === "read" ? 0 : fromGB(quota),
   expires: expires ? new Date(expires).toISOString() : undefined,
 });
 
 export const readOrWrite = { read: "Read only", write: "Read and write" };
+
+/** @param {{name: string, label?: string}} person */
+export const nameOf = ({ name, label }) => label ?? name;
+
+/**
+ * titleIn is like titleOf, but also works for a private folder, which the session does not list.
+ * @param {{name: string, title?: string}} folder
+ */
+export const titleIn = ({ name, title }) => title || name;
+
+/** @param {Rights} rights */
+export const foldersOf = (rights) => [...rights].map(([name, right]) => ({ name, write: right === "write" }));
+
+/**
+ * RightsFields asks what a device or a person may do in each folder.
+ * @param {{folders: Api.Folder[], rights: Rights, onRights: (rights: Rights) => void}} props
+ */
+export function RightsFields({ folders, rights, onRights }) {
+  /** @param {string} name @param {string} right */
+  function choose(name, right) {
+    const next = new Map(rights);
+    if (right === "none") next.delete(name);
+    else next.set(name, right);
+    onRights(next);
+  }
+  /** @param {Api.Folder} folder */
+  const field = (folder) =>
+    html`<${Field}
+      key=${folder.name}
+      label=${titleIn(folder)}
+      options=${{ none: "No access", ...readOrWrite }}
+      value=${rights.get(folder.name) ?? "none"}
+      onValue=${(/** @type {string} */ right) => choose(folder.name, right)}
+    />`;
+  return html`<div class="rights">${folders.map(field)}</div>`;
+}
 
 /**
  * TermsFields edits the result of termsOf. choices names the kinds of access, or is null if there is no choice.

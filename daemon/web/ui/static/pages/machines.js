@@ -5,6 +5,7 @@ import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sent
 import { Command } from "../components/command.js";
 import { DevicesCard } from "../components/devices.js";
 import { Invites } from "../components/invites.js";
+import { AddPersonDialog } from "../components/people.js";
 import { LostSite, PublicCard } from "../components/public.js";
 import { RelayAdvice, RelayCard } from "../components/relay.js";
 import { reportRevoked, unawareNotice } from "../components/revoked.js";
@@ -111,7 +112,31 @@ function MachineRow({ member, status, details, children }) {
 
 /** @param {Attributes} props */
 const InviteButton = (props) =>
-  html`<${Button} icon="plus" action=${() => openDialog(InviteDialog)} ...${props}>Invite a machine<//>`;
+  html`<${Button} icon="plus" action=${() => openDialog(WhoseMachineDialog)} ...${props}>Invite a machine<//>`;
+
+function WhoseMachineDialog() {
+  const [isOthers, setOthers] = useState(false);
+  function addPerson() {
+    openDialog(AddPersonDialog, {});
+    return false;
+  }
+  if (isOthers) {
+    return html`<${Dialog} key="others" title="Add them as a person instead" submit="Add a person" action=${addPerson}>
+      <p>
+        A person gets a private folder, and only those other folders that you choose. They use them in a browser or a
+        WebDAV app, and their computer needs no invite.
+      </p>
+      <p>To give a friend just one folder, use that folder's Sharing tab.</p>
+    <//>`;
+  }
+  return html`<${Dialog} key="whose" title="Whose machine is it?" action=${() => {}}>
+    <p>A machine can read and change every folder, including people’s private ones.</p>
+    <div class="inline">
+      <button type="button" onClick=${() => openDialog(InviteDialog)}>It is mine</button>
+      <button type="button" onClick=${() => setOthers(true)}>It is someone else’s</button>
+    </div>
+  <//>`;
+}
 
 const INVITE_TTL_NS = 3600e9;
 
@@ -149,8 +174,8 @@ export function InviteDialog({ isForFormerMachine }) {
       <${Command} text=${token} />
       ${notice && html`<p class="muted"><${Sentence} text=${withoutCommands(notice)} /></p>`}
       <${Notice} tone="warn"
-        >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}. To
-        give a friend just one folder, use that folder's Sharing tab instead.<//
+        >Keep it secret, because the machine that uses it can read every folder. It works once and expires on
+        ${dateTime(expires)}.<//
       >
       <${Advanced} subject="ways to join">
         <p>On a machine without a screen, paste this into a terminal:</p>

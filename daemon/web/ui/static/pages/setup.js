@@ -197,8 +197,15 @@ function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
  * @param {{shares?: Api.ShareName[]}} props
  */
 export function SuspendedShares({ shares }) {
+  const people = useLoad((signal) => call("people", {}, signal)).data?.people ?? [];
   if (!shares?.length) return null;
-  const names = shares.map(({ folder, name }) => `${name} (${titleOf(folder)})`).join(", ");
+  /** @param {{folder: string, name: string}} share */
+  function describe({ folder, name }) {
+    if (people.some((person) => person.name === name)) return `${name}’s access to ${titleOf(folder)}`;
+    const isDevice = people.some(({ devices }) => devices?.some((device) => device.name === name));
+    return isDevice ? `the device ${name}` : `${name} (${titleOf(folder)})`;
+  }
+  const names = shares.map(describe).join(", ");
   return html`<p>It granted these shares, which are suspended until you resume them: ${names}.</p>`;
 }
 

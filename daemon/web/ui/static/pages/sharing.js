@@ -113,11 +113,37 @@ function Shares({ folder }) {
   function page(serving) {
     const needsSite = guests.some(({ kind }) => kind !== "guest");
     const site = needsSite && html`<${Serving} ...${serving} turnOn=${() => openDialog(PublicDialog)} />`;
-    const devices = guests.filter(({ kind }) => kind === "device").map(({ name }) => name);
+    const devices = guests.filter(({ kind, person }) => kind === "device" && !person).map(({ name }) => name);
     const paired = html`<p>These <a href="#/machines">devices</a> can open it too: ${devices.join(", ")}.</p>`;
-    return [Object.entries(sections).map(card), devices.length > 0 && paired, site];
+    const people = guests.filter(({ kind }) => kind === "person");
+    return [
+      people.length > 0 && html`<${PeopleCard} people=${people} />`,
+      Object.entries(sections).map(card),
+      devices.length > 0 && paired,
+      site,
+    ];
   }
   return html`<${Loaded} from=${shares}>${page}<//>`;
+}
+
+/** @param {{people: Api.Guest[]}} props */
+function PeopleCard({ people }) {
+  /** @param {Api.Guest} person */
+  const row = (person) =>
+    html`<li key=${person.name}>
+      <span class="tile neutral"><${Icon} name="users" /></span>
+      <div class="grow">
+        <div class="inline">
+          <${ShareName} ...${person} />${person.state === "suspended" && html`<${Badge} ...${states.suspended} />`}
+        </div>
+        <p class="muted">${accessName(person)}, with old versions and deleted files</p>
+      </div>
+    </li>`;
+  return html`<${Card} title="People" actions=${html`<a class="button" href="#/people">Change under People</a>`}>
+    <ul class="rows">
+      ${people.map(row)}
+    </ul>
+  <//>`;
 }
 
 /**
@@ -160,11 +186,16 @@ function GuestRow({ guest, changed }) {
   ];
   const whySuspended = guest.replaced
     ? "What it showed may have been replaced by something else. Resume it only if all that is there now may be shared."
-    : `A recovery or a machine's removal suspended it. Resume it only if you know this ${kind}.`;
+    : `A recovery, a machine's removal or a lost device suspended it. Resume it only if you know this ${kind}.`;
   async function resume() {
     if (guest.replaced) return openDialog(ResumeReplacedDialog, { folder, name, changed });
     const after = await call("share/set", { folder, name, resume: true });
-    if (after.state === "suspended") throw new Error(`first resume the device ${after.device}, under Machines`);
+    if (after.state === "suspended") {
+      const first = after.person
+        ? `the folders of ${after.person}, under People`
+        : `the device ${after.device}, under Machines`;
+      throw new Error(`first resume ${first}`);
+    }
     notify(`Resumed the share with ${name}`);
     changed();
   }

@@ -1,0 +1,121 @@
+// The people of a household, with their folders and devices.
+import { Button, openDialog } from "../components/actions.js";
+import { Badge, Card, Empty, Icon, Loaded, Notice, PageHeader } from "../components/basic.js";
+import { DeviceRow, PairDialog } from "../components/devices.js";
+import { AddPersonDialog, ChangePersonDialog, RemovePersonDialog } from "../components/people.js";
+import { ResumeList, suspendedOfPeople } from "../components/suspended.js";
+import { nameOf, ShareName, titleIn } from "../components/terms.js";
+import { call } from "../lib/api.js";
+import { bytes, count } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { accessName } from "../lib/status.js";
+import { html } from "../lib/view.js";
+
+/** @typedef {{person: Api.Person, changed: () => void}} PersonProps */
+
+const REFRESH_MS = 2000;
+
+/** @param {AbortSignal} signal */
+async function loadHousehold(signal) {
+  const people = (await call("people", {}, signal)).people ?? [];
+  const { items } = await call("folders", {}, signal);
+  const kept = items.filter(({ name, private_to }) => private_to && !people.some(({ own }) => own.name === name));
+  return { people, kept, suspended: await suspendedOfPeople(people, signal) };
+}
+
+/** @param {{status: import("../lib/status.js").Status}} props */
+export function People({ status }) {
+  // People are not part of the status, so the list is polled.
+  const household = useLoad(loadHousehold, "", Math.floor(status.time / REFRESH_MS));
+  const changed = household.reload;
+  const nobody = html`<${Card}>
+    <${Empty} icon="users" title="No people yet">
+      Add someone in your household, or yourself to get your files on your phone. They need only a browser.
+    <//>
+  <//>`;
+  const noBackup = html`<${Notice} tone="warn" actions=${html`<a class="button" href="#/backup">Add a backup</a>`}>
+    People’s own folders have no backup. If you lose the server, you lose the files that only it stores.
+  <//>`;
+  /** @param {Awaited<ReturnType<typeof loadHousehold>>} data */
+  const page = ({ people, kept, suspended }) => [
+    suspended.length > 0 &&
+      html`<${Card} key="suspended" title="Suspended">
+        <div class="stack padded"><${ResumeList} items=${suspended} canRevoke changed=${changed} /></div>
+      <//>`,
+    people.length > 0 && !status.remotes?.length && noBackup,
+    people.length === 0 && nobody,
+    people.map((person) => html`<${PersonCard} key=${person.name} person=${person} changed=${changed} />`),
+    kept.length > 0 && html`<${KeptFolders} folders=${kept} />`,
+  ];
+  return html`<${PageHeader} title="People" subtitle="Each has a private folder, and the folders that you give them.">
+      <${Button} class="primary" icon="plus" action=${() => openDialog(AddPersonDialog, {})}>Add a person<//>
+    <//>
+    <${Loaded} from=${household}>${page}<//>`;
+}
+
+/** @param {PersonProps} props */
+function PersonCard({ person, changed }) {
+  const { name, label, own, limit, links } = person;
+  const who = nameOf(person);
+  const size = limit ? `${bytes(person.bytes)} of ${bytes(limit)}` : `${bytes(person.bytes)}, no limit`;
+  const facts = [count(person.files, "file"), size, links > 0 && count(links, "link")];
+  const isFull = limit > 0 && person.bytes >= limit;
+  /** @param {Api.PersonFolder} folder */
+  const suspension = ({ state }) => state === "suspended" && html`<${Badge} tone="warn" label="Suspended" />`;
+  /** @param {Api.PersonFolder} folder */
+  const other = (folder) =>
+    html`<p key=${folder.name} class="inline">
+      <span>Also has <strong>${titleIn(folder)}</strong>, ${accessName(folder).toLowerCase()}</span
+      >${suspension(folder)}
+    </p>`;
+  /** @param {Api.Device} device */
+  const deviceRow = (device) => html`<${DeviceRow} key=${device.name} device=${device} changed=${changed} />`;
+  const change = () => openDialog(ChangePersonDialog, { person, changed });
+  const remove = () => openDialog(RemovePersonDialog, { name, label, changed });
+  /** @param {boolean} app */
+  const addDevice = (app) => () => openDialog(PairDialog, { person: name, app, changed });
+  const title = html`<span class="inline"><${ShareName} name=${name} label=${label} /></span>`;
+  const removeButton = html`<button class="danger" aria-label="Remove ${who}" onClick=${remove}>Remove</button>`;
+  return html`<${Card} title=${title} actions=${removeButton}>
+    <ul class="rows">
+      <li>
+        <span class="tile info"><${Icon} name="folder" /></span>
+        <div class="grow">
+          <div class="inline">
+            <span class="title">${titleIn(own)}</span><${Badge} label="Own folder" />${suspension(own)}
+            ${isFull && html`<${Badge} tone="warn" label="Full" />`}
+          </div>
+          <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
+          ${person.folders?.map(other)}
+        </div>
+        <button aria-label="Change folders of ${who}" onClick=${change}>Change folders</button>
+      </li>
+      ${person.devices?.map(deviceRow)}
+      <li>
+        <${Button} icon="plus" aria-label="New code for ${who}" action=${addDevice(false)}>New code<//>
+        <${Button} aria-label="Connect an app for ${who}" action=${addDevice(true)}>Connect an app<//>
+      </li>
+    </ul>
+  <//>`;
+}
+
+/** @param {{folders: Api.Folder[]}} props */
+function KeptFolders({ folders }) {
+  /** @param {Api.Folder} folder */
+  function row(folder) {
+    const giveBack = () => openDialog(AddPersonDialog, { name: folder.private_to, own: folder.name });
+    return html`<li key=${folder.name}>
+      <span class="tile neutral"><${Icon} name="folder" /></span>
+      <div class="grow">
+        <span class="title">${titleIn(folder)}</span>
+        <p class="muted">Kept for ${folder.private_to} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}</p>
+      </div>
+      <button aria-label="Give back ${titleIn(folder)}" onClick=${giveBack}>Give back</button>
+    </li>`;
+  }
+  return html`<${Card} title="Folders of removed people">
+    <ul class="rows">
+      ${folders.map(row)}
+    </ul>
+  <//>`;
+}
