@@ -68,6 +68,12 @@ func KeepsFull(db *local.DB, f id.Folder) bool {
 	return err == nil && set.History != "" && set.History != HistoryThin
 }
 
+// Syncs reports whether this node syncs f to a directory. Like KeepsFull, it works before there is a Manager.
+func Syncs(db *local.DB, f id.Folder) bool {
+	_, ok, err := db.Folder(f)
+	return err == nil && ok
+}
+
 // normalizeOnly validates "only" patterns. Patterns that select everything become "*".
 func normalizeOnly(v string) (string, error) {
 	o, err := ignore.ParseOnly(v)

@@ -76,6 +76,7 @@ func newConsensusLayer(env *environment, stores *storeLayer, network *networkLay
 		Proposed:  func(f id.Folder, hash id.Digest) bool { return propose.Queued(stores.local, f, hash) },
 		HeldUntil: stores.checkpoints.KeepsUntil, OwnSnapshot: news.Index,
 		KeepsFull: func(f id.Folder) bool { return manager.KeepsFull(stores.local, f) },
+		Syncs:     func(f id.Folder) bool { return manager.Syncs(stores.local, f) },
 		StoppedAt: func(f id.Folder) string { return manager.RemovedFolders(stores.local)[f].Root },
 	})
 	backup.ObserveSnapshots(stores.machine, stores.local, env.log)

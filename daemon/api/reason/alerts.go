@@ -52,6 +52,11 @@ var (
 		Singular: "{author} purged {path} from the history of {folder} {when}",
 		Advice:   hintCheckpoints,
 	})
+	// OwnFolderPurged replaces HistoryPurged on a machine that must not show the folder's paths.
+	OwnFolderPurged = define("own_folder_purged", Message{
+		Text:   "{author} purged files from the history of the private folder {folder} {when}",
+		Advice: hintCheckpoints,
+	})
 	HistoryPruned = define("history_pruned", Message{
 		Text:   "{author} pruned revisions of {folder} that its retention policy keeps, {when}",
 		Advice: hintCheckpoints,
@@ -155,8 +160,16 @@ var (
 		Advice: "to revoke it, run `lockstep share rm {folder} {share:plain}`",
 	})
 	DeviceAdded = define1("device_added", text("device"), Message{
-		Text:   "{author} added the device {device:quoted} {when}",
+		Text:   "{maker} added the device {device:quoted} {when}",
 		Advice: "to revoke it, run `lockstep device rm {device:plain}`",
+	})
+	PersonAdded = define2("person_added", folder, text("person"), Message{
+		Text:   "{author} added the person {person:quoted} {when}, with {folder} as their own folder",
+		Advice: "to end their access, run `lockstep person rm {person:plain}`",
+	})
+	FolderGiven = define2("folder_given", folder, text("person"), Message{
+		Text:   "{author} gave {person:quoted} access to the folder {folder} {when}",
+		Advice: "to take it away, run `lockstep person set {person:plain} --remove {folder}`",
 	})
 	// count: logins and links. share: the name of the last.
 	AccessAdded = define3("access_added", folder, text("share"), count, Message{

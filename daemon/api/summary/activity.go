@@ -9,7 +9,8 @@ func IsActivity(r *reason.Reason) bool {
 	case reason.FolderProblem.Code(): // The notice comes from an accepted share.
 		return IsActivity(r.Cause)
 	// Access that a machine has granted. If that machine is removed, the access is suspended, with a notice of its own.
-	case reason.FolderShared.Code(), reason.LoginAdded.Code(), reason.LinkAdded.Code(), reason.AccessAdded.Code(), reason.DeviceAdded.Code():
+	case reason.FolderShared.Code(), reason.LoginAdded.Code(), reason.LinkAdded.Code(), reason.AccessAdded.Code(), reason.DeviceAdded.Code(),
+		reason.PersonAdded.Code(), reason.FolderGiven.Code():
 		return true
 	// Ordinary changes to the household's machines and folders.
 	case reason.MachineLeft.Code(), reason.MachineRemoved.Code(), reason.LeftToServer.Code(), reason.HistoryLeft.Code(),

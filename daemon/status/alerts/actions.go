@@ -18,7 +18,8 @@ import (
 // The actions behind other alerts can be undone, and some are routine, such as moving a tag.
 func losesHistory(code reason.Code) bool {
 	switch code {
-	case reason.HistoryPurged.Code(), reason.HistoryPruned.Code(), reason.HistoryReplaced.Code(), reason.HistoryDestroyed.Code(), reason.RetentionShortened.Code():
+	case reason.HistoryPurged.Code(), reason.HistoryPruned.Code(), reason.HistoryReplaced.Code(), reason.HistoryDestroyed.Code(), reason.RetentionShortened.Code(),
+		reason.OwnFolderPurged.Code():
 		return true
 	}
 	return false
@@ -71,11 +72,12 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		}
 		return leftToServer(v, a.Folder, a.Node)
 	case meta.ActionShareAdd:
-		// A link that a device made is reported even on the machine that proposed it, because that machine's user did
-		// not ask for it.
+		// A link or a device that a device has added is reported even on the machine that proposed it, because that
+		// machine's user did not ask for it.
 		isByDevice := a.Maker != command.ShareID{}
 		if isByDevice || !s.isOwn(a) {
-			return folderShared(a.Share, a.NodeName), nil
+			isNewPerson, err := addsPerson(a, v)
+			return folderShared(a.Share, a.NodeName, isNewPerson), err
 		}
 	case meta.ActionServerMark, meta.ActionServerUnmark:
 		if !s.isOwn(a) {
@@ -114,15 +116,34 @@ func tagDeleted(tag meta.Tag) *reason.Reason {
 	return reason.TagDeleted(safeName(tag.Name), uint64(tag.Revision))
 }
 
-func folderShared(kind command.ShareKind, name string) *reason.Reason {
+// addsPerson reports whether a, which is about to add a share to v, adds a person. Giving a folder to a person is the
+// same kind of action, but a person of that name then exists already.
+func addsPerson(a meta.Action, v *meta.View) (bool, error) {
+	if a.Share != command.SharePerson {
+		return false, nil
+	}
+	shares, err := v.Shares().All()
+	exists := slices.ContainsFunc(shares, func(s meta.Share) bool {
+		return s.IsPerson() && s.Name == a.NodeName && s.State(a.Time) != meta.ShareRevoked
+	})
+	return !exists, err
+}
+
+// folderShared returns the cause of the alert for a new share. isPerson is as in meta.Share.IsPerson.
+func folderShared(kind command.ShareKind, name string, isPerson bool) *reason.Reason {
 	code := reason.FolderShared.Code()
 	switch kind {
 	case command.ShareLogin:
 		code = reason.LoginAdded.Code()
 	case command.ShareLink:
 		code = reason.LinkAdded.Code()
-	case command.ShareDevice:
+	case command.ShareDevice, command.ShareBrowser, command.ShareApp:
 		code = reason.DeviceAdded.Code()
+	case command.SharePerson:
+		code = reason.FolderGiven.Code()
+		if isPerson {
+			code = reason.PersonAdded.Code()
+		}
 	}
 	return &reason.Reason{Code: code, Detail: safeName(name)}
 }

@@ -43,6 +43,8 @@ type Options struct {
 	Proposed func(folder id.Folder, hash id.Digest) bool
 	// KeepsFull reports whether this node's own settings ask it to keep all history of a folder.
 	KeepsFull func(id.Folder) bool
+	// Syncs reports whether this node syncs a folder to a directory.
+	Syncs func(id.Folder) bool
 	// HeldUntil returns when the last checkpoint with a folder's history expires, or zero.
 	HeldUntil func(id.Folder) time.Time
 	// StoppedAt returns the directory in which this node synced a folder until the folder was removed from all
@@ -80,6 +82,9 @@ type state struct {
 	Started bool                 `json:"started"`
 	Seen    logMark              `json:"seen"`
 	Cursors map[id.Folder]cursor `json:"cursors"`
+
+	// Personal has the alerts for people, by their own folders.
+	Personal map[id.Folder][]personalAlert `json:"personal,omitempty"`
 
 	Admissions admissionsSeen `json:"admissions"`
 	Known      known          `json:"known,omitzero"`
@@ -125,6 +130,9 @@ func Open(o Options) *Service {
 	}
 	if s.state.Cursors == nil {
 		s.state.Cursors = make(map[id.Folder]cursor)
+	}
+	if s.state.Personal == nil {
+		s.state.Personal = make(map[id.Folder][]personalAlert)
 	}
 	joined, err := o.Home.LoadJoined()
 	s.warn(err)
@@ -317,7 +325,9 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	if a.Kind == meta.ActionShareAdd {
 		news.Shares = append(news.Shares, a.ShareID)
 	}
-	s.add(news)
+	if shown, ok := s.discreet(v, news); ok {
+		s.add(shown)
+	}
 	return err
 }
 
@@ -355,7 +365,9 @@ func (s *Service) observeSnapshot(v *meta.View) error {
 	}
 	for _, a := range found {
 		a.Own = expectsServer && a.Cause.Is(reason.ServerMarked)
-		s.add(a)
+		if shown, ok := s.discreet(v, a); ok {
+			s.add(shown)
+		}
 	}
 	return err
 }

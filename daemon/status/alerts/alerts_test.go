@@ -34,6 +34,8 @@ type world struct {
 	dir      home.Dir
 	service  *Service
 	sequence id.Sequence
+	// syncs is whether the machine that keeps alerts syncs the folder.
+	syncs bool
 }
 
 // newWorldWithoutOthers returns a world that has only "a" and an empty folder.
@@ -60,6 +62,7 @@ func (w *world) openAs(self id.Node) {
 		Proposed:  func(id.Folder, id.Digest) bool { return false },
 		HeldUntil: func(id.Folder) time.Time { return w.Now.Add(day) },
 		KeepsFull: func(id.Folder) bool { return true },
+		Syncs:     func(id.Folder) bool { return w.syncs },
 		StoppedAt: func(id.Folder) string { return "" },
 		Now:       func() time.Time { return w.Now },
 	})

@@ -90,7 +90,7 @@ func (a alert) repeats(earlier alert) bool {
 		// If a machine changes back and forth, the newest alert must show its final role.
 		return false
 	case reason.TagDeleted.Code(), reason.MachineRemoved.Code(), reason.MachineLeft.Code(), reason.FolderShared.Code(), reason.DeviceAdded.Code(),
-		reason.RelayDropped.Code(), reason.SiteAdded.Code(),
+		reason.PersonAdded.Code(), reason.FolderGiven.Code(), reason.RelayDropped.Code(), reason.SiteAdded.Code(),
 		reason.FilesRewritten.Code(), reason.GuestDeletedFiles.Code(), reason.MountDeletedFiles.Code(), reason.LeftToServer.Code():
 		return a.Cause.Detail == earlier.Cause.Detail && a.Cause.Revision == earlier.Cause.Revision
 	}

@@ -52,6 +52,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		return nil // The log is being replayed.
 	case last.Hash != c.Hash:
 		s.setCursor(f.ID, head) // The history was replaced.
+		s.forgetPersonal(f.ID)
 		return nil
 	}
 
@@ -87,6 +88,11 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 			}
 			b.Reported = true
 		}
+		if f.Person() != "" {
+			if err := s.tellPerson(folder, commit, b); err != nil {
+				return err
+			}
+		}
 		c.Bursts[commit.Node] = b
 		if commit.Origin.Restores() {
 			sawRestore = true
@@ -95,6 +101,11 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 	}
 	if err := s.updateHarm(folder, f.ID, head.Revision, c.Bursts, sawRestore); err != nil {
 		return err
+	}
+	if f.Person() != "" {
+		if err := s.updatePersonalHarm(folder, f.ID, head.Revision, c.Bursts, sawRestore); err != nil {
+			return err
+		}
 	}
 	c.Files = head.Files // Counting is not exact where revisions were pruned.
 	s.setCursor(f.ID, c)
@@ -150,6 +161,9 @@ func (s *Service) noteCommit(f id.Folder, c meta.Commit) {
 // and its alert is gone, the user has dismissed the alert, so it is not raised again.
 func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b burst) error {
 	author := last.Node
+	if isPrivate, err := s.isPrivateAuthor(v, f, author); err != nil || isPrivate {
+		return err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Find the alert for this burst. Those for the same author's earlier bursts have a base before b.Base.

@@ -14,9 +14,9 @@ import (
 // maxShares is how many of its newest shares an alert offers to revoke.
 const maxShares = 5
 
-// nameMaker appends the name of maker, the device that has made a link, to cause.Nodes. It does nothing if maker is
-// zero. The machine that committed the link stays in the list, because a stolen machine could falsely claim to act for
-// a device.
+// nameMaker appends the name of maker, the device that has made a link or added another device, to cause.Nodes. It
+// does nothing if maker is zero. The machine that committed the action stays in the list, because a stolen machine
+// could falsely claim to act for a device.
 func nameMaker(cause *reason.Reason, v *meta.View, maker command.ShareID) error {
 	if maker == (command.ShareID{}) {
 		return nil

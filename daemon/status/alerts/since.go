@@ -17,7 +17,8 @@ func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 		return a.sinceAdmission(v)
 	case reason.FilesRewritten.Code(), reason.GuestDeletedFiles.Code(), reason.MountDeletedFiles.Code(), reason.TagDeleted.Code(), reason.RetentionShortened.Code(),
 		reason.CopiesLowered.Code(), reason.RemovedEverywhere.Code(), reason.FolderShared.Code(), reason.LoginAdded.Code(), reason.LinkAdded.Code(), reason.AccessAdded.Code(),
-		reason.LeftToServer.Code(), reason.DeviceAdded.Code(), reason.ServerMarked.Code(), reason.ServerUnmarked.Code():
+		reason.LeftToServer.Code(), reason.DeviceAdded.Code(), reason.ServerMarked.Code(), reason.ServerUnmarked.Code(),
+		reason.PersonAdded.Code(), reason.FolderGiven.Code():
 	default:
 		return nil, nil // The hint does not depend on the state.
 	}
@@ -30,8 +31,9 @@ func (a alert) since(v *meta.View, now time.Time) (*reason.Reason, error) {
 	if a.Cause.Is(reason.ServerMarked) || a.Cause.Is(reason.ServerUnmarked) {
 		return a.sinceServerChange(v)
 	}
-	if a.Cause.Code == reason.DeviceAdded.Code() {
-		// A device belongs to no single folder, so outcome cannot judge it.
+	if a.Cause.Is(reason.DeviceAdded) || a.Cause.Is(reason.PersonAdded) || a.Cause.Is(reason.FolderGiven) {
+		// outcome looks for a name in a folder. But a device belongs to no single folder, and a guest may have the name
+		// of a person.
 		remaining, err := a.revocable(v, now)
 		if err != nil || len(remaining) > 0 {
 			return nil, err

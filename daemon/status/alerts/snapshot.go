@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -157,10 +158,14 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 		if before.shares == nil || before.shares[hexID(share.ID)] {
 			continue
 		}
-		cause := folderShared(share.Kind, share.Name)
+		cause := folderShared(share.Kind, share.Name, share.IsPerson())
 		cause.Nodes = nameOf(share.CreatedBy, names)
 		cause.Time = share.Created
-		failures = append(failures, nameMaker(cause, v, share.Maker))
+		failures = append(failures, nameMaker(cause, v, cmp.Or(share.AddedBy, share.Maker)))
+		if share.Kind.IsCredential() { // Its record is in the own folder, but it opens all of the person's folders.
+			out = append(out, alert{Cause: *cause, Shares: []command.ShareID{share.ID}})
+			continue
+		}
 		if share.Kind == command.ShareDevice {
 			// A device has one share for each folder. Their alerts are identical, so the list merges them into one.
 			out = append(out, alert{Cause: *cause, Shares: []command.ShareID{share.Device}})
