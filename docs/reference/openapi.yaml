@@ -5456,18 +5456,69 @@ components:
         target:
           $ref: "#/components/schemas/Target"
       type: object
+    SessionAlert:
+      additionalProperties: false
+      properties:
+        by:
+          description: The name of the device or machine that made the change.
+          type: string
+        by_kind:
+          description: A device is one of the person's.
+          enum:
+            - this_device
+            - device
+            - other
+          type: string
+        files:
+          format: int64
+          type: integer
+        folder:
+          type: string
+        id:
+          description: For alerts/dismiss, which hides the alert from this device.
+          format: int64
+          minimum: 0
+          type: integer
+        only_deleted:
+          description: Whether no file was edited or renamed.
+          type: boolean
+        revision:
+          description: The revision that still has the files.
+          format: int64
+          minimum: 0
+          type: integer
+        time:
+          description: When the change began.
+          format: date-time
+          type: string
+      type: object
     SessionFolder:
       additionalProperties: false
       properties:
+        bytes:
+          description: The size of the current files of a private folder.
+          format: int64
+          minimum: 0
+          type: integer
+          x-omitempty: true
         history:
           description: Whether the caller sees earlier versions and deleted files.
           type: boolean
+        limit:
+          description: The most that bytes may become, if there is a limit.
+          format: int64
+          type: integer
+          x-omitempty: true
         links:
           description: Whether the caller can use share/link.
           type: boolean
         name:
           description: For use in requests.
           type: string
+        private:
+          description: Whether this is the person's own folder, which comes first.
+          type: boolean
+          x-omitempty: true
         title:
           description: For display.
           type: string
@@ -5491,6 +5542,12 @@ components:
     SessionResponse:
       additionalProperties: false
       properties:
+        alerts:
+          description: Mass changes to a person's own folder.
+          items:
+            $ref: "#/components/schemas/SessionAlert"
+          type: array
+          x-omitempty: true
         change:
           description: Differs after a change to any of the folders.
           type: string
@@ -5514,6 +5571,9 @@ components:
           type:
             - array
             - "null"
+        person:
+          description: The person whose device this is, if it is one's.
+          type: string
           x-omitempty: true
         problems:
           items:

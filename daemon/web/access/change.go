@@ -47,9 +47,7 @@ func (a *Access) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 		return *existing, nil
 	}
 	saved, err := a.commit(ctx, c, data)
-	if errors.Is(err, ErrOverQuota) && a.share.Kind == command.SharePerson { // A person has a limit, but no quota.
-		return api.DriveEntry{}, errors.Join(errFolderFull, err)
-	}
+	err = a.explainFull(err)
 	mayHaveRaced := a.share.UploadOnly && c.Action == api.DriveMakeDirectory && codeOf(err) == reason.DriveExists.Code()
 	if mayHaveRaced {
 		err = a.look(func(s *sight) (err error) {

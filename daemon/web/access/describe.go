@@ -19,9 +19,12 @@ type Description struct {
 	// Kind is "device" or "login".
 	Kind string `json:"kind"`
 	Name string `json:"name"`
+	// Person is the name of the person whose device this is, if it is one's.
+	Person string `json:"person,omitempty"`
 	// Change differs after a change to anything that the session sees.
 	Change   string    `json:"change"`
 	Problems []Problem `json:"problems"`
+	Alerts   []Alert   `json:"alerts,omitempty"`
 	Folders  []Folder  `json:"folders"`
 }
 
@@ -42,11 +45,16 @@ type Folder struct {
 	UploadOnly bool   `json:"upload_only"`
 	History    bool   `json:"history"`
 	Links      bool   `json:"links"`
+	// Private is true for a person's own folder. Only that has Bytes and Limit, which are as in api.Person.
+	Private bool   `json:"private,omitempty"`
+	Bytes   uint64 `json:"bytes,omitempty"`
+	Limit   int64  `json:"limit,omitempty"`
 }
 
 const hintOpenOnComputer = "Open Lockstep on one of your computers to see what to do."
 
-// Describe returns the session's folders, sorted by name, and their problems. Its errors are like those of Do.
+// Describe returns the session's folders, sorted by name after a person's own, and their problems. Its errors are like
+// those of Do.
 func (s *Session) Describe(ctx context.Context) (Description, error) {
 	d, err := s.describe(ctx)
 	if err != nil {
@@ -60,19 +68,26 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 	if err != nil {
 		return Description{}, err
 	}
-	slices.SortFunc(all, func(a, b *Access) int { return strings.Compare(a.folder, b.folder) })
+	slices.SortFunc(all, func(a, b *Access) int { return strings.Compare(a.sortKey(), b.sortKey()) })
 	d := Description{Kind: "login", Name: cmp.Or(all[0].share.Label, all[0].share.Name), Problems: []Problem{}}
 	var state []byte
 	for _, a := range all {
-		d.Folders = append(d.Folders, Folder{
+		folder := Folder{
 			Name: a.folder, Title: cmp.Or(a.title, "Shared files"),
 			Write: a.share.Write, UploadOnly: a.share.UploadOnly, History: s.isDevice(), Links: s.isDevice(),
-		})
+			Private: a.share.IsPerson(), Limit: a.share.Limit,
+		}
 		err := a.look(func(s *sight) error {
 			state = fmt.Appendln(state, s.share.ID, s.changeMark())
 			d.Problems = append(d.Problems, s.problems()...)
-			return nil
+			if !folder.Private {
+				return nil
+			}
+			totals, err := s.view.In(s.share.Folder).Totals()
+			folder.Bytes = totals.Bytes
+			return err
 		})
+		d.Folders = append(d.Folders, folder)
 		if isNotFound(err) {
 			gone := Problem{
 				Message: "The folder that was shared with you has been deleted.",
@@ -85,13 +100,23 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 	}
 	d.Change = id.Sum(state).String()
 	if !s.shares.opts.HasLeader() {
-		d.Problems = append(d.Problems, Problem{
+		outage := Problem{
 			Message: "Changes cannot be saved at the moment, and the files may be out of date.",
 			Hint:    "This ends when enough of the computers that keep them are switched on and connected.",
-		})
+		}
+		if s.isPersonal() {
+			outage.Hint = "If this lasts, ask whoever runs your server."
+		}
+		d.Problems = append(d.Problems, outage)
 	}
 	if s.isDevice() {
 		d.Kind = "device"
+	}
+	if s.isPersonal() {
+		err := s.describePerson(&d)
+		return d, err
+	}
+	if s.isDevice() {
 		status, err := s.shares.handlers.Status(ctx, api.StatusRequest{Background: true})
 		if err != nil {
 			return Description{}, err
@@ -99,6 +124,14 @@ func (s *Session) describe(ctx context.Context) (Description, error) {
 		d.Problems = append(d.Problems, problemsIn(status.Problems, d.Folders)...)
 	}
 	return d, nil
+}
+
+// sortKey orders folders by name, with a person's own folder first.
+func (a *Access) sortKey() string {
+	if a.share.IsPerson() {
+		return ""
+	}
+	return a.folder
 }
 
 // problems returns those that history shows, whether or not this machine syncs the folder.
@@ -111,13 +144,19 @@ func (s *sight) problems() []Problem {
 	if conflicts == 0 {
 		return nil
 	}
-	subject := fmt.Sprintf("%d files in %s were", conflicts, s.access.folder)
+	title := cmp.Or(s.access.title, s.access.folder)
+	subject := fmt.Sprintf("%d files in %s were", conflicts, title)
 	if conflicts == 1 {
-		subject = fmt.Sprintf("A file in %s was", s.access.folder)
+		subject = fmt.Sprintf("A file in %s was", title)
+	}
+	// Deleting the original is not offered, because that leaves the conflict open until the copy is renamed too.
+	hint := "Open both. Then delete the one with “conflict” in its name, or rename it if you want to keep it."
+	if !s.share.Write {
+		hint = "Someone who can change this folder has to choose between them."
 	}
 	return []Problem{{
 		Message: subject + " changed in two places at once. Both versions are kept.",
-		Hint:    "Choose between the versions on one of your computers.",
+		Hint:    hint,
 		Search:  "conflict",
 	}}
 }

@@ -2,8 +2,10 @@ package access
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
@@ -22,5 +24,20 @@ func TestProblemsNameOnlyOwnFolders(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestWarningsNeedNoMachine(t *testing.T) {
+	var serving api.Serving
+	serving.Warn(reason.SiteOffline("nas"))
+	serving.Warn(reason.SiteUnaware("nas"))
+	serving.Warn(reason.SiteLostRelay("nas"))
+	serving.Warn(reason.SiteLacksFolder("docs", []string{"nas"}))
+	serving.Warn(reason.SiteOnlyMachine("http://127.0.0.1"))
+	for _, warning := range withoutAdvice(serving).Warnings {
+		namesMachine := strings.Contains(warning.Message, "nas") || strings.Contains(warning.Message, "machine")
+		if namesMachine || warning.Hint != "" {
+			t.Errorf("got %+v", warning)
+		}
 	}
 }

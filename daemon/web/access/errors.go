@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/spool"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // publicError is an error whose text a client may see.
@@ -29,11 +30,11 @@ var (
 	// ErrDenied means that a name, a password or the secret of a link is wrong.
 	ErrDenied error = &publicError{http.StatusUnauthorized, "The user name, password or link is wrong."}
 	// ErrEnded means that the share has expired, or is revoked or suspended.
-	ErrEnded error = &publicError{http.StatusGone, "This login or link has expired or was withdrawn."}
+	ErrEnded error = &publicError{http.StatusGone, "This access has expired or was withdrawn."}
 	// ErrSuspended is the ErrEnded of a share that works again once the owner resumes it.
-	ErrSuspended error = &publicError{http.StatusGone, "This login or link is paused. Ask the owner to resume it."}
+	ErrSuspended error = &publicError{http.StatusGone, "This access is paused. Ask whoever runs the server to resume it."}
 	// ErrOverQuota means that a change would exceed the share's quota.
-	ErrOverQuota error = &publicError{http.StatusInsufficientStorage, "This would exceed the upload limit of this login or link."}
+	ErrOverQuota error = &publicError{http.StatusInsufficientStorage, "This would exceed the upload limit."}
 	// ErrNotOffered means that a Session lacks an operation, or an option of one.
 	ErrNotOffered = forbidden("This cannot be done from here.")
 	// ErrUnavailable means that the request may work later.
@@ -42,7 +43,7 @@ var (
 
 // Failures for a share that lacks the right to do something.
 var (
-	errForbidden = forbidden("This login or link may not make this change.")
+	errForbidden = forbidden("You may not make this change.")
 	errProtected = forbidden("Ignore files, Git folders and symbolic links cannot be changed from here. " +
 		"Nor can files named like part of a database (ending in -wal, -shm or -journal) or, unless the owner " +
 		"allows it, hooks and settings that run code (such as .vscode). " +
@@ -62,14 +63,17 @@ var (
 func forbidden(text string) error { return &publicError{http.StatusForbidden, text} }
 
 var (
-	errNoLink         = &publicError{http.StatusNotFound, "This device has no such link."}
-	errLinksTooFast   = &publicError{http.StatusTooManyRequests, "This device has made many links. Try again later."}
+	errNoLink         = &publicError{http.StatusNotFound, "You have no such link or device."}
+	errLinksTooFast   = &publicError{http.StatusTooManyRequests, "You have made many links. Try again later."}
 	errDevicesTooFast = &publicError{http.StatusTooManyRequests, "You have added many devices. Try again later."}
 	errFolderFull     = &publicError{
-		http.StatusInsufficientStorage, "Your folder is full. Delete some files, or ask whoever runs your server for more room.",
+		http.StatusInsufficientStorage,
+		"Your folder is full, or has too little room for this. Delete some files, or ask whoever runs your server for more room.",
 	}
 	errNoFolder     = &publicError{http.StatusNotFound, "There is no such folder."}
 	errDeviceName   = &publicError{http.StatusConflict, "This name is in use. Choose another."}
+	errBadName      = &publicError{http.StatusBadRequest, "This name cannot be used. Choose a short one, such as Tablet."}
+	errNoSite       = &publicError{http.StatusConflict, "The server is not set up for this. Ask whoever runs it."}
 	errInvalid      = &publicError{http.StatusBadRequest, "The request is not valid."}
 	errTooLong      = &publicError{http.StatusBadRequest, "This path is too long."}
 	errNotInHistory = &publicError{http.StatusNotFound, "History does not have this version, or no longer does."}
@@ -88,7 +92,7 @@ var driveErrors = map[reason.Code]*publicError{
 	reason.DriveNotEmpty.Code():     {http.StatusConflict, "The folder is not empty."},
 	reason.DriveTooMany.Code():      {http.StatusForbidden, "One request can delete or copy at most 20,000 files and folders. Do it in parts."},
 	reason.DriveInvalidPath.Code():  {http.StatusBadRequest, "This name or path cannot be used."},
-	reason.DriveReadOnly.Code():     {http.StatusForbidden, "This login or link may not change files."},
+	reason.DriveReadOnly.Code():     {http.StatusForbidden, "You may not change files here."},
 	reason.DriveIgnored.Code():      {http.StatusForbidden, "This name, or one inside this folder, is set to be ignored, so nothing was saved."},
 	reason.DriveNoSpace.Code():      {http.StatusInsufficientStorage, "The server does not have enough free space."},
 	reason.DrivePaused.Code():       {http.StatusServiceUnavailable, "The file cannot be read while syncing is paused."},
@@ -120,13 +124,15 @@ var sessionErrors = map[reason.Code]*publicError{
 	reason.RollbackRenamed.Code():       {http.StatusConflict, "The folder has been renamed since. Undo that first."},
 	reason.RollbackNotSent.Code():       {http.StatusConflict, "This version became a conflict copy. Open that instead."},
 	reason.NoUploadDirectory.Code():     driveErrors[reason.DriveNotFound.Code()],
-	reason.TooManyLinks.Code():          {http.StatusForbidden, "This device has too many links. Revoke one first."},
+	reason.TooManyLinks.Code():          {http.StatusForbidden, "You have too many links. Revoke one first."},
 	reason.TooManyDevices.Code():        {http.StatusForbidden, "You have too many devices. Remove one first."},
 	reason.PersonHasDevice.Code():       errDeviceName,
 	reason.GuestNameTaken.Code():        errDeviceName,
+	reason.NoTrustedSite.Code():         errNoSite,
+	reason.GatewayOff.Code():            errNoSite,
 	reason.NoSuchDevice.Code():          {http.StatusNotFound, "You have no such device."},
 	reason.UndoTooLarge.Code(): {
-		http.StatusForbidden, "This is too much to restore at once from here. Do it in parts, or on a computer.",
+		http.StatusForbidden, "This is too much to restore at once from here. Do it in parts, or ask whoever runs the server.",
 	},
 }
 
@@ -150,6 +156,14 @@ func keepFailure(err error) error {
 	}
 	if errors.Is(err, spool.ErrNoSpace) {
 		return pathError(reason.DriveNoSpace, "")
+	}
+	return err
+}
+
+// explainFull replaces ErrOverQuota for a person, who has a limit on their own folder but no quota.
+func (a *Access) explainFull(err error) error {
+	if errors.Is(err, ErrOverQuota) && a.share.Kind == command.SharePerson {
+		return errors.Join(errFolderFull, err)
 	}
 	return err
 }

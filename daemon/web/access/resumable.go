@@ -52,6 +52,9 @@ func (a *Access) Quota() (quota resumable.Quota, err error) {
 			quota.IsLimited = true
 			quota.Room = inFolder
 		}
+		if s.share.IsPerson() {
+			quota.WhenFull = errFolderFull.text
+		}
 		return err
 	})
 	return quota, err

@@ -270,6 +270,7 @@ func (s *Session) operations() api.Handlers {
 	api.OpDeviceAdd.Handle(h, devices.add)
 	api.OpDeviceRemove.Handle(h, devices.remove)
 	api.OpShareSet.Handle(h, links.resume)
+	api.OpDismiss.Handle(h, s.dismiss)
 	return h
 }
 

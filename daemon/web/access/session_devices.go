@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/share/sharename"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -34,6 +35,9 @@ func (o deviceOperations) add(ctx context.Context, r api.DeviceAddRequest) (api.
 	}
 	if r.Person != "" || len(r.Folders) > 0 || r.DryRun {
 		return api.Pairing{}, ErrNotOffered
+	}
+	if sharename.Check(r.Name) != nil {
+		return api.Pairing{}, errBadName
 	}
 	if !o.mayAdd(by) {
 		return api.Pairing{}, errDevicesTooFast

@@ -183,7 +183,8 @@ func rewindAs[Result any](ctx context.Context, a *Access, fn func(*rewind.Servic
 	if err := a.newGuard().check(); err != nil {
 		return none, err
 	}
-	return fn(a.shares.opts.Rewind.OnBehalfOf(a.share, a.restore))
+	result, err := fn(a.shares.opts.Rewind.OnBehalfOf(a.share, a.restore))
+	return result, a.explainFull(err)
 }
 
 // restore commits changes whose content, if they have any, comes from history.

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -50,14 +51,23 @@ func (o linkOperations) add(ctx context.Context, r api.ShareLinkRequest) (api.Sh
 	return link, nil
 }
 
+// plainWarnings replaces the warnings that name machines, or say why a site cannot be reached.
+var plainWarnings = map[reason.Code]string{
+	reason.SiteCutOff.Code():       "links cannot be opened from the internet at the moment",
+	reason.SiteLostRelay.Code():    "links cannot be opened from the internet at the moment",
+	reason.SiteOnlyMachine.Code():  "that address opens only on the server itself",
+	reason.SiteOffline.Code():      "the server for that address is offline, so it may not open until the server is back",
+	reason.SiteBehind.Code():       "it may take a while until that address works",
+	reason.SiteStillCopying.Code(): "the server is still fetching some of these files",
+	reason.SiteLacksFolder.Code():  "the server does not store all of these files, so some may not open at all times",
+	reason.SiteUnaware.Code():      "one server has not heard of this yet, and may still allow access; tell whoever runs it",
+}
+
 // withoutAdvice leaves out the commands for an administrator, and why a site cannot be reached.
 func withoutAdvice(serving api.Serving) api.Serving {
 	out := api.Serving{ServedBy: serving.ServedBy}
 	for _, warning := range serving.Warnings {
-		message := warning.Message
-		if warning.Cause.Is(reason.SiteCutOff) {
-			message = "links cannot be opened from the internet at the moment"
-		}
+		message := cmp.Or(plainWarnings[warning.Cause.Code], warning.Message)
 		out.Warnings = append(out.Warnings, api.SiteWarning{Cause: reason.New(warning.Cause.Code), Message: message})
 	}
 	return out

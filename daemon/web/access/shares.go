@@ -71,6 +71,7 @@ type Options struct {
 	// History must have neither queued saves nor checkpoints.
 	History *history.Library
 	Rewind  *rewind.Service
+	Alerts  Alerts
 	// HasLeader reports whether changes can be committed.
 	HasLeader func() bool
 	Log       *slog.Logger

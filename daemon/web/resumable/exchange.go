@@ -132,7 +132,7 @@ func (x *exchange) checkRights(r record) error {
 		return err
 	}
 	if quota.IsLimited && x.store.Unfinished(r.Share) > quota.Room {
-		return errOverQuota
+		return quota.exceeded()
 	}
 	return nil
 }

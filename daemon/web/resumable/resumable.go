@@ -8,6 +8,7 @@ package resumable
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -67,6 +68,16 @@ type Quota struct {
 	IsLimited bool
 	// Room is in bytes. The unfinished uploads of the Store have not been subtracted.
 	Room int64
+	// WhenFull, if set, is the message for an upload that does not fit.
+	WhenFull string
+}
+
+// exceeded returns the error for an upload that does not fit. It matches errOverQuota.
+func (q Quota) exceeded() error {
+	if q.WhenFull == "" {
+		return errOverQuota
+	}
+	return errors.Join(refuse(http.StatusInsufficientStorage, q.WhenFull), errOverQuota)
 }
 
 // Refusal is a failure in words for the client. A Status below 500 means that trying again would not help.

@@ -287,7 +287,7 @@ func (s *Store) add(uploadID string, r record, quota Quota) (*upload, error) {
 		return u, nil
 	}
 	if quota.IsLimited && r.Size > quota.Room-s.unfinishedLocked(r.Share) {
-		return nil, errOverQuota
+		return nil, quota.exceeded()
 	}
 	if err := s.makeWayLocked(r.Owner); err != nil {
 		return nil, err

@@ -56,6 +56,13 @@ func (h filesAPI) adapters() map[*api.Operation]adapter {
 		api.OpShareLink.Operation:   forward,
 		api.OpShares.Operation:      forward,
 		api.OpShareRemove.Operation: forward,
+
+		// On the public site, only a person's browser gets an answer to these.
+		api.OpDevices.Operation:      forward,
+		api.OpDeviceAdd.Operation:    forward,
+		api.OpDeviceRemove.Operation: forward,
+		api.OpShareSet.Operation:     forward,
+		api.OpDismiss.Operation:      forward,
 	}
 }
 

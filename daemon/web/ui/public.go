@@ -173,11 +173,14 @@ func (publicDoor) session(ctx context.Context, _ emptyRequest) (sessionResponse,
 		return sessionResponse{}, refusal(ctx, err, "the token is not valid")
 	}
 	res := sessionResponse{
-		Kind: about.Kind, Name: about.Name, Change: about.Change,
+		Kind: about.Kind, Name: about.Name, Person: about.Person, Change: about.Change,
 		Problems: []sessionProblem{}, Folders: []sessionFolder{},
 	}
 	for _, problem := range about.Problems {
 		res.Problems = append(res.Problems, sessionProblem(problem))
+	}
+	for _, alert := range about.Alerts {
+		res.Alerts = append(res.Alerts, sessionAlert(alert))
 	}
 	for _, folder := range about.Folders {
 		res.Folders = append(res.Folders, sessionFolder(folder))

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -26,6 +27,8 @@ type siteResponse struct {
 type sessionResponse struct {
 	Kind           string           `json:"kind" enum:"admin,device,login"`
 	Name           string           `json:"name" doc:"The name under which the caller's changes appear."`
+	Person         string           `json:"person,omitempty" doc:"The person whose device this is, if it is one's."`
+	Alerts         []sessionAlert   `json:"alerts,omitempty" nullable:"false" doc:"Mass changes to a person's own folder."`
 	Change         string           `json:"change" doc:"Differs after a change to any of the folders."`
 	Problems       []sessionProblem `json:"problems" nullable:"false"`
 	Folders        []sessionFolder  `json:"folders" nullable:"false"`
@@ -45,6 +48,20 @@ type sessionFolder struct {
 	UploadOnly bool   `json:"upload_only"`
 	History    bool   `json:"history" doc:"Whether the caller sees earlier versions and deleted files."`
 	Links      bool   `json:"links" doc:"Whether the caller can use share/link."`
+	Private    bool   `json:"private,omitempty" doc:"Whether this is the person's own folder, which comes first."`
+	Bytes      uint64 `json:"bytes,omitempty" doc:"The size of the current files of a private folder."`
+	Limit      int64  `json:"limit,omitempty" doc:"The most that bytes may become, if there is a limit."`
+}
+
+type sessionAlert struct {
+	ID          uint64    `json:"id" doc:"For alerts/dismiss, which hides the alert from this device."`
+	Folder      string    `json:"folder"`
+	By          string    `json:"by" doc:"The name of the device or machine that made the change."`
+	ByKind      string    `json:"by_kind" enum:"this_device,device,other" doc:"A device is one of the person's."`
+	Files       int       `json:"files"`
+	OnlyDeleted bool      `json:"only_deleted" doc:"Whether no file was edited or renamed."`
+	Time        time.Time `json:"time" doc:"When the change began."`
+	Revision    uint64    `json:"revision" doc:"The revision that still has the files."`
 }
 
 type loginRequest struct {
