@@ -56,8 +56,9 @@ func (s *Session) describePerson(d *Description) error {
 		}
 		switch {
 		case share.Suspended:
+			title := cmp.Or(spelling.Title(folder.Name, folder.Directory()), folder.Name)
 			d.Problems = append(d.Problems, Problem{
-				Message: fmt.Sprintf("Your access to %s is paused.", spelling.Title(folder.Name, folder.Directory())),
+				Message: fmt.Sprintf("Your access to %s is paused.", title),
 				Hint:    "Ask whoever runs your server to resume it.",
 			})
 		case share.IsPerson():
