@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, isInside, pathOf, target } from "../lib/path.js";
-import { refresh } from "../lib/session.js";
+import { refresh, everywhere } from "../lib/session.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { Loaded, Notice, Warning } from "./basic.js";
@@ -82,7 +82,7 @@ function describe({ steps, result, items, problems }) {
   const shown = firstShown(items, MAX_SHOWN);
   const skipped = items.filter((item) => !isChange(item));
   const hidden = result.changes + skipped.length - shown.length;
-  return html`${steps.length > 0 && html`<p>This changes the files on every machine. Each item gets its own revision, which you can undo in History.</p>`}
+  return html`${steps.length > 0 && html`<p>This changes the files ${everywhere()}. Each item gets its own revision, which you can undo in History.</p>`}
     <${Warning} text=${steps.find((step) => step.warning)?.warning} />
     ${
       shown.length > 0 &&

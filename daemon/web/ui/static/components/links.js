@@ -9,7 +9,10 @@ import { Dialog, openDialog } from "./actions.js";
 import { Field } from "./basic.js";
 import { Command } from "./command.js";
 import { PublicDialog, Serving } from "./public.js";
+import { QRCode } from "./qr.js";
 import { readOrWrite, requestOf, TermsFields, termsOf } from "./terms.js";
+
+export { QRCode };
 
 const WEEK_MS = 7 * 24 * 3600 * 1000;
 const DEFAULT_QUOTA = 10e9;
@@ -74,21 +77,15 @@ export function LinkDialog(props) {
 }
 
 /** @param {Api.ShareLink} props */
-function NewLink({ url, name, expires, ...serving }) {
+function NewLink({ url, name, label = name, expires, ...serving }) {
   return html`<${QRCode} text=${url} alt="QR code of the link" />
     <${Command} text=${url} />
     <${Serving} ...${serving} />
     <p class="muted">
       Copy it now, because it cannot be shown again. ${expires && `It works until ${dateTime(expires)}. `}To revoke it,
       look for${" "}
-      <strong>${name}</strong> in the Sharing tab.
+      <strong>${label}</strong> in the Sharing tab.
     </p>`;
-}
-
-/** @param {{text: string, alt: string}} props */
-export function QRCode({ text, alt }) {
-  const { data } = useLoad((signal) => call("qr", { text }, signal), text);
-  return data && html`<img class="qr" src="data:image/png;base64,${data.png}" alt=${alt} />`;
 }
 
 /**

@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, revision, target } from "../lib/path.js";
-import { admin, refresh } from "../lib/session.js";
+import { admin, everywhere, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Notice, Sentence, Warning } from "./basic.js";
@@ -99,7 +99,7 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
     const { changes, purged, skipped, warning } = plan.result;
     const notice = html`<${Sentence} text=${plan.result.notice} />`;
     if (changes > 0)
-      return html`<p>${notice}This changes ${count(changes, "item")} on every machine. You can undo it.</p>
+      return html`<p>${notice}This changes ${count(changes, "item")} ${everywhere()}. You can undo it.</p>
         <${Warning} text=${warning} />
         <${Preview} ...${plan} />`;
     if (purged) return html`<p>Nothing would change, because every file that differs was purged. ${notice}</p>`;
@@ -126,4 +126,16 @@ export async function recover(folder, path) {
     throw new Error("another file is in its place; rename that file first");
   if (result.changes === 0 && result.skipped) throw new Error(result.notice);
   report(`Recovered ${display(baseName(path))}`, folder, path, result);
+}
+
+/**
+ * recoverSince brings back all that was deleted from a folder at or after a time. It never changes existing files.
+ * @param {string} folder @param {string} since
+ */
+export async function recoverSince(folder, since) {
+  const { result } = await call("undelete", { target: target(folder), all: true, since });
+  if (result.changes === 0 && result.occupied > 0)
+    throw new Error("other files are in their places; rename those first");
+  if (result.changes === 0 && result.skipped) throw new Error(result.notice);
+  report("The files are back", folder, "", result);
 }

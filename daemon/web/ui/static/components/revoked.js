@@ -6,10 +6,11 @@ import { Dialog, notify, openDialog } from "./actions.js";
 import { Notice, Sentence } from "./basic.js";
 
 /**
- * RevokeShareDialog ends the share that has the ID, or else the one that has the name in the folder.
- * @param {{id?: string, folder?: string, name: string, label?: string, changed?: () => void}} props
+ * RevokeShareDialog ends the share that has the ID, or else the one that has the name in the folder. effect says what
+ * that does, if the usual words do not.
+ * @param {{id?: string, folder?: string, name: string, label?: string, effect?: string, changed?: () => void}} props
  */
-export function RevokeShareDialog({ id, folder, name, label = name, changed }) {
+export function RevokeShareDialog({ id, folder, name, label = name, effect, changed }) {
   async function revoke() {
     const result = await (id ? call("share/revoke", { id }) : call("share/rm", { folder, name }));
     changed?.();
@@ -17,7 +18,7 @@ export function RevokeShareDialog({ id, folder, name, label = name, changed }) {
   }
   const access = folder ? `Its access to ${titleOf(folder)}` : "Its access";
   return html`<${Dialog} title="Revoke ${label}?" submit="Revoke" danger action=${revoke}>
-    <p>${access} ends for good. Files that were added with it stay.</p>
+    <p>${effect ?? `${access} ends for good. Files that were added with it stay.`}</p>
   <//>`;
 }
 

@@ -9,6 +9,7 @@ import { forgetTransfers } from "../lib/transfer.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import { Folder } from "../pages/folder.js";
 import { Home } from "../pages/home.js";
+import { OwnDevices } from "../pages/owndevices.js";
 import { Search } from "../pages/search.js";
 import { Shared } from "../pages/shared.js";
 import { Dialog, openDialog, Overlays } from "./actions.js";
@@ -20,6 +21,9 @@ import { UploadTray } from "./upload.js";
 
 /** @type {Map<string, Function>} */
 const pages = new Map(Object.entries({ "": Home, search: Search, shared: Shared }));
+
+/** @type {Map<string, Function>} */
+const personPages = new Map([...pages, ["devices", OwnDevices]]);
 
 const Brand = () => html`<a class="brand" href="#/"><img src="icon.svg" alt="" />Lockstep</a>`;
 
@@ -58,7 +62,7 @@ export function Shell({ interval, failure }) {
 function Disconnected({ error }) {
   const advice = admin.value
     ? "If Lockstep is not running, open it from your applications, or start it with `lockstep up --detach`"
-    : "Check your connection, and that the machine with the files is on";
+    : "Check your connection. If this lasts, ask whoever runs the server whether it is on";
   const wasAnswered = "code" in error;
   return html`<${Notice} tone="bad" role="alert">
     <strong>Disconnected. Reconnecting…</strong>
@@ -76,7 +80,8 @@ function Page({ user, isFailing }) {
   if (!user) return !isFailing && html`<${Loading} />`;
   const folder = openableFolders().find(({ name }) => encodeURIComponent(name) === current.folder);
   if (folder) return html`<${admin.value?.Folder ?? Folder} ...${current} folder=${folder} />`;
-  return html`<${pages.get(current.page) ?? NotFound} ...${current} user=${user} />`;
+  const offered = user.person ? personPages : pages;
+  return html`<${offered.get(current.page) ?? NotFound} ...${current} user=${user} />`;
 }
 
 function NotFound() {
@@ -118,6 +123,7 @@ function Sidebar({ user }) {
     <nav aria-label="Main" onClick=${() => setOpen(false)}>
       <${NavLink} href="#/" icon="house" label="Home" />
       ${canSearch && html`<${NavLink} href="#/search" icon="search" label="Search" />`}
+      ${user?.person && html`<${NavLink} href="#/devices" icon="smartphone" label="Devices" />`}
       ${folders.length > 0 && html`<small>Folders</small>`} ${folderLinks}
       ${admin.value && html`<${admin.value.Navigation} />`}
     </nav>
@@ -125,7 +131,7 @@ function Sidebar({ user }) {
       ${!admin.value && html`<${InstallButton} />`}
       <${ThemeSwitch} />
       <div class="inline">
-        <small class="push">${user?.name}</small>
+        <small class="push">${user?.person ?? user?.name}</small>
         <button class="quiet" onClick=${() => openDialog(SignOutDialog, {})}><${Icon} name="log-out" />Sign out</button>
       </div>
     </div>
@@ -152,6 +158,7 @@ function SignOutDialog() {
   }
   return html`<${Dialog} title="Sign out?" submit="Sign out" action=${leave}>
     ${session.value?.kind === "device" && html`<p>To see your files here again, you will need a new pairing code.</p>`}
+    ${session.value?.person && html`<p>Get one under Devices on another of your devices, or ask whoever runs your server.</p>`}
     <${DraftWarning} action="This" />
   <//>`;
 }

@@ -3,7 +3,7 @@ import { call } from "../lib/api.js";
 import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, revision, target } from "../lib/path.js";
-import { admin, refresh } from "../lib/session.js";
+import { admin, everywhere, refresh } from "../lib/session.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
 import { ActionBadge, Loaded, Warning } from "./basic.js";
@@ -56,7 +56,7 @@ export function firstShown(items, limit) {
 
 /** @param {Api.UndoResult} result @param {Api.RollbackChange[]} items */
 function summary({ changes, skipped }, items) {
-  if (changes > 0) return `This changes ${count(changes, "item")} on every machine. Later changes are kept.`;
+  if (changes > 0) return `This changes ${count(changes, "item")} ${everywhere()}. Later changes are kept.`;
   if (!skipped) return "This revision has already been undone.";
   const isOvertaken = items.some((item) => item.why === "changed");
   if (isOvertaken) return "This is no longer the latest change. Undo the later change first.";

@@ -82,17 +82,23 @@ function NamesInUse({ place, planned, start }) {
   <//>`;
 }
 
+/** backupAdvice says where an app for photos gets its password. */
+function backupAdvice() {
+  if (session.value?.person)
+    return html`To get a password for it, open <a href="#/devices">Devices</a>, and choose Connect an app.`;
+  if (session.value?.kind === "login")
+    return html`It needs your user name and password, and the address
+      <code>${new URL("dav/", location.href).href}</code>.`;
+  return "To make a login for it, open Lockstep on your computer, and choose Add a login on the folder's Sharing tab.";
+}
+
 function PhotoBackup() {
-  const login =
-    session.value?.kind === "login"
-      ? html`It needs your user name and password, and the address <code>${new URL("dav/", location.href).href}</code>.`
-      : "To make a login for it, open Lockstep on your computer, and choose Add a login on the folder's Sharing tab.";
   return html`<${Dialog} title="Back up photos">
     <p>
       A web page cannot back up photos in the background. It uploads only what you choose, and only while it is open.
     </p>
     <p>For automatic backups, use an app that uploads photos to WebDAV.</p>
-    <p>${login}</p>
+    <p>${backupAdvice()}</p>
   <//>`;
 }
 

@@ -35,6 +35,9 @@ export const folderNamed = (name) => openableFolders().find((folder) => folder.n
  */
 export const titleOf = (name) => folderNamed(name)?.title || name;
 
+/** everywhere says where a change takes effect. A person has devices, but no machines. */
+export const everywhere = () => (session.value?.person ? "on every device" : "on every machine");
+
 /**
  * canRestore reports whether the user may undo, undelete and roll back. The administrator may do so even in some
  * folders that take no other changes from the browser.

@@ -5,6 +5,7 @@ import { Card, Empty, PageHeader, Sentence } from "../components/basic.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
 import { RevokeShareDialog } from "../components/revoked.js";
 import { SuspendedAccess } from "../components/suspended.js";
+import { revocationOf } from "../lib/person.js";
 import { html } from "../lib/view.js";
 
 /** @param {{status: import("../lib/status.js").Status}} props */
@@ -38,8 +39,12 @@ function Row({ message, hint, shares, cause }) {
     <p><${Sentence} text=${hint} /></p>
   </details>`;
   /** @param {Api.AlertShare} share */
-  const revoke = (share) =>
-    html`<button onClick=${() => openDialog(RevokeShareDialog, share)}>Revoke ${share.name}</button>`;
+  function revoke(share) {
+    const words = revocationOf(share.name, cause);
+    return html`<button onClick=${() => openDialog(RevokeShareDialog, { ...share, ...words })}>
+      Revoke ${words.label}
+    </button>`;
+  }
   return html`<li>
     <div class="grow">
       <p><${Sentence} text=${message} /></p>

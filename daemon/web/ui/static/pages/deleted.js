@@ -49,7 +49,7 @@ export function Deleted({ folder: { name } }) {
         >${items.map(row)}<//
       >`;
     return html`<${Empty} icon="trash" title=${search ? "No names match" : "No deleted files"}>
-      Files deleted on any machine can be recovered here.
+      Deleted files can be recovered here, wherever they were deleted.
     <//>`;
   }
   const recoverSelected = () =>

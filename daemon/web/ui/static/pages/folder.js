@@ -30,7 +30,7 @@ export function accessNote({ write, upload_only }) {
 export function Folder(props) {
   const { folder, tab } = props;
   const showsLinks = folder.links && tab === "sharing";
-  const note = accessNote(folder);
+  const note = folder.private ? "Private" : accessNote(folder);
   const badge = note && html`<span class="badge neutral">${note}</span>`;
   return html`<${PageHeader} title=${titleOf(folder.name)} badge=${badge} />
     <${SessionProblems} onlyGeneral />

@@ -1,9 +1,12 @@
 // The first page: search, problems, folders and recent changes.
 import { Card, Empty, Notice, PageHeader } from "../components/basic.js";
 import { FolderTile, SessionProblems } from "../components/folders.js";
+import { MassChanges } from "../components/masschanges.js";
 import { Recent } from "../components/recent.js";
+import { UploadButton } from "../components/upload.js";
 import { listDrafts } from "../lib/drafts.js";
 import { baseName, display } from "../lib/path.js";
+import { ownFolderNote } from "../lib/person.js";
 import { folderURL } from "../lib/router.js";
 import { admin, folderNamed } from "../lib/session.js";
 import { html } from "../lib/view.js";
@@ -19,7 +22,12 @@ export function Home({ user }) {
   if (user?.kind === "login" && folders.length === 1)
     return html`<${Drafts} /><${Folder} folder=${folders[0]} tab="files" path="" query=${{}} />`;
   const hasFolders = folders.length > 0;
-  return html`<${PageHeader} title="Your files" />
+  // With only their own folder, a person need not choose where an upload goes.
+  const hasOnlyOwn = folders.length === 1 && folders[0].private;
+  return html`<${PageHeader} title="Your files">
+      ${hasOnlyOwn && html`<${UploadButton} class="primary" folder=${folders[0].name} path="" />`}
+    <//>
+    <${MassChanges} alerts=${user?.alerts} />
     ${hasFolders && html`<${SearchBox} />`}
     <${Drafts} />
     <${admin.value?.Folders ?? Folders} user=${user} />
@@ -28,9 +36,10 @@ export function Home({ user }) {
 
 /** @param {{user: Session}} props */
 function Folders({ user: { folders } }) {
-  const tiles = folders.map(
-    (folder) => html`<${FolderTile} key=${folder.name} name=${folder.name} note=${accessNote(folder)} />`,
-  );
+  const tiles = folders.map((folder) => {
+    const note = folder.private ? ownFolderNote(folder) : accessNote(folder);
+    return html`<${FolderTile} key=${folder.name} name=${folder.name} note=${note} />`;
+  });
   const none = html`<${Card}><${Empty} icon="folder" title="No folders are open to this device" /><//>`;
   return html`<${SessionProblems} /> ${
       tiles.length > 0

@@ -36,7 +36,7 @@ export function Pair({ link }) {
         action=${() => redeem(link)}
       >
         <h1>Your files on this device</h1>
-        <p>It stays signed in to ${location.host} until you sign out, or remove it on one of your machines.</p>
+        <p>It stays signed in to ${location.host} until you sign out, or this device is removed.</p>
         ${isSignedIn && html`<${AlreadySignedIn} />`}
       <//>
     <//>
@@ -81,7 +81,7 @@ export function CodeForm() {
       required
       value=${text}
       onValue=${setText}
-      help="Ask the owner of the files for one. It is under Machines › Pair a device."
+      help="Get one under Devices on another of your devices, or ask whoever runs the server."
     />
   <//>`;
 }

@@ -94,13 +94,16 @@ function Refused({ bearer, forget }) {
 
 function Paused() {
   return html`<h1>Your access is paused</h1>
-    <p>It works again once the owner of the files resumes it.</p>
-    <p>If that is you, open Lockstep on one of your computers. It shows how to resume it.</p>`;
+    <p>Ask whoever runs the server to resume it.</p>
+    <p>If another of your devices still works and has a Devices page, you can resume this one there.</p>`;
 }
 
 function Ended() {
   return html`<strong>Your access has ended</strong>
-    <p>It was revoked, or it has expired. The owner of the files can let you in again.</p>`;
+    <p>
+      It was revoked, or it has expired. To get in again, make a new code under Devices on another of your devices, or
+      ask whoever runs the server.
+    </p>`;
 }
 
 function PasswordForm() {

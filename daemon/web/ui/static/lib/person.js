@@ -1,0 +1,63 @@
+// The words for a person's devices, their own folder, and what happens to it.
+import { bytes, count } from "./format.js";
+
+const DAY_MS = 24 * 3600 * 1000;
+
+/**
+ * deviceTitle returns what a person calls a device. Its plain name begins with theirs, as in "sam.phone".
+ * @param {{name: string, label?: string, person?: string}} device
+ */
+export function deviceTitle({ name, label, person }) {
+  const prefix = `${person}.`;
+  return label ?? (name.startsWith(prefix) ? name.slice(prefix.length) : name);
+}
+
+/** @param {{bytes?: number, limit?: number}} folder */
+export function ownFolderNote({ bytes: used = 0, limit }) {
+  return `Private · ${bytes(used)}${limit ? ` of ${bytes(limit)}` : ""}`;
+}
+
+/**
+ * dayOf names the day of a recent time, as in "yesterday" or "on Tuesday".
+ * @param {string} time
+ */
+export function dayOf(time, now = new Date()) {
+  /** @param {string | Date} moment */
+  const midnight = (moment) => new Date(moment).setHours(0, 0, 0, 0);
+  const days = Math.round((midnight(now) - midnight(time)) / DAY_MS); // A day can have 23 or 25 hours.
+  if (days <= 0) return "today";
+  if (days === 1) return "yesterday";
+  /** @type {Intl.DateTimeFormatOptions} */
+  const options = days < 7 ? { weekday: "long" } : { month: "long", day: "numeric" };
+  return `on ${new Date(time).toLocaleDateString("en", options)}`;
+}
+
+/** @param {Pick<Api.SessionAlert, "by" | "by_kind" | "files" | "only_deleted" | "time">} alert */
+export function massChangeText({ by, by_kind, files, only_deleted, time }, now = new Date()) {
+  const author = { this_device: "This device", device: `Your device ${by}`, other: `Someone using “${by}”` }[by_kind];
+  return `${author} ${only_deleted ? "deleted" : "changed or deleted"} ${count(files, "file")} ${dayOf(time, now)}`;
+}
+
+/**
+ * revocationOf says what is revoked from the alert that reports a share, and what that does if the share is a
+ * person's. Their folders all have the person's name, so the name alone would not tell one folder from the person.
+ * @param {string} name
+ * @param {{code: string, folder?: string, cause?: {code: string} | null} | null} [cause]
+ * @returns {{label: string, effect?: string}}
+ */
+export function revocationOf(name, cause) {
+  const isFolded = cause?.code === "alerts_folded";
+  switch (isFolded ? cause.cause?.code : cause?.code) {
+    case "person_added":
+      return {
+        label: `all access of ${name}`,
+        effect: `This removes the person ${name}, and ends all their devices and links for good. Their folder is kept.`,
+      };
+    case "folder_given":
+      return {
+        label: `${name}’s access to ${isFolded ? "a folder" : cause?.folder}`, // A folded alert names only its last.
+        effect: "Their links into this folder end too. They keep their devices and their other folders.",
+      };
+  }
+  return { label: name };
+}

@@ -1,0 +1,245 @@
+// A person's own devices: adding, resuming and removing them.
+import { Button, Dialog, notify, openDialog } from "../components/actions.js";
+import { Badge, Card, Checkbox, Field, Icon, Loaded, Notice, PageHeader, Warning } from "../components/basic.js";
+import { Command } from "../components/command.js";
+import { QRCode } from "../components/qr.js";
+import { reportRevoked, unawareNotice } from "../components/revoked.js";
+import { DraftWarning, forgetWork } from "../components/shell.js";
+import { call, signOut } from "../lib/api.js";
+import { ago, briefTime, clock } from "../lib/format.js";
+import { useLoad, useStore } from "../lib/hooks.js";
+import { deviceTitle } from "../lib/person.js";
+import { refresh, refreshes } from "../lib/session.js";
+import { html, useEffect, useState } from "../lib/view.js";
+import { LinkRow } from "./ownlinks.js";
+
+const POLL_MS = 2000;
+
+/** useDevices loads the person's devices, and keeps them up to date while the page is visible. */
+function useDevices() {
+  const [tick, setTick] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => document.hidden || setTick((n) => n + 1), POLL_MS);
+    return () => clearInterval(timer);
+  }, []);
+  const version = `${tick} ${useStore(refreshes)}`;
+  return useLoad(async (signal) => (await call("devices", {}, signal)).devices ?? [], "", version);
+}
+
+async function pausedLinks() {
+  const { guests } = await call("shares");
+  return (guests ?? []).filter(({ state }) => state === "suspended");
+}
+
+export function OwnDevices() {
+  const devices = useDevices();
+  const links = useLoad(pausedLinks, "", useStore(refreshes)).data ?? [];
+  /** @param {Api.Device[]} all */
+  function list(all) {
+    const thisFirst = all.toSorted((a, b) => Number(Boolean(b.current)) - Number(Boolean(a.current)));
+    return html`<ul class="rows" aria-label="Devices">
+      ${thisFirst.map((device) => html`<${DeviceRow} key=${device.name} device=${device} all=${all} />`)}
+    </ul>`;
+  }
+  const paused = html`<${Card} title="Paused links">
+    <ul class="rows">
+      ${links.map((link) => html`<${LinkRow} key=${link.name} link=${link} changed=${refresh} />`)}
+    </ul>
+  <//>`;
+  return html`<${PageHeader} title="Devices" subtitle="Each of these can open all your folders.">
+      <button class="primary" onClick=${() => openDialog(AddBrowserDialog)}><${Icon} name="plus" />Add a device</button>
+      <button onClick=${() => openDialog(AddAppDialog)}>Connect an app</button>
+    <//>
+    <${Card}><${Loaded} from=${devices}>${list}<//><//>
+    ${links.length > 0 && paused}`;
+}
+
+/** @param {Api.Device} device @param {Api.Device[]} all */
+function origin({ added_by, person, created }, all) {
+  if (!added_by) return `Added ${ago(created)} by whoever runs your server`;
+  const adder = all.find(({ name }) => name === added_by) ?? { name: added_by, person };
+  return `Added ${ago(created)} from ${deviceTitle(adder)}`;
+}
+
+/** @param {Api.Device} device */
+function usage({ pair_by, last_contact }) {
+  if (pair_by) return `Its code works until ${briefTime(pair_by)}`;
+  return last_contact ? `Last used ${ago(last_contact)}` : "No recent use";
+}
+
+/** @param {{device: Api.Device, all: Api.Device[]}} props */
+function DeviceRow({ device, all }) {
+  const { name, folders, app, current, pair_by } = device;
+  const title = deviceTitle(device);
+  const isPaused = device.state === "suspended";
+  async function resume() {
+    await call("share/set", { folder: folders?.[0].name, name, resume: true }); // Its record is in the own folder.
+    refresh();
+    notify(`Resumed ${title}`);
+  }
+  const remove = () => openDialog(current ? RemoveThisDialog : RemoveDialog, { device, all });
+  return html`<li>
+    <span class="tile ${current ? "info" : "neutral"}"><${Icon} name=${app ? "hard-drive" : "smartphone"} /></span>
+    <div class="grow">
+      <div class="inline">
+        <span class="title">${title}</span>
+        ${current && html`<${Badge} tone="info" label="This device" />`} ${app && html`<${Badge} label="App" />`}
+        ${pair_by && html`<${Badge} label="Not paired yet" />`}
+        ${isPaused && html`<${Badge} tone="warn" label="Paused" />`}
+      </div>
+      <p class="muted">${origin(device, all)}</p>
+      ${!current && html`<p class="muted">${usage(device)}</p>`}
+    </div>
+    <div class="inline">
+      ${isPaused && html`<${Button} aria-label="Resume ${title}" action=${resume}>Resume<//>`}
+      <button aria-label="Remove ${title}" onClick=${remove}>Remove</button>
+    </div>
+  </li>`;
+}
+
+/** @param {{device: Api.Device, all: Api.Device[]}} props */
+function RemoveThisDialog({ device }) {
+  async function remove() {
+    await call("device/rm", { name: device.name });
+    forgetWork();
+    location.replace("#/");
+    signOut();
+  }
+  return html`<${Dialog} title="Remove this device?" submit="Remove and sign out" danger action=${remove}>
+    <p>Your files and links stay. To see them here again, you will need a new code.</p>
+    <p>Get one on another of your devices, or ask whoever runs your server.</p>
+    <${DraftWarning} action="This" />
+  <//>`;
+}
+
+/** @param {{device: Api.Device, all: Api.Device[]}} props */
+function RemoveDialog({ device, all }) {
+  const title = deviceTitle(device);
+  const wasPaired = !device.pair_by;
+  const [isLost, setLost] = useState(wasPaired ? null : false);
+  async function remove() {
+    const result = await call("device/rm", { name: device.name, lost: Boolean(isLost) });
+    refresh();
+    if (!result.suspended_shares?.length) return reportRevoked(`Removed ${title}`, result);
+    openDialog(PausedDialog, { title, result, all });
+    return false;
+  }
+  const question = html`<div class="stack" role="radiogroup" aria-label="Was it lost or stolen?">
+    <strong>Was it lost or stolen?</strong>
+    <${Checkbox} type="radio" name="lost" value=${isLost === false} onValue=${() => setLost(false)}>
+      No, I just do not need it
+    <//>
+    <${Checkbox} type="radio" name="lost" value=${isLost === true} onValue=${() => setLost(true)}>
+      Yes, someone else may have it
+    <//>
+    ${isLost && html`<p class="muted">The devices and links that were added with it are paused until you check them.</p>`}
+  </div>`;
+  return html`<${Dialog} title="Remove ${title}?" submit="Remove" danger disabled=${isLost === null} action=${remove}>
+    <p>It can no longer open your folders. Your files stay.</p>
+    ${wasPaired && question}
+  <//>`;
+}
+
+/**
+ * PausedDialog lists what the loss of a device has paused.
+ * @param {{title: string, result: Api.RemovedDevice, all: Api.Device[]}} props
+ */
+function PausedDialog({ title, result, all }) {
+  const links = useLoad(pausedLinks).data ?? [];
+  /** @param {Api.ShareName} share */
+  function item({ folder, name }) {
+    const device = all.find((other) => other.name === name);
+    const link = links.find((other) => other.folder === folder && other.name === name);
+    const label = device ? deviceTitle(device) : (link?.label ?? name);
+    return html`<li>
+      <span>The ${device ? "device" : "link"} <strong>${label}</strong></span>
+    </li>`;
+  }
+  return html`<${Dialog} title="Removed ${title}" action=${() => {}}>
+    <p>These were added with it, so they are paused:</p>
+    <ul class="changes">
+      ${result.suspended_shares?.map(item)}
+    </ul>
+    <p>On the Devices page, resume those that you added yourself, and remove the others.</p>
+    ${result.warnings?.map(unawareNotice)}
+  <//>`;
+}
+
+/** @param {{pairing: Api.Pairing}} props */
+const Warnings = ({ pairing }) => pairing.warnings?.map(({ message }) => html`<${Warning} text=${message} />`);
+
+/**
+ * useNewDevice holds the state of a dialog that adds a browser or an app.
+ * @param {boolean} app
+ */
+function useNewDevice(app) {
+  const [name, setName] = useState("");
+  const [pairing, setPairing] = useState(/** @type {Api.Pairing | null} */ (null));
+  async function create() {
+    setPairing(await call("device/add", { name: name.trim(), app }));
+    refresh();
+    return false;
+  }
+  const field = html`<${Field}
+    label="Name"
+    placeholder=${app ? "Photo backup" : "Tablet"}
+    required
+    value=${name}
+    onValue=${setName}
+    help="Its changes appear under this name."
+  />`;
+  return { field, pairing, create };
+}
+
+function AddBrowserDialog() {
+  const { field, pairing, create } = useNewDevice(false);
+  const form = html`<p>Open your files on another phone, a tablet, or in any browser.</p>
+    ${field}`;
+  return html`<${Dialog} title="Add a device" submit=${!pairing && "Show the code"} action=${create}>
+    ${pairing ? html`<${Code} key=${pairing.code} pairing=${pairing} renew=${create} />` : form}
+  <//>`;
+}
+
+/**
+ * Code shows a pairing code for as long as it works.
+ * @param {{pairing: Api.Pairing, renew: () => unknown}} props
+ */
+function Code({ pairing, renew }) {
+  const devices = useDevices().data ?? [pairing];
+  const device = devices.find(({ name, created }) => name === pairing.name && created === pairing.created);
+  if (!device) {
+    const button = html`<${Button} action=${renew}>Show a new code<//>`;
+    return html`<${Notice} tone="warn" actions=${button}>This code no longer works.<//>`;
+  }
+  if (!device.pair_by) return html`<p role="status"><strong>${deviceTitle(device)}</strong> is paired.</p>`;
+  return html`<${QRCode} text=${pairing.url} alt="QR code that pairs the device" />
+    <p>
+      Scan this with the new device. Or open <strong>${pairing.served_by?.url}</strong> there, tap “I have a pairing
+      code”, and type:
+    </p>
+    <${Command} text=${pairing.code} />
+    <${Warnings} pairing=${pairing} />
+    <p class="muted">It works once, until ${clock(device.pair_by)}. Whoever uses it can open all your folders.</p>`;
+}
+
+function AddAppDialog() {
+  const { field, pairing, create } = useNewDevice(true);
+  const form = html`<p>Get a password for an app that uses WebDAV, such as a photo backup or a file manager.</p>
+    ${field}`;
+  return html`<${Dialog} title="Connect an app" submit=${!pairing && "Show the password"} action=${create}>
+    ${pairing ? html`<${AppLogin} pairing=${pairing} />` : form}
+  <//>`;
+}
+
+/** @param {{pairing: Api.Pairing}} props */
+function AppLogin({ pairing }) {
+  const lines = { "WebDAV address": pairing.url, User: pairing.user, Password: pairing.password };
+  /** @param {[string, string | undefined]} entry */
+  const line = ([label, text]) =>
+    html`<div class="field" role="group" aria-label=${label}>
+      <strong>${label}</strong><${Command} text=${text} />
+    </div>`;
+  return html`${Object.entries(lines).map(line)}
+    <${Warnings} pairing=${pairing} />
+    <p class="muted">Enter these in the app now, because the password cannot be shown again.</p>`;
+}

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { dayOf, deviceTitle, massChangeText, ownFolderNote, revocationOf } from "../static/lib/person.js";
+
+const friday = new Date("2026-11-27T00:30:00");
+
+test("a device is called what was typed, or else by its name without the person's", () => {
+  assert.equal(deviceTitle({ name: "sam.work-pc", label: "Work PC", person: "sam" }), "Work PC");
+  assert.equal(deviceTitle({ name: "sam.phone", person: "sam" }), "phone");
+});
+
+test("the own folder shows its size, and its limit if it has one", () => {
+  assert.equal(ownFolderNote({}), "Private · 0 B");
+  assert.equal(ownFolderNote({ bytes: 1.5e9, limit: 50e9 }), "Private · 1.5 GB of 50 GB");
+});
+
+test("dayOf counts calendar days, and does not name a weekday that could be today", () => {
+  assert.equal(dayOf("2026-11-27T00:10:00", friday), "today");
+  assert.equal(dayOf("2026-11-26T23:50:00", friday), "yesterday");
+  assert.equal(dayOf("2026-11-20T12:00:00", friday), "on November 20");
+});
+
+test("a mass change says who did what", () => {
+  const alert = { by: "Work PC", files: 120, only_deleted: true, time: "2026-11-24T10:00:00" };
+  const byDevice = massChangeText({ ...alert, by_kind: "device" }, friday);
+  assert.equal(byDevice, "Your device Work PC deleted 120 files on Tuesday");
+  const byMachine = massChangeText({ ...alert, by: "nas", by_kind: "other", only_deleted: false }, friday);
+  assert.equal(byMachine, "Someone using “nas” changed or deleted 120 files on Tuesday");
+});
+
+test("revoking a person is told apart from revoking one of their folders", () => {
+  const added = { code: "person_added", folder: "sam" };
+  for (const cause of [added, { code: "alerts_folded", cause: added }]) {
+    assert.match(revocationOf("sam", cause).effect ?? "", /removes the person sam/);
+  }
+  assert.equal(revocationOf("sam", { code: "folder_given", folder: "docs" }).label, "sam’s access to docs");
+  assert.deepEqual(revocationOf("receipts", { code: "link_added" }), { label: "receipts" });
+});

@@ -1,0 +1,205 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// anotherPhone returns a second browser for the same machine.
+func (a appTest) anotherPhone() appTest {
+	b := newBrowser(a.t, testContext(a.t, 10*time.Minute))
+	b.do(chromedp.EmulateViewport(a.width, 800))
+	return appTest{b, a.node, a.width}
+}
+
+// goTo follows a link of the main navigation, which a phone has behind its menu button.
+func (a appTest) goTo(name string) {
+	a.t.Helper()
+	a.until("the page "+name, `(name) => {
+		const link = [...document.querySelectorAll("nav[aria-label=Main] a")].find((e) => e.textContent.trim() === name);
+		link?.click();
+		return link?.ariaCurrent === "page";
+	}`, name)
+}
+
+// request calls the files API with the page's token, and returns the status and the body.
+func (a appTest) request(operation, body string) string {
+	a.t.Helper()
+	return a.call(`async (operation, body) => {
+		const headers = {"Content-Type": "application/json", Authorization: "Bearer " + localStorage["lockstep-token:/"]};
+		const response = await fetch("api/v1/" + operation, {method: "POST", headers, body});
+		return response.status + " " + await response.text();
+	}`, operation, body)
+}
+
+func (a appTest) mustChange(body string) string {
+	a.t.Helper()
+	answer := a.request("change", body)
+	if !strings.HasPrefix(answer, "200 ") {
+		a.t.Fatalf("%s: %s", body, answer)
+	}
+	return answer
+}
+
+func (a appTest) makeLink(file, name string) string {
+	a.t.Helper()
+	a.click("Actions for "+file, "Make a link")
+	a.fill("Name", name)
+	a.click("Create link")
+	a.see("Copy it now")
+	link := a.call(`() => document.querySelector(".command code").textContent`)
+	a.click("Close")
+	return link
+}
+
+func TestBrowserPersonLooksAfterThemselves(t *testing.T) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	b.do(chromedp.EmulateViewport(375, 800))
+	phone := appTest{b, newLinkOwner(t, ctx, householdFiles()).node, 375}
+	phone.run("machine", "set", phone.node.Name, "server=true")
+	sam := decode[api.AddedPerson](t, phone.run("person", "add", "Sam", "--limit", "100kB", "--json"))
+	phone.open(sam.Pairing.URL)
+	phone.click("Pair this device")
+	phone.see("Private · 0 B of 100 kB")
+	phone.chooseFiles(map[string]string{"large.txt": strings.Repeat("x", 200_000)})
+	phone.see("Your folder is full")
+	phone.inspect("person-full")
+	phone.openSite(sam.Pairing.URL)
+
+	// She adds a browser and an app.
+	phone.goTo("Devices")
+	phone.click("Connect an app")
+	phone.fill("Name", "Photo backup")
+	phone.click("Show the password")
+	phone.see("/dav/")
+	phone.inspect("person-app")
+	phone.click("Close", "Add a device")
+	phone.fill("Name", "Work PC")
+	phone.click("Show the code")
+	phone.until("the QR code", `() => document.querySelector("img.qr")?.naturalWidth > 0`)
+	phone.inspect("person-code")
+	pc := phone.anotherPhone()
+	pc.openSite(sam.Pairing.URL)
+	pc.click("I have a pairing code")
+	pc.fill("Pairing code", phone.call(`() => document.querySelector("dialog .command code").textContent`))
+	pc.click("Pair this device")
+	phone.see("Work PC is paired")
+	phone.click("Close")
+
+	// A link that she ends, and one that will be paused.
+	pc.see("Private")
+	pc.mustChange(`{"folder": "sam", "action": "save", "path": "cv.txt", "text": "hire me"}`)
+	pc.goTo("Sam")
+	ended := pc.makeLink("cv.txt", "old CV")
+	kept := pc.makeLink("cv.txt", "new CV")
+	pc.click("Sharing", "Revoke old CV", "Revoke")
+	pc.see("Revoked the link old CV")
+	visitor{t}.get(ended, 410)
+
+	// The advice for a conflict ends its notice.
+	saved := pc.mustChange(`{"folder": "sam", "action": "save", "path": "list.txt", "text": "first"}`)
+	base := decode[struct{ Version string }](t, strings.TrimPrefix(saved, "200 ")).Version
+	const edit = `{"folder": "sam", "action": "save", "path": "list.txt", "text": %q, "base": %q}`
+	pc.mustChange(fmt.Sprintf(edit, "from the PC", base))
+	saved = phone.mustChange(fmt.Sprintf(edit, "from the phone", base))
+	conflictCopy := decode[struct{ Name string }](t, strings.TrimPrefix(saved, "200 ")).Name
+	phone.goTo("Home")
+	phone.see("delete the one with “conflict” in its name")
+	phone.click("Find the files")
+	phone.see(conflictCopy)
+	phone.goTo("Sam")
+	phone.click("Actions for "+conflictCopy, "Delete", "Delete")
+	phone.see("Deleted list")
+	phone.goTo("Home")
+	phone.see("Recent changes")
+	phone.seeNo("two places at once")
+
+	// The PC deletes most of her files. Only she hears of it.
+	pc.mustChange(`{"folder": "sam", "action": "mkdir", "path": "photos"}`)
+	for i := range 24 {
+		pc.mustChange(fmt.Sprintf(`{"folder": "sam", "action": "save", "path": "photos/%d.txt", "text": "%[1]d"}`, i))
+	}
+	pc.mustChange(`{"folder": "sam", "action": "remove", "path": "photos"}`)
+	const banner = "Your device Work PC deleted 24 files"
+	phone.see(banner)
+	if alerts := phone.run("alerts"); strings.Contains(alerts, "deleted") || strings.Contains(alerts, "link") {
+		t.Errorf("the machine shows %s", alerts)
+	}
+	phone.run("alerts", "dismiss")
+	pc.goTo("Home")
+	pc.click("Dismiss alert")
+	pc.seeNo("deleted 24 files")
+	phone.openSite(sam.Pairing.URL)
+	phone.see(banner)
+	phone.inspect("person-alert")
+	phone.click("Put the files back")
+	phone.see("The files are back")
+	phone.seeNo(banner)
+	if got := phone.run("ls", "sam:photos"); strings.Count(got, ".txt") != 24 {
+		t.Errorf("the directory has %s", got)
+	}
+
+	// She loses the PC, with which a thief adds a device.
+	if answer := pc.request("device/add", `{"name": "Thief", "app": true}`); !strings.HasPrefix(answer, "200 ") {
+		t.Fatal(answer)
+	}
+	phone.click("Dismiss")
+	phone.goTo("Devices")
+	phone.see("from Work PC")
+	phone.click("Remove Work PC", "Yes, someone else may have it")
+	phone.inspect("person-lost")
+	phone.click("Remove")
+	phone.see("The device Thief")
+	phone.see("The link new CV")
+	phone.inspect("person-paused")
+	phone.click("Close")
+	phone.see("Paused links")
+	phone.inspect("person-devices")
+	pc.see("Your access has ended")
+	pc.see("ask whoever runs the server")
+	visitor{t}.get(kept, 410)
+	phone.click("Resume new CV")
+	phone.seeNo("Paused links")
+	visitor{t}.get(kept, 200)
+	phone.click("Remove Thief", "No, I just do not need it", "Remove")
+	phone.see("Removed Thief")
+
+	phone.run("person", "set", "sam", "--read", folderName)
+	phone.goTo("Home")
+	phone.until("her own folder first", `(other) => {
+		const titles = [...document.querySelectorAll(".folders .title")].map((e) => e.innerText).join();
+		return titles === "Sam," + other || titles;
+	}`, folderName)
+
+	// A recovery pauses everything, and the owner resumes all but one folder.
+	phone.run("recover", "--i-know-the-others-are-gone", "--remove-others")
+	phone.run("wait")
+	phone.see("Ask whoever runs the server to resume it")
+	phone.run("share", "set", "sam", "sam", "--resume")
+	phone.run("share", "set", "sam", "sam.phone", "--resume")
+	phone.click("Try again")
+	phone.see("Your access to " + folderName + " is paused")
+	phone.seeNo("computer")
+
+	phone.goTo("Devices")
+	phone.click("Remove phone", "Remove and sign out")
+	phone.see("I have a pairing code")
+	phone.seeNo("Your access has ended")
+
+	// A device without a person gets nothing from the routes that people use.
+	phone.open(phone.addDevice("tablet", "--write").URL)
+	phone.click("Pair this device")
+	phone.see("Recent changes")
+	for _, operation := range []string{"devices", "device/add", "device/rm", "share/set", "alerts/dismiss"} {
+		if answer := phone.request(operation, "{}"); !strings.Contains(answer, "cannot be done from here") {
+			t.Errorf("%s: %s", operation, answer)
+		}
+	}
+}
