@@ -10,7 +10,7 @@ import (
 // IsPrivate reports whether this machine must show only the name, the size and the health of f, unless its user asks
 // for that folder by name. That holds for a person's own folder. It does not once this machine syncs the folder, as
 // the owner's laptop does with the folder that they made their own in order to get a phone.
-func (r *Registry) IsPrivate(f meta.Folder) bool { return f.Person() != "" && r.Engine(f.ID) == nil }
+func (r *Registry) IsPrivate(f meta.Folder) bool { return f.Person() != "" && !Syncs(r.local, f.ID) }
 
 // PrivateTo returns api.Folder.PrivateTo.
 func (r *Registry) PrivateTo(f meta.Folder) string {

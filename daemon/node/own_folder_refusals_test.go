@@ -91,6 +91,12 @@ var ownFolderProbes = []probe{
 	apiProbe("shares", anyPerson, `{}`),
 	apiProbe("share/rm", onlyOwner, `{"folder": "$folder", "name": "$link"}`),
 
+	apiProbe("devices", anyPerson, `{}`),
+	apiProbe("device/add", anyPerson, `{"name": "tablet"}`),
+	apiProbe("share/set", onlyOwner, `{"folder": "$folder", "name": "samira.spare", "resume": true}`),
+	apiProbe("device/rm", onlyOwner, `{"name": "samira.spare"}`),
+	apiProbe("alerts/dismiss", anyPerson, `{"ids": [1]}`),
+
 	davProbe("OPTIONS", anyPerson, "dir", ""),
 	davProbe("PROPFIND", onlyOwner, "dir", "", "Depth: 1"),
 	davProbe("GET", onlyOwner, "dir/text", ""),

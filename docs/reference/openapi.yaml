@@ -5564,6 +5564,10 @@ components:
         name:
           description: The name under which the caller's changes appear.
           type: string
+        person:
+          description: The person whose device this is, if it is one's.
+          type: string
+          x-omitempty: true
         private_folders:
           description: People's own folders. The administrator can open them by name, but pages do not list them.
           items:
@@ -5571,9 +5575,6 @@ components:
           type:
             - array
             - "null"
-        person:
-          description: The person whose device this is, if it is one's.
-          type: string
           x-omitempty: true
         problems:
           items:

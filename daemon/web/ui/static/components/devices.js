@@ -7,6 +7,7 @@ import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice } from "./basic.js";
+import { CertificateNote, otherWarnings } from "./certificate.js";
 import { Command } from "./command.js";
 import { QRCode } from "./links.js";
 import { AddPersonDialog } from "./people.js";
@@ -262,16 +263,7 @@ function Password({ pairing }) {
  * turnOn is as in Serving.
  * @param {{pairing: Api.Pairing, turnOn?: () => void}} props
  */
-function SiteNotes({ pairing: { fingerprint, app, warnings }, turnOn }) {
-  if (!fingerprint) return html`<${Serving} warnings=${warnings} turnOn=${turnOn} />`;
-  const others = warnings?.filter(({ cause }) => cause?.code !== "site_only_network"); // This says it in other words.
-  return html`<${Notice}>
-      <p>
-        The device will warn that the connection is not private. Continue only if the certificate’s details show this
-        SHA-256 fingerprint:
-      </p>
-      <p><code class="fingerprint">${fingerprint}</code></p>
-      <p>Without a public name, it works only at home${!app && ", and the page cannot be installed as an app"}.</p>
-    <//>
-    <${Serving} warnings=${others} />`;
+function SiteNotes({ pairing, turnOn }) {
+  return html`<${CertificateNote} pairing=${pairing} />
+    <${Serving} warnings=${otherWarnings(pairing)} turnOn=${turnOn} />`;
 }

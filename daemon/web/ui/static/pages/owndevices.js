@@ -1,6 +1,7 @@
 // A person's own devices: adding, resuming and removing them.
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, Checkbox, Field, Icon, Loaded, Notice, PageHeader, Warning } from "../components/basic.js";
+import { CertificateNote, otherWarnings } from "../components/certificate.js";
 import { Command } from "../components/command.js";
 import { QRCode } from "../components/qr.js";
 import { reportRevoked, unawareNotice } from "../components/revoked.js";
@@ -166,7 +167,10 @@ function PausedDialog({ title, result, all }) {
 }
 
 /** @param {{pairing: Api.Pairing}} props */
-const Warnings = ({ pairing }) => pairing.warnings?.map(({ message }) => html`<${Warning} text=${message} />`);
+function Warnings({ pairing }) {
+  const others = otherWarnings(pairing)?.map(({ message }) => html`<${Warning} text=${message} />`);
+  return html`<${CertificateNote} pairing=${pairing} />${others}`;
+}
 
 /**
  * useNewDevice holds the state of a dialog that adds a browser or an app.
