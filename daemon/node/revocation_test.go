@@ -173,6 +173,7 @@ func (f *siteFixture) wantUnaware(when string, want ...string) {
 func (f *siteFixture) switchOffDesktop() {
 	f.stopDesktop()
 	f.stopDesktop = func() {}
+	waitUntil(f.t, "the desktop counts as offline", func() bool { return !f.n.peers.Presence.Online(f.desktop.self) })
 }
 
 func (f *siteFixture) restartOwner() {
