@@ -62,7 +62,7 @@ func TestEveryCommandResolvesFolders(t *testing.T) {
 	t.Parallel()
 	w, home := folderFixture(t)
 	// The NAME or PATH of these is something other than an existing folder.
-	others := regexp.MustCompile(`^lockstep ((machine|device|backup|remote|share|history tag|tag|debug profile)\b.* NAME|` +
+	others := regexp.MustCompile(`^lockstep ((machine|person|device|backup|remote|share|history tag|tag|debug profile)\b.* NAME|` +
 		`(up|folder add|share accept) PATH|folder move NEWPATH)$`)
 	mayBeFolder := regexp.MustCompile(`FOLDER|NAME|PATH`)
 	check := func(before []string, takesOnlyFolders bool) {

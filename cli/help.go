@@ -15,7 +15,7 @@ var everydayCommands = []struct {
 	names []string
 }{
 	{"Sync:", []string{"up", "ui", "status", "folder", "invite", "stop"}},
-	{"Reach your files from anywhere:", []string{"public", "person", "device", "share"}},
+	{"Reach your files from anywhere:", []string{"public", "person", "share"}},
 	{"Get something back:", []string{"log", "undo", "rollback"}},
 	{"Be ready for accidents, and solve problems:", []string{"backup", "recover", "conflicts", "doctor"}},
 }

@@ -18,7 +18,7 @@ import (
 func newPersonCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "person",
-		Short: "Give someone in your household a private folder, and some of yours",
+		Short: "Give someone a private folder, and some of yours",
 		Long: `A person has a folder of their own, and the other folders that you give them.
 They use these from a phone or any browser, and install nothing. They add their
 further devices themselves.`,
