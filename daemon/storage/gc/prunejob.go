@@ -209,7 +209,8 @@ func guestNumbers(v *meta.View, f id.Folder) (map[id.Node]int, error) {
 	shares, err := v.Shares().All()
 	numbers := make(map[id.Node]int)
 	for i, s := range shares {
-		if s.Folder == f && !s.Guest.IsZero() {
+		mayHaveSaved := s.Folder == f || s.Kind.IsCredential() // A person's device has one record for all their folders.
+		if mayHaveSaved && !s.Guest.IsZero() {
 			numbers[s.Guest] = i + 1
 		}
 	}
