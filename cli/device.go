@@ -243,7 +243,8 @@ func printDevices(w io.Writer, devices []api.Device, titles folderTitles) error 
 		t.Add(name, string(d.State), fmt.Sprint(d.Links), added, formatMinute(d.LastContact), deviceFoldersLabel(d, titles))
 		if d.State == api.GuestSuspended {
 			resume := shell.Commandf("lockstep share set %s %s --resume", d.Folders[0].Name, d.Name)
-			output.Wrap(&advice, "", 2, fmt.Sprintf("%s is suspended; if it is yours, `%s` resumes all of it", d.Name, resume))
+			output.Wrap(&advice, "", 2, fmt.Sprintf("%s is suspended; it was added %s; if that was no thief, `%s` resumes all of it",
+				d.Name, added, resume))
 		}
 	}
 	if err := t.Print(w); err != nil {
@@ -264,7 +265,7 @@ device read.
 
 A person's links and other devices keep working. If the device was lost or
 stolen, give --lost: the devices and links that were added with it then stop
-working until you or the person resume them.
+working until you resume them.
 
 The links of a device without a person end with it.`,
 		Example: `  lockstep device rm sam.phone --lost`,
@@ -284,6 +285,10 @@ The links of a device without a person end with it.`,
 			}
 			_, err = io.WriteString(a.out.Stdout, explainRemovedDevice(d, r.Lost))
 			printSuspendedShares(a.out.Stdout, d.Suspended, false)
+			if len(d.Suspended) > 0 {
+				fmt.Fprintln(a.out.Stdout, "a thief can choose a familiar name, so resume only what was added before the loss;")
+				fmt.Fprintln(a.out.Stdout, "  `lockstep device ls` has the dates")
+			}
 			fmt.Fprint(a.out.Stderr, explainWarnings(d.Warnings))
 			return err
 		},

@@ -163,7 +163,7 @@ func (a *absorber) hasBarredOrigin(s Share) (bool, error) {
 	if barred, known := a.barredOrigins[s.ID]; known {
 		return barred, nil
 	}
-	a.barredOrigins[s.ID] = false // Two devices can have resumed each other, so the search must not return here.
+	a.barredOrigins[s.ID] = false // This ends the search even if a corrupt state has a cycle.
 	for _, i := range []command.ShareID{s.Maker, s.AddedBy, s.ResumedBy} {
 		origin, exists, err := a.branch.State.Shares().Get(i)
 		if err != nil {
@@ -351,7 +351,7 @@ func (a *absorber) addShare(s Share) error {
 	s.StaleSalt = !s.Salt.IsZero()              // A machine that base has removed may know the salt.
 	a.storeShare(s)
 	if s.IsPerson() && keepable {
-		return a.applier.shares.markOwnFolder(s) // The folder may be one that both histories have.
+		return a.applier.shares.markFolder(s.Folder, s.Name) // The folder may be one that both histories have.
 	}
 	return nil
 }

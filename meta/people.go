@@ -42,10 +42,10 @@ type Personal struct {
 	// Limit is the most bytes that the current files of the own folder may have, or 0 for no limit.
 	Limit int64
 	// AddedBy is the device through which the person added this device or link, or zero if a member's user did.
-	// ResumedBy is the same for the last end of a suspension.
+	// ResumedBy is the same for the last end of a link's suspension.
 	AddedBy, ResumedBy command.ShareID
-	// SuspendedWith is set if the share is suspended only because that device has added or resumed it. Resuming the
-	// device then resumes the share too.
+	// SuspendedWith is set if the share is suspended only because that device has added it. Resuming the device then
+	// resumes the share too.
 	SuspendedWith command.ShareID
 	// Lost is true for a device that was revoked as lost.
 	Lost bool
@@ -161,9 +161,12 @@ func mayRequest(device command.ShareKind, c command.ShareCmd, subject Share) boo
 		return true
 	case command.PersonAddDevice:
 		return device == command.ShareBrowser
-	case command.ShareSet, command.ShareRevoke:
-		// Which folders a person has, and with which rights, is not up to them.
-		return device == command.ShareBrowser && subject.Kind != command.SharePerson && c.Set == 0
+	case command.ShareRevoke:
+		// Which folders a person has is not up to them.
+		return device == command.ShareBrowser && subject.Kind != command.SharePerson
+	case command.ShareSet:
+		// Only a member resumes a device. Otherwise a thief could resume his own devices from a second stolen one.
+		return device == command.ShareBrowser && subject.Kind == command.ShareLink && c.Set == 0
 	}
 	return false
 }
@@ -183,16 +186,16 @@ func (w shareWriter) addPerson(e logEntry, c command.ShareCmd) (Outcome, error) 
 	if err != nil || out.Kind != Accepted {
 		return out, err
 	}
-	return out, w.markOwnFolder(own)
+	return out, w.markFolder(own.Folder, own.Name)
 }
 
-// markOwnFolder records in a folder that it is the own folder of a person.
-func (w shareWriter) markOwnFolder(person Share) error {
-	folder, _, err := reader{w.txn}.folder(person.Folder)
-	if err != nil {
+// markFolder records whose own folder f is. An empty name means that it is nobody's.
+func (w shareWriter) markFolder(f id.Folder, person string) error {
+	folder, _, err := reader{w.txn}.folder(f)
+	if err != nil || folder.Person() == person {
 		return err
 	}
-	folder.Options = mergeOptions(folder.Options, map[string]string{command.OptionPerson: person.Name})
+	folder.Options = mergeOptions(folder.Options, map[string]string{command.OptionPerson: person})
 	w.txn.set(folderKey(keyFolder, folder.ID), packRow(folder.row()))
 	return nil
 }
@@ -207,10 +210,15 @@ func (w shareWriter) grantFolder(e logEntry, c command.ShareCmd) (Outcome, error
 	case !isMountName(c.Mount):
 		return refused("invalid name for a folder"), nil
 	}
-	return w.addPersonFolder(e, Share{
+	out, err := w.addPersonFolder(e, Share{
 		ID: c.ID, Name: person.Name, Label: person.Label, Folder: c.Folder, Write: c.Write,
 		Personal: Personal{Person: person.ID, Mount: c.Mount},
 	})
+	if err != nil || out.Kind != Accepted {
+		return out, err
+	}
+	// The folder of a removed person stays private, but only until it is given to someone else.
+	return out, w.markFolder(c.Folder, "")
 }
 
 func isMountName(name string) bool {
@@ -390,7 +398,8 @@ func (w shareWriter) checkDeviceCount(e logEntry, c command.ShareCmd) (Outcome, 
 }
 
 // revokeCredential revokes a person's device. A device that is revoked already can still be declared lost, because
-// a thief may have revoked it from another device that he had added.
+// a thief may have revoked it from another device that he had added. ChangedBy keeps naming the member that resumed
+// the device, so that removing that member still suspends what the device has added.
 func (w shareWriter) revokeCredential(e logEntry, c command.ShareCmd, old Share) (Outcome, error) {
 	if old.Revoked && !c.Lost {
 		return old.outcome(Unchanged), nil
@@ -414,7 +423,6 @@ func (w shareWriter) revokeCredential(e logEntry, c command.ShareCmd, old Share)
 	s := old
 	s.Revoked = true
 	s.Lost = c.Lost
-	s.ChangedBy = e.env.Node
 	w.putShare(s)
 	return s.outcome(Accepted), nil
 }
@@ -474,14 +482,14 @@ func addAll(set map[command.ShareID]bool, all []Share, belongs func(Share) bool)
 // otherwise hide a device by revoking the one with which he added it.
 type suspects map[command.ShareID]bool
 
-// suspectsOfDevices returns the given devices, and all that were added or resumed through a suspect, except spared.
+// suspectsOfDevices returns the given devices, and all that were added through a suspect, except spared.
 func suspectsOfDevices(all []Share, devices []command.ShareID, spared command.ShareID) suspects {
 	set := make(suspects)
 	for _, device := range devices {
 		set[device] = true
 	}
 	addAll(set, all, func(s Share) bool {
-		return s.Kind.IsCredential() && s.ID != spared && set.haveGranted(s)
+		return s.Kind.IsCredential() && s.ID != spared && set[s.AddedBy]
 	})
 	return set
 }

@@ -130,6 +130,7 @@ func TestAnOwnFolderHasOnePerson(t *testing.T) {
 	w.revoke(nodeA, sam)
 	w.equal("still marked", w.record(sam.Folder).Person(), "sam")
 	w.must(w.do(nodeA, peek))
+	w.equal("marked once it is shared", w.record(sam.Folder).Person(), "")
 }
 
 func TestRemovingAPersonEndsAllThatTheyHave(t *testing.T) {
@@ -227,14 +228,17 @@ func TestLosingADeviceSuspendsWhatItAdded(t *testing.T) {
 	w.revoke(nodeA, between)
 	w.lose(stolen, kept)
 	w.wantStates(ShareActive, kept.ID, thiefsLink.ID)
-	w.must(w.resume(tablet, kept))
+	w.equal("a device resumes a device", w.resume(tablet, kept).Kind, Refused)
+	w.must(w.resume(tabletsLink, kept))
 
 	w.lose(stolen, Share{})
 	w.wantStates(ShareSuspended, kept.ID, thiefsLink.ID, tablet.ID, tabletsLink.ID)
 	w.wantStates(ShareActive, other.ID, sam.ID)
 	w.equal("resuming itself", w.resume(kept, kept).Kind, Refused)
 
-	w.must(w.resume(tablet, other))
+	w.must(w.resume(tablet, Share{}))
+	w.wantStates(ShareSuspended, tabletsLink.ID) // The thief has resumed it, so it needs a decision of its own.
+	w.must(w.resume(tabletsLink, other))
 	w.wantStates(ShareActive, tablet.ID, tabletsLink.ID)
 	w.wantStates(ShareSuspended, kept.ID, thiefsLink.ID)
 }
@@ -258,6 +262,22 @@ func TestRemovingAMemberSuspendsWhatItsDevicesAdded(t *testing.T) {
 	w.must(w.resume(phone, Share{}))
 	w.wantStates(ShareActive, phone.ID, link.ID)
 	w.wantStates(ShareSuspended, thiefs.ID, indirect.ID, forged.ID)
+}
+
+func TestRevokingADeviceDoesNotHideWhoResumedIt(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	sam := w.addPerson("sam")
+	stolen := w.addBrowser(nodeA, sam, "phone", Share{})
+	spy := w.addBrowser(nodeA, sam, "spy", stolen)
+	w.lose(stolen, Share{})
+
+	// The thief has a laptop too.
+	w.must(w.do(nodeC, command.ShareCmd{Op: command.ShareSet, ID: spy.ID, Resume: true}))
+	kept := w.addBrowser(nodeA, sam, "kept", spy)
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: spy.ID, By: kept.ID}))
+	w.remove(nodeA, nodeC)
+	w.wantStates(ShareSuspended, kept.ID)
 }
 
 func TestLimitCountsTheCurrentFiles(t *testing.T) {

@@ -64,8 +64,10 @@ func (v *View) Restrictions() (r Restrictions, err error) {
 	}
 	for _, s := range shares {
 		switch {
+		case s.Revoked && s.Kind.IsCredential(): // A person's device does not record who has revoked it.
+			r.Revoked = append(r.Revoked, ShareRevocation{Share: s.ID, Lost: s.Lost})
 		case s.Revoked:
-			r.Revoked = append(r.Revoked, ShareRevocation{Share: s.ID, By: s.ChangedBy, Lost: s.Lost})
+			r.Revoked = append(r.Revoked, ShareRevocation{Share: s.ID, By: s.ChangedBy})
 		case !s.ChangedBy.IsZero():
 			r.Rights = append(r.Rights, ShareRights{
 				Share: s.ID, By: s.ChangedBy, Write: s.Write, AllowHooks: s.AllowHooks, Quota: s.Quota, Expires: s.Expires,

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
+	"github.com/lockstep-sync/lockstep/daemon/node/shareadmin"
 	"github.com/lockstep-sync/lockstep/daemon/status/space"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/offload"
@@ -135,10 +136,11 @@ func (n *node) api() api.Handlers {
 	api.OpShareSet.Handle(h, shares.Set)
 	api.OpShareRemove.Handle(h, shares.Remove)
 	api.OpShareRevoke.Handle(h, shares.Revoke)
-	api.OpPersonAdd.Handle(h, shares.AddPerson)
-	api.OpPersonSet.Handle(h, shares.SetPerson)
-	api.OpPersonRemove.Handle(h, shares.RemovePerson)
-	api.OpPeople.Handle(h, shares.People)
+	people := shareadmin.NewPeople(shares)
+	api.OpPersonAdd.Handle(h, people.Add)
+	api.OpPersonSet.Handle(h, people.Set)
+	api.OpPersonRemove.Handle(h, people.Remove)
+	api.OpPeople.Handle(h, people.List)
 	api.OpDeviceAdd.Handle(h, shares.AddDevice)
 	api.OpDeviceRemove.Handle(h, shares.RemoveDevice)
 	api.OpDevices.Handle(h, shares.Devices)

@@ -42,7 +42,7 @@ func newAppFixture(t *testing.T) *appFixture {
 	f.must(err)
 	for _, name := range []string{"samira", "kim"} {
 		request := api.PersonAddRequest{Name: name, Folders: []api.DeviceFolder{{Name: "docs", Write: true}}}
-		_, err := f.admin.AddPerson(f.ctx, request)
+		_, err := api.OpPersonAdd.Call(f.ctx, f.n.api(), request)
 		f.must(err)
 	}
 	return f
@@ -120,7 +120,7 @@ func (f *appFixture) sessionOf(token string) *access.Session {
 func (f *appFixture) setPerson(r api.PersonSetRequest) {
 	f.t.Helper()
 	r.Name = "samira"
-	_, err := f.admin.SetPerson(f.ctx, r)
+	_, err := api.OpPersonSet.Call(f.ctx, f.n.api(), r)
 	f.must(err)
 }
 

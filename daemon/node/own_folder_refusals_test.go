@@ -24,7 +24,7 @@ const (
 	onlyOwner audience = iota // It names the folder, or something in it.
 	anyPerson                 // It is about the caller, so another person gets an answer about themselves.
 	anyone                    // It needs no secret.
-	nobody                    // It takes none of the secrets that people have.
+	nobody                    // No secret that people have allows it.
 )
 
 // probe is one row of TestNobodyElseReachesAnOwnFolder.
@@ -89,11 +89,12 @@ var ownFolderProbes = []probe{
 	apiProbe("share/link", onlyOwner, `{"target": {"folder": "$folder", "rel": "dir"}, "upload_only": true}`),
 	apiProbe("shares", onlyOwner, `{"folder": "$folder"}`),
 	apiProbe("shares", anyPerson, `{}`),
+	apiProbe("share/set", onlyOwner, `{"folder": "$folder", "name": "$link", "resume": true}`),
 	apiProbe("share/rm", onlyOwner, `{"folder": "$folder", "name": "$link"}`),
 
 	apiProbe("devices", anyPerson, `{}`),
 	apiProbe("device/add", anyPerson, `{"name": "tablet"}`),
-	apiProbe("share/set", onlyOwner, `{"folder": "$folder", "name": "samira.spare", "resume": true}`),
+	apiProbe("share/set", nobody, `{"folder": "$folder", "name": "samira.spare", "resume": true}`),
 	apiProbe("device/rm", onlyOwner, `{"name": "samira.spare"}`),
 	apiProbe("alerts/dismiss", anyPerson, `{"ids": [1]}`),
 
@@ -219,7 +220,7 @@ func revokedProber(owner prober) prober {
 }
 
 // suspendedProber returns a browser and an app that were added through a device which is now lost. So was the device
-// samira.spare, which a row may resume or remove.
+// samira.spare, which a row may remove.
 func suspendedProber(owner prober) prober {
 	p := owner
 	lost := p.sessionOf(p.addBrowser("samira", "lost"))

@@ -19,6 +19,9 @@ var (
 	PersonHasDevice = define1("person_has_device", text("device"), Message{
 		Advice: "choose another name; if that device is lost, first run `lockstep device rm {device:plain} --lost`",
 	})
+	DeviceRevoked = define1("device_revoked", text("device"), Message{
+		Advice: "if it was lost or stolen, run `lockstep device rm {device:plain} --lost`",
+	})
 	FolderIsPrivate = define1("folder_is_private", folder, Message{
 		Advice: "choose another name for yours with --name; to sync their files here on purpose, use `--name {folder}`",
 	})

@@ -350,18 +350,18 @@ func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Fold
 // meantBy picks the share that cmd is for, among the results of named. That is the guest's, because the person has
 // commands of their own, unless cmd resumes and only the person's is suspended.
 func meantBy(cmd command.ShareCmd, shares []meta.Share) meta.Share {
-	rank := func(share meta.Share) int {
-		points := 0
-		if cmd.Resume && share.Suspended {
-			points += 2
-		}
-		if share.Kind != command.SharePerson {
-			points++
-		}
-		return points
+	if cmd.Resume && slices.ContainsFunc(shares, isSuspended) {
+		shares = slices.DeleteFunc(slices.Clone(shares), func(share meta.Share) bool { return !share.Suspended })
 	}
-	return slices.MaxFunc(shares, func(a, b meta.Share) int { return rank(a) - rank(b) })
+	for _, share := range shares {
+		if share.Kind != command.SharePerson {
+			return share
+		}
+	}
+	return shares[0]
 }
+
+func isSuspended(share meta.Share) bool { return share.Suspended }
 
 // change commits cmd for the share of the named folder and guest.
 func (s *Service) change(

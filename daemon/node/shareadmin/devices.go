@@ -270,20 +270,33 @@ func (s *Service) fullDeviceName(ctx context.Context, action string, r api.Devic
 		person, err := s.findPerson(ctx, action, r.Person)
 		return deviceName(person, r.Name), err
 	}
-	devices, err := s.devices()
+	// Revoked devices count too. A thief could otherwise revoke the stolen one, and the name would then lead to another
+	// person's device, or to none.
+	shares, err := s.all()
 	if err != nil {
 		return "", err
 	}
-	plain := sharename.Plain(r.Name)
-	var candidates []string
-	for _, d := range devices {
-		if d.Name == plain {
-			return plain, nil
-		}
-		if d.Person != "" && d.Name == d.Person+"."+plain {
-			candidates = append(candidates, d.Name)
+	people := make(map[command.ShareID]meta.Share)
+	for _, share := range shares {
+		if share.IsPerson() && !share.Revoked {
+			people[share.ID] = share
 		}
 	}
+	plain := sharename.Plain(r.Name)
+	var candidates []string
+	for _, share := range shares {
+		person, hasPerson := people[share.Person]
+		isPersonal := hasPerson && share.Kind.IsCredential()
+		isWithoutPerson := share.Kind == command.ShareDevice && !share.Revoked
+		switch {
+		case share.Name == plain && (isPersonal || isWithoutPerson):
+			return plain, nil
+		case isPersonal && share.Name == person.Name+"."+plain:
+			candidates = append(candidates, share.Name)
+		}
+	}
+	slices.Sort(candidates)
+	candidates = slices.Compact(candidates)
 	switch len(candidates) {
 	case 0:
 		return plain, nil
@@ -307,20 +320,27 @@ func (s *Service) removeDevice(ctx context.Context, name string, lost bool, by m
 		return none, err
 	}
 	isAllowed := func(share meta.Share) bool { return !by.IsPersonal() || share.Person == by.Person }
+	// A loss concerns every device that has had the name. A thief may have revoked the stolen one, and given its name
+	// to a decoy.
 	var revocations []command.ShareCmd
-	if lost {
-		// Report every device that has had the name. A thief may have revoked the stolen one, and given its name to
-		// a decoy.
-		for _, share := range before {
-			if share.Kind.IsCredential() && share.Name == name && share.ID != found.id && isAllowed(share) {
-				revocations = append(revocations, command.ShareCmd{Op: command.ShareRevoke, ID: share.ID})
-			}
+	hadName := false
+	for _, share := range before {
+		if !share.Kind.IsCredential() || share.Name != name || share.ID == found.id || !isAllowed(share) {
+			continue
+		}
+		hadName = true
+		isRepeat := share.Lost && by.IsPersonal() // A device could otherwise fill the log with the same report.
+		if lost && !isRepeat {
+			revocations = append(revocations, command.ShareCmd{Op: command.ShareRevoke, ID: share.ID})
 		}
 	}
 	if exists && isAllowed(found.share) {
 		revocations = append(revocations, found.revocation()) // Last, because it may be the device that is asking.
 	} else {
 		found = device{Device: api.Device{Name: name, Folders: []api.DeviceFolder{}}}
+	}
+	if len(revocations) == 0 && hadName && !by.IsPersonal() {
+		return none, reason.Errorf(reason.DeviceRevoked(name), "%s: %s is revoked already", action, name)
 	}
 	if len(revocations) == 0 {
 		return none, reason.Errorf(reason.NoSuchDevice(), "%s: no device is called %q", action, name)

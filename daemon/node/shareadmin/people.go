@@ -25,48 +25,57 @@ import (
 // begin with it.
 const maxPersonName = 32
 
+// People handles the owner's operations on people. It is safe for concurrent use.
+type People struct {
+	opts   Options
+	shares *Service
+}
+
+// NewPeople returns a People that makes its changes through shares.
+func NewPeople(shares *Service) People { return People{opts: shares.opts, shares: shares} }
+
 // wantedFolder is a folder that a request gives to a person.
 type wantedFolder struct {
 	meta.Folder
 	write bool
 }
 
-// AddPerson handles api.OpPersonAdd. It takes several commands, so it checks all that it can before the first.
-func (s *Service) AddPerson(ctx context.Context, r api.PersonAddRequest) (none api.AddedPerson, _ error) {
+// Add handles api.OpPersonAdd. It takes several commands, so it checks all that it can before the first.
+func (p People) Add(ctx context.Context, r api.PersonAddRequest) (none api.AddedPerson, _ error) {
 	const action = "add person"
-	add, err := s.planPerson(ctx, action, r)
+	add, err := p.plan(ctx, action, r)
 	if err != nil {
 		return none, err
 	}
-	wanted, err := s.wantedFolders(action, add.Folder, r.Folders)
+	wanted, err := p.wantedFolders(action, add.Folder, r.Folders)
 	if err != nil {
 		return none, err
 	}
 	if add.Folder.IsZero() {
-		if add.Folder, err = s.opts.CreateFolder(ctx, add.Name, directoryFor(add.Label)); err != nil {
+		if add.Folder, err = p.opts.CreateFolder(ctx, add.Name, directoryFor(add.Label)); err != nil {
 			return none, fmt.Errorf("%s: create their folder: %w", action, err)
 		}
 	}
-	person, err := s.commit(ctx, action, add)
+	person, err := p.shares.commit(ctx, action, add)
 	if err != nil {
 		return none, err
 	}
 	for _, folder := range wanted {
-		if err := s.grant(ctx, action, person, folder); err != nil {
+		if err := p.grant(ctx, action, person, folder); err != nil {
 			return none, err
 		}
 	}
-	return s.welcome(ctx, person)
+	return p.welcome(ctx, person)
 }
 
-// planPerson checks a request, and returns the command that adds the person. Its Folder is zero if they need a new one.
-func (s *Service) planPerson(ctx context.Context, action string, r api.PersonAddRequest) (cmd command.ShareCmd, err error) {
-	if s.opts.Proposer.Level() < level.People {
+// plan checks a request, and returns the command that adds the person. Its Folder is zero if they need a new one.
+func (p People) plan(ctx context.Context, action string, r api.PersonAddRequest) (cmd command.ShareCmd, err error) {
+	if p.opts.Proposer.Level() < level.People {
 		return cmd, reason.Errorf(reason.UpgradeUnfinished(), "%s: the upgrade of your machines is not finished", action)
 	}
 	cmd = command.ShareCmd{Op: command.PersonAdd, Kind: command.SharePerson, Limit: r.Limit}
 	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
-	if cmd.Name, cmd.Label, err = s.names(action, r.Name); err != nil {
+	if cmd.Name, cmd.Label, err = p.shares.names(action, r.Name); err != nil {
 		return cmd, err
 	}
 	if len(cmd.Name) > maxPersonName {
@@ -75,10 +84,10 @@ func (s *Service) planPerson(ctx context.Context, action string, r api.PersonAdd
 	if r.Limit < 0 {
 		return cmd, reason.Errorf(reason.InvalidRequest(), "%s: a limit cannot be negative", action)
 	}
-	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+	if _, err := p.opts.Quorum.Freshness(ctx, true); err != nil {
 		return cmd, err
 	}
-	shares, err := s.current()
+	shares, err := p.shares.current()
 	if err != nil {
 		return cmd, err
 	}
@@ -86,17 +95,17 @@ func (s *Service) planPerson(ctx context.Context, action string, r api.PersonAdd
 		return cmd, reason.Errorf(reason.PersonExists(cmd.Name), "%s: there is already a person called %s", action, cmd.Name)
 	}
 	isServer := func(member command.NodeRecord) bool { return member.Server }
-	if !slices.ContainsFunc(s.opts.Members.Records(), isServer) {
+	if !slices.ContainsFunc(p.opts.Members.Records(), isServer) {
 		return cmd, reason.Errorf(reason.PersonNeedsServer(), "%s: their own folder needs a server to store it, and you have none", action)
 	}
 	if r.Own == "" {
 		// Never take an existing folder unasked. It may be that of an earlier person with the same name.
-		if _, err := s.opts.Folders.ByName(cmd.Name); err == nil {
+		if _, err := p.opts.Folders.ByName(cmd.Name); err == nil {
 			return cmd, reason.Errorf(reason.PersonFolderExists(cmd.Name, cmd.Name), "%s: there is already a folder called %s", action, cmd.Name)
 		}
 		return cmd, nil
 	}
-	own, err := s.opts.Folders.ByName(r.Own)
+	own, err := p.opts.Folders.ByName(r.Own)
 	if err != nil {
 		return cmd, err
 	}
@@ -119,14 +128,14 @@ func directoryFor(label string) string {
 
 // wantedFolders looks up the folders that a request gives to the person whose own folder is own. It fails if one of
 // them is another person's own.
-func (s *Service) wantedFolders(action string, own id.Folder, requested []api.DeviceFolder) ([]wantedFolder, error) {
-	shares, err := s.current()
+func (p People) wantedFolders(action string, own id.Folder, requested []api.DeviceFolder) ([]wantedFolder, error) {
+	shares, err := p.shares.current()
 	if err != nil {
 		return nil, err
 	}
 	var wanted []wantedFolder
 	for _, r := range requested {
-		folder, err := s.opts.Folders.ByName(r.Name)
+		folder, err := p.opts.Folders.ByName(r.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -148,20 +157,20 @@ func (s *Service) wantedFolders(action string, own id.Folder, requested []api.De
 }
 
 // grant gives a person a folder, or changes their right to it and ends its suspension.
-func (s *Service) grant(ctx context.Context, action string, person meta.Share, wanted wantedFolder) error {
-	cmd, err := s.grantCommand(person, wanted)
+func (p People) grant(ctx context.Context, action string, person meta.Share, wanted wantedFolder) error {
+	cmd, err := p.grantCommand(person, wanted)
 	if err != nil {
 		return err
 	}
-	_, err = s.commit(ctx, action, cmd)
+	_, err = p.shares.commit(ctx, action, cmd)
 	return err
 }
 
-func (s *Service) grantCommand(person meta.Share, wanted wantedFolder) (command.ShareCmd, error) {
+func (p People) grantCommand(person meta.Share, wanted wantedFolder) (command.ShareCmd, error) {
 	if wanted.ID == person.Folder {
 		return command.ShareCmd{Op: command.ShareSet, ID: person.ID, Resume: true}, nil
 	}
-	v := s.opts.Machine.View()
+	v := p.opts.Machine.View()
 	defer v.Close()
 	has, err := v.Shares().FoldersOf(person.ID)
 	if err != nil {
@@ -202,9 +211,9 @@ func freeMountName(v *meta.View, person meta.Share, has []meta.Share, title stri
 }
 
 // welcome makes the code for a new person's first device, and says what the owner has yet to set up.
-func (s *Service) welcome(ctx context.Context, person meta.Share) (added api.AddedPerson, _ error) {
+func (p People) welcome(ctx context.Context, person meta.Share) (added api.AddedPerson, _ error) {
 	var notes api.Serving
-	pairing, err := s.addToPerson(ctx, person, command.ShareID{}, api.DeviceAddRequest{Name: api.FirstDevice})
+	pairing, err := p.shares.addToPerson(ctx, person, command.ShareID{}, api.DeviceAddRequest{Name: api.FirstDevice})
 	failure, hasReason := errors.AsType[*reason.Error](err)
 	switch {
 	case hasReason && failure.Reason.Is(reason.NoTrustedSite):
@@ -214,77 +223,77 @@ func (s *Service) welcome(ctx context.Context, person meta.Share) (added api.Add
 	default:
 		added.Pairing = &pairing
 	}
-	if added.Person, err = s.describePerson(person.ID); err != nil {
+	if added.Person, err = p.describe(person.ID); err != nil {
 		return added, err
 	}
-	if !s.hasBackup() {
+	if !p.hasBackup() {
 		notes.Warn(reason.OwnFolderNotBackedUp(added.Own.Name))
 	}
 	added.Warnings = notes.Warnings
 	return added, nil
 }
 
-func (s *Service) hasBackup() bool {
-	v := s.opts.Machine.View()
+func (p People) hasBackup() bool {
+	v := p.opts.Machine.View()
 	defer v.Close()
 	return v.HasBackup()
 }
 
-// SetPerson handles api.OpPersonSet.
-func (s *Service) SetPerson(ctx context.Context, r api.PersonSetRequest) (none api.ChangedPerson, _ error) {
+// Set handles api.OpPersonSet.
+func (p People) Set(ctx context.Context, r api.PersonSetRequest) (none api.ChangedPerson, _ error) {
 	const action = "change person"
-	person, err := s.findPerson(ctx, action, r.Name)
+	person, err := p.shares.findPerson(ctx, action, r.Name)
 	if err != nil {
 		return none, err
 	}
 	if r.Limit != nil && *r.Limit < 0 {
 		return none, reason.Errorf(reason.InvalidRequest(), "%s: a limit cannot be negative", action)
 	}
-	wanted, err := s.wantedFolders(action, person.Folder, r.Folders)
+	wanted, err := p.wantedFolders(action, person.Folder, r.Folders)
 	if err != nil {
 		return none, err
 	}
-	commands, err := s.removals(action, person, r.Remove, wanted)
+	commands, err := p.removals(action, person, r.Remove, wanted)
 	if err != nil {
 		return none, err
 	}
 	if r.Limit != nil {
 		commands = append(commands, command.ShareCmd{Op: command.ShareSet, ID: person.ID, Set: command.SetLimit, Limit: *r.Limit})
 	}
-	before, err := s.describePerson(person.ID)
+	before, err := p.describe(person.ID)
 	if err != nil {
 		return none, err
 	}
 	for _, cmd := range commands {
-		if _, err := s.commit(ctx, action, cmd); err != nil {
+		if _, err := p.shares.commit(ctx, action, cmd); err != nil {
 			return none, err
 		}
 	}
 	for _, folder := range wanted {
-		if err := s.grant(ctx, action, person, folder); err != nil {
+		if err := p.grant(ctx, action, person, folder); err != nil {
 			return none, err
 		}
 	}
-	after, err := s.describePerson(person.ID)
+	after, err := p.describe(person.ID)
 	if err != nil {
 		return none, err
 	}
 	changed := api.ChangedPerson{Person: after, EndedLinks: max(0, before.Links-after.Links)}
 	if hasLostRights(before, after) {
-		changed.Warnings = s.opts.Revocations.Await(ctx, person)
+		changed.Warnings = p.opts.Revocations.Await(ctx, person)
 	}
 	return changed, nil
 }
 
 // removals returns the commands that take the named folders away from a person. wanted has what the same request gives.
-func (s *Service) removals(action string, person meta.Share, names []string, wanted []wantedFolder) ([]command.ShareCmd, error) {
-	shares, err := s.current()
+func (p People) removals(action string, person meta.Share, names []string, wanted []wantedFolder) ([]command.ShareCmd, error) {
+	shares, err := p.shares.current()
 	if err != nil {
 		return nil, err
 	}
 	var commands []command.ShareCmd
 	for _, name := range names {
-		folder, err := s.opts.Folders.ByName(name)
+		folder, err := p.opts.Folders.ByName(name)
 		if err != nil {
 			return nil, err
 		}
@@ -319,18 +328,18 @@ func hasLostRights(before, after api.Person) bool {
 	})
 }
 
-// RemovePerson handles api.OpPersonRemove.
-func (s *Service) RemovePerson(ctx context.Context, r api.PersonRemoveRequest) (none api.ChangedPerson, _ error) {
+// Remove handles api.OpPersonRemove.
+func (p People) Remove(ctx context.Context, r api.PersonRemoveRequest) (none api.ChangedPerson, _ error) {
 	const action = "remove person"
-	person, err := s.findPerson(ctx, action, r.Name)
+	person, err := p.shares.findPerson(ctx, action, r.Name)
 	if err != nil {
 		return none, err
 	}
-	removed, err := s.describePerson(person.ID)
+	removed, err := p.describe(person.ID)
 	if err != nil {
 		return none, err
 	}
-	if _, err := s.commit(ctx, action, command.ShareCmd{Op: command.ShareRevoke, ID: person.ID}); err != nil {
+	if _, err := p.shares.commit(ctx, action, command.ShareCmd{Op: command.ShareRevoke, ID: person.ID}); err != nil {
 		return none, err
 	}
 	removed.Own.State = api.GuestRevoked
@@ -340,7 +349,7 @@ func (s *Service) RemovePerson(ctx context.Context, r api.PersonRemoveRequest) (
 	for i := range removed.Devices {
 		removed.Devices[i].State = api.GuestRevoked
 	}
-	return api.ChangedPerson{Person: removed, EndedLinks: removed.Links, Warnings: s.opts.Revocations.Await(ctx, person)}, nil
+	return api.ChangedPerson{Person: removed, EndedLinks: removed.Links, Warnings: p.opts.Revocations.Await(ctx, person)}, nil
 }
 
 // findPerson returns the person with the given name, as the user has written it. It first catches up with the leader,
@@ -369,9 +378,9 @@ func personCalled(shares []cluster.NamedShare, name string) (meta.Share, bool) {
 	return meta.Share{}, false
 }
 
-// People handles api.OpPeople. It needs no quorum.
-func (s *Service) People(context.Context, api.PeopleRequest) (api.People, error) {
-	people, err := s.people()
+// List handles api.OpPeople. It needs no quorum.
+func (p People) List(context.Context, api.PeopleRequest) (api.People, error) {
+	people, err := p.describeAll()
 	out := api.People{People: []api.Person{}}
 	for _, person := range people {
 		out.People = append(out.People, *person)
@@ -380,8 +389,8 @@ func (s *Service) People(context.Context, api.PeopleRequest) (api.People, error)
 	return out, err
 }
 
-func (s *Service) describePerson(person command.ShareID) (api.Person, error) {
-	people, err := s.people()
+func (p People) describe(person command.ShareID) (api.Person, error) {
+	people, err := p.describeAll()
 	if err != nil {
 		return api.Person{}, err
 	}
@@ -391,9 +400,9 @@ func (s *Service) describePerson(person command.ShareID) (api.Person, error) {
 	return *people[person], nil
 }
 
-// people describes the people who have not been removed, by their IDs.
-func (s *Service) people() (map[command.ShareID]*api.Person, error) {
-	shares, err := s.current()
+// describeAll describes the people who have not been removed, by their IDs.
+func (p People) describeAll() (map[command.ShareID]*api.Person, error) {
+	shares, err := p.shares.current()
 	if err != nil {
 		return nil, err
 	}
@@ -402,7 +411,7 @@ func (s *Service) people() (map[command.ShareID]*api.Person, error) {
 		if !share.IsPerson() {
 			continue
 		}
-		if people[share.ID], err = s.describeOwn(share); err != nil {
+		if people[share.ID], err = p.describeOwn(share); err != nil {
 			return nil, err
 		}
 	}
@@ -411,12 +420,12 @@ func (s *Service) people() (map[command.ShareID]*api.Person, error) {
 		switch {
 		case person == nil, share.IsPerson():
 		case share.Kind == command.SharePerson:
-			person.Folders = append(person.Folders, s.describeFolder(share))
+			person.Folders = append(person.Folders, p.describeFolder(share))
 		case share.Kind == command.ShareLink:
 			person.Links++
 		}
 	}
-	devices, err := s.devices()
+	devices, err := p.shares.devices()
 	for _, d := range devices {
 		if person := people[d.share.Person]; person != nil {
 			person.Devices = append(person.Devices, d.Device)
@@ -426,14 +435,14 @@ func (s *Service) people() (map[command.ShareID]*api.Person, error) {
 }
 
 // describeOwn describes a person, without their other folders, their devices and their links.
-func (s *Service) describeOwn(own cluster.NamedShare) (*api.Person, error) {
+func (p People) describeOwn(own cluster.NamedShare) (*api.Person, error) {
 	person := &api.Person{
-		Name: own.Name, Own: s.describeFolder(own), Limit: own.Limit, Folders: []api.PersonFolder{}, Devices: []api.Device{},
+		Name: own.Name, Own: p.describeFolder(own), Limit: own.Limit, Folders: []api.PersonFolder{}, Devices: []api.Device{},
 	}
 	if sharename.Check(own.Label) == nil { // A compromised member could have stored any text.
 		person.Label = own.Label
 	}
-	v := s.opts.Machine.View()
+	v := p.opts.Machine.View()
 	defer v.Close()
 	totals, err := v.In(own.Folder).Totals()
 	person.Files = totals.Files
@@ -441,12 +450,12 @@ func (s *Service) describeOwn(own cluster.NamedShare) (*api.Person, error) {
 	return person, err
 }
 
-func (s *Service) describeFolder(share cluster.NamedShare) api.PersonFolder {
+func (p People) describeFolder(share cluster.NamedShare) api.PersonFolder {
 	out := api.PersonFolder{
-		Name: share.FolderName, Write: share.Write, State: api.GuestState(share.State(s.opts.Quorum.LeaderTime()).String()),
-		Given: share.Created, GivenBy: s.opts.Members.NameInHistory(share.CreatedBy),
+		Name: share.FolderName, Write: share.Write, State: api.GuestState(share.State(p.opts.Quorum.LeaderTime()).String()),
+		Given: share.Created, GivenBy: p.opts.Members.NameInHistory(share.CreatedBy),
 	}
-	if folder, err := s.opts.Folders.ByName(share.FolderName); err == nil {
+	if folder, err := p.opts.Folders.ByName(share.FolderName); err == nil {
 		out.Title = titleOf(folder)
 	}
 	return out

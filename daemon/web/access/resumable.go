@@ -14,18 +14,24 @@ import (
 // Uploads returns the store of all shares' resumable uploads.
 func (s *Shares) Uploads() *resumable.Store { return s.opts.Uploads }
 
-// Run deletes the uploads that expire or whose share may no longer write, until ctx is done. It always returns nil.
+// Run deletes the uploads that expire or whose sender may no longer write, until ctx is done. It always returns nil.
 func (s *Shares) Run(ctx context.Context) error {
-	s.opts.Uploads.Run(ctx, func(account string) bool {
-		v := s.opts.Machine.View()
-		defer v.Close()
-		record, err := s.active(v, ShareOf(account))
-		if err != nil {
-			return errors.Is(err, ErrEnded)
-		}
-		return !record.Write
-	})
+	s.opts.Uploads.Run(ctx, s.hasEnded)
 	return nil
+}
+
+func (s *Shares) hasEnded(sender resumable.Sender) bool {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	share, err := s.active(v, ShareOf(sender.Share))
+	if err == nil && share.Kind == command.SharePerson {
+		// A person's share outlives their devices. The uploads of a stolen phone must not go on using up their limit.
+		_, err = s.active(v, ShareOf(sender.Owner))
+	}
+	if err != nil {
+		return errors.Is(err, ErrEnded)
+	}
+	return !share.Write
 }
 
 // accountOf returns the name of a share in a resumable.Store.

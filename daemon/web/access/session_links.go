@@ -95,7 +95,7 @@ func (o linkOperations) remove(ctx context.Context, r api.ShareRemoveRequest) (a
 	if err != nil {
 		return api.ChangedShare{}, err
 	}
-	link, err := a.findShare(r.Name, func(link meta.Share) bool { return link.Maker == a.share.ID })
+	link, err := a.findLink(r.Name)
 	if err != nil {
 		return api.ChangedShare{}, err
 	}
@@ -107,8 +107,8 @@ func (o linkOperations) remove(ctx context.Context, r api.ShareRemoveRequest) (a
 	return api.ChangedShare{Guest: revoked, Warnings: withoutHints(warnings)}, nil
 }
 
-// resume ends the suspension of one of a person's links or devices. A device's record is in the own folder. The person
-// gains nothing by this that they could not get with a new link or device.
+// resume ends the suspension of one of a person's links. The person gains nothing by this that they could not get with
+// a new link.
 func (o linkOperations) resume(ctx context.Context, r api.ShareSetRequest) (api.ChangedShare, error) {
 	if r != (api.ShareSetRequest{Folder: r.Folder, Name: r.Name, Resume: true}) {
 		return api.ChangedShare{}, ErrNotOffered
@@ -117,27 +117,22 @@ func (o linkOperations) resume(ctx context.Context, r api.ShareSetRequest) (api.
 	if err != nil {
 		return api.ChangedShare{}, err
 	}
-	share, err := a.findShare(r.Name, func(share meta.Share) bool {
-		return share.Person == a.share.Person && share.Kind != command.SharePerson
-	})
+	link, err := a.findLink(r.Name)
 	if err != nil {
 		return api.ChangedShare{}, err
 	}
-	if share.Suspended { // Otherwise a device could fill the log with commands that change nothing.
-		cmd := command.ShareCmd{Op: command.ShareSet, ID: share.ID, Resume: true}
+	if link.Suspended { // Otherwise a device could fill the log with commands that change nothing.
+		cmd := command.ShareCmd{Op: command.ShareSet, ID: link.ID, Resume: true}
 		if _, err := o.admin().ChangeOwn(ctx, o.session.credential, cmd); err != nil {
 			return api.ChangedShare{}, err
 		}
 	}
 	resumed := api.Guest{Folder: a.folder, Name: r.Name, Kind: api.ShareKindLink, State: api.GuestActive}
-	if share.Kind.IsCredential() {
-		resumed.Kind = api.ShareKindDevice
-	}
 	return api.ChangedShare{Guest: resumed}, nil
 }
 
-// findShare returns the share of a's folder that has the given name, is not revoked, and satisfies isOwn.
-func (a *Access) findShare(name string, isOwn func(meta.Share) bool) (meta.Share, error) {
+// findLink returns the link with the given name that was made through a's share, unless it is revoked.
+func (a *Access) findLink(name string) (meta.Share, error) {
 	var all []meta.Share
 	err := a.look(func(s *sight) (err error) {
 		all, err = s.view.Shares().All()
@@ -148,7 +143,7 @@ func (a *Access) findShare(name string, isOwn func(meta.Share) bool) (meta.Share
 	}
 	now := a.shares.opts.Now()
 	i := slices.IndexFunc(all, func(share meta.Share) bool {
-		return share.Folder == a.share.Folder && share.Name == name && share.State(now) != meta.ShareRevoked && isOwn(share)
+		return share.Maker == a.share.ID && share.Name == name && share.State(now) != meta.ShareRevoked
 	})
 	if i < 0 {
 		return meta.Share{}, errNoLink

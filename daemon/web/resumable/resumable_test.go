@@ -195,7 +195,7 @@ func TestUploadsAreLimitedAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newClient(t)
 		var hasEnded atomic.Bool
-		go c.store.Run(t.Context(), func(string) bool { return hasEnded.Load() })
+		go c.store.Run(t.Context(), func(Sender) bool { return hasEnded.Load() })
 		synctest.Wait() // The first upload must wake it.
 		oldest := c.announce(201, 1, "")
 		time.Sleep(time.Second)

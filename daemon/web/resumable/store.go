@@ -132,12 +132,17 @@ func decodeRecord(data []byte) (r record, ok bool) {
 	return r, r.Offset < r.Size
 }
 
-// Run deletes the uploads that expire, and those of shares whose right to write has ended. Once ctx is done, it
+// Sender says who makes an upload, with the values of Destination.Owner and Quota.Share.
+type Sender struct{ Owner, Share string }
+
+func (r record) sender() Sender { return Sender{Owner: r.Owner, Share: r.Share} }
+
+// Run deletes the uploads that expire, and those of senders whose right to write has ended. Once ctx is done, it
 // cancels the saves in progress and returns. hasEnded is not asked about the administrator.
-func (s *Store) Run(ctx context.Context, hasEnded func(share string) bool) {
+func (s *Store) Run(ctx context.Context, hasEnded func(Sender) bool) {
 	defer s.stop()
 	for {
-		if len(s.shares()) == 0 {
+		if len(s.senders()) == 0 {
 			select {
 			case <-ctx.Done():
 				return
@@ -153,29 +158,29 @@ func (s *Store) Run(ctx context.Context, hasEnded func(share string) bool) {
 	}
 }
 
-func (s *Store) sweep(hasEnded func(share string) bool) {
-	ended := make(map[string]bool)
-	for share := range s.shares() {
-		ended[share] = share != "" && hasEnded(share)
+func (s *Store) sweep(hasEnded func(Sender) bool) {
+	ended := make(map[Sender]bool)
+	for sender := range s.senders() {
+		ended[sender] = sender.Share != "" && hasEnded(sender)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.uploads {
-		isOver := ended[u.record.Share] || time.Since(u.record.Used) > lifetime
+		isOver := ended[u.record.sender()] || time.Since(u.record.Used) > lifetime
 		if isOver && u.requests == 0 {
 			s.removeLocked(u)
 		}
 	}
 }
 
-func (s *Store) shares() map[string]bool {
+func (s *Store) senders() map[Sender]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	shares := make(map[string]bool)
+	senders := make(map[Sender]bool)
 	for _, u := range s.uploads {
-		shares[u.record.Share] = true
+		senders[u.record.sender()] = true
 	}
-	return shares
+	return senders
 }
 
 // Unfinished returns the sum of the announced sizes of a share's unfinished uploads.

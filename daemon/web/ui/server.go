@@ -125,7 +125,7 @@ func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", serveStatic)
 	registerAPI(mux, s.node, s.auth, s.home)
-	go s.uploads.Run(ctx, func(string) bool { return true }) // It has no shares.
+	go s.uploads.Run(ctx, func(resumable.Sender) bool { return true }) // It has no shares.
 	registerUploads(mux, adminDoor{s.auth, s.node}, s.uploads)
 	connections := connlimit.New(maxConnections, maxConnections)
 	accept := func(ctx context.Context, conn net.Conn) context.Context {

@@ -1,5 +1,5 @@
-// A person's own devices: adding, resuming and removing them.
-import { Button, Dialog, notify, openDialog } from "../components/actions.js";
+// A person's own devices: adding and removing them.
+import { Button, Dialog, openDialog } from "../components/actions.js";
 import { Badge, Card, Checkbox, Field, Icon, Loaded, Notice, PageHeader, Warning } from "../components/basic.js";
 import { CertificateNote, otherWarnings } from "../components/certificate.js";
 import { Command } from "../components/command.js";
@@ -70,14 +70,9 @@ function usage({ pair_by, last_contact }) {
 
 /** @param {{device: Api.Device, all: Api.Device[]}} props */
 function DeviceRow({ device, all }) {
-  const { name, folders, app, current, pair_by } = device;
+  const { app, current, pair_by } = device;
   const title = deviceTitle(device);
   const isPaused = device.state === "suspended";
-  async function resume() {
-    await call("share/set", { folder: folders?.[0].name, name, resume: true }); // Its record is in the own folder.
-    refresh();
-    notify(`Resumed ${title}`);
-  }
   const remove = () => openDialog(current ? RemoveThisDialog : RemoveDialog, { device, all });
   return html`<li>
     <span class="tile ${current ? "info" : "neutral"}"><${Icon} name=${app ? "hard-drive" : "smartphone"} /></span>
@@ -90,11 +85,9 @@ function DeviceRow({ device, all }) {
       </div>
       <p class="muted">${origin(device, all)}</p>
       ${!current && html`<p class="muted">${usage(device)}</p>`}
+      ${isPaused && html`<p>If you still have it, remove it here and add it again.</p>`}
     </div>
-    <div class="inline">
-      ${isPaused && html`<${Button} aria-label="Resume ${title}" action=${resume}>Resume<//>`}
-      <button aria-label="Remove ${title}" onClick=${remove}>Remove</button>
-    </div>
+    <button aria-label="Remove ${title}" onClick=${remove}>Remove</button>
   </li>`;
 }
 
@@ -161,7 +154,7 @@ function PausedDialog({ title, result, all }) {
     <ul class="changes">
       ${result.suspended_shares?.map(item)}
     </ul>
-    <p>On the Devices page, resume those that you added yourself, and remove the others.</p>
+    <p>On the Devices page, resume the links that you made yourself. Add a paused device again if you still have it.</p>
     ${result.warnings?.map(unawareNotice)}
   <//>`;
 }

@@ -95,7 +95,7 @@ function Refused({ bearer, forget }) {
 function Paused() {
   return html`<h1>Your access is paused</h1>
     <p>Ask whoever runs the server to resume it.</p>
-    <p>If another of your devices still works and has a Devices page, you can resume this one there.</p>`;
+    <p>If another of your devices still works and has a Devices page, you can also get a new code there.</p>`;
 }
 
 function Ended() {
