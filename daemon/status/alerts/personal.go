@@ -113,34 +113,13 @@ func withRoom(all []personalAlert) []personalAlert {
 	return slices.Delete(all, i, i+1)
 }
 
-// updatePersonalHarm is like updateHarm, for the alerts of the person whose own folder is f. It also drops those that
-// have expired.
-func (s *Service) updatePersonalHarm(
-	folder *meta.FolderView, f id.Folder, head id.Revision, bursts map[id.Node]burst, sawRestore bool,
-) error {
+// dropExpiredPersonal drops the person's alerts about f that have expired.
+func (s *Service) dropExpiredPersonal(f id.Folder) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.state.Personal[f] = slices.DeleteFunc(s.state.Personal[f], func(a personalAlert) bool {
 		return a.hasExpired(s.opts.Now())
 	})
-	alerts := slices.Clone(s.state.Personal[f])
-	s.mu.Unlock()
-	for i, a := range alerts {
-		if a.Harm.Undone && !sawRestore {
-			continue
-		}
-		remaining, err := a.harmAt(folder, head)
-		if err != nil {
-			return err
-		}
-		s.mu.Lock()
-		s.state.Personal[f][i].Harm = remaining // Only scan adds or removes these alerts, so i is still right.
-		s.mu.Unlock()
-		isJustUndone := remaining.Undone && !a.Harm.Undone
-		if isJustUndone && bursts[a.Author].Base <= a.base() {
-			delete(bursts, a.Author)
-		}
-	}
-	return nil
 }
 
 // forgetPersonal drops the person's alerts about f, whose revisions no longer mean what they did.

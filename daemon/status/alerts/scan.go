@@ -99,13 +99,11 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 			endRolledBack(tree, commit, c.Bursts)
 		}
 	}
+	if f.Person() != "" {
+		s.dropExpiredPersonal(f.ID)
+	}
 	if err := s.updateHarm(folder, f.ID, head.Revision, c.Bursts, sawRestore); err != nil {
 		return err
-	}
-	if f.Person() != "" {
-		if err := s.updatePersonalHarm(folder, f.ID, head.Revision, c.Bursts, sawRestore); err != nil {
-			return err
-		}
 	}
 	c.Files = head.Files // Counting is not exact where revisions were pruned.
 	s.setCursor(f.ID, c)
@@ -308,35 +306,57 @@ func endRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]
 	}
 }
 
-// updateHarm recomputes, as of revision head, whether each reported mass rewrite of folder f has been undone. When one
-// has just been undone, it removes the rewrite's burst, so that a further attack gets an alert of its own.
+// updateHarm recomputes, as of revision head, whether each reported mass rewrite of folder f has been undone. That
+// includes those that were reported to the person whose own folder f is.
 //
 // sawRestore is true if the new revisions include a rollback or an undo. Only those can bring back the harm of a
 // rewrite that was undone, so such rewrites are skipped otherwise.
 func (s *Service) updateHarm(folder *meta.FolderView, f id.Folder, head id.Revision, bursts map[id.Node]burst, sawRestore bool) error {
-	s.mu.Lock()
-	alerts := slices.Clone(s.state.Alerts)
-	s.mu.Unlock()
-	for _, a := range alerts {
-		staysUndone := a.Harm.Undone && !sawRestore
-		if !a.isRewriteOf(f) || staysUndone {
-			continue
+	// reassess returns the harm that remains of a's rewrite. If that has just been undone, it removes the rewrite's
+	// burst, so that a further attack gets an alert of its own.
+	reassess := func(a alert) (harm, error) {
+		if a.Harm.Undone && !sawRestore {
+			return a.Harm, nil
 		}
 		remaining, err := a.harmAt(folder, head)
 		if err != nil {
-			return err
-		}
-		s.setHarm(a.ID, remaining)
-		if remaining.Undone == a.Harm.Undone {
-			continue
+			return harm{}, err
 		}
 		// A later burst must stay. Otherwise its author could reset the count at will, by harming and restoring one file
 		// of the old rewrite.
 		isBurstOfAlert := bursts[a.Author].Base <= a.base()
-		if remaining.Undone && isBurstOfAlert {
+		isJustUndone := remaining.Undone && !a.Harm.Undone
+		if isJustUndone && isBurstOfAlert {
 			delete(bursts, a.Author)
 		}
-		s.opts.Changed()
+		return remaining, nil
+	}
+
+	s.mu.Lock()
+	alerts := slices.Clone(s.state.Alerts)
+	personal := slices.Clone(s.state.Personal[f])
+	s.mu.Unlock()
+	for _, a := range alerts {
+		if !a.isRewriteOf(f) {
+			continue
+		}
+		remaining, err := reassess(a)
+		if err != nil {
+			return err
+		}
+		s.setHarm(a.ID, remaining)
+		if remaining.Undone != a.Harm.Undone {
+			s.opts.Changed()
+		}
+	}
+	for i, a := range personal {
+		remaining, err := reassess(a.alert)
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		s.state.Personal[f][i].Harm = remaining // Only scan adds or removes these alerts, so i is still right.
+		s.mu.Unlock()
 	}
 	return nil
 }
