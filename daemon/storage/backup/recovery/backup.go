@@ -278,8 +278,8 @@ func (r *restoreJob) loadMetadata(ctx context.Context, repo *repository.Reposito
 	return snapshot.Paths, meta.AddSuccessor(db, r.self)
 }
 
-// planFolders chooses and creates an empty directory for each folder that is not a person's own. The content of an
-// own folder stays in the chunk store, from where the person's devices read it.
+// planFolders chooses and creates an empty directory for each folder. A person's own folder gets one only if it had one
+// on the machine that made the backup. Otherwise its content stays in the chunk store, where their devices read it.
 func (r *restoreJob) planFolders(v *meta.View, paths map[string]string) error {
 	res := &r.result
 	err := eachFolder(v, func(f meta.Folder, head meta.Commit) error {
@@ -292,9 +292,10 @@ func (r *restoreJob) planFolders(v *meta.View, paths map[string]string) error {
 		}
 		restored := RestoredFolder{
 			Name: f.Name, Revision: uint64(head.Revision), Files: int64(totals.Files), Size: int64(totals.Bytes),
-			PrivateTo: f.Person(),
 		}
-		if restored.PrivateTo == "" {
+		if f.Person() != "" && paths[f.Name] == "" {
+			restored.PrivateTo = f.Person()
+		} else {
 			if restored.Path, err = r.createRoot(f, paths[f.Name]); err != nil {
 				return reason.Errorf(reason.RecoverNoDirectory(), "folder %s: %w", f.Name, err)
 			}

@@ -39,8 +39,8 @@ type RestoreResult struct {
 	PublicURL string `json:"public_url,omitempty"`
 }
 
-// RestoredFolder describes a folder in the backup. Path is its new root. A person's own folder gets none, and has
-// that person's name in PrivateTo instead.
+// RestoredFolder describes a folder in the backup. Path is its new root. A private folder gets none, and has
+// its person's name in PrivateTo instead.
 type RestoredFolder struct {
 	Name      string `json:"name"`
 	Revision  uint64 `json:"revision"`

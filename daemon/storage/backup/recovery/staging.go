@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -104,13 +106,14 @@ func (s *staging) checkVersion(ctx context.Context, f meta.Folder, x meta.Versio
 func (r *restoreJob) addIncomplete(f meta.Folder, x meta.Version) {
 	r.result.Incomplete++
 	if len(r.result.IncompleteNames) < maxLostNamed {
-		r.result.IncompleteNames = append(r.result.IncompleteNames, versionName(f, x))
+		r.result.IncompleteNames = append(r.result.IncompleteNames, r.versionName(f, x))
 	}
 }
 
-// versionName formats x in the CLI's FOLDER:PATH@REV syntax. It hides the paths in a person's own folder.
-func versionName(f meta.Folder, x meta.Version) string {
-	if f.Person() != "" {
+// versionName formats x in the CLI's FOLDER:PATH@REV syntax. It hides the paths in a private folder.
+func (r *restoreJob) versionName(f meta.Folder, x meta.Version) string {
+	hasDirectory := slices.ContainsFunc(r.folders, func(p mappings.Pending) bool { return p.ID == f.ID })
+	if f.Person() != "" && !hasDirectory {
 		x.Path = api.PrivatePath
 	}
 	return fmt.Sprintf("%s:%s@%d", f.Name, x.Path, x.Revision)
