@@ -41,6 +41,19 @@ type Replication struct {
 // Records returns Keepers and Removable.
 func (r Replication) Records() []command.Keeper { return slices.Concat(r.Keepers, r.Removable) }
 
+// CurrentBackups returns the sorted names of the backups that hold everything up to Head, apart from lost versions.
+// A disk counts even while it is unplugged.
+func (r Replication) CurrentBackups() []string {
+	var names []string
+	for _, k := range r.Records() {
+		if k.IsBackup() && k.Active && !k.Gone && k.Complete() >= r.Head {
+			names = append(names, k.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // OwnerKeeper is the ID of a mirror's only keeper. It stands for the owner's cluster, which holds all that
 // it has sent.
 var OwnerKeeper = id.Node(id.Sum([]byte("lockstep owner of a mirror")))

@@ -82,7 +82,8 @@ type PrivateFolder struct {
 	PrivateTo string `json:"private_to"`
 	Files     uint64 `json:"files"`
 	Bytes     uint64 `json:"bytes"`
-	// StoredOn names the machines that store the folder, and Backups the backups that have it. Both are sorted.
+	// StoredOn names the machines, and Backups the backups, that have all of the folder up to its newest revision.
+	// Both are sorted.
 	StoredOn []string `json:"stored_on,omitempty"`
 	Backups  []string `json:"backups,omitempty"`
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -13,9 +14,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
+// ordinaryBackupLag is how long a working backup may lack a change to a private folder before the status warns of it.
+// A backup saves only every few minutes, and a phone's videos take a while to upload.
+const ordinaryBackupLag = time.Hour
+
 // addPrivateFolders lists the given folders in st, with their size and their health. It needs st.Backups. name returns
 // the name of a member.
-func addPrivateFolders(st *api.Status, v *meta.View, folders []meta.Folder, name func(id.Node) string) error {
+func addPrivateFolders(
+	st *api.Status, v *meta.View, folders []meta.Folder, name func(id.Node) string, now time.Time,
+) error {
 	slices.SortFunc(folders, func(a, b meta.Folder) int { return strings.Compare(a.Name, b.Name) })
 	for _, f := range folders {
 		totals, err := v.In(f.ID).Totals()
@@ -28,53 +35,80 @@ func addPrivateFolders(st *api.Status, v *meta.View, folders []meta.Folder, name
 		}
 		folder := api.PrivateFolder{
 			Name: f.Name, Title: manager.Title(f, ""), PrivateTo: f.Person(), Files: totals.Files, Bytes: totals.Bytes,
+			Backups: copies.CurrentBackups(),
 		}
-		for _, k := range copies.Records() {
-			hasBegun := k.Complete() > 0 || copies.Head == 0
-			switch {
-			case !k.Active || !hasBegun:
-			case k.IsBackup():
-				folder.Backups = append(folder.Backups, k.Name)
-			case len(k.Missing) == 0:
+		for _, k := range copies.Keepers {
+			hasEverything := k.Watermark >= copies.Head && len(k.Missing) == 0
+			if !k.IsBackup() && k.Active && hasEverything {
 				folder.StoredOn = append(folder.StoredOn, name(k.ID))
 			}
 		}
-		slices.Sort(folder.Backups)
 		slices.Sort(folder.StoredOn)
 		st.PrivateFolders = append(st.PrivateFolders, folder)
-		st.NoticeReasons = append(st.NoticeReasons, privateNotices(folder, copies, len(st.Backups) > 0, name)...)
+
+		age := func(r id.Revision) (time.Duration, error) {
+			commit, _, err := v.In(f.ID).Commit(r)
+			return now.Sub(commit.Time), err
+		}
+		backup, err := backupNotice(f.Name, copies, st.Backups, age)
+		if err != nil {
+			return err
+		}
+		st.NoticeReasons = append(st.NoticeReasons, privateNotices(f.Name, copies, backup, name)...)
 	}
 	return nil
 }
 
+// backupNotice says that no backup has all of a private folder. It returns nil if one has, or if one is working and
+// lacks only recent revisions. backups are those of the cluster, and age returns how long ago a revision was made.
+func backupNotice(
+	folder string, copies meta.Replication, backups []api.Backup, age func(id.Revision) (time.Duration, error),
+) (*reason.Reason, error) {
+	if len(copies.CurrentBackups()) > 0 {
+		return nil, nil
+	}
+	if len(backups) == 0 {
+		return reason.OwnFolderNotBackedUp(folder), nil
+	}
+	for _, k := range copies.Records() {
+		works := func(b api.Backup) bool {
+			return b.Name == k.Name && (b.State == api.BackupBehind || b.State == api.BackupCurrent)
+		}
+		if !k.IsBackup() || !k.Active || !slices.ContainsFunc(backups, works) {
+			continue
+		}
+		lag, err := age(k.Complete() + 1)
+		if err != nil || lag < ordinaryBackupLag {
+			return nil, err
+		}
+	}
+	return reason.OwnFolderAwaitsBackup(folder), nil
+}
+
 // privateNotices says what a private folder lacks: a machine that stores it, a server, room, some of its content, or a
-// backup. hasBackups is true if the cluster has a backup, even one that lacks this folder.
+// backup. backup is the result of backupNotice.
 func privateNotices(
-	f api.PrivateFolder, copies meta.Replication, hasBackups bool, name func(id.Node) string,
+	folder string, copies meta.Replication, backup *reason.Reason, name func(id.Node) string,
 ) (notices []*reason.Reason) {
 	machines := slices.DeleteFunc(slices.Clone(copies.Keepers), func(k command.Keeper) bool {
 		return k.IsBackup() || !k.Active
 	})
 	if len(machines) == 0 && copies.Head > 0 {
-		return []*reason.Reason{reason.OwnFolderUnstored(f.Name)} // A new backup would have nothing to copy.
+		return []*reason.Reason{reason.OwnFolderUnstored(folder)} // A new backup would have nothing to copy.
 	}
 	if len(copies.Servers) == 0 {
-		notices = append(notices, reason.OwnFolderNeedsServer(f.Name))
+		notices = append(notices, reason.OwnFolderNeedsServer(folder))
 	}
 	for _, k := range machines {
 		machine := []string{name(k.ID)}
 		if k.NoRoom {
-			notices = append(notices, reason.FolderProblem(f.Name, reason.KeepersFull(machine)))
+			notices = append(notices, reason.FolderProblem(folder, reason.KeepersFull(machine)))
 		} else if len(k.Missing) > 0 {
-			notices = append(notices, reason.FolderProblem(f.Name, reason.KeepersIncomplete(f.Name, machine)))
+			notices = append(notices, reason.FolderProblem(folder, reason.KeepersIncomplete(folder, machine)))
 		}
 	}
-	switch {
-	case len(f.Backups) > 0:
-	case hasBackups:
-		notices = append(notices, reason.OwnFolderAwaitsBackup(f.Name))
-	default:
-		notices = append(notices, reason.OwnFolderNotBackedUp(f.Name))
+	if backup != nil {
+		notices = append(notices, backup)
 	}
 	return notices
 }

@@ -199,7 +199,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	}
 	private := slices.DeleteFunc(slices.Clone(all), func(f meta.Folder) bool { return f.Removed || !r.Folders.IsPrivate(f) })
 	st.NoticeReasons = append(st.NoticeReasons, replacementNotices(v, sharesOutside(private, shares), time.Now())...)
-	if err := addPrivateFolders(&st, v, private, r.Cluster.Members.Name); err != nil {
+	if err := addPrivateFolders(&st, v, private, r.Cluster.Members.Name, time.Now()); err != nil {
 		return st, err
 	}
 	st.UnsubscribedTitles = map[string]string{}

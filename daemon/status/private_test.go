@@ -1,0 +1,36 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
+)
+
+func TestPrivateFolderIsBackedUpOnlyAtItsHead(t *testing.T) {
+	ages := map[id.Revision]time.Duration{1: 48 * time.Hour, 2: 24 * time.Hour, 3: time.Minute}
+	age := func(r id.Revision) (time.Duration, error) { return ages[r], nil }
+	for name, tc := range map[string]struct {
+		watermark         id.Revision
+		state             api.BackupState
+		isBackedUp, warns bool
+	}{
+		"up to date":          {watermark: 3, state: api.BackupCurrent, isBackedUp: true},
+		"a minute behind":     {watermark: 2, state: api.BackupBehind},
+		"a day behind":        {watermark: 1, state: api.BackupBehind, warns: true},
+		"behind and not here": {watermark: 2, state: api.BackupOffline, warns: true},
+	} {
+		usb := command.Keeper{ID: id.Node{2}, Writer: id.Node{1}, Name: "usb", Active: true, Watermark: tc.watermark}
+		copies := meta.Replication{Head: 3, Keepers: []command.Keeper{usb}}
+		if got := copies.CurrentBackups(); (len(got) > 0) != tc.isBackedUp {
+			t.Errorf("%s: backed up to %q", name, got)
+		}
+		notice, err := backupNotice("sam", copies, []api.Backup{{Name: "usb", State: tc.state}}, age)
+		if err != nil || (notice != nil) != tc.warns {
+			t.Errorf("%s: the notice is %v, with the error %v", name, notice, err)
+		}
+	}
+}
