@@ -120,6 +120,9 @@ for 30 days with "lockstep folder restore". After that its history is erased. To
 erase it sooner, run "lockstep folder destroy". Its guests, links and devices
 lose it for good. On a terminal, you are asked first if it has any.
 
+A person's own folder is normally in no directory, so its files are erased with
+its history. You are asked first. Without a terminal, that needs --yes.
+
 To get back a folder that someone else shares, you need a new invitation. It is
 not removed while changes are waiting to be sent, unless you use --force. Changes
 that a read-only or revoked share cannot send do not count. They stay in your files.`,
@@ -135,18 +138,43 @@ that a read-only or revoked share cannot send do not count. They stay in your fi
 	return cmd
 }
 
-// confirmEndOfShares asks before r revokes shares, because restoring the folder does not bring them back.
-func confirmEndOfShares(ctx context.Context, a *app, svc api.Service, r api.FolderRemoveRequest, title string) error {
-	if !r.Everywhere || r.DryRun || !a.prompt.ShouldAsk() {
+// confirmFolderRm asks before r revokes shares, because restoring the folder does not bring them back. It also asks
+// before r removes a private folder, which leaves no files behind.
+func confirmFolderRm(ctx context.Context, a *app, svc api.Service, r api.FolderRemoveRequest, title string) error {
+	if !r.Everywhere || r.DryRun || a.prompt.Yes {
 		return nil
 	}
 	r.DryRun = true
 	preview, err := api.OpFolderRemove.Call(ctx, svc, r)
-	if err != nil || len(preview.Guests) == 0 {
+	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out.Stderr, "%s would lose access to %s, even if you restored it\n", listNames(preview.Guests), title)
+	var losses []string
+	if preview.PrivateTo != "" {
+		losses = append(losses, explainErasure(preview, title))
+		if !a.prompt.ShouldAsk() {
+			return badUsage("remove folder: %s; use --yes to proceed", losses[0])
+		}
+	}
+	if len(preview.Guests) > 0 {
+		guests := listNames(preview.Guests)
+		losses = append(losses, fmt.Sprintf("%s would lose access to %s, even if you restored it", guests, title))
+	}
+	if len(losses) == 0 || !a.prompt.ShouldAsk() {
+		return nil
+	}
+	fmt.Fprintln(a.out.Stderr, strings.Join(losses, "\n"))
 	return a.prompt.Confirm(ctx, "Remove it from all machines?", errors.New("the folder was not removed"))
+}
+
+// explainErasure says what the removal of a private folder from all machines does to its files.
+func explainErasure(res api.FolderRemoveResult, title string) string {
+	will := "will"
+	if res.DryRun {
+		will = "would"
+	}
+	return fmt.Sprintf("%s is %s's own folder, so its files %s be erased after 30 days, unless another machine syncs it",
+		title, res.PrivateTo, will)
 }
 
 func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
@@ -155,7 +183,7 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 		return err
 	}
 	titles := titlesOf(ctx, svc) // Afterwards, the folder may be gone.
-	if err := confirmEndOfShares(ctx, a, svc, r, titles.of(r.Name)); err != nil {
+	if err := confirmFolderRm(ctx, a, svc, r, titles.of(r.Name)); err != nil {
 		return err
 	}
 	res, err := api.OpFolderRemove.Call(ctx, svc, r)
@@ -167,6 +195,10 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	}
 	format := "stopped syncing %s on this machine; no files were deleted\n"
 	switch {
+	case res.DryRun && res.PrivateTo != "":
+		format = "would remove %s from all machines\n"
+	case res.PrivateTo != "":
+		format = "removed %s from all machines\n"
 	case res.DryRun && res.Everywhere:
 		format = "would stop syncing %s on all machines; no files would be deleted\n"
 	case res.DryRun:
@@ -175,6 +207,9 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 		format = "stopped syncing %s on all machines; no files were deleted\n"
 	}
 	_, err = fmt.Fprintf(a.out.Stdout, format, titles.of(res.Name))
+	if res.PrivateTo != "" {
+		fmt.Fprintln(a.out.Stdout, explainErasure(res, titles.of(res.Name)))
+	}
 	if res.Everywhere && !res.DryRun {
 		fmt.Fprintf(a.out.Stdout, "to get the folder back within 30 days, run `%s`\n", shell.Commandf("lockstep folder restore %s", res.Name))
 	}

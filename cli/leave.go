@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/output"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/shell"
 )
@@ -89,7 +90,10 @@ func confirmLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveReque
 	if err := printDeparture(a.prompt.Stderr, preview); err != nil {
 		return err
 	}
-	const question = "Leave? This machine keeps its files, but needs a new invite to come back."
+	question := "Leave? This machine keeps its files, but needs a new invite to come back."
+	if len(preview.OnlyCopies) > 0 {
+		question = "Leave, although this machine may have the only copy of those files?"
+	}
 	return a.prompt.Confirm(ctx, question, api.Errorf(api.CodeFailed, "leave: nothing was changed"))
 }
 
@@ -98,6 +102,9 @@ func checkPreview(preview api.LeaveResult, force bool) error {
 	switch {
 	case force:
 		return nil
+	case len(preview.OnlyCopies) > 0:
+		clauses := summary.OnlyCopies(preview.Name, preview.OnlyCopies)
+		return reason.Errorf(reason.NodeStoresOnlyCopy(preview.Name), "leave: %s", strings.Join(clauses, "; "))
 	case len(preview.FilesAtRisk) > 0:
 		if preview.Last {
 			return reason.Errorf(reason.LeaveLastMachine(), "leave: %s is the last machine, so it has the only up-to-date copy of %s", preview.Name, strings.Join(preview.FilesAtRisk, ", "))
@@ -148,6 +155,7 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 	warn("unsent changes", res.Unsent)
 	warn("files that no other online machine has", res.FilesAtRisk)
 	warn("the only copy of old versions", res.HistoryAtRisk)
+	printOnlyCopies(&sb, res.Name, res.OnlyCopies)
 	if res.CutOff {
 		fmt.Fprintf(&sb, "warning: the other machines cannot be told; run `%s` on one of them,\n"+
 			"or `lockstep recover` if they cannot sync without this one\n", shell.Commandf("lockstep machine rm %s --force", res.Name))

@@ -144,6 +144,9 @@ func confirmNodeRm(ctx context.Context, a *app, svc api.Service, r api.NodeRemov
 		return err
 	}
 	question := fmt.Sprintf("Remove %s? It keeps its files, but stops syncing and needs a new invite to come back.", preview.Name)
+	if len(preview.OnlyCopies) > 0 {
+		question = fmt.Sprintf("Remove %s, although it may have the only copy of those files?", preview.Name)
+	}
 	return a.prompt.Confirm(ctx, question, errors.New("machine rm: nothing was changed"))
 }
 
@@ -162,6 +165,7 @@ func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
 	if len(res.HistoryAtRisk) > 0 {
 		fmt.Fprintf(w, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.HistoryAtRisk, ", "))
 	}
+	printOnlyCopies(w, res.Name, res.OnlyCopies)
 	if !res.DryRun {
 		fmt.Fprintf(w, "the cluster now rejects its connections; its files were not deleted\n")
 	}
@@ -171,6 +175,12 @@ func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
 	}
 	printSuspendedShares(w, res.Suspended, res.DryRun)
 	return printRemainingAccess(w, res)
+}
+
+func printOnlyCopies(w io.Writer, machine string, folders []api.OnlyCopy) {
+	for _, clause := range summary.OnlyCopies(machine, folders) {
+		fmt.Fprintf(w, "warning: %s\n", clause)
+	}
 }
 
 // printRemainingAccess lists the ways in that a thief may have left behind.

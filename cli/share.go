@@ -574,9 +574,12 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 	if len(shares) == 0 {
 		return
 	}
-	var names []string
+	var names, people []string
 	for _, s := range shares {
 		names = append(names, fmt.Sprintf("%s (%s)", s.Name, s.Folder))
+		if s.Person != "" && !slices.Contains(people, s.Person) {
+			people = append(people, s.Person)
+		}
 	}
 	format := "these shares are suspended: %s; resume each that you still want with `lockstep share set FOLDER NAME --resume`"
 	if len(names) > maxListedNames {
@@ -586,6 +589,9 @@ func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
 		format = "these shares would be suspended until you resume them: %s"
 	}
 	var sb strings.Builder
+	if len(people) > 0 {
+		output.Wrap(&sb, "", 2, "this locks out "+strings.Join(people, ", ")+" until you resume their folders and devices")
+	}
 	output.Wrap(&sb, "", 2, fmt.Sprintf(format, listNames(names)))
 	fmt.Fprint(w, sb.String())
 }

@@ -68,6 +68,8 @@ type NodeRemoveResult struct {
 	Voter bool `json:"voter"`
 	// FilesAtRisk names the folders for which no other online node is known to be as up to date.
 	FilesAtRisk []string `json:"files_at_risk"`
+	// OnlyCopies describes those of FilesAtRisk that the node stores without syncing them.
+	OnlyCopies []OnlyCopy `json:"only_copies,omitempty"`
 	// HistoryAtRisk names the folders for which it may have the only copy of old versions, because
 	// nodes that join or catch up fetch only current ones. They are copied to this node before
 	// the removal.
@@ -89,6 +91,16 @@ type NodeRemoveResult struct {
 	// Warnings names the machines that have not heard of the removal, and so still allow the access that it has ended.
 	// The removed machine may be one of them.
 	Warnings []SiteWarning `json:"warnings,omitempty"`
+}
+
+// OnlyCopy is a folder whose current files may exist only in the history of a machine that is being removed. No
+// directory is known to have them, so the removal loses them unless a backup has them.
+type OnlyCopy struct {
+	Folder string `json:"folder"`
+	// Person names the person whose own folder it is, if it is one.
+	Person string `json:"person,omitempty"`
+	// Backups names the backups that have the folder's newest revision, in sorted order.
+	Backups []string `json:"backups,omitempty"`
 }
 
 // NodeSetRequest changes a node's settings. Omitted settings keep their values.

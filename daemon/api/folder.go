@@ -158,6 +158,9 @@ type FolderRemoveResult struct {
 	Path       string `json:"path"`
 	Everywhere bool   `json:"everywhere"`
 	DryRun     bool   `json:"dry_run"`
+	// PrivateTo is as in Folder, but is set only if Everywhere is true. Such a folder has no directory here, so its
+	// files are erased with its history.
+	PrivateTo string `json:"private_to,omitempty"`
 	// NotPacked counts files whose committed content could not be copied into history
 	// because they had changed or were unreadable.
 	NotPacked int `json:"not_packed,omitempty"`

@@ -101,9 +101,10 @@ type LeaveResult struct {
 	Name string `json:"name"`
 	// Unsent names the folders that may have changes which this machine has not sent.
 	Unsent []string `json:"unsent"`
-	// FilesAtRisk and HistoryAtRisk are as in NodeRemoveResult.
-	FilesAtRisk   []string `json:"files_at_risk"`
-	HistoryAtRisk []string `json:"history_at_risk"`
+	// FilesAtRisk, OnlyCopies and HistoryAtRisk are as in NodeRemoveResult.
+	FilesAtRisk   []string   `json:"files_at_risk"`
+	OnlyCopies    []OnlyCopy `json:"only_copies,omitempty"`
+	HistoryAtRisk []string   `json:"history_at_risk"`
 	// PublicURL is as in NodeRemoveResult.
 	PublicURL string `json:"public_url,omitempty"`
 	// CutOff is true if the other machines cannot be told, and so still count this one as a member.

@@ -126,6 +126,8 @@ type Guest struct {
 type ShareName struct {
 	Folder string `json:"folder"`
 	Name   string `json:"name"`
+	// Person names the person whose folder or device the share is. A rollback or an undo leaves it empty.
+	Person string `json:"person,omitempty"`
 }
 
 // ShareAddRequest invites a guest to a folder.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // NamedShare is a share with the name of its folder.
@@ -43,11 +44,22 @@ func Shares(m *meta.StateMachine) ([]NamedShare, error) {
 // ShareNames names those of Shares that match.
 func ShareNames(m *meta.StateMachine, match func(meta.Share) bool) ([]api.ShareName, error) {
 	shares, err := Shares(m)
+	people := map[command.ShareID]string{}
+	for _, share := range shares {
+		if share.IsPerson() {
+			people[share.ID] = share.Name
+		}
+	}
 	var out []api.ShareName
 	for _, share := range shares {
-		if match(share.Share) {
-			out = append(out, api.ShareName{Folder: share.FolderName, Name: share.Name})
+		if !match(share.Share) {
+			continue
 		}
+		name := api.ShareName{Folder: share.FolderName, Name: share.Name}
+		if share.Kind != command.ShareLink {
+			name.Person = people[share.Person]
+		}
+		out = append(out, name)
 	}
 	return out, err
 }

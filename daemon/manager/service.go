@@ -149,6 +149,9 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		return res, err
 	}
 	res.ID = rec.ID.String()
+	if r.Everywhere {
+		res.PrivateTo = s.folders.PrivateTo(rec)
+	}
 	e := s.folders.Engine(rec.ID)
 	if _, restored := s.folders.Removed()[rec.ID]; restored && e == nil && !r.Everywhere && !r.DryRun {
 		return res, s.manager.dismissRestored(rec.ID)

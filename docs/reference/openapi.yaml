@@ -2094,6 +2094,9 @@ components:
           x-omitempty: true
         path:
           type: string
+        private_to:
+          type: string
+          x-omitempty: true
         unsent:
           format: int64
           type: integer
@@ -2949,6 +2952,13 @@ components:
             - array
             - "null"
           x-omitempty: true
+        only_copies:
+          items:
+            $ref: "#/components/schemas/OnlyCopy"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         previous_home:
           type: string
           x-omitempty: true
@@ -3611,6 +3621,13 @@ components:
           type: string
         name:
           type: string
+        only_copies:
+          items:
+            $ref: "#/components/schemas/OnlyCopy"
+          type:
+            - array
+            - "null"
+          x-omitempty: true
         open_invites:
           format: int64
           type: integer
@@ -3778,6 +3795,22 @@ components:
           type: string
           x-omitempty: true
         version:
+          type: string
+          x-omitempty: true
+      type: object
+    OnlyCopy:
+      additionalProperties: false
+      properties:
+        backups:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+          x-omitempty: true
+        folder:
+          type: string
+        person:
           type: string
           x-omitempty: true
       type: object
@@ -5992,6 +6025,9 @@ components:
           type: string
         name:
           type: string
+        person:
+          type: string
+          x-omitempty: true
       type: object
     ShareRemoveRequest:
       additionalProperties: false

@@ -457,6 +457,11 @@ var (
 		Advice: "add another machine with `lockstep invite` first, or use --force to end the cluster; " +
 			"your files stay where they are",
 	})
+	NodeStoresOnlyCopy = define1("node_stores_only_copy", node, Message{
+		Advice: "first sync those folders on another machine, or make one a server with " +
+			"`lockstep machine set NAME server=true`, and leave {node:plain} on until that machine has the files; " +
+			"or use --force, and lose the files that no backup has",
+	})
 	NodeHasOnlyHistory = define1("node_has_only_history", node, Message{
 		Advice: "try again while {node:plain} and the other keepers are online (a keeper needs history=full, " +
 			"or history=auto without only=), or use --force to remove it anyway and lose those versions",

@@ -25,10 +25,6 @@ var (
 	FolderIsPrivate = define1("folder_is_private", folder, Message{
 		Advice: "choose another name for yours with --name; to sync their files here on purpose, use `--name {folder}`",
 	})
-	NodeHasOwnFolders = define1("node_has_own_folders", node, Message{
-		Advice: "first run `lockstep machine set NAME server=true` for another machine, and leave {node:plain} on until " +
-			"`lockstep status` shows them stored there; or use --force to remove it anyway, and lose what no backup has",
-	})
 	TooManyDevices = define("too_many_devices", Message{Advice: "remove one that is no longer used"})
 )
 
@@ -39,7 +35,7 @@ var (
 		Advice: "add one with `lockstep backup add NAME LOCATION`",
 	})
 	OwnFolderAwaitsBackup = define1("own_folder_awaits_backup", folder, Message{
-		Text: "the folder {folder} is not in a backup yet, so its files are lost if the server is",
+		Text: "the newest files in the folder {folder} are not in a backup yet, so they are lost if the server is",
 	})
 	OwnFolderNeedsServer = define1("own_folder_needs_server", folder, Message{
 		Text:   "the folder {folder} is a person's own, and needs a server to store it",

@@ -85,6 +85,7 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 		err = s.checkData(ctx, action, removal, self, &removed)
 	}
 	res.FilesAtRisk = removed.FilesAtRisk
+	res.OnlyCopies = removed.OnlyCopies
 	res.HistoryAtRisk = removed.HistoryAtRisk
 	atRisk := slices.Concat(res.Unsent, res.FilesAtRisk, res.HistoryAtRisk)
 	res.HandedOver = removes && err == nil && len(atRisk) == 0

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -109,14 +111,14 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil && !r.DryRun {
 		return none, err
 	}
-	if res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec); err != nil {
+	if err := s.refuseEarly(ctx, action, r, rec); err != nil {
 		return none, err
 	}
 	if res.Voter && !s.hasSuccessor(rec.ID) {
 		return none, s.noSuccessorError(action, rec.Name)
 	}
 	if r.DryRun {
-		res.HistoryAtRisk, err = s.checkHistory(ctx, action, r, rec)
+		err = s.checkData(ctx, action, r, rec, &res)
 	} else {
 		err = s.remove(ctx, action, r, rec, &res)
 	}
@@ -197,71 +199,134 @@ func (s *Service) handOver(
 	return 0, stillCommittingError(action, rec.Name)
 }
 
-// checkData runs checkHistory and checkFiles, and puts what they find in res. The files are checked last,
-// when the keepers have caught up, but their error takes precedence because they matter more.
-func (s *Service) checkData(
-	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult,
-) (err error) {
-	var historyErr error
-	res.HistoryAtRisk, historyErr = s.checkHistory(ctx, action, r, rec)
-	if res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec); err != nil {
+// refuseEarly fails if a removal needs force because of the files in the member's directories. Handing over history
+// would not change that, and can take hours.
+func (s *Service) refuseEarly(
+	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord,
+) error {
+	if r.Force || r.DryRun {
+		return nil
+	}
+	unreplicated, err := s.unreplicatedFolders(ctx, rec.ID)
+	if err != nil || len(unreplicated) == 0 {
 		return err
 	}
-	return historyErr
+	// Look at the rest too. The advice for these folders alone says that forcing the removal deletes no files.
+	found, err := s.findRisks(ctx, rec.ID, true)
+	if err != nil || len(found.files) == 0 {
+		return err
+	}
+	return s.refusal(action, rec.Name, found)
 }
 
-// checkFiles returns the folders whose latest files may be only on the member. Finding any is an
-// error, except in a forced removal or a dry run.
-func (s *Service) checkFiles(
-	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord,
-) ([]string, error) {
-	names, err := s.unreplicatedFolders(ctx, rec.ID)
+// checkData puts into res what may be lost with the member. Finding anything is an error, except in a forced removal
+// or a dry run.
+func (s *Service) checkData(
+	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord, res *api.NodeRemoveResult,
+) error {
+	onlyReports := r.Force || r.DryRun
+	found, err := s.findRisks(ctx, rec.ID, onlyReports)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if len(names) == 0 || r.Force || r.DryRun {
-		return names, nil
+	res.FilesAtRisk = found.files
+	res.OnlyCopies = found.onlyCopies
+	res.HistoryAtRisk = found.history
+	if onlyReports {
+		return nil
 	}
-	if len(s.opts.Members.Nodes()) == 0 {
-		return nil, reason.Errorf(reason.LeaveLastMachine(), "%s: %s is the last machine, so it has the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
-	}
-	return nil, reason.Errorf(reason.NodeHasOnlyCopy(), "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
+	return s.refusal(action, rec.Name, found)
 }
 
-// checkHistory is like checkFiles for the versions in history. It waits for the other keepers first.
-func (s *Service) checkHistory(
-	ctx context.Context, action string, r api.NodeRemoveRequest, rec command.NodeRecord,
-) ([]string, error) {
-	if r.Force || r.DryRun {
-		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+// risks is what may be lost with a member. See api.NodeRemoveResult.
+type risks struct {
+	files, history []string
+	onlyCopies     []api.OnlyCopy
+	// cause is why a keeper could not store the history, if that is known.
+	cause error
+}
+
+// findRisks waits for the other keepers to copy the member's history, and returns what is still at risk. With isBrief,
+// it waits for at most handOverTimeout.
+func (s *Service) findRisks(ctx context.Context, member id.Node, isBrief bool) (risks, error) {
+	wait := ctx
+	if isBrief {
+		var cancel context.CancelFunc
+		wait, cancel = context.WithTimeout(ctx, handOverTimeout)
 		defer cancel()
-		risk, err := s.opts.Keepers.HandOver(ctx, rec.ID)
-		return risk.Folders, err
 	}
-	risk, err := s.opts.Keepers.HandOver(ctx, rec.ID)
+	history, err := s.opts.Keepers.HandOver(wait, member)
 	if err != nil {
-		return nil, err
+		return risks{}, err
 	}
-	if len(risk.Folders) == 0 {
+	found := risks{history: history.Folders, cause: history.Cause}
+	if found.files, err = s.unreplicatedFolders(ctx, member); err != nil {
+		return risks{}, err
+	}
+	if found.onlyCopies, err = s.onlyCopiesAmong(ctx, member, history.Folders); err != nil {
+		return risks{}, err
+	}
+	for _, only := range found.onlyCopies {
+		found.files = append(found.files, only.Folder)
+		found.history = slices.DeleteFunc(found.history, func(name string) bool { return name == only.Folder })
+	}
+	slices.Sort(found.files)
+	found.files = slices.Compact(found.files)
+	return found, nil
+}
+
+// onlyCopiesAmong describes those of the named folders that the member is not known to sync, and that no remaining
+// online member has on disk. The history of such a folder is not just its old versions, but also its current files.
+func (s *Service) onlyCopiesAmong(ctx context.Context, member id.Node, names []string) ([]api.OnlyCopy, error) {
+	if len(names) == 0 {
 		return nil, nil
 	}
-	if own := s.privateAmong(risk.Folders); len(own) > 0 {
-		return nil, reason.Errorf(reason.NodeHasOwnFolders(rec.Name),
-			"%s: %s may have the only copy of these people's own folders: %s", action, rec.Name, strings.Join(own, ", "))
+	v := s.opts.Machine.View()
+	defer v.Close()
+	own, _ := s.folderStates(ctx, member)
+	remaining := s.remainingStates(ctx, member)
+	var out []api.OnlyCopy
+	for _, name := range names {
+		f, exists, err := v.FolderByName(name)
+		if err != nil {
+			return nil, err
+		}
+		if !exists {
+			continue
+		}
+		copies, err := v.Keepers(f.ID).Replication()
+		if err != nil {
+			return nil, err
+		}
+		syncs := func(st peers.FolderState) bool { return st.Folder == f.ID }
+		hasHead := func(st peers.FolderState) bool { return syncs(st) && st.HasComplete(copies.Head) && !st.Halted }
+		if slices.ContainsFunc(own, syncs) || slices.ContainsFunc(remaining, hasHead) {
+			continue
+		}
+		out = append(out, api.OnlyCopy{Folder: name, Person: f.Person(), Backups: copies.CurrentBackups()})
 	}
-	cause := risk.Cause
-	if cause == nil {
-		cause = errors.New("no other online keeper could copy them")
-	}
-	return nil, reason.Errorf(reason.NodeHasOnlyHistory(rec.Name), "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause)
+	return out, nil
 }
 
-// privateAmong returns the names that belong to private folders. For those, history is all that there is.
-func (s *Service) privateAmong(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		f, err := s.opts.Folders.ByName(name)
-		return err != nil || !s.opts.Folders.IsPrivate(f)
-	})
+// refusal returns an error for the gravest of the risks, or nil if there are none.
+func (s *Service) refusal(action, member string, found risks) error {
+	files := strings.Join(found.files, ", ")
+	switch {
+	case len(found.onlyCopies) > 0:
+		return reason.Errorf(reason.NodeStoresOnlyCopy(member), "%s: %s", action,
+			strings.Join(summary.OnlyCopies(member, found.onlyCopies), "; "))
+	case len(found.files) > 0 && len(s.opts.Members.Nodes()) == 0:
+		return reason.Errorf(reason.LeaveLastMachine(),
+			"%s: %s is the last machine, so it has the only up-to-date copy of %s", action, member, files)
+	case len(found.files) > 0:
+		return reason.Errorf(reason.NodeHasOnlyCopy(),
+			"%s: %s may have the only up-to-date copy of %s", action, member, files)
+	case len(found.history) > 0:
+		cause := cmp.Or(found.cause, errors.New("no other online keeper could copy them"))
+		return reason.Errorf(reason.NodeHasOnlyHistory(member), "%s: some old versions of %s may exist only on %s: %w",
+			action, strings.Join(found.history, ", "), member, cause)
+	}
+	return nil
 }
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.

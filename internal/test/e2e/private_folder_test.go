@@ -85,6 +85,9 @@ func (h *samsHome) addBackup() api.BackupAddResult {
 	added := decode[api.BackupAddResult](h.t, h.server.output("backup add usb "+filepath.Join(h.t.TempDir(), "usb")+" --json"))
 	for _, machine := range h.machines {
 		machine.awaitOwnFolder("a")
+		eventually(h.t, machine.ctx, "the backup to have the own folder", func() bool {
+			return strings.Contains(machine.output("status"), "backed up to usb")
+		})
 	}
 	return added
 }
@@ -197,7 +200,13 @@ func TestServerKeepsAnOwnFolder(t *testing.T) {
 	t.Log("a former server keeps the folder until another server has it")
 	server.expectWords(0, "machine set a server=false")
 	laptop.awaitOwnFolder("a", reason.OwnFolderNeedsServer.Code(), reason.OwnFolderNotBackedUp.Code())
-	laptop.expectWords(1, "machine rm a --yes", "only copy of these people's own folders: sam")
+	const loss = "only copy of the current files in sam (sam's own folder), and no backup has all of them"
+	laptop.expectWords(0, "machine rm a --dry-run", loss, "locks out sam")
+	laptop.expectWords(1, "machine rm a --yes", loss)
+	server.expectWords(1, "machine leave --yes", loss)
+	if got := dryRunRemove(t, laptop.ctx, laptop.node, "a"); !slices.Contains(got.FilesAtRisk, "sam") {
+		t.Errorf("the current files are not reported as at risk: %+v", got)
+	}
 	laptop.expectWords(0, "machine set b server=true")
 	laptop.awaitOwnFolder("b", reason.OwnFolderNotBackedUp.Code())
 	h.loseServer()
@@ -296,4 +305,10 @@ func TestBrowserLeavesOutAPrivateFolder(t *testing.T) {
 	u.until("no link to the folder", `() => !document.querySelector('a[href*="/sam"]')`)
 	u.call(`() => (location.hash = "#/folders/sam/files")`)
 	u.see("diary.txt")
+
+	u.call(`() => (location.hash = "#/machines")`)
+	u.click("Leave…")
+	u.see("current files in sam’s own folder")
+	u.see("No backup has all of them")
+	u.see("This locks out sam")
 }

@@ -18,7 +18,7 @@ import { withoutCommands } from "../lib/prose.js";
 import { titleOf } from "../lib/session.js";
 import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
-import { LeaveDialog, SuspendedShares } from "./setup.js";
+import { dataAtRisk, LeaveDialog, SuspendedShares } from "./setup.js";
 
 /** @import { Status } from "../lib/status.js" */
 /** @typedef {NonNullable<Status["cluster"]["nodes"]>[number]} Member */
@@ -243,7 +243,8 @@ export function RemoveDialog({ member }) {
     return false;
   }
   const invitees = preview.data?.admitted ?? [];
-  const atRisk = [...new Set([...(preview.data?.files_at_risk ?? []), ...(preview.data?.history_at_risk ?? [])])];
+  const risks = preview.data ? dataAtRisk(preview.data) : [];
+  const lost = preview.data?.files_at_risk?.length ? "files" : "versions";
   return html`<${Dialog}
     title="Remove ${member.name}?"
     submit="Remove"
@@ -257,13 +258,13 @@ export function RemoveDialog({ member }) {
     <${SuspendedShares} shares=${preview.data?.suspended_shares} />
     ${invitees.length > 0 && html`<p>These machines joined through it, and keep their access: ${invitees.map(({ name }) => name).join(", ")}.</p>`}
     ${
-      atRisk.length > 0 &&
-      html`<${Notice} tone="warn"
-          >It may have the only copy of some versions in ${atRisk.join(", ")}. They can be copied here only while it is
-          online.<//
-        >
+      risks.length > 0 &&
+      html`<${Notice} tone="warn">
+          ${risks.map((text) => html`<p>${text}</p>`)}
+          <p>Your other machines can copy them only while it is online.</p>
+        <//>
         <label class="inline"
-          ><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Remove it even if versions are
+          ><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Remove it even if ${lost} are
           lost</label
         >`
     }

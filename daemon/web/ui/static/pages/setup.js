@@ -178,35 +178,53 @@ function Departure({ name, previous_home, cut_off, handed_over, not_archived, wa
 }
 
 /**
+ * dataAtRisk says in sentences what may be lost with a machine.
+ * @param {Pick<Api.LeaveResult, "files_at_risk" | "only_copies" | "history_at_risk">} plan
+ */
+export function dataAtRisk({ files_at_risk, only_copies, history_at_risk }) {
+  /** @param {Api.OnlyCopy} copy */
+  function describe({ folder, person, backups }) {
+    const what = person ? `${person}’s own folder, ${titleOf(folder)}` : titleOf(folder);
+    const backup = backups ? `They are backed up to ${backups.join(", ")}.` : "No backup has all of them.";
+    return `It may be the only machine with the current files in ${what}. ${backup}`;
+  }
+  const others = files_at_risk?.filter((name) => !only_copies?.some(({ folder }) => folder === name));
+  return [
+    ...(only_copies ?? []).map(describe),
+    mayHave("files that no other online machine has", others),
+    mayHave("the only copy of old versions", history_at_risk),
+  ].filter(Boolean);
+}
+
+/** @param {string} what @param {string[] | null} [folders] */
+const mayHave = (what, folders) => folders?.length && `It may have ${what} in ${folders.join(", ")}.`;
+
+/**
  * risksOf lists the reasons for which leaving needs force.
  * @param {Api.LeaveResult} plan
  */
-function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
-  /** @param {string[] | null} folders @param {string} what */
-  const about = (folders, what) => folders?.length && `It may have ${what} in ${folders.join(", ")}.`;
+function risksOf(plan) {
   return [
-    cut_off && "It cannot reach the other machines to tell them, and they may be unable to sync without it.",
-    about(unsent, "unsent changes"),
-    about(files_at_risk, "files that no other online machine has"),
-    about(history_at_risk, "the only copy of old versions"),
+    plan.cut_off && "It cannot reach the other machines to tell them, and they may be unable to sync without it.",
+    mayHave("unsent changes", plan.unsent),
+    ...dataAtRisk(plan),
   ].filter(Boolean);
 }
 
 /**
- * SuspendedShares names the shares that a machine's removal would suspend.
+ * SuspendedShares names the people and the shares that a machine's removal would suspend.
  * @param {{shares?: Api.ShareName[]}} props
  */
-export function SuspendedShares({ shares }) {
-  const people = useLoad((signal) => call("people", {}, signal)).data?.people ?? [];
-  if (!shares?.length) return null;
-  /** @param {{folder: string, name: string}} share */
-  function describe({ folder, name }) {
-    if (people.some((person) => person.name === name)) return `${name}’s access to ${titleOf(folder)}`;
-    const isDevice = people.some(({ devices }) => devices?.some((device) => device.name === name));
-    return isDevice ? `the device ${name}` : `${name} (${titleOf(folder)})`;
-  }
-  const names = shares.map(describe).join(", ");
-  return html`<p>It granted these shares, which are suspended until you resume them: ${names}.</p>`;
+export function SuspendedShares({ shares = [] }) {
+  const people = [...new Set(shares.map(({ person }) => person).filter(Boolean))].join(", ");
+  const names = shares
+    .filter(({ person }) => !person)
+    .map(({ folder, name }) => `${name} (${titleOf(folder)})`)
+    .join(", ");
+  return [
+    people && html`<p>This locks out ${people} until you resume their folders and devices on the People page.</p>`,
+    names && html`<p>It granted these shares, which are suspended until you resume them: ${names}.</p>`,
+  ];
 }
 
 /**
