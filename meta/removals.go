@@ -3,7 +3,6 @@ package meta
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
@@ -67,15 +66,21 @@ func (v MemberView) LeftOutByBackup(n id.Node) (bool, error) {
 	return true, nil
 }
 
-// ShutOut reports whether a user has ended the access of the author with the given key: by revoking a share of that
-// guest, or by removing that machine, under this key or a later one.
-func (v *View) ShutOut(author id.Node) (bool, error) {
+// ShutOut reports whether a user has ended the access to a folder of the author with the given key: by revoking a share
+// of that guest, by taking the folder from the person who has that device, or by removing that machine, under this key
+// or a later one.
+func (v *View) ShutOut(author id.Node, folder id.Folder) (bool, error) {
 	shares, err := v.Shares().records()
 	if err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(shares, func(s Share) bool { return s.Guest == author && s.Revoked }) {
-		return true, nil
+	for _, s := range shares {
+		if s.Guest != author {
+			continue
+		}
+		if s.Revoked || (s.Kind.IsCredential() && hasLostFolder(shares, s.Person, folder)) {
+			return true, nil
+		}
 	}
 	members := v.Members()
 	shutOut := false
@@ -95,11 +100,27 @@ func (v *View) ShutOut(author id.Node) (bool, error) {
 	return shutOut, err
 }
 
+// hasLostFolder reports whether a folder was taken from a person, and not given again. It is false for a folder that
+// the person has never had, because another history may have given it.
+func hasLostFolder(all []Share, person command.ShareID, folder id.Folder) bool {
+	lost := false
+	for _, s := range all {
+		if s.Kind != command.SharePerson || s.Person != person || s.Folder != folder {
+			continue
+		}
+		if !s.Revoked {
+			return false
+		}
+		lost = true
+	}
+	return lost
+}
+
 // WelcomesSavesOf reports whether a machine that returns after a recovery from a backup may bring the saves of another
-// author. That must be a machine which only the recovery has removed, or a guest, and nobody may have shut it out.
-// A key that this history has never seen is not welcome, because a thief may have made it.
-func (v *View) WelcomesSavesOf(author id.Node) (bool, error) {
-	shutOut, err := v.ShutOut(author)
+// author to a folder. That must be a machine which only the recovery has removed, or a guest, and nobody may have shut
+// it out. A key that this history has never seen is not welcome, because a thief may have made it.
+func (v *View) WelcomesSavesOf(author id.Node, folder id.Folder) (bool, error) {
+	shutOut, err := v.ShutOut(author, folder)
 	if err != nil || shutOut {
 		return false, err
 	}

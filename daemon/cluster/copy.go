@@ -27,9 +27,9 @@ func (a *Admission) KnownVersions(s join.Versions) (int, error) {
 	return s.Known(v)
 }
 
-// WelcomesSaves returns the result of meta.View.WelcomesSavesOf on this node's history.
-func (a *Admission) WelcomesSaves(author id.Node) (bool, error) {
+// JudgeAuthor returns what this node's history says about the saves of an author in a folder.
+func (a *Admission) JudgeAuthor(author id.Node, folder id.Folder) (join.Trust, error) {
 	v := a.opts.Machine.View()
 	defer v.Close()
-	return v.WelcomesSavesOf(author)
+	return join.TrustIn(v, author, folder)
 }

@@ -237,6 +237,9 @@ func (n *node) releaseEngines(ctx context.Context) error {
 	if err := restrictor.Restrict(ctx); err != nil { // first, so that a revoked share never sees this node's files
 		return err
 	}
+	if err := rejoin.TellNotBrought(n.local, n.alerts.Raise); err != nil {
+		return err
+	}
 	return n.registry.RecreateMissing(ctx, n.proposer)
 }
 

@@ -204,6 +204,11 @@ var (
 		Text:   "after this machine was restored, {nodes} changed files although that access had ended or the folder had been removed",
 		Advice: "nothing was deleted or overwritten; what was written remains as new files or conflict copies, which you can delete",
 	})
+	SavesNotBrought = define1("saves_not_brought", folder, Message{
+		Text: "this machine has changes to {folder} that it could not bring along when it joined again",
+		Advice: "they are safe in its checkpoint whose name begins with \"branch\"; " +
+			"find that with `lockstep history checkpoints`, and restore the files that you want",
+	})
 	// nodes: the names of machines and shares.
 	AccessNarrowed = define1("access_narrowed", nodes, Message{
 		Text:   "when two histories met, the access of {nodes} was ended or lowered as you had chosen in one of them",

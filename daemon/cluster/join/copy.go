@@ -120,9 +120,29 @@ func KnownVersions(ctx context.Context, identity *transport.Identity, cluster id
 	return min(st.KnownVersions, len(s.List)), err
 }
 
-// WelcomesSaves asks m for the result of meta.View.WelcomesSavesOf on its history. The request is a series by author
-// that has no versions. identity must be a member.
-func WelcomesSaves(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member, author id.Node) (bool, error) {
-	st, err := queryStatus(ctx, identity, wireRequest{Cluster: cluster, Ask: true, Versions: &Versions{Author: author}}, m)
-	return st.WelcomesSaves, err
+// Trust is what a history says about the saves of one author in one folder. Both fields can be false, for example for
+// an author whom it does not know.
+type Trust struct {
+	// Welcome and ShutOut are the results of meta.View.WelcomesSavesOf and meta.View.ShutOut.
+	Welcome, ShutOut bool
+}
+
+// TrustIn returns the Trust of the history of v.
+func TrustIn(v *meta.View, author id.Node, folder id.Folder) (Trust, error) {
+	shutOut, err := v.ShutOut(author, folder)
+	if err != nil {
+		return Trust{}, err
+	}
+	welcome, err := v.WelcomesSavesOf(author, folder)
+	return Trust{Welcome: welcome, ShutOut: shutOut}, err
+}
+
+// JudgeAuthor asks m for the result of TrustIn on its history. The request is a series by author that has no versions.
+// identity must be a member.
+func JudgeAuthor(
+	ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member, author id.Node, folder id.Folder,
+) (Trust, error) {
+	request := wireRequest{Cluster: cluster, Ask: true, Versions: &Versions{Folder: folder, Author: author}}
+	st, err := queryStatus(ctx, identity, request, m)
+	return Trust{Welcome: st.WelcomesSaves, ShutOut: st.ShutsOut}, err
 }

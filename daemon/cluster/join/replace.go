@@ -25,11 +25,12 @@ type MemberStatus struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Online is true if the member is in contact with a daemon that has the caller's key.
 	Online bool `json:"online,omitempty"`
-	// LacksCommit, KnownVersions and WelcomesSaves answer the functions of those names. Earlier versions never set
-	// WelcomesSaves.
+	// LacksCommit and KnownVersions answer the functions of those names. WelcomesSaves and ShutsOut answer
+	// JudgeAuthor, and earlier versions never set them.
 	LacksCommit   bool `json:"lacks_commit,omitempty"`
 	KnownVersions int  `json:"known_versions,omitempty"`
 	WelcomesSaves bool `json:"welcomes_saves,omitempty"`
+	ShutsOut      bool `json:"shuts_out,omitempty"`
 	// Recoveries counts the cluster's recoveries. Applied is the last log index that the member
 	// has applied.
 	Recoveries uint64 `json:"recoveries,omitempty"`
@@ -122,7 +123,7 @@ type StatusReporter interface {
 	KnowsInvite(Secret) (bool, error)
 	LacksCommit(Commit) (bool, error)
 	KnownVersions(Versions) (int, error)
-	WelcomesSaves(author id.Node) (bool, error)
+	JudgeAuthor(author id.Node, folder id.Folder) (Trust, error)
 }
 
 func (s *Server) memberStatus(node id.Node, w wireRequest) (wireResponse, error) {
@@ -147,7 +148,10 @@ func (s *Server) memberStatus(node id.Node, w wireRequest) (wireResponse, error)
 	switch {
 	case !st.Member: // history is for members only
 	case w.Versions != nil && len(w.Versions.List) == 0:
-		st.WelcomesSaves, err = a.WelcomesSaves(w.Versions.Author)
+		var trust Trust
+		trust, err = a.JudgeAuthor(w.Versions.Author, w.Versions.Folder)
+		st.WelcomesSaves = trust.Welcome
+		st.ShutsOut = trust.ShutOut
 	case w.Versions != nil:
 		st.KnownVersions, err = a.KnownVersions(*w.Versions)
 	case w.Commit.Revision > 0:

@@ -28,7 +28,7 @@ const requeuedNote = "requeued"
 //
 // A node may have committed on a fork of its own: after a recovery, or as a copy of the only voter.
 // Those commits are queued again, ahead of the unsent ones, and so merge like any edits that were made
-// offline. After a recovery from a backup, so are the commits of other authors; see bringsSavesOf.
+// offline. So are some commits of other authors; see bringsSavesOf.
 //
 // A node that was copied or restored may have queued commits that the cluster has long
 // applied. Those are dropped, and so are all other commands, which may be as old. Carried commits always stay,
@@ -51,6 +51,9 @@ func (n *stoppedNode) requeue(ctx context.Context, next *transport.Identity, mem
 	if err != nil {
 		return err
 	}
+	if err := noteNotBrought(db, plan.notBrought); err != nil {
+		return err
+	}
 	if !plan.differs && n.remedy != cluster.Halt {
 		return nil // nothing suggests that the queue is another machine's
 	}
@@ -70,11 +73,11 @@ func (n *stoppedNode) requeue(ctx context.Context, next *transport.Identity, mem
 }
 
 // clusterHistory is the history that the node joins. The methods are described in package join, as LacksCommit,
-// KnownVersions and WelcomesSaves.
+// KnownVersions and JudgeAuthor.
 type clusterHistory interface {
 	lacks(join.Commit) (bool, error)
 	known(join.Versions) (int, error)
-	welcomes(author id.Node) (bool, error)
+	judge(author id.Node, folder id.Folder) (join.Trust, error)
 }
 
 // remoteHistory asks a member about the cluster's history. Its errors are errNoAnswer.
@@ -101,12 +104,12 @@ func (h remoteHistory) known(s join.Versions) (int, error) {
 	return count, nil
 }
 
-func (h remoteHistory) welcomes(author id.Node) (bool, error) {
-	welcome, err := join.WelcomesSaves(h.ctx, h.identity, h.cluster, h.member, author)
+func (h remoteHistory) judge(author id.Node, folder id.Folder) (join.Trust, error) {
+	trust, err := join.JudgeAuthor(h.ctx, h.identity, h.cluster, h.member, author, folder)
 	if err != nil {
-		return false, fmt.Errorf("%w: %w", errNoAnswer, err)
+		return join.Trust{}, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
-	return welcome, nil
+	return trust, nil
 }
 
 // proposal is a commit for this node to propose, with the values that identify it; see join.Version.
@@ -129,6 +132,8 @@ type queuePlan struct {
 	unsent  []proposal
 	// differs is true if unsent is not what the queue would send anyway.
 	differs bool
+	// notBrought names the folders with saves that stay only in the old history; see checkLeftBehind.
+	notBrought []string
 }
 
 // planQueue compares this node's history and queue with the cluster's history.
@@ -144,21 +149,9 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 	}
 	v := machine.View()
 	defer v.Close()
-	folders, err := editedFolders(db)
-	if err != nil {
-		return plan, err
-	}
 	planner := newQueuePlanner(n.self, n.cfg.Level, v, remote)
-	for _, f := range folders {
-		queued, err := queuedEdits(db, f)
-		if err != nil {
-			return plan, err
-		}
-		if err := planner.addFolder(f, queued); err != nil {
-			return plan, err
-		}
-	}
-	return planner.plan, nil
+	err = planner.addFolders(db)
+	return planner.plan, err
 }
 
 // queuePlanner builds a queuePlan.
@@ -168,30 +161,66 @@ type queuePlanner struct {
 	old    *meta.View // the history that this node leaves
 	remote clusterHistory
 	// brought caches the results of bringsSavesOf.
-	brought map[id.Node]bool
+	brought map[authorInFolder]bool
 	plan    queuePlan
 }
 
 func newQueuePlanner(self id.Node, l level.Level, old *meta.View, remote clusterHistory) *queuePlanner {
-	return &queuePlanner{self: self, level: l, old: old, remote: remote, brought: map[id.Node]bool{self: true}}
+	return &queuePlanner{self: self, level: l, old: old, remote: remote, brought: make(map[authorInFolder]bool)}
+}
+
+// addFolders adds the folders that this node has edited, and those that it keeps without a directory.
+func (p *queuePlanner) addFolders(db *local.DB) error {
+	folders, err := editedFolders(db)
+	if err != nil {
+		return err
+	}
+	all, err := p.old.Folders()
+	if err != nil {
+		return err
+	}
+	for _, f := range all {
+		keeps, err := p.keeps(f.ID)
+		if err != nil {
+			return err
+		}
+		if keeps && !slices.Contains(folders, f.ID) {
+			folders = append(folders, f.ID)
+		}
+	}
+	for _, f := range folders {
+		if err := p.addFolder(db, f); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addFolder adds the forked and the queued commits of a folder to the plan.
-func (p *queuePlanner) addFolder(f id.Folder, queued []proposal) error {
+func (p *queuePlanner) addFolder(db *local.DB, f id.Folder) error {
 	folder := p.old.In(f)
 	shared, err := lastShared(folder, p.remote)
 	if err != nil {
 		return err
 	}
-	record, _, err := p.old.Folder(f)
+	held, err := p.holding(db, f)
 	if err != nil {
 		return err
 	}
-	isBrought := p.bringsSavesOf
-	if record.IsMirror() { // The owner of the folder has the others' saves.
-		isBrought = onlyBy(p.self)
+	isBrought := onlyBy(p.self)
+	if held != holdsPart { // Otherwise the cluster could get versions whose content no machine has.
+		isBrought = func(author id.Node) (bool, error) { return p.bringsSavesOf(author, f) }
+	}
+	if held == holdsInStore {
+		if err := p.checkLeftBehind(folder, shared); err != nil {
+			return err
+		}
 	}
 	forked, err := p.forkedCommits(folder, shared, isBrought)
+	if err != nil {
+		return err
+	}
+	queued, err := queuedEdits(db, f)
 	if err != nil {
 		return err
 	}
@@ -218,36 +247,6 @@ func (p *queuePlanner) addFolder(f id.Folder, queued []proposal) error {
 		p.plan.differs = true
 	}
 	return nil
-}
-
-// bringsSavesOf reports whether the forked commits of author are queued again. This node's own always are.
-//
-// After a recovery from a backup, the other authors may never return. Leaving out their commits would repeat a deletion
-// without the undo that followed it, and turn their edits into conflicts. But the commits arrive under this node's
-// name, so it brings none by an author whom either history has shut out.
-func (p *queuePlanner) bringsSavesOf(author id.Node) (bool, error) {
-	if brought, ok := p.brought[author]; ok {
-		return brought, nil
-	}
-	brought, err := p.isTrusted(author)
-	if err != nil {
-		return false, err
-	}
-	p.brought[author] = brought
-	return brought, nil
-}
-
-func (p *queuePlanner) isTrusted(author id.Node) (bool, error) {
-	shutOut, err := p.old.ShutOut(author)
-	if err != nil || shutOut {
-		return false, err
-	}
-	// If anything but a backup has left this node out, it may have followed a thief, who can forge any author.
-	leftOutByBackup, err := p.remote.welcomes(p.self)
-	if err != nil || !leftOutByBackup {
-		return false, err
-	}
-	return p.remote.welcomes(author)
 }
 
 // authorFilter selects commits by their author.
@@ -395,10 +394,22 @@ func enqueue(db *local.DB, b *local.Batch, commits []proposal, restart bool) err
 	}
 	// Any commit in these folders may be an appended save, which must stay queued until history has it.
 	savedTo, err := db.SavedTo()
+	if err != nil {
+		return err
+	}
+	for f := range last {
+		_, synced, err := db.Folder(f)
+		if err != nil {
+			return err
+		}
+		if !synced { // No scan would find the change again.
+			savedTo = append(savedTo, f)
+		}
+	}
 	for _, f := range savedTo {
 		b.SetAppended(f, last[f])
 	}
-	return err
+	return nil
 }
 
 // withDoubts adds the doubts that a folder has had since the revision shared to its unsent commits. They come first, so

@@ -1,11 +1,13 @@
 package rejoin
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/level"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
@@ -21,10 +23,13 @@ type household struct {
 	old       *historytest.Fixture
 	// The recovered cluster is in two parts, because a Fixture cannot commit once its own machine has been removed.
 	files, members *historytest.Fixture
+	// local is the store of whichever machine joins again.
+	local *local.DB
 }
 
 func newHousehold(t *testing.T) *household {
 	h := &household{t: t, old: historytest.New(t), files: historytest.New(t), members: historytest.New(t)}
+	h.sync(local.Settings{})
 	for _, fx := range []*historytest.Fixture{h.old, h.files, h.members} {
 		h.anna = fx.AddMember("anna")
 		h.ben = fx.AddMember("ben")
@@ -37,6 +42,25 @@ func (h *household) must(err error) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
+}
+
+// unsync gives the machine that joins again no directory for the folder.
+func (h *household) unsync() { h.local = historytest.New(h.t).Local }
+
+// sync gives it a directory.
+func (h *household) sync(s local.Settings) {
+	h.unsync()
+	b := h.local.NewBatch()
+	b.SetFolder(local.Folder{ID: h.old.Folder, Root: "/docs"})
+	b.SetSettings(h.old.Folder, s)
+	h.must(b.Commit(false))
+}
+
+// keepOn makes a machine a keeper of the folder in the old history.
+func (h *household) keepOn(n id.Node) {
+	offer := command.Keeper{ID: n, Offer: command.OfferFull}
+	env := meta.Envelope{Node: n, Session: h.old.Session, Sequence: 1}
+	h.old.Apply(env, command.KeeperCmd{Op: command.KeeperOffer, Folder: h.old.Folder, Keeper: offer})
 }
 
 // recoverOn makes the machine with the given name the only member. A new name stands for a recovery from the backup.
@@ -55,12 +79,12 @@ func (h *household) save(author id.Node, name string) command.CommitCmd {
 }
 
 // checkQueue checks which files the machine self would send after joining again.
-func (h *household) checkQueue(self id.Node, want ...string) {
+func (h *household) checkQueue(self id.Node, want ...string) queuePlan {
 	h.t.Helper()
 	v := h.old.Machine.View()
 	defer v.Close()
 	planner := newQueuePlanner(self, level.Witness, v, h)
-	h.must(planner.addFolder(h.old.Folder, nil))
+	h.must(planner.addFolders(h.local))
 	var got []string
 	for _, p := range planner.plan.unsent {
 		got = append(got, p.Changes[0].New.Name)
@@ -71,6 +95,7 @@ func (h *household) checkQueue(self id.Node, want ...string) {
 	if planner.plan.differs != (len(want) > 0) {
 		h.t.Errorf("differs = %v with %d commits for an empty queue", planner.plan.differs, len(want))
 	}
+	return planner.plan
 }
 
 func (h *household) lacks(join.Commit) (bool, error) { return true, nil } // The folder was empty in the backup.
@@ -81,10 +106,10 @@ func (h *household) known(s join.Versions) (int, error) {
 	return s.Known(v)
 }
 
-func (h *household) welcomes(author id.Node) (bool, error) {
+func (h *household) judge(author id.Node, folder id.Folder) (join.Trust, error) {
 	v := h.members.Machine.View()
 	defer v.Close()
-	return v.WelcomesSavesOf(author)
+	return join.TrustIn(v, author, folder)
 }
 
 func removal(n id.Node) command.NodeCmd {
@@ -175,6 +200,141 @@ func TestSavesOfDistrustedAuthorsAreNotBrought(t *testing.T) {
 			h.save(h.anna, "anna")
 			arrange(h)
 			h.checkQueue(h.anna, "anna")
+		})
+	}
+}
+
+func TestOthersSavesAreBroughtOnlyWithTheirContent(t *testing.T) {
+	cases := map[string]struct {
+		arrange func(h *household)
+		want    []string
+	}{
+		"paused":    {arrange: func(h *household) { h.sync(local.Settings{Paused: true}) }},
+		"selection": {arrange: func(h *household) { h.sync(local.Settings{Only: "letters"}) }},
+		"send only": {arrange: func(h *household) { h.sync(local.Settings{Mode: "send"}) }},
+		"mount": {arrange: func(h *household) {
+			h.unsync()
+			b := h.local.NewBatch()
+			b.SetAppended(h.old.Folder, 1)
+			h.must(b.Commit(false))
+		}},
+		"paused keeper": {arrange: func(h *household) {
+			h.sync(local.Settings{Paused: true})
+			h.keepOn(h.anna)
+		}},
+		"keeper without a directory": {want: []string{"ben"}, arrange: func(h *household) {
+			h.unsync()
+			h.keepOn(h.anna)
+		}},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			h := newHousehold(t)
+			c.arrange(h)
+			h.save(h.ben, "ben")
+			h.save(h.anna, "anna")
+			h.recoverOn("new")
+			h.checkQueue(h.anna, append(c.want, "anna")...)
+		})
+	}
+}
+
+// The shares of the person sam: her own folder, the household's folder, and an app.
+var samID, grantID, appID = command.ShareID{1}, command.ShareID{2}, command.ShareID{3}
+
+func addSam(fx *historytest.Fixture) {
+	own := id.Folder{1}
+	fx.DoInCluster(command.FolderCmd{Op: command.FolderCreate, ID: own, Name: "sam"})
+	fx.DoInCluster(command.ShareCmd{Op: command.PersonAdd, ID: samID, Name: "sam", Folder: own})
+	giveFolder(fx, grantID)
+}
+
+func giveFolder(fx *historytest.Fixture, share command.ShareID) {
+	fx.DoInCluster(command.ShareCmd{
+		Op: command.PersonGrant, ID: share, Person: samID, Folder: fx.Folder, Write: true, Mount: "docs",
+	})
+}
+
+func addApp(fx *historytest.Fixture) {
+	fx.DoInCluster(command.ShareCmd{
+		Op: command.PersonAddDevice, ID: appID, Invitation: id.Digest{3}, Person: samID,
+		Kind: command.ShareApp, Name: "sam.app",
+	})
+}
+
+func revoke(fx *historytest.Fixture, share command.ShareID) {
+	fx.DoInCluster(command.ShareCmd{Op: command.ShareRevoke, ID: share})
+}
+
+// upload commits a new file of sam's app to the old history.
+func (h *household) upload(name string) {
+	v := h.old.Machine.View()
+	app, _, err := v.Shares().Get(appID)
+	h.must(errors.Join(err, v.Close()))
+	changes := h.old.PlanLines("put " + name + " text").Changes
+	h.old.DoInCluster(command.GuestCommitCmd{Share: grantID, Guest: app.Guest, Changes: changes})
+}
+
+// Anna's machine keeps the folder without a directory. It either brings a person's upload, or says that it has not.
+func TestUploadsOfPeople(t *testing.T) {
+	cases := map[string]struct {
+		brought bool
+		arrange func(h *household)
+	}{
+		"recovered from a backup": {true, func(h *household) {
+			addApp(h.members)
+			h.recoverOn("new")
+		}},
+		"recovered without removing anyone": {true, func(h *household) { addApp(h.members) }},
+		"device added after the backup":     {true, func(h *household) { h.recoverOn("new") }},
+		"folder taken and given again": {true, func(h *household) {
+			revoke(h.old, grantID)
+			giveFolder(h.old, command.ShareID{4})
+			h.recoverOn("new")
+		}},
+		"device added by a machine that the cluster has removed": {false, func(h *household) {
+			h.members.Self = h.ben
+			h.members.DoInCluster(removal(h.old.Self))
+			h.recoverOn("new")
+		}},
+		"anna locked out": {false, func(h *household) {
+			addApp(h.members)
+			h.recoverOn("ben")
+		}},
+		"folder taken after the backup": {false, func(h *household) {
+			addApp(h.members)
+			revoke(h.old, grantID)
+			h.recoverOn("new")
+		}},
+		"folder taken in the cluster": {false, func(h *household) {
+			addApp(h.members)
+			revoke(h.members, grantID)
+			h.recoverOn("new")
+		}},
+		"person removed": {false, func(h *household) {
+			addApp(h.members)
+			revoke(h.old, samID)
+			h.recoverOn("new")
+		}},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			h := newHousehold(t)
+			h.unsync()
+			h.keepOn(h.anna)
+			addSam(h.old)
+			addSam(h.members)
+			addApp(h.old)
+			h.upload("photo")
+			c.arrange(h)
+			var want []string
+			if c.brought {
+				want = []string{"photo"}
+			}
+			plan := h.checkQueue(h.anna, want...)
+			if told := slices.Contains(plan.notBrought, "docs"); told == c.brought {
+				t.Errorf("reported as not brought: %q", plan.notBrought)
+			}
 		})
 	}
 }
